@@ -13,7 +13,7 @@ import (
 // cannot make replicas disagree about an old entry.
 const (
 	// MaxKeyBytes is the longest key. Consul has no limit of its own beyond
-	// what an URL can carry; a key here is in every log entry, radix path and
+	// what an URL can carry; a key here is in every log entry, snapshot and
 	// list answer, and must stay small beside its value.
 	MaxKeyBytes = 512
 	// MaxValueBytes is the largest value, Consul's default for kv_max_value_size.

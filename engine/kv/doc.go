@@ -21,7 +21,7 @@
 //     the node retried across an election returns its first result and
 //     changes nothing (dedup.go).
 //   - Reads never wait. A batch is applied to a private copy-on-write
-//     transaction and published whole through one atomic pointer, so a
+//     transaction (tree.go) and published whole through one atomic pointer, so a
 //     reader sees all of a log entry or none of it, without a lock.
 //   - A list is of one state, however long it takes to read its pieces, and
 //     costs the memory of one ([Scan]). What such readers keep of older states

@@ -59,7 +59,7 @@ func (m *StateMachine) Export() *Export {
 	m.scans.add(e.scan)
 	for i := range v.tables {
 		v.tables[i].walk(nil, func(name []byte, r *row) bool {
-			one := v.appendItem(appendString(nil, ""), &item{value: appendRow(nil, tableID(i), name, r)})
+			one := v.dated(item{value: appendRow(nil, tableID(i), name, r)}).append(nil)
 			before := len(e.rows)
 			e.rows = appendString(e.rows, one)
 			e.Rows++
@@ -78,11 +78,9 @@ func (m *StateMachine) Export() *Export {
 	}
 	e.RowBytes = int64(len(e.rows))
 	e.Size = e.RowBytes
-	v.tree.Root().Walk(func(k []byte, it *item) bool {
-		n := v.exportedSize(k, it)
-		e.Size += int64(uvarintLen(uint64(n)) + n)
-		return false
-	})
+	for it := range v.tree.under(nil) {
+		e.Size += int64(stringLen(v.dated(it).size()))
+	}
 	return e
 }
 
@@ -96,23 +94,18 @@ func (e *Export) Next(dst []byte, size int) (_ []byte, more bool, err error) {
 	}
 	dst, e.rows = append(dst, e.rows...), nil
 	for len(dst) < size {
-		k, it, ok := c.keys.Next()
+		it, ok := c.keys.next()
 		if !ok {
 			return dst, false, nil
 		}
-		dst = binary.AppendUvarint(dst, uint64(c.view.exportedSize(k, it)))
-		dst = c.view.appendItem(appendString(dst, k), it)
+		it = c.view.dated(it)
+		dst = it.append(binary.AppendUvarint(dst, uint64(it.size())))
 	}
 	return dst, true, nil
 }
 
 // Close lets go of the state. It may be called again.
 func (e *Export) Close() { e.scan.Close() }
-
-func (v *view) exportedSize(key []byte, it *item) int {
-	return stringLen(len(key)) + stringLen(len(it.value)) + uvarintLen(it.flags) + uvarintLen(it.lock) +
-		uvarintLen(v.of(it.create)) + uvarintLen(v.of(it.modify))
-}
 
 // ExportedReader reads exported keys.
 type ExportedReader struct {

@@ -7,8 +7,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
-
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
 // A restore replaces all keys at once, although they do not fit a log entry: OpLoad
@@ -29,12 +27,12 @@ const maxLoadBytes = MaxValueBytes + MaxKeyBytes + 64
 // load is what was brought so far. Immutable in a published view.
 type load struct {
 	name  string
-	tree  *iradix.Tree[*item] // create and modify are 0
+	tree  tree // create and modify are 0
 	keys  uint64
 	bytes int64  // as view.bytes
 	sum   uint32 // see LoadSum
 	heard uint64 // the partition's index when the load was last heard of
-	last  []byte // the last key
+	last  string // the last key
 	// rows is how many of keys are rows, which are in tables.
 	rows   uint64
 	tables [tables]table
@@ -68,6 +66,12 @@ func (v *view) of(index uint64) uint64 {
 	return index
 }
 
+// dated is an item with the indexes that others are told.
+func (v *view) dated(it item) item {
+	it.create, it.modify = v.of(it.create), v.of(it.modify)
+	return it
+}
+
 func noLoad(res *Result, format string, args ...any) {
 	*res = Result{Index: res.Index, Code: CodeNoLoad, Message: fmt.Sprintf(format, args...)}
 }
@@ -76,7 +80,7 @@ func noLoad(res *Result, format string, args ...any) {
 func (t *txn) addToLoad(f *frame, res *Result) {
 	switch {
 	case f.index == 0:
-		t.load, t.loading = &load{name: string(f.key), tree: iradix.New[*item]()}, nil
+		t.load, t.loading = &load{name: string(f.key)}, true
 	case t.load == nil || t.load.name != string(f.key):
 		noLoad(res, "the restore cannot go on: another one was begun, or it was forgotten after %d other commands", loadIdle)
 		return
@@ -86,40 +90,40 @@ func (t *txn) addToLoad(f *frame, res *Result) {
 		noLoad(res, "the restore cannot go on: it has %d keys, and not the %d that were sent", t.load.keys, f.index)
 		return
 	}
-	if t.loading == nil {
+	if !t.loading {
 		next := *t.load
-		t.load, t.loading = &next, next.tree.Txn()
+		t.load, t.loading = &next, true
 	}
 	t.load.heard = t.index
 	t.load.sum = LoadSum(t.load.sum, f.value)
 	for r := (reader{b: f.value}); len(r.b) > 0; {
 		one := reader{b: r.bytes()}
-		k, it := readItem(&one)
+		it := one.item()
 		bad := r.failed || one.failed || len(one.b) > 0
-		if !bad && len(k) == 0 && len(t.load.last) == 0 {
+		if !bad && len(it.key) == 0 && len(t.load.last) == 0 {
 			bad = !t.load.addRow(it.value)
 		} else {
-			bad = bad || t.load.keys > 0 && string(k) <= string(t.load.last)
+			bad = bad || t.load.keys > 0 && string(it.key) <= t.load.last
 		}
 		if bad {
-			t.load, t.loading = nil, nil
+			t.load, t.loading = nil, false
 			noLoad(res, "the restore was given up: what follows its first keys are no keys, or not in order")
 			return
 		}
-		if len(k) == 0 {
+		if len(it.key) == 0 {
 			continue
 		}
 		it.create, it.modify = 0, 0
-		t.load.add(t.loading, k, it)
+		t.load.add(it)
 	}
 }
 
 // add adds a key that is behind all others.
-func (l *load) add(tree *iradix.Txn[*item], k []byte, it *item) {
-	tree.Insert(k, it)
+func (l *load) add(it item) {
+	l.tree.put(it)
 	l.keys++
-	l.bytes += itemBytes(k, it.value)
-	l.last = k
+	l.bytes += itemBytes(it.key, it.value)
+	l.last = string(it.key)
 }
 
 // addRow adds a row, and tells whether it is one.
@@ -136,7 +140,9 @@ func (l *load) addRow(b []byte) bool {
 	return true
 }
 
-func (l *load) commitTables() {
+// commit makes what was brought immutable.
+func (l *load) commit() {
+	l.tree.freeze()
 	for i := range l.tables {
 		l.tables[i].commit()
 	}
@@ -149,11 +155,7 @@ func (t *txn) switchToLoad(f *frame, res *Result) {
 		noLoad(res, "the keys are as they were: another restore was begun, or this one was forgotten after %d other commands", loadIdle)
 		return
 	}
-	tree := t.loading
-	if tree == nil {
-		tree = l.tree.Txn()
-	}
-	t.load, t.loading = nil, nil
+	t.load, t.loading = nil, false
 	sum := AppendLoadSum(nil, l.sum)
 	if string(f.value) == string(AppendOnlyEmpty(sum)) {
 		if t.keys > 0 {
@@ -167,7 +169,7 @@ func (t *txn) switchToLoad(f *frame, res *Result) {
 		return
 	}
 	t.lose(t.bytes)
-	t.tree, t.keys, t.bytes = tree, int64(l.keys-l.rows), l.bytes //nolint:gosec // a number of keys in memory
+	t.tree, t.keys, t.bytes = l.tree, int64(l.keys-l.rows), l.bytes //nolint:gosec // a number of keys in memory
 	catalogAt := t.nextNews()
 	for i := range t.tables {
 		if t.tables[i].changed > 0 || l.tables[i].rows != nil || l.tables[i].txn != nil {
@@ -191,15 +193,7 @@ func (t *txn) switchToLoad(f *frame, res *Result) {
 // forgetLoad gives a load up that nobody ends.
 func (t *txn) forgetLoad() {
 	if t.load != nil && t.load.heard+loadIdle < t.index {
-		t.load, t.loading = nil, nil
-	}
-}
-
-// commitLoad makes what was brought part of the state.
-func (t *txn) commitLoad(v *view) {
-	if t.loading != nil {
-		v.load.tree = t.loading.CommitOnly()
-		v.load.commitTables()
+		t.load, t.loading = nil, false
 	}
 }
 
@@ -210,9 +204,5 @@ func (l *load) write(sw *snapshotWriter, b []byte) {
 	for i := range l.tables {
 		b = l.tables[i].write(sw, recordLoadRow, tableID(i), b)
 	}
-	l.tree.Root().Walk(func(k []byte, it *item) bool {
-		b = (&view{}).appendItem(appendString(b[:0], k), it)
-		sw.record(recordLoaded, b)
-		return sw.err != nil
-	})
+	sw.items(recordLoaded, &view{tree: l.tree})
 }

@@ -72,11 +72,12 @@ func (t *txn) lock(key, value []byte, flags uint64, session []byte) (ok bool, wh
 	if holder != nil && string(holder) != string(session) {
 		return false, ""
 	}
-	it := t.put(key, value, flags)
+	it := item{key: key, value: value, flags: flags}
 	if holder == nil {
-		it.lock++
+		it.lock = 1
 		t.hold(key, session, t.index)
 	}
+	t.write(it)
 	return true, ""
 }
 

@@ -7,22 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
-
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
-
-// item is what the tree keeps of one key. Immutable once its batch is
-// published; value shares an allocation with the key in the tree.
-type item struct {
-	value                []byte
-	flags                uint64
-	lock, create, modify uint64
-}
 
 // view is the state after some log entry. Immutable: readers hold one for as
 // long as they like while later entries are applied to others.
 type view struct {
-	tree  *iradix.Tree[*item]
+	tree  tree
 	stone graveyard
 	// index is the partition's index: the number of commands applied.
 	index uint64
@@ -44,10 +34,6 @@ type view struct {
 	bytes, replaced int64
 }
 
-// itemBytes is about the memory that a key takes: beside its bytes an item and
-// its part of the tree.
-func itemBytes(key, value []byte) int64 { return int64(len(key)+len(value)) + 128 }
-
 // StateMachine holds one partition. Apply, Snapshot and Restore are called by
 // one goroutine at a time, as raft does; everything else by any goroutine at
 // any time, and never waits.
@@ -65,7 +51,7 @@ type StateMachine struct {
 // New returns an empty state machine.
 func New() *StateMachine {
 	m := &StateMachine{dedup: newDedup()}
-	m.view.Store(&view{tree: iradix.New[*item](), stone: newGraveyard()})
+	m.view.Store(&view{stone: newGraveyard()})
 	return m
 }
 
@@ -160,9 +146,8 @@ func (m *StateMachine) once(t *txn, f *frame) Result {
 
 // txn applies commands to a private copy of a view.
 type txn struct {
-	view    // tree is the one that the transaction started from
-	tree    *iradix.Txn[*item]
-	loading *iradix.Txn[*item] // of view.load, nil where the transaction adds nothing to it
+	view
+	loading bool // view.load is the transaction's own copy
 	changes changes
 	ended   []Ended
 
@@ -171,19 +156,21 @@ type txn struct {
 }
 
 func begin(v *view) *txn {
-	return &txn{view: *v, tree: v.tree.Txn()}
+	return &txn{view: *v}
 }
 
 func (t *txn) commit() *view {
 	v := t.view
-	v.tree = t.tree.CommitOnly()
+	v.tree.freeze()
 	v.stone.commit()
 	for i := range v.tables {
 		v.tables[i].commit()
 	}
 	v.held.commit()
 	v.links.commit()
-	t.commitLoad(&v)
+	if t.loading {
+		v.load.commit()
+	}
 	return &v
 }
 
@@ -206,14 +193,14 @@ func (t *txn) apply(f *frame) Result {
 	case OpPut:
 		t.put(f.key, f.value, f.flags)
 	case OpCAS:
-		old, exists := t.tree.Get(f.key)
+		old, exists := t.tree.get(f.key)
 		if res.OK = exists == (f.index != 0) && (!exists || t.of(old.modify) == f.index); res.OK {
 			t.put(f.key, f.value, f.flags)
 		}
 	case OpDelete:
 		t.delete(f.key)
 	case OpDeleteCAS:
-		old, exists := t.tree.Get(f.key)
+		old, exists := t.tree.get(f.key)
 		if res.OK = !exists || t.of(old.modify) == f.index; res.OK && exists {
 			t.delete(f.key)
 		}
@@ -254,22 +241,23 @@ func (t *txn) apply(f *frame) Result {
 	return res
 }
 
-func (t *txn) put(key, value []byte, flags uint64) *item {
-	// Key and value are copied out of the entry, which else would stay in
-	// memory whole for as long as one of its values does.
-	buf := make([]byte, len(key)+len(value))
-	n := copy(buf, key)
-	copy(buf[n:], value)
-	it := &item{value: buf[n:], flags: flags, create: t.index, modify: t.index}
-	if old, existed := t.tree.Insert(buf[:n:n], it); existed {
-		it.create, it.lock = t.of(old.create), old.lock
-		t.lose(itemBytes(key, old.value))
+func (t *txn) put(key, value []byte, flags uint64) {
+	t.write(item{key: key, value: value, flags: flags})
+}
+
+// write writes a key at the transaction's index. The item's lock is added to the one that the key has.
+func (t *txn) write(it item) {
+	it.create, it.modify = t.index, t.index
+	if old, existed := t.tree.get(it.key); existed {
+		it.create = t.of(old.create)
+		it.lock += old.lock
+		t.lose(itemBytes(old.key, old.value))
 	} else {
 		t.keys++
 	}
-	t.bytes += itemBytes(key, value)
-	t.note(key)
-	return it
+	t.tree.put(it)
+	t.bytes += itemBytes(it.key, it.value)
+	t.note(it.key)
 }
 
 // note says that a key is another one than before.
@@ -287,10 +275,11 @@ func (t *txn) lose(bytes int64) {
 }
 
 func (t *txn) delete(key []byte) {
-	old, existed := t.tree.Delete(key)
+	old, existed := t.tree.get(key)
 	if !existed {
 		return
 	}
+	t.tree.delete(key)
 	t.keys--
 	t.lose(itemBytes(key, old.value))
 	t.note(key)
@@ -299,14 +288,15 @@ func (t *txn) delete(key []byte) {
 }
 
 func (t *txn) deleteTree(prefix []byte) {
-	// The transaction's own count of what DeletePrefix removed leaves out
-	// what the same transaction inserted; so the keys are counted first.
-	n, bytes := int64(0), int64(0)
-	t.tree.Root().WalkPrefix(prefix, func(k []byte, it *item) bool { n++; bytes += itemBytes(k, it.value); return false })
+	var n, bytes int64
+	for it := range t.tree.under(prefix) {
+		n++
+		bytes += itemBytes(it.key, it.value)
+	}
 	if n == 0 {
 		return
 	}
-	t.tree.DeletePrefix(prefix)
+	t.tree.deletePrefix(prefix)
 	t.keys -= n
 	t.lose(bytes)
 	t.changed = t.index

@@ -176,9 +176,8 @@ func (m *model) read(q Query) Answer {
 
 // TestModel applies random batches to the machine and to the model, through
 // retries, reordered sequence numbers and snapshots, and compares all that
-// can be seen. Seen to fail with each of: the dedup lookup taken out, the count
-// in deleteTree left to the radix transaction, CreateIndex not kept, an
-// origin's heard index not restored, the index of a list not collected.
+// can be seen. Seen to fail with each of: the dedup lookup taken out, CreateIndex
+// not kept, an origin's heard index not restored, the index of a list not collected.
 func TestModel(t *testing.T) {
 	key := rapid.Custom(func(t *rapid.T) string {
 		return rapid.StringOfN(rapid.RuneFrom([]rune("ab/")), 1, 4, -1).Draw(t, "key")

@@ -27,7 +27,7 @@ func (v *view) read(q Query) Answer {
 }
 
 func (v *view) get(key string) Answer {
-	it, ok := v.tree.Get([]byte(key))
+	it, ok := v.tree.get([]byte(key))
 	switch {
 	case ok:
 	case key == "": // asked for by who wants to know how far a leader is
@@ -55,7 +55,7 @@ func (v *view) prefixIndex(prefix string, last uint64) uint64 {
 // lastChange is never 0: with ?index=0 a client asks not to wait.
 func (v *view) lastChange() uint64 { return max(v.changed, 1) }
 
-func (v *view) entry(key string, it *item) Entry {
+func (v *view) entry(key string, it item) Entry {
 	e := Entry{Key: key, Flags: it.flags, LockIndex: it.lock, CreateIndex: v.of(it.create), ModifyIndex: v.of(it.modify)}
 	if len(it.value) > 0 {
 		e.Value = it.value

@@ -21,22 +21,21 @@ import (
 // nothing; the error wraps ErrCorrupt or ErrVersion, or is the reader's own.
 func (m *StateMachine) Restore(r io.Reader) error {
 	rs := restorer{
-		r:    bufio.NewReaderSize(r, 256<<10),
-		tree: iradix.New[*item]().Txn(), stones: iradix.New[uint64]().Txn(),
+		r:        bufio.NewReaderSize(r, 256<<10),
+		stones:   iradix.New[uint64]().Txn(),
 		settings: make(map[string]string), dedup: newDedup(),
 	}
 	if err := rs.run(); err != nil {
 		return fmt.Errorf("the snapshot cannot be restored: %w", err)
 	}
-	rs.view.tree = rs.tree.CommitOnly()
+	rs.view.tree.freeze()
 	for i := range rs.view.tables {
 		rs.view.tables[i].commit()
 	}
 	rs.view.holdAll()
 	rs.view.settings.Set = rs.settings
 	if rs.view.load != nil {
-		rs.view.load.tree = rs.loading.CommitOnly()
-		rs.view.load.commitTables()
+		rs.view.load.commit()
 	}
 	rs.view.stone.stones = rs.stones.CommitOnly()
 	rs.view.stone.n = rs.view.stone.stones.Len()
@@ -59,8 +58,6 @@ type restorer struct {
 	crc     uint32
 
 	view     view
-	tree     *iradix.Txn[*item]
-	loading  *iradix.Txn[*item] // of view.load
 	stones   *iradix.Txn[uint64]
 	order    []stone
 	settings map[string]string
@@ -133,12 +130,12 @@ func (rs *restorer) record(kind recordKind, r reader) error {
 	case recordOrigin:
 		rs.dedup.origins[r.uint64()] = r.origin()
 	case recordKey:
-		if k, it := readItem(&r); !r.failed {
-			if _, twice := rs.tree.Insert(k, it); twice {
+		if it := r.item(); !r.failed {
+			if twice := rs.view.tree.put(it); twice {
 				r.fail()
 			}
 			rs.view.keys++
-			rs.view.bytes += itemBytes(k, it.value)
+			rs.view.bytes += itemBytes(it.key, it.value)
 		}
 	case recordStone:
 		s := stone{key: string(r.bytes()), index: r.uvarint()}
@@ -146,13 +143,12 @@ func (rs *restorer) record(kind recordKind, r reader) error {
 		rs.order = append(rs.order, s)
 	case recordLoad:
 		rs.view.load = &load{name: string(r.bytes()), heard: r.uvarint(), sum: r.uint32()}
-		rs.loading = iradix.New[*item]().Txn()
 	case recordLoaded:
-		if rs.loading == nil {
+		if rs.view.load == nil {
 			return fmt.Errorf("%w: record %d is a loaded key without a load", ErrCorrupt, rs.records)
 		}
-		if k, it := readItem(&r); !r.failed {
-			rs.view.load.add(rs.loading, k, it)
+		if it := r.item(); !r.failed {
+			rs.view.load.add(it)
 		}
 	case recordTable:
 		t, changed := tableID(r.byte()), r.uvarint()
@@ -182,20 +178,6 @@ func (rs *restorer) record(kind recordKind, r reader) error {
 		return fmt.Errorf("%w: record %d of kind %d does not parse", ErrCorrupt, rs.records, kind)
 	}
 	return nil
-}
-
-// readItem reads a key and what the tree keeps of it, which share their memory.
-func readItem(r *reader) ([]byte, *item) {
-	k, v := r.bytes(), r.bytes()
-	it := &item{flags: r.uvarint(), lock: r.uvarint(), create: r.uvarint(), modify: r.uvarint()}
-	if r.failed {
-		return nil, nil
-	}
-	buf := make([]byte, len(k)+len(v))
-	n := copy(buf, k)
-	copy(buf[n:], v)
-	it.value = buf[n:]
-	return buf[:n:n], it
 }
 
 func (r *reader) origin() *origin {

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
 // maxKept is how many bytes of keys that were written anew or deleted since
@@ -108,21 +106,20 @@ func (o *scanSet) outrun(now *view) {
 type cursor struct {
 	view *view
 	q    Query
-	keys *iradix.Iterator[*item]
+	keys *walk
 	last uint64 // the highest ModifyIndex so far
 	cut  string // the folder that the last key was cut to
 	// ahead is the key that did not fit the piece before.
 	ahead struct {
 		key  string
-		item *item
+		item item
+		ok   bool
 	}
 	index uint64 // of the whole answer; 0 before the first piece
 }
 
 func newCursor(v *view, q Query) *cursor {
-	c := &cursor{view: v, q: q, keys: v.tree.Root().Iterator()}
-	c.keys.SeekPrefix([]byte(q.Key))
-	return c
+	return &cursor{view: v, q: q, keys: v.tree.walk([]byte(q.Key))}
 }
 
 // What a key costs in a piece beside its bytes: at least what it does on the
@@ -134,9 +131,9 @@ const (
 
 func (c *cursor) next(size int) (a Answer, more bool) {
 	for left := size; ; {
-		key, it := c.ahead.key, c.ahead.item
-		if c.ahead.item = nil; it == nil {
-			if key, it = c.advance(); it == nil {
+		key, it, ok := c.ahead.key, c.ahead.item, c.ahead.ok
+		if c.ahead.ok = false; !ok {
+			if key, it, ok = c.advance(); !ok {
 				break
 			}
 		}
@@ -145,7 +142,7 @@ func (c *cursor) next(size int) (a Answer, more bool) {
 			cost = len(key) + len(it.value) + entryCost
 		}
 		if left -= cost; left < 0 && a.Found {
-			c.ahead.key, c.ahead.item = key, it
+			c.ahead.key, c.ahead.item, c.ahead.ok = key, it, true
 			more = true
 			break
 		}
@@ -163,27 +160,27 @@ func (c *cursor) next(size int) (a Answer, more bool) {
 	return a, more
 }
 
-// advance returns the next key of the answer, nil after the last.
-func (c *cursor) advance() (string, *item) {
+// advance returns the next key of the answer; false after the last.
+func (c *cursor) advance() (string, item, bool) {
 	for {
-		k, it, ok := c.keys.Next()
+		it, ok := c.keys.next()
 		if !ok {
-			return "", nil
+			return "", item{}, false
 		}
 		c.last = max(c.last, c.view.of(it.modify))
 		// Keys come in order, so those that are cut to one folder are neighbours
 		// and the last one is all there is to compare with.
-		if c.cut != "" && len(k) >= len(c.cut) && string(k[:len(c.cut)]) == c.cut {
+		if c.cut != "" && len(it.key) >= len(c.cut) && string(it.key[:len(c.cut)]) == c.cut {
 			continue
 		}
-		key := string(k)
+		key := string(it.key)
 		if c.q.Kind == QueryKeys && c.q.Separator != "" {
 			if i := strings.Index(key[len(c.q.Key):], c.q.Separator); i >= 0 {
 				key = key[:len(c.q.Key)+i+len(c.q.Separator)]
 				c.cut = key
 			}
 		}
-		return key, it
+		return key, it, true
 	}
 }
 
@@ -191,10 +188,9 @@ func (c *cursor) advance() (string, *item) {
 // keys follow it looks at all of them.
 func (c *cursor) wholeIndex(more bool) uint64 {
 	if more && c.q.Key != "" {
-		c.view.tree.Root().WalkPrefix([]byte(c.q.Key), func(_ []byte, it *item) bool {
+		for it := range c.view.tree.under([]byte(c.q.Key)) {
 			c.last = max(c.last, c.view.of(it.modify))
-			return false
-		})
+		}
 	}
 	return c.view.prefixIndex(c.q.Key, c.last)
 }

@@ -132,7 +132,7 @@ func (t *txn) endSession(id []byte) {
 			t.delete(key)
 			continue
 		}
-		if it, ok := t.tree.Get(key); ok {
+		if it, ok := t.tree.get(key); ok {
 			t.put(key, it.value, it.flags)
 		}
 	}

@@ -126,12 +126,7 @@ func (s *Snapshot) writeRecords(sw *snapshotWriter) {
 		b = s.dedup.origins[id].append(binary.LittleEndian.AppendUint64(b[:0], id))
 		sw.record(recordOrigin, b)
 	}
-	v.tree.Root().Walk(func(k []byte, it *item) bool {
-		b = appendString(b[:0], k)
-		b = v.appendItem(b, it)
-		sw.record(recordKey, b)
-		return sw.err != nil
-	})
+	sw.items(recordKey, v)
 	v.stone.stones.Root().Walk(func(k []byte, index uint64) bool {
 		b = binary.AppendUvarint(appendString(b[:0], k), index)
 		sw.record(recordStone, b)
@@ -147,14 +142,6 @@ func (s *Snapshot) writeRecords(sw *snapshotWriter) {
 		v.load.write(sw, b)
 	}
 	sw.record(recordEnd, binary.AppendUvarint(b[:0], sw.records))
-}
-
-func (v *view) appendItem(b []byte, it *item) []byte {
-	b = appendString(b, it.value)
-	b = binary.AppendUvarint(b, it.flags)
-	b = binary.AppendUvarint(b, it.lock)
-	b = binary.AppendUvarint(b, v.of(it.create))
-	return binary.AppendUvarint(b, v.of(it.modify))
 }
 
 func (o *origin) append(b []byte) []byte {
@@ -191,6 +178,17 @@ func (sw *snapshotWriter) record(kind recordKind, body []byte) {
 	sw.write(body)
 	sw.write(binary.LittleEndian.AppendUint32(sw.head[:0], sw.crc))
 	sw.records++
+}
+
+// items writes a record for each key.
+func (sw *snapshotWriter) items(kind recordKind, v *view) {
+	var b []byte
+	for it := range v.tree.under(nil) {
+		b = v.dated(it).append(b[:0])
+		if sw.record(kind, b); sw.err != nil {
+			return
+		}
+	}
 }
 
 func (sw *snapshotWriter) write(b []byte) {

@@ -210,3 +210,19 @@ func TestRestoreRevives(t *testing.T) {
 		t.Fatalf("Restore = %v, Err = %v", err, m.Err())
 	}
 }
+
+// TestSnapshotOfWhatWasBrought: keys that came by a snapshot, and those of a load that is under way, are
+// as immutable as any. Seen to fail without the freeze in Restore, and without that in load.commit.
+func TestSnapshotOfWhatWasBrought(t *testing.T) {
+	m := throughSnapshot(t, machineOf(t, "k", "old"))
+	cmds := loadOf(t, "id", machineOf(t, "a", "1", "b", "2"), 1)
+	for _, c := range append([]Command{{Op: OpPut, Key: "k", Value: []byte("new")}}, cmds...) {
+		s := m.Snapshot()
+		var before, after bytes.Buffer
+		_, err := s.WriteTo(&before)
+		apply(t, m, c)
+		if _, again := s.WriteTo(&after); err != nil || again != nil || !bytes.Equal(before.Bytes(), after.Bytes()) {
+			t.Errorf("%v changed a snapshot that was taken before it: %v, %v", c.Op, err, again)
+		}
+	}
+}

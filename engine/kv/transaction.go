@@ -248,8 +248,8 @@ func (t *txn) attempt(ops []byte, refuses func(key []byte) string) (TxnResult, b
 
 // copy is a transaction that goes on from t, and leaves t as it is.
 func (t *txn) copy() *txn {
+	t.tree.freeze()
 	next := *t
-	next.tree = t.tree.Clone()
 	next.stone.held = new([]string)
 	for i := range next.tables {
 		next.tables[i].fork()
@@ -274,7 +274,7 @@ func (r *txnRun) do(o *txnOp) (why string) {
 	if table, act, ok := o.verb.catalog(); ok {
 		return r.doRow(o, table, act)
 	}
-	it, exists := t.tree.Get(o.key)
+	it, exists := t.tree.get(o.key)
 	switch o.verb {
 	case VerbSet:
 		t.put(o.key, o.value, o.flags)
@@ -317,13 +317,13 @@ func (r *txnRun) do(o *txnOp) (why string) {
 	default:
 		return r.check(o, it, exists)
 	}
-	it, _ = t.tree.Get(o.key)
-	r.add(o.key, it, false)
+	it, _ = t.tree.get(o.key)
+	r.add(it, false)
 	return ""
 }
 
 // check does the verbs that look at one key.
-func (r *txnRun) check(o *txnOp, it *item, exists bool) string {
+func (r *txnRun) check(o *txnOp, it item, exists bool) string {
 	t := r.t
 	switch {
 	case o.verb == VerbCheckNotExists && exists:
@@ -344,20 +344,21 @@ func (r *txnRun) check(o *txnOp, it *item, exists bool) string {
 	case o.verb == VerbCheckSession && string(t.holder(o.key)) != string(o.session):
 		return fmt.Sprintf("failed session check for key %q, current session %q != %q", o.key, t.holder(o.key), o.session)
 	}
-	return r.add(o.key, it, o.verb == VerbGet || o.verb == VerbGetOrEmpty)
+	return r.add(it, o.verb == VerbGet || o.verb == VerbGetOrEmpty)
 }
 
-func (r *txnRun) tree(prefix []byte) (why string) {
-	r.t.tree.Root().WalkPrefix(prefix, func(k []byte, it *item) bool {
-		why = r.add(k, it, true)
-		return why != ""
-	})
-	return why
+func (r *txnRun) tree(prefix []byte) string {
+	for it := range r.t.tree.under(prefix) {
+		if why := r.add(it, true); why != "" {
+			return why
+		}
+	}
+	return ""
 }
 
 // add adds a key to the result.
-func (r *txnRun) add(key []byte, it *item, value bool) string {
-	e := r.t.entry(string(key), it)
+func (r *txnRun) add(it item, value bool) string {
+	e := r.t.entry(string(it.key), it)
 	if !value {
 		e.Value = nil
 	}

@@ -1,0 +1,151 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package kv
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"weak"
+)
+
+// mirrored is a tree, and a map that says what it should have: the flags of each key.
+type mirrored struct {
+	tree tree
+	want map[string]uint64
+}
+
+func (m *mirrored) fork() *mirrored {
+	m.tree.freeze()
+	return &mirrored{m.tree, maps.Clone(m.want)}
+}
+
+func (m *mirrored) compare(t *testing.T, prefix string) {
+	t.Helper()
+	var got []string
+	for it := range m.tree.under([]byte(prefix)) {
+		if got = append(got, string(it.key)); it.flags != m.want[string(it.key)] {
+			t.Fatalf("%q has %d, want %d", it.key, it.flags, m.want[string(it.key)])
+		}
+	}
+	want := slices.DeleteFunc(slices.Collect(maps.Keys(m.want)), func(k string) bool { return !strings.HasPrefix(k, prefix) })
+	if slices.Sort(want); !slices.Equal(got, want) {
+		t.Fatalf("under %q are %d keys, want %d, or others", prefix, len(got), len(want))
+	}
+}
+
+// shape checks the invariants below a node whose keys are from low to before high, nil for no end.
+func shape(t *testing.T, n *node, low, high []byte) (depth, nodes int) {
+	if n == nil {
+		return 0, 0
+	}
+	if n.len() == 0 || n.len() > fanout || len(n.bounds) != max(len(n.children)-1, 0) {
+		t.Fatalf("a node has %d items, %d children and %d bounds", len(n.items), len(n.children), len(n.bounds))
+	}
+	for _, p := range n.items {
+		if bytes.Compare(p.key(), low) < 0 || high != nil && bytes.Compare(p.key(), high) >= 0 {
+			t.Fatalf("%q is not between %q and %q", p.key(), low, high)
+		}
+	}
+	bounds := slices.Concat([][]byte{low}, n.bounds, [][]byte{high})
+	for i, c := range n.children {
+		below, more := shape(t, c, bounds[i], bounds[i+1])
+		if i > 0 && below != depth {
+			t.Fatalf("leaves are %d and %d deep", depth, below)
+		}
+		depth, nodes = below, nodes+more
+	}
+	return depth + 1, nodes + 1
+}
+
+// TestTree changes trees that are forks of each other at random. Seen to fail where own
+// copies nothing, and where drop changes the bounds in place.
+func TestTree(t *testing.T) {
+	t.Parallel()
+	deepest := 0
+	for seed := range uint64(4) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		word := func(length int) string {
+			b := make([]byte, length)
+			for i := range b {
+				b[i] = "\x00/a\xff"[r.IntN(4)]
+			}
+			return string(b)
+		}
+		trees := []*mirrored{{want: map[string]uint64{}}, {want: map[string]uint64{}}}
+		for range 100 {
+			m, puts := trees[r.IntN(2)], r.IntN(5)
+			for range r.IntN(150 << seed) {
+				key := word(3 + r.IntN(3+2*int(seed)))
+				flags, had := m.want[key]
+				if it, has := m.tree.get([]byte(key)); has != had || it.flags != flags {
+					t.Fatalf("seed %d: %q is %d, %v; want %d, %v", seed, key, it.flags, has, flags, had)
+				}
+				if r.IntN(3) >= puts {
+					m.tree.delete([]byte(key))
+					delete(m.want, key)
+				} else if m.want[key] = r.Uint64(); m.tree.put(item{key: []byte(key), flags: m.want[key]}) != had {
+					t.Fatalf("seed %d: put does not say whether %q was there", seed, key)
+				}
+			}
+			if r.IntN(4) == 0 {
+				trees = []*mirrored{m, m.fork()}
+			}
+			prefix := word((r.IntN(60) + 5) / 6)
+			m.tree.deletePrefix([]byte(prefix))
+			maps.DeleteFunc(m.want, func(k string, _ uint64) bool { return strings.HasPrefix(k, prefix) })
+			for _, m := range trees {
+				depth, _ := shape(t, m.tree.root, nil, nil)
+				deepest = max(deepest, depth)
+				m.compare(t, word(r.IntN(4)))
+			}
+		}
+	}
+	if deepest < 3 {
+		t.Errorf("no tree had more than %d levels", deepest)
+	}
+}
+
+// TestTreeShrinks: a few keys that are left of many do not keep a node each. Seen to fail without merge.
+func TestTreeShrinks(t *testing.T) {
+	t.Parallel()
+	const keys, every = 20_000, 50
+	var tr tree
+	for i := range keys {
+		tr.put(item{key: fmt.Appendf(nil, "%06d", i)})
+	}
+	for _, i := range rand.New(rand.NewPCG(1, 0)).Perm(keys) {
+		if i%every != 0 {
+			tr.delete(fmt.Appendf(nil, "%06d", i))
+		}
+	}
+	if _, nodes := shape(t, tr.root, nil, nil); nodes > keys/every/4 {
+		t.Errorf("%d keys have %d nodes", keys/every, nodes)
+	}
+}
+
+// TestTreeKeepsNoOldValue: seen to fail where a bound is the key of an item itself.
+func TestTreeKeepsNoOldValue(t *testing.T) {
+	var tr tree
+	var old []weak.Pointer[byte]
+	for i := range 10 * fanout {
+		tr.put(item{key: fmt.Append(nil, i), value: make([]byte, 100)})
+	}
+	for i := range 10 * fanout {
+		it, _ := tr.get(fmt.Append(nil, i))
+		old = append(old, weak.Make(&it.value[0]))
+		tr.freeze()
+		tr.put(item{key: fmt.Append(nil, i)})
+	}
+	runtime.GC()
+	if i := slices.IndexFunc(old, func(p weak.Pointer[byte]) bool { return p.Value() != nil }); i >= 0 {
+		t.Errorf("the old value of key %d is in memory", i)
+	}
+	runtime.KeepAlive(tr)
+}
