@@ -57,6 +57,7 @@ const (
 	connGossip  connKind = 5 // gossip.go; of no partition
 	connAPI     connKind = 6 // passed.go; of no partition
 	connGather  connKind = 7 // gather.go; of no partition
+	connAppend  connKind = 8 // appends.go
 )
 
 // open tells whether any node of the cluster may ask for a connection of the kind, and of whoever has the address: a

@@ -5,6 +5,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"strings"
 	"sync"
@@ -65,12 +66,19 @@ func (b *book) addr(id string) string {
 	return b.addrs[id]
 }
 
-// dial connects to another server of the partition.
+// dial connects to another server of the partition. The error is that of each address that was tried.
 func (p *partition) dial(ctx context.Context, to peer, kind connKind) (net.Conn, error) {
+	var moved error
 	if addr := p.book.addr(to.id); addr != "" && addr != to.addr {
-		if conn, err := p.mux.dial(ctx, peer{to.id, addr}, route{kind, p.name}); err == nil {
+		conn, err := p.mux.dial(ctx, peer{to.id, addr}, route{kind, p.name})
+		if err == nil {
 			return conn, nil
 		}
+		moved = err
 	}
-	return p.mux.dial(ctx, to, route{kind, p.name})
+	conn, err := p.mux.dial(ctx, to, route{kind, p.name})
+	if err != nil && moved != nil {
+		err = fmt.Errorf("%w; %w", moved, err)
+	}
+	return conn, err
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"sync"
 	"time"
 
@@ -25,17 +26,19 @@ var errStalledNode = errors.New("every disk of this node's log hangs: it does no
 //     raft cannot take note of, since it would have to write the term first;
 //   - requests that would elect this node while its disks hang;
 //   - the ID that a call is for, which its connection has to name;
-//   - heartbeats, which pass raft's main loop (heartbeat.go).
+//   - heartbeats, which pass raft's main loop (heartbeat.go);
+//   - appends, which have connections of their own (appends.go).
 //
 // Goroutines: admit, and one per request that may change raft's term. They
 // end with Close.
 type transport struct {
 	*raft.NetworkTransport
 	surroundings
-	began time.Time
-	acks  memory // of the other servers
+	began   time.Time
+	acks    memory // of the other servers
+	appends *appendConns
 
-	requests chan raft.RPC // admit, hand → raft; unbuffered; never closed
+	requests chan raft.RPC // admit, hand, deliver → raft; unbuffered; never closed
 	ctx      context.Context
 	cancel   context.CancelFunc // called by Close
 	wg       sync.WaitGroup
@@ -50,7 +53,7 @@ type transport struct {
 }
 
 // surroundings are what a transport asks and tells its partition. Nothing of it
-// waits for anything, but for ahead.
+// waits for anything, but for ahead and dial.
 type surroundings struct {
 	lease     *lease
 	leaseTime time.Duration
@@ -61,6 +64,8 @@ type surroundings struct {
 	promise   *promise        // nil: it has promised nothing
 	last      func() position // where raft's log ends
 	ahead     *ahead          // the leader's log, which raft is ahead of; nil: it is not
+	// dial connects to another server; nil: appends go by raft's protocol.
+	dial func(context.Context, peer, connKind) (net.Conn, error)
 }
 
 // heardLeader is the leader of the newest term that anybody claimed to lead.
@@ -71,7 +76,7 @@ type heardLeader struct {
 
 func newTransport(t *raft.NetworkTransport, s surroundings) *transport {
 	tr := &transport{
-		NetworkTransport: t, surroundings: s, began: time.Now(),
+		NetworkTransport: t, surroundings: s, began: time.Now(), appends: newAppendConns(),
 		requests: make(chan raft.RPC), calm: semaphore.NewWeighted(everybody),
 	}
 	tr.ctx, tr.cancel = context.WithCancel(context.Background())
@@ -179,7 +184,7 @@ func (t *transport) Consumer() <-chan raft.RPC { return t.requests }
 // request that raft sends to a follower, heartbeats included, comes this way.
 func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	sent := time.Now()
-	err := t.NetworkTransport.AppendEntries(id, target(id, addr), args, resp)
+	err := t.send(id, addr, args, resp)
 	if err == nil && resp.Success {
 		t.acks.acked(id, args)
 		last := args.PrevLogEntry + uint64(len(args.Entries))
@@ -254,6 +259,7 @@ func (t *transport) mayVote(term uint64, last position) error {
 func (t *transport) Close() error {
 	err := t.NetworkTransport.Close()
 	t.cancel()
+	t.appends.all.close()
 	if t.ahead != nil {
 		t.ahead.held.end()
 	}
