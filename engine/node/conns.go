@@ -7,6 +7,8 @@ import (
 	"context"
 	"net"
 	"sync"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/socket"
 )
 
 // connSet holds listeners and open connections, so that all can be closed.
@@ -30,7 +32,7 @@ func (s *connSet) add(conn net.Conn) (*trackedConn, bool) {
 	if s.mu.conns == nil {
 		s.mu.conns = make(map[*trackedConn]struct{})
 	}
-	t := &trackedConn{Conn: conn, set: s}
+	t := &trackedConn{Conn: socket.Quiet(conn), set: s}
 	s.mu.conns[t] = struct{}{}
 	return t, true
 }
