@@ -48,13 +48,32 @@ func Truncate(f File, size int64) error {
 // FillZero writes zeros up to size and makes them durable, so that no later
 // write below size has to allocate a block or commit metadata.
 func FillZero(f File, size int64) error {
-	zeros := make([]byte, 1<<20)
-	for at := int64(0); at < size; at += int64(len(zeros)) {
-		if _, err := f.WriteAt(zeros[:min(int64(len(zeros)), size-at)], at); err != nil {
+	if err := WriteZeros(f, 0, size); err != nil {
+		return err
+	}
+	return f.SyncData()
+}
+
+// zeros is never written to.
+var zeros [1 << 20]byte
+
+// folioBytes is how many zeros the operating system gets at a time. Linux may keep what one write
+// brought as one unit of its page cache, and then looks at every block of the unit whenever a few
+// bytes in it are written or synced.
+const folioBytes = 16 << 10
+
+// WriteZeros writes zeros over [from, to), for short writes to replace later. It syncs nothing.
+func WriteZeros(f File, from, to int64) error {
+	piece := int64(len(zeros))
+	if _, cached := f.(osFile); cached {
+		piece = folioBytes
+	}
+	for at := from; at < to; at += piece {
+		if _, err := f.WriteAt(zeros[:min(piece, to-at)], at); err != nil {
 			return err
 		}
 	}
-	return f.SyncData()
+	return nil
 }
 
 // Rewrite writes back what reading [from, to) of a file gives, and makes it durable. After a failed

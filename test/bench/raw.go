@@ -80,7 +80,7 @@ func appendLoop(ctx context.Context, dir string, size int, duration time.Duratio
 		return result, fmt.Errorf("fallocate: %w", err)
 	}
 	if zeroed {
-		zeros := make([]byte, 1<<20)
+		zeros := make([]byte, 16<<10) // as the log has them: see vfs.WriteZeros
 		for at := int64(0); at < rawFile; at += int64(len(zeros)) {
 			if _, err := f.WriteAt(zeros, at); err != nil {
 				return result, err

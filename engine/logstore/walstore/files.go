@@ -94,7 +94,7 @@ func (f *files) fill(file vfs.File, size int64) error {
 		return err
 	}
 	if size <= firstSegmentSize {
-		if _, err := writeZeros(file, 0, size); err != nil {
+		if err := vfs.WriteZeros(file, 0, size); err != nil {
 			return err
 		}
 	}
@@ -129,22 +129,6 @@ type segmentFile struct{ vfs.File }
 
 // Sync implements types.WritableFile. The name is durable since Create.
 func (s segmentFile) Sync() error { return s.SyncData() }
-
-// zeros is never written to.
-var zeros [1 << 20]byte
-
-// writeZeros writes zeros over [from, to) and returns how many it wrote.
-func writeZeros(w vfs.File, from, to int64) (int64, error) {
-	done := int64(0)
-	for from+done < to {
-		n, err := w.WriteAt(zeros[:min(to-from-done, int64(len(zeros)))], from+done)
-		done += int64(n)
-		if err != nil {
-			return done, err
-		}
-	}
-	return done, nil
-}
 
 // removeIfExists removes a file that may not be there.
 func removeIfExists(fsys vfs.FS, path string) error {

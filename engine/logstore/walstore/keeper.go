@@ -247,7 +247,7 @@ func (k *keeper) makeSpare() (ok bool, err error) {
 	}
 	for off := int64(0); off < k.size; off += fillChunk {
 		start := time.Now()
-		if _, err := writeZeros(f, off, min(off+fillChunk, k.size)); err != nil {
+		if err := vfs.WriteZeros(f, off, min(off+fillChunk, k.size)); err != nil {
 			return false, err
 		}
 		if err := f.SyncData(); err != nil {

@@ -179,11 +179,10 @@ func clearFrom(file vfs.File, from, size int64) (cleared int64, err error) {
 			return cleared, nil
 		}
 		if !allZero(buf[:n]) {
-			w, err := writeZeros(file, from, from+int64(n))
-			cleared += w
-			if err != nil {
+			if err := vfs.WriteZeros(file, from, from+int64(n)); err != nil {
 				return cleared, err
 			}
+			cleared += int64(n)
 		}
 		from += int64(n)
 	}
