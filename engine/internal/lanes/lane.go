@@ -150,7 +150,8 @@ func (l *lane) Close() error {
 	l.mu.room.Signal()
 	l.mu.Unlock()
 	l.kick()
-	return l.trunk.close(l)
+	l.trunk.close(l)
+	return nil
 }
 
 // LocalAddr implements net.Conn.

@@ -249,3 +249,23 @@ func FuzzFrames(f *testing.F) {
 		}
 	})
 }
+
+// TestLastLane: many take turns with the one lane that there may be. The other end hears of the end of each before the
+// next one begins, or it would end the connection, with all requests on it.
+func TestLastLane(t *testing.T) {
+	trunk, _, end := pair(1, func(net.Conn) {})
+	defer end()
+	var wg sync.WaitGroup
+	for range 8 {
+		wg.Go(func() {
+			for range 50_000 {
+				if c, err := trunk.Open(); err == nil {
+					_, _ = c.Write([]byte{1})
+					_ = c.Close()
+				}
+			}
+		})
+	}
+	wg.Wait()
+	open(t, trunk)
+}

@@ -175,11 +175,11 @@ func (t *Trunk) remove(number uint32) *lane {
 	return l
 }
 
-// put has a piece of a lane written; an empty one ends it.
+// put has a piece of a lane written.
 func (t *Trunk) put(l *lane, piece []byte) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for len(t.mu.out) > outBytes && t.mu.err == nil && len(piece) > 0 {
+	for len(t.mu.out) > outBytes && t.mu.err == nil {
 		if err := l.late(); err != nil {
 			return err
 		}
@@ -189,11 +189,20 @@ func (t *Trunk) put(l *lane, piece []byte) error {
 		return t.mu.err
 	}
 	if l.number == 0 { // here, so that lanes begin in the order of their numbers
+		if err := l.late(); err != nil { // closed since Write looked: it has given its place back
+			return err
+		}
 		t.mu.last++
 		t.mu.unsent--
 		l.number = t.mu.last
 		t.mu.lanes[l.number] = l
 	}
+	t.frameLocked(l, piece)
+	return nil
+}
+
+// frameLocked has a frame written; an empty one ends its lane.
+func (t *Trunk) frameLocked(l *lane, piece []byte) {
 	if t.mu.out == nil {
 		t.mu.out, t.mu.spare = t.mu.spare, nil
 	}
@@ -201,7 +210,6 @@ func (t *Trunk) put(l *lane, piece []byte) error {
 	t.mu.out = binary.LittleEndian.AppendUint32(t.mu.out, uint32(len(piece)))
 	t.mu.out = append(t.mu.out, piece...)
 	t.kick()
-	return nil
 }
 
 func (t *Trunk) kick() {
@@ -266,17 +274,17 @@ func (t *Trunk) failLocked(err error) {
 }
 
 // close ends a lane, and tells the other end where that has not ended it.
-func (t *Trunk) close(l *lane) error {
+func (t *Trunk) close(l *lane) {
 	t.mu.Lock()
-	number := l.number
-	if number == 0 { // opened, and never written to
+	defer t.mu.Unlock()
+	t.mu.room.Broadcast() // who writes to it may wait
+	switch {
+	case l.number == 0: // opened, and never written to
 		t.mu.unsent--
 		t.kick()
+	case t.mu.lanes[l.number] != nil:
+		// Both under one lock: the other end has to hear of it before another lane takes the place.
+		delete(t.mu.lanes, l.number)
+		t.frameLocked(l, nil)
 	}
-	t.mu.room.Broadcast() // who writes to it may wait
-	t.mu.Unlock()
-	if number == 0 || t.remove(number) == nil {
-		return nil
-	}
-	return t.put(l, nil)
 }
