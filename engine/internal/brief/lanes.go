@@ -4,10 +4,12 @@
 package brief
 
 import (
+	"bufio"
 	"bytes"
 	"net"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -41,12 +43,27 @@ type trunk struct {
 	}
 }
 
-var asksForLanes = []byte("\r\nUpgrade: " + lanes.Protocol + "\r\n")
+// asksForLanes tells whether a head is the question for lanes, and has passed no proxy.
+func asksForLanes(head []byte) bool {
+	if !bytes.Contains(head, []byte(lanes.Protocol)) {
+		return false
+	}
+	r, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(head)))
+	if err != nil || r.Method != http.MethodGet || r.ContentLength != 0 {
+		return false
+	}
+	for name := range r.Header {
+		if name == "Via" || name == "Forwarded" || name == "X-Real-Ip" || strings.HasPrefix(name, "X-Forwarded-") {
+			return false
+		}
+	}
+	return r.Header.Get("Upgrade") == lanes.Protocol && r.Header.Get("Connection") == lanes.Connection
+}
 
 // carry serves the lanes of a client that has asked for them in a head, until the
 // connection ends; false where it has not, or there is no room for more.
 func (c *Conn) carry(head []byte, l *listener) bool {
-	if c.over != nil || !bytes.Contains(head, asksForLanes) || !bytes.HasPrefix(head, []byte(http.MethodGet)) {
+	if c.over != nil || !asksForLanes(head) {
 		return false
 	}
 	if c.server.promised.Add(lanesEach) > lanesMost {

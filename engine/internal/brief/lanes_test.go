@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lanes"
 )
 
-const askForLanes = "GET /brief HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: holdfast-lanes\r\n\r\n"
+const askForLanes = "GET /brief HTTP/1.1\r\nHost: a\r\nConnection: Upgrade, Holdfast-Lanes\r\nUpgrade: holdfast-lanes\r\n\r\n"
 
 // share has a connection carry lanes, and returns what opens one. It ends with the test.
 func share(t *testing.T, ln *pipes) func() *client {
@@ -167,6 +167,25 @@ func TestRoomForLanes(t *testing.T) {
 			t.Errorf("there is room again: %s", got)
 		}
 	})
+}
+
+// TestNoLanesThroughAProxy: a proxy that passes upgrades on goes on seeing every request, to add a token or refuse it.
+func TestNoLanesThroughAProxy(t *testing.T) {
+	for name, change := range map[string][2]string{
+		"it writes Connection anew": {lanes.Connection, "Upgrade"},
+		"it names the client":       {"Host: a", "Host: a\r\nx-forwarded-for: 192.0.2.1"},
+		"it names itself":           {"Host: a", "Host: a\r\nVia: 1.1 proxy"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			_, ln := start(t, http.HandlerFunc(echo))
+			c := ln.dial()
+			defer func() { _ = c.Close() }()
+			c.send(t, strings.Replace(askForLanes, change[0], change[1], 1))
+			if line, err := c.r.ReadString('\n'); line != "HTTP/1.1 200 OK\r\n" {
+				t.Errorf("%s: %q, %v", name, line, err)
+			}
+		})
+	}
 }
 
 // TestUnusedLanes: a client that vanished is forgotten, as one with a connection for each request is.

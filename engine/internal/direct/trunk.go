@@ -61,7 +61,7 @@ func ask(like *http.Request) *http.Request {
 	req := like.Clone(context.Background())
 	req.Method, req.Body, req.GetBody, req.ContentLength = http.MethodGet, nil, nil, 0
 	req.URL.Path, req.URL.RawPath, req.URL.RawQuery = "/v1/status/leader", "", ""
-	req.Header.Set("Connection", "Upgrade")
+	req.Header.Set("Connection", lanes.Connection)
 	req.Header.Set("Upgrade", lanes.Protocol)
 	return req
 }

@@ -22,13 +22,18 @@
 // such as yamux have it, and send each piece by itself.
 //
 // How two ends agree on a trunk is told by HTTP: the client asks for any path
-// with "Connection: Upgrade" and "Upgrade: holdfast-lanes", and a server that has
-// room for it answers 101 with the number of lanes in the header Holdfast-Lanes.
+// with "Connection: Upgrade, Holdfast-Lanes" and "Upgrade: holdfast-lanes", and a server
+// that has room for it answers 101 with the number of lanes in the header Holdfast-Lanes.
+//
+// There is no trunk through a proxy: it would neither see nor change the requests on it.
+// A proxy shows by writing Connection anew, as HTTP has it do, or by naming itself.
 package lanes
 
 // What the two ends say to each other before there is a trunk.
 const (
 	Protocol = "holdfast-lanes"
+	// Connection is the value of that header in the question.
+	Connection = "Upgrade, " + RoomHeader
 	// RoomHeader has how many lanes may be open at once.
 	RoomHeader = "Holdfast-Lanes"
 )
