@@ -115,7 +115,8 @@ type Config struct {
 	// MaxSyncDefault is storage.max_sync_duration while the cluster does not set
 	// it (HOLDFAST_ENGINE_MAX_SYNC_DURATION_DEFAULT); 0: 20 s, or 40 s with failover.
 	MaxSyncDefault time.Duration
-	// OpenTimeout is how long the disks may take to answer at start: 40 s.
+	// OpenTimeout is how long the disks may take to answer at start: 40 s. Reading
+	// snapshots and logs may take a second more for each 10 MiB of them.
 	OpenTimeout time.Duration
 
 	// Logger is required to be useful; nothing is logged without one.

@@ -99,10 +99,9 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		crowd: newCrowd(cfg.Logger),
 	}
 	n.farewell.until, n.farewell.end = context.WithCancel(context.Background())
-	bound, cancel := context.WithTimeout(ctx, cfg.OpenTimeout)
-	defer cancel()
+	clock := newOpening(cfg.OpenTimeout)
 	started := make(chan error, 1) // one result, whether somebody waits or not
-	go func() { started <- n.start(bound) }()
+	go func() { started <- n.start(ctx, clock) }()
 	select {
 	case err := <-started:
 		if err != nil {
@@ -119,9 +118,9 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 			n.sockets.close()
 		}
 		return nil, n.Wait()
-	case <-time.After(cfg.OpenTimeout + openGrace):
+	case <-clock.over.C:
 		n.sockets.close() // the process may be held, and they with it
-		return nil, fmt.Errorf("%w: the node did not start within %v: one of the disks of %s does not answer", failover.ErrHung, cfg.OpenTimeout, n.cfg.paths())
+		return nil, fmt.Errorf("%w: the node did not start within %v: one of the disks of %s does not answer", failover.ErrHung, (time.Since(n.started) - openGrace).Round(time.Second), n.cfg.paths())
 	}
 }
 
@@ -133,11 +132,7 @@ func (n *Node) abandonStart(ctx context.Context) {
 	_ = n.Shutdown(ctx)
 }
 
-// openGrace is how much longer than its bound a start that does not heed the
-// bound may take: the opening of a file waits for the disk, and nothing else.
-const openGrace = time.Second
-
-func (n *Node) start(ctx context.Context) error {
+func (n *Node) start(ctx context.Context, clock *opening) error {
 	cfg := &n.cfg
 	// What fails for reasons outside comes first: until all stores and ports
 	// are ours, nothing is written.
@@ -166,7 +161,7 @@ func (n *Node) start(ctx context.Context) error {
 		return err
 	}
 	n.httpAddr, n.httpsAddr = addresses(web)
-	if err := n.openPartitions(ctx); err != nil {
+	if err := n.openPartitions(ctx, clock); err != nil {
 		return err
 	}
 	if err := n.openServices(); err != nil {
@@ -219,17 +214,16 @@ func (n *Node) newHTTP(secured bool) *http.Server {
 }
 
 // openPartitions opens the sides and every store's partition.
-func (n *Node) openPartitions(ctx context.Context) error {
+func (n *Node) openPartitions(ctx context.Context, clock *opening) error {
 	l := limitsOf(n.stores[0].id.Settings, n.cfg.defaults())
 	n.limits.Store(&l)
 	n.cache = newSettingsCache(n.stores, n.log)
 	n.access = newAccess(n, n.stores[0].id.Settings)
-	n.openSides(ctx)
+	bound, cancel := clock.bound(ctx)
+	defer cancel()
+	n.openSides(bound)
 	for i, st := range n.stores {
-		if err := ctx.Err(); err != nil {
-			return fmt.Errorf("%w: opening the store %s: %w", failover.ErrHung, st.cfg.Path, err)
-		}
-		p, err := n.openPartition(ctx, i)
+		p, err := n.openPartition(ctx, clock, i)
 		if err != nil {
 			return err
 		}

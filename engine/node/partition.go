@@ -132,8 +132,13 @@ type partition struct {
 
 // openPartition opens the log of the i-th store's partition and starts its
 // raft group.
-func (n *Node) openPartition(ctx context.Context, i int) (*partition, error) {
+func (n *Node) openPartition(ctx context.Context, clock *opening, i int) (*partition, error) {
 	cfg, st, name := &n.cfg, n.stores[i], PartitionName(i)
+	bound, cancel := clock.bound(ctx)
+	defer cancel()
+	if err := bound.Err(); err != nil {
+		return nil, fmt.Errorf("%w: opening the store %s: %w", failover.ErrHung, st.cfg.Path, err)
+	}
 	p := &partition{
 		name: name, node: cfg.Node, heard: make(chan struct{}, 1), begun: make(chan struct{}), dir: filepath.Join(st.cfg.Path, "raft", name), log: cfg.Logger.With("partition", name),
 		stats: newStats(telemetry.Process(), name, st.id.StoreID, &n.writes), started: time.Now(), mux: n.mux, onFail: n.fail,
@@ -165,14 +170,16 @@ func (n *Node) openPartition(ctx context.Context, i int) (*partition, error) {
 		p.cancel()
 		return nil, err
 	}
-	logs, err := n.openLog(ctx, i, p)
+	logs, err := n.openLog(bound, i, p)
 	if errors.Is(err, types.ErrCorrupt) {
 		err = fmt.Errorf("%w: %w", ErrLogDamaged, err)
 	}
 	if err == nil {
 		p.logs = logs
-		if err = p.start(st, cfg); err != nil {
-			err = errors.Join(err, logs.Close(ctx))
+		if err = clock.reading(p.dir, func() error { return p.start(st, cfg) }); err != nil {
+			closing, cancel := clock.bound(ctx)
+			defer cancel()
+			err = errors.Join(err, logs.Close(closing))
 		}
 	}
 	if err != nil {
