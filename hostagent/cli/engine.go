@@ -135,7 +135,9 @@ func runEngine(ctx context.Context, env *Env, owner func(secret string) bool, lo
 	for _, w := range c.Warnings {
 		log.Warn(w)
 	}
-	tuneMemory(env)
+	pacing, endPacing := context.WithCancel(ctx)
+	defer endPacing()
+	go paceCollector(pacing, env)
 	// From here on a signal is an orderly end, also while stores are opened.
 	signals := make(chan os.Signal, 4) // from the runtime; more than that in a moment are the same wish
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)

@@ -3,15 +3,47 @@
 
 package cli
 
-import "runtime/debug"
+import (
+	"context"
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
+)
 
-// engineGCPercent trades memory for throughput: an engine's live heap is its
-// keys, and every write makes garbage of some kilobytes beside them.
-const engineGCPercent = 300
+// An engine's live heap is its keys, and every write makes garbage beside them. While
+// they are few, memory is traded for throughput. Gigabytes of them must not grow
+// fourfold before the collector runs: the machine would end the engine first.
+const (
+	mostGCPercent  = 300
+	leastGCPercent = 50
+	// garbageBytes is what may pile up between those two.
+	garbageBytes = 512 << 20
+)
 
-// tuneMemory sets the garbage collector's pace unless somebody did.
-func tuneMemory(env *Env) {
-	if env.Getenv("GOGC") == "" && env.Getenv("GOMEMLIMIT") == "" {
-		debug.SetGCPercent(engineGCPercent)
+// gcPercent is by how much a heap with so many live bytes may grow.
+func gcPercent(live uint64) int {
+	const step = 25 // each change stops the program for a moment
+	return int(min(max(100*garbageBytes/max(live, 1)/step*step, leastGCPercent), mostGCPercent))
+}
+
+// paceCollector keeps the garbage collector's pace in line with the heap until ctx ends, unless somebody has set it.
+func paceCollector(ctx context.Context, env *Env) {
+	if env.Getenv("GOGC") != "" || env.Getenv("GOMEMLIMIT") != "" {
+		return
+	}
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	for set := 0; ; {
+		metrics.Read(live)
+		if percent := gcPercent(live[0].Value.Uint64()); percent != set {
+			debug.SetGCPercent(percent)
+			set = percent
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
 	}
 }
