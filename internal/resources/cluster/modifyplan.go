@@ -130,7 +130,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if !was.SecretsVersion.Equal(m.SecretsVersion) || !reflect.DeepEqual(machinery(old), machinery(want)) {
 		told = r.onMachines(ctx, want, specs, req.Config, cloud)
 	}
-	for _, p := range slices.Concat(plan.Notices(oldIn, wantIn, knownOf(now), specs), repairs, told) {
+	for _, p := range slices.Concat(plan.Notices(oldIn, wantIn, knownOf(now), specs), repairs, told, r.slowSides(ctx, want)) {
 		resp.Diagnostics.Append(diags.Warning(p))
 	}
 	m.Location = types.StringValue(want.Location.String())
@@ -181,6 +181,18 @@ func (r *Resource) repairs(ctx context.Context, old, want spec.Cluster) (notices
 		return nil, []problem.Error{*p}
 	}
 	return plan.RepairNotice(old, want, nodes), nil
+}
+
+// slowSides compares the disks, where the configuration has both take every write.
+func (r *Resource) slowSides(ctx context.Context, want spec.Cluster) []problem.Error {
+	if !plan.BothAtOnce(want) {
+		return nil
+	}
+	p, err := r.env.Open(want.Location)
+	if err != nil {
+		return nil // an apply says so
+	}
+	return plan.SlowSides(want, observe.Agents(ctx, p, want.Names()))
 }
 
 // onMachines is what agents say that they would do for a configuration that means

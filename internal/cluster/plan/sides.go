@@ -1,0 +1,50 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package plan
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+)
+
+// asFast is how much of a data disk's rates a side disk has that counts as its equal: agents
+// measure for a moment, and two disks of one kind differ then.
+const asFast = 2.0 / 3
+
+// BothAtOnce tells whether every write is to go to data disk and side disk.
+func BothAtOnce(want spec.Cluster) bool {
+	d, err := time.ParseDuration(want.Settings[spec.SettingHedge])
+	return err == nil && d == 0
+}
+
+// SlowSides warns of side disks that are to take every write, and that their agents have measured
+// to be slower than a data disk.
+func SlowSides(want spec.Cluster, nodes observe.Nodes) []problem.Error {
+	if !BothAtOnce(want) {
+		return nil
+	}
+	var lines []string
+	for _, name := range want.Names() {
+		rates := nodes[name].Status.Rates
+		if rates == nil {
+			continue
+		}
+		for _, data := range rates.Data {
+			if side := rates.Side; side.IOPS < asFast*data.IOPS || side.BandwidthBytes < asFast*data.BandwidthBytes {
+				lines = append(lines, fmt.Sprintf("node %s: the side disk takes %.0f writes and %.0f MB a second, the data disk at %s %.0f and %.0f MB",
+					name, side.IOPS, side.BandwidthBytes/1e6, data.Path, data.IOPS, data.BandwidthBytes/1e6))
+			}
+		}
+	}
+	if len(lines) == 0 {
+		return nil
+	}
+	return []problem.Error{{Field: "settings", What: "Side disks are too slow to hide a stall", Why: strings.Join(lines, "\n"),
+		Next: "With " + spec.SettingHedge + ` at "0s" they take every write, and may be behind when a data disk hangs. Use side disks as fast as the data disks, or set it to "auto".`}}
+}
