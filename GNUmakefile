@@ -132,6 +132,10 @@ bench: build deps ## throughput and latency beside the bare disk (PEERS=1: besid
 bench-stall: build deps ## as root: what clients see while disks hang (PEERS=1: of etcd too; SCENARIO=all, SHORT=1, BENCH_ARGS=…)
 	@cd test/bench && $(GO) run . -holdfast $(BIN)/holdfast -scenario $(or $(SCENARIO),all) $(if $(SHORT),-short) $(if $(PEERS),-peers) $(BENCH_ARGS)
 
+.PHONY: bench-growth
+bench-growth: build deps ## one node with ten million keys, 5 GB of values, 1,000 connections and a full log, each beside a tenth (GROWTH=all, BENCH_ARGS=…)
+	@cd test/bench && $(GO) run . -holdfast $(BIN)/holdfast -growth $(or $(GROWTH),all) $(BENCH_ARGS)
+
 .PHONY: bench-snapshots
 bench-snapshots: build ## how long it takes to save and to restore a million keys, and what clients see of it (BENCH_ARGS=…)
 	@$(GO) run ./test/snapshots -holdfast $(BIN)/holdfast $(BENCH_ARGS)

@@ -72,7 +72,7 @@ func TestReport(t *testing.T) {
 		for _, k := range r.kinds {
 			for factor, name := range []string{ours, peers} {
 				f := time.Duration(factor + 1)
-				c := cell{Round: i + 1, System: name, Operation: k.Operation, Consistency: k.Consistency, Clients: k.Clients, NodeCPU: f * 100 * time.Microsecond}
+				c := cell{Round: i + 1, System: name, Operation: k.Operation, Consistency: k.Consistency, Clients: k.Clients, NodeCPU: f * 100 * time.Microsecond, WakeUps: 3 * float64(f)}
 				c.Throughput = float64(i+1) * 1000 / float64(f)
 				c.P50, c.P99, c.P999, c.Max = f*n*time.Millisecond/4, f*n*time.Millisecond, f*n*10*time.Millisecond, f*n*time.Second
 				if name == peers && i == 1 {
@@ -100,7 +100,7 @@ func TestReport(t *testing.T) {
 		t.Errorf("the report is not that of %s (UPDATE_GOLDEN=1 rewrites it):\n%s", golden, b.String())
 	}
 	b.Reset()
-	if err := r.writeJSON(&b); err != nil || !strings.Contains(b.String(), `"ops_per_second": 2000`) {
+	if err := writeJSON(&b, r); err != nil || !strings.Contains(b.String(), `"ops_per_second": 2000`) {
 		t.Errorf("JSON: %v\n%s", err, b.String())
 	}
 }
@@ -138,17 +138,22 @@ func TestProcesses(t *testing.T) {
 		s.processes = append(s.processes, p)
 	}
 	start("exec sleep 60")
-	if _, err := s.cpu(); err != nil {
-		t.Errorf("processor time: %v", err)
+	if _, err := s.usage(); err != nil {
+		t.Errorf("what it used: %v", err)
+	}
+	var own usage
+	if err := own.add("/proc/self"); err != nil || own.peak < 1<<20 || own.sleeps == 0 {
+		t.Errorf("this process used %+v: %v", own, err)
 	}
 	start("echo some last words; exit 3")
 	<-s.processes[1].done
 	if err := s.check(); err == nil || !strings.Contains(err.Error(), "n2") || !strings.Contains(err.Error(), "some last words") {
 		t.Errorf("a node that ended: %v", err)
 	}
+	first := s.processes[0]
 	s.stop()
 	select {
-	case <-s.processes[0].done:
+	case <-first.done:
 	default:
 		t.Error("stop left a process running")
 	}

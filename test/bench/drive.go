@@ -174,9 +174,12 @@ func (out *outcome) hang(ctx context.Context, s scenario, sys *system, thawer *s
 		}
 		victim := leader
 		if s.victim == "follower" {
-			victim = (leader + 1) % nodes
+			victim = (leader + 1) % len(sys.disks)
 		}
-		disks := []string{sys.disks[victim]}
+		disks, whose := []string{sys.disks[victim]}, nodeName(victim)
+		if s.victim == "cluster" {
+			disks, whose = sys.disks, "every node"
+		}
 		if s.both && len(sys.sides) > 0 {
 			disks = append(disks, sys.sides[victim])
 		}
@@ -184,7 +187,7 @@ func (out *outcome) hang(ctx context.Context, s scenario, sys *system, thawer *s
 		if err != nil {
 			return err
 		}
-		one.Node, one.Role = nodeName(victim), s.victim
+		one.Node, one.Role = whose, s.victim
 		if one.Leader, err = sys.leaderName(ctx); err != nil {
 			one.Leader = "none"
 		}

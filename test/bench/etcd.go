@@ -23,7 +23,7 @@ const etcdClient, etcdPeer = 2379, 2380
 func etcdSystem(o options) *system {
 	s := &system{name: "etcd", ports: []int{etcdClient, etcdPeer}}
 	var cluster []string
-	for i := range nodes {
+	for i := range o.nodes {
 		host := address(o, peersFirst+i)
 		s.addresses = append(s.addresses, host)
 		s.endpoints = append(s.endpoints, "http://"+net.JoinHostPort(host, strconv.Itoa(etcdClient)))

@@ -55,7 +55,7 @@ func atOnceSystem(o options) *system {
 func engines(o options, name string, first int, failover bool) *system {
 	s := &system{name: name, withSides: failover}
 	var servers []map[string]any
-	for i := range nodes {
+	for i := range o.nodes {
 		servers = append(servers, map[string]any{
 			"name":    nodeName(i),
 			"address": net.JoinHostPort(address(o, first+i), strconv.Itoa(holdfastServer)),

@@ -4,6 +4,7 @@
 // Command bench measures a three-node cluster on this machine, beside the
 // bare disk and, with -peers, beside etcd. With -scenario it measures what
 // clients see while disks hang, beside the same engine without failover and etcd.
+// With -growth it measures one node with a large job, beside a tenth of it.
 //
 // As root each node of each system has an ext4 of its own on a loop device;
 // otherwise each has a directory. All of it lives in a mount and a PID
@@ -20,6 +21,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -29,11 +31,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
 )
 
-// nodes is the size of each cluster.
-const nodes = 3
-
 // options are the command line.
 type options struct {
+	nodes       int // of each cluster
 	holdfast    string
 	peers       bool
 	etcd        string
@@ -52,7 +52,8 @@ type options struct {
 	rounds      int
 	json        bool
 	diskSize    int64
-	scenarios   []scenario // of stalls; none: throughput and latency
+	scenarios   []scenario // of stalls
+	growths     []growth   // with neither: throughput and latency
 	rate        float64
 	clients     int
 }
@@ -112,26 +113,26 @@ func run(ctx context.Context, args []string) error {
 	if os.Getuid() == 0 && !inNamespace() {
 		return enterNamespace(ctx, o, args)
 	}
-	var report interface {
-		writeJSON(w io.Writer) error
-		writeText(w io.Writer) error
-	}
-	if len(o.scenarios) > 0 {
+	var report interface{ writeText(w io.Writer) error }
+	switch {
+	case len(o.scenarios) > 0:
 		report, err = measureStalls(ctx, o)
-	} else {
+	case len(o.growths) > 0:
+		report, err = measureGrowth(ctx, o)
+	default:
 		report, err = measure(ctx, o)
 	}
 	if err != nil {
 		return err
 	}
 	if o.json {
-		return report.writeJSON(os.Stdout)
+		return writeJSON(os.Stdout, report)
 	}
 	return report.writeText(os.Stdout)
 }
 
 func parse(args []string, errOut io.Writer) (options, error) {
-	var o options
+	o := options{nodes: 3}
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.SetOutput(errOut)
 	f.StringVar(&o.holdfast, "holdfast", "../../bin/holdfast", "the engine's `program`")
@@ -152,6 +153,7 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	f.IntVar(&o.rounds, "rounds", 3, "`times` that everything is measured; medians are shown")
 	f.BoolVar(&o.json, "json", false, "print JSON")
 	stalls := f.String("scenario", "", "measure stalls instead: `names` of scenarios with commas, or all; see -list")
+	grows := f.String("growth", "", "measure instead how one node bears more: `names` of keys, values, connections and log with commas, or all")
 	list := f.Bool("list", false, "list the scenarios and do nothing")
 	brief := f.Bool("short", false, "the scenarios' short form, each below a minute for a system")
 	f.Float64Var(&o.rate, "rate", 200, "the scenarios' `writes` per second of all clients")
@@ -173,6 +175,9 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	if o.scenarios, err = chosen(*stalls, *brief); err != nil {
 		return o, err
 	}
+	if o.growths, err = chosenGrowths(*grows); err != nil {
+		return o, err
+	}
 	if o.writers, err = numbers("-writers", *writers); err != nil {
 		return o, err
 	}
@@ -182,6 +187,8 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	switch {
 	case o.target != "all" && o.target != "leader":
 		return o, fmt.Errorf("-target %s: write all or leader", o.target)
+	case len(o.growths) > 0 && (o.peers || len(o.scenarios) > 0):
+		return o, errors.New("-growth measures one node alone: leave out -peers and -scenario")
 	case o.rounds < 1:
 		return o, fmt.Errorf("-rounds %d: write 1 or more", o.rounds)
 	case o.duration <= 0 || o.warmup < 0:
@@ -194,6 +201,28 @@ func parse(args []string, errOut io.Writer) (options, error) {
 		return o, errors.New("nothing to measure: -writers and -readers are empty")
 	}
 	return o, nil
+}
+
+// choose returns what the value of a flag names: nothing, all, or some with commas between them.
+func choose[T any](option, list string, all []T, name func(T) string) (some []T, err error) {
+	switch list {
+	case "":
+		return nil, nil
+	case "all":
+		return all, nil
+	}
+	var names []string
+	for _, one := range all {
+		names = append(names, name(one))
+	}
+	for word := range strings.SplitSeq(list, ",") {
+		i := slices.Index(names, strings.TrimSpace(word))
+		if i < 0 {
+			return nil, fmt.Errorf("%s: %q is none of all, %s", option, word, strings.Join(names, ", "))
+		}
+		some = append(some, all[i])
+	}
+	return some, nil
 }
 
 func numbers(name, list string) ([]int, error) {

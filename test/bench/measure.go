@@ -23,6 +23,8 @@ type cell struct {
 	// Processor time per operation of all nodes and of the load generator.
 	NodeCPU time.Duration `json:"node_cpu_per_op_ns"`
 	LoadCPU time.Duration `json:"load_cpu_per_op_ns"`
+	// WakeUps are those of the threads of all nodes, per operation.
+	WakeUps float64 `json:"wake_ups_per_op"`
 }
 
 // kind is what cells of several rounds and systems are compared by.

@@ -16,7 +16,8 @@ type outcome struct {
 	Scenario string       `json:"scenario"`
 	System   string       `json:"system"`
 	All      pace.Summary `json:"all"`
-	During   pace.Summary `json:"during"` // of what some part of lay in a stall
+	During   pace.Summary `json:"during"`  // of what some part of lay in a stall
+	Healthy  pace.Summary `json:"healthy"` // of the rest
 	Unsent   int          `json:"unsent"`
 	First    string       `json:"first_error,omitempty"`
 	// WorstAt is when the write of the worst latency was due, since the load began.
@@ -58,6 +59,8 @@ type stallResult struct {
 	ended  time.Time
 }
 
+func (s stallResult) meets(op pace.Op) bool { return op.Due.Before(s.ended) && op.Ended.After(s.began) }
+
 // lost is the number of acknowledged keys that are not on some node as written.
 func (o outcome) lost() (n int) {
 	for _, k := range o.Nodes {
@@ -97,7 +100,7 @@ func (o *outcome) analyse(r load.Result) {
 		s := &o.Stalls[i]
 		var mine []pace.Op
 		for _, op := range ops {
-			if op.Due.Before(s.ended) && op.Ended.After(s.began) {
+			if s.meets(op) {
 				mine = append(mine, op)
 			}
 		}
@@ -107,6 +110,9 @@ func (o *outcome) analyse(r load.Result) {
 		s.Pause = pauseAround(ops, s.began, s.ended, ended)
 	}
 	o.During = pace.Summarize(during)
+	o.Healthy = pace.Summarize(slices.DeleteFunc(slices.Clone(ops), func(op pace.Op) bool {
+		return slices.ContainsFunc(o.Stalls, func(s stallResult) bool { return s.meets(op) })
+	}))
 	o.seconds(ops, began)
 }
 

@@ -59,7 +59,7 @@ func newReport(o options, all []kind) *report {
 	return r
 }
 
-func (r *report) writeJSON(w io.Writer) error {
+func writeJSON(w io.Writer, r any) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
 	return e.Encode(r)
@@ -86,6 +86,7 @@ type summary struct {
 	throughput          float64
 	p50, p99, p999, max time.Duration
 	nodeCPU, loadCPU    time.Duration
+	wakeUps             float64
 	errors              int64
 	lowest, highest     float64 // throughput of a round
 }
@@ -113,6 +114,7 @@ func (r *report) summarize(k kind, system string) (summary, bool) {
 		p999:       median(cells, func(c cell) time.Duration { return c.P999 }),
 		nodeCPU:    median(cells, func(c cell) time.Duration { return c.NodeCPU }),
 		loadCPU:    median(cells, func(c cell) time.Duration { return c.LoadCPU }),
+		wakeUps:    median(cells, func(c cell) float64 { return c.WakeUps }),
 		lowest:     cells[0].Throughput,
 	}
 	for _, c := range cells {
@@ -143,7 +145,7 @@ func (r *report) writeText(w io.Writer) error {
 		r.Setup.ValueSize, short(zeroed), short(allocated), short(together))
 
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "operation\tclients\tsystem\tops/s\t(min to max)\tp50\t÷ append\tp99\tp99.9\tmax\tCPU/op nodes\tload\terrors\t")
+	fmt.Fprintln(t, "operation\tclients\tsystem\tops/s\t(min to max)\tp50\t÷ append\tp99\tp99.9\tmax\tCPU/op nodes\tload\twake-ups/op\terrors\t")
 	for _, k := range r.kinds {
 		name := strings.TrimSpace(k.Operation + " " + k.Consistency)
 		if mine, ok := r.summarize(k, ours); ok {
@@ -190,8 +192,8 @@ func (s summary) line(w io.Writer, name string, clients int, system, byDisk stri
 	if clients > 0 {
 		count = fmt.Sprint(clients)
 	}
-	fmt.Fprintf(w, "%s\t%s\t%s\t%.0f\t(%.0f to %.0f)\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t\n",
-		name, count, system, s.throughput, s.lowest, s.highest, short(s.p50), byDisk, short(s.p99), short(s.p999), short(s.max), short(s.nodeCPU), short(s.loadCPU), s.errors)
+	fmt.Fprintf(w, "%s\t%s\t%s\t%.0f\t(%.0f to %.0f)\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%.1f\t%d\t\n",
+		name, count, system, s.throughput, s.lowest, s.highest, short(s.p50), byDisk, short(s.p99), short(s.p999), short(s.max), short(s.nodeCPU), short(s.loadCPU), s.wakeUps, s.errors)
 }
 
 // theirName says how etcd was asked for the same.
@@ -226,11 +228,12 @@ func (r *report) ratioLine(w io.Writer, k kind) {
 	duration := func(value func(cell) time.Duration) string {
 		return ratio(func(c cell) float64 { return float64(value(c)) })
 	}
-	fmt.Fprintf(w, "\t\tratio\t%s\t\t%s\t\t%s\t%s\t%s\t%s\t%s\t\t\n",
+	fmt.Fprintf(w, "\t\tratio\t%s\t\t%s\t\t%s\t%s\t%s\t%s\t%s\t%s\t\t\n",
 		ratio(func(c cell) float64 { return c.Throughput }),
 		duration(func(c cell) time.Duration { return c.P50 }), duration(func(c cell) time.Duration { return c.P99 }),
 		duration(func(c cell) time.Duration { return c.P999 }), duration(func(c cell) time.Duration { return c.Max }),
-		duration(func(c cell) time.Duration { return c.NodeCPU }), duration(func(c cell) time.Duration { return c.LoadCPU }))
+		duration(func(c cell) time.Duration { return c.NodeCPU }), duration(func(c cell) time.Duration { return c.LoadCPU }),
+		ratio(func(c cell) float64 { return c.WakeUps }))
 }
 
 // short prints a duration with three digits.

@@ -5,8 +5,6 @@ package main
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 )
 
@@ -19,7 +17,7 @@ type scenario struct {
 	stalls []hold
 	after  time.Duration
 	// Of whose disks.
-	victim string // leader | follower, when the stall begins
+	victim string // leader | follower, when the stall begins | cluster
 	both   bool   // the side disk, too
 	// pairs, for the healthy path, and the time of each measurement.
 	pairs  int
@@ -80,11 +78,14 @@ func scenarios(short bool) []scenario {
 	all := []string{ours, disabled, peers}
 	leaders := []string{ours, atOnce, disabled, peers}
 	hang := pick(30*time.Second, 5*time.Second)
+	rest := pick(hang-lead+warmUp, 10*time.Second) // as many writes outside the stall as in it, to compare their tails
 	return []scenario{
 		{name: "leader", title: fmt.Sprintf("the leader's data disk hangs for %v", hang),
-			stalls: every(1, 0, hang), after: 10 * time.Second, victim: "leader", variants: leaders},
+			stalls: every(1, 0, hang), after: rest, victim: "leader", variants: leaders},
 		{name: "follower", title: fmt.Sprintf("a follower's data disk hangs for %v", hang),
 			stalls: every(1, 0, hang), after: 10 * time.Second, victim: "follower", variants: all},
+		{name: "cluster", title: fmt.Sprintf("the data disks of all nodes hang for %v", hang),
+			stalls: every(1, 0, hang), after: rest, victim: "cluster", variants: leaders},
 		{name: "repeat", title: fmt.Sprintf("ten stalls of the leader's data disk, %v each", pick(2*time.Second, time.Second)),
 			stalls: every(10, pick(6*time.Second, 3*time.Second), pick(2*time.Second, time.Second)), after: 5 * time.Second, victim: "leader", variants: []string{ours}},
 		{name: "blinks", title: "the leader's data disk hangs for 200ms every 5s",
@@ -100,24 +101,5 @@ func scenarios(short bool) []scenario {
 
 // chosen are the scenarios that -scenario names, nil without it.
 func chosen(list string, short bool) ([]scenario, error) {
-	if list == "" {
-		return nil, nil
-	}
-	all := scenarios(short)
-	var names []string
-	for _, s := range all {
-		names = append(names, s.name)
-	}
-	if list == "all" {
-		return all, nil
-	}
-	var out []scenario
-	for word := range strings.SplitSeq(list, ",") {
-		i := slices.Index(names, strings.TrimSpace(word))
-		if i < 0 {
-			return nil, fmt.Errorf("-scenario: %q is none of all, %s", word, strings.Join(names, ", "))
-		}
-		out = append(out, all[i])
-	}
-	return out, nil
+	return choose("-scenario", list, scenarios(short), func(s scenario) string { return s.name })
 }

@@ -5,12 +5,10 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
 	"text/tabwriter"
-	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
 )
@@ -86,12 +84,6 @@ func (r *stallReport) healthy(ctx context.Context, o options, s scenario, work s
 	return nil
 }
 
-func (r *stallReport) writeJSON(w io.Writer) error {
-	e := json.NewEncoder(w)
-	e.SetIndent("", "  ")
-	return e.Encode(r)
-}
-
 func (r *stallReport) writeText(w io.Writer) error {
 	fmt.Fprintf(w, "3 nodes, log store %s, each disk an ext4 on a loop device; %d clients, %v writes of %d bytes per second through all nodes\n",
 		r.Setup.Backend, r.Setup.Clients, r.Setup.Rate, r.Setup.ValueSize)
@@ -153,7 +145,7 @@ func (r *stallReport) writeScenario(w io.Writer, s scenario) error {
 	return nil
 }
 
-func ratio(a, b time.Duration) string {
+func ratio[T ~int64 | float64](a, b T) string {
 	if b == 0 {
 		return "-"
 	}
@@ -177,6 +169,7 @@ func (o outcome) remarks(s scenario) (lines []string) {
 		say("the worst write was due at %s, the longest pause began at %s%s", short(o.WorstAt), short(o.PauseAt), o.stalledAt())
 	}
 	if len(o.Stalls) > 0 {
+		say("in a stall p99.9 %s, worst %s; outside p99.9 %s, worst %s", short(o.During.P999), short(o.During.Worst), short(o.Healthy.P999), short(o.Healthy.Worst))
 		var on []string
 		for _, st := range o.Stalls {
 			on = append(on, st.Node)

@@ -28,7 +28,7 @@ func TestScenarios(t *testing.T) {
 			if len(s.stalls) == 0 && s.window == 0 {
 				t.Errorf("%s: neither stalls nor a window", s.name)
 			}
-			if s.victim != "leader" && s.victim != "follower" && len(s.stalls) > 0 {
+			if !slices.Contains([]string{"leader", "follower", "cluster"}, s.victim) && len(s.stalls) > 0 {
 				t.Errorf("%s hangs a disk of %q", s.name, s.victim)
 			}
 			for i, h := range s.stalls[min(1, len(s.stalls)):] {
@@ -97,6 +97,9 @@ func TestAnalyse(t *testing.T) {
 	if o.During.Acknowledged != 199+10 {
 		t.Errorf("during the stalls: %+v", o.During)
 	}
+	if o.Healthy.Acknowledged != 790 || o.Healthy.Worst != 2*time.Millisecond {
+		t.Errorf("outside the stalls: %+v", o.Healthy)
+	}
 	if diff := cmp.Diff([]int{100, 100, 100, 0, 0, 299, 100, 100}, o.PerSecond); diff != "" {
 		t.Errorf("per second (-want +got):\n%s", diff)
 	}
@@ -143,7 +146,8 @@ func TestStallReport(t *testing.T) {
 		times := func(d time.Duration) time.Duration { return time.Duration(by) * d } //nolint:durationcheck // a number of times
 		return outcome{
 			Scenario: scenario, System: system, Nodes: kept, LeaderBefore: "n1", LeaderAfter: "n2",
-			All:       pace.Summary{Acknowledged: 9000, Errors: errors, P50: times(2 * ms), P99: times(8 * ms), P999: times(20 * ms), Worst: times(60 * ms)},
+			All:    pace.Summary{Acknowledged: 9000, Errors: errors, P50: times(2 * ms), P99: times(8 * ms), P999: times(20 * ms), Worst: times(60 * ms)},
+			During: pace.Summary{P999: times(30 * ms), Worst: times(60 * ms)}, Healthy: pace.Summary{P999: 9 * ms, Worst: 12 * ms},
 			Pause:     times(50 * ms),
 			Stalls:    []stallResult{{Node: "n1", Worst: times(60 * ms), Pause: times(50 * ms), Leader: "n2"}},
 			PerSecond: []int{200}, Lowest: 0.9, Highest: 1.1, Control: control{P99: 3 * ms, Worst: 21 * ms},
@@ -186,7 +190,7 @@ func TestStallReport(t *testing.T) {
 		t.Errorf("the report is not that of %s (UPDATE_GOLDEN=1 rewrites it):\n%s", golden, diff)
 	}
 	b.Reset()
-	if err := r.writeJSON(&b); err != nil || !strings.Contains(b.String(), `"longest_pause_ns": 50000000`) {
+	if err := writeJSON(&b, r); err != nil || !strings.Contains(b.String(), `"longest_pause_ns": 50000000`) {
 		t.Errorf("JSON: %v\n%s", err, b.String())
 	}
 }

@@ -4,7 +4,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -58,7 +57,7 @@ func (s *system) start(ctx context.Context, o options, work string) error {
 			}
 		}
 	}
-	for i := range nodes {
+	for i := range o.nodes {
 		disk, err := makeDisk(ctx, o.dir, work, s.name+"-"+nodeName(i), o.diskSize)
 		if err != nil {
 			return fmt.Errorf("making the disk of %s %s: %w", s.name, nodeName(i), err)
@@ -73,6 +72,14 @@ func (s *system) start(ctx context.Context, o options, work string) error {
 		}
 		s.sides = append(s.sides, side)
 	}
+	if err := s.launch(o, work); err != nil {
+		return err
+	}
+	return s.awaitLeader(ctx)
+}
+
+// launch starts a node on each disk.
+func (s *system) launch(o options, work string) error {
 	for i, disk := range s.disks {
 		argv, err := s.command(i, disk, work)
 		if err != nil {
@@ -84,7 +91,7 @@ func (s *system) start(ctx context.Context, o options, work string) error {
 		}
 		s.processes = append(s.processes, p)
 	}
-	return s.awaitLeader(ctx)
+	return nil
 }
 
 // awaitLeader waits until a leader answers, as long as every node runs.
@@ -131,8 +138,8 @@ func (s *system) logs() string {
 	return b.String()
 }
 
-// stop ends the nodes, and takes their directories away where they are such.
-func (s *system) stop() {
+// halt ends the nodes.
+func (s *system) halt() {
 	for _, p := range s.processes {
 		p.end()
 	}
@@ -146,6 +153,12 @@ func (s *system) stop() {
 			<-p.done
 		}
 	}
+	s.processes = nil
+}
+
+// stop ends the nodes, and takes their disks away.
+func (s *system) stop() {
+	s.halt()
 	for _, d := range slices.Concat(s.disks, s.sides) {
 		if inNamespace() {
 			_, _ = syscall.Unmount(d, 0), os.Remove(d) // the namespace takes the rest along
@@ -171,7 +184,7 @@ func (s *system) run(ctx context.Context, o options, spec load.Spec) (cell, erro
 	if err != nil {
 		return cell{}, err
 	}
-	before, err := s.cpu()
+	before, err := s.usage()
 	if err != nil {
 		return cell{}, err
 	}
@@ -185,7 +198,7 @@ func (s *system) run(ctx context.Context, o options, spec load.Spec) (cell, erro
 	if err := s.check(); err != nil {
 		return cell{}, err
 	}
-	after, err := s.cpu()
+	after, err := s.usage()
 	if err != nil {
 		return cell{}, err
 	}
@@ -193,33 +206,9 @@ func (s *system) run(ctx context.Context, o options, spec load.Spec) (cell, erro
 	// Processor time is of the whole run, warm-up and all; so is this estimate
 	// of its operations.
 	if total := r.Throughput * time.Since(began).Seconds(); total > 0 {
-		c.NodeCPU = time.Duration(float64(after-before) / total)
+		c.NodeCPU = time.Duration(float64(after.cpu-before.cpu) / total)
+		c.WakeUps = float64(after.sleeps-before.sleeps) / total
 		c.LoadCPU = time.Duration(float64(r.CPU) / total)
 	}
 	return c, nil
-}
-
-// cpu is the processor time that the nodes used so far.
-func (s *system) cpu() (time.Duration, error) {
-	var ticks int64
-	for _, p := range s.processes {
-		data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.pid()))
-		if err != nil {
-			return 0, err
-		}
-		// The name in parentheses may hold anything; utime and stime are the
-		// 12th and 13th field after it.
-		fields := strings.Fields(string(data[bytes.LastIndexByte(data, ')')+1:]))
-		if len(fields) < 13 {
-			return 0, fmt.Errorf("/proc/%d/stat: %d fields after the name", p.pid(), len(fields))
-		}
-		for _, f := range fields[11:13] {
-			n, err := strconv.ParseInt(f, 10, 64)
-			if err != nil {
-				return 0, err
-			}
-			ticks += n
-		}
-	}
-	return time.Duration(ticks) * time.Second / 100, nil // USER_HZ is 100 on every Linux that Go runs on
 }

@@ -28,7 +28,7 @@ import (
 
 // Kinds of operations.
 const (
-	Fill = "fill" // every key once, not measured
+	Fill = "fill" // every key in turn
 	Put  = "put"
 	Get  = "get"
 )
@@ -50,6 +50,7 @@ type Spec struct {
 	Plain       bool          `json:"plain,omitempty"`       // holdfast: requests go by net/http
 	ValueSize   int           `json:"value_size"`
 	Keys        int           `json:"keys"`
+	Writes      int           `json:"writes,omitempty"` // of a fill, where they are more than Keys
 	Seed        uint64        `json:"seed"`
 	Warmup      time.Duration `json:"warmup"`
 	Duration    time.Duration `json:"duration"`
@@ -106,7 +107,7 @@ func Run(ctx context.Context, spec Spec, client func(i int) Client) (Result, err
 	return Result{}, fmt.Errorf("%w: operation %q", ErrSpec, spec.Operation)
 }
 
-// fill writes every key once.
+// fill writes every key once, and begins again while writes are left.
 func fill(ctx context.Context, spec Spec, client func(int) Client) (Result, error) {
 	m := newMeter(time.Now(), time.Now().Add(365*24*time.Hour))
 	var wg sync.WaitGroup
@@ -114,13 +115,13 @@ func fill(ctx context.Context, spec Spec, client func(int) Client) (Result, erro
 		c := client(i)
 		value := randomValue(spec, i)
 		wg.Go(func() {
-			for k := i; k < spec.Keys && ctx.Err() == nil; k += spec.Clients {
-				one(ctx, spec.Timeout, m, func(ctx context.Context) error { return c.Put(ctx, Key(k), value) })
+			for k := i; k < max(spec.Keys, spec.Writes) && ctx.Err() == nil; k += spec.Clients {
+				one(ctx, spec.Timeout, m, func(ctx context.Context) error { return c.Put(ctx, Key(k%spec.Keys), value) })
 			}
 		})
 	}
 	wg.Wait()
-	return m.result(0), ctx.Err()
+	return m.result(time.Since(m.from)), ctx.Err()
 }
 
 // loop keeps every client busy from now until the window is over.

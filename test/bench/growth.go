@@ -1,0 +1,157 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
+)
+
+// job is what one node is given to write.
+type job struct {
+	Keys      int  `json:"keys"`
+	ValueSize int  `json:"value_size"`
+	Writes    int  `json:"writes"`
+	Clients   int  `json:"clients"`
+	Plain     bool `json:"net_http"` // each client has a connection
+}
+
+// A growth is one way in which a job gets larger. Of 1 it makes a tenth, of 10 the whole.
+type growth struct {
+	name string
+	job  func(tenths int) job
+}
+
+var growths = []growth{
+	{"keys", func(n int) job { return job{Keys: n * 1e6, ValueSize: 256, Writes: n * 1.2e6, Clients: 256} }},
+	{"values", func(n int) job { return job{Keys: 1e4, ValueSize: n * 512 << 10 / 10, Writes: 1.5e4, Clients: 16} }},
+	{"connections", func(n int) job { return job{Keys: 1e4, ValueSize: 256, Writes: 3e5, Clients: n * 100, Plain: true} }},
+	// A tenth stays below the log's limit, and the whole is eight times that.
+	{"log", func(n int) job { return job{Keys: 1e4, ValueSize: 4096, Writes: n * 5e4, Clients: 64} }},
+}
+
+// growthDisk has room for three snapshots of the largest state, and its log.
+const growthDisk = 40 << 30
+
+// chosenGrowths are those that -growth names.
+func chosenGrowths(list string) ([]growth, error) {
+	return choose("-growth", list, growths, func(g growth) string { return g.name })
+}
+
+// grown is what a job cost its node.
+type grown struct {
+	job
+	Write  cell  `json:"write"`
+	Memory int64 `json:"memory_bytes"` // the most, while it was written to
+	Disk   int64 `json:"disk_bytes"`   // afterwards
+	// Start is from the start of the process until it answers with the last key.
+	Start       time.Duration `json:"start_ns"`
+	StartMemory int64         `json:"start_memory_bytes"`
+	// Bare is an append of one value to the node's disk.
+	Bare rawResult `json:"bare_disk"`
+}
+
+// measureGrowth has a new node do each job, and a tenth of it.
+func measureGrowth(ctx context.Context, o options) (*growthReport, error) {
+	work, remove, err := makeWork()
+	if err != nil {
+		return nil, err
+	}
+	defer remove()
+	o.nodes, o.diskSize = 1, max(o.diskSize, growthDisk)
+	r := &growthReport{Machine: newReport(o, nil).Machine}
+	for _, g := range o.growths {
+		row := growthRow{Name: g.name}
+		if row.Tenth, err = grow(ctx, o, work, g.job(1)); err == nil {
+			row.Whole, err = grow(ctx, o, work, g.job(10))
+		}
+		if err != nil {
+			return nil, interrupted(ctx, fmt.Errorf("%s: %w", g.name, err))
+		}
+		r.Rows = append(r.Rows, row)
+	}
+	return r, nil
+}
+
+func grow(ctx context.Context, o options, work string, j job) (g grown, err error) {
+	progress("%d clients write %d bytes %d times to %d keys", j.Clients, j.ValueSize, j.Writes, j.Keys)
+	g.job = j
+	s := holdfastSystem(o)
+	defer s.stop()
+	if err := s.start(ctx, o, work); err != nil {
+		return g, err
+	}
+	if g.Bare, err = appendLoop(ctx, s.disks[0], j.ValueSize, time.Second, true); err != nil {
+		return g, err
+	}
+	g.Write, err = s.run(ctx, o, load.Spec{
+		Operation: load.Fill, Keys: j.Keys, Writes: j.Writes, ValueSize: j.ValueSize, Clients: j.Clients, Plain: j.Plain, Timeout: time.Minute,
+	})
+	if err != nil {
+		return g, err
+	}
+	if g.Write.Errors > 0 {
+		return g, fmt.Errorf("%d writes failed, first: %s\n%s", g.Write.Errors, g.Write.FirstError, s.logs())
+	}
+	used, err := s.usage()
+	if err != nil {
+		return g, err
+	}
+	g.Memory = used.peak
+	s.halt()
+	if g.Disk, err = bytesIn(s.disks[0]); err != nil {
+		return g, err
+	}
+	began := time.Now()
+	if err := s.launch(o, work); err != nil {
+		return g, err
+	}
+	if err := s.awaitValue(ctx, load.Key(j.Keys-1), j.ValueSize); err != nil {
+		return g, err
+	}
+	g.Start = time.Since(began)
+	used, err = s.usage()
+	g.StartMemory = used.peak
+	return g, err
+}
+
+// awaitValue waits until a leader answers with a key, which it does once it has applied its whole log.
+func (s *system) awaitValue(ctx context.Context, key string, size int) error {
+	c, err := api.New(api.Config{Addresses: s.endpoints})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
+	defer cancel()
+	for {
+		value, err := c.GetValue(ctx, key, api.Read{})
+		switch {
+		case err == nil && len(value) == size:
+			return nil
+		case err == nil || errors.Is(err, api.ErrNotFound):
+			return fmt.Errorf("after a restart %s has %d bytes, and not %d", key, len(value), size)
+		}
+		if over := errors.Join(s.check(), pause(ctx, 20*time.Millisecond)); over != nil {
+			return errors.Join(err, over)
+		}
+	}
+}
+
+func bytesIn(dir string) (n int64, err error) {
+	err = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
+		if err == nil {
+			n += info.Size()
+		}
+		return err
+	})
+	return n, err
+}
