@@ -5,6 +5,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -120,11 +121,24 @@ func (a *access) has(ctx context.Context, p *partition) bool {
 		return v.self && v.ready
 	}
 	w, err := p.greet(ctx, nodeOf(v.id), v.addr)
+	if errors.Is(err, errForeign) {
+		return p.takesCalls(ctx, peer{v.id, v.addr})
+	}
 	if err != nil || !w.Leads {
 		return false
 	}
 	a.told.Store(&toldMode{accessMode{w.ACL != "", w.ACL != "deny"}, w.Index}) // an older program says neither, and asks nobody
 	return true
+}
+
+// takesCalls tells whether a leader has nothing against this node. If it refuses a hello all the same, it runs
+// the first program, which cannot lead where clients need rights.
+func (p *partition) takesCalls(ctx context.Context, leader peer) bool {
+	conn, err := p.mux.dial(ctx, leader, route{connForward, p.name})
+	if err == nil {
+		_ = conn.Close() // nothing was sent
+	}
+	return err == nil
 }
 
 // Who implements httpapi.Access. A token that this node does not have may be a new one: the leader knows.
