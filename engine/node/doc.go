@@ -11,7 +11,7 @@
 //	   │ not the leader: link → one connection per peer and partition → serverConn
 //	   ▼
 //	leader: coalescer → log entry (1 MiB at most) → raft.Apply
-//	   │ raft: own disk and followers' disks at once (ahead.go), commit
+//	   │ raft: own disk and followers' disks at once (ahead.go, appends.go), commit
 //	   ▼
 //	fsm.Apply: state machine, answers to every command of the entry
 //	   │ serverConn → link
