@@ -18,7 +18,7 @@ import (
 
 func sampleAppend(term uint64) *raft.AppendEntriesRequest {
 	return &raft.AppendEntriesRequest{
-		RPCHeader: header("a"), Term: term, Leader: []byte("l"), PrevLogEntry: 300, PrevLogTerm: 4, LeaderCommitIndex: 299,
+		RPCHeader: header("a"), Term: term, Leader: []byte("l"), PrevLogEntry: 300, PrevLogTerm: 4, LeaderCommitIndex: 299, //nolint:staticcheck // raft still sends and reads Leader
 		Entries: []*raft.Log{
 			{Index: 301, Term: 5, Type: raft.LogBarrier, Data: []byte("data"), Extensions: []byte("x"), AppendedAt: time.Unix(7, 8)},
 			{Index: 302, Term: 5},
@@ -78,8 +78,9 @@ type appendee struct {
 type damaging struct{ net.Conn }
 
 func (d damaging) Write(p []byte) (int, error) {
-	p[len(p)/2] ^= 1
-	return d.Conn.Write(p)
+	sent := append([]byte(nil), p...)
+	sent[len(p)/2] ^= 1
+	return d.Conn.Write(sent)
 }
 
 func withAppendee(t *testing.T, story func(*testing.T, *appendee)) {

@@ -59,7 +59,7 @@ func encodeAppend(b []byte, req *raft.AppendEntriesRequest) []byte {
 func decodeAppend(b []byte) (*raft.AppendEntriesRequest, error) {
 	f := fields{rest: b}
 	req := &raft.AppendEntriesRequest{
-		RPCHeader: f.header(), Term: f.number(), Leader: f.bytes(),
+		RPCHeader: f.header(), Term: f.number(), Leader: f.bytes(), //nolint:staticcheck // raft still sends and reads Leader
 		PrevLogEntry: f.number(), PrevLogTerm: f.number(), LeaderCommitIndex: f.number(),
 	}
 	for len(f.rest) > 0 && len(req.Entries) < mostEntries {
