@@ -168,6 +168,9 @@ func (h *Hang) watch() {
 			late.Reset(grace)
 			hurry = nil
 		case <-h.thawer.gone:
+			if _, _, ended := h.Times(); !ended.IsZero() { // before the thawer did: what is frozen is somebody else's
+				return
+			}
 			// Its last system call is over: what is frozen now stays so. Where it
 			// died before it could say that it froze, this may find nothing frozen.
 			if err := thawForSure(h.dir); err != nil {

@@ -278,6 +278,26 @@ func TestFrozenByAnother(t *testing.T) {
 	}
 }
 
+// Nor is it by a watch that first looks when its hang was refused and its thawer has ended.
+func TestLateWatch(t *testing.T) {
+	point := stalltest.Disk(t)
+	hang(t, start(t), point, Most)
+	th := &Thawer{gone: make(chan struct{})}
+	close(th.gone)
+	for range 50 { // it sees either of the two first
+		dir, err := os.Open(point)
+		if err != nil {
+			t.Fatal(err)
+		}
+		h := &Hang{thawer: th, dir: dir, most: Most, over: make(chan struct{})}
+		h.end(false, nil)
+		h.watch()
+	}
+	if !stalltest.Thaw(point) {
+		t.Error("it was thawed by who did not freeze it")
+	}
+}
+
 func TestInterrupted(t *testing.T) {
 	point := stalltest.Disk(t)
 	dir, err := os.Open(point)
