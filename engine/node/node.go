@@ -60,7 +60,8 @@ type Node struct {
 
 	stopMeasure chan struct{} // closed by shutdown; nil where measure does not run
 
-	access *access // who may do what
+	access    *access            // who may do what
+	endAccess context.CancelFunc // ends its goroutine; nil before that runs
 
 	up   atomic.Bool // start has ended well
 	held atomic.Bool // an opening of a log was left behind: its disk hangs
@@ -230,7 +231,9 @@ func (n *Node) openPartitions(ctx context.Context, clock *opening) error {
 		n.partitions[p.name], st.partition = p, p
 	}
 	n.cache.start()
-	n.wg.Go(func() { n.access.settle(n.farewell.until) })
+	settling, end := context.WithCancel(context.Background())
+	n.endAccess = end
+	n.wg.Go(func() { n.access.settle(settling) })
 	return nil
 }
 
@@ -294,6 +297,9 @@ func (n *Node) shutdown(ctx context.Context) error {
 	}
 	if n.http != nil {
 		stopHTTP(ctx, n.http, &n.farewell, n.crowd)
+	}
+	if n.endAccess != nil {
+		n.endAccess() // not before: the last requests may wait for what it finds out
 		n.wg.Wait()
 	}
 	if n.console != nil {
