@@ -110,11 +110,13 @@ func TestLanesEnd(t *testing.T) {
 			}
 			_, _ = io.WriteString(w, "answer")
 		}))
-		open, unused := share(t, ln), share(t, ln)
+		open := share(t, ln)
+		share(t, ln) // one without any lane
 		slow, idle := open(), open()
 		slow.send(t, "GET /brief?slow HTTP/1.1\r\nHost: a\r\n\r\n")
 		idle.send(t, get)
 		idle.answer(t)
+		synctest.Wait() // the slow one is under way: lanes are served in no order
 		began := time.Now()
 		ended := make(chan error, 1)
 		go func() { ended <- s.Shutdown(t.Context()) }()
@@ -127,7 +129,6 @@ func TestLanesEnd(t *testing.T) {
 		if err := <-ended; err != nil || time.Since(began) != time.Second {
 			t.Errorf("%v after %v", err, time.Since(began))
 		}
-		_ = unused
 	})
 }
 
