@@ -167,6 +167,28 @@ func TestTwoRuns(t *testing.T) {
 	f.nothingLeft(t)
 }
 
+// What another run makes while this one looks at the directory is not taken for somebody's files, or for ruins.
+func TestMadeWhileLooking(t *testing.T) {
+	t.Parallel()
+	for _, made := range []string{"lock", "nodes/a/agent.lock"} {
+		f := newFixture(t, false, "a")
+		// Who has missed the record opens its copy: a pipe, which holds them until it is closed.
+		if err := errors.Join(os.MkdirAll(f.binDir(), 0o700), unix.Mkfifo(f.copyPath(), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		done := make(chan error, 1)
+		go func() {
+			pipe, err := os.OpenFile(f.copyPath(), os.O_WRONLY, 0)
+			path := filepath.Join(f.dir, made)
+			done <- errors.Join(err, f.save(golden()), os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600), pipe.Close())
+		}()
+		rec, err := f.look()
+		if err := errors.Join(err, <-done, os.RemoveAll(f.dir)); err != nil || !rec.equal(golden()) {
+			t.Errorf("with %s: %+v, %v", made, rec, err)
+		}
+	}
+}
+
 // A run that does not get its turn says who has it.
 func TestLockedOut(t *testing.T) {
 	t.Parallel()

@@ -192,6 +192,17 @@ func (l *Local) look() (*record, error) {
 
 // find is look for who destroys: it finds a cluster without a record, too, whatever is left of it.
 func (l *Local) find() (*record, error) {
+	rec, err := l.search()
+	if errors.Is(err, errForeign) || rec != nil && rec.Unrecorded {
+		// Who looks need not hold the lock, so another run may have begun a cluster since the record
+		// was missed. The record is the first of its files: whoever saw another one finds it now.
+		return l.search()
+	}
+	return rec, err
+}
+
+// search reads the record, or else its copy, or else what is left, in this order.
+func (l *Local) search() (*record, error) {
 	const next = "Set local.directory to an empty or a new directory; nothing was changed in this one."
 	b, err := os.ReadFile(l.recordPath())
 	if errors.Is(err, os.ErrPermission) {
