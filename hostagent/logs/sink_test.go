@@ -288,14 +288,16 @@ file-defaults:
 		time.Sleep(time.Millisecond) // the first is 3 s old, the second 1 s
 		is("0..1")
 		time.Sleep(time.Second)
-		b.lines(2, 10)
+		fit := (1<<10 - 1) / (len(content(t, disk, "/d/holdfast.log")) / 2) // lines in less than 1 KiB
+		b.lines(2, fit)
 		is("0..1")
-		b.lines(12, 10) // more than 1 KiB by now
-		is("0..21")
-		b.lines(22, 1)
+		b.lines(2+fit, 1)
+		is(fmt.Sprint("0..", 2+fit))
+		b.lines(3+fit, 1)
 		b.flush()
-		is("0..22")
-		if got := story(b.stderr.String()); got != "0..22" { // which is not buffered
+		all := fmt.Sprint("0..", 3+fit)
+		is(all)
+		if got := story(b.stderr.String()); got != all { // which is not buffered
 			t.Errorf("standard error: %s", got)
 		}
 	})
