@@ -14,25 +14,20 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 )
 
-// converted returns the partition's log in the configured backend, where Config.ConvertLog asks for it
-// and it is kept in another one. It is closed for that, which leaves nothing on a side, and opened
-// again. A log that cannot be converted stays in use, and the node's status says why: the server
-// is worth more than its backend.
-func (n *Node) converted(ctx context.Context, p *partition, log *failover.Log, fc failover.Config, opts logstore.Options) (*failover.Log, error) {
-	from := *p.backend.Load()
-	if !n.cfg.ConvertLog || from == opts.Backend {
-		return log, nil
+// convert closes the partition's log, which leaves nothing on a side, and moves it into the
+// configured backend within the time that it may take. A log that cannot be converted stays in use,
+// and the node's status says why: the server is worth more than its backend.
+func (n *Node) convert(ctx context.Context, takes time.Duration, p *partition, log *failover.Log, opts logstore.Options) error {
+	bound, cancel := context.WithTimeout(ctx, takes)
+	defer cancel()
+	if err := log.Close(bound); err != nil {
+		return fmt.Errorf("closing the log to convert it: %w", err)
 	}
+	from := *p.backend.Load()
 	disks, ok := n.cfg.Disks.(Converter)
 	if !ok {
 		p.keepBackend(from, opts.Backend, errors.ErrUnsupported)
-		return log, nil
-	}
-	// What is left of the time is for the start with the old log.
-	bound, cancel := context.WithTimeout(ctx, n.cfg.OpenTimeout/2)
-	defer cancel()
-	if err := log.Close(bound); err != nil {
-		return nil, fmt.Errorf("closing the log to convert it: %w", err)
+		return nil
 	}
 	began := time.Now()
 	if did, err := disks.ConvertLog(bound, p.dir, opts); err != nil {
@@ -41,7 +36,7 @@ func (n *Node) converted(ctx context.Context, p *partition, log *failover.Log, f
 		p.converted = true
 		p.log.Info("the raft log was converted", "from", did.From, "to", did.To, "entries", did.Entries, "bytes", did.Bytes, "took", time.Since(began))
 	}
-	return failover.Open(ctx, fc)
+	return nil
 }
 
 // keepBackend notes why a log was not converted.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 )
 
 // side is a directory that logs fail over to, and what is known of its disk.
@@ -92,7 +93,7 @@ func (n *Node) openSide(ctx context.Context, path string) *side {
 }
 
 // openLog opens the log of the i-th store's partition behind its failover log.
-func (n *Node) openLog(ctx context.Context, i int, p *partition) (*failover.Log, error) {
+func (n *Node) openLog(ctx context.Context, clock *opening, i int, p *partition) (*failover.Log, error) {
 	cfg := &n.cfg
 	st := n.stores[i]
 	opts := cfg.logOptions()
@@ -128,9 +129,18 @@ func (n *Node) openLog(ctx context.Context, i int, p *partition) (*failover.Log,
 	if p.side = n.sides[cfg.sidePath(i)]; p.side != nil {
 		fc.Side = p.side.disk
 	}
-	log, err := failover.Open(ctx, fc)
-	if err == nil {
-		log, err = n.converted(ctx, p, log, fc, opts)
+	open := func() (*failover.Log, error) {
+		bound, cancel := clock.bound(ctx)
+		defer cancel()
+		return failover.Open(bound, fc)
+	}
+	log, err := open()
+	if err == nil && cfg.ConvertLog && *p.backend.Load() != opts.Backend {
+		takes := cfg.OpenTimeout/2 + store.ReadTime(st.cfg.Path)
+		if err := clock.aside(takes, func() error { return n.convert(ctx, takes, p, log, opts) }); err != nil {
+			return nil, err
+		}
+		log, err = open()
 	}
 	if err == nil {
 		n.addLog(log)

@@ -170,13 +170,13 @@ func (n *Node) openPartition(ctx context.Context, clock *opening, i int) (*parti
 		p.cancel()
 		return nil, err
 	}
-	logs, err := n.openLog(bound, i, p)
+	logs, err := n.openLog(ctx, clock, i, p)
 	if errors.Is(err, types.ErrCorrupt) {
 		err = fmt.Errorf("%w: %w", ErrLogDamaged, err)
 	}
 	if err == nil {
 		p.logs = logs
-		if err = clock.reading(p.dir, func() error { return p.start(st, cfg) }); err != nil {
+		if err = clock.aside(store.ReadTime(st.cfg.Path), func() error { return p.start(st, cfg) }); err != nil {
 			closing, cancel := clock.bound(ctx)
 			defer cancel()
 			err = errors.Join(err, logs.Close(closing))

@@ -54,26 +54,65 @@ func TestLongStart(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			bubble(t, func(t *testing.T) {
-				w, err := newWorld(dir, rand.New(rand.NewPCG(1, 1)), false)
-				if err != nil {
-					t.Fatal(err)
-				}
-				w.servers = w.servers[:1]
-				s := w.all[0]
-				hole := filepath.Join(s.storeDir(), "raft", "default", "much")
-				if err := errors.Join(os.MkdirAll(filepath.Dir(hole), 0o700), os.WriteFile(hole, nil, 0o600), os.Truncate(hole, tc.size)); err != nil {
-					t.Fatal(err)
-				}
-				cfg := s.config(s.mu.now)
-				cfg.Disks = &slowRead{disks: s.mu.now.disks, takes: tc.takes}
-				n, err := node.Start(context.Background(), cfg)
-				if err == nil {
-					err = n.Shutdown(context.Background())
-				}
+				err := startWith(t, dir, tc.size, func(cfg *node.Config, ds *disks) { cfg.Disks = &slowRead{disks: ds, takes: tc.takes} })
 				if !errors.Is(err, tc.want) {
 					t.Errorf("got %v, want %v", err, tc.want)
 				}
 			})
 		})
 	}
+}
+
+// slowConversion is disks on which a log takes two minutes to convert.
+type slowConversion struct {
+	*disks
+	ended bool
+}
+
+func (s *slowConversion) ConvertLog(ctx context.Context, _ string, _ logstore.Options) (logstore.Conversion, error) {
+	select {
+	case <-time.After(2 * time.Minute):
+		s.ended = true
+	case <-ctx.Done():
+	}
+	return logstore.Conversion{}, ctx.Err()
+}
+
+// TestLongConversion: a large log has the time to be converted, and a node starts whether it was or not.
+func TestLongConversion(t *testing.T) {
+	for size, want := range map[int64]bool{5 << 30: true, 0: false} {
+		dir := t.TempDir()
+		bubble(t, func(t *testing.T) {
+			var slow slowConversion
+			err := startWith(t, dir, size, func(cfg *node.Config, ds *disks) {
+				slow.disks = ds
+				cfg.Disks, cfg.ConvertLog, cfg.RaftLogStore.Backend = &slow, true, string(logstore.BoltDB)
+			})
+			if err != nil || slow.ended != want {
+				t.Errorf("%d bytes: converted: %t, %v", size, slow.ended, err)
+			}
+		})
+	}
+}
+
+// startWith starts and stops a single server whose store seems to hold so many bytes.
+func startWith(t *testing.T, dir string, size int64, change func(*node.Config, *disks)) error {
+	t.Helper()
+	w, err := newWorld(dir, rand.New(rand.NewPCG(1, 1)), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.servers = w.servers[:1]
+	s := w.all[0]
+	hole := filepath.Join(s.storeDir(), "raft", "default", "much")
+	if err := errors.Join(os.MkdirAll(filepath.Dir(hole), 0o700), os.WriteFile(hole, nil, 0o600), os.Truncate(hole, size)); err != nil {
+		t.Fatal(err)
+	}
+	cfg := s.config(s.mu.now)
+	change(&cfg, s.mu.now.disks)
+	n, err := node.Start(context.Background(), cfg)
+	if err != nil {
+		return err
+	}
+	return n.Shutdown(context.Background())
 }
