@@ -95,6 +95,7 @@ type Agent struct {
 	sum      func() string // SHA-256 of the agent's program
 	token    sync.Mutex    // held by whoever makes the engine's token
 	judging  sync.Mutex    // held by whoever restarts the engine, until a new program is judged
+	trial    trialClock    // guarded by judging
 	// turn holds a token, taken by whoever changes the node: one at a time, and before
 	// mu. It is never closed.
 	turn chan struct{}

@@ -4,28 +4,17 @@
 package agent
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strconv"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
-)
-
-const (
-	// trialBound is how long the engine of a new program may take to be a full member of its cluster.
-	trialBound = 3 * time.Minute
-	// trialBehind is how many entries it may lack and be one.
-	trialBehind = 256
 )
 
 // programDir is where the engine's program is kept: beside the agent's own on a whole machine, where programs are
@@ -63,64 +52,20 @@ func (a *Agent) programChange(pid int, version string) []agentapi.Change {
 // ended, or is not well in time. Then the error says so. The caller holds a.judging.
 func (a *Agent) judge(ctx context.Context) error {
 	began := a.program.Trial()
-	a.mu.Lock()
-	spec, hash := a.mu.spec, a.mu.hash
-	a.mu.Unlock()
-	if began.IsZero() || spec == nil {
+	if began.IsZero() {
 		return nil
 	}
-	e, _ := a.engine(ctx, spec, hash)
-	why, over := doubt(e, a.sup.State())
+	st := a.Status(ctx)
+	why, over := doubt(st.Engine, a.sup.State())
 	switch {
-	case why == "" && e.State == agentapi.EngineRunning:
+	case why == "" && st.Engine.State == agentapi.EngineRunning:
 		return a.program.Keep()
-	case why == "", !over && time.Since(began) <= trialBound:
+	case why == "", !over && !a.trial.late(began, time.Now(), st):
 		return nil
 	case ctx.Err() != nil: // what was seen may be cut off
 		return ctx.Err()
 	}
 	return a.goBack(ctx, why)
-}
-
-// doubt says why an engine is not well, empty where nothing speaks against its program; over: nor will it be.
-func doubt(e agentapi.Engine, s supervise.State) (why string, over bool) {
-	switch e.State {
-	case agentapi.EngineRunning:
-		if len(e.Stores.Stores) == 0 && e.Leader == "" { // a client
-			return "it reaches no leader", false
-		}
-		return unwell(e.Stores), false
-	case agentapi.EngineStarting:
-		return "it does not answer", false
-	case agentapi.EngineFailed:
-		switch {
-		case s.Failures == 0, s.Idle: // the node keeps it back, or somebody stopped it by hand
-		case s.Err != nil: // it was not even started
-			return s.Err.Error(), true
-		default:
-			return cmp.Or(e.LastExit, "it ended"), true
-		}
-	}
-	return "", false
-}
-
-// unwell says why an engine is no full member of its cluster, empty where it is.
-func unwell(s *api.NodeStores) string {
-	for _, st := range s.Stores {
-		for _, p := range st.Partitions {
-			switch {
-			case p.Error != "":
-				return p.Error
-			case p.Waiting != "":
-				return p.Waiting
-			case p.Leader == "":
-				return "it knows no leader of the partition " + p.Name
-			case p.AppliedIndex+trialBehind < p.CommitIndex:
-				return fmt.Sprintf("it is %d entries behind in the partition %s", p.CommitIndex-p.AppliedIndex, p.Name)
-			}
-		}
-	}
-	return ""
 }
 
 // goBack has the engine run the program before the one on trial.

@@ -391,6 +391,16 @@ type StoreStatus struct {
 	FreeBytes  int64  `json:"free_bytes"`
 	// Backend is what the store's log on disk is kept in: wal | boltdb | "" before there is one.
 	Backend string `json:"backend"`
+	// ReadSeconds is how long an engine that starts may take to read what the store holds, on a slow disk.
+	ReadSeconds int64 `json:"read_seconds,omitempty"`
+}
+
+// ReadTime is how long the node's engine may take to read all stores when it starts.
+func (s Status) ReadTime() (d time.Duration) {
+	for _, st := range s.Stores {
+		d += time.Duration(st.ReadSeconds) * time.Second
+	}
+	return d
 }
 
 // Problem is a failure as a person reads it.

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
@@ -102,6 +103,7 @@ func (d *Dirs) read(mounts mountinfo.Table, path string) (agentapi.StoreStatus, 
 	}
 	// Free is what the engine may use: blocks reserved for root are not.
 	st.SizeBytes, st.FreeBytes = int64(fs.Blocks)*fs.Frsize, int64(fs.Bavail)*fs.Frsize
+	st.ReadSeconds = int64(store.ReadTime(resolved).Seconds())
 	if d.Contents != nil {
 		if st.ID, st.Backend, err = d.Contents(resolved); err != nil {
 			return st, err

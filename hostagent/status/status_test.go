@@ -71,3 +71,18 @@ func TestLook(t *testing.T) {
 	}
 	close(hang)
 }
+
+// TestReadTime: logs and snapshots count, and nothing else that lies on the disk.
+func TestReadTime(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"raft/default/wal/1", "raft/default/snapshots/1/state.bin", "backups/1"} {
+		path := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600), os.Truncate(path, 300<<20)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got, errs := (&Dirs{Bound: time.Minute}).Look([]string{dir})
+	if errs[0] != nil || got[0].ReadSeconds != 60 {
+		t.Errorf("%+v, %v", got[0], errs[0])
+	}
+}

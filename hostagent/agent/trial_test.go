@@ -6,6 +6,7 @@ package agent
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -38,6 +39,43 @@ func TestDoubt(t *testing.T) {
 	} {
 		if why, over := doubt(tc.e, tc.s); why != tc.why || over != tc.over {
 			t.Errorf("%s: %q, %t", tc.name, why, over)
+		}
+	}
+}
+
+// TestTrialClock: reading the data does not count, for as long as so much data may take.
+func TestTrialClock(t *testing.T) {
+	for name, tc := range map[string]struct {
+		data             []int64       // seconds that each store may take
+		starts, replayed time.Duration // until when; then it knows no leader
+		want             time.Duration
+	}{
+		"no data, and no answer":    {starts: time.Hour, want: 3 * time.Minute},
+		"much data, read at once":   {data: []int64{1200}, want: 3 * time.Minute},
+		"a long start":              {data: []int64{1200}, starts: 10 * time.Minute, want: 13 * time.Minute},
+		"a long log":                {data: []int64{1200}, starts: time.Minute, replayed: 5 * time.Minute, want: 8 * time.Minute},
+		"two stores, and no answer": {data: []int64{1200, 60}, starts: time.Hour, want: 24 * time.Minute},
+	} {
+		at := func(d time.Duration) (st agentapi.Status) {
+			for _, s := range tc.data {
+				st.Stores = append(st.Stores, agentapi.StoreStatus{ReadSeconds: s})
+			}
+			switch st.Engine.State = agentapi.EngineRunning; {
+			case d <= tc.starts:
+				st.Engine.State = agentapi.EngineStarting
+			case d <= tc.replayed:
+				st.Engine.Stores = &api.NodeStores{Stores: []api.Store{{Partitions: []api.Partition{{CommitIndex: 1000}}}}}
+			}
+			return st
+		}
+		var clock trialClock
+		var had time.Duration
+		began := time.Now()
+		for d := had; d < time.Hour && !clock.late(began, began.Add(d), at(d)); d += time.Second {
+			had = d
+		}
+		if had != tc.want {
+			t.Errorf("%s: it had %v, want %v", name, had, tc.want)
 		}
 	}
 }
