@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -26,6 +27,9 @@ type Node struct {
 	Alone  string
 	// Running: the engine's process is there and its API answers.
 	Running bool
+	// Starting: the API does not answer yet. ReadTime is how long the engine may take to read its data.
+	Starting bool
+	ReadTime time.Duration
 	// Partitions are the raft groups that the engine tells of, one per store.
 	Partitions []Partition
 	// Hung are the stores whose disk does not answer now.
@@ -69,6 +73,7 @@ func Nodes(d spec.Cluster, nodes observe.Nodes) []Node {
 			all = append(all, node)
 			continue
 		}
+		node.Starting, node.ReadTime = n.Status.Engine.State == agentapi.EngineStarting, n.Status.ReadTime()
 		node.log(d.Nodes[name].LogStore, n.Status.Engine.Stores)
 		for _, p := range n.Partitions() {
 			node.Partitions = append(node.Partitions, Partition{
@@ -122,6 +127,7 @@ type Restart struct {
 	Node         string
 	Why          []string
 	Log, Convert string
+	ReadTime     time.Duration // the node's
 }
 
 func (s Restart) String() string {
@@ -142,7 +148,7 @@ func Restarts(nodes []Node) []Restart {
 	var steps []Restart
 	for _, n := range nodes {
 		if len(n.Restart) > 0 || n.Convert != "" {
-			steps = append(steps, Restart{Node: n.Name, Why: n.Restart, Log: n.Log, Convert: n.Convert})
+			steps = append(steps, Restart{Node: n.Name, Why: n.Restart, Log: n.Log, Convert: n.Convert, ReadTime: n.ReadTime})
 		}
 	}
 	return steps
@@ -229,6 +235,23 @@ func partitionNames(nodes []Node) []string {
 
 func isClient(nodes []Node, name string) bool {
 	return slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == name && n.Client })
+}
+
+// Reads says that the named node's engine is still at its data after a restart, empty where it is not.
+func Reads(nodes []Node, name string) string {
+	i := slices.IndexFunc(nodes, func(n Node) bool { return n.Name == name })
+	if i < 0 {
+		return ""
+	}
+	if nodes[i].Starting {
+		return fmt.Sprintf("node %s: its engine still reads its data", name)
+	}
+	for _, p := range nodes[i].Partitions {
+		if slices.ContainsFunc(nodes, func(n Node) bool { return p.Applied+lag < n.partition(p.Name).Commit }) {
+			return fmt.Sprintf("node %s: its engine still catches up", name)
+		}
+	}
+	return ""
 }
 
 // IsBack returns why the named node does not count as back yet, empty where it does.

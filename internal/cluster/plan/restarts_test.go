@@ -15,12 +15,12 @@ import (
 // TestRestarts reads clusters and shows the order of their restarts, or what keeps one from
 // beginning or from counting as done. A node is a line:
 //
-//	NAME [client [alone]] [leader] [nonvoter] [down] [applied=N] [commit=N] [hung=STORE] [restart=ATTRIBUTE]…
+//	NAME [client [alone]] [leader] [nonvoter] [down] [starting] [applied=N] [commit=N] [hung=STORE] [restart=ATTRIBUTE]…
 //
 // leader, applied and commit are of the partition default, p2:leader and so on of p2,
 // which a node has only where it is named.
 //
-// Commands: plan; gate node=NAME; after node=NAME.
+// Commands: plan; gate node=NAME; after node=NAME; reads node=NAME.
 func TestRestarts(t *testing.T) {
 	datadriven.RunTest(t, "testdata/restarts", func(t *testing.T, d *datadriven.TestData) string {
 		nodes := parseNodes(t, d)
@@ -35,6 +35,8 @@ func TestRestarts(t *testing.T) {
 			return orElse(b.String(), "nothing to do\n")
 		case "gate":
 			return orElse(MayStop(nodes, name), "may begin") + "\n"
+		case "reads":
+			return orElse(Reads(nodes, name), "no") + "\n"
 		case "after":
 			return orElse(IsBack(nodes, name), "is back") + "\n"
 		}
@@ -86,6 +88,8 @@ func parseNodes(t *testing.T, d *datadriven.TestData) []Node {
 				n.Alone = "it reaches no leader"
 			case "down":
 				n.Running = false
+			case "starting":
+				n.Running, n.Starting = false, true
 			case "applied":
 				p.Applied = number()
 			case "commit":

@@ -73,6 +73,14 @@ func TestWaitEndsWithTheCause(t *testing.T) {
 			b:    &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineFailed, LastExit: "exit status 1: cannot bind"}},
 			want: "node b: the engine does not stay up: exit status 1: cannot bind", engine: true,
 		},
+		"an engine with much data that ends each time": {
+			b:    &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineFailed, LastExit: "killed"}, Stores: []agentapi.StoreStatus{{ReadSeconds: 9}}},
+			want: "node b: the engine does not stay up: killed", engine: true,
+		},
+		"an engine with much data that has ended once": {
+			b:    &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineStarting, LastExit: "killed"}, Stores: []agentapi.StoreStatus{{ReadSeconds: 9}}},
+			want: "node b: the engine does not stay up: killed", engine: true, most: patience + 9*time.Second,
+		},
 		"a node with a problem": {
 			b:    &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineNone}, Problems: []agentapi.Problem{{What: "the store cannot be made", Why: "no space", Next: "Make room."}}},
 			want: "node b: the store cannot be made: no space. Make room.",

@@ -61,7 +61,7 @@ func (w *Apply) waitReady(ctx context.Context) error {
 			if _, ok := since[name]; !ok {
 				since[name] = now
 			}
-			if now.Sub(since[name]) >= w.patience(err) {
+			if now.Sub(since[name]) >= w.patience(err)+reading(n) {
 				return err
 			}
 		}
@@ -71,6 +71,14 @@ func (w *Apply) waitReady(ctx context.Context) error {
 		case <-tick.C:
 		}
 	}
+}
+
+// reading is how long a node's engine may be at its data, however the one before it ended.
+func reading(n observe.Node) time.Duration {
+	if n.Status.Engine.State != agentapi.EngineStarting {
+		return 0
+	}
+	return n.Status.ReadTime()
 }
 
 var errNoLeader = errors.New("the cluster has no leader yet")

@@ -46,10 +46,12 @@ func restarts(all engines) func(context.Context) (*step.Step, error) {
 			May:  gate(all, plan.MayStop, node),
 			Do:   func(ctx context.Context) error { return all.Restart(ctx, node) },
 			Done: gate(all, plan.IsBack, node),
+			Busy: gate(all, plan.Reads, node), BusyFor: todo[0].ReadTime,
 		}
 		if todo[0].Convert != "" {
 			s.Do = func(ctx context.Context) error { return all.Convert(ctx, node) }
 			s.Done, s.Patience = gate(all, plan.IsConverted, node), 2*all.Verification(node)
+			s.BusyFor *= 2 // to convert, and to start
 		}
 		return s, nil
 	}

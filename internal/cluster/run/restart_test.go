@@ -45,6 +45,7 @@ func (s *simulated) Observe(context.Context) ([]plan.Node, error) {
 			n.Running, n.Restart = true, nil
 			delete(s.until, n.Name)
 		}
+		n.Starting = time.Now().Before(s.until[n.Name])
 		if end, ok := s.verified[n.Name]; ok && time.Now().After(end) {
 			n.Unverified = false
 		}
@@ -172,6 +173,38 @@ func TestRestartsStop(t *testing.T) {
 					t.Errorf("done %v", s.done)
 				}
 			})
+		})
+	}
+}
+
+// TestLongRestarts: an engine is waited for while it reads its data, as long as so much may take, and no other one is.
+func TestLongRestarts(t *testing.T) {
+	for name, tc := range map[string]struct {
+		back, data time.Duration
+		never      string
+		done       int
+		took       time.Duration // in whole minutes
+	}{
+		"much data":          {back: 10 * time.Minute, data: 20 * time.Minute, done: 4, took: 40 * time.Minute},
+		"no data":            {back: 10 * time.Minute, done: 1, took: time.Minute},
+		"it reads for ever":  {back: time.Hour, data: 20 * time.Minute, done: 1, took: 21 * time.Minute},
+		"it ends soon after": {back: time.Second, data: 20 * time.Minute, never: "d", done: 1, took: 2 * time.Minute},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := cluster(t)
+			s.back, s.never = tc.back, tc.never
+			for i := range s.nodes {
+				s.nodes[i].ReadTime = tc.data
+			}
+			began := time.Now()
+			var said []string
+			err := step.Run(t.Context(), restarts(s), step.Options{Gate: time.Minute, Every: time.Second, Tell: func(line string) { said = append(said, line) }})
+			if took := time.Since(began).Truncate(time.Minute); (err == nil) != (tc.done == 4) || len(s.done) != tc.done || took != tc.took {
+				t.Errorf("%s: restarted %v in %v: %v", name, s.done, took, err)
+			}
+			if slices.Contains(said, "node d: its engine still reads its data") != (tc.took > 2*time.Minute) {
+				t.Errorf("%s: said %q", name, said)
+			}
 		})
 	}
 }

@@ -9,6 +9,7 @@ package step
 
 import (
 	"context"
+	"errors"
 	"time"
 )
 
@@ -22,7 +23,11 @@ type Step struct {
 	May, Done Gate
 	// Patience is how much longer than Options.Gate Done may take to open.
 	Patience time.Duration
-	Do       func(context.Context) error
+	// Busy says at what work the step still is whose time grows with the data, empty where at none. That
+	// time does not count for Done, up to BusyFor.
+	Busy    Gate
+	BusyFor time.Duration
+	Do      func(context.Context) error
 }
 
 // Gate looks at the cluster and says what is in the way.
@@ -34,7 +39,7 @@ type Options struct {
 	Gate time.Duration
 	// Every is the time between two looks; 100 ms.
 	Every time.Duration
-	// Tell, if set, is told of each step when it begins.
+	// Tell, if set, is told of each step when it begins, and now and then while it is busy.
 	Tell func(text string)
 }
 
@@ -71,12 +76,30 @@ func Run(ctx context.Context, next func(context.Context) (*Step, error), o Optio
 		if err := s.Do(ctx); err != nil {
 			return stop(err.Error(), err)
 		}
-		after := o
-		after.Gate += s.Patience
-		if why, err := s.Done.wait(ctx, after); err != nil {
+		if why, err := s.await(ctx, o); err != nil {
 			return stop("it did not end well: "+why, err)
 		}
 		done = append(done, s.Text)
+	}
+}
+
+// await waits for Done. A wait that began while the step was busy is followed by another one.
+func (s *Step) await(ctx context.Context, o Options) (why string, err error) {
+	o.Gate += s.Patience
+	until := time.Now().Add(s.BusyFor)
+	for first := true; ; first = false {
+		busy := ""
+		if time.Now().Before(until) {
+			if busy, err = s.Busy(ctx); err != nil {
+				return err.Error(), err
+			}
+		}
+		if busy != "" && !first {
+			o.Tell(busy)
+		}
+		if why, err = s.Done.wait(ctx, o); busy == "" || ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
+			return why, err
+		}
 	}
 }
 
