@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -136,7 +137,7 @@ func thawBelow(dir string) {
 }
 
 func unmountBelow(t testscript.T, dir string) {
-	for _, p := range mountsBelow(dir) {
+	for _, p := range slices.Backward(mountsBelow(dir)) { // disks before what holds their images
 		var err error
 		for end := time.Now().Add(scriptBound); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 			if err = unix.Unmount(p, 0); err == nil {
