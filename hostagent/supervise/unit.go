@@ -94,7 +94,7 @@ func (u *Unit) Run(ctx context.Context) {
 		ok := u.step(ctx)
 		timer.Reset(lookEvery)
 		u.mu.Lock()
-		if u.mu.unit.mainPID > 0 && u.mu.proc == nil { // it has ended, and systemd is about to see it
+		if ok && u.mu.unit.mainPID > 0 && u.mu.proc == nil { // it has ended, and systemd is about to see it
 			timer.Reset(lookEvery / 20)
 		}
 		var ended <-chan struct{} // nil: nothing to wait for

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -441,6 +442,23 @@ func TestUnitAsksWithPauses(t *testing.T) {
 	if n := broken.asked.Load(); n > 5 {
 		t.Errorf("asked %d times", n)
 	}
+}
+
+// The same where the last that systemd said names a process that has ended.
+func TestUnitAsksWithPausesAfterAnEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const nobody = 1<<22 + 1 // above every pid
+		broken := &brokenSystemd{fakeSystemd: &fakeSystemd{t: t}}
+		broken.edit(func(u *unitState) { *u = unitState{loaded: true, enabled: true, active: active, mainPID: nobody} })
+		_, end := runUnit(t, broken, t.TempDir())
+		defer end()
+		synctest.Wait()
+		broken.after.Store(1)
+		time.Sleep(10 * lookEvery)
+		if n := broken.asked.Load(); n != 10 {
+			t.Errorf("asked %d times", n)
+		}
+	})
 }
 
 // brokenSystemd fails once after is set.
