@@ -180,7 +180,7 @@ testkilled: build ## applies that change a cluster under writes are killed at ea
 	HOLDFAST_TEST_KILLED=1 TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) HOLDFAST_BINARY=$(BIN)/holdfast CHECKPOINT_DISABLE=1 $(GO) test -count=1 -v -run '^TestAccKilledSteps$$' ./internal/provider
 
 # The packages where goroutines meet.
-RACE := ./engine/console/... ./engine/failover/... ./engine/kv/... ./engine/logstore/... ./engine/node/... ./test/cluster/... ./hostagent/drill/... ./hostagent/supervise/... ./internal/cluster/platform/gce/... ./test/gcefake/metadata/...
+RACE := ./engine/console/... ./engine/failover/... $(addprefix ./engine/internal/,brief checks direct lanes) ./engine/kv/... ./engine/logstore/... ./engine/node/... ./engine/verify/... ./test/cluster/... ./hostagent/drill/... ./hostagent/supervise/... ./internal/cluster/platform/gce/... ./test/gcefake/metadata/...
 .PHONY: race
 race: ## the same under the race detector, where goroutines meet
 	$(GO) test -race -short -timeout 15m $(RACE)

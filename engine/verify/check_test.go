@@ -76,6 +76,9 @@ func TestCheck(t *testing.T) {
 			store(t, l, entries(9, 16, 2)...)
 			checkpoint(t, l, 16, 2)
 			store(t, l, entries(17, 21, 2)...)
+			if err := l.Close(); err != nil { // it reads the disk
+				t.Fatal(err)
+			}
 			tc.damage(d)
 			got, err := Check(t.Context(), d, tc.o)
 			if err != nil {

@@ -13,6 +13,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -27,6 +28,7 @@ import (
 // memory is a catalog of one process, which has the node n.
 type memory struct {
 	m    *kv.StateMachine
+	turn sync.Mutex  // one applies at a time
 	away atomic.Bool // it does not answer
 }
 
@@ -45,6 +47,8 @@ func (c *memory) apply(cmd kv.Command, err error) error {
 	if err != nil || c.away.Load() {
 		return errors.Join(err, errAway)
 	}
+	c.turn.Lock()
+	defer c.turn.Unlock()
 	res, err := c.m.Apply(kv.AppendBatch(nil, cmd))
 	if err != nil {
 		return err
@@ -165,6 +169,7 @@ func TestCompare(t *testing.T) {
 		want(t, c, "at first", "one disk=passing")
 		at := c.m.Catalog().Index(kv.Query{Kind: kv.QueryCatalog})
 		time.Sleep(3 * compareEvery)
+		synctest.Wait() // a comparison is due just now
 		if now := c.m.Catalog().Index(kv.Query{Kind: kv.QueryCatalog}); now != at {
 			t.Errorf("nothing happened, and the index went from %d to %d", at, now)
 		}
