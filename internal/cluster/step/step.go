@@ -56,6 +56,17 @@ func (e *Incomplete) Error() string { return e.Step + ": " + e.Why }
 // Unwrap returns Err.
 func (e *Incomplete) Unwrap() error { return e.Err }
 
+// closedError is the end of a gate's own time, which no timeout of the whole run makes longer.
+type closedError struct{}
+
+func (closedError) Error() string { return "the gate did not open in time" }
+
+// Unwrap makes it a deadline like others.
+func (closedError) Unwrap() error { return context.DeadlineExceeded }
+
+// Advice is none of its own, in place of that for other deadlines.
+func (closedError) Advice() string { return "" }
+
 // Run does the step that next returns, and asks next again, until it returns none. The first step that
 // may not begin, fails, or does not end well ends the run with an *Incomplete.
 func Run(ctx context.Context, next func(context.Context) (*Step, error), o Options) error {
@@ -97,7 +108,7 @@ func (s *Step) await(ctx context.Context, o Options) (why string, err error) {
 		if busy != "" && !first {
 			o.Tell(busy)
 		}
-		if why, err = s.Done.wait(ctx, o); busy == "" || ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
+		if why, err = s.Done.wait(ctx, o); busy == "" || !errors.Is(err, closedError{}) {
 			return why, err
 		}
 	}
@@ -121,7 +132,7 @@ func (g Gate) wait(ctx context.Context, o Options) (string, error) {
 	if g == nil {
 		return "", nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, o.Gate)
+	ctx, cancel := context.WithTimeoutCause(ctx, o.Gate, closedError{})
 	defer cancel()
 	tick := time.NewTicker(o.Every)
 	defer tick.Stop()
@@ -138,6 +149,9 @@ func (g Gate) wait(ctx context.Context, o Options) (string, error) {
 		}
 		select {
 		case <-ctx.Done():
+			if errors.Is(context.Cause(ctx), closedError{}) {
+				return last, closedError{}
+			}
 			return last, ctx.Err()
 		case <-tick.C:
 		}
