@@ -8,8 +8,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/datadriven"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 )
 
 // TestRestarts reads clusters and shows the order of their restarts, or what keeps one from
@@ -43,6 +48,15 @@ func TestRestarts(t *testing.T) {
 		d.Fatalf(t, "%s is not known", d.Cmd)
 		return ""
 	})
+}
+
+// TestNodesThatRead: what an agent says of a start reaches those who wait for it.
+func TestNodesThatRead(t *testing.T) {
+	st := agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineStarting}, Stores: []agentapi.StoreStatus{{ReadSeconds: 60}}}
+	nodes := Nodes(clustertest.ThreeNodes(), observe.Nodes{"a": {Name: "a", Status: st}})
+	if Reads(nodes, "a") == "" || nodes[0].ReadTime != time.Minute {
+		t.Errorf("%+v", nodes)
+	}
 }
 
 func orElse(s, nothing string) string {

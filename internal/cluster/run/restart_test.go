@@ -182,10 +182,12 @@ func TestLongRestarts(t *testing.T) {
 	for name, tc := range map[string]struct {
 		back, data time.Duration
 		never      string
+		convert    string
 		done       int
 		took       time.Duration // in whole minutes
 	}{
 		"much data":          {back: 10 * time.Minute, data: 20 * time.Minute, done: 4, took: 40 * time.Minute},
+		"much to convert":    {back: 9 * time.Minute, data: 5 * time.Minute, convert: "wal", done: 4, took: 36 * time.Minute},
 		"no data":            {back: 10 * time.Minute, done: 1, took: time.Minute},
 		"it reads for ever":  {back: time.Hour, data: 20 * time.Minute, done: 1, took: 21 * time.Minute},
 		"it ends soon after": {back: time.Second, data: 20 * time.Minute, never: "d", done: 1, took: 2 * time.Minute},
@@ -194,7 +196,7 @@ func TestLongRestarts(t *testing.T) {
 			s := cluster(t)
 			s.back, s.never = tc.back, tc.never
 			for i := range s.nodes {
-				s.nodes[i].ReadTime = tc.data
+				s.nodes[i].ReadTime, s.nodes[i].Convert = tc.data, tc.convert
 			}
 			began := time.Now()
 			var said []string
