@@ -13,10 +13,11 @@ package kv
 //	3  sessions, locks and transactions: OpSession to OpTxn, and the tables beside the keys
 //	4  the catalog: OpCatalog, its verbs, queries and tables; settings that say so (settings_table.go)
 //	5  tokens, policies, roles and prepared queries: OpObjects, its verbs and tables; settings that say so
+//	6  byte-equal replicas and replicated lock delays
 const (
 	FirstLevel = 1
 	// MaxLevel is the newest level that this program knows.
-	MaxLevel = 5
+	MaxLevel = 6
 )
 
 // Level is the least level at which the operation may be written.
