@@ -70,6 +70,9 @@ func (h *handler) failErr(w http.ResponseWriter, err error) {
 		fail(w, deniedStatus(err), err.Error())
 	case errors.As(err, &se):
 		fail(w, se.status, se.text)
+	case errors.Is(err, ErrNotReady):
+		w.Header()[NotReadyHeader] = yes
+		fail(w, http.StatusServiceUnavailable, err.Error())
 	case errors.Is(err, ErrNoLeader):
 		fail(w, http.StatusInternalServerError, ErrNoLeader.Error()) // clients compare the text
 	case errors.Is(err, ErrNoPartition):

@@ -39,6 +39,7 @@ var rights = map[string]right{
 
 	"/v1/status/leader": {kind: open},
 	"/v1/status/peers":  {kind: open},
+	"/_status/ready":    {kind: open},
 	"/_status/stores":   {kind: open}, // how the node is, which its agent and load balancers ask
 
 	"/v1/operator/raft/configuration":      {ofAll, acl.Operator, 0},

@@ -298,6 +298,7 @@ var routes = []route{
 	newRoute("/v1/acl/role", (*handler).aclRole, http.MethodPut),
 	newRoute("/v1/acl/role/name/", (*handler).aclRoleByName, http.MethodGet),
 	newRoute("/v1/acl/role/", (*handler).aclRole, http.MethodGet, http.MethodPut, http.MethodDelete),
+	newRoute("/_status/ready", (*handler).ready, http.MethodGet),
 	newRoute("/_status/stores", (*handler).stores, http.MethodGet),
 }
 

@@ -31,7 +31,7 @@ func (n *Node) Archive(ctx context.Context, partition string, c httpapi.Consiste
 	a := &archive{meta: backup.Meta{Cluster: n.cfg.Cluster, ClusterID: n.cfg.ClusterID, Node: n.cfg.Node, Created: time.Now().UTC()}}
 	said := httpapi.Meta{KnownLeader: true}
 	for _, name := range names {
-		p, err := n.partition(name)
+		p, err := n.serving(ctx, name, c)
 		if err != nil {
 			return nil, httpapi.Meta{}, err
 		}

@@ -70,7 +70,7 @@ func (n *Node) changeCatalog(ctx context.Context, cmd *kv.Command) error {
 // Catalog implements httpapi.Cataloger. The leader says how new its catalog is, and this node answers from its own memory
 // once it has that: so an answer of any size is read where it is asked for.
 func (n *Node) Catalog(ctx context.Context, partition string, c httpapi.Consistency) (kv.Catalog, httpapi.Meta, error) {
-	p, err := n.partition(partition)
+	p, err := n.serving(ctx, partition, c)
 	if err != nil {
 		return kv.Catalog{}, httpapi.Meta{}, err
 	}

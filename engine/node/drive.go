@@ -21,7 +21,7 @@ import (
 // ErrOutcomeUnknown where one did and never answered, ErrBusy, ErrStopping,
 // kv.ErrInvalid, or ctx's; after ctx's the command may yet be applied.
 func (n *Node) Apply(ctx context.Context, partition string, cmd kv.Command) (kv.Result, error) {
-	p, err := n.partition(partition)
+	p, err := n.serving(ctx, partition, httpapi.Default)
 	if err != nil {
 		return kv.Result{}, err
 	}
@@ -82,7 +82,7 @@ func (n *Node) Read(ctx context.Context, partition string, q kv.Query, consisten
 	if q.Kind.IsList() {
 		return n.readWhole(ctx, partition, q, consistency)
 	}
-	p, err := n.partition(partition)
+	p, err := n.serving(ctx, partition, consistency)
 	if err == nil && q.Kind != kv.QueryGet {
 		err = p.mayWrite(q.Kind.Op()) // older servers know no such query
 	}

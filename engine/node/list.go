@@ -43,7 +43,7 @@ type pieceFunc = func(kv.Answer, httpapi.Meta) error
 
 // List implements httpapi.Lister.
 func (n *Node) List(ctx context.Context, partition string, q kv.Query, consistency httpapi.Consistency, piece pieceFunc) error {
-	p, err := n.partition(partition)
+	p, err := n.serving(ctx, partition, consistency)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/distance"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/names"
@@ -42,6 +43,9 @@ func (n *Node) namesHere() nodeNames {
 
 // seen is what somebody without a token may see: DNS has none.
 func (s nodeNames) seen(ctx context.Context) (acl.View, error) {
+	if _, err := s.n.serving(ctx, "default", httpapi.Stale); err != nil {
+		return acl.View{}, err
+	}
 	v := acl.View{All: s.n.access.state()}
 	on, _ := s.n.access.On()
 	if !on {

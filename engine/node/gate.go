@@ -1,0 +1,19 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package node
+
+import (
+	"fmt"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+)
+
+// inService returns nil unless the partition's state must not be used for any request, in which case the error wraps
+// httpapi.ErrNotReady. Every request for data calls it, so it must not block.
+func (p *partition) inService() error {
+	if p.failure.Load() != nil {
+		return fmt.Errorf("%w: partition %q has failed: use another node", httpapi.ErrNotReady, p.name)
+	}
+	return nil
+}
