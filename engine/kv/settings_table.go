@@ -20,6 +20,8 @@ const (
 	SettingACL = SettingsOfACL + "enabled"
 	// SettingACLDefault says whether they may what no rule is about: "allow" or "deny".
 	SettingACLDefault = SettingsOfACL + "default_policy"
+	// SettingHashInterval is how often servers compare a hash of their state. Zero disables it.
+	SettingHashInterval = "consistency.hash_interval"
 )
 
 // SettingKind is the form of a setting's value.
@@ -72,6 +74,14 @@ var settingsTable = []Setting{
 		Default: func(bool) string { return "false" },
 		Help:    "whether clients need a token with the right to do what they ask for",
 		Level:   5,
+	},
+	{
+		Name:    SettingHashInterval,
+		Kind:    KindDuration,
+		Default: func(bool) string { return "1m" },
+		Max:     24 * time.Hour,
+		Help:    "how often servers compare a hash of their data while it changes; `0s` disables the comparison",
+		Level:   6,
 	},
 	{
 		Name: SettingMaxSyncDuration,

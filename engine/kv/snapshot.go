@@ -168,9 +168,17 @@ type snapshotWriter struct {
 	crc     uint32
 	head    [binary.MaxVarintLen64 + 1]byte
 	err     error
+	// visit, if set, receives the records instead of w.
+	visit func(kind recordKind, body []byte) error
 }
 
 func (sw *snapshotWriter) record(kind recordKind, body []byte) {
+	if sw.visit != nil {
+		if sw.err == nil {
+			sw.err = sw.visit(kind, body)
+		}
+		return
+	}
 	head := append(binary.AppendUvarint(sw.head[:0], uint64(1+len(body))), byte(kind))
 	sw.crc = crc32.Update(sw.crc, castagnoli, head[len(head)-1:])
 	sw.crc = crc32.Update(sw.crc, castagnoli, body)

@@ -1,0 +1,102 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package kv
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// byteEqualLevel is the level from which replicas are equal in every snapshot record. Below it,
+// released versions keep different tombstones for the same log, and the results that they keep
+// for retries were never required to be equal.
+const byteEqualLevel = 6
+
+var tableNames = map[tableID]string{
+	tableSessions: "sessions", tableLocks: "locks", tableNodes: "nodes", tableServices: "services", tableChecks: "checks",
+	tableNews: "catalog_indexes", tableACL: "acl", tableQueries: "prepared_queries",
+}
+
+// Checksums returns a checksum for each non-empty table, by name, and the number of bytes covered.
+// Replicas that applied the same log have the same checksums, whichever versions they ran and
+// whichever snapshots they installed. It may be called from any goroutine. The only error is ctx's.
+//
+// Servers of different versions compare the result: for a given level, the names and what they
+// cover are as frozen as the snapshot format. The checksums are not cryptographic and are derived
+// from secrets, so they must not be published as they are.
+func (s *Snapshot) Checksums(ctx context.Context) (sums map[string]uint64, size int64, err error) {
+	h := tableHasher{tables: map[string]*xxhash.Digest{}}
+	v := *s.view
+	if v.Level() < byteEqualLevel {
+		v.stone = newGraveyard()
+	} else {
+		for _, id := range slices.Sorted(maps.Keys(s.dedup.origins)) {
+			o := *s.dedup.origins[id]
+			o.messages = nil // a later version may reword an error
+			h.add(recordOrigin, o.append(binary.LittleEndian.AppendUint64(nil, id)))
+		}
+	}
+	sw := snapshotWriter{visit: func(kind recordKind, body []byte) error {
+		if kind != recordEnd {
+			h.add(kind, body)
+		}
+		return ctx.Err()
+	}}
+	(&Snapshot{view: &v}).writeRecords(&sw)
+	if sw.err != nil {
+		return nil, 0, sw.err
+	}
+	sums = make(map[string]uint64, len(h.tables))
+	for name, d := range h.tables {
+		sums[name] = d.Sum64()
+	}
+	return sums, h.size, nil
+}
+
+// tableHasher adds each snapshot record to the checksum of its table.
+type tableHasher struct {
+	tables map[string]*xxhash.Digest
+	size   int64
+}
+
+func (h *tableHasher) add(kind recordKind, body []byte) {
+	name := tableOfRecord(kind, body)
+	d := h.tables[name]
+	if d == nil {
+		d = xxhash.New()
+		h.tables[name] = d
+	}
+	head := [9]byte{byte(kind)}
+	binary.LittleEndian.PutUint64(head[1:], uint64(len(body)))
+	_, _ = d.Write(head[:]) // never fails
+	_, _ = d.Write(body)
+	h.size += int64(len(head) + len(body))
+}
+
+// tableOfRecord is the name under which an operator sees a difference in the record.
+func tableOfRecord(kind recordKind, body []byte) string {
+	switch kind {
+	case recordKey:
+		return "keys"
+	case recordStone:
+		return "tombstones"
+	case recordSetting:
+		return "settings"
+	case recordOrigin:
+		return "request_results"
+	case recordLoad, recordLoaded, recordLoadRow:
+		return "pending_restore"
+	case recordTable, recordRow:
+		if name, ok := tableNames[tableID(body[0])]; ok {
+			return name
+		}
+		return fmt.Sprintf("table_%d", body[0])
+	}
+	return "metadata"
+}
