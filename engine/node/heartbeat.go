@@ -110,5 +110,6 @@ func (t *transport) vote(rpc raft.RPC, req *raft.RequestVoteRequest) {
 		rpc.Respond(&raft.RequestVoteResponse{RPCHeader: req.RPCHeader}, err)
 		return
 	}
+	t.acceptCandidate(&req.RPCHeader, position{req.LastLogTerm, req.LastLogIndex})
 	_ = t.hand(t.ctx, rpc)
 }

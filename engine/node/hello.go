@@ -65,6 +65,10 @@ type welcome struct {
 	AckedTerm uint64 `json:"acked_term,omitempty"`
 	Term      uint64 `json:"term,omitempty"` // the newest that it knows
 	Leads     bool   `json:"leads,omitempty"`
+	// LastTerm and LastIndex are the end of its log, and Voters the nodes that vote according to that log.
+	LastTerm  uint64   `json:"last_term,omitempty"`
+	LastIndex uint64   `json:"last_index,omitempty"`
+	Voters    []string `json:"voters,omitempty"`
 	// Index is the partition's index, of a leader, and ACL the default policy by then, empty where nobody needs a right.
 	Index uint64 `json:"index,omitempty"`
 	ACL   string `json:"acl,omitempty"`
@@ -201,6 +205,8 @@ func (p *partition) welcome(conn net.Conn, from string) error {
 	if r := p.running.Load(); r != nil {
 		acked := p.trans.acks.of(raft.ServerID(h.ID))
 		w.Acked, w.AckedTerm, w.Term = acked.index, acked.term, r.CurrentTerm()
+		last := p.lastPosition()
+		w.LastTerm, w.LastIndex, w.Voters = last.term, last.index, p.voterNodes()
 		if v := p.view.Load(); v.self && v.ready {
 			w.Leads, w.Index = true, p.machine.Index()
 			w.ACL = modeOf(p.machine.Settings().Set).policy()

@@ -126,8 +126,10 @@ func (p *partition) levelOf(ctx context.Context, s raft.Server) uint64 {
 
 // raise brings the partition to the newest level that all its servers know.
 func (m *members) raise(ctx context.Context) error {
-	m.changing.Lock()
-	defer m.changing.Unlock()
+	if err := m.changing.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer m.changing.Release(1)
 	p := m.p
 	if p.machine.Level() >= kv.MaxLevel {
 		return nil

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
@@ -35,7 +36,7 @@ type members struct {
 	}
 
 	// changing is held while the configuration is looked at and changed; it guards what follows.
-	changing sync.Mutex
+	changing *semaphore.Weighted
 	term     uint64               // in which this server leads
 	led      time.Time            // since when
 	well     map[string]time.Time // since when a server has not been far behind
@@ -70,7 +71,7 @@ func (n *Node) autopilot() httpapi.Autopilot {
 }
 
 func newMembers(p *partition, t *Timing) *members {
-	m := &members{p: p, every: t.HeartbeatTimeout, rules: rulesOf(t)}
+	m := &members{p: p, changing: semaphore.NewWeighted(1), every: t.HeartbeatTimeout, rules: rulesOf(t)}
 	m.mu.asking, m.mu.why = map[string]wish{}, map[string]string{}
 	return m
 }
@@ -152,10 +153,12 @@ func (p *partition) replacedBy(id string) {
 
 // lead makes the one change that is due, if there is one.
 func (m *members) lead(v *leaderView) {
-	m.changing.Lock()
-	defer m.changing.Unlock()
+	if m.changing.Acquire(m.p.ctx, 1) != nil {
+		return
+	}
+	defer m.changing.Release(1)
 	now := time.Now()
-	if !m.p.votes.Load() {
+	if !m.p.votes.Load() && len(m.p.voterNodes()) > 1 { // the only voter has to admit a successor first
 		if to, ok := m.p.successor(now, nil); ok {
 			m.p.handTo(to, "this server is to have no vote")
 		}
@@ -277,7 +280,11 @@ func describe(c quorum.Change) string {
 
 // servers are those of raft's configuration, from memory.
 func (p *partition) servers() []raft.Server {
-	f := p.raft.GetConfiguration()
+	r := p.running.Load()
+	if r == nil {
+		return nil
+	}
+	f := r.GetConfiguration()
 	if f.Error() != nil {
 		return nil
 	}

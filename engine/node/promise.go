@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -86,37 +87,36 @@ func (p *promise) stand(last position) error {
 	return nil
 }
 
-// recall asks the other servers what they remember of this one, until a majority
-// of the voters has answered.
+// recall asks the other servers what they remember of this one, until a majority of the voters has responded.
 func (p *partition) recall(ctx context.Context) {
-	votes := map[string]bool{} // the other nodes that have one, by the log, which alone counts
-	for _, s := range p.servers() {
-		if node := nodeOf(string(s.ID)); s.Suffrage == raft.Voter && node != p.node {
-			votes[node] = true
-		}
-	}
 	for delay := beginEvery; !p.promise.isKnown(); delay = min(2*delay, beginRarely) {
 		bound, cancel := context.WithTimeout(ctx, handshakeTimeout)
-		answered, acked, term := 1, position{}, uint64(0)
-		for _, g := range p.greetAll(bound) {
+		greetings := p.greetAll(bound)
+		cancel()
+		responded, acked, term := []string{p.node}, position{}, uint64(0)
+		// The membership may have changed while this server was down, so that only a newer one has a live majority.
+		memberships := [][]string{p.voterNodes()}
+		last := p.lastPosition()
+		for _, g := range greetings {
 			if g.Replaced != "" {
 				p.replacedBy(g.Replaced)
-				cancel()
 				return
 			}
-			if !votes[g.server.Name] || g.err != nil && !errors.Is(g.err, errForeign) { // an older program refuses, and is there
+			if g.err != nil && !errors.Is(g.err, errForeign) { // the first release refuses a hello, but is running
 				continue
 			}
-			answered++
+			responded = append(responded, g.server.Name)
+			if last.before(position{g.LastTerm, g.LastIndex}) {
+				memberships = append(memberships, g.Voters)
+			}
 			if at := (position{g.AckedTerm, g.Acked}); acked.before(at) {
 				acked = at
 			}
 			term = max(term, g.Term)
 		}
-		cancel()
-		if 2*answered > len(votes)+1 {
+		if slices.ContainsFunc(memberships, func(voters []string) bool { return isMajority(responded, voters) }) {
 			p.promise.keep(acked, term)
-			if last := p.lastPosition(); last.before(acked) {
+			if last.before(acked) {
 				p.waits(fmt.Sprintf("this store is an older copy: it ends at entry %v, and the server acknowledged entry %v. It votes for nobody who has less", last, acked))
 			}
 			return
@@ -127,6 +127,27 @@ func (p *partition) recall(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// isMajority reports whether nodes include more than half of voters.
+func isMajority(nodes, voters []string) bool {
+	count := 0
+	for _, v := range voters {
+		if slices.Contains(nodes, v) {
+			count++
+		}
+	}
+	return 2*count > len(voters)
+}
+
+// voterNodes returns the node names of the voters in the latest raft configuration.
+func (p *partition) voterNodes() (nodes []string) {
+	for _, s := range p.servers() {
+		if s.Suffrage == raft.Voter {
+			nodes = append(nodes, nodeOf(string(s.ID)))
+		}
+	}
+	return nodes
 }
 
 // lastPosition is where the log ends.

@@ -31,8 +31,10 @@ func (n *Node) RemoveServer(ctx context.Context, partition, id string) error {
 
 // remove takes a server out of the configuration, unless the others could not do without it.
 func (m *members) remove(ctx context.Context, leads *leaderView, id string) error {
-	m.changing.Lock() // one change at a time, with what the leader does by itself
-	defer m.changing.Unlock()
+	if err := m.changing.Acquire(ctx, 1); err != nil { // one change at a time, with what the leader does by itself
+		return err
+	}
+	defer m.changing.Release(1)
 	if why := quorum.MayRemove(m.view(leads, time.Now()), id, m.rules); why != "" {
 		return fmt.Errorf("%w: %s", httpapi.ErrRefused, why)
 	}

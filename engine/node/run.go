@@ -30,7 +30,7 @@ func (p *partition) run(cfg *Config, snaps raft.SnapshotStore, id string) error 
 		// With 2, a follower's store error wedges its replication for good.
 		MaxRPCsInFlight: 1,
 	}), surroundings{lease: p.lease, leaseTime: p.leaseTime, following: p.following, stalled: p.stalled, onHeard: p.noticeHeard,
-		promise: &p.promise, last: p.lastPosition, ahead: logs, dial: p.dial})
+		promise: &p.promise, last: p.lastPosition, servers: p.servers, ahead: logs, dial: p.dial})
 	p.mux.handle(route{connAppend, p.name}, id, p.acceptAppends)
 	if err := replaceLog(p.logs, snaps); err != nil {
 		return errors.Join(err, p.trans.Close())

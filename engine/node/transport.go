@@ -64,6 +64,8 @@ type surroundings struct {
 	promise   *promise        // nil: it has promised nothing
 	last      func() position // where raft's log ends
 	ahead     *ahead          // the leader's log, which raft is ahead of; nil: it is not
+	// servers returns raft's latest configuration; nil leaves candidates to raft's own check.
+	servers func() []raft.Server
 	// dial connects to another server; nil: appends go by raft's protocol.
 	dial func(context.Context, peer, connKind) (net.Conn, error)
 }
@@ -105,10 +107,13 @@ func (t *transport) admit() {
 			case *raft.RequestVoteRequest:
 				t.wg.Go(func() { t.vote(rpc, req) })
 			case *raft.RequestPreVoteRequest:
-				if t.mayVote(req.Term, position{req.LastLogTerm, req.LastLogIndex}) != nil {
+				// The term is not checked: a refused pre-vote would keep the candidate in that term forever.
+				last := position{req.LastLogTerm, req.LastLogIndex}
+				if t.promise != nil && t.promise.stand(last) != nil {
 					rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: req.RPCHeader}, nil)
 					continue
 				}
+				t.acceptCandidate(&req.RPCHeader, last)
 				waiting = append(waiting, rpc)
 			default:
 				if t.newer(rpc) {
@@ -252,6 +257,22 @@ func (t *transport) mayVote(term uint64, last position) error {
 	}
 	has, _ := t.following()
 	return t.promise.vote(term, last, has)
+}
+
+// acceptCandidate lets raft consider a candidate whose log is more complete than this server's. Raft rejects a
+// candidate that is not a voter in the local configuration, but that candidate may have become one in entries that
+// this server lacks, and then a live majority would elect no leader. Raft uses the ID for this check only: it records
+// the vote by address.
+func (t *transport) acceptCandidate(h *raft.RPCHeader, last position) {
+	if t.servers == nil || !t.last().before(last) {
+		return
+	}
+	for _, s := range t.servers() {
+		if s.Suffrage == raft.Voter {
+			h.ID = []byte(s.ID)
+			return
+		}
+	}
 }
 
 // Close implements raft.WithClose. It closes every connection and waits for

@@ -1,0 +1,72 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+)
+
+// awaitVoters waits until a node's raft configuration has exactly these voters.
+func (c *Cluster) awaitVoters(name, want string) {
+	c.tb.Helper()
+	Eventually(c.tb, "node "+name+" to have the voters "+want, func() error {
+		if got := c.voters(name); got != want {
+			return errors.New("it has " + got)
+		}
+		return nil
+	})
+}
+
+// withVoters returns the cluster's servers, of which only the named ones vote.
+func withVoters(servers []node.Server, voters string) []node.Server {
+	servers = slices.Clone(servers)
+	for i := range servers {
+		servers[i].Voter = strings.Contains(voters, servers[i].Name)
+	}
+	return servers
+}
+
+// Server c is down while the voters change. Afterwards c and one other server are the only live majority.
+func TestMajorityWithStaleMembership(t *testing.T) {
+	for name, tc := range map[string]struct{ before, after, survivor string }{
+		"no majority of the old voters runs":   {"a b c d e", "a b c", "b"},
+		"the candidate was not a voter before": {"a b c", "b c d", "d"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := New(t, Options{Servers: 5, Configure: func(cfg *node.Config) {
+				soon(cfg)
+				cfg.Servers = withVoters(cfg.Servers, tc.before)
+			}})
+			c.Put("c", "k", "old")
+			c.Kill("c")
+			rest := []string{"a", "b", "d", "e"}
+			for _, name := range rest {
+				if err := c.Node(name).SetServers(withVoters(c.servers, tc.after)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			c.awaitVoters(tc.survivor, tc.after)
+			c.Put(tc.survivor, "k", "new")
+			for _, name := range rest {
+				if name != tc.survivor {
+					c.Kill(name)
+				}
+			}
+			c.Stop(tc.survivor) // it must win an election, not remain the leader
+			c.Start(tc.survivor)
+			c.Start("c")
+			c.Leader("default")
+			if got := c.Get("c", "k", httpapi.Consistent); got != "new" {
+				t.Errorf("k = %q, want new", got)
+			}
+		})
+	}
+}
