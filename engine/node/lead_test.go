@@ -280,6 +280,7 @@ func TestDefaultReadsAreConfirmed(t *testing.T) {
 	for name, give := range map[string]func(*led){
 		"every disk hangs":       func(l *led) { l.standNow(to) },
 		"the log is on its side": func(l *led) { l.handTo(to, "a test asks for it") },
+		"transfer-leader":        func(l *led) { _ = l.node.TransferLeader(context.Background(), "default", "b") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, l *led) {

@@ -178,7 +178,7 @@ func (p *partition) awaitRaft(ctx context.Context, ask func() raft.Future) error
 // without asking. It cannot be older than LeaderLeaseTimeout, whatever hangs.
 func (p *partition) leased(v *leaderView) bool {
 	now := time.Now()
-	return now.Sub(p.lease.since(v.term, now)) < p.leaseTime
+	return now.Sub(p.lease.since(v.term, now)) < min(p.leaseTime, maxReadLease)
 }
 
 // refreshVoters tells the lease who votes.

@@ -35,6 +35,10 @@ type lease struct {
 	}
 }
 
+// maxReadLease bounds the lease regardless of the leader's own timeouts. A follower may run with a lower
+// raft_multiplier than its leader, and at the lowest it refuses votes for twice this long.
+const maxReadLease = 500 * time.Millisecond
+
 // ack is the newest acknowledgement of one server.
 type ack struct {
 	sent time.Time

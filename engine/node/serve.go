@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -152,10 +153,12 @@ func (p *partition) lead(kind callKind, body []byte, to sink) {
 		to.answer(p.read(q))
 	case kind == callConsistentRead || v.confirm:
 		p.verify.submit(verifiedRead{q, v, to})
-	case !p.leased(v):
-		to.answer(&reply{out: outcomeNotLeader})
-	default:
+	case p.leased(v):
 		to.answer(p.read(q))
+	case time.Since(p.lease.since(v.term, time.Now())) < p.leaseTime: // round trips are longer than maxReadLease
+		p.verify.submit(verifiedRead{q, v, to})
+	default:
+		to.answer(&reply{out: outcomeNotLeader})
 	}
 }
 

@@ -1,0 +1,40 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package node
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+)
+
+// A leader with long timeouts must not rely on its followers having them too.
+func TestLeaseIsBounded(t *testing.T) {
+	bubble(t, func(t *testing.T, l *led) {
+		l.elect()
+		sessions := &keeper{p: l.partition}
+		if _, err := sessions.renew("unknown"); !errors.Is(err, httpapi.ErrNoSession) {
+			t.Fatalf("a renewal under the lease: %v", err)
+		}
+		l.holdBack(isAppend)
+		time.Sleep(maxReadLease)
+		if !l.leads() {
+			t.Fatal("raft stepped down before its own lease expired")
+		}
+		if _, err := sessions.renew("unknown"); !errors.Is(err, errNotLeading) {
+			t.Errorf("a renewal without the lease: %v", err)
+		}
+		read := l.read(httpapi.Default)
+		if answered(read) {
+			t.Fatal("a default read was served after the lease expired")
+		}
+		l.holdBack(func(any) bool { return false })
+		l.release()
+		if !<-read {
+			t.Error("the read failed although a majority confirmed the leader")
+		}
+	})
+}
