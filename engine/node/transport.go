@@ -189,7 +189,7 @@ func (t *transport) Consumer() <-chan raft.RPC { return t.requests }
 // request that raft sends to a follower, heartbeats included, comes this way.
 func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	sent := time.Now()
-	err := t.send(id, addr, args, resp)
+	err := sendInParts(args, resp, func(part *raft.AppendEntriesRequest) error { return t.send(id, addr, part, resp) })
 	if err == nil && resp.Success {
 		t.acks.acked(id, args)
 		last := args.PrevLogEntry + uint64(len(args.Entries))
