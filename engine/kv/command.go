@@ -79,15 +79,18 @@ const (
 	OpCatalog Op = 16
 	// OpObjects is OpCatalog for operations on objects, too (object.go).
 	OpObjects Op = 17
+	// OpExpireDelay removes the lock delay of Key if it started at Index. The partition's index does not change.
+	OpExpireDelay Op = 18
 
-	maxOp = OpObjects
+	maxOp = OpExpireDelay
 )
 
 // String is the operation's name in messages.
 func (o Op) String() string {
 	names := [...]string{OpPut: "put", OpDelete: "delete", OpDeleteTree: "delete-tree",
 		OpCAS: "cas", OpDeleteCAS: "delete-cas", OpSettings: "settings", OpBarrier: "barrier", OpLevel: "level",
-		OpLoad: "load", OpSwitch: "switch", OpSession: "session", OpEndSession: "end-session", OpLock: "lock", OpUnlock: "unlock", OpTxn: "txn", OpCatalog: "catalog", OpObjects: "objects"}
+		OpLoad: "load", OpSwitch: "switch", OpSession: "session", OpEndSession: "end-session", OpLock: "lock", OpUnlock: "unlock", OpTxn: "txn", OpCatalog: "catalog", OpObjects: "objects",
+		OpExpireDelay: "expire-delay"}
 	if int(o) < len(names) && names[o] != "" {
 		return names[o]
 	}

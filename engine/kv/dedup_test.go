@@ -121,7 +121,7 @@ func TestGraveyardIsBounded(t *testing.T) {
 	if n := m.view.Load().stone.stones.Len(); n != 2 {
 		t.Errorf("%d stones for two keys", n)
 	}
-	if n := len(m.view.Load().stone.queue.order); n > 2*maxStones {
+	if n := len(m.buried.order); n > 2*maxStones {
 		t.Errorf("the queue holds %d stones", n)
 	}
 	m = throughSnapshot(t, m)

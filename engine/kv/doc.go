@@ -13,7 +13,7 @@
 //
 //   - Determinism. There is no clock, no randomness, no I/O and no map whose
 //     order matters: replicas that apply the same entries have the same state,
-//     and write the same snapshot byte for byte.
+//     and write the same snapshot byte for byte (from level 6 on: see level.go).
 //   - An index of its own. The partition's index takes one step per command,
 //     never one per log entry: two puts of one key that share an entry have
 //     different ModifyIndexes, and a check-and-set on the first one fails.

@@ -57,9 +57,10 @@ func (m *StateMachine) Export() *Export {
 	e := &Export{Index: v.index, Keys: v.keys, scan: &Scan{machine: m}}
 	e.scan.at.Store(newCursor(v, Query{Kind: QueryList}))
 	m.scans.add(e.scan)
-	for i := range v.tables {
-		v.tables[i].walk(nil, func(name []byte, r *row) bool {
-			one := v.dated(item{value: appendRow(nil, tableID(i), name, r)}).append(nil)
+	for i := range v.tables[:archivedTables] {
+		t := &v.tables[i]
+		t.walk(nil, func(name []byte, r *row) bool {
+			one := item{value: appendRow(nil, tableID(i), name, &row{r.value, t.of(r.create), t.of(r.modify)})}.append(nil)
 			before := len(e.rows)
 			e.rows = appendString(e.rows, one)
 			e.Rows++

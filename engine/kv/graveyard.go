@@ -4,6 +4,9 @@
 package kv
 
 import (
+	"cmp"
+	"slices"
+
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
@@ -17,22 +20,20 @@ const maxStones = 65536
 // oldest first, and floor stands in for it: the index of a list is never
 // below it, which costs some waiting client one needless look.
 //
-// Immutable in a published view, but for queue, which the applying goroutine
-// owns.
+// Immutable in a published view.
 type graveyard struct {
 	stones *iradix.Tree[uint64] // deleted key or prefix → index
 	floor  uint64
-	queue  *stoneQueue
 	// txn holds the stones of the batch that is being applied, if it has any.
 	txn *iradix.Txn[uint64]
 	n   int // number of stones, txn's included
-	// held, where it is not nil, takes the stones in place of all that: a transaction
-	// may yet fail.
-	held *[]string
 }
 
 // stoneQueue is the order of deletion. It may hold a stone that a later
 // deletion of the same key replaced; the tree knows better.
+//
+// It is updated in place, so it belongs to the StateMachine and is not reachable
+// from a view or a txn.
 type stoneQueue struct {
 	order []stone
 }
@@ -42,24 +43,40 @@ type stone struct {
 	index uint64
 }
 
-func newGraveyard() graveyard {
-	return graveyard{stones: iradix.New[uint64](), queue: &stoneQueue{}}
+// compareStones is the eviction order that can be rebuilt from a snapshot.
+func compareStones(a, b stone) int {
+	return cmp.Or(cmp.Compare(a.index, b.index), cmp.Compare(a.key, b.key))
+}
+
+func newGraveyard(floor uint64) graveyard {
+	return graveyard{stones: iradix.New[uint64](), floor: floor}
+}
+
+// bury moves the deletions of the command just applied into the graveyard.
+func (q *stoneQueue) bury(t *txn) {
+	if t.level >= strictLevel {
+		slices.SortFunc(t.deleted, compareStones)
+	}
+	floor := t.stone.floor
+	for _, s := range t.deleted {
+		t.stone.insert(q, s)
+	}
+	if t.level >= strictLevel {
+		// Deleting all keys raises the floor above stones that are evicted later.
+		t.stone.floor = max(t.stone.floor, floor)
+	}
+	t.deleted = t.deleted[:0]
 }
 
 // insert is called with ever higher indexes, and followed by commit.
-func (g *graveyard) insert(key string, index uint64) {
-	if g.held != nil {
-		*g.held = append(*g.held, key)
-		return
-	}
+func (g *graveyard) insert(q *stoneQueue, added stone) {
 	if g.txn == nil {
 		g.txn = g.stones.Txn()
 	}
-	if _, replaced := g.txn.Insert([]byte(key), index); !replaced {
+	if _, replaced := g.txn.Insert([]byte(added.key), added.index); !replaced {
 		g.n++
 	}
-	q := g.queue
-	q.order = append(q.order, stone{key, index})
+	q.order = append(q.order, added)
 	for g.n > maxStones {
 		s := q.order[0]
 		q.order = q.order[1:]

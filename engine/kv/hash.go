@@ -34,7 +34,7 @@ func (s *Snapshot) Checksums(ctx context.Context) (sums map[string]uint64, size 
 	h := tableHasher{tables: map[string]*xxhash.Digest{}}
 	v := *s.view
 	if v.Level() < byteEqualLevel {
-		v.stone = newGraveyard()
+		v.stone = newGraveyard(0)
 	} else {
 		for _, id := range slices.Sorted(maps.Keys(s.dedup.origins)) {
 			o := *s.dedup.origins[id]

@@ -13,11 +13,15 @@ package kv
 //	3  sessions, locks and transactions: OpSession to OpTxn, and the tables beside the keys
 //	4  the catalog: OpCatalog, its verbs, queries and tables; settings that say so (settings_table.go)
 //	5  tokens, policies, roles and prepared queries: OpObjects, its verbs and tables; settings that say so
-//	6  byte-equal replicas and replicated lock delays
+//	6  byte-equal replicas; OpExpireDelay and the tables of lock delays and lock indexes; KeepACLs
 const (
 	FirstLevel = 1
 	// MaxLevel is the newest level that this program knows.
 	MaxLevel = 6
+
+	// strictLevel is the level from which replicas are byte-equal and the state machine enforces
+	// lock delays. Below it, entries are applied exactly as earlier releases apply them.
+	strictLevel = 6
 )
 
 // Level is the least level at which the operation may be written.
@@ -31,8 +35,23 @@ func (o Op) Level() uint64 {
 		return 3
 	case o <= OpCatalog:
 		return 4
+	case o <= OpObjects:
+		return 5
 	}
-	return 5
+	return 6
+}
+
+// raise applies OpLevel.
+func (t *txn) raise(level uint64) {
+	if t.level < strictLevel && level >= strictLevel {
+		// Replicas may hold different stones and floors. None of those is above the last
+		// change of any key, so this makes them equal without lowering an index.
+		t.stone = newGraveyard(t.changed)
+	}
+	t.level = max(t.level, level)
+	if t.level >= OpSession.Level() {
+		t.index = max(t.index, 1) // with 1 a client waits for the first key, so no key may have it
+	}
 }
 
 // OpOfRow is an operation of the least level at which what ExportedReader returns for a row may be written.

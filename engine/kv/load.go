@@ -15,7 +15,8 @@ import (
 // any other change, so that a server which was away, or has just joined, does the same.
 //
 // Indexes only rise. The keys have that of the switch, whatever they had where they come from.
-// Settings stay, and so do the results of earlier commands.
+// Settings stay, and so do the results of earlier commands. For locks see load_locks.go, and for
+// ACLs load_acl.go.
 
 // loadIdle is how many indexes may pass without a load's being heard of before it is
 // forgotten: whoever was at it is gone.
@@ -130,7 +131,7 @@ func (l *load) add(it item) {
 func (l *load) addRow(b []byte) bool {
 	r := reader{b: b}
 	t, name, one, err := r.row()
-	if err != nil || len(r.b) > 0 {
+	if err != nil || len(r.b) > 0 || t >= archivedTables {
 		return false
 	}
 	one.create, one.modify = 0, 0
@@ -168,13 +169,18 @@ func (t *txn) switchToLoad(f *frame, res *Result) {
 		noLoad(res, "the keys are as they were: %d keys arrived, and not the %d that were sent", l.keys, f.index)
 		return
 	}
+	old := t.view
+	keepACLs := t.level >= strictLevel && f.flags&KeepACLs != 0
 	t.lose(t.bytes)
 	t.tree, t.keys, t.bytes = l.tree, int64(l.keys-l.rows), l.bytes //nolint:gosec // a number of keys in memory
 	catalogAt := t.nextNews()
-	for i := range t.tables {
+	for i := range archivedTables {
+		if i == tableACL && keepACLs {
+			continue
+		}
 		if t.tables[i].changed > 0 || l.tables[i].rows != nil || l.tables[i].txn != nil {
 			at := t.index
-			if tableID(i) >= tableNodes { //nolint:gosec // few
+			if i >= tableNodes {
 				at = catalogAt
 			}
 			t.tables[i] = l.tables[i]
@@ -183,11 +189,16 @@ func (t *txn) switchToLoad(f *frame, res *Result) {
 	}
 	t.forgetNews(catalogAt)
 	t.holdAll()
+	t.delayDisplacedLocks(&old)
+	if t.level >= strictLevel {
+		t.releaseDelayed()
+		t.keepLockIndexes(&old)
+		t.keepBootstrap(&old, catalogAt)
+	}
 	t.changes.all = true
 	t.loaded, t.changed = t.index, t.index
 	// Any key may be gone: whoever waits for a list to change looks again.
-	t.stone = newGraveyard()
-	t.stone.floor = t.index
+	t.stone = newGraveyard(t.index)
 }
 
 // forgetLoad gives a load up that nobody ends.

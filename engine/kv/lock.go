@@ -54,9 +54,9 @@ func (t *txn) releaseTree(prefix []byte) {
 }
 
 // locksOf are the keys that a session holds, in order.
-func (t *txn) locksOf(session string) [][]byte {
+func (v *view) locksOf(session string) [][]byte {
 	var keys [][]byte
-	t.held.walk([]byte(session+"/"), func(name []byte, _ *row) bool {
+	v.held.walk([]byte(session+"/"), func(name []byte, _ *row) bool {
 		keys = append(keys, name[len(session)+1:])
 		return false
 	})
@@ -65,6 +65,9 @@ func (t *txn) locksOf(session string) [][]byte {
 
 // lock applies OpLock: it writes the key where the session has it, or can have it. why says what hinders it for good.
 func (t *txn) lock(key, value []byte, flags uint64, session []byte) (ok bool, why string) {
+	if t.delayed(key) {
+		return false, ""
+	}
 	if t.tables[tableSessions].get(session) == nil {
 		return false, noSession(session)
 	}

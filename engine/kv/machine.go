@@ -42,16 +42,17 @@ type StateMachine struct {
 	fatal atomic.Pointer[error] // sticky: the first entry that failed
 
 	// dedup belongs to the goroutine that applies.
-	dedup dedup
-	ended []Ended // for TakeEnded; likewise
-	scans scanSet
-	waits waits
+	dedup  dedup
+	buried stoneQueue // likewise
+	ended  []Ended    // for TakeEnded; likewise
+	scans  scanSet
+	waits  waits
 }
 
 // New returns an empty state machine.
 func New() *StateMachine {
 	m := &StateMachine{dedup: newDedup()}
-	m.view.Store(&view{stone: newGraveyard()})
+	m.view.Store(&view{stone: newGraveyard(0)})
 	return m
 }
 
@@ -137,6 +138,7 @@ func (m *StateMachine) once(t *txn, f *frame) Result {
 		}
 	}
 	res := t.apply(f)
+	m.buried.bury(t)
 	if o != nil {
 		o.remember(f.id.Seq, res)
 	}
@@ -144,12 +146,14 @@ func (m *StateMachine) once(t *txn, f *frame) Result {
 	return res
 }
 
-// txn applies commands to a private copy of a view.
+// txn applies commands to a private copy of a view. Everything it can reach is
+// its own or copy-on-write, so any goroutine may run a trial and discard it.
 type txn struct {
 	view
 	loading bool // view.load is the transaction's own copy
 	changes changes
 	ended   []Ended
+	deleted []stone // by the current command, for stoneQueue.bury
 
 	catalogAt uint64 // the catalog's index for what a transaction changes
 	still     bool   // the command has not taken a step of the partition's index
@@ -176,11 +180,12 @@ func (t *txn) commit() *view {
 
 // apply is the meaning of every operation.
 func (t *txn) apply(f *frame) Result {
-	if f.op == OpLevel {
-		t.level = max(t.level, f.index)
-		if t.level >= OpSession.Level() {
-			t.index = max(t.index, 1) // with 1 a client waits for the first key, so no key may have it
-		}
+	switch f.op {
+	case OpLevel:
+		t.raise(f.index)
+		return Result{Index: t.index, OK: true}
+	case OpExpireDelay:
+		t.expireDelay(f.key, f.index)
 		return Result{Index: t.index, OK: true}
 	}
 	t.catalogAt = t.nextNews()
@@ -254,6 +259,7 @@ func (t *txn) write(it item) {
 		t.lose(itemBytes(old.key, old.value))
 	} else {
 		t.keys++
+		it.lock += t.takeLockIndex(it.key)
 	}
 	t.tree.put(it)
 	t.bytes += itemBytes(it.key, it.value)
@@ -284,7 +290,7 @@ func (t *txn) delete(key []byte) {
 	t.lose(itemBytes(key, old.value))
 	t.note(key)
 	t.release(key)
-	t.stone.insert(string(key), t.index)
+	t.deleted = append(t.deleted, stone{string(key), t.index})
 }
 
 func (t *txn) deleteTree(prefix []byte) {
@@ -306,5 +312,5 @@ func (t *txn) deleteTree(prefix []byte) {
 		t.stone.floor = t.index // any key may have been there
 		return
 	}
-	t.stone.insert(string(prefix), t.index)
+	t.deleted = append(t.deleted, stone{string(prefix), t.index})
 }

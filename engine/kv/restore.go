@@ -5,7 +5,6 @@ package kv
 
 import (
 	"bufio"
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -39,8 +38,8 @@ func (m *StateMachine) Restore(r io.Reader) error {
 	}
 	rs.view.stone.stones = rs.stones.CommitOnly()
 	rs.view.stone.n = rs.view.stone.stones.Len()
-	slices.SortFunc(rs.order, func(a, b stone) int { return cmp.Compare(a.index, b.index) })
-	rs.view.stone.queue = &stoneQueue{order: rs.order}
+	slices.SortFunc(rs.order, compareStones)
+	m.buried = stoneQueue{order: rs.order}
 	m.dedup = rs.dedup
 	old := m.view.Load()
 	rs.view.replaced = old.replaced + old.bytes

@@ -136,23 +136,7 @@ func (t *txn) endSession(id []byte) {
 			t.put(key, it.value, it.flags)
 		}
 	}
-	if delay := min(s.LockDelay, MaxLockDelay); len(keys) > 0 && delay > 0 {
-		t.ended = append(t.ended, Ended{keys, delay})
-	}
-}
-
-// Ended are the keys that a session held when it ended, which nobody shall lock for a while.
-type Ended struct {
-	Keys  [][]byte
-	Delay time.Duration
-}
-
-// TakeEnded returns what ended in the entries that were applied since it was last called. It is for the
-// goroutine that applies.
-func (m *StateMachine) TakeEnded() []Ended {
-	ended := m.ended
-	m.ended = nil
-	return ended
+	t.delayLocks(keys, s.LockDelay)
 }
 
 // Sessions are all sessions, in order of ID. A node that is not empty has those of that node alone.

@@ -33,8 +33,15 @@ const (
 	// Those of objects (object.go).
 	tableACL     tableID = 7
 	tableQueries tableID = 8
+	// tableDelays has the keys that are under a lock delay (delay.go).
+	tableDelays tableID = 9
+	// tableLockIndexes has the LockIndex of keys that a restore removed (load_locks.go).
+	tableLockIndexes tableID = 10
 
-	tables = 9 // the first number that is free
+	// archivedTables is the first table that is neither exported nor replaced by a restore.
+	archivedTables = tableDelays
+
+	tables = 11 // the first number that is free
 )
 
 // query is the kind of query that reads a table, and stands for it among those who wait.

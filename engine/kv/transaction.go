@@ -216,7 +216,7 @@ func (o Op) lastVerb() Verb {
 }
 
 // hasTxn tells whether the operation's value is operations.
-func (o Op) hasTxn() bool { return o == OpTxn || o >= OpCatalog }
+func (o Op) hasTxn() bool { return o == OpTxn || o == OpCatalog || o == OpObjects }
 
 // attempt applies the operations to a copy, and takes that over where all of them could be done. Each sees what those
 // before it did, and all are tried, so that every error is told. refuses, if it is not nil, says why a key
@@ -237,12 +237,7 @@ func (t *txn) attempt(ops []byte, refuses func(key []byte) string) (TxnResult, b
 		run.result.Entries = nil
 		return run.result, false
 	}
-	stones, held := *try.stone.held, t.stone.held
 	*t = *try
-	t.stone.held = held
-	for _, key := range stones {
-		t.stone.insert(key, t.index)
-	}
 	return run.result, true
 }
 
@@ -250,7 +245,6 @@ func (t *txn) attempt(ops []byte, refuses func(key []byte) string) (TxnResult, b
 func (t *txn) copy() *txn {
 	t.tree.freeze()
 	next := *t
-	next.stone.held = new([]string)
 	for i := range next.tables {
 		next.tables[i].fork()
 	}
@@ -284,6 +278,9 @@ func (r *txnRun) do(o *txnOp) (why string) {
 		}
 		t.put(o.key, o.value, o.flags)
 	case VerbLock:
+		if t.delayed(o.key) {
+			return fmt.Sprintf("failed to lock key %q due to lock delay", o.key)
+		}
 		if r.refuses != nil {
 			if why := r.refuses(o.key); why != "" {
 				return fmt.Sprintf("failed to lock key %q %s", o.key, why)

@@ -167,11 +167,9 @@ func sizeOn(disks Disks) func(string) (diskSize, error) {
 
 // refuses says why a command is not taken, "" where it is. What frees room
 // always is.
-func (c *compactor) refuses(cmd []byte) string {
-	if full := c.full.Load(); full != nil {
-		if op := kv.OpOf(cmd); op == kv.OpPut || op == kv.OpCAS || op == kv.OpLoad {
-			return full.String()
-		}
+func (c *compactor) refuses(m *kv.StateMachine, cmd []byte) string {
+	if full := c.full.Load(); full != nil && m.AddsData(cmd) {
+		return full.String()
 	}
 	return ""
 }

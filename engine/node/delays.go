@@ -4,88 +4,145 @@
 package node
 
 import (
+	"context"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lockdelay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// delays are the keys that cannot be locked for a while, since a session ended that held them: its owner may not have
-// noticed yet. Every server notes them by its own clock as it applies the end, and the leader asks before
-// it puts a lock into the log, so that the state machine needs no clock. A server that has just started may have
-// forgotten some.
+// delays tracks a partition's lock delays. From level 6 on the state machine enforces them, and
+// timers expires them. Delays that started below level 6 exist only in each server's memory, and
+// the leader enforces them before a command enters the log (screenLocks).
 type delays struct {
-	last atomic.Int64 // when the last of them can be locked, in ns; 0 where there was never one
-	mu   struct {
+	timers lockdelay.Timers
+
+	last atomic.Pointer[time.Time] // the latest time in until; nil if there never was one
+	// mu is held while an entry is applied, so that a key is never seen free without its delay.
+	mu struct {
 		sync.Mutex
 		until map[string]time.Time
+		swept time.Time // when expired keys were last removed
 	}
 }
 
-// add notes what ended in a log entry.
-func (d *delays) add(ended []kv.Ended, log *raft.Log) {
+// apply applies a log entry and starts the lock delays that it causes. A replayed entry starts
+// them again: its age could only be known by comparing two machines' clocks.
+func (d *delays) apply(m *kv.StateMachine, entry []byte) ([]kv.Result, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	results, err := m.Apply(entry)
+	for _, e := range m.TakeEnded() {
+		if e.Index != 0 {
+			d.timers.Start(e)
+		} else {
+			d.addLocked(e)
+		}
+	}
+	return results, err
+}
+
+func (d *delays) addLocked(e kv.Ended) {
 	now := time.Now()
-	age := time.Duration(0) // of an entry that is applied again after a start
-	if !log.AppendedAt.IsZero() {
-		age = max(0, now.Sub(log.AppendedAt))
+	if d.mu.until == nil {
+		d.mu.until = map[string]time.Time{}
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, e := range ended {
-		if e.Delay <= age {
-			continue
-		}
-		for _, k := range e.Keys {
-			if d.mu.until == nil {
-				d.mu.until = map[string]time.Time{}
-			}
-			d.mu.until[string(k)] = now.Add(e.Delay)
-			d.last.Store(max(d.last.Load(), now.Add(e.Delay).UnixNano()))
-		}
+	if now.Sub(d.mu.swept) > kv.MaxLockDelay {
+		maps.DeleteFunc(d.mu.until, func(_ string, until time.Time) bool { return now.After(until) })
+		d.mu.swept = now
 	}
-	for k, until := range d.mu.until { // few, and for a minute at most
-		if now.After(until) {
-			delete(d.mu.until, k)
-		}
+	until := now.Add(e.Delay)
+	for _, key := range e.Keys {
+		d.mu.until[string(key)] = until
+	}
+	if last := d.last.Load(); last == nil || until.After(*last) {
+		d.last.Store(&until)
 	}
 }
 
-// active tells whether a key cannot be locked now.
-func (d *delays) active(key []byte) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	until, ok := d.mu.until[string(key)]
-	return ok && time.Now().Before(until)
-}
-
-// any tells whether there may be such a key. Every write asks.
+// any reports whether a delay that started below level 6 is still running.
 func (d *delays) any() bool {
 	last := d.last.Load()
-	return last > 0 && time.Now().UnixNano() < last
+	return last != nil && time.Now().Before(*last)
 }
 
-// delayed answers a command that locks such a key, as the state machine would answer one that is held. The code tells
-// whoever sent it that it never came to the log: an earlier attempt may have.
-func (p *partition) delayed(cmd []byte) (kv.Result, bool) {
+// expireDelays runs until the partition stops.
+func (p *partition) expireDelays() {
+	p.delays.timers.Run(p.stopCh, p.machine, func(entry []byte) error {
+		if !p.view.Load().self {
+			return errNotLeading
+		}
+		ctx, cancel := context.WithTimeout(p.ctx, changeTime)
+		defer cancel()
+		return p.awaitRaft(ctx, func() raft.Future { return p.raft.Apply(entry, 0) })
+	})
+}
+
+// screenLocks enforces, on the leader, the lock delays that the state machine does not know.
+// It returns either the command to append or the reply.
+func (p *partition) screenLocks(v *leaderView, body []byte) ([]byte, *reply) {
+	replicated := p.machine.Level() >= kv.OpExpireDelay.Level()
+	if replicated && !p.delays.any() {
+		return body, nil
+	}
+	if c := (kv.Command{Op: kv.OpOf(body)}); c.Op != kv.OpLock && !c.HasTxn() {
+		return body, nil
+	}
+	if !v.ready { // entries of earlier terms may start delays
+		return nil, &reply{out: outcomeNotLeader}
+	}
+	cmd, _, err := kv.DecodeCommand(body)
+	if err != nil {
+		return nil, &reply{out: outcomeRefused, text: err.Error()}
+	}
+	p.delays.mu.Lock()
+	defer p.delays.mu.Unlock()
+	if cmd.Op == kv.OpLock {
+		if !p.delayedLocked(cmd.Key) && (replicated || !p.contended(&cmd)) {
+			return body, nil
+		}
+		// A release without a session fails like a refused acquire, on every version. It
+		// keeps the ID, so a retry of an acquire that succeeded still gets its first result.
+		return kv.AppendCommand(nil, &kv.Command{ID: cmd.ID, Op: kv.OpUnlock, Key: cmd.Key}), nil
+	}
 	if !p.delays.any() {
-		return kv.Result{}, false
+		return body, nil
 	}
-	op, key, value := kv.PartsOf(cmd)
-	switch {
-	case op == kv.OpLock && p.delays.active(key):
-		return kv.Result{Index: p.machine.Index(), Code: kv.CodeDelayed}, true
-	case op == kv.OpTxn || op >= kv.OpCatalog:
-		res, refused := p.machine.TryLocks(value, func(key []byte) string {
-			if p.delays.active(key) {
-				return "due to lock delay"
-			}
-			return ""
-		})
-		res.Code = kv.CodeDelayed
-		return res, refused
+	res, refused := p.machine.TryLocks(cmd.Value, func(key []byte) string {
+		if p.delayedLocked(string(key)) {
+			return "due to lock delay"
+		}
+		return ""
+	})
+	if !refused {
+		return body, nil
 	}
-	return kv.Result{}, false
+	res.Code = kv.CodeDelayed
+	return nil, &reply{out: outcomeOK, result: res}
+}
+
+// delayedLocked ignores a delay on a key that is held: it comes from a replayed entry.
+func (p *partition) delayedLocked(key string) bool {
+	return time.Now().Before(p.delays.mu.until[key]) && p.holder(key) == ""
+}
+
+// contended reports whether a valid session tries to acquire a key that another one holds. The
+// holder's invalidation may already be in flight, and the acquire must not succeed after it.
+func (p *partition) contended(acquire *kv.Command) bool {
+	holder := p.holder(acquire.Key)
+	_, valid := p.machine.Session(acquire.Session)
+	return valid && holder != "" && holder != acquire.Session
+}
+
+// holder is the ID of the session that holds a key, or empty.
+func (p *partition) holder(key string) string {
+	if a := p.machine.Read(kv.Query{Kind: kv.QueryGet, Key: key}); a.Found {
+		return a.Entries[0].Session
+	}
+	return ""
 }

@@ -9,38 +9,60 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// TestDelays end by themselves, also for the writes that ask whether there are any. An old entry begins none.
-func TestDelays(t *testing.T) {
+// TestDelaysBelowLevel6: the leader enforces the delays that the state machine does not know.
+func TestDelaysBelowLevel6(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var d delays
-		ended := []kv.Ended{{Keys: [][]byte{[]byte("k")}, Delay: 15 * time.Second}}
-		d.add(ended, &raft.Log{AppendedAt: time.Now().Add(-time.Minute)})
-		if d.any() || d.active([]byte("k")) {
-			t.Error("an entry that is applied again after a start begins a delay")
+		p := &partition{machine: kv.New()}
+		// commit screens all commands before it applies any, as if they were in flight together.
+		commit := func(cmds ...kv.Command) kv.Result {
+			t.Helper()
+			entry := kv.AppendBatchHeader(nil)
+			for _, c := range cmds {
+				body, refusal := p.screenLocks(&leaderView{ready: true}, kv.AppendCommand(nil, &c))
+				if refusal != nil {
+					return refusal.result
+				}
+				entry = append(entry, body...)
+			}
+			results, err := p.delays.apply(p.machine, entry)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return results[len(results)-1]
 		}
-		d.add(ended, &raft.Log{AppendedAt: time.Now()})
-		if !d.any() || !d.active([]byte("k")) || d.active([]byte("other")) {
-			t.Error("the key can be locked, or another one not")
+		first := kv.Command{ID: kv.ID{Origin: 1, Seq: 1}, Op: kv.OpLock, Key: "k", Session: "a"}
+		second := kv.Command{Op: kv.OpLock, Key: "k", Session: "b"}
+		acquired := commit(kv.Command{Op: kv.OpLevel, Index: 5}, kv.NewSession(&kv.Session{ID: "a", LockDelay: 15 * time.Second}), kv.NewSession(&kv.Session{ID: "b"}), first)
+		if res := commit(kv.Command{Op: kv.OpLock, Key: "k", Session: "unknown"}); res.Code != kv.CodeNoSession {
+			t.Errorf("with an invalid session: %+v", res)
 		}
-		time.Sleep(15 * time.Second) // of the bubble
-		if d.any() || d.active([]byte("k")) {
-			t.Error("the delay does not end")
+		if _, refusal := p.screenLocks(&leaderView{}, kv.AppendCommand(nil, &second)); refusal == nil {
+			t.Error("a leader that has not applied earlier terms accepts an acquire")
+		}
+		if res := commit(kv.Command{Op: kv.OpEndSession, Key: "a"}, second); res.OK || res.Code != kv.CodeOK {
+			t.Fatalf("while the invalidation is in flight: %+v", res)
+		}
+		if res := commit(first); !res.OK || res != acquired {
+			t.Errorf("retry: %+v, first result: %+v", res, acquired)
+		}
+		res := commit(kv.Command{Op: kv.OpTxn, Value: kv.AppendTxn(nil, []kv.TxnOp{{Verb: kv.VerbLock, Key: "k", Session: "b"}})})
+		if res.OK || !strings.Contains(res.Message, `failed to lock key "k" due to lock delay`) {
+			t.Errorf("transaction: %+v", res)
+		}
+		if !commit(kv.Command{Op: kv.OpLock, Key: "other", Session: "b"}).OK {
+			t.Error("another key is delayed")
+		}
+		commit(kv.Command{Op: kv.OpLevel, Index: 6})
+		time.Sleep(15*time.Second - 1)
+		if commit(second).OK {
+			t.Error("raising the level cancelled the delay")
+		}
+		time.Sleep(1)
+		if p.delays.any() || !commit(second).OK {
+			t.Error("the delay does not expire")
 		}
 	})
-}
-
-// A transaction says which key it cannot lock yet, in the words of Consul.
-func TestDelayedTransaction(t *testing.T) {
-	p := &partition{machine: kv.New()}
-	p.delays.add([]kv.Ended{{Keys: [][]byte{[]byte("k")}, Delay: time.Hour}}, &raft.Log{AppendedAt: time.Now()})
-	cmd := kv.Command{Op: kv.OpTxn, Value: kv.AppendTxn(nil, []kv.TxnOp{{Verb: kv.VerbLock, Key: "k", Session: "s"}})}
-	res, refused := p.delayed(kv.AppendCommand(nil, &cmd))
-	if want := `failed to lock key "k" due to lock delay`; !refused || !strings.Contains(res.Message, want) {
-		t.Errorf("%t %q", refused, res.Message)
-	}
 }

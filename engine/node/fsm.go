@@ -29,15 +29,12 @@ func (f *fsm) Apply(log *raft.Log) any {
 		return nil
 	}
 	f.p.compactor.log.add(log.Index, len(log.Data))
-	results, err := f.p.machine.Apply(log.Data)
+	results, err := f.p.delays.apply(f.p.machine, log.Data)
 	if err != nil {
 		// Raft has no way to hear of this: it would go on and acknowledge
 		// entries that are not applied. The node ends instead.
 		f.p.fail(fmt.Errorf("applying log entry %d: %w", log.Index, err))
 		return err
-	}
-	if ended := f.p.machine.TakeEnded(); ended != nil {
-		f.p.delays.add(ended, log)
 	}
 	f.p.co.settle(log.Data, results)
 	f.p.noticeSettings()
@@ -59,6 +56,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	if err := f.p.machine.Restore(snapshot); err != nil {
 		return err
 	}
+	f.p.delays.timers.Start(f.p.machine.LockDelays()...)
 	f.p.compactor.log.restored(snapshot.n)
 	f.p.checks.restored()
 	f.p.noticeSettings()

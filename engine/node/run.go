@@ -58,6 +58,7 @@ func (p *partition) run(cfg *Config, snaps raft.SnapshotStore, id string) error 
 	p.mux.handle(route{connHTTP, p.name}, id, p.carrier.take)
 	p.wg.Go(p.carrier.run)
 	p.wg.Go(func() { p.keeper.run(p.stopCh) })
+	p.wg.Go(p.expireDelays)
 	p.wg.Go(func() { p.roster.run(p.stopCh) })
 	p.wg.Go(func() { p.registrar.run(p.stopCh) })
 	p.wg.Go(func() { p.watchLeader(p.stopCh) })

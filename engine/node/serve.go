@@ -123,7 +123,7 @@ func (p *partition) lead(kind callKind, body []byte, to sink) {
 		return
 	}
 	if kind == callApply {
-		if why := p.compactor.refuses(body); why != "" {
+		if why := p.compactor.refuses(p.machine, body); why != "" {
 			to.answer(&reply{out: outcomeRefused, text: why})
 			return
 		}
@@ -131,8 +131,9 @@ func (p *partition) lead(kind callKind, body []byte, to sink) {
 			to.answer(&reply{out: outcomeBusy})
 			return
 		}
-		if res, ok := p.delayed(body); ok {
-			to.answer(&reply{out: outcomeOK, result: res})
+		body, refusal := p.screenLocks(v, body)
+		if refusal != nil {
+			to.answer(refusal)
 			return
 		}
 		switch err := p.co.submit(body, to); {
