@@ -8,7 +8,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"regexp"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -112,11 +112,12 @@ func (h *handler) aclBootstrap(w http.ResponseWriter, r *http.Request, p *params
 	}
 	was, done := c.Object(kv.ACL, acl.BootstrapName)
 	again, forget := h.access.Again()
-	if done && again != was.ModifyIndex {
+	_, _, repeated := tokenAt(c, newID(ctx)) // an earlier attempt of this request created it
+	if done && !repeated && again != was.ModifyIndex {
 		return fmt.Errorf("%w: ACL bootstrap no longer allowed (reset index: %d)", acl.ErrDenied, was.ModifyIndex)
 	}
 	t := api.ACLToken{
-		AccessorID: newID(r.Context()), SecretID: uuid.NewString(), Description: "Bootstrap Token (Global Management)",
+		AccessorID: newID(r.Context()), SecretID: relay.Secret(ctx), Description: "Bootstrap Token (Global Management)",
 		Policies: []api.ACLLink{{ID: acl.ManagementID, Name: acl.ManagementName}}, CreateTime: time.Now().UTC(),
 	}
 	if req.BootstrapSecret != "" {
@@ -129,8 +130,11 @@ func (h *handler) aclBootstrap(w http.ResponseWriter, r *http.Request, p *params
 		return err
 	}
 	token, err := tokenOp(&t, acl.HashSecret(t.SecretID), 0)
-	if err == nil {
+	if err == nil && !repeated {
 		err = h.changeACL(ctx, "the secret is another token's", marker, token)
+	}
+	if err == nil && originOf(ctx) != nil {
+		err = firstToken(ctx, &t, h.written(ctx, acl.TokenPrefix+t.AccessorID))
 	}
 	if err != nil {
 		return err
@@ -266,21 +270,17 @@ func (h *handler) aclPolicy(w http.ResponseWriter, r *http.Request, p *params) e
 	if err != nil {
 		return err
 	}
-	return h.writeChanged(w, r, p, acl.PolicyPrefix+policy.ID, func(o *kv.Object) any {
-		policy.CreateIndex, policy.ModifyIndex = o.CreateIndex, o.ModifyIndex
-		return policy
-	})
+	o := h.written(r.Context(), acl.PolicyPrefix+policy.ID)
+	policy.CreateIndex, policy.ModifyIndex = o.CreateIndex, o.ModifyIndex
+	return writeJSON(w, policy, p.pretty)
 }
 
-// writeChanged answers with what was written, and the indexes that it got.
-func (h *handler) writeChanged(w http.ResponseWriter, r *http.Request, p *params, name string, with func(*kv.Object) any) error {
-	c, err := h.aclState(r.Context())
-	if err != nil && !errors.Is(err, acl.ErrDenied) { // it may have taken its own rights
-		return err
+// written reads back an object that the request wrote. It is empty if that fails: an error would suggest that nothing was written.
+func (h *handler) written(ctx context.Context, name string) *kv.Object {
+	c, err := h.aclState(as(ctx, acl.Manager("self"))) // the write may have removed the caller's permissions
+	if err != nil {
+		return &kv.Object{}
 	}
-	var o kv.Object
-	if err == nil {
-		o, _ = c.Object(kv.ACL, name)
-	}
-	return writeJSON(w, with(&o), p.pretty)
+	o, _ := c.Object(kv.ACL, name)
+	return &o
 }

@@ -108,10 +108,9 @@ func (h *handler) aclRole(w http.ResponseWriter, r *http.Request, p *params) err
 	if err != nil {
 		return err
 	}
-	return h.writeChanged(w, r, p, acl.RolePrefix+role.ID, func(o *kv.Object) any {
-		role.CreateIndex, role.ModifyIndex = o.CreateIndex, o.ModifyIndex
-		return role
-	})
+	o := h.written(r.Context(), acl.RolePrefix+role.ID)
+	role.CreateIndex, role.ModifyIndex = o.CreateIndex, o.ModifyIndex
+	return writeJSON(w, role, p.pretty)
 }
 
 // A finder gives the link to what has an ID or a name.

@@ -5,15 +5,15 @@ package httpapi
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -204,7 +204,7 @@ func completeToken(ctx context.Context, c kv.Catalog, t, was *api.ACLToken, isNe
 			t.AccessorID = newID(ctx)
 		}
 		if t.SecretID == "" {
-			t.SecretID = uuid.NewString()
+			t.SecretID = relay.Secret(ctx)
 		}
 		t.CreateTime = time.Now().UTC()
 	} else {
@@ -271,11 +271,27 @@ func (h *handler) writeToken(w http.ResponseWriter, r *http.Request, p *params, 
 	if err != nil {
 		return err
 	}
-	return h.writeChanged(w, r, p, acl.TokenPrefix+t.AccessorID, func(o *kv.Object) any {
-		t.CreateIndex, t.ModifyIndex = o.CreateIndex, o.ModifyIndex
-		if t.SecretID == "" {
-			t.SecretID = hiddenSecret
+	o := h.written(r.Context(), acl.TokenPrefix+t.AccessorID)
+	if t.SecretID == "" {
+		t.SecretID = hiddenSecret
+	} else if originOf(r.Context()) != nil {
+		if err := firstToken(r.Context(), t, o); err != nil {
+			return err
 		}
-		return t
-	})
+	}
+	t.CreateIndex, t.ModifyIndex = o.CreateIndex, o.ModifyIndex
+	return writeJSON(w, t, p.pretty)
+}
+
+// firstToken replaces a new token by the stored one, which an earlier attempt of a forwarded request may have created. If an older
+// version took part in that attempt, the stored token has another secret, which cannot be recovered.
+func firstToken(ctx context.Context, t *api.ACLToken, stored *kv.Object) error {
+	secret := t.SecretID
+	if stored.Alias != acl.HashSecret(secret) {
+		return fmt.Errorf("%w: the secret of token %s could not be confirmed: delete that token and create another", ErrOutcomeUnknown, t.AccessorID)
+	}
+	*t = acl.Decode[api.ACLToken](stored)
+	t.SecretID = secret
+	relay.SetFinal(ctx, true)
+	return nil
 }

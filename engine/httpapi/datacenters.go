@@ -6,6 +6,7 @@ package httpapi
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"maps"
 	"net/http"
@@ -31,6 +32,16 @@ func (h *handler) elsewhere(query string) Elsewhere {
 		return nil // which says why
 	}
 	return h.datacenters[strings.ToLower(p.dc)]
+}
+
+// relayed reports whether a client node forwards a request. Events are local, but only servers know the way to another datacenter.
+func (h *handler) relayed(r *http.Request) bool {
+	if strings.HasPrefix(r.URL.Path, "/v1/event/") {
+		if _, err := h.params(r.URL.RawQuery); errors.Is(err, errNoDatacenter) {
+			return true
+		}
+	}
+	return !slices.ContainsFunc(h.own, func(prefix string) bool { return strings.HasPrefix(r.URL.Path, prefix) })
 }
 
 const (

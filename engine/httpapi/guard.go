@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -49,6 +50,7 @@ func (g *guard) Apply(ctx context.Context, partition string, cmd kv.Command) (kv
 		return kv.Result{}, err
 	}
 	res, err := g.backend.Apply(ctx, partition, cmd)
+	relay.SetFinal(ctx, err == nil)
 	if err == nil && id != nil && cmd.HasTxn() {
 		res.Message = string(readable(ctx, id, []byte(res.Message)))
 	}

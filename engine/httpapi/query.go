@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/prepared"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -220,19 +221,19 @@ func (h *handler) updateQuery(w http.ResponseWriter, r *http.Request, p *params)
 		return err
 	}
 	q.ID = p.rest
-	was, err := h.storedQuery(r, p)
 	for range maxAttempts {
+		was, err := h.storedQuery(r, p)
 		if err != nil {
 			return err
 		}
-		if err = h.storeQuery(r, p, q, was.ModifyIndex); err == nil {
-			return nil
-		}
-		now, lookErr := h.storedQuery(r, p)
-		if lookErr != nil || now.ModifyIndex == was.ModifyIndex {
+		next := *q // storeQuery replaces the token by its hash
+		if err := h.storeQuery(r, p, &next, was.ModifyIndex); !errors.Is(err, errChanged) {
 			return err
 		}
-		was, err = now, nil
+		if relay.Retried(r.Context()) { // only the first write is deduplicated, and an earlier attempt may have made a second
+			relay.SetFinal(r.Context(), false)
+			break
+		}
 	}
 	return &statusError{http.StatusConflict, fmt.Sprintf("the query %s is being changed by others: try again", p.rest)}
 }
@@ -260,7 +261,8 @@ func (h *handler) newest(r *http.Request, p *params) (kv.Catalog, error) {
 }
 
 func (h *handler) deleteQuery(r *http.Request, p *params) error {
-	if _, err := h.storedQuery(r, p); err != nil {
+	// On a retry, the query may be missing because the first attempt deleted it.
+	if _, err := h.storedQuery(r, p); err != nil && !relay.Retried(r.Context()) {
 		return err
 	}
 	cmd, err := kv.ChangeObjects(kv.Queries.Delete(p.rest))
@@ -298,10 +300,10 @@ func (h *handler) storeQuery(r *http.Request, p *params, q *api.PreparedQuery, w
 		return err
 	}
 	res, err := h.data.Apply(r.Context(), p.partition, cmd)
-	if err == nil {
-		err = res.Refused()
+	if err != nil {
+		return err
 	}
-	switch {
+	switch err = res.Refused(); {
 	case err == nil:
 		return nil
 	case strings.HasSuffix(err.Error(), kv.AliasTaken) && q.Name == "":
@@ -310,6 +312,8 @@ func (h *handler) storeQuery(r *http.Request, p *params, q *api.PreparedQuery, w
 		return failed(fmt.Sprintf("name '%s' aliases an existing query name", q.Name))
 	case strings.HasSuffix(err.Error(), kv.UnknownSession):
 		return failed(fmt.Sprintf("invalid session %q", q.Session))
+	case was != 0:
+		return errChanged
 	}
 	return err
 }

@@ -176,7 +176,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		there.ServeHTTP(w, r)
 		return
 	}
-	if h.relay != nil && !slices.ContainsFunc(h.own, func(l string) bool { return strings.HasPrefix(path, l) }) {
+	if h.relay != nil && h.relayed(r) {
 		h.relay.ServeHTTP(w, r)
 		return
 	}

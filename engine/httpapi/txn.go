@@ -13,6 +13,7 @@ import (
 	"strconv"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -136,6 +137,7 @@ func (h *handler) transact(r *http.Request, p *params, cmd kv.Command, writes bo
 		}
 		return []byte(res.Message), err
 	}
+	relay.SetFinal(r.Context(), true) // no attempt wrote anything
 	q := kv.Query{Kind: kv.QueryTxn, Key: string(cmd.Value)}
 	if cmd.Op == kv.OpCatalog {
 		q.Kind = kv.QueryCatalogTxn

@@ -6,6 +6,7 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,18 +16,40 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 )
 
-// clientAccess implements httpapi.Access for a node that is no server: the servers tell what a token may. What they said holds for a while, and
-// goes on to hold while none of them answers.
+// clientAccess implements httpapi.Access for a client node: the servers resolve tokens. Their responses are cached, and stay in use
+// while no server is available.
+//
+// Any server can make the ACL mode stricter. Only a confirmed leader can relax it, because other servers may have outdated settings.
+// The node starts in the strictest mode, so this holds across restarts too.
 type clientAccess struct {
-	c  *Client
-	mu struct {
+	relay *relay.Relay
+	owner func(secret string) bool // may be nil
+	mu    struct {
 		sync.Mutex
-		off   time.Time // until when nobody is asked
-		allow bool
+		mode  aclMode
+		seen  [aclOff]time.Time   // when a server last reported each stricter mode
+		off   time.Time           // until when requests skip the check
 		known map[string]resolved // by the hash of the secret
 	}
+}
+
+// aclMode is ordered from strict to permissive.
+type aclMode int
+
+const (
+	aclDeny aclMode = iota
+	aclAllow
+	aclOff
+)
+
+func aclModeOf(defaultPolicy string) aclMode {
+	if defaultPolicy == "allow" {
+		return aclAllow
+	}
+	return aclDeny
 }
 
 type resolved struct {
@@ -43,7 +66,7 @@ const (
 func (a *clientAccess) On() (on, allows bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return !time.Now().Before(a.mu.off), a.mu.allow
+	return !time.Now().Before(a.mu.off), a.mu.mode != aclDeny
 }
 
 // Settled implements httpapi.Access.
@@ -57,79 +80,137 @@ func (a *clientAccess) Holder(context.Context, string) (*acl.Identity, error) {
 // Again implements httpapi.Access.
 func (a *clientAccess) Again() (uint64, func()) { return 0, func() {} }
 
+// observe adopts a stricter mode from any response of a server.
+func (a *clientAccess) observe(h http.Header) {
+	policy := h.Get("X-Consul-Default-Acl-Policy")
+	if policy == "" {
+		return
+	}
+	mode := aclModeOf(policy)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.mu.seen[mode] = time.Now()
+	a.setModeLocked(min(mode, a.mu.mode))
+}
+
+func (a *clientAccess) setModeLocked(mode aclMode) {
+	if mode != a.mu.mode {
+		a.mu.mode, a.mu.off, a.mu.known = mode, time.Time{}, nil
+	}
+}
+
+// learn confirms the mode after a start, so that the first request does not depend on a leader.
+func (a *clientAccess) learn(ctx context.Context) {
+	for {
+		attempt, cancel := context.WithTimeout(ctx, handshakeTimeout)
+		_, err := a.resolve(attempt, "", false)
+		cancel()
+		if err == nil || errors.Is(err, acl.ErrUnknown) {
+			return
+		}
+		select {
+		case <-time.After(handshakeTimeout):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
 // Who implements httpapi.Access.
 func (a *clientAccess) Who(ctx context.Context, secret string) (*acl.Identity, error) {
-	if owner := a.c.cfg.OwnerToken; owner != nil && secret != "" && owner(secret) {
+	if a.owner != nil && secret != "" && a.owner(secret) {
 		return acl.Manager(acl.OwnerName), nil
 	}
-	hash := acl.HashSecret(secret)
+	hash, timeout := acl.HashSecret(secret), handshakeTimeout
 	a.mu.Lock()
 	was, known := a.mu.known[hash]
-	wasOff := !a.mu.off.IsZero()
+	if !known && a.mu.off.IsZero() { // there is nothing to fall back on
+		timeout = max(timeout, a.relay.Window)
+	}
 	a.mu.Unlock()
 	if known && time.Now().Before(was.until) {
 		return was.id, nil
 	}
-	id, err := a.ask(ctx, secret)
+	bound, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	id, err := a.resolve(bound, secret, true)
+	if err == nil {
+		return id, nil
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	switch {
-	case err == nil && id == nil:
-		a.mu.off = time.Now().Add(resolvedTime)
-		return nil, nil //nolint:nilnil // the identity that may everything
-	case err == nil:
-		a.mu.off = time.Time{}
+	switch was, known = a.mu.known[hash]; {
+	case errors.Is(err, acl.ErrUnknown):
+		delete(a.mu.known, hash)
+		return nil, err
+	case ctx.Err() != nil: // a caller must not get an expired entry by closing its connection
+		return nil, ctx.Err()
+	case known:
+		return was.id, nil
+	case !a.mu.off.IsZero():
+		a.mu.off = time.Now().Add(time.Second)
+		return nil, nil //nolint:nilnil // the identity with every permission
+	}
+	return nil, fmt.Errorf("%w: %w", httpapi.ErrNoLeader, err)
+}
+
+// resolve asks any server for a token's identity, and the leader if the response would relax the mode.
+func (a *clientAccess) resolve(ctx context.Context, secret string, cache bool) (*acl.Identity, error) {
+	var confirmed time.Time
+	id, mode, err := resolveToken(ctx, a.relay, "cluster", secret)
+	for err == nil && !a.adopt(secret, id, mode, confirmed, cache) {
+		confirmed = time.Now()
+		var leader string
+		if leader, err = a.relay.Leader(ctx); err == nil {
+			id, mode, err = resolveToken(ctx, a.relay.Transport, leader, secret)
+		}
+	}
+	return id, err
+}
+
+// adopt records a response, unless it may be outdated. confirmed is when the leader was asked, and zero for any other server.
+func (a *clientAccess) adopt(secret string, id *acl.Identity, mode aclMode, confirmed time.Time, cache bool) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for stricter := a.mu.mode; stricter < mode; stricter++ {
+		if confirmed.IsZero() || a.mu.seen[stricter].After(confirmed) {
+			return false
+		}
+	}
+	a.setModeLocked(mode)
+	switch until := time.Now().Add(resolvedTime); {
+	case !cache:
+	case mode == aclOff:
+		a.mu.off = until
+	default:
 		if a.mu.known == nil || len(a.mu.known) > maxResolved {
 			a.mu.known = map[string]resolved{}
 		}
-		a.mu.known[hash] = resolved{id, time.Now().Add(resolvedTime)}
-		return id, nil
-	case httpStatus(err) != 0: // it is an answer
-		delete(a.mu.known, hash)
-		return nil, fmt.Errorf("%w", acl.ErrUnknown)
-	case known:
-		return was.id, nil
-	case wasOff:
-		a.mu.off = time.Now().Add(time.Second)
-		return nil, nil //nolint:nilnil // likewise
+		a.mu.known[acl.HashSecret(secret)] = resolved{id, until}
 	}
-	return nil, err
+	return true
 }
 
-// refusal is an answer of a server that is no identity.
-type refusal struct{ status int }
-
-func (r refusal) Error() string { return "the servers answer " + http.StatusText(r.status) }
-
-func httpStatus(err error) int {
-	if r, ok := err.(refusal); ok { //nolint:errorlint // ask returns it as it is
-		return r.status
-	}
-	return 0
-}
-
-// ask asks the servers what a token may: nil is everything, where nobody is asked.
-func (a *clientAccess) ask(ctx context.Context, secret string) (*acl.Identity, error) {
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
-	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://cluster/v1/acl/token/self?expanded", http.NoBody)
+// resolveToken asks a server for a token's identity, which is nil if ACLs are off.
+func resolveToken(ctx context.Context, via http.RoundTripper, server, secret string) (*acl.Identity, aclMode, error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server+"/v1/acl/token/self?expanded", http.NoBody)
 	if err != nil {
-		return nil, err
+		return nil, aclDeny, err
 	}
 	r.Header.Set("X-Consul-Token", secret)
-	resp, err := a.c.relay.RoundTrip(r)
+	resp, err := via.RoundTrip(r)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", httpapi.ErrNoLeader, err)
+		return nil, aclDeny, err
 	}
 	defer func() { _ = resp.Body.Close() }() // it was only read
 	switch resp.StatusCode {
 	case http.StatusOK:
-	case http.StatusUnauthorized, http.StatusNotFound: // off, or servers that have no such thing
-		return nil, nil //nolint:nilnil // the identity that may everything
-	case http.StatusInternalServerError, http.StatusServiceUnavailable:
-		return nil, httpapi.ErrNoLeader
+	case http.StatusUnauthorized, http.StatusNotFound: // off, or a version without ACLs
+		return nil, aclOff, nil
+	case http.StatusForbidden:
+		return nil, aclDeny, acl.ErrUnknown
 	default:
-		return nil, refusal{resp.StatusCode}
+		return nil, aclDeny, fmt.Errorf("resolving the token: %s", resp.Status)
 	}
 	var t struct {
 		api.ACLToken
@@ -137,7 +218,8 @@ func (a *clientAccess) ask(ctx context.Context, secret string) (*acl.Identity, e
 		AgentACLDefaultPolicy string
 	}
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxCarried)).Decode(&t); err != nil {
-		return nil, err
+		return nil, aclDeny, err
 	}
-	return acl.IdentityOf(&t.ACLToken, t.ExpandedPolicies, t.AgentACLDefaultPolicy == "allow"), nil
+	mode := aclModeOf(t.AgentACLDefaultPolicy)
+	return acl.IdentityOf(&t.ACLToken, t.ExpandedPolicies, mode == aclAllow), mode, nil
 }

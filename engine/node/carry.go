@@ -157,6 +157,22 @@ func (c *carrier) ask(ctx context.Context, to peer, method, path string, out any
 	return fmt.Errorf("the leader, %s, answers %s", to.id, resp.Status)
 }
 
+// untilNewLeader returns a context that is canceled when the leader of v has a successor: a paused leader never responds.
+func (p *partition) untilNewLeader(ctx context.Context, v *leaderView) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		defer cancel()
+		for now := v; now.addr == "" || v.sameLeader(now); now = p.view.Load() {
+			select {
+			case <-now.changed:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return ctx, cancel
+}
+
 // atLeader does what only the leader can do, and may be done twice: here, or there. While nobody leads it waits, as
 // writes do.
 func (p *partition) atLeader(ctx context.Context, window time.Duration, here func() error, there func(context.Context, peer) error) error {
@@ -168,7 +184,11 @@ func (p *partition) atLeader(ctx context.Context, window time.Duration, here fun
 		case v.self:
 			err = here()
 		case v.addr != "":
-			err = there(bound, peer{v.id, v.addr})
+			attempt, done := p.untilNewLeader(bound, v)
+			if err = there(attempt, peer{v.id, v.addr}); err != nil && attempt.Err() != nil {
+				err = errNotLeading
+			}
+			done()
 		}
 		if !errors.Is(err, errNotLeading) {
 			return err

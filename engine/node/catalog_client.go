@@ -19,12 +19,13 @@ import (
 
 // openServices starts what programs registered with this node.
 func (c *Client) openServices() error {
-	anybody, err := api.New(api.Config{Addresses: []string{c.plain}}) // this node's own port: it knows whom to ask
+	cluster := []string{"cluster:8500"} // the relay chooses the server
+	anybody, err := api.New(api.Config{Addresses: cluster, HTTPClient: &http.Client{Transport: c.relay}})
 	if err != nil {
 		return err
 	}
 	c.dns = startNames(&c.cfg, clientNames{anybody})
-	servers, err := api.New(api.Config{Addresses: []string{c.plain}, HTTPClient: &http.Client{Transport: itself{c.relay}}})
+	servers, err := api.New(api.Config{Addresses: cluster, HTTPClient: &http.Client{Transport: itself{c.relay}}})
 	if err != nil {
 		return err
 	}

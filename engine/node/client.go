@@ -12,7 +12,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
-	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,7 +32,7 @@ import (
 // Client is a node that is no server: it has no data, takes part in the gossip, and serves the whole API to programs on its machine by
 // passing on what they ask. Where the server that it asked goes, the next one gets the request, and a write is done once (package relay).
 //
-// Goroutines: find, and those of the HTTP servers, the mux and the gossip. Shutdown ends them all.
+// Goroutines: find, one that learns the ACL mode, and those of the HTTP servers, the mux and the gossip. Shutdown ends them all.
 type Client struct {
 	cfg     Config
 	log     hclog.Logger
@@ -50,12 +50,11 @@ type Client struct {
 	services *checks.Agent // that programs registered here
 	dns      *names.Server // nil without
 
-	relay  *relay.Relay
-	pool   atomic.Pointer[gossip.Pool] // nil until a server told the cluster's ID
-	origin uint64                      // of the numbers of this process's writes
-	window *window
-	asked  atomic.Pointer[[]string] // addresses of servers, as the configuration has them now; nil until one has told the cluster
-	names  sync.Map                 // address of a server → its node's name, as gossip has it
+	relay   *relay.Relay
+	pool    atomic.Pointer[gossip.Pool] // nil until a server told the cluster's ID
+	origin  uint64                      // of the numbers of this process's writes
+	window  *window
+	servers *relay.Members
 
 	ctx    context.Context // ended by Shutdown
 	cancel context.CancelFunc
@@ -109,19 +108,21 @@ func (c *Client) start() error {
 		ln = &securedListener{ln, cfg.Security.Server(), cfg.Security}
 	}
 	c.mux = newMux(ln, network, cfg)
-	web, err := listenHTTP(cfg, &c.sockets, c.crowd)
+	c.access = &clientAccess{owner: cfg.OwnerToken}
+	c.servers = &relay.Members{Seeds: cfg.Gossip.addresses, Gossiped: c.gossipedServers}
+	c.relay = &relay.Relay{
+		Context: c.ctx, Servers: c.servers.List, Window: cfg.RetryWindow, Number: c.number, Observe: c.access.observe, Logger: c.log.Named("relay"),
+		Transport: &http.Transport{DialContext: c.dial, DisableCompression: true, IdleConnTimeout: carrierIdle, MaxIdleConnsPerHost: 256},
+	}
+	c.servers.Relay, c.access.relay = c.relay, c.relay
+	if err := c.openServices(); err != nil {
+		return err
+	}
+	web, err := listenHTTP(cfg, &c.sockets, c.crowd) // after the disk was read, so that no connection waits in the backlog
 	if err != nil {
 		return err
 	}
 	c.plain, c.secured = addresses(web)
-	c.relay = &relay.Relay{
-		Servers: c.servers, Window: cfg.RetryWindow, Number: c.number, Logger: c.log.Named("relay"),
-		Transport: &http.Transport{DialContext: c.dial, DisableCompression: true, IdleConnTimeout: carrierIdle, MaxIdleConnsPerHost: 256},
-	}
-	c.access = &clientAccess{c: c}
-	if err := c.openServices(); err != nil {
-		return err
-	}
 	c.mux.serve()
 	c.wg.Go(c.find)
 	for i, l := range web {
@@ -157,49 +158,44 @@ func (c *Client) newHTTP(secured bool) *http.Server {
 }
 
 // number numbers a write, as a server does with its own clients'.
-func (c *Client) number(h http.Header) (done func(), ok bool) {
+func (c *Client) number(r *http.Request) (done func(), ok bool) {
+	if dc := r.URL.Query().Get("dc"); dc != "" && !strings.EqualFold(dc, c.cfg.datacenter()) {
+		return nil, false // the number does not reach another datacenter
+	}
 	seq, floor, ok := c.window.begin()
 	if !ok {
 		return nil, false
 	}
-	h.Set(writeHeader, writeNumber(kv.ID{Origin: c.origin, Seq: seq, Floor: floor}))
+	r.Header.Set(writeHeader, writeNumber(kv.ID{Origin: c.origin, Seq: seq, Floor: floor}))
 	return func() { c.window.end(seq) }, true
 }
 
-// servers are those that may be asked: whom gossip has, or the configuration while it has nobody.
-func (c *Client) servers() []string {
-	asked := c.asked.Load()
-	if asked == nil {
-		return nil // those that it knows may be another cluster's
-	}
-	var all []string
+// gossipedServers returns the names, by address, of the live nodes that claim to be servers.
+func (c *Client) gossipedServers() map[string]string {
+	all := map[string]string{}
 	if p := c.pool.Load(); p != nil {
 		for _, m := range p.Members() {
 			if m.Tags["role"] == "consul" && m.Status == gossip.Alive {
-				c.names.Store(m.Address, m.Name)
-				all = append(all, m.Address)
+				all[m.Address] = m.Name
 			}
 		}
-	}
-	if len(all) == 0 {
-		return slices.Clone(*asked)
 	}
 	return all
 }
 
 func (c *Client) dial(ctx context.Context, _, address string) (net.Conn, error) {
-	name, _ := c.names.Load(address)
-	node, _ := name.(string)
-	return c.mux.dial(ctx, peer{node, address}, route{connAPI, ""})
+	return c.mux.dial(ctx, peer{c.gossipedServers()[address], address}, route{connAPI, ""})
 }
 
-// find asks servers for the cluster, and then takes part in its gossip.
+// find asks servers for the cluster, joins its gossip, and tracks its servers until the node stops.
 func (c *Client) find() {
 	told := ""
 	for wait := 100 * time.Millisecond; ; wait = min(2*wait, 5*time.Second) {
 		err := c.belong()
 		if err == nil {
 			c.gossip()
+			c.wg.Go(func() { c.access.learn(c.ctx) })
+			c.servers.Run(c.ctx)
 			return
 		}
 		if why := err.Error(); digits.Replace(why) != told && c.ctx.Err() == nil {
@@ -232,7 +228,6 @@ func (c *Client) belong() error {
 			errs = append(errs, fmt.Errorf("%s is of the cluster %q with id %s, and this node of %q: one of the two has another cluster's address", address, s.Cluster, s.ClusterID, c.cfg.Cluster))
 		default:
 			c.mux.belong(s.ClusterID)
-			c.asked.Store(&addresses)
 			return nil
 		}
 	}

@@ -17,10 +17,11 @@ import (
 var errNoServer = errors.New("this node is no server")
 
 var (
-	_ httpapi.Backend  = (*Client)(nil)
-	_ httpapi.Gossiper = (*Client)(nil)
-	_ httpapi.Leaver   = (*Client)(nil)
-	_ httpapi.Hoster   = (*Client)(nil)
+	_ httpapi.Backend           = (*Client)(nil)
+	_ httpapi.Gossiper          = (*Client)(nil)
+	_ httpapi.Leaver            = (*Client)(nil)
+	_ httpapi.Hoster            = (*Client)(nil)
+	_ httpapi.ReadinessReporter = (*Client)(nil)
 )
 
 // Apply implements httpapi.Backend.
@@ -50,6 +51,14 @@ func (c *Client) Stores() api.NodeStores {
 		Node: c.cfg.Node, NodeID: c.cfg.NodeID, Cluster: c.cfg.Cluster, ClusterID: c.mux.cluster(), Version: c.cfg.Version, StartedAt: c.started,
 		ConfigHash: c.cfg.ConfigHash, Stores: []api.Store{},
 	}
+}
+
+// Ready implements httpapi.ReadinessReporter.
+func (c *Client) Ready() error {
+	if !c.servers.Ready() {
+		return errors.New("it cannot reach a server that is ready")
+	}
+	return nil
 }
 
 // Gossip implements httpapi.Gossiper.

@@ -4,11 +4,11 @@
 package node
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -61,8 +61,12 @@ func elsewhere(all []Datacenter, window time.Duration, log hclog.Logger) map[str
 	there := map[string]httpapi.Elsewhere{}
 	for _, d := range all {
 		r := &relay.Relay{
-			Servers: func() []string { return slices.Clone(d.Addresses) }, Window: window, Logger: log.Named("relay").With("datacenter", d.Name), Scheme: "http",
-			Transport: &http.Transport{TLSClientConfig: d.TLS, TLSHandshakeTimeout: handshakeTimeout, DisableCompression: true, IdleConnTimeout: carrierIdle, MaxIdleConnsPerHost: 64},
+			Context: context.Background(), // every request and probe has a deadline
+			Servers: func() []string { return d.Addresses }, Window: window, Logger: log.Named("relay").With("datacenter", d.Name), Scheme: "http",
+			Transport: &http.Transport{
+				DialContext:     (&net.Dialer{Timeout: handshakeTimeout, KeepAliveConfig: keepAlive}).DialContext,
+				TLSClientConfig: d.TLS, TLSHandshakeTimeout: handshakeTimeout, DisableCompression: true, IdleConnTimeout: carrierIdle, MaxIdleConnsPerHost: 64,
+			},
 		}
 		if d.TLS != nil {
 			r.Scheme = "https"

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -149,7 +150,7 @@ type attempt struct {
 // drive brings a call to the leader, whoever that is by then, and returns its
 // answer. It takes the call over.
 func (p *partition) drive(ctx context.Context, c *call) (reply, error) {
-	handed := false // some leader may have done it
+	handed := c.kind == callApply && relay.Retried(ctx) // some leader may have done it
 	for tries := 0; ; tries++ {
 		view := p.view.Load()
 		if view.addr == "" {

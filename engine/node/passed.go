@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -94,7 +95,7 @@ func (n *Node) newPassedHTTP() *http.Server {
 	}
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		from, _ := r.Context().Value(callerNode{}).(string)
-		api.ServeHTTP(w, httpapi.From(r, &httpapi.Origin{Node: from, Own: r.Header.Get(ownHeader) != "", Write: parseWriteNumber(r.Header.Get(writeHeader))}))
+		api.ServeHTTP(w, httpapi.From(relay.Accept(w, r), &httpapi.Origin{Node: from, Own: r.Header.Get(ownHeader) != "", Write: parseWriteNumber(r.Header.Get(writeHeader))}))
 	})
 	return s
 }

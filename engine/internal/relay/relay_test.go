@@ -23,6 +23,9 @@ type servers map[string]func(*http.Request) (*http.Response, error)
 
 // RoundTrip implements http.RoundTripper.
 func (s servers) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Path == "/_status/ready" {
+		return says(200, "")(r)
+	}
 	return s[r.URL.Host](r)
 }
 
@@ -67,11 +70,11 @@ func TestRelay(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var open atomic.Int32
-			r := &Relay{Servers: func() []string { return []string{"a", "b"} }, Transport: servers{"a": tc.first, "b": says(200, "b")}, Logger: hclog.NewNullLogger()}
+			r := &Relay{Context: t.Context(), Servers: func() []string { return []string{"a", "b"} }, Transport: servers{"a": tc.first, "b": says(200, "b")}, Logger: hclog.NewNullLogger()}
 			if tc.numbered {
-				r.Number = func(h http.Header) (func(), bool) {
+				r.Number = func(r *http.Request) (func(), bool) {
 					open.Add(1)
-					h.Set("Holdfast-Write", "1")
+					r.Header.Set("Holdfast-Write", "1")
 					return func() { open.Add(-1) }, true
 				}
 			}
@@ -89,7 +92,7 @@ func TestRelay(t *testing.T) {
 
 // Nobody may number a write but the relay.
 func TestNoForeignNumbers(t *testing.T) {
-	r := &Relay{Servers: func() []string { return []string{"a"} }, Logger: hclog.NewNullLogger(), Transport: servers{"a": func(r *http.Request) (*http.Response, error) {
+	r := &Relay{Context: t.Context(), Servers: func() []string { return []string{"a"} }, Logger: hclog.NewNullLogger(), Transport: servers{"a": func(r *http.Request) (*http.Response, error) {
 		if v := r.Header.Get("Holdfast-Write"); v != "" {
 			t.Errorf("the server got the number %q", v)
 		}
@@ -102,8 +105,8 @@ func TestNoForeignNumbers(t *testing.T) {
 
 // An answer that breaks off breaks off for the client.
 func TestBrokenAnswer(t *testing.T) {
-	r := &Relay{Servers: func() []string { return []string{"a"} }, Window: time.Second, Logger: hclog.NewNullLogger(), Transport: servers{"a": func(*http.Request) (*http.Response, error) {
-		return &http.Response{StatusCode: 200, Body: io.NopCloser(io.MultiReader(bytes.NewReader([]byte("half")), broken{}))}, nil
+	r := &Relay{Context: t.Context(), Servers: func() []string { return []string{"a"} }, Window: time.Second, Logger: hclog.NewNullLogger(), Transport: servers{"a": func(*http.Request) (*http.Response, error) {
+		return &http.Response{StatusCode: 200, ContentLength: -1, Body: io.NopCloser(io.MultiReader(bytes.NewReader([]byte("half")), broken{}))}, nil
 	}}}
 	s := httptest.NewServer(r)
 	defer s.Close()

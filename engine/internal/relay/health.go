@@ -1,0 +1,200 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package relay
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+)
+
+// health is the result of a probe. Greater is better.
+type health int
+
+const (
+	down       health = iota
+	leaderless        // it can serve stale reads
+	notReady          // it is starting, lagging, draining or diverged, or another partition has no leader
+	ready
+)
+
+// String implements fmt.Stringer.
+func (h health) String() string {
+	return [...]string{"unresponsive", "without a leader", "not ready", "ready"}[h]
+}
+
+const (
+	probeTimeout = 2 * time.Second
+	// A result is refreshed in the background when it is used after probeInterval, or after recheckInterval if the server was not ready.
+	probeInterval   = 900 * time.Millisecond
+	recheckInterval = 200 * time.Millisecond
+	// probeTTL is the age at which callers wait for the next result.
+	probeTTL = 3 * time.Second
+)
+
+// probe is the state of one server, guarded by Relay.mu. All requests share it, and an idle relay sends no probes.
+type probe struct {
+	health  health
+	at      time.Time
+	running chan struct{} // closed when the probe in flight completes; nil without one
+}
+
+// Ready reports whether some server is ready.
+func (r *Relay) Ready(ctx context.Context) bool {
+	_, h := r.choose(ctx, nil)
+	return h == ready
+}
+
+// choose returns the healthiest server that is not excluded. It stays with one server for as long as that is ready.
+func (r *Relay) choose(ctx context.Context, excluded []string) (server string, best health) {
+	servers := slices.DeleteFunc(slices.Clone(r.Servers()), func(s string) bool { return slices.Contains(excluded, s) })
+	r.mu.Lock()
+	if i := slices.Index(servers, r.mu.current); i > 0 {
+		servers[0], servers[i] = servers[i], servers[0]
+	}
+	r.mu.Unlock()
+	for _, s := range servers { // start the probes together, so that their timeouts do not add up
+		if h, pending := r.cached(s); pending == nil && h == ready {
+			break
+		}
+	}
+	for _, s := range servers {
+		if h := r.health(ctx, s); h > best {
+			server, best = s, h
+		}
+		if best == ready {
+			r.mu.Lock()
+			r.mu.current = server
+			r.mu.Unlock()
+			break
+		}
+	}
+	return server, best
+}
+
+// health returns a recent result for a server, waiting for a probe if there is none.
+func (r *Relay) health(ctx context.Context, server string) health {
+	for {
+		h, pending := r.cached(server)
+		if pending == nil {
+			return h
+		}
+		select {
+		case <-pending:
+		case <-ctx.Done():
+			return down
+		}
+	}
+}
+
+// cached returns the last result, and starts a probe if one is due. If the result is too old, pending is closed when there is a new one.
+func (r *Relay) cached(server string) (h health, pending <-chan struct{}) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	p := r.mu.probes[server]
+	if p == nil {
+		if r.mu.probes == nil {
+			r.mu.probes = map[string]*probe{}
+		}
+		maps.DeleteFunc(r.mu.probes, func(_ string, p *probe) bool { return p.running == nil && time.Since(p.at) >= probeTTL })
+		p = &probe{}
+		r.mu.probes[server] = p
+	}
+	age := time.Since(p.at)
+	if p.running == nil && (age >= probeInterval || p.health != ready && age >= recheckInterval) {
+		p.running = make(chan struct{})
+		go r.refresh(server, p)
+	}
+	if age >= probeTTL {
+		return down, p.running
+	}
+	return p.health, nil
+}
+
+// distrust makes requests prefer other servers until the next probe of one that failed a request.
+func (r *Relay) distrust(server string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if p := r.mu.probes[server]; p != nil {
+		p.health = min(p.health, notReady)
+	}
+}
+
+func (r *Relay) refresh(server string, p *probe) {
+	h := r.check(r.Context, server)
+	r.mu.Lock()
+	was := p.health
+	close(p.running)
+	*p = probe{health: h, at: time.Now()}
+	r.mu.Unlock()
+	if h != was {
+		r.Logger.Debug("server health changed", "server", server, "health", h)
+	}
+	// The other connections to it are probably dead too, and each would cost a timeout after the server returns.
+	if t, ok := r.Transport.(interface{ CloseIdleConnections() }); ok && h == down && was != down {
+		t.CloseIdleConnections()
+	}
+}
+
+// check probes a server. Older versions have no readiness endpoint, and count as ready while they have a leader.
+func (r *Relay) check(ctx context.Context, server string) health {
+	var status statusError
+	switch err := r.get(ctx, server, "/_status/ready", nil); {
+	case err == nil:
+		return ready
+	case !errors.As(err, &status):
+		return down
+	}
+	var leader string
+	switch err := r.get(ctx, server, "/v1/status/leader", &leader); {
+	case err != nil && !errors.As(err, new(statusError)):
+		return down
+	case leader == "":
+		return leaderless
+	case status == http.StatusNotFound:
+		return ready
+	}
+	return notReady
+}
+
+// statusError is a response other than 200.
+type statusError int
+
+// Error implements error.
+func (s statusError) Error() string { return fmt.Sprintf("status %d", int(s)) }
+
+// get sends a request without a token to one server, and decodes the response into out unless that is nil.
+func (r *Relay) get(ctx context.Context, server, path string, out any) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, cmp.Or(r.Scheme, "http")+"://"+server+path, http.NoBody)
+	if err != nil {
+		return err
+	}
+	resp, err := r.Transport.RoundTrip(req)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = resp.Body.Close() }() // it was only read
+	if r.Observe != nil && slices.Contains(r.Servers(), server) {
+		r.Observe(resp.Header)
+	}
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxKept))
+	switch {
+	case err != nil:
+		return err
+	case resp.StatusCode != http.StatusOK:
+		return statusError(resp.StatusCode)
+	case out == nil:
+		return nil
+	}
+	return json.Unmarshal(body, out)
+}

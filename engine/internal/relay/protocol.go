@@ -1,0 +1,76 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package relay
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/google/uuid"
+)
+
+// Headers between a relay and a server. Older versions neither send nor read them. Applications cannot send them: the relay removes
+// every request header that begins with Holdfast-.
+const (
+	// retryHeader marks a write of which an earlier attempt may have been applied.
+	retryHeader = "Holdfast-Retry"
+	// secretHeader is the secret for a token that the request creates. It cannot be derived from the write's number, which is in the log.
+	secretHeader = "Holdfast-Secret"
+	// resultHeader marks a response that holds for all attempts of a write.
+	resultHeader = "Holdfast-Result"
+	// notReadyHeader is httpapi.NotReadyHeader: the attempt had no effect.
+	notReadyHeader = "Holdfast-Not-Ready"
+)
+
+// Errors that servers of all versions report with status 500, and that only their text identifies.
+const (
+	textNoLeader = "No cluster leader"
+	textUnknown  = "the outcome of the write is unknown"
+	textStopping = "the node is stopping"
+)
+
+type withKey struct{}
+
+// With adds a header whose name begins with Holdfast- to the requests of a context.
+func With(ctx context.Context, header, value string) context.Context {
+	return context.WithValue(ctx, withKey{}, [2]string{header, value})
+}
+
+type (
+	acceptedKey struct{}
+	accepted    struct{ request, response http.Header }
+)
+
+// Accept prepares a request from an authenticated client node for Retried, Secret and SetFinal.
+func Accept(w http.ResponseWriter, r *http.Request) *http.Request {
+	return r.WithContext(context.WithValue(r.Context(), acceptedKey{}, accepted{r.Header, w.Header()}))
+}
+
+func acceptedOf(ctx context.Context) accepted {
+	a, _ := ctx.Value(acceptedKey{}).(accepted)
+	return a
+}
+
+// Retried reports whether an earlier attempt of the request may have been applied.
+func Retried(ctx context.Context) bool { return acceptedOf(ctx).request.Get(retryHeader) != "" }
+
+// Secret returns a random secret, which is the same for all attempts of a forwarded request.
+func Secret(ctx context.Context) string {
+	if id, err := uuid.Parse(acceptedOf(ctx).request.Get(secretHeader)); err == nil {
+		return id.String()
+	}
+	return uuid.NewString()
+}
+
+// SetFinal records whether the response holds for the earlier attempts too, as a result from the log does. Call it from the handler's
+// goroutine, before the response is written.
+func SetFinal(ctx context.Context, final bool) {
+	switch {
+	case !Retried(ctx):
+	case final:
+		acceptedOf(ctx).response.Set(resultHeader, "final")
+	default:
+		acceptedOf(ctx).response.Del(resultHeader)
+	}
+}

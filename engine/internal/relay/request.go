@@ -1,0 +1,160 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package relay
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/google/uuid"
+)
+
+const (
+	// maxKept is the size of the largest request or response body that is buffered, so that another attempt is possible.
+	maxKept = 1 << 20
+	// assumedWait bounds a blocking query without ?wait, whose default only the server knows.
+	assumedWait = 10 * time.Minute
+)
+
+// request is one request across all its attempts.
+type request struct {
+	out  *http.Request
+	body []byte // nil if there is none, or if it is streamed
+
+	write      bool // a failed attempt may have changed data
+	repeatable bool // it may be sent again after a server received it
+	streamed   bool // the body is too large to keep, and can be read once
+	snapshot   bool // it may take any amount of time
+	stale      bool // it needs no leader
+	blocking   bool
+	wait       time.Duration // ?wait of a blocking query, or 0
+	release    func()        // returns the write's number
+
+	started time.Time
+	served  atomic.Int64 // when a server was last known to be working on it, as a duration since started
+}
+
+func isRead(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
+
+// prepare builds the request that servers receive.
+func (r *Relay) prepare(in *http.Request) (*request, error) {
+	out := in.Clone(in.Context())
+	out.RequestURI, out.Host, out.URL.Scheme, out.Close = "", "", cmp.Or(r.Scheme, "http"), false
+	for name := range out.Header {
+		if name == "Connection" || name == "Upgrade" || strings.HasPrefix(name, "Holdfast-") {
+			delete(out.Header, name)
+		}
+	}
+	if more, ok := in.Context().Value(withKey{}).([2]string); ok {
+		out.Header.Set(more[0], more[1])
+	}
+	path := out.URL.Path
+	req := &request{out: out, snapshot: path == "/v1/snapshot", release: func() {}}
+	if isRead(in) {
+		q := out.URL.Query()
+		out.Body, out.ContentLength = nil, 0
+		req.repeatable, req.stale, req.blocking = true, q.Has("stale") || q.Has("max_stale"), q.Has("index") || q.Has("hash")
+		if wait, err := time.ParseDuration(q.Get("wait")); err == nil && req.blocking {
+			req.wait = min(max(wait, 0), 365*24*time.Hour) // no overflow when margins are added
+		}
+		return req, nil
+	}
+	if out.Body == nil {
+		out.Body = http.NoBody
+	}
+	body, err := io.ReadAll(io.LimitReader(out.Body, maxKept+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(body) > maxKept {
+		req.write, req.streamed = true, true
+		out.Body = &stream{io.MultiReader(bytes.NewReader(body), out.Body), req, out.Body.Close}
+		return req, nil
+	}
+	req.body, req.write = body, !strings.HasPrefix(path, "/v1/session/renew/")
+	switch {
+	case !req.write:
+		req.repeatable = true
+	case req.snapshot, strings.HasPrefix(path, "/v1/operator/raft/"): // not a single command, so a number would not deduplicate it
+	case r.Number != nil:
+		if done, ok := r.Number(out); ok {
+			req.release, req.repeatable = done, true
+		}
+		if req.createsToken() {
+			out.Header.Set(secretHeader, uuid.NewString())
+		}
+	}
+	return req, nil
+}
+
+func (q *request) createsToken() bool {
+	rest, ok := strings.CutPrefix(q.out.URL.Path, "/v1/acl/")
+	return ok && (rest == "bootstrap" || rest == "token" || rest == "token/" || strings.HasSuffix(rest, "/clone"))
+}
+
+// to builds one attempt. A blocking query that moves to another server waits only for the rest of its time.
+func (q *request) to(ctx context.Context, server string) *http.Request {
+	out := q.out.Clone(ctx)
+	out.URL.Host = server
+	if q.body != nil {
+		out.Body, out.ContentLength = io.NopCloser(bytes.NewReader(q.body)), int64(len(q.body))
+	}
+	if elapsed := time.Since(q.started); q.wait > 0 && elapsed > pause {
+		// Of a repeated parameter, servers use the first.
+		out.URL.RawQuery = "wait=" + max(q.wait-elapsed, time.Millisecond).String() + "&" + out.URL.RawQuery
+	}
+	return out
+}
+
+// timeout is how long a healthy server may take to begin its response. It catches the loss of a single connection, which probes miss.
+func (q *request) timeout(window time.Duration) time.Duration {
+	d := 2*window + 5*time.Second // a server may wait for a leader twice: to check the token, and to serve the request
+	if q.blocking {
+		wait := cmp.Or(q.wait, assumedWait)
+		d += wait + wait/16 // servers add jitter
+	}
+	return d
+}
+
+func (q *request) markServed() { q.served.Store(int64(time.Since(q.started))) }
+
+// unserved is how long no server has been known to work on the request.
+func (q *request) unserved() time.Duration {
+	return time.Since(q.started) - time.Duration(q.served.Load())
+}
+
+// final reports whether the response to a retried write also holds for the earlier attempts. A rejection may not: the first attempt may
+// have deleted the caller's token, for example. Older servers mark no response; they return the first result of a successful write,
+// except that they generate another secret, and check lock delays before they look for duplicates.
+func (q *request) final(resp *http.Response, body []byte) bool {
+	if resp.Header.Get(resultHeader) != "" {
+		return true
+	}
+	return resp.StatusCode == http.StatusOK && !q.createsToken() && (!q.out.URL.Query().Has("acquire") || bytes.HasPrefix(body, []byte("true")))
+}
+
+// stream is a body whose progress shows that the server is alive, even if the transfer starves the probes.
+type stream struct {
+	from    io.Reader
+	req     *request
+	release func() error
+}
+
+// Read implements io.Reader.
+func (s *stream) Read(b []byte) (int, error) {
+	n, err := s.from.Read(b)
+	if n > 0 {
+		s.req.markServed()
+	}
+	return n, err
+}
+
+// Close implements io.Closer.
+func (s *stream) Close() error { return s.release() }
