@@ -1,0 +1,66 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package workload
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+// allowedError is a row of the table of errors in docs/reference/http-api.md.
+type allowedError struct {
+	status  int
+	text    string // part of the body; HTTP clients have nothing else to distinguish errors by
+	outcome outcome
+}
+
+// allowedErrors may be the response to any request during a fault. The first match applies.
+var allowedErrors = []allowedError{
+	{http.StatusInternalServerError, "the outcome of the write is unknown", unknown},
+	{http.StatusInternalServerError, "No cluster leader", rejected},
+	{http.StatusServiceUnavailable, "", unknown},
+}
+
+// These errors are allowed only for requests that name them.
+var (
+	levelTooLow      = allowedError{http.StatusConflict, "the cluster still writes what older programs read", rejected}
+	permissionDenied = allowedError{http.StatusForbidden, "Permission denied", rejected}
+	tokenNotFound    = allowedError{http.StatusForbidden, "ACL not found", rejected}
+	notFound         = allowedError{http.StatusNotFound, "", rejected}
+	snapshotRefused  = allowedError{http.StatusConflict, "", unknown}
+	snapshotBusy     = allowedError{http.StatusTooManyRequests, "", rejected}
+	nodeUnhealthy    = []allowedError{
+		{http.StatusInternalServerError, "Missing node registration", rejected},
+		{http.StatusInternalServerError, "'serfHealth'", rejected},
+	}
+)
+
+func (a allowedError) matches(err error) bool {
+	e, ok := errors.AsType[*api.Error](err)
+	return ok && e.Status == a.status && strings.Contains(e.Body, a.text)
+}
+
+// classify returns what err implies for a request. connected is whether the request obtained a connection.
+func classify(err error, connected bool, also []allowedError) (o outcome, allowed bool) {
+	switch {
+	case err == nil:
+		return acknowledged, true
+	case !connected:
+		return rejected, true
+	}
+	for _, a := range slices.Concat(allowedErrors, also) {
+		if a.matches(err) {
+			return a.outcome, true
+		}
+	}
+	_, network := errors.AsType[net.Error](err)
+	return unknown, network || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) || errors.Is(err, context.Canceled)
+}
