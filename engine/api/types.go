@@ -181,6 +181,8 @@ type Partition struct {
 	Waiting string `json:"waiting,omitempty"`
 	// Error is the first background failure of the group, empty when well.
 	Error string `json:"error,omitempty"`
+	// StateHash is nil until the server has compared its data with the other servers.
+	StateHash *StateHash `json:"state_hash,omitempty"`
 }
 
 // Failover is the state of a store's failover log. Durations are nanoseconds

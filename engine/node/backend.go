@@ -80,7 +80,7 @@ func (n *Node) Stores() api.NodeStores {
 		out.Stores = append(out.Stores, api.Store{
 			ID: s.id.StoreID, Path: s.cfg.Path, Mountpoint: s.mount.Point, Device: s.mount.Device(), MajMin: s.majMin(),
 			SizeBytes: size.total, FreeBytes: size.free, Attrs: append([]string{}, s.cfg.Attrs...),
-			Partitions:        []api.Partition{s.partition.status()},
+			Partitions:        []api.Partition{s.partition.hashes.annotate(s.partition.status())},
 			ConfiguredBackend: n.cfg.RaftLogStore.Backend, EffectiveBackend: string(*s.partition.backend.Load()),
 			Failover: n.failoverStatus(s), Verification: s.partition.verification(),
 		})

@@ -28,6 +28,9 @@ func (f *fsm) Apply(log *raft.Log) any {
 		f.p.checks.passed()
 		return nil
 	}
+	if marker := f.p.hashes.observe(log); marker {
+		return nil
+	}
 	f.p.compactor.log.add(log.Index, len(log.Data))
 	results, err := f.p.delays.apply(f.p.machine, log.Data)
 	if err != nil {
@@ -59,6 +62,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	f.p.delays.timers.Start(f.p.machine.LockDelays()...)
 	f.p.compactor.log.restored(snapshot.n)
 	f.p.checks.restored()
+	f.p.hashes.restored()
 	f.p.noticeSettings()
 	return nil
 }

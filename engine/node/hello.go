@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/divergence"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -54,6 +55,8 @@ type hello struct {
 	Raise bool `json:"raise,omitempty"`
 	// Check asks the leader for a checkpoint of the log, where it is verified.
 	Check bool `json:"check,omitempty"`
+	// Hash is the sender's state hash. The response to a request that has one has the receiver's.
+	Hash *divergence.Report `json:"hash,omitempty"`
 }
 
 // A welcome is the answer.
@@ -202,6 +205,7 @@ func (p *partition) welcome(conn net.Conn, from string) error {
 		})
 	}
 	w := welcome{hello: p.hello()}
+	w.Hash = p.hashes.respond(from, h.Hash)
 	if r := p.running.Load(); r != nil {
 		acked := p.trans.acks.of(raft.ServerID(h.ID))
 		w.Acked, w.AckedTerm, w.Term = acked.index, acked.term, r.CurrentTerm()

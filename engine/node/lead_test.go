@@ -64,6 +64,7 @@ func newLed(t *testing.T) *led {
 	l.node.cfg.RetryWindow = 100 * time.Millisecond
 	p.stats = newStats(telemetry.New(), p.name, "s", &l.node.writes)
 	p.others.set([]Server{{Name: "b", Address: "b"}})
+	p.hashes = newStateHashes(p, &Config{})
 	p.verify = &verifier{p: p}
 	p.ctx, p.cancel = context.WithCancel(t.Context())
 	p.mu.links = make(map[peer]*link)

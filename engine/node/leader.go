@@ -72,10 +72,14 @@ func (p *partition) look() {
 	defer p.viewMu.Unlock()
 	old := p.view.Load()
 	state := p.raft.State()
+	quarantined := p.quarantined.Load() != nil
+	if quarantined {
+		state = raft.Shutdown
+	}
 	addr, id := p.raft.LeaderWithID()
 	v := &leaderView{addr: string(addr), id: string(id), term: p.raft.CurrentTerm(), self: state == raft.Leader}
 	if state == raft.Shutdown {
-		if !p.stopping.Load() {
+		if !p.stopping.Load() && !quarantined {
 			p.fail(errRaftEnded)
 		}
 		v = &leaderView{term: v.term}

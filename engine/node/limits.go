@@ -22,6 +22,8 @@ type limits struct {
 	threshold time.Duration // storage.wal_failover.unhealthy_op_threshold
 	maxSync   time.Duration // storage.max_sync_duration
 	hedge     time.Duration // storage.wal_failover.hedge, as the failover log takes it
+
+	hashInterval time.Duration // consistency.hash_interval
 }
 
 // off tells whether failover is turned off: CockroachDB's rule.
@@ -51,6 +53,7 @@ func limitsOf(set map[string]string, defaults map[string]string) limits {
 		return d
 	}
 	l := limits{threshold: value(kv.SettingUnhealthyOpThreshold), maxSync: value(kv.SettingMaxSyncDuration), hedge: value(kv.SettingHedge)}
+	l.hashInterval = value(kv.SettingHashInterval)
 	switch l.hedge {
 	case kv.Auto:
 		l.hedge = failover.HedgeAuto

@@ -28,6 +28,7 @@ func (n *Node) measure(stop <-chan struct{}) {
 		for _, st := range n.stores {
 			s := st.partition.logs.Status()
 			st.partition.stats.failover.set(&s)
+			st.partition.stats.hash.set(st.partition.hashes.status())
 			size := st.size.Load()
 			st.partition.stats.disk.Set(float64(size.total))
 			st.partition.stats.free.Set(float64(size.free))

@@ -20,6 +20,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/divergence"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -96,6 +97,9 @@ type partition struct {
 	delays    delays
 	book      book
 
+	hashes      *stateHashes
+	quarantined atomic.Pointer[divergence.Quarantine] // set at most once
+
 	compactor compactor
 	co        *coalescer
 	verify    *verifier
@@ -161,6 +165,7 @@ func (n *Node) openPartition(ctx context.Context, clock *opening, i int) (*parti
 	}
 	p.others.set(all)
 	p.verify = &verifier{p: p}
+	p.hashes = newStateHashes(p, cfg)
 	p.compactor.size = sizeOn(cfg.Disks)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.mu.links = make(map[peer]*link)
@@ -215,6 +220,10 @@ func (p *partition) start(st *openStore, cfg *Config) error {
 	}
 	p.setState(state)
 	p.mux.handle(route{connHello, p.name}, p.node, p.acceptHello)
+	if quarantined, err := p.hashes.loadQuarantine(cmp.Or(st.id.ServerID, p.node)); quarantined || err != nil {
+		close(p.begun)
+		return err
+	}
 	if state != quorum.Begun && len(p.others.all()) > 0 {
 		go func() {
 			defer close(p.begun)

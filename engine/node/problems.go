@@ -19,6 +19,7 @@ import (
 // memory alone.
 func (n *Node) problems(now time.Time) (found []api.Problem) {
 	for _, st := range n.stores {
+		found = append(found, st.partition.hashes.problems()...)
 		if p := st.partition.unconverted; p != nil {
 			found = append(found, *p)
 		}

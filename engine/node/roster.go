@@ -113,7 +113,7 @@ func (r *roster) look(v *leaderView, node string, who caller) *page {
 			}
 			m.Silent = now.Sub(later(a.sent, r.mu.since))
 			m.Alive = m.Silent <= sessionSilence
-			m.Healthy = m.Silent <= p.members.rules.Answering && commit <= a.last+p.members.rules.Near
+			m.Healthy = m.Silent <= p.members.rules.Answering && commit <= a.last+p.members.rules.Near && !p.hashes.differs(id)
 		}
 		seen.Servers = append(seen.Servers, m)
 	}

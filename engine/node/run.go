@@ -16,6 +16,7 @@ import (
 // run starts raft over the log, as the server of an ID, and what works beside it.
 func (p *partition) run(cfg *Config, snaps raft.SnapshotStore, id string) error {
 	p.self.Name = id
+	p.hashes.identify(id)
 	p.lease = newLease(raft.ServerID(id))
 	p.members = newMembers(p, &cfg.Timing)
 	p.keeper, p.carrier, p.roster = &keeper{p: p, heard: p.heardFrom}, newCarrier(p), newRoster(p, cfg)
@@ -56,6 +57,7 @@ func (p *partition) run(cfg *Config, snaps raft.SnapshotStore, id string) error 
 	p.waiting.Store(nil)
 	p.mux.handle(route{connForward, p.name}, id, p.acceptForward)
 	p.mux.handle(route{connHTTP, p.name}, id, p.carrier.take)
+	p.hashes.start()
 	p.wg.Go(p.carrier.run)
 	p.wg.Go(func() { p.keeper.run(p.stopCh) })
 	p.wg.Go(p.expireDelays)

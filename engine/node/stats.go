@@ -29,6 +29,8 @@ type partitionStats struct {
 
 	// Of the store's disk, in bytes, and 1 while it is too full for new data.
 	disk, free, full *telemetry.Series // storage.disk.{size,free,full}
+
+	hash hashStats
 }
 
 // failoverGauges show a store's failover log. Durations are ns, as CockroachDB
@@ -54,6 +56,7 @@ func newStats(m *telemetry.Sink, partition, store string, writes *console.Latenc
 		retries:  m.Counter("kv.retries", at),
 		won:      m.Counter("kv.elected", at),
 		writes:   writes,
+		hash:     newHashStats(m, at),
 		write:    m.Sample("storage.wal.failover.write_and_sync.latency", at, of),
 		primary:  m.Sample("storage.wal.fsync.latency", at, of),
 		side:     m.Sample("storage.wal.failover.side.fsync.latency", at, of),
