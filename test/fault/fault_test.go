@@ -11,7 +11,6 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -59,7 +58,7 @@ func TestHistories(t *testing.T) {
 	var sum Summary
 	for seed := first; seed < first+n; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			if found := runHistory(t, seed, false, &sum); found != "" {
+			if found := runHistory(t, seed, drawShape(rand.New(rand.NewPCG(seed, 1))), long, &sum); found != "" {
 				t.Errorf("%s\n\nto repeat it: make fault FAULT_SEED=%d", found, seed)
 			}
 		})
@@ -83,7 +82,7 @@ func TestLostSyncsAreFound(t *testing.T) {
 	}
 	for seed := uint64(1); seed <= 10; seed++ { // the first does, as a rule
 		var sum Summary
-		if found := runHistory(t, seed, true, &sum); found != "" {
+		if found := runHistory(t, seed, shape{servers: minServers, partitions: 1, hop: localHop, liars: true}, long, &sum); found != "" {
 			t.Logf("seed %d: %s", seed, found[:strings.IndexByte(found, '\n')])
 			return
 		}
@@ -92,24 +91,25 @@ func TestLostSyncsAreFound(t *testing.T) {
 }
 
 // runHistory returns what must not be, and how it came to it.
-func runHistory(t *testing.T, seed uint64, liars bool, sum *Summary) string {
+func runHistory(t *testing.T, seed uint64, sh shape, length time.Duration, sum *Summary) string {
 	t.Helper()
 	dir := t.TempDir()
-	rnd := rand.New(rand.NewPCG(seed, 1))
 	var at atomic.Pointer[world]
 	stop := watch(&at)
 	defer stop()
 	bubble(t, func(t *testing.T) {
-		w, err := newWorld(dir, rnd, liars)
+		w, err := newWorld(dir, sh)
 		if err != nil {
 			t.Fatal(err)
 		}
 		at.Store(w)
-		w.live(rnd, seed)
-		sum.take(w.journal, w.history)
+		w.live(seed, length)
+		sum.take(w.journal, newHistory())
 	})
 	w := at.Load()
-	w.judgeRegisters(w.history)
+	if load := w.load.Load(); load != nil {
+		load.Check()
+	}
 	return w.found()
 }
 
@@ -132,47 +132,8 @@ const (
 	long = 5 * time.Minute
 	// Of clients, each with one request at a time.
 	clients   = 6
-	thinkTime = 200 * time.Millisecond
+	thinkTime = 400 * time.Millisecond
 )
-
-// live is one history.
-func (w *world) live(rnd *rand.Rand, seed uint64) {
-	p := draw(rnd, append(w.kinds(), w.forgetting()...), w.names(), long)
-	end := make(chan struct{})
-	go func() {
-		for {
-			select {
-			case <-time.After(time.Second):
-				w.seconds.Add(1)
-			case <-end:
-				return
-			}
-		}
-	}()
-	for _, s := range w.all {
-		go s.keep(end)
-	}
-	quiet := make(chan struct{})
-	var running sync.WaitGroup
-	targets := w.targets()
-	for i := range clients {
-		c := &client{id: i, rnd: rand.New(rand.NewPCG(seed, uint64(100+i))), targets: targets, history: w.history, began: w.began}
-		running.Go(func() { c.run(quiet, thinkTime) })
-	}
-	w.follow(p)
-	w.note("every fault is over")
-	close(quiet)
-	running.Wait()
-	w.judgeMembers(targets[0])
-	w.judge(w.history, targets, inVirtualTime)
-	for _, to := range targets {
-		to.api.Close()
-	}
-	close(end)
-	for _, s := range w.all {
-		<-s.ended
-	}
-}
 
 // stillTime is how long a second of virtual time may take, on a machine that is busy with other things.
 const stillTime = 2 * time.Minute

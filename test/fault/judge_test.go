@@ -6,27 +6,16 @@ package fault
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/anishathalye/porcupine"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 )
-
-// died judges why an engine ended by itself.
-func (w *world) died(s *server, err error) {
-	w.count("engines that ended")
-	if !s.blames() || !errors.Is(err, failover.ErrHung) && !errors.Is(err, syscall.EIO) && !errors.Is(err, syscall.ENOSPC) {
-		w.fail("the engine of %s ended for no fault of its disks: %v", s.name, err)
-	}
-}
 
 // bounds are how long a cluster may take for something when the last fault is over.
 type bounds struct {

@@ -4,7 +4,13 @@
 package fault
 
 import (
+	"cmp"
+	"errors"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
@@ -23,18 +29,18 @@ func (w *world) onDisk(server string, begin func(s *server, ds *disks) func()) f
 // would be gone.
 func (w *world) loseAhead(leader, follower string) (end func()) {
 	var back []func()
-	for _, s := range w.all {
+	for _, s := range w.members() {
 		if s.name != leader && s.name != follower {
-			back = append(back, w.isolate(s.name, false))
+			back = append(back, w.isolate(s.name))
 		}
 	}
 	thaw := w.onDisk(leader, func(s *server, ds *disks) func() {
-		return both(ds.hang(s.storeDir(), vfstest.Before), ds.hang(s.sideDir(), vfstest.Before))
+		return both(ds.hang(s.dataDir(), vfstest.Before), ds.hang(s.sideDir(), vfstest.Before))
 	})()
 	return func() {
-		start := down([]*server{w.byName[leader]}, func(s *server) { s.kill(vfstest.LoseAll(), true) })
+		start := down([]*server{w.byName[leader]}, powerCut(vfstest.LoseAll()))
 		thaw()
-		away := w.isolate(follower, false)
+		away := w.isolate(follower)
 		for _, f := range back {
 			f()
 		}
@@ -78,7 +84,7 @@ func (w *world) kinds() []kind {
 	return []kind{
 		{"data disk hangs", 6, func(rnd *rand.Rand, a, _ string) func() func() {
 			at := moment(rnd)
-			return w.onDisk(a, func(s *server, ds *disks) func() { return ds.hang(s.storeDir(), at) })
+			return w.onDisk(a, func(s *server, ds *disks) func() { return ds.hang(s.dataDir(), at) })
 		}},
 		{"side disk hangs", 3, func(rnd *rand.Rand, a, _ string) func() func() {
 			at := moment(rnd)
@@ -86,22 +92,22 @@ func (w *world) kinds() []kind {
 		}},
 		{"both disks hang", 3, func(rnd *rand.Rand, a, _ string) func() func() {
 			at := moment(rnd)
-			return w.onDisk(a, func(s *server, ds *disks) func() { return both(ds.hang(s.storeDir(), at), ds.hang(s.sideDir(), at)) })
+			return w.onDisk(a, func(s *server, ds *disks) func() { return both(ds.hang(s.dataDir(), at), ds.hang(s.sideDir(), at)) })
 		}},
 		{"data disk is slow", 2, func(rnd *rand.Rand, a, _ string) func() func() {
 			by := time.Duration(rnd.IntN(300)) * time.Millisecond
-			return w.onDisk(a, func(s *server, ds *disks) func() { return ds.drag(s.storeDir(), by) })
+			return w.onDisk(a, func(s *server, ds *disks) func() { return ds.drag(s.dataDir(), by) })
 		}},
 		{"data disk fails", 3, func(rnd *rand.Rand, a, _ string) func() func() {
 			times, lost := 1+rnd.IntN(3), rnd.IntN(2) == 0
-			return w.onDisk(a, func(s *server, ds *disks) func() { return ds.fail(broken(s.storeDir(), times, lost)...) })
+			return w.onDisk(a, func(s *server, ds *disks) func() { return ds.fail(broken(s.dataDir(), times, lost)...) })
 		}},
 		{"side disk fails", 2, func(rnd *rand.Rand, a, _ string) func() func() {
 			times, lost := 1+rnd.IntN(3), rnd.IntN(2) == 0
 			return w.onDisk(a, func(s *server, ds *disks) func() { return ds.fail(broken(s.sideDir(), times, lost)...) })
 		}},
 		{"data disk is full", 2, func(_ *rand.Rand, a, _ string) func() func() {
-			return w.onDisk(a, func(s *server, ds *disks) func() { return ds.fail(full(s.storeDir())...) })
+			return w.onDisk(a, func(s *server, ds *disks) func() { return ds.fail(full(s.dataDir())...) })
 		}},
 		{"side disk is full", 2, func(_ *rand.Rand, a, _ string) func() func() {
 			return w.onDisk(a, func(s *server, ds *disks) func() { return ds.fail(full(s.sideDir())...) })
@@ -113,45 +119,133 @@ func (w *world) kinds() []kind {
 			return w.cut(rnd, way{a, b})
 		}},
 		{"server cut off", 4, func(_ *rand.Rand, a, _ string) func() func() {
-			return func() func() { return w.isolate(a, false) }
+			return func() func() { return w.isolate(a) }
 		}},
 		{"network is slow", 2, func(rnd *rand.Rand, a, _ string) func() func() {
 			by := time.Duration(rnd.IntN(400)) * time.Millisecond
-			return func() func() {
-				w.net.slow(a, by)
-				return func() { w.net.slow(a, -by) }
-			}
+			return func() func() { return w.net.slow(a, by, 0) }
+		}},
+		{"bandwidth is low", 2, func(rnd *rand.Rand, a, _ string) func() func() {
+			perByte := 8 * time.Microsecond / pick[time.Duration](rnd, 1, 10) // Mbit/s
+			return func() func() { return w.net.slow(a, 0, perByte) }
 		}},
 		{"process killed", 5, func(_ *rand.Rand, a, _ string) func() func() {
 			return func() func() {
-				return down([]*server{w.byName[a]}, func(s *server) { s.kill(vfstest.Policy{}, false) })
+				return down([]*server{w.byName[a]}, (*server).crash)
 			}
 		}},
 		{"power cut", 5, func(rnd *rand.Rand, a, _ string) func() func() {
 			left := policy(rnd)
 			return func() func() {
-				return down([]*server{w.byName[a]}, func(s *server) { s.kill(left, true) })
+				return down([]*server{w.byName[a]}, powerCut(left))
 			}
 		}},
 		{"power cut of all", 1, func(rnd *rand.Rand, _, _ string) func() func() {
 			left := policy(rnd)
-			return func() func() { return down(w.all, func(s *server) { s.kill(left, true) }) }
+			return func() func() { return down(w.all, powerCut(left)) }
 		}},
 		{"process paused", 4, func(_ *rand.Rand, a, _ string) func() func() {
+			return func() func() { return w.pause(a) }
+		}},
+		{"power cut during a snapshot", 2, func(rnd *rand.Rand, a, _ string) func() func() {
+			left, written := policy(rnd), pick(rnd, 1, rnd.Float64())
+			return func() func() { return w.interruptSnapshot(w.byName[a], left, written) }
+		}},
+		{"server leaves", 2, func(_ *rand.Rand, a, _ string) func() func() {
+			return func() func() { return down([]*server{w.byName[a]}, (*server).leave) }
+		}},
+		{"leadership transfer", 4, func(rnd *rand.Rand, a, _ string) func() func() {
+			partition := pick(rnd, w.partitionNames()...)
 			return func() func() {
-				thaw := w.onDisk(a, func(s *server, ds *disks) func() {
-					return both(ds.hang(s.storeDir(), vfstest.Before), ds.hang(s.sideDir(), vfstest.Before))
-				})()
-				return both(thaw, w.isolate(a, true))
+				w.tasks.Go(func() { w.transfer(partition, w.byName[a]) })
+				return func() {}
+			}
+		}},
+		{"leader cut off from the other servers", 3, func(rnd *rand.Rand, a, _ string) func() func() {
+			partition := pick(rnd, w.partitionNames()...)
+			return func() func() {
+				leader := cmp.Or(w.leader(partition), w.byName[a])
+				w.note("%s is cut off", leader.name)
+				return w.separate([]string{leader.name}, namesOf(w.all[:maxServers]))
 			}
 		}},
 		{"leader lost with what it was ahead", 5, func(_ *rand.Rand, a, b string) func() func() {
 			return func() func() { return w.loseAhead(a, b) }
 		}},
 		{"stopped in order", 3, func(_ *rand.Rand, a, _ string) func() func() {
-			return func() func() { return down([]*server{w.byName[a]}, (*server).ask) }
+			return func() func() { return down([]*server{w.byName[a]}, (*server).terminate) }
 		}},
 	}
+}
+
+// clientKinds are the faults of client nodes.
+func (w *world) clientKinds() []kind {
+	var kinds []kind
+	for _, c := range w.clients() {
+		add := func(what string, begin func(server string) func()) {
+			kinds = append(kinds, kind{"client node " + c.name + " " + what, 1, func(_ *rand.Rand, a, _ string) func() func() {
+				return func() func() { return begin(a) }
+			}})
+		}
+		add("killed", func(string) func() { return down([]*server{c}, (*server).crash) })
+		add("loses power", func(string) func() { return down([]*server{c}, powerCut(vfstest.LoseAll())) })
+		add("leaves", func(string) func() { return down([]*server{c}, (*server).leave) })
+		add("paused", func(string) func() { return w.pause(c.name) })
+		add("cut off", func(string) func() { return w.isolate(c.name) })
+		add("cut off from a server", func(a string) func() { return w.separate([]string{c.name}, []string{a}) })
+	}
+	return kinds
+}
+
+// pause stops all I/O of a process. Its timers keep running.
+func (w *world) pause(name string) (end func()) {
+	resumed := w.load.Load().Paused(name)
+	thaw := w.onDisk(name, func(s *server, ds *disks) func() {
+		return both(ds.hang(s.dataDir(), vfstest.Before), ds.hang(s.sideDir(), vfstest.Before))
+	})()
+	return both(both(thaw, w.separate([]string{name}, append(namesOf(w.all), people))), resumed)
+}
+
+// interruptSnapshot cuts the power when the server next takes or receives a raft snapshot, with the given
+// fraction of it written. If that has not happened by the end of the fault, it requests a snapshot.
+func (w *world) interruptSnapshot(s *server, left vfstest.Policy, written float64) (end func()) {
+	interrupt := func(partition string) {
+		w.note("%s: power cut with %.0f%% of a snapshot of %s written", s.name, 100*written, partition)
+		w.count("snapshots interrupted")
+		if written < 1 {
+			if err := tearSnapshot(s.raftDir(partition), written); err != nil {
+				w.fail("%s: %v", s.name, err)
+			}
+		}
+		powerCut(left)(s)
+	}
+	s.onSnapshot.Store(&interrupt)
+	return func() {
+		w.tasks.Go(func() {
+			if r := s.raft("default"); r != nil && s.onSnapshot.Load() == &interrupt {
+				go r.Snapshot() // returns when raft accepts the request or shuts down
+				time.Sleep(100 * time.Millisecond)
+			}
+			s.onSnapshot.CompareAndSwap(&interrupt, nil)
+		})
+	}
+}
+
+// tearSnapshot reverts the snapshot that was created last to what it was while being written. Writing one takes
+// no virtual time, so it cannot be interrupted directly.
+func tearSnapshot(raftDir string, written float64) error {
+	all, err := filepath.Glob(filepath.Join(raftDir, "snapshots", "*[0-9]")) // TERM-INDEX-MILLISECONDS
+	if err != nil || len(all) == 0 {
+		return errors.Join(errors.New("no snapshot in "+raftDir), err)
+	}
+	created := func(dir string) string { return dir[strings.LastIndexByte(dir, '-'):] }
+	dir := slices.MaxFunc(all, func(a, b string) int { return strings.Compare(created(a), created(b)) })
+	state := filepath.Join(dir, "state.bin")
+	info, err := os.Stat(state)
+	if err != nil {
+		return err
+	}
+	return errors.Join(os.Truncate(state, int64(written*float64(info.Size()))), os.Rename(dir, dir+".tmp"))
 }
 
 // cut cuts ways; connections break at once, or hear nothing.

@@ -12,79 +12,94 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 )
 
-// TestForLong runs histories for as long as HOLDFAST_FAULT_TIME says, each in a process of its own: one that
-// panics, or in which virtual time stands still, does not end the others.
+// TestForLong runs histories until they add up to HOLDFAST_FAULT_VIRTUAL of virtual time, or else for HOLDFAST_FAULT_TIME.
+// Each has its own process, so one that fails, panics or stops virtual time does not affect the others.
 func TestForLong(t *testing.T) {
-	long := duration(t)
+	r := &runner{t: t, next: number(t, "HOLDFAST_FAULT_SEED", uint64(rand.Uint32()))}
+	if os.Getenv("HOLDFAST_FAULT_VIRTUAL") != "" {
+		r.virtual = durationOf(t, "HOLDFAST_FAULT_VIRTUAL")
+	} else {
+		r.end = time.Now().Add(duration(t))
+	}
 	t.Parallel()
-	first := number(t, "HOLDFAST_FAULT_SEED", uint64(rand.Uint32()))
-	t.Logf("histories in virtual time for %v, from seed %d on", long, first)
-	r := &runner{t: t, next: first, end: time.Now().Add(long)}
+	t.Logf("histories in virtual time, starting at seed %d", r.next)
 	var wg sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		wg.Go(r.run)
 	}
 	done := make(chan struct{})
 	go func() { wg.Wait(); close(done) }()
-	tick := time.NewTicker(progressTime)
+	tick := time.NewTicker(reportInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
 			r.mu.Lock()
-			t.Logf("%v left: %d histories, %v of virtual time, %d of them with findings",
-				time.Until(r.end).Round(time.Second), r.sum.Histories, r.sum.Time.Round(time.Minute), r.found)
+			t.Logf("%d histories, %v of virtual time, %d with findings", r.sum.Histories, r.sum.Time.Round(time.Minute), len(r.failed))
 			r.mu.Unlock()
 		case <-done:
 			t.Log(&r.sum)
+			if slices.Sort(r.failed); len(r.failed) > 0 {
+				t.Errorf("failing seeds: %v", r.failed)
+			}
 			return
 		}
 	}
 }
 
-// progressTime is between two lines.
-const progressTime = 30 * time.Second
+// reportInterval is between two lines.
+const reportInterval = 30 * time.Second
 
 // duration is how long a long test takes; others are skipped.
 func duration(t *testing.T) time.Duration {
-	s := os.Getenv("HOLDFAST_FAULT_TIME")
-	if s == "" {
+	if os.Getenv("HOLDFAST_FAULT_TIME") == "" {
 		t.Skip("HOLDFAST_FAULT_TIME says for how long: make fault")
 	}
-	d, err := time.ParseDuration(s)
+	return durationOf(t, "HOLDFAST_FAULT_TIME")
+}
+
+func durationOf(t *testing.T, variable string) time.Duration {
+	d, err := time.ParseDuration(os.Getenv(variable))
 	if err != nil {
-		t.Fatalf("HOLDFAST_FAULT_TIME: %v", err)
+		t.Fatalf("%s: %v", variable, err)
 	}
 	return d
 }
 
+// runner hands out seeds until both of its limits are reached.
 type runner struct {
-	t   *testing.T
-	end time.Time
+	t       *testing.T
+	end     time.Time
+	virtual time.Duration
 
-	mu    sync.Mutex
-	next  uint64 // seed
-	sum   Summary
-	found int
+	mu     sync.Mutex
+	next   uint64 // seed
+	sum    Summary
+	failed []uint64
+}
+
+func (r *runner) nextSeed() (seed uint64, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.next++
+	covered := max(r.sum.Time, time.Duration(len(r.failed))*long) // a history that panics reports no time
+	return r.next - 1, time.Now().Before(r.end) || covered < r.virtual
 }
 
 func (r *runner) run() {
-	for time.Now().Before(r.end) {
-		r.mu.Lock()
-		seed := r.next
-		r.next++
-		r.mu.Unlock()
+	for seed, ok := r.nextSeed(); ok; seed, ok = r.nextSeed() {
 		sum, err := child(r.t.TempDir(), seed)
 		r.mu.Lock()
 		r.sum.merge(&sum)
 		if err != nil {
-			r.found++
+			r.failed = append(r.failed, seed)
 			r.t.Errorf("seed %d: %v", seed, err)
 		}
 		r.mu.Unlock()

@@ -10,6 +10,8 @@ import (
 	"io"
 	"net"
 	"os"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -21,22 +23,33 @@ import (
 // was sent meanwhile arrives when the way is whole again. Nobody waits for anything but
 // channels, so virtual time passes.
 type fabric struct {
+	hop time.Duration // between two nodes
+
 	mu        sync.Mutex
 	listeners map[string]*listener // by address
 	cuts      map[way]int          // how many faults cut it
-	delays    map[string]time.Duration
+	disturbed map[way]time.Time    // when a cut last started or ended
+	healed    chan struct{}        // closed and replaced when a cut ends
+	links     map[string]link      // by machine
 	streams   map[*stream]struct{}
 }
 
 // way is one direction between two servers.
 type way struct{ from, to string }
 
-// hop is how long a packet takes between servers that are well.
-const hop = 200 * time.Microsecond
+// link is how much faults slow down the connection of a machine, in each direction.
+type link struct {
+	delay, perByte time.Duration
+	changed        time.Time
+}
 
-func newFabric() *fabric {
+// localHop is the delay within a rack, and between applications and nodes.
+const localHop = 200 * time.Microsecond
+
+func newFabric(hop time.Duration) *fabric {
 	return &fabric{
-		listeners: map[string]*listener{}, cuts: map[way]int{}, delays: map[string]time.Duration{}, streams: map[*stream]struct{}{},
+		hop: hop, listeners: map[string]*listener{}, cuts: map[way]int{}, disturbed: map[way]time.Time{}, healed: make(chan struct{}),
+		links: map[string]link{}, streams: map[*stream]struct{}{},
 	}
 }
 
@@ -45,11 +58,16 @@ func (f *fabric) cut(undo bool, ways ...way) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, w := range ways {
+		f.disturbed[w] = time.Now()
 		if undo {
 			f.cuts[w]--
 		} else {
 			f.cuts[w]++
 		}
+	}
+	if undo {
+		close(f.healed)
+		f.healed = make(chan struct{})
 	}
 	for s := range f.streams {
 		s.nudge()
@@ -62,17 +80,49 @@ func (f *fabric) isCut(w way) bool {
 	return f.cuts[w] > 0
 }
 
-// slow makes all that a server sends and gets later by that much, in each direction.
-func (f *fabric) slow(server string, by time.Duration) {
+// blocked returns nil if neither direction between two machines is cut, or else a channel that is closed when that may have changed.
+func (f *fabric) blocked(a, b string) <-chan struct{} {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.delays[server] += by
+	if f.cuts[way{a, b}]+f.cuts[way{b, a}] > 0 {
+		return f.healed
+	}
+	return nil
 }
 
-func (f *fabric) delay(w way) time.Duration {
+// clearSince reports whether no fault has affected a way since t.
+func (f *fabric) clearSince(w way, t time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return hop + f.delays[w.from] + f.delays[w.to]
+	for _, l := range []link{f.links[w.from], f.links[w.to]} {
+		if l.delay > 0 || l.perByte > 0 || l.changed.After(t) {
+			return false
+		}
+	}
+	return f.cuts[w] == 0 && !f.disturbed[w].After(t)
+}
+
+// slow delays the traffic of a machine, and limits the bandwidth of each of its connections.
+func (f *fabric) slow(name string, delay, perByte time.Duration) (end func()) {
+	add := func(delay, perByte time.Duration) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		l := f.links[name]
+		f.links[name] = link{l.delay + delay, l.perByte + perByte, time.Now()}
+	}
+	add(delay, perByte)
+	return func() { add(-delay, -perByte) }
+}
+
+func (f *fabric) speed(w way) (delay, perByte time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delay = f.hop
+	if w.from == people || w.to == people {
+		delay = localHop
+	}
+	from, to := f.links[w.from], f.links[w.to]
+	return delay + from.delay + to.delay, max(from.perByte, to.perByte)
 }
 
 // streamsOf are those of a server, to a peer or to all.
@@ -133,7 +183,20 @@ func (p *port) die(machine bool) {
 }
 
 // address of a server on the fabric.
-func address(name string) string { return name + ":8300" }
+func address(name string) string { return host(name) + ":8300" }
+
+// host is the IP address of a machine: gossip would look up a name in the real DNS.
+func host(name string) string { return "127.0.1." + strconv.Itoa(strings.Index(nodeNames, name)+1) }
+
+// machineAt is the inverse of host, or empty for an address that no node has.
+func machineAt(ip string) string {
+	for name := range strings.SplitSeq(nodeNames, "") {
+		if host(name) == ip {
+			return name
+		}
+	}
+	return ""
+}
 
 // Listen implements node.Network.
 func (p *port) Listen(addr string) (net.Listener, error) {
@@ -156,19 +219,26 @@ func bound(number string) string { return net.JoinHostPort("127.0.0.1", number) 
 // Dial implements node.Network. Packets to a machine that is cut off are lost, so
 // the caller waits for as long as it likes.
 func (p *port) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	peer, number, err := net.SplitHostPort(addr)
+	ip, number, err := net.SplitHostPort(addr)
 	if err != nil {
 		return nil, err
 	}
+	peer := machineAt(ip)
 	there, back := way{p.name, peer}, way{peer, p.name}
 	for {
+		delay, _ := p.f.speed(there)
 		select {
-		case <-time.After(p.f.delay(there) + p.f.delay(back)):
+		case <-time.After(2 * delay):
 		case <-ctx.Done():
 			return nil, fmt.Errorf("dial %s: %w", addr, ctx.Err())
 		}
-		if !p.f.isCut(there) && !p.f.isCut(back) {
+		healed := p.f.blocked(p.name, peer)
+		if healed == nil {
 			break
+		}
+		select {
+		case <-healed:
+		case <-ctx.Done():
 		}
 	}
 	p.f.mu.Lock()
@@ -278,9 +348,13 @@ func (s *stream) mute() {
 	s.mu.muted = true
 }
 
+// burst is how many bytes arrive together over a link of limited bandwidth.
+const burst = 16 << 10
+
 func (s *stream) send(b []byte) error {
-	at := time.Now().Add(s.f.delay(s.way))
-	unheard := s.f.isCut(s.way) || s.f.isCut(way{s.way.to, s.way.from})
+	delay, perByte := s.f.speed(s.way)
+	at := time.Now().Add(delay)
+	unheard := s.f.blocked(s.way.from, s.way.to) != nil
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -294,7 +368,11 @@ func (s *stream) send(b []byte) error {
 	if n := len(s.mu.parts); n > 0 && at.Before(s.mu.parts[n-1].at) {
 		at = s.mu.parts[n-1].at
 	}
-	s.mu.parts = append(s.mu.parts, part{at, b})
+	for ; perByte > 0 && len(b) > burst; b = b[burst:] {
+		at = at.Add(burst * perByte)
+		s.mu.parts = append(s.mu.parts, part{at, b[:burst]})
+	}
+	s.mu.parts = append(s.mu.parts, part{at.Add(time.Duration(len(b)) * perByte), b})
 	s.nudge()
 	return nil
 }

@@ -9,46 +9,83 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// server is one server of a cluster: a machine, and the process that is kept running on it.
+// server is a machine and the process that is kept running on it: a server or a client node.
 //
-// The store's identity and raft's snapshots are files of the operating system,
-// which is quick; what a death leaves of them is all of them.
+// The store's identity and raft's snapshots are files of the operating system. A crash preserves them.
 type server struct {
-	w    *world
-	name string
-	dir  string // with store/ and, in memory alone, side/
+	w        *world
+	index    int // in world.all
+	name     string
+	dir      string        // has a store for each partition, and side/
+	api      *api.Client   // the operator's
+	security node.Security // nil without TLS
 
-	stores int // how many it has had before this one
+	removed    atomic.Bool  // the operator has asked for its removal, so it may exit
+	abandoned  atomic.Bool  // a recovery has excluded it, so it must exit
+	rejected   atomic.Bool  // it has exited for one of these reasons
+	recoveries atomic.Int64 // how many recoveries its log descends from
+	// onSnapshot is called once, after a snapshot is stored and before raft truncates the log or restores from it.
+	onSnapshot atomic.Pointer[func(partition string)]
 
 	mu struct {
 		sync.Mutex // never held while time passes
 		now        *process
-		down       int // how many faults want it down
+		list       []node.Server  // in its configuration file
+		stores     int            // how often stores were created
+		prepare    []func() error // changes to its directory before the next start
+		down       int            // how many faults want it down
 		conditions map[*condition]struct{}
 		well       time.Time     // since when the disks are in no condition
-		changed    chan struct{} // closed and made anew when down changes
+		changed    chan struct{} // closed and replaced when down changes
 	}
-	ended chan struct{} // closed when keep has ended
 }
 
-// process is one run of an engine.
+// program is a *node.Node or a *node.Client.
+type program interface {
+	Done() <-chan struct{}
+	Wait() error
+	Leave(context.Context) error
+	Shutdown(context.Context) error
+}
+
+// process is one run of a program.
 type process struct {
 	server *server
 	disks  *disks
 	port   *port
-	asked  chan struct{} // depth 1: to stop in order
+	asked  chan bool     // depth 1: stop gracefully; true to leave first
 	dead   chan struct{} // closed when it was killed, or the power cut
-	left   string        // what is to be the server's directory after its death
+	rafts  sync.Map      // partition → *raft.Raft
+
+	// Guarded by server.mu.
+	launched bool      // it may have written to the server's directory
+	program  program   // nil unless it is serving
+	since    time.Time // when program last changed
+}
+
+func (p *process) killed() bool {
+	select {
+	case <-p.dead:
+		return true
+	default:
+		return false
+	}
 }
 
 // condition is a fault of the disks, which outlives the process.
@@ -57,84 +94,196 @@ type condition struct {
 	end   func()
 }
 
-func (s *server) storeDir() string { return filepath.Join(s.dir, "store") }
-func (s *server) sideDir() string  { return filepath.Join(s.dir, "side") }
+func (s *server) isClient() bool { return s.index >= maxServers }
 
-func newServer(w *world, name string) (*server, error) {
-	s := &server{w: w, name: name, dir: filepath.Join(w.dir, name), ended: make(chan struct{})}
-	s.mu.conditions = map[*condition]struct{}{}
-	s.mu.changed = make(chan struct{})
-	if err := os.MkdirAll(s.sideDir(), 0o700); err != nil {
-		return nil, err
-	}
-	err := store.Create(s.storeDir(), s.identity())
-	s.mu.now = s.newProcess(s.emptyDisks())
-	return s, err
+// dataDir is the data disk, which holds all stores.
+func (s *server) dataDir() string { return filepath.Join(s.dir, "data") }
+func (s *server) sideDir() string { return filepath.Join(s.dir, "side") }
+
+func (s *server) storeDir(partition string) string { return filepath.Join(s.dataDir(), partition) }
+
+func (s *server) raftDir(partition string) string {
+	return filepath.Join(s.storeDir(partition), "raft", partition)
 }
 
-func (s *server) identity() store.Identity {
-	return store.Identity{Cluster: "test", ClusterID: clusterID, Node: s.name, NodeID: "node-" + s.name, StoreID: fmt.Sprintf("store-%s-%d", s.name, s.stores)}
+// nodeNames has a letter for each server and client node.
+const nodeNames = "abcdexy"
+
+func newServer(w *world, i int) (*server, error) {
+	name := nodeNames[i : i+1]
+	s := &server{w: w, index: i, name: name, dir: filepath.Join(w.dir, name), api: w.connect(name, w.token())}
+	s.mu.conditions = map[*condition]struct{}{}
+	s.mu.changed = make(chan struct{})
+	s.mu.list = serverList(strings.Split(nodeNames[:w.servers], ""))
+	s.mu.now = s.newProcess(s.emptyDisks())
+	if err := os.MkdirAll(s.sideDir(), 0o700); err != nil || s.isClient() {
+		return s, err
+	}
+	return s, s.createStoresLocked()
+}
+
+func serverList(names []string) (list []node.Server) {
+	for _, name := range names {
+		list = append(list, node.Server{Name: name, Address: address(name), Voter: true})
+	}
+	return list
+}
+
+// createStoresLocked replaces the contents of the data directory with empty stores.
+func (s *server) createStoresLocked() error {
+	s.mu.stores++
+	err := errors.Join(os.RemoveAll(s.dataDir()), os.Mkdir(s.dataDir(), 0o700))
+	for _, p := range s.w.partitionNames() {
+		err = errors.Join(err, store.Create(s.storeDir(p), store.Identity{
+			Cluster: "test", ClusterID: clusterID, Node: s.name, NodeID: "node-" + s.name, StoreID: fmt.Sprintf("store-%s-%s-%d", s.name, p, s.mu.stores),
+		}))
+	}
+	return err
 }
 
 func (s *server) emptyDisks() *vfstest.Mem {
-	return vfstest.NewMem(filepath.Join(s.storeDir(), "raft", "default"), s.sideDir())
+	dirs := []string{s.sideDir()}
+	for _, p := range s.w.partitionNames() {
+		dirs = append(dirs, s.raftDir(p))
+	}
+	return vfstest.NewMem(dirs...)
 }
 
 const clusterID = "5f1d3c52-0000-4000-8000-000000000001"
 
 func (s *server) newProcess(mem *vfstest.Mem) *process {
-	return &process{server: s, disks: newDisks(mem, s.w.liars), port: &port{f: s.w.net, name: s.name}, asked: make(chan struct{}, 1), dead: make(chan struct{})}
+	return &process{server: s, disks: newDisks(mem, s.w.liars), port: &port{f: s.w.net, name: s.name}, asked: make(chan bool, 1), dead: make(chan struct{})}
 }
 
 func (s *server) config(p *process) node.Config {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	cfg := node.Config{
 		Cluster: "test", ClusterID: clusterID, Node: s.name, NodeID: "node-" + s.name,
-		AdvertiseAddress: address(s.name), Stores: []node.Store{{Path: s.storeDir(), ID: s.identity().StoreID}},
-		Servers: s.w.servers, Network: p.port, ListenHTTP: p.port.Listen, Disks: p.disks,
-		Logger: s.w.logger(s.name, p.dead), Timing: s.w.timing,
-		RaftLogStore: options.RaftLogStore{Verification: options.Verification{Enabled: true, Interval: "10s"}},
+		AdvertiseAddress: address(s.name), Network: p.port, ListenHTTP: p.port.Listen, Security: s.security,
+		Logger: &logger{Logger: hclog.NewNullLogger(), process: p},
+	}
+	if s.w.gossip {
+		cfg.Gossip = &node.Gossip{}
+	}
+	if s.isClient() {
+		for _, to := range s.mu.list {
+			cfg.Gossip.Join = append(cfg.Gossip.Join, to.Address)
+		}
+		return cfg
+	}
+	cfg.Servers, cfg.Disks, cfg.Timing = s.mu.list, p.disks, s.w.timing(s.index)
+	cfg.RaftLogStore.Verification = options.Verification{Enabled: true, Interval: "10s"}
+	for _, name := range s.w.partitionNames() {
+		cfg.Stores = append(cfg.Stores, node.Store{Path: s.storeDir(name)})
 	}
 	if s.w.side {
 		cfg.Failover = node.Failover{Mode: node.FailoverSideDisk, Path: s.sideDir(), JournalFileSize: 256 << 10, JournalBudget: 4 << 20}
 	}
+	if s.w.backups {
+		cfg.Backup = options.Backup{Destination: "file://" + s.w.backupDir(), Interval: backupInterval.String(), RetainCount: 2}
+	}
 	return cfg
+}
+
+// reload gives the node a new list of servers.
+func (s *server) reload(list []node.Server) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.list = list
+	s.reloadLocked()
+}
+
+func (s *server) reloadLocked() {
+	if n, ok := s.mu.now.program.(*node.Node); ok {
+		if err := n.SetServers(s.mu.list); err != nil {
+			s.w.fail("%s: %v", s.name, err)
+		}
+	}
+}
+
+// running returns the engine of a server, or nil unless it is serving.
+func (s *server) running() *node.Node {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n, _ := s.mu.now.program.(*node.Node)
+	return n
+}
+
+// healthySince reports whether the process has been serving since t, without a disk fault.
+func (s *server) healthySince(t time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.now.program != nil && !s.mu.now.since.After(t) && len(s.mu.conditions) == 0 && !s.mu.well.After(t)
+}
+
+func (s *server) setProgram(p *process, n program) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p.program, p.since = n, time.Now()
+	s.reloadLocked() // the list may have changed during the start
+}
+
+// beforeStart schedules a change to the directory of a server that is kept down. It runs with s.mu held.
+func (s *server) beforeStart(change func() error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.prepare = append(s.mu.prepare, change)
+}
+
+// launch prepares the directory and returns the next process.
+func (s *server) launch() *process {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, change := range s.mu.prepare {
+		if err := change(); err != nil {
+			s.w.fail("%s: %v", s.name, err)
+		}
+	}
+	s.mu.prepare, s.mu.now.launched = nil, true
+	return s.mu.now
+}
+
+func (s *server) start(p *process) (program, error) {
+	if load := s.w.load.Load(); load != nil && !s.abandoned.Load() {
+		load.Restarted(s.name)
+	}
+	if s.isClient() {
+		return node.StartClient(s.config(p), s.dir)
+	}
+	return node.Start(context.Background(), s.config(p))
+}
+
+// run runs one process until it exits or stop is closed.
+func (s *server) run(stop <-chan struct{}) {
+	p := s.launch()
+	n, err := s.start(p)
+	if err == nil {
+		defer s.bury(n)
+		s.w.note("%s: runs", s.name)
+		s.setProgram(p, n)
+		select {
+		case <-p.dead:
+		case <-stop:
+		case leave := <-p.asked:
+			s.setProgram(p, nil)
+			s.stop(n, leave)
+		case <-n.Done():
+			err = n.Wait()
+		}
+	}
+	if err != nil && !p.killed() {
+		s.w.note("%s: the engine exited: %v", s.name, err)
+		s.w.judgeExit(s, err)
+		s.crash()
+	}
 }
 
 // keep keeps an engine running, as an agent does, until stop is closed.
 func (s *server) keep(stop <-chan struct{}) {
-	defer close(s.ended)
-	delay := minDelay
-	for {
-		if !s.wanted(stop) {
-			return
-		}
-		s.mu.Lock()
-		p := s.mu.now
-		s.mu.Unlock()
+	for delay := minDelay; s.wanted(stop); {
 		began := time.Now()
-		n, err := node.Start(context.Background(), s.config(p))
-		if err == nil {
-			s.w.note("%s: runs", s.name)
-			select {
-			case <-p.dead:
-			case <-stop:
-			case <-p.asked:
-				s.stop(n)
-			case <-n.Done():
-				err = n.Wait()
-			}
-		}
-		select {
-		case <-p.dead:
-			err = nil // whatever it said
-		default:
-		}
-		if err != nil {
-			s.w.note("%s: the engine ended: %v", s.name, err)
-			s.w.died(s, err)
-			s.kill(vfstest.Policy{}, false)
-		}
-		s.bury(p, n)
+		s.run(stop)
 		if time.Since(began) > longRun {
 			delay = minDelay
 		}
@@ -150,7 +299,12 @@ func (s *server) keep(stop <-chan struct{}) {
 // stop stops an engine in order, and kills what is left of it, as an agent does. One
 // whose disks are sick may not stop in time: it is killed then. Half stopped it could not be ended here: raft panics when
 // the log that it waits for is closed.
-func (s *server) stop(n *node.Node) {
+func (s *server) stop(n program, leave bool) {
+	if leave {
+		ctx, cancel := context.WithTimeout(context.Background(), leaveTime)
+		defer cancel()
+		s.w.note("%s: has left: %v", s.name, n.Leave(ctx))
+	}
 	if s.sick() {
 		time.Sleep(stopTime)
 	} else {
@@ -160,8 +314,11 @@ func (s *server) stop(n *node.Node) {
 			s.w.fail("%s did not stop in order: %v", s.name, err)
 		}
 	}
-	s.kill(vfstest.Policy{}, false)
+	s.crash()
 }
+
+// leaveTime is what /v1/agent/leave allows.
+const leaveTime = 15 * time.Second
 
 // sick tells whether the disks have a fault now.
 func (s *server) sick() bool {
@@ -208,53 +365,38 @@ func (s *server) wanted(stop <-chan struct{}) bool {
 }
 
 // bury ends what a process of this program cannot be killed for, on disks that nobody sees any more.
-func (s *server) bury(p *process, n *node.Node) {
-	if n != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), stopTime)
-		defer cancel()
-		if err := n.Shutdown(ctx); err != nil {
-			s.w.count("dead engines that were left behind") // a real one is gone
-		}
-	}
-	if p.left == "" {
-		return // a clean stop
-	}
-	if err := errors.Join(os.RemoveAll(s.dir), os.Rename(p.left, s.dir)); err != nil {
-		s.w.fail("%s: %v", s.name, err)
+func (s *server) bury(n program) {
+	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
+	defer cancel()
+	if err := n.Shutdown(ctx); err != nil {
+		s.w.count("dead engines that were left behind") // a real one is gone
 	}
 }
 
-// kill ends the process, and where power is set the machine with it: then policy says what is left of what was not synced.
-func (s *server) kill(policy vfstest.Policy, power bool) {
-	s.end(func(d *disks, _ string) (*vfstest.Mem, error) {
-		if power {
-			return d.mem.CrashClone(policy), nil
-		}
-		return d.mem.KillClone(), nil
-	}, power)
+// crash kills the process. Everything that it wrote is preserved.
+func (s *server) crash() { s.end((*vfstest.Mem).KillClone, false) }
+
+// powerCut returns a fault that turns a machine off. policy decides what remains of unsynced writes.
+func powerCut(policy vfstest.Policy) func(*server) {
+	return func(s *server) { s.end(func(m *vfstest.Mem) *vfstest.Mem { return m.CrashClone(policy) }, true) }
 }
 
-// end ends the process. keep returns what is left of its disks, and may change the copy of the server's directory.
-func (s *server) end(keep func(d *disks, left string) (*vfstest.Mem, error), power bool) {
+// end kills the process. keep returns what remains of its disks.
+func (s *server) end(keep func(*vfstest.Mem) *vfstest.Mem, power bool) {
 	s.w.still <- struct{}{}
 	defer func() { <-s.w.still }()
 	synctest.Wait() // nobody is in the middle of a file
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.mu.now
-	select {
-	case <-p.dead:
-		return
-	default:
+	if p.launched { // its goroutines keep writing until they are shut down, so the next process starts from a copy
+		left := fmt.Sprintf("%s.%d", s.dir, s.w.copies.Add(1))
+		if err := os.CopyFS(left, os.DirFS(s.dir)); err != nil {
+			s.w.fail("%s: %v", s.name, err)
+		}
+		s.mu.prepare = slices.Insert(s.mu.prepare, 0, func() error { return errors.Join(os.RemoveAll(s.dir), os.Rename(left, s.dir)) })
 	}
-	p.left = fmt.Sprintf("%s.%d", s.dir, s.w.next())
-	if err := os.CopyFS(p.left, os.DirFS(s.dir)); err != nil {
-		s.w.fail("%s: %v", s.name, err)
-	}
-	mem, err := keep(p.disks, p.left)
-	if err != nil {
-		s.w.fail("%s: %v", s.name, err)
-	}
+	mem := keep(p.disks.mem)
 	close(p.dead)
 	p.port.die(power)
 	s.mu.now = s.newProcess(mem)
@@ -264,14 +406,25 @@ func (s *server) end(keep func(d *disks, left string) (*vfstest.Mem, error), pow
 	}
 }
 
-// ask has the process stop in order.
-func (s *server) ask() {
+// terminate has the process stop gracefully.
+func (s *server) terminate() { s.ask(false) }
+
+// leave has the node leave the cluster and then stop gracefully.
+func (s *server) leave() { s.ask(true) }
+
+func (s *server) ask(leave bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	select {
-	case s.mu.now.asked <- struct{}{}:
-	default:
+	if p := s.mu.now; p.launched && len(p.asked) == 0 {
+		p.asked <- leave
 	}
+}
+
+// stopped reports whether the machine has no process.
+func (s *server) stopped() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.mu.now.launched
 }
 
 // want says whether a fault wants the server down.

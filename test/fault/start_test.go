@@ -6,7 +6,6 @@ package fault
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -98,13 +97,12 @@ func TestLongConversion(t *testing.T) {
 // startWith starts and stops a single server whose store seems to hold so many bytes.
 func startWith(t *testing.T, dir string, size int64, change func(*node.Config, *disks)) error {
 	t.Helper()
-	w, err := newWorld(dir, rand.New(rand.NewPCG(1, 1)), false)
+	w, err := newWorld(dir, shape{servers: 1, partitions: 1, side: true, hop: localHop})
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.servers = w.servers[:1]
 	s := w.all[0]
-	hole := filepath.Join(s.storeDir(), "raft", "default", "much")
+	hole := filepath.Join(s.raftDir("default"), "much")
 	if err := errors.Join(os.MkdirAll(filepath.Dir(hole), 0o700), os.WriteFile(hole, nil, 0o600), os.Truncate(hole, size)); err != nil {
 		t.Fatal(err)
 	}

@@ -4,194 +4,180 @@
 package fault
 
 import (
-	"context"
-	"fmt"
-	"io"
-	"math/rand/v2"
-	"net"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/fault/internal/workload"
 )
 
 // world is a cluster, its clients and what happens to both, in one synctest bubble.
 type world struct {
 	*journal
+	shape
 	dir     string
 	net     *fabric
-	servers []node.Server
-	all     []*server
+	all     []*server // maxServers servers, in use or spare, and then the client nodes
 	byName  map[string]*server
-	side    bool // each server has a side disk
-	liars   bool // data disks forget to sync segments of the log
-	timing  node.Timing
-	history *history
-	still   chan struct{} // depth 1: whoever waits until nothing moves
-	seconds atomic.Int64  // of virtual time, for who watches from outside
+	load    atomic.Pointer[workload.Run] // nil during setup
+	ballots ballots
+	still   chan struct{}  // depth 1: held around synctest.Wait
+	seconds atomic.Int64   // of virtual time, for the watchdog outside the bubble
+	copies  atomic.Int64   // numbers the copies of directories
+	tasks   sync.WaitGroup // what faults do in the background
 
-	state   sync.Mutex // guards what follows
-	copies  int
-	ballots map[uint64]map[string]string // term → voter → candidate
-	leaders map[uint64]string
-
-	forgot map[string]bool // IDs of servers that did; of who makes the faults happen
+	state struct {
+		sync.Mutex
+		members   []*server            // the servers in the configuration files; replaced, never modified
+		wiped     map[raftID]bool      // every ID seen in a raft configuration, and whether its log has been erased
+		committed map[string]time.Time // by partition: when the last successful probe was sent
+	}
 }
 
-func newWorld(dir string, rnd *rand.Rand, liars bool) (*world, error) {
-	w := &world{
-		journal: newJournal(), dir: dir, liars: liars, net: newFabric(), byName: map[string]*server{}, history: newHistory(),
-		still: make(chan struct{}, 1), ballots: map[uint64]map[string]string{}, leaders: map[uint64]string{}, forgot: map[string]bool{},
-		side: rnd.IntN(4) > 0,
-		// Snapshots are taken, and logs cut, every few seconds.
-		timing: node.Timing{SnapshotInterval: 5 * time.Second, SnapshotThreshold: 64 + rnd.Uint64N(512), TrailingLogs: 32 + rnd.Uint64N(512),
-			ReplaceAfter: replaceAfter, DemoteAfter: demoteAfter, SettleFor: settleFor},
-	}
-	n := 3
-	if rnd.IntN(4) == 0 {
-		n = 5
-	}
-	for i := range n {
-		name := string(rune('a' + i))
-		w.servers = append(w.servers, node.Server{Name: name, Address: address(name), Voter: true})
-	}
-	for _, s := range w.servers {
-		srv, err := newServer(w, s.Name)
+// raftID identifies a server in one partition. A node gets a new ID when it loses its log.
+type raftID struct{ partition, node, id string }
+
+// people is the machine of the applications and the operator. It has no faults.
+const people = "clients"
+
+func newWorld(dir string, sh shape) (*world, error) {
+	w := &world{journal: newJournal(), shape: sh, dir: dir, net: newFabric(sh.hop), byName: map[string]*server{}, still: make(chan struct{}, 1)}
+	w.state.wiped, w.state.committed = map[raftID]bool{}, map[string]time.Time{}
+	for i := range maxServers + sh.clientNodes {
+		s, err := newServer(w, i)
 		if err != nil {
 			return nil, err
 		}
-		w.all = append(w.all, srv)
-		w.byName[s.Name] = srv
+		w.all = append(w.all, s)
+		w.byName[s.name] = s
 	}
-	return w, nil
+	w.state.members = w.all[:sh.servers]
+	for _, spare := range w.all[sh.servers:maxServers] {
+		spare.want(1) // until it is added
+	}
+	if err := os.Mkdir(w.backupDir(), 0o700); err != nil || !sh.tls {
+		return w, err
+	}
+	return w, w.issueCertificates()
 }
 
-func (w *world) names() []string {
+func (w *world) backupDir() string { return filepath.Join(w.dir, "backups") }
+
+// members are the servers that the cluster is configured to have.
+func (w *world) members() []*server {
+	w.state.Lock()
+	defer w.state.Unlock()
+	return slices.Clone(w.state.members)
+}
+
+func (w *world) clients() []*server { return w.all[maxServers:] }
+
+// nodes are the members and the client nodes.
+func (w *world) nodes() []*server { return append(w.members(), w.clients()...) }
+
+func namesOf(servers []*server) []string {
 	var names []string
-	for _, s := range w.all {
+	for _, s := range servers {
 		names = append(names, s.name)
 	}
 	return names
 }
 
-// people is where the clients are, on a machine that nothing happens to.
-const people = "clients"
-
-// targets are the servers as clients reach them: over HTTP, on the same network.
-func (w *world) targets() []target {
-	var all []target
-	for _, s := range w.all {
-		to := &port{f: w.net, name: people}
-		c, err := api.New(api.Config{
-			Addresses: []string{s.name + ":8500"}, Host: "localhost",
-			DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return to.Dial(ctx, address) },
-		})
-		if err != nil {
-			panic(err) // only for an address that does not parse
-		}
-		all = append(all, target{s.name, c})
-	}
-	return all
+func without(servers []*server, excluded ...*server) []*server {
+	return slices.DeleteFunc(slices.Clone(servers), func(s *server) bool { return slices.Contains(excluded, s) })
 }
 
-// isolate cuts a server off from all others, and from its clients where nobody is to hear of it.
-func (w *world) isolate(name string, clients bool) (end func()) {
+// separate cuts every link between two groups of machines.
+func (w *world) separate(these, those []string) (end func()) {
 	var ways []way
-	if clients {
-		ways = append(ways, way{name, people}, way{people, name})
-	}
-	for _, s := range w.all {
-		if s.name != name {
-			ways = append(ways, way{name, s.name}, way{s.name, name})
+	for _, a := range these {
+		for _, b := range those {
+			if a != b {
+				ways = append(ways, way{a, b}, way{b, a})
+			}
 		}
 	}
 	w.net.cut(false, ways...)
 	return func() { w.net.cut(true, ways...) }
 }
 
-func (w *world) next() int {
-	w.state.Lock()
-	defer w.state.Unlock()
-	w.copies++
-	return w.copies
+// isolate cuts a node off from all other nodes. Applications still reach it.
+func (w *world) isolate(name string) (end func()) { return w.separate([]string{name}, namesOf(w.all)) }
+
+// live runs one history.
+func (w *world) live(seed uint64, length time.Duration) {
+	w.note("cluster with %s; raft_multiplier %v", strings.Join(w.features(), ", "), w.multipliers)
+	for _, f := range w.features() {
+		w.count("clusters with " + f)
+	}
+	var running sync.WaitGroup
+	end := make(chan struct{})
+	running.Go(func() { every(time.Second, end, func() { w.seconds.Add(1) }) })
+	for _, s := range w.all {
+		running.Go(func() { s.keep(end) })
+	}
+	if w.setUp(); !w.failed() {
+		w.exercise(seed, length)
+	}
+	for _, s := range w.all {
+		s.api.Close()
+	}
+	close(end)
+	running.Wait()
 }
 
-// logger has the trace know of what a server says, and the ballots of who votes for whom.
-// What hung when the process was killed goes on where nobody sees it: it says nothing any more.
-func (w *world) logger(name string, dead <-chan struct{}) hclog.Logger {
-	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Level: hclog.Off, Output: io.Discard})
-	l.RegisterSink(&listening{w, name, dead})
-	return l
-}
-
-type listening struct {
-	w    *world
-	name string
-	dead <-chan struct{}
-}
-
-// Accept implements hclog.SinkAdapter.
-func (l *listening) Accept(_ string, level hclog.Level, msg string, args ...any) {
-	select {
-	case <-l.dead:
+// exercise runs the workload under faults, and judges the cluster during and after them.
+func (w *world) exercise(seed uint64, length time.Duration) {
+	load := workload.Start(workload.Config{
+		Seed: seed, Began: w.began, Duration: length, Nodes: w.endpoints, Partitions: w.partitionNames(), Token: w.token(),
+		Think: thinkTime, Note: w.note, Fail: w.fail, Count: w.count,
+	})
+	defer load.Close()
+	w.load.Store(load)
+	stop := w.monitor()
+	w.runPhases(seed, length)
+	w.note("every fault is over")
+	stop()
+	w.awaitWrites(w.nodes())
+	load.Stop()
+	if w.awaitMembers(w.members()); w.failed() {
 		return
-	default:
 	}
-	value := func(key string) any {
-		for i := 0; i+1 < len(args); i += 2 {
-			if args[i] == key {
-				return args[i+1]
-			}
+	load.Verify()
+	w.judgeReplicas()
+	w.judgeBackups()
+}
+
+// endpoints are the nodes that applications use.
+func (w *world) endpoints() []workload.Node {
+	var all []workload.Node
+	for _, s := range w.nodes() {
+		if !s.abandoned.Load() {
+			all = append(all, workload.Node{Name: s.name, Client: s.isClient(), API: w.endpoint(s.name)})
 		}
-		return nil
 	}
-	switch msg {
-	case "vote granted":
-		term, _ := value("term").(uint64)
-		l.w.vote(term, fmt.Sprint(value("from")), l.name)
-	case "election won":
-		term, _ := value("term").(uint64)
-		l.w.lead(term, l.name)
-	}
-	if level >= hclog.Warn && !noise(msg) || msg == "election won" || verbose {
-		l.w.note("%s: [%v] %s %v", l.name, level, msg, args)
-	}
+	return all
 }
 
-// noise is what servers say all the time while others are away.
-func noise(msg string) bool {
-	return strings.HasPrefix(msg, "failed to ") || strings.HasPrefix(msg, "rejecting ") || strings.HasPrefix(msg, "Election timeout")
+// failed reports whether the history has a finding.
+func (w *world) failed() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.findings) > 0
 }
 
-// vote notes a vote: a server has one in each term, whatever it lost meanwhile.
-func (w *world) vote(term uint64, voter, candidate string) {
-	w.count("votes")
-	w.state.Lock()
-	votes := w.ballots[term]
-	if votes == nil {
-		votes = map[string]string{}
-		w.ballots[term] = votes
-	}
-	before := votes[voter]
-	votes[voter] = candidate
-	w.state.Unlock()
-	if before != "" && before != candidate {
-		w.fail("%s voted for %s and for %s in term %d", voter, before, candidate, term)
-	}
-}
-
-func (w *world) lead(term uint64, leader string) {
-	w.count("elections")
-	w.state.Lock()
-	before := w.leaders[term]
-	w.leaders[term] = leader
-	w.state.Unlock()
-	if before != "" && before != leader {
-		w.fail("%s and %s lead term %d", before, leader, term)
+// every calls f with a pause before each call, until stop is closed.
+func every(pause time.Duration, stop <-chan struct{}, f func()) {
+	for {
+		select {
+		case <-time.After(pause):
+			f()
+		case <-stop:
+			return
+		}
 	}
 }

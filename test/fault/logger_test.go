@@ -1,0 +1,108 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package fault
+
+import (
+	"bytes"
+	"fmt"
+	"log"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+// logger copies what a process logs into the journal, and observes elections and snapshots. It holds no
+// mutex, so a fault can suspend the caller.
+type logger struct {
+	hclog.Logger // discards
+	process      *process
+	implied      []any
+}
+
+func (l *logger) Named(string) hclog.Logger { return l }
+
+func (l *logger) With(args ...any) hclog.Logger {
+	return &logger{l.Logger, l.process, slices.Concat(l.implied, args)}
+}
+
+func (l *logger) Debug(msg string, args ...any) { l.Log(hclog.Debug, msg, args...) }
+func (l *logger) Info(msg string, args ...any)  { l.Log(hclog.Info, msg, args...) }
+func (l *logger) Warn(msg string, args ...any)  { l.Log(hclog.Warn, msg, args...) }
+func (l *logger) Error(msg string, args ...any) { l.Log(hclog.Error, msg, args...) }
+
+func (l *logger) StandardLogger(*hclog.StandardLoggerOptions) *log.Logger { return log.New(l, "", 0) }
+
+// Write receives the error log of the HTTP servers, which recover from panics.
+func (l *logger) Write(line []byte) (int, error) {
+	if s := l.process.server; bytes.Contains(line, []byte("panic serving")) {
+		s.w.fail("%s: %s", s.name, line)
+	}
+	return len(line), nil
+}
+
+func (l *logger) Log(level hclog.Level, msg string, args ...any) {
+	if l.process.killed() { // its goroutines still run, but a real process would be gone
+		return
+	}
+	s := l.process.server
+	args = slices.Concat(l.implied, args)
+	value := func(key string) string {
+		for i := 0; i+1 < len(args); i += 2 {
+			if args[i] == key {
+				return fmt.Sprint(args[i+1])
+			}
+		}
+		return ""
+	}
+	if level >= hclog.Warn && !noise(msg) || msg == "election won" || msg == "the configuration changed" || verbose {
+		s.w.note("%s: [%v] %s %v", s.name, level, msg, args)
+	}
+	switch msg {
+	case "entering follower state": // raft passes itself as an argument
+		for _, arg := range args {
+			if r, ok := arg.(*raft.Raft); ok {
+				l.process.rafts.Store(value("partition"), r)
+			}
+		}
+	case "vote granted":
+		s.w.count("votes")
+		b := ballot{s.recoveries.Load(), value("partition"), value("term"), value("from")}
+		if other := s.w.ballots.record(b, s.name); other != s.name {
+			s.w.fail("%s voted for %s and for %s in term %s of %s", b.voter, other, s.name, b.term, b.partition)
+		}
+	case "election won":
+		s.w.count("elections")
+		b := ballot{s.recoveries.Load(), value("partition"), value("term"), ""}
+		if other := s.w.ballots.record(b, s.name); other != s.name {
+			s.w.fail("%s and %s lead term %s of %s", other, s.name, b.term, b.partition)
+		}
+	case "compacting logs", "no logs to truncate", "copied to local snapshot":
+		if interrupt := s.onSnapshot.Swap(nil); interrupt != nil {
+			(*interrupt)(value("partition"))
+		}
+	}
+}
+
+// noise is what servers log continuously while others are down.
+func noise(msg string) bool {
+	return strings.HasPrefix(msg, "failed to ") || strings.HasPrefix(msg, "rejecting ") || strings.HasPrefix(msg, "Election timeout")
+}
+
+// ballot is one server's vote in an election, or without a voter its result. Servers that a recovery
+// abandoned hold elections of their own.
+type ballot struct {
+	recoveries             int64
+	partition, term, voter string
+}
+
+type ballots struct{ candidates sync.Map }
+
+// record returns the first candidate recorded for b.
+func (bs *ballots) record(b ballot, candidate string) string {
+	first, _ := bs.candidates.LoadOrStore(b, candidate)
+	return first.(string)
+}

@@ -1,0 +1,185 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package fault
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+// probeKey is what the judge writes to see progress.
+const probeKey = "probe"
+
+func (w *world) write(ctx context.Context, s *server, partition string) error {
+	if err := s.api.Put(ctx, probeKey, nil, api.Write{Partition: partition}); err != nil {
+		return fmt.Errorf("writing to %s at %s: %w", partition, s.name, err)
+	}
+	return nil
+}
+
+// writeAll writes to every partition through one node.
+func (w *world) writeAll(ctx context.Context, s *server) error {
+	for _, p := range w.partitionNames() {
+		if err := w.write(ctx, s, p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// monitor checks progress and the servers' alarms every second, until stop is called.
+func (w *world) monitor() (stop func()) {
+	var running sync.WaitGroup
+	end := make(chan struct{})
+	for _, partition := range w.partitionNames() {
+		w.setCommitted(partition, time.Now())
+		p := &prober{w: w, partition: partition, probes: &running}
+		running.Go(func() { every(time.Second, end, p.check) })
+	}
+	running.Go(func() { every(time.Second, end, w.judgeAlarms) })
+	return func() {
+		close(end)
+		running.Wait()
+	}
+}
+
+// prober checks that a partition commits writes whenever a majority of its voters is healthy and connected.
+type prober struct {
+	w         *world
+	partition string
+	probes    *sync.WaitGroup
+	turn      int
+	current   []api.RaftServer // the configuration last seen on a leader
+}
+
+func (p *prober) check() {
+	w, now := p.w, time.Now()
+	if leader := w.leader(p.partition); leader != nil {
+		p.current = leader.configuration(p.partition)
+	}
+	if since := now.Add(-w.progressTime()); w.committed(p.partition).Before(since) && !w.failed() {
+		if group := p.majoritySince(since); group != nil {
+			w.fail("%v have been a healthy, connected majority of %s for %v, and no write succeeded\n%s", namesOf(group), p.partition, w.progressTime(), w.describe(group))
+		}
+	}
+	healthy := w.healthySince(now)
+	if len(healthy) == 0 {
+		return
+	}
+	p.turn++
+	to := healthy[p.turn%len(healthy)]
+	p.probes.Go(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), requestTime)
+		defer cancel()
+		if w.write(ctx, to, p.partition) == nil {
+			w.setCommitted(p.partition, now)
+		}
+	})
+}
+
+func (w *world) healthySince(t time.Time) []*server {
+	return slices.DeleteFunc(w.members(), func(s *server) bool { return !s.healthySince(t) || s.abandoned.Load() })
+}
+
+// majoritySince returns servers that have been healthy and connected since t and are able to elect a leader, or nil.
+// A membership change may be uncommitted, so they must be a majority both of the last leader's configuration and of
+// the one in the most complete log among them.
+func (p *prober) majoritySince(t time.Time) []*server {
+	healthy := p.w.healthySince(t)
+	for subset := 1; subset < 1<<len(healthy); subset++ {
+		var group []*server
+		for i, s := range healthy {
+			if subset&(1<<i) != 0 {
+				group = append(group, s)
+			}
+		}
+		if !p.w.connectedSince(group, t) || !p.isMajority(group, p.current) {
+			continue
+		}
+		best := slices.MaxFunc(group, func(a, b *server) int { return slices.Compare(a.lastEntry(p.partition), b.lastEntry(p.partition)) })
+		if p.isMajority(group, best.configuration(p.partition)) {
+			return group
+		}
+	}
+	return nil
+}
+
+// isMajority reports whether a group consists of voters that have their logs, and of more than half of all voters.
+func (p *prober) isMajority(group []*server, configuration []api.RaftServer) bool {
+	voters, present := 0, 0
+	for _, m := range configuration {
+		if !m.Voter {
+			continue
+		}
+		voters++
+		if slices.Contains(group, p.w.byName[m.Node]) && !p.w.wiped(p.partition, m) {
+			present++
+		}
+	}
+	return present == len(group) && 2*present > voters
+}
+
+func (w *world) connectedSince(group []*server, t time.Time) bool {
+	for _, a := range group {
+		for _, b := range group {
+			if !w.net.clearSince(way{a.name, b.name}, t) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func (w *world) committed(partition string) time.Time {
+	w.state.Lock()
+	defer w.state.Unlock()
+	return w.state.committed[partition]
+}
+
+func (w *world) setCommitted(partition string, sent time.Time) {
+	w.state.Lock()
+	defer w.state.Unlock()
+	if sent.After(w.state.committed[partition]) {
+		w.state.committed[partition] = sent
+	}
+}
+
+// awaitProbe waits until a new probe has succeeded in every partition, or the limit has passed.
+func (w *world) awaitProbe(limit time.Duration) {
+	began := time.Now()
+	poll(limit, func() bool {
+		return w.failed() || !slices.ContainsFunc(w.partitionNames(), func(p string) bool { return w.committed(p).Before(began) })
+	})
+}
+
+// describe shows the raft state of servers, for a finding.
+func (w *world) describe(servers []*server) string {
+	var b strings.Builder
+	for _, s := range servers {
+		if n := s.running(); n != nil {
+			status := n.Stores()
+			for _, p := range status.Partitions() {
+				fmt.Fprintf(&b, "  %s in %s: %s, term %d, last index %d, waiting %q, members %v\n", s.name, p.Name, p.State, p.Term, p.LastIndex, p.Waiting, memberIDs(s.configuration(p.Name)))
+			}
+		}
+	}
+	return b.String()
+}
+
+// memberIDs lists the members of a configuration, with non-voters in parentheses.
+func memberIDs(configuration []api.RaftServer) (ids []string) {
+	for _, m := range configuration {
+		if !m.Voter {
+			m.ID = "(" + m.ID + ")"
+		}
+		ids = append(ids, m.ID)
+	}
+	return ids
+}

@@ -1,0 +1,118 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package fault
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"path/filepath"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+)
+
+// managementToken is the secret of the bootstrap token in clusters with ACLs.
+const managementToken = "5f1d3c52-0000-4000-8000-00000000000f"
+
+// issueCertificates gives every node a certificate of a new CA.
+func (w *world) issueCertificates() error {
+	ca, err := pki.NewCA(clusterID, time.Now(), pki.CALifetime)
+	if err != nil {
+		return err
+	}
+	for _, s := range w.all {
+		key, err := pki.NewKey()
+		if err != nil {
+			return err
+		}
+		id := pki.Identity{Cluster: clusterID, Role: pki.Node, Name: s.name}
+		cert, err := ca.Sign(key.Public(), id, []string{host(s.name)}, time.Now(), 365*24*time.Hour)
+		if err != nil {
+			return err
+		}
+		dir := pki.Dir(filepath.Join(w.dir, "certs-"+s.name))
+		if err := errors.Join(dir.Make(), pki.WriteCerts(dir.CA(), ca.Cert), pki.WriteKey(dir.Node().Key, key), pki.WriteCerts(dir.Node().Cert, cert)); err != nil {
+			return err
+		}
+		if s.security, err = pki.Open(dir.Node(), id, pki.Options{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// setUp waits for the new cluster and applies the settings of its shape.
+func (w *world) setUp() {
+	w.awaitWrites(w.nodes())
+	first := w.all[0].api
+	set := func(name, value string) {
+		w.await(name+" is set", w.progressTime(), func(ctx context.Context) error {
+			return first.SetSettings(ctx, map[string]*string{name: &value})
+		})
+	}
+	w.await("the format level is current", w.progressTime(), func(ctx context.Context) (err error) {
+		for _, p := range w.partitionNames() {
+			err = errors.Join(err, first.RaiseLevel(ctx, p))
+		}
+		return err
+	})
+	if w.alwaysHedge {
+		set(kv.SettingHedge, "0s")
+	}
+	if !w.acls {
+		return
+	}
+	set("acl.enabled", "true")
+	w.await("ACLs are bootstrapped", w.progressTime(), func(ctx context.Context) error {
+		anonymous := w.connect(w.all[0].name, "")
+		defer anonymous.Close()
+		_, err := anonymous.BootstrapACLs(ctx, managementToken)
+		return err
+	})
+	set("acl.default_policy", "deny")
+	for _, s := range w.nodes() {
+		anonymous := w.connect(s.name, "")
+		w.await(s.name+" denies by default", w.progressTime(), func(ctx context.Context) error {
+			_, _, err := anonymous.Get(ctx, probeKey, api.Read{Consistency: api.Stale})
+			if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Status == http.StatusForbidden {
+				return nil
+			}
+			return errors.Join(errors.New("an anonymous read is not denied"), err)
+		})
+		anonymous.Close()
+	}
+}
+
+// token is the secret that may do everything, or empty without ACLs.
+func (w *world) token() string {
+	if w.acls {
+		return managementToken
+	}
+	return ""
+}
+
+// endpoint is how applications reach the HTTP API of a node.
+func (w *world) endpoint(name string) api.Config {
+	from := &port{f: w.net, name: people}
+	return api.Config{
+		Addresses: []string{host(name) + ":8500"}, Host: "localhost",
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return from.Dial(ctx, address) },
+	}
+}
+
+func (w *world) connect(name, token string) *api.Client {
+	cfg := w.endpoint(name)
+	if token != "" {
+		cfg.Header = http.Header{"X-Consul-Token": {token}}
+	}
+	c, err := api.New(cfg)
+	if err != nil {
+		panic(err) // only for an address that does not parse
+	}
+	return c
+}
