@@ -208,11 +208,11 @@ func (m *members) view(leads *leaderView, now time.Time) *quorum.View {
 		id := string(s.ID)
 		v.Servers = append(v.Servers, quorum.Server{ID: id, Node: nodeOf(id), Address: string(s.Address), Voter: s.Suffrage == raft.Voter})
 		a := p.lease.ackOf(s.ID)
-		h := quorum.Health{Silent: now.Sub(later(a.sent, m.led))}
+		h := quorum.Health{Unheard: a.sent.IsZero(), Silent: now.Sub(later(a.sent, m.led))}
 		if commit > a.last {
 			h.Behind = commit - a.last
 		}
-		if h.Silent > m.rules.Answering || h.Behind > m.rules.Near {
+		if h.Unheard || h.Silent > m.rules.Answering || h.Behind > m.rules.Near {
 			delete(m.well, id)
 		} else if m.well[id].IsZero() {
 			m.well[id] = now

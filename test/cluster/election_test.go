@@ -35,9 +35,13 @@ func withVoters(servers []node.Server, voters string) []node.Server {
 
 // Server c is down while the voters change. Afterwards c and one other server are the only live majority.
 func TestMajorityWithStaleMembership(t *testing.T) {
-	for name, tc := range map[string]struct{ before, after, survivor string }{
-		"no majority of the old voters runs":   {"a b c d e", "a b c", "b"},
-		"the candidate was not a voter before": {"a b c", "b c d", "d"},
+	for name, tc := range map[string]struct {
+		before   string
+		steps    []string
+		survivor string
+	}{
+		"no majority of the old voters runs":   {"a b c d e", []string{"a b c"}, "b"},
+		"the candidate was not a voter before": {"a b c", []string{"a b c d", "b c d"}, "d"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -48,20 +52,26 @@ func TestMajorityWithStaleMembership(t *testing.T) {
 			c.Put("c", "k", "old")
 			c.Kill("c")
 			rest := []string{"a", "b", "d", "e"}
-			for _, name := range rest {
-				if err := c.Node(name).SetServers(withVoters(c.servers, tc.after)); err != nil {
-					t.Fatal(err)
+			for _, voters := range tc.steps {
+				for _, name := range rest {
+					if err := c.Node(name).SetServers(withVoters(c.servers, voters)); err != nil {
+						t.Fatal(err)
+					}
 				}
+				c.awaitVoters(tc.survivor, voters)
 			}
-			c.awaitVoters(tc.survivor, tc.after)
-			c.Put(tc.survivor, "k", "new")
+			c.Put(tc.survivor, "k", "new") // needs the survivor's vote, since c is down
 			for _, name := range rest {
 				if name != tc.survivor {
 					c.Kill(name)
 				}
 			}
-			c.Stop(tc.survivor) // it must win an election, not remain the leader
-			c.Start(tc.survivor)
+			Eventually(t, "the survivor to have no leader", func() error {
+				if leader := c.partition(tc.survivor).Leader; leader != "" {
+					return errors.New("it has " + leader)
+				}
+				return nil
+			})
 			c.Start("c")
 			c.Leader("default")
 			if got := c.Get("c", "k", httpapi.Consistent); got != "new" {

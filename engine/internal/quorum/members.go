@@ -22,9 +22,11 @@ type Server struct {
 
 // Health is what the leader knows of another server.
 type Health struct {
-	Silent time.Duration // since its newest answer
-	Behind uint64        // entries that it lacks
-	Well   time.Duration // for how long it has not been far behind
+	// Unheard means that the server has not responded to this leader yet. Silent then counts from the election.
+	Unheard bool
+	Silent  time.Duration // since its newest answer
+	Behind  uint64        // entries that it lacks
+	Well    time.Duration // for how long it has not been far behind
 }
 
 // A View is what the leader of a partition knows.
@@ -217,7 +219,7 @@ func (v *View) majority(servers []Server, r Rules) bool {
 			continue
 		}
 		voters++
-		if h := v.Health[s.ID]; s.ID == v.Self || h.Silent <= r.Answering && h.Behind <= r.Near {
+		if h := v.Health[s.ID]; s.ID == v.Self || !h.Unheard && h.Silent <= r.Answering && h.Behind <= r.Near {
 			well++
 		}
 	}

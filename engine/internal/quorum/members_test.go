@@ -167,3 +167,18 @@ func TestMajorityStays(t *testing.T) {
 		t.Errorf("too few changes were tried: %v", changes)
 	}
 }
+
+// A new leader must not count a server that is down as responsive because its own term is young.
+func TestUnheardServerIsNoMajority(t *testing.T) {
+	for unheard, want := range map[bool]Kind{false: Demote, true: None} {
+		v := &View{
+			Self:    "a",
+			Servers: []Server{{ID: "a", Voter: true}, {ID: "b", Voter: true}, {ID: "c", Voter: true}},
+			Asking:  []Server{{ID: "b"}},
+			Health:  map[string]Health{"c": {Unheard: unheard}},
+		}
+		if got, _ := Next(v, Rules{}); got.Kind != want {
+			t.Errorf("c unheard %t: change %v, want %v", unheard, got.Kind, want)
+		}
+	}
+}
