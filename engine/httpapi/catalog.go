@@ -222,8 +222,14 @@ func (h *handler) providers(w http.ResponseWriter, r *http.Request, p *params) (
 }
 
 func (h *handler) catalogRegister(w http.ResponseWriter, r *http.Request, p *params) error {
-	var reg api.CatalogRegistration
+	var reg struct {
+		api.CatalogRegistration
+		inPartition
+	}
 	if err := readJSON(w, r, &reg); err != nil {
+		return err
+	}
+	if err := p.selectPartition(reg.Partition); err != nil {
 		return err
 	}
 	switch {
@@ -237,13 +243,19 @@ func (h *handler) catalogRegister(w http.ResponseWriter, r *http.Request, p *par
 		return failed("Must provide service name (Service.Service) when service ID is provided")
 	}
 	reg.Datacenter = h.datacenter
-	cmd, err := kv.Register(&reg)
+	cmd, err := kv.Register(&reg.CatalogRegistration)
 	return h.changeCatalog(w, r, p, cmd, err)
 }
 
 func (h *handler) catalogDeregister(w http.ResponseWriter, r *http.Request, p *params) error {
-	var d api.CatalogDeregistration
+	var d struct {
+		api.CatalogDeregistration
+		inPartition
+	}
 	if err := readJSON(w, r, &d); err != nil {
+		return err
+	}
+	if err := p.selectPartition(d.Partition); err != nil {
 		return err
 	}
 	switch {
@@ -252,7 +264,7 @@ func (h *handler) catalogDeregister(w http.ResponseWriter, r *http.Request, p *p
 	case d.Node == "":
 		return failed("Must provide node")
 	}
-	cmd, err := kv.Deregister(&d)
+	cmd, err := kv.Deregister(&d.CatalogDeregistration)
 	return h.changeCatalog(w, r, p, cmd, err)
 }
 

@@ -116,12 +116,16 @@ func (h *handler) session(ctx context.Context, req *sessionRequest, partition st
 		_, registered := all.Node(s.Node)
 		there, known = there || registered, all.ChecksOf(s.Node)
 	}
+	hint := ""
+	if partition != "default" {
+		hint = fmt.Sprintf(` in partition %q: agents register in partition "default" only. Create the session there, or use /v1/catalog/register?partition=%s first`, partition, partition)
+	}
 	if !there {
-		return fail("Missing node registration")
+		return fail("Missing node registration%s", hint)
 	}
 	for _, id := range others {
 		if !slices.ContainsFunc(known, func(c api.HealthCheck) bool { return strings.EqualFold(c.CheckID, id) }) {
-			return fail("Missing check '%s' registration", id)
+			return fail("Missing check '%s' registration%s", id, hint)
 		}
 	}
 	return s, nil

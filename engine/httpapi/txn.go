@@ -20,22 +20,47 @@ import (
 // txnOp is one operation in the body of /v1/txn.
 type txnOp struct {
 	KV *struct {
+		inPartition
 		Verb, Key, Session string
 		Value              []byte
 		Flags, Index       uint64
 	}
 	Node *struct {
 		Verb string
-		Node api.Node
+		Node struct {
+			api.Node
+			inPartition
+		}
 	}
 	Service *struct {
 		Verb, Node string
-		Service    api.NodeService
+		Service    struct {
+			api.NodeService
+			inPartition
+		}
 	}
 	Check *struct {
 		Verb  string
-		Check api.HealthCheck
+		Check struct {
+			api.HealthCheck
+			inPartition
+		}
 	}
+}
+
+// partition is the partition that the operation names, or empty.
+func (o *txnOp) partition() string {
+	switch {
+	case o.KV != nil:
+		return o.KV.Partition
+	case o.Node != nil:
+		return o.Node.Node.Partition
+	case o.Service != nil:
+		return o.Service.Service.Partition
+	case o.Check != nil:
+		return o.Check.Check.Partition
+	}
+	return ""
 }
 
 // row is an operation on the catalog. refused says what is wrong with it, in Consul's words.
@@ -47,19 +72,19 @@ func (o *txnOp) row(datacenter string) (op kv.TxnOp, refused string, err error) 
 			return op, fmt.Sprintf("unknown Node verb %q", o.Node.Verb), nil
 		}
 		o.Node.Node.Datacenter = datacenter
-		op, err = kv.NodeOp(verb, o.Node.Node, o.Node.Node.ModifyIndex)
+		op, err = kv.NodeOp(verb, o.Node.Node.Node, o.Node.Node.ModifyIndex)
 	case o.Service != nil:
 		if verb = kv.CatalogVerb(kv.VerbSetService, o.Service.Verb); verb == 0 {
 			return op, fmt.Sprintf("unknown Service verb %q", o.Service.Verb), nil
 		}
 		o.Service.Service.ID = cmp.Or(o.Service.Service.ID, o.Service.Service.Service)
-		op, err = kv.ServiceOp(verb, o.Service.Node, o.Service.Service, o.Service.Service.ModifyIndex)
+		op, err = kv.ServiceOp(verb, o.Service.Node, o.Service.Service.NodeService, o.Service.Service.ModifyIndex)
 	case o.Check != nil:
 		if verb = kv.CatalogVerb(kv.VerbSetCheck, o.Check.Verb); verb == 0 {
 			return op, fmt.Sprintf("unknown Check verb %q", o.Check.Verb), nil
 		}
 		o.Check.Check.CheckID = cmp.Or(o.Check.Check.CheckID, o.Check.Check.Name)
-		op, err = kv.CheckOp(verb, o.Check.Check, o.Check.Check.ModifyIndex)
+		op, err = kv.CheckOp(verb, o.Check.Check.HealthCheck, o.Check.Check.ModifyIndex)
 	default:
 		return op, "no operation specified", nil
 	}
@@ -81,6 +106,13 @@ func (h *handler) txn(w http.ResponseWriter, r *http.Request, p *params) error {
 	}
 	if len(ops) > kv.MaxTxnOps {
 		return &statusError{http.StatusRequestEntityTooLarge, fmt.Sprintf("Transaction contains too many operations (%d > %d)", len(ops), kv.MaxTxnOps)}
+	}
+	partitions := make([]string, len(ops))
+	for i := range ops {
+		partitions[i] = ops[i].partition()
+	}
+	if err := p.selectPartition(partitions...); err != nil {
+		return err
 	}
 	all := make([]kv.TxnOp, 0, len(ops))
 	var refused kv.TxnResult
