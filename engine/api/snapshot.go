@@ -62,6 +62,9 @@ func (c *Client) SaveSnapshot(ctx context.Context, w io.Writer, o Read) error {
 	}
 }
 
+// keepACLsLevel is the format level that introduced Restore.KeepACLs.
+const keepACLsLevel = 6
+
 // Restore is what to restore.
 type Restore struct {
 	// Partition alone, where it is not empty; else all that the archive has.
@@ -70,6 +73,8 @@ type Restore struct {
 	OtherCluster bool
 	// OnlyEmpty refuses it where the cluster holds keys: nothing can be lost by it.
 	OnlyEmpty bool
+	// KeepACLs keeps the cluster's tokens, policies and roles instead of restoring the archive's.
+	KeepACLs bool
 }
 
 // RestoreSnapshot puts the keys of an archive of size bytes in the place of those of the cluster, for
@@ -84,6 +89,17 @@ func (c *Client) RestoreSnapshot(ctx context.Context, archive io.ReaderAt, size 
 	}
 	if o.OnlyEmpty {
 		q.Set("only-empty", "")
+	}
+	if o.KeepACLs {
+		// An older server would ignore the parameter and replace the ACLs.
+		l, err := c.Level(ctx, "")
+		if err != nil {
+			return fmt.Errorf("nothing was restored: checking that the servers can keep their ACLs: %w", err)
+		}
+		if max(l.Level, l.Known) < keepACLsLevel {
+			return fmt.Errorf("nothing was restored: keeping the ACLs needs level %d: upgrade all servers, then run `holdfast operator level -raise`", keepACLsLevel)
+		}
+		q.Set("keep-acls", "")
 	}
 	_, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/snapshot", query: q, file: io.NewSectionReader(archive, 0, size)})
 	return err

@@ -24,6 +24,7 @@ type params struct {
 	separator, partition, dc    string
 	named                       bool // partition was given
 	otherCluster, onlyEmpty     bool
+	keepACLs                    bool
 	id, address                 string
 	index, wait, ns, peer, form string
 	filter                      string
@@ -134,6 +135,8 @@ func (p *params) set(name, value string) error {
 		p.named = p.partition != ""
 	case "other-cluster":
 		p.otherCluster = true
+	case "keep-acls":
+		p.keepACLs = true
 	case "only-empty":
 		p.onlyEmpty = true
 	case "id":

@@ -25,6 +25,8 @@ type RestoreOptions struct {
 	OtherCluster bool
 	// OnlyEmpty refuses it where the cluster holds keys.
 	OnlyEmpty bool
+	// KeepACLs keeps the cluster's tokens, policies and roles instead of restoring the archive's.
+	KeepACLs bool
 }
 
 var (
@@ -41,7 +43,7 @@ func (h *handler) restore(w http.ResponseWriter, r *http.Request, p *params) err
 	if p.stale {
 		return errStaleRestore
 	}
-	o := RestoreOptions{OtherCluster: p.otherCluster, OnlyEmpty: p.onlyEmpty}
+	o := RestoreOptions{OtherCluster: p.otherCluster, OnlyEmpty: p.onlyEmpty, KeepACLs: p.keepACLs}
 	if p.named {
 		o.Partition = p.partition
 	}

@@ -50,6 +50,13 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, o httpapi.RestoreOption
 			if err := l.p.mayWrite(kv.OpOfRow(e)); err != nil {
 				return err
 			}
+			if kv.IsBootstrap(e) {
+				l.hasBootstrap = true
+			}
+		default:
+			if err := l.endRows(ctx); err != nil {
+				return err
+			}
 		}
 		return l.add(ctx, encoded)
 	}})
@@ -57,6 +64,9 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, o httpapi.RestoreOption
 		err = fmt.Errorf("%w: %w", httpapi.ErrBadArchive, err)
 	}
 	for _, l := range restore.loads {
+		if err == nil {
+			err = l.endRows(ctx)
+		}
 		if err == nil {
 			err = l.flush(ctx, true)
 		}
@@ -123,6 +133,11 @@ func (r *restore) begin(ctx context.Context, m *backup.Meta) error {
 		if err := p.mayWrite(kv.OpLoad); err != nil {
 			return err
 		}
+		if r.options.KeepACLs && p.name == PartitionName(0) {
+			if err := p.mayWrite(kv.OpExpireDelay); err != nil { // kv.KeepACLs has the same level
+				return fmt.Errorf("keeping the ACLs: %w", err)
+			}
+		}
 		if keys := p.machine.Keys(); keys > 0 && r.options.OnlyEmpty {
 			return fmt.Errorf("%w: the partition %q holds %d keys, and the restore was to replace none", httpapi.ErrRefused, part.Name, keys)
 		}
@@ -175,6 +190,22 @@ type loading struct {
 	begun      bool
 	heard      time.Time // when the newest command was applied
 	restore    *restore
+
+	hasBootstrap bool // the archive has the ACL bootstrap record
+	rowsEnded    bool
+}
+
+// endRows is called after the archive's rows, which precede its keys. It adds the cluster's ACL
+// bootstrap record if the archive has none: below level 6 the state machine would drop it.
+func (l *loading) endRows(ctx context.Context) error {
+	if l.rowsEnded || l.hasBootstrap {
+		return nil
+	}
+	l.rowsEnded = true
+	if record := l.p.machine.ExportBootstrap(); record != nil {
+		return l.add(ctx, record)
+	}
+	return nil
 }
 
 func (l *loading) add(ctx context.Context, encoded []byte) error {
@@ -247,14 +278,18 @@ func (l *loading) putInForce(ctx context.Context) error {
 	if l.restore.options.OnlyEmpty {
 		value = kv.AppendOnlyEmpty(value)
 	}
-	res, err := l.node.Apply(ctx, l.p.name, kv.Command{Op: kv.OpSwitch, Key: l.id, Index: l.keys, Value: value})
+	cmd := kv.Command{Op: kv.OpSwitch, Key: l.id, Index: l.keys, Value: value}
+	if l.restore.options.KeepACLs {
+		cmd.Flags = kv.KeepACLs
+	}
+	res, err := l.node.Apply(ctx, l.p.name, cmd)
 	switch {
 	case err != nil:
 		return err
 	case !res.OK:
 		return fmt.Errorf("%w: %s", httpapi.ErrRefused, res.Message)
 	}
-	l.p.log.Info("the keys of the partition were replaced by those of a snapshot", "keys", l.keys, "index", res.Index)
+	l.p.log.Info("the keys of the partition were replaced by those of a snapshot", "keys", l.keys, "index", res.Index, "keep_acls", l.restore.options.KeepACLs)
 	l.p.catchUpTo(ctx, res.Index, settingsTime)
 	return nil
 }

@@ -9,29 +9,36 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
 var snapshotRestoreCommand = command{
-	synopsis: "Replace all keys by those of a file",
+	synopsis: "Replace keys, sessions, catalog and ACLs from a file",
 	usage:    "[options] FILE",
-	help: `Puts the keys of FILE in the place of all keys of the cluster. WHAT WAS WRITTEN SINCE THE FILE WAS
-SAVED IS LOST, so save the cluster first.
+	help: `Replaces the cluster's keys, sessions, locks, catalog, prepared queries, and ACL tokens, policies
+and roles with those in FILE. EVERYTHING WRITTEN SINCE THE FILE WAS SAVED IS LOST, so save the cluster
+first. The effects on tokens and locks are printed before the restore starts; -dry-run stops there.
 
-The cluster goes on meanwhile. Readers on every node see the old keys until the new ones are all there,
-and then those. Indexes only rise, and cluster settings and servers stay as they are. The file is
-checked before it is sent, and again before anything changes.
+Tokens that are not in FILE stop working, possibly including yours, and deleted tokens that are in
+FILE work again. -keep-acls prevents both. A restore never reopens ACL bootstrap. A lock that its
+holder loses cannot be acquired until its lock delay has expired.
+
+The cluster keeps serving, and each partition changes atomically. Indexes only rise. Servers and cluster
+settings, including acl.enabled, do not change. The file is verified before anything changes.
 
   $ holdfast snapshot restore backup.snap
   $ holdfast snapshot restore -partition p2 backup.snap
-  $ holdfast snapshot restore -other-cluster production.snap   (into a cluster that it is not of)`,
+  $ holdfast snapshot restore -other-cluster -keep-acls production.snap`,
 	make: func(env *Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var o snapshotRestore
 		o.define(env, flags)
 		flags.StringVar(&o.partition, "partition", "", "`name` of the one partition to restore; without it all that are in FILE")
 		flags.BoolVar(&o.otherCluster, "other-cluster", false, "FILE may be of another cluster")
 		flags.BoolVar(&o.onlyEmpty, "only-empty", false, "refuse it if the cluster holds keys")
+		flags.BoolVar(&o.keepACLs, "keep-acls", false, "keep the cluster's ACL tokens, policies and roles, and ignore those in FILE")
+		flags.BoolVar(&o.dryRun, "dry-run", false, "verify FILE and print the effects on tokens and locks, without restoring")
 		flags.BoolVar(&o.json, "json", false, "print JSON")
 		return o.run
 	},
@@ -39,7 +46,7 @@ checked before it is sent, and again before anything changes.
 
 type snapshotRestore struct {
 	target
-	otherCluster, onlyEmpty, json bool
+	otherCluster, onlyEmpty, keepACLs, dryRun, json bool
 }
 
 func (o *snapshotRestore) run(ctx context.Context, args []string) error {
@@ -64,7 +71,16 @@ func (o *snapshotRestore) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	err = c.RestoreSnapshot(ctx, f, info.Size(), api.Restore{Partition: o.partition, OtherCluster: o.otherCluster, OnlyEmpty: o.onlyEmpty})
+	effects := o.inspect(ctx, c, m).describe()
+	if o.dryRun && o.json {
+		return printJSON(o.env.Stdout, struct{ Effects []string }{effects})
+	}
+	if o.dryRun {
+		fmt.Fprintln(o.env.Stdout, strings.Join(effects, "\n"))
+		return nil
+	}
+	fmt.Fprintln(o.env.Stderr, strings.Join(effects, "\n"))
+	err = c.RestoreSnapshot(ctx, f, info.Size(), api.Restore{Partition: o.partition, OtherCluster: o.otherCluster, OnlyEmpty: o.onlyEmpty, KeepACLs: o.keepACLs})
 	if errors.Is(err, api.ErrOutcomeUnknown) {
 		return fmt.Errorf("the connection to the node broke, and the keys may be the old ones or those of %s: %w", args[0], err)
 	}

@@ -22,7 +22,7 @@ const (
 	PolicyPrefix = "policy/"
 	RolePrefix   = "role/"
 	// BootstrapName is the object that says when the first token was made.
-	BootstrapName = "bootstrap"
+	BootstrapName = kv.BootstrapName
 )
 
 // HashSecret is what is kept of a token's secret, and what the token is found by. A secret is a UUID, which some programs write in capitals.

@@ -31,6 +31,7 @@ type Cluster struct {
 	Binary             string                `tfsdk:"binary"`
 	Rollout            *Rollout              `tfsdk:"rollout"`
 	RestoreFrom        string                `tfsdk:"restore_from"`
+	RestoreKeepACLs    bool                  `tfsdk:"restore_keep_acls"`
 }
 
 // The parts of a configuration.

@@ -33,7 +33,7 @@ func (c Cluster) Spec() (spec.Cluster, error) {
 			LeaveOnInterrupt: !c.Server.SkipLeaveOnInterrupt,
 		},
 		Settings: c.Settings, Protected: c.DeletionProtection, KeepLevel: deref(c.Rollout).KeepLevel,
-		RestoreFrom: c.RestoreFrom,
+		RestoreFrom: c.RestoreFrom, RestoreKeepACLs: c.RestoreKeepACLs,
 	}
 	if d.Settings == nil {
 		d.Settings = map[string]string{}

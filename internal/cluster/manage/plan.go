@@ -107,7 +107,7 @@ func (c *Cluster) planHold(p *Plan) {
 		if was.Unfinished {
 			p.change("go on with the apply that makes the cluster, which was interrupted")
 			if c.Want.RestoreFrom != "" {
-				p.change("%s", plan.Restores(c.Want.RestoreFrom))
+				p.change("%s", plan.Restores(c.Want))
 			}
 		}
 		return

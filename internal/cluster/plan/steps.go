@@ -105,10 +105,11 @@ func FirstSteps(want spec.Cluster) []string {
 	for _, name := range want.Names() {
 		all = append(all, Creates(want, name))
 	}
+	all = append(all, settings(nil, want.Settings)...)
 	if want.RestoreFrom != "" {
-		all = append(all, Restores(want.RestoreFrom))
+		all = append(all, Restores(want))
 	}
-	return append(all, settings(nil, want.Settings)...)
+	return all
 }
 
 // Creates is the step that makes a node.
@@ -151,7 +152,18 @@ func RaisesLevel(partition string) string {
 }
 
 // Restores is the step that brings a new cluster the keys of a snapshot.
-func Restores(file string) string { return "restore the keys of " + file }
+func Restores(want spec.Cluster) string {
+	step := "restore the keys of " + want.RestoreFrom
+	if want.RestoreKeepACLs {
+		step += " with its sessions and locks, without its ACL tokens"
+	} else {
+		step += " with its sessions, locks and ACL tokens"
+	}
+	if want.Settings["acl.enabled"] != "true" {
+		step += " (ACLs are disabled: no token is needed to access the keys)"
+	}
+	return step
+}
 
 // Sets is the step that changes a setting.
 func Sets(name, from, to string) string { return fmt.Sprintf("setting %s: %s → %s", name, from, to) }

@@ -146,10 +146,10 @@ func (w *Apply) converge(ctx context.Context) error {
 	if err := w.raiseLevel(ctx); err != nil {
 		return err
 	}
-	if err := w.restore(ctx); err != nil { // it needs what the level allows
+	if err := w.settle(ctx); err != nil {
 		return err
 	}
-	return w.settle(ctx)
+	return w.restore(ctx) // last: it needs the level, and ACLs must be enabled before the keys are readable
 }
 
 // certify gives every node the cluster's CA, and replaces it where another one is wanted.

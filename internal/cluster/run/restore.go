@@ -48,7 +48,7 @@ func (w *Apply) restore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.Step("%s", plan.Restores(w.Want.RestoreFrom))
+	w.Step("%s", plan.Restores(w.Want))
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for {
@@ -78,7 +78,7 @@ func (w *Apply) restoreOnce(ctx context.Context, nodes observe.Nodes, f *os.File
 		return err
 	}
 	defer c.Close()
-	if err := c.RestoreSnapshot(ctx, f, size, api.Restore{OtherCluster: true, OnlyEmpty: true}); err != nil {
+	if err := c.RestoreSnapshot(ctx, f, size, api.Restore{OtherCluster: true, OnlyEmpty: true, KeepACLs: w.Want.RestoreKeepACLs}); err != nil {
 		return fmt.Errorf("restore %s: %w", w.Want.RestoreFrom, err)
 	}
 	return nil

@@ -61,6 +61,8 @@ type Cluster struct {
 	KeepLevel bool
 	// RestoreFrom is the file whose keys a new cluster begins with; empty for none.
 	RestoreFrom string
+	// RestoreKeepACLs ignores the tokens, policies and roles in RestoreFrom.
+	RestoreKeepACLs bool
 	// Cloud, where set, is what machines on Compute Engine are made of.
 	Cloud *machines.Cluster
 }

@@ -45,6 +45,7 @@ type model struct {
 	Binary             types.String   `tfsdk:"binary"`
 	Rollout            types.Object   `tfsdk:"rollout"`
 	RestoreFrom        types.String   `tfsdk:"restore_from"`
+	RestoreKeepACLs    types.Bool     `tfsdk:"restore_keep_acls"`
 	Timeouts           timeouts.Value `tfsdk:"timeouts"`
 	Location           types.String   `tfsdk:"location"`
 	Endpoints          types.Map      `tfsdk:"endpoints"`
@@ -90,8 +91,8 @@ func refused(what string, err error) diag.Diagnostic { return diags.Error(proble
 func (m *model) desired(ctx context.Context, diags *diag.Diagnostics) (d spec.Cluster, ok bool) {
 	c := config.Cluster{Name: m.Name.ValueString(), Binary: m.Binary.ValueString(),
 		DeletionProtection: m.DeletionProtection.IsUnknown() || m.DeletionProtection.ValueBool()}
-	c.RestoreFrom = m.RestoreFrom.ValueString()
-	known := !m.RestoreFrom.IsUnknown() && !m.Name.IsUnknown() && !m.Name.IsNull() && !m.Settings.IsUnknown() && !m.Binary.IsUnknown()
+	c.RestoreFrom, c.RestoreKeepACLs = m.RestoreFrom.ValueString(), m.RestoreKeepACLs.ValueBool()
+	known := !m.RestoreFrom.IsUnknown() && !m.RestoreKeepACLs.IsUnknown() && !m.Name.IsUnknown() && !m.Name.IsNull() && !m.Settings.IsUnknown() && !m.Binary.IsUnknown()
 	part := func(ok bool) { known = known && ok }
 
 	part(m.where(ctx, &c, diags))

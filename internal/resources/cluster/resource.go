@@ -275,7 +275,7 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	}
 	v := look(ctx, p, id, r.program(d), d, m.effectiveOf(ctx, &resp.Diagnostics))
 	if mine.Restore && d.RestoreFrom != "" {
-		v.pending = append(v.pending, plan.Restores(d.RestoreFrom))
+		v.pending = append(v.pending, plan.Restores(d))
 	}
 	for _, s := range v.silent {
 		resp.Diagnostics.Append(diags.Warning(s))

@@ -131,6 +131,10 @@ func clusterSchema(ctx context.Context) schema.Schema {
 					"The plan checks the file; the apply restores it once the cluster has a leader, and an apply that was interrupted does it next time. Keys that are there already are never replaced. Without effect on a cluster that was made.",
 				Validators: []validator.String{stringvalidator.LengthAtLeast(1)},
 			},
+			"restore_keep_acls": schema.BoolAttribute{
+				Optional:            true,
+				MarkdownDescription: "Ignore the ACL tokens, policies and roles in `restore_from`, so that the source cluster's tokens do not work in this one. By default they are restored. In both cases, only `settings` enables ACLs.",
+			},
 			"rollout": schema.SingleNestedAttribute{
 				Optional:            true,
 				MarkdownDescription: "How a new version comes onto the nodes.",
