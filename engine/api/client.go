@@ -175,6 +175,7 @@ func (c *Client) do(ctx context.Context, r request) (*http.Response, error) {
 	}
 	first := c.first.Load()
 	var failures []error
+	var notReady error // the response of a node that did nothing
 	for i := range c.bases {
 		n := (int(first) + i) % len(c.bases)
 		u := c.bases[n]
@@ -183,6 +184,11 @@ func (c *Client) do(ctx context.Context, r request) (*http.Response, error) {
 		maps.Copy(req.Header, c.more)
 		setBody(req, &r)
 		resp, err := c.exchange(req, &r)
+		if err == nil && resp.Header.Get(NotReadyHeader) != "" {
+			notReady = newError(req, resp)
+			_ = resp.Body.Close() // it was only read
+			continue
+		}
 		if err == nil {
 			if next := n; i > 0 || resp.Close {
 				if resp.Close { // a node that stops says so
@@ -202,6 +208,9 @@ func (c *Client) do(ctx context.Context, r request) (*http.Response, error) {
 			return nil, err
 		}
 		failures = append(failures, err)
+	}
+	if notReady != nil {
+		return nil, notReady
 	}
 	return nil, fmt.Errorf("%w: %w", ErrNotReached, errors.Join(failures...))
 }

@@ -36,6 +36,10 @@ var (
 	ErrLockLost = errors.New("the lock was lost")
 )
 
+// NotReadyHeader marks a 503 response from a node that is starting, lagging or out of service. The request had no
+// effect, and the client tries the next address.
+const NotReadyHeader = "Holdfast-Not-Ready"
+
 // Error is an answer of a node other than success.
 type Error struct {
 	Status int    // HTTP status code

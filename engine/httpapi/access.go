@@ -17,8 +17,8 @@ import (
 type Access interface {
 	// On tells whether anybody is asked who it is, and allows whether everybody may what no rule is about.
 	On() (on, allows bool)
-	// Settled returns once the node knows what the cluster has decided before it was started. Until then On says what it knew the last
-	// time.
+	// Settled returns once the node knows what the cluster has decided before it was started. Until then On reports true if ACLs
+	// may be enabled, and Who may return ErrNotReady.
 	Settled(ctx context.Context) error
 	// Who is the identity of a secret, the anonymous one for none. acl.ErrUnknown: there is no such token.
 	Who(ctx context.Context, secret string) (*acl.Identity, error)

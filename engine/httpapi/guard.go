@@ -36,6 +36,8 @@ func (g *guard) identity(ctx context.Context, c Consistency) (*acl.Identity, err
 		if err := g.access.Settled(ctx); err != nil {
 			return nil, err
 		}
+	} else if err := g.readable(ctx); err != nil {
+		return nil, err
 	}
 	return whoOf(ctx, g.access)
 }

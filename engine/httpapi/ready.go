@@ -4,9 +4,13 @@
 package httpapi
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
 // ErrNotReady is returned, wrapped, by a node that cannot serve a request because it is starting, catching up or out of
@@ -14,13 +18,42 @@ import (
 var ErrNotReady = errors.New("this node is not ready")
 
 // NotReadyHeader is "true" in the response for ErrNotReady. Other responses with status 503 do not have it.
-const NotReadyHeader = "Holdfast-Not-Ready"
+const NotReadyHeader = api.NotReadyHeader
 
 // ReadinessReporter is a Backend that reports whether it can serve. Any other Backend is ready until it drains.
 type ReadinessReporter interface {
 	// Ready returns nil while the node can serve reads and writes, and otherwise the reason. It does not block.
 	// The reason is shown to clients that have no token.
 	Ready() error
+}
+
+// Replica is a Backend whose state can be outdated.
+type Replica interface {
+	// AfterLeaderLoss calls f once the partition has had no leader for longer than an election takes, like context.AfterFunc.
+	AfterLeaderLoss(partition string, f func()) (stop func() bool)
+	// Readable returns ErrNotReady until the partition that holds settings and ACLs has caught up. It may wait briefly.
+	Readable(ctx context.Context) error
+}
+
+// readable must precede the permission check of a stale read: by catching up, a node may learn that ACLs are enabled.
+func (g *guard) readable(ctx context.Context) error {
+	if replica, ok := g.backend.(Replica); ok {
+		return replica.Readable(ctx)
+	}
+	return nil
+}
+
+// awaitACLs delays requests that change the cluster, or that read its ACLs or settings, until the node knows whether
+// ACLs are enabled. The routes that diagnose and recover a cluster without a leader are not delayed.
+func (h *handler) awaitACLs(r *http.Request, path string, p *params) error {
+	read, aboutACLs := r.Method == http.MethodGet, strings.HasPrefix(path, "/v1/acl/")
+	switch {
+	case read && (path == "/v1/operator/settings" || aboutACLs && p.stale):
+		return h.data.readable(r.Context())
+	case aboutACLs, path == "/v1/snapshot" && (!read || !p.stale), !read && strings.HasPrefix(path, "/v1/operator/"):
+		return h.access.Settled(r.Context())
+	}
+	return nil
 }
 
 // ready serves /_status/ready.

@@ -4,6 +4,8 @@
 package httpapi
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -127,11 +129,8 @@ var rights = map[string]right{
 // admit refuses a request whose sender lacks the right that its route asks for.
 func (h *handler) admit(r *http.Request, route *route, p *params) error {
 	needs := rights[route.path]
-	// What changes the cluster, and what has all of its data, waits until this node knows whether anybody needs a right.
-	if needs.kind == ofAll && (needs.resource == acl.ACL && !p.stale || r.Method != http.MethodGet && strings.HasPrefix(route.path, "/v1/operator/")) {
-		if err := h.access.Settled(r.Context()); err != nil {
-			return err
-		}
+	if err := h.awaitACLs(r, route.path, p); err != nil {
+		return err
 	}
 	if on, _ := h.access.On(); !on {
 		return nil
@@ -141,6 +140,9 @@ func (h *handler) admit(r *http.Request, route *route, p *params) error {
 		return nil
 	case ofData: // who has a token that is none is told so at once
 		_, err := h.who(r.Context())
+		if errors.Is(err, ErrNotReady) && !p.stale && !strings.HasPrefix(route.path, "/v1/agent/") {
+			_, err = h.data.identity(r.Context(), Default) // waits for a leader
+		}
 		return err
 	}
 	access := needs.always
@@ -158,5 +160,9 @@ func (h *handler) admit(r *http.Request, route *route, p *params) error {
 	case closed:
 		return acl.ErrDenied
 	}
-	return h.check(r.Context(), needs.resource, name, access)
+	err := h.check(r.Context(), needs.resource, name, access)
+	if errors.Is(err, ErrNotReady) && secretOf(r) == "" { // the provider sends the owner token only after a 403
+		return fmt.Errorf("%w: the node's owner token is required because %s", acl.ErrDenied, err.Error())
+	}
+	return err
 }

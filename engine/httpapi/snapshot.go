@@ -9,6 +9,8 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 )
 
 // Archiver is a Backend that can put all of its keys into an archive.
@@ -71,6 +73,9 @@ func (h *handler) snapshot(w http.ResponseWriter, r *http.Request, p *params) er
 		return err
 	}
 	defer func() { _ = a.Close() }()
+	if err := h.check(r.Context(), acl.ACL, "", acl.Write); err != nil { // the node may have caught up since admit
+		return err
+	}
 	writeMeta(w.Header(), meta.Index, meta, c)
 	w.Header()["Content-Type"] = gzipType
 	out := bufio.NewWriterSize(&patient{w, http.NewResponseController(w)}, archiveStep)

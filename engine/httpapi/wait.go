@@ -5,6 +5,7 @@ package httpapi
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
@@ -24,6 +25,7 @@ const (
 // A patience is for one request that waits for a change, from one look at the answer to the next. nil waits for nothing.
 type patience struct {
 	waiter    Waiter
+	replica   Replica // nil if the request needs no leader
 	partition string
 	q         kv.Query
 	after     uint64 // the index that the client has
@@ -63,17 +65,31 @@ func (h *handler) patienceOf(w http.ResponseWriter, p *params, waiter Waiter, q 
 	wait += rand.N(wait/waitJitter + 1)
 	until := time.Now().Add(wait)
 	_ = http.NewResponseController(w).SetWriteDeadline(until.Add(writeTimeout)) // else not a connection, but a test
-	return &patience{waiter: waiter, partition: p.partition, q: q, after: after, seen: after, until: until}, nil
+	var replica Replica
+	if _, events := waiter.(news); !events && p.consistency() != Stale { // events arrive by gossip
+		replica, _ = h.backend.(Replica)
+	}
+	return &patience{waiter: waiter, replica: replica, partition: p.partition, q: q, after: after, seen: after, until: until}, nil
 }
 
 // enough tells whether an answer of an index is to be sent.
 func (p *patience) enough(index uint64) bool { return p == nil || p.over || index > p.after }
 
-// wait returns when it is time for another look. The error is that of a client that is gone.
+// wait returns when it is time for another look. The error is that of a client that is gone, or ErrNoLeader:
+// a node that is cut off sees no changes, and silence would tell a lock holder that it still has the lock.
 func (p *patience) wait(ctx context.Context) error {
+	if p.replica != nil {
+		var fail context.CancelCauseFunc
+		ctx, fail = context.WithCancelCause(ctx)
+		defer fail(nil)
+		defer p.replica.AfterLeaderLoss(p.partition, func() { fail(ErrNoLeader) })()
+	}
 	bound, cancel := context.WithDeadline(ctx, p.until)
 	defer cancel()
 	seen, err := p.waiter.Changed(bound, p.partition, p.q, p.seen)
+	if errors.Is(context.Cause(ctx), ErrNoLeader) {
+		return ErrNoLeader
+	}
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}

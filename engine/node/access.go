@@ -26,18 +26,11 @@ const ResetFile = "acl-bootstrap-reset"
 type access struct {
 	n         *Node
 	authority acl.Authority
-	mode      atomic.Pointer[accessMode] // by the settings that this node has applied
-	told      atomic.Pointer[toldMode]   // nil once it has applied as much as the leader had
-	settled   chan struct{}              // closed once the node knows what was decided while it was away
+	cached    accessMode                 // from the settings that the last run cached
+	reported  atomic.Pointer[accessMode] // by the leader after the start; nil until then
 }
 
 type accessMode struct{ on, allows bool }
-
-// toldMode is what the leader said.
-type toldMode struct {
-	accessMode
-	index uint64 // the partition's, by then
-}
 
 func modeOf(set map[string]string) accessMode {
 	return accessMode{on: set[kv.SettingACL] == "true", allows: set[kv.SettingACLDefault] != "deny"}
@@ -56,62 +49,59 @@ func (m accessMode) policy() string {
 
 // newAccess begins with the settings that the last run left.
 func newAccess(n *Node, cached map[string]string) *access {
-	a := &access{n: n, authority: acl.Authority{Datacenter: n.cfg.datacenter()}, settled: make(chan struct{})}
-	a.set(cached)
-	return a
+	return &access{n: n, authority: acl.Authority{Datacenter: n.cfg.datacenter()}, cached: modeOf(cached)}
 }
 
-// set takes over settings that this node has applied.
-func (a *access) set(set map[string]string) {
-	m := modeOf(set)
-	a.mode.Store(&m)
-}
+func (a *access) partition() *partition { return a.n.partitions["default"] }
 
-func (a *access) state() kv.Catalog { return a.n.partitions["default"].machine.Catalog() }
+func (a *access) state() kv.Catalog { return a.partition().machine.Catalog() }
 
-// On implements httpapi.Access. While this node catches up, the settings that it applies are those of the past.
-func (a *access) On() (on, allows bool) {
-	if t := a.told.Load(); t != nil {
-		if a.n.partitions["default"].machine.Index() < t.index {
-			return t.on, t.allows
-		}
-		a.told.Store(nil)
+// mode returns the ACL settings, and whether the local tokens and settings are usable. Until the node has caught up
+// they are not if the log, the cache or the leader suggests newer ones. ACLs then count as enabled if any of these says so.
+func (a *access) mode() (m accessMode, usable bool) {
+	p := a.partition()
+	caughtUp := p.fresh.caughtUp.Load() // before the settings are read
+	m = modeOf(p.machine.Settings().Set)
+	if caughtUp {
+		return m, true
 	}
-	m := a.mode.Load()
+	reported := a.reported.Load()
+	leaderOn := reported != nil && reported.on
+	if !leaderOn && m == a.cached && !p.fresh.logChangesACLs.Load() {
+		return m, true
+	}
+	return accessMode{on: m.on || a.cached.on || leaderOn || p.fresh.logEnablesACLs.Load()}, false
+}
+
+// On implements httpapi.Access.
+func (a *access) On() (on, allows bool) {
+	m, _ := a.mode()
 	return m.on, m.allows
 }
 
-// Settled implements httpapi.Access.
+// Settled implements httpapi.Access. Without ACLs the leader's word is enough, so the node forwards requests while it catches up.
 func (a *access) Settled(ctx context.Context) error {
-	select {
-	case <-a.settled:
-		return nil
-	default:
-	}
-	bound, cancel := context.WithTimeout(ctx, a.n.cfg.RetryWindow)
-	defer cancel()
-	select {
-	case <-a.settled:
-		return nil
-	case <-bound.Done():
-		if ctx.Err() != nil {
-			return ctx.Err()
+	p := a.partition()
+	return p.awaitState(ctx, a.n.cfg.RetryWindow, func() bool {
+		if p.fresh.caughtUp.Load() {
+			return true
 		}
-		return httpapi.ErrNoLeader
-	}
+		reported := a.reported.Load() != nil
+		on, _ := a.On()
+		return reported && !on
+	})
 }
 
 // settle asks the leader whether clients need rights.
 func (a *access) settle(ctx context.Context) {
-	p := a.n.partitions["default"]
-	for pause := time.Millisecond; !a.has(ctx, p); pause = min(2*pause, 100*time.Millisecond) {
+	p := a.partition()
+	for pause := time.Millisecond; !p.fresh.caughtUp.Load() && !a.has(ctx, p); pause = min(2*pause, 100*time.Millisecond) {
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
 			return
 		}
 	}
-	close(a.settled)
 	a.expire(ctx, p)
 }
 
@@ -121,13 +111,11 @@ func (a *access) has(ctx context.Context, p *partition) bool {
 		return v.self && v.ready
 	}
 	w, err := p.greet(ctx, nodeOf(v.id), v.addr)
-	if errors.Is(err, errForeign) {
-		return p.takesCalls(ctx, peer{v.id, v.addr})
-	}
-	if err != nil || !w.Leads {
+	leads := err == nil && w.Leads || errors.Is(err, errForeign) && p.takesCalls(ctx, peer{v.id, v.addr})
+	if !leads {
 		return false
 	}
-	a.told.Store(&toldMode{accessMode{w.ACL != "", w.ACL != "deny"}, w.Index}) // an older program says neither, and asks nobody
+	a.reported.Store(&accessMode{w.ACL != "", w.ACL != "deny"}) // the first release reports nothing, and has no ACLs
 	return true
 }
 
@@ -141,36 +129,51 @@ func (p *partition) takesCalls(ctx context.Context, leader peer) bool {
 	return err == nil
 }
 
-// Who implements httpapi.Access. A token that this node does not have may be a new one: the leader knows.
-func (a *access) Who(ctx context.Context, secret string) (*acl.Identity, error) {
-	_, allows := a.On()
-	id, err := a.authority.Who(a.state(), secret, allows)
-	if err == nil {
-		return id, nil
+// usableMode returns the ACL settings if tokens may be resolved from the local state.
+func (a *access) usableMode(ctx context.Context) (accessMode, error) {
+	if m, usable := a.mode(); usable {
+		return m, a.partition().inService()
 	}
-	if owner := a.n.cfg.OwnerToken; owner != nil && owner(secret) {
-		return acl.Manager(acl.OwnerName), nil
-	}
-	all, fresh := a.newest(ctx)
-	if fresh != nil {
-		return nil, fresh
-	}
-	return a.authority.Who(all, secret, allows)
+	err := a.partition().readable(ctx)
+	m, _ := a.mode()
+	return m, err
 }
 
-// newest is the catalog with all that was acknowledged. A node that has just started may not even know yet that there is one.
-func (a *access) newest(ctx context.Context) (kv.Catalog, error) {
-	if t := a.told.Load(); t != nil {
-		a.n.partitions["default"].catchUpTo(ctx, t.index, a.n.cfg.RetryWindow)
+// Who implements httpapi.Access. A token that this node does not have may be a new one: the leader knows.
+// The owner token does not depend on the state.
+func (a *access) Who(ctx context.Context, secret string) (*acl.Identity, error) {
+	m, unusable := a.usableMode(ctx)
+	if unusable == nil {
+		if !m.on { // the node has just caught up
+			return nil, nil //nolint:nilnil // the identity with every permission
+		}
+		if id, err := a.authority.Who(a.state(), secret, m.allows); err == nil {
+			return id, nil
+		}
+	}
+	if owner := a.n.cfg.OwnerToken; owner != nil && secret != "" && owner(secret) {
+		return acl.Manager(acl.OwnerName), nil
+	}
+	if unusable != nil {
+		return nil, unusable
 	}
 	all, _, err := a.n.Catalog(ctx, "default", httpapi.Default)
-	return all, err
+	if err == nil {
+		m, err = a.usableMode(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return a.authority.Who(all, secret, m.allows)
 }
 
 // Holder implements httpapi.Access.
-func (a *access) Holder(_ context.Context, hash string) (*acl.Identity, error) {
-	_, allows := a.On()
-	return a.authority.Holder(a.state(), hash, allows)
+func (a *access) Holder(ctx context.Context, hash string) (*acl.Identity, error) {
+	m, err := a.usableMode(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return a.authority.Holder(a.state(), hash, m.allows)
 }
 
 // Again implements httpapi.Access.

@@ -9,34 +9,40 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// A node that was away goes by what its leader says until it has applied as much: the settings of the past do not count.
 func TestAccessOfLateNode(t *testing.T) {
-	m := kv.New()
-	a := newAccess(&Node{partitions: map[string]*partition{"default": {machine: m}}}, nil)
-	settle := func(enabled string) {
-		t.Helper()
-		if _, err := m.Apply(kv.AppendBatch(nil, kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingACL: &enabled}})); err != nil {
+	off, allow, deny := accessMode{allows: true}, accessMode{on: true, allows: true}, accessMode{on: true}
+	for name, tc := range map[string]struct {
+		enabled                    string // in the state machine
+		cached                     accessMode
+		reported                   *accessMode
+		changes, enables, caughtUp bool
+		want                       accessMode
+		usable                     bool
+	}{
+		"never enabled":             {enabled: "false", cached: off, want: off, usable: true},
+		"snapshot is current":       {enabled: "true", cached: allow, want: allow, usable: true},
+		"cache is newer":            {enabled: "true", cached: deny, want: deny},
+		"enabled only in the cache": {enabled: "false", cached: allow, want: deny},
+		"enabled only in the log":   {enabled: "false", cached: off, changes: true, enables: true, want: deny},
+		"token changed in the log":  {enabled: "true", cached: allow, changes: true, want: deny},
+		"query changed in the log":  {enabled: "false", cached: off, changes: true},
+		"enabled at the leader":     {enabled: "false", cached: off, reported: &deny, want: deny},
+		"caught up":                 {enabled: "true", cached: deny, reported: &deny, changes: true, caughtUp: true, want: allow, usable: true},
+		"disabled later":            {enabled: "false", cached: deny, reported: &deny, enables: true, caughtUp: true, want: off, usable: true},
+	} {
+		p := &partition{machine: kv.New()}
+		_, err := p.machine.Apply(kv.AppendBatch(nil, kv.Command{Op: kv.OpLevel, Index: kv.MaxLevel},
+			kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingACL: &tc.enabled}}))
+		if err != nil {
 			t.Fatal(err)
 		}
-		a.set(m.Settings().Set)
-	}
-	expect := func(when string, on, allows bool) {
-		t.Helper()
-		if isOn, does := a.On(); isOn != on || does != allows {
-			t.Errorf("%s: on %t, allows %t", when, isOn, does)
+		p.fresh.caughtUp.Store(tc.caughtUp)
+		p.fresh.logChangesACLs.Store(tc.changes)
+		p.fresh.logEnablesACLs.Store(tc.enables)
+		a := &access{n: &Node{partitions: map[string]*partition{"default": p}}, cached: tc.cached}
+		a.reported.Store(tc.reported)
+		if got, usable := a.mode(); got != tc.want || usable != tc.usable {
+			t.Errorf("%s: got %+v, usable %t; want %+v, %t", name, got, usable, tc.want, tc.usable)
 		}
 	}
-	if _, err := m.Apply(kv.AppendBatch(nil, kv.Command{Op: kv.OpLevel, Index: kv.MaxLevel})); err != nil {
-		t.Fatal(err)
-	}
-	expect("at the start", false, true)
-	a.told.Store(&toldMode{accessMode{on: true}, m.Index() + 3})
-	expect("told by the leader", true, false)
-	settle("true")
-	settle("false")
-	expect("while it catches up", true, false)
-	settle("true")
-	expect("as far as the leader", true, true)
-	settle("false")
-	expect("later", false, true)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // Raft's leader stores its entries, and only then sends them: a write would wait
@@ -61,10 +62,17 @@ func (a *ahead) StoreLogs(entries []*raft.Log) error {
 		}
 		a.held.count(entries[0].Term, a.self, f.Configuration().Servers)
 	}
-	if a.held.alone() {
+	if a.held.alone() || slices.ContainsFunc(entries, changesACLs) {
 		return a.Log.StoreLogs(entries)
 	}
 	return a.StoreAhead(entries)
+}
+
+// changesACLs selects entries that must be on the local disk before they are applied: after a power failure the log
+// has to show that the ACLs in the snapshot are outdated.
+func changesACLs(e *raft.Log) bool {
+	changes, _ := kv.ACLEffect(e.Data)
+	return changes
 }
 
 // answered returns when raft may hear that a server has this leader's log of a term up

@@ -5,6 +5,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -19,7 +20,8 @@ import (
 var _ httpapi.Archiver = (*Node)(nil)
 
 // Archive implements httpapi.Archiver. The keys come from this node's memory: the
-// leader answers one read for it, and no disk is asked.
+// leader answers one read for it, and no disk is read. The exception is a stale archive of a node
+// that has had no leader since it started, which is rebuilt from its disk.
 func (n *Node) Archive(ctx context.Context, partition string, c httpapi.Consistency) (httpapi.Archive, httpapi.Meta, error) {
 	names := []string{partition}
 	if partition == "" {
@@ -31,7 +33,7 @@ func (n *Node) Archive(ctx context.Context, partition string, c httpapi.Consiste
 	a := &archive{meta: backup.Meta{Cluster: n.cfg.Cluster, ClusterID: n.cfg.ClusterID, Node: n.cfg.Node, Created: time.Now().UTC()}}
 	said := httpapi.Meta{KnownLeader: true}
 	for _, name := range names {
-		p, err := n.serving(ctx, name, c)
+		p, err := n.serving(ctx, name, httpapi.Default) // the local state is checked below
 		if err != nil {
 			return nil, httpapi.Meta{}, err
 		}
@@ -39,18 +41,29 @@ func (n *Node) Archive(ctx context.Context, partition string, c httpapi.Consiste
 		if r == nil || *p.logState.Load() != quorum.Begun {
 			return nil, httpapi.Meta{}, fmt.Errorf("%w: this node is no member of the partition %q yet, and has no data: ask another one", httpapi.ErrRefused, p.name)
 		}
-		if c != httpapi.Stale {
-			if err := n.freshen(ctx, p); err != nil {
-				return nil, httpapi.Meta{}, err
-			}
-		} else if here, _ := p.here(c); here.KnownLeader {
-			said.LastContact = max(said.LastContact, here.LastContact)
-		} else {
-			said.KnownLeader, said.LastContact = false, max(said.LastContact, here.LastContact)
+		machine := p.machine
+		switch leaderless := p.view.Load().addr == ""; {
+		case c != httpapi.Stale:
+			err = n.freshen(ctx, p)
+		case !leaderless:
+			err = p.readable(ctx)
+		case p.fresh.caughtUp.Load():
+			said.KnownLeader = false
 			a.meta.Unapplied += r.LastIndex() - r.AppliedIndex()
+		default: // a survivor that was restarted
+			var entries uint64
+			machine, entries, err = p.replay(ctx)
+			said.KnownLeader = false
+			a.meta.Replayed += entries
+		}
+		if err != nil {
+			return nil, httpapi.Meta{}, err
+		}
+		if c == httpapi.Stale {
+			said.LastContact = max(said.LastContact, p.lastContact())
 		}
 		a.meta.Partitions = append(a.meta.Partitions, backup.Partition{Name: p.name, Term: r.CurrentTerm()})
-		a.machines = append(a.machines, p.machine)
+		a.machines = append(a.machines, machine)
 	}
 	a.meta.Stale, a.meta.LastContact = c == httpapi.Stale, said.LastContact.Milliseconds()
 	for _, m := range a.machines { // all at about the same time, once none is waited for
@@ -74,17 +87,10 @@ func (n *Node) freshen(ctx context.Context, p *partition) error {
 	if err != nil {
 		return err
 	}
-	if p.mayWrite(kv.OpCatalog) == nil {
-		if err := n.freshenCatalog(ctx, p, httpapi.Consistent); err != nil {
-			return err
-		}
+	if err := n.freshenCatalog(ctx, p, httpapi.Consistent); err != nil && !errors.Is(err, errLevel) {
+		return err
 	}
-	p.catchUpTo(ctx, last.Index, n.cfg.RetryWindow)
-	if has := p.machine.Index(); has < last.Index {
-		return fmt.Errorf("%w: this node lacks the last %d changes of the partition %q: ask another node, or for what this one has with ?stale",
-			httpapi.ErrRefused, last.Index-has, p.name)
-	}
-	return nil
+	return p.awaitState(ctx, n.cfg.RetryWindow, func() bool { return p.fresh.caughtUp.Load() && p.machine.Index() >= last.Index })
 }
 
 // archive implements httpapi.Archive.

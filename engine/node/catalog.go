@@ -6,6 +6,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -74,12 +75,14 @@ func (n *Node) Catalog(ctx context.Context, partition string, c httpapi.Consiste
 	if err != nil {
 		return kv.Catalog{}, httpapi.Meta{}, err
 	}
-	if p.mayWrite(kv.OpCatalog) != nil {
+	if err := n.requireLevel(ctx, p, kv.OpCatalog, c); errors.Is(err, errLevel) {
 		all, meta, err := n.Members(ctx, partition, c)
 		if err != nil || p.running.Load() == nil {
 			return kv.New().Catalog(), meta, err
 		}
 		return p.registrar.before(all.Servers).Catalog(), meta, nil
+	} else if err != nil {
+		return kv.Catalog{}, httpapi.Meta{}, err
 	}
 	if meta, ok := p.here(c); ok {
 		return p.machine.Catalog(), meta, nil
@@ -102,7 +105,7 @@ func (n *Node) freshenCatalog(ctx context.Context, p *partition, c httpapi.Consi
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			return fmt.Errorf("%w: this node lacks the newest changes of the catalog: ask another node, or for what this one has with ?stale", httpapi.ErrRefused)
+			return fmt.Errorf("%w: it lacks the latest changes of the catalog: retry, or use another node", httpapi.ErrNotReady)
 		}
 	}
 	return nil

@@ -29,7 +29,7 @@ func (n *Node) Apply(ctx context.Context, partition string, cmd kv.Command) (kv.
 	if err := cmd.Validate(); err != nil {
 		return kv.Result{}, err
 	}
-	if err := p.mayWrite(cmd.Op); err != nil {
+	if err := n.requireLevel(ctx, p, cmd.Op, httpapi.Default); err != nil {
 		return kv.Result{}, err
 	}
 	begun := time.Now()
@@ -85,7 +85,7 @@ func (n *Node) Read(ctx context.Context, partition string, q kv.Query, consisten
 	}
 	p, err := n.serving(ctx, partition, consistency)
 	if err == nil && q.Kind != kv.QueryGet {
-		err = p.mayWrite(q.Kind.Op()) // older servers know no such query
+		err = n.requireLevel(ctx, p, q.Kind.Op(), consistency) // older servers know no such query
 	}
 	if err != nil {
 		return kv.Answer{}, httpapi.Meta{}, err
@@ -93,7 +93,7 @@ func (n *Node) Read(ctx context.Context, partition string, q kv.Query, consisten
 	if meta, ok := p.here(consistency); ok {
 		return p.machine.Read(q), meta, nil
 	}
-	c := newCall(readKind(consistency), n.cfg.RetryWindow)
+	c := newCall(readKind(consistency), n.readWindow(p, consistency))
 	c.body = kv.AppendQuery(c.body, &q)
 	if consistency == httpapi.Consistent && !p.view.Load().self {
 		c.vouch(p)

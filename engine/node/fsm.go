@@ -24,6 +24,7 @@ var _ raft.FSM = (*fsm)(nil)
 // Apply implements raft.FSM. It answers the commands of an entry that this
 // node made; the value that it returns is for the reaper alone.
 func (f *fsm) Apply(log *raft.Log) any {
+	defer f.p.fresh.applied.Store(log.Index)
 	if verify.IsCheckpoint(log) {
 		f.p.checks.passed()
 		return nil

@@ -75,6 +75,8 @@ type welcome struct {
 	// Index is the partition's index, of a leader, and ACL the default policy by then, empty where nobody needs a right.
 	Index uint64 `json:"index,omitempty"`
 	ACL   string `json:"acl,omitempty"`
+	// ActiveLevel is the level of the partition, from a leader. Older versions omit it.
+	ActiveLevel uint64 `json:"active_level,omitempty"`
 	// Why the caller has not got what it asks for, from the leader.
 	Why string `json:"why,omitempty"`
 	// Replaced names the server that is in the caller's place for good, from the leader.
@@ -212,7 +214,7 @@ func (p *partition) welcome(conn net.Conn, from string) error {
 		last := p.lastPosition()
 		w.LastTerm, w.LastIndex, w.Voters = last.term, last.index, p.voterNodes()
 		if v := p.view.Load(); v.self && v.ready {
-			w.Leads, w.Index = true, p.machine.Index()
+			w.Leads, w.Index, w.ActiveLevel = true, p.machine.Index(), p.machine.Level()
 			w.ACL = modeOf(p.machine.Settings().Set).policy()
 			if h.Check {
 				p.checks.wantNow()

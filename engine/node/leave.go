@@ -28,6 +28,7 @@ const leaveEvery = 50 * time.Millisecond
 // leave at once would find no leader again. The node leaves the gossip all the same. Shutdown comes next; Leave is over with ctx
 // at the latest.
 func (n *Node) Leave(ctx context.Context) error {
+	n.leaving.Store(true)
 	var errs []error
 	for _, s := range n.stores {
 		if err := s.partition.resign(ctx); err != nil {

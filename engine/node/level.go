@@ -26,7 +26,8 @@ var _ httpapi.Leveler = (*Node)(nil)
 // errLevel refuses a command that some server may not know.
 var errLevel = fmt.Errorf("%w: the cluster still writes what older programs read", httpapi.ErrRefused)
 
-// mayWrite refuses what the partition's level does not allow yet.
+// mayWrite refuses what the partition's level does not allow yet, according to the local state. Requests of
+// clients use requireLevel.
 func (p *partition) mayWrite(op kv.Op) error {
 	if is := p.machine.Level(); op != kv.OpLevel && op.Level() > is {
 		return fmt.Errorf("%w (level %d), and this needs level %d: once all servers are upgraded, run `holdfast operator level -raise`", errLevel, is, op.Level())
@@ -43,7 +44,12 @@ func (n *Node) Level(ctx context.Context, partition string) (api.Level, error) {
 	if p.running.Load() == nil {
 		return api.Level{}, httpapi.ErrNoLeader
 	}
-	return p.levels(ctx), nil
+	unknown := p.readable(ctx) != nil // a recovery still needs to know which servers respond
+	all := p.levels(ctx)
+	if unknown {
+		all.Level = 0
+	}
+	return all, nil
 }
 
 // RaiseLevel implements httpapi.Leveler. The leader does it, whichever node was asked: no server may come in meanwhile.

@@ -71,7 +71,6 @@ func (l limits) applyTo(log *failover.Log) {
 // applySettings puts the settings in force. The state machine calls it, so it
 // waits for nothing.
 func (n *Node) applySettings(s kv.Settings) {
-	n.access.set(s.Set)
 	l := limitsOf(s.Set, n.cfg.defaults())
 	if old := n.limits.Swap(&l); *old != l {
 		n.log.Info("limits of the disks", "unhealthy_op_threshold", l.threshold, "max_sync_duration", l.maxSync, "hedge", l.hedge)

@@ -50,7 +50,7 @@ func (n *Node) List(ctx context.Context, partition string, q kv.Query, consisten
 	if meta, ok := p.here(consistency); ok {
 		return walk(p.machine.Scan(q), meta, piece)
 	}
-	c := newCall(readKind(consistency), n.cfg.RetryWindow)
+	c := newCall(readKind(consistency), n.readWindow(p, consistency))
 	c.body, c.list, c.tail = append(kv.AppendQuery(c.body, &q), inPieces), true, 1
 	r, err := p.drive(ctx, c)
 	if err != nil {

@@ -402,6 +402,8 @@ func (m *mux) close() {
 		_ = conn.Close() // its handshake sees the error
 	}
 	m.mu.Unlock()
-	_ = m.ln.Close() // nothing is lost with a listener
+	if m.ln != nil { // nil if the start failed early
+		_ = m.ln.Close() // nothing is lost with a listener
+	}
 	m.wg.Wait()
 }

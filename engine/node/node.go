@@ -63,6 +63,8 @@ type Node struct {
 	access    *access            // who may do what
 	endAccess context.CancelFunc // ends its goroutine; nil before that runs
 
+	leaving atomic.Bool // Leave was called
+
 	up   atomic.Bool // start has ended well
 	held atomic.Bool // an opening of a log was left behind: its disk hangs
 
@@ -82,13 +84,15 @@ var (
 )
 
 // Start opens the stores, joins or begins the raft groups and serves. It
-// returns when all listeners are open; there may be no leader yet. The node
+// returns when all listeners are open. Those of the API open when the node is
+// ready, or after a short wait; there may be no leader then. The node
 // runs until Shutdown, whatever becomes of ctx afterwards.
 //
 // A disk that does not answer within Config.OpenTimeout ends the start with
 // failover.ErrHung. The hung call keeps the store's locks, so the caller ends
 // the process then.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
+	checkHTTP := portChecker(cfg.ListenHTTP)
 	cfg.setDefaults()
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -102,7 +106,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n.farewell.until, n.farewell.end = context.WithCancel(context.Background())
 	clock := newOpening(cfg.OpenTimeout)
 	started := make(chan error, 1) // one result, whether somebody waits or not
-	go func() { started <- n.start(ctx, clock) }()
+	go func() { started <- n.start(ctx, clock, checkHTTP) }()
 	select {
 	case err := <-started:
 		if err != nil {
@@ -133,10 +137,10 @@ func (n *Node) abandonStart(ctx context.Context) {
 	_ = n.Shutdown(ctx)
 }
 
-func (n *Node) start(ctx context.Context, clock *opening) error {
+func (n *Node) start(ctx context.Context, clock *opening, checkHTTP func(address string) error) error {
 	cfg := &n.cfg
-	// What fails for reasons outside comes first: until all stores and ports
-	// are ours, nothing is written.
+	// What fails for reasons outside comes first: until all stores are ours
+	// and the ports are free, nothing is written.
 	for _, s := range cfg.Stores {
 		st, err := openStoreDir(s, cfg)
 		if err != nil {
@@ -147,46 +151,46 @@ func (n *Node) start(ctx context.Context, clock *opening) error {
 	if err := n.checkOrder(); err != nil {
 		return err
 	}
-	server := net.JoinHostPort(cfg.BindAddress, fmt.Sprint(cfg.ServerPort))
-	network := &trackedNetwork{cfg.Network, &n.sockets}
-	ln, err := network.Listen(server)
-	if err != nil {
-		return listenError("server RPC", server, "ServerPort", err)
-	}
-	if cfg.Security != nil {
-		ln = &securedListener{ln, cfg.Security.Server(), cfg.Security}
-	}
-	n.mux = newMux(ln, network, cfg)
-	web, err := listenHTTP(cfg, &n.sockets, n.crowd)
-	if err != nil {
+	if err := checkPorts(cfg, checkHTTP); err != nil {
 		return err
 	}
-	n.httpAddr, n.httpsAddr = addresses(web)
+	n.mux = newMux(nil, &trackedNetwork{cfg.Network, &n.sockets}, cfg)
 	if err := n.openPartitions(ctx, clock); err != nil {
 		return err
 	}
 	if err := n.openServices(); err != nil {
 		return err
 	}
+	if err := n.listenServer(); err != nil {
+		return err
+	}
 	n.disks = n.watchDisks()
 	n.console = console.Start(console.Config{Source: n, Writes: &n.writes, Logger: n.log.Named("console")})
-	for i := range web {
-		n.http = append(n.http, brief.New(n.newHTTP(i > 0), httpapi.Brief))
-	}
-	passed := n.acceptPassed()
-	n.http, web = append(n.http, brief.New(n.newPassedHTTP(), httpapi.Brief)), append(web, passed)
 	n.stopMeasure = make(chan struct{})
 	n.wg.Go(func() { n.measure(n.stopMeasure) })
 	if cfg.FindServers {
 		n.wg.Go(func() { n.find(n.stopMeasure) })
 	}
 	n.answerGatherings()
-	n.names = startNames(cfg, n.namesHere())
 	n.startGossip()
 	n.mux.serve()
 	if err := n.SetBackup(cfg.Backup); err != nil {
 		return err
 	}
+	var web []net.Listener
+	if err := clock.aside(startCatchUpTimeout, func() (err error) {
+		n.awaitReady(ctx)
+		web, err = listenHTTP(cfg, &n.sockets, n.crowd)
+		return err
+	}); err != nil {
+		return err
+	}
+	n.httpAddr, n.httpsAddr = addresses(web)
+	for i := range web {
+		n.http = append(n.http, brief.New(n.newHTTP(i > 0), httpapi.Brief))
+	}
+	passed := n.acceptPassed()
+	n.http, web = append(n.http, brief.New(n.newPassedHTTP(), httpapi.Brief)), append(web, passed)
 	for i, s := range n.http {
 		n.wg.Go(func() {
 			if err := s.Serve(web[i]); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
@@ -194,7 +198,8 @@ func (n *Node) start(ctx context.Context, clock *opening) error {
 			}
 		})
 	}
-	n.log.Info("the engine runs", "node", cfg.Node, "cluster", cfg.Cluster, "server", server, "http", n.httpAddr, "https", n.httpsAddr, "stores", len(n.stores))
+	n.names = startNames(cfg, n.namesHere())
+	n.log.Info("the engine runs", "node", cfg.Node, "cluster", cfg.Cluster, "server", cfg.serverAddress(), "http", n.httpAddr, "https", n.httpsAddr, "stores", len(n.stores))
 	return nil
 }
 

@@ -62,6 +62,9 @@ type partition struct {
 	mux     *mux
 	onFail  func(error)
 
+	fresh     freshness
+	snapshots raft.SnapshotStore // set before running
+
 	machine *kv.StateMachine
 	logs    *failover.Log
 	awaited atomic.Pointer[awaited]          // of raft's log; nil before raft runs
@@ -164,6 +167,7 @@ func (n *Node) openPartition(ctx context.Context, clock *opening, i int) (*parti
 		}
 	}
 	p.others.set(all)
+	p.fresh.init(cfg)
 	p.verify = &verifier{p: p}
 	p.hashes = newStateHashes(p, cfg)
 	p.compactor.size = sizeOn(cfg.Disks)
@@ -312,9 +316,7 @@ func (p *partition) noticeSettings() {
 	}
 	p.settings.Store(s.Index)
 	p.log.Info("the cluster's settings changed", "index", s.Index, "set", s.Set)
-	if p.onSettings != nil {
-		p.onSettings(s)
-	}
+	p.publishSettings()
 }
 
 // handOver stops serving reads and gives leadership away, where this node has

@@ -30,7 +30,8 @@ type raftLog struct {
 	leads func() bool // raft is the leader; asked by its main loop
 	// refused ends the engine, and returns once raft can do nothing any more.
 	refused func(error)
-	applied func() uint64 // raft's applied index
+	applied func() uint64   // raft's applied index
+	inspect func(*raft.Log) // sees every entry that is read; may be nil
 	awaited awaited
 }
 
@@ -92,6 +93,9 @@ func (l *raftLog) GetLog(index uint64, e *raft.Log) error {
 		defer l.awaited.end(e)
 	}
 	err := l.LogStore.GetLog(index, e)
+	if err == nil && l.inspect != nil {
+		l.inspect(e)
+	}
 	if !errors.Is(err, raft.ErrLogNotFound) || !l.empty() {
 		return err
 	}

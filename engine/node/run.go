@@ -15,7 +15,7 @@ import (
 
 // run starts raft over the log, as the server of an ID, and what works beside it.
 func (p *partition) run(cfg *Config, snaps raft.SnapshotStore, id string) error {
-	p.self.Name = id
+	p.self.Name, p.snapshots = id, snaps
 	p.hashes.identify(id)
 	p.lease = newLease(raft.ServerID(id))
 	p.members = newMembers(p, &cfg.Timing)
@@ -31,7 +31,7 @@ func (p *partition) run(cfg *Config, snaps raft.SnapshotStore, id string) error 
 		// With 2, a follower's store error wedges its replication for good.
 		MaxRPCsInFlight: 1,
 	}), surroundings{lease: p.lease, leaseTime: p.leaseTime, following: p.following, stalled: p.stalled, onHeard: p.noticeHeard,
-		promise: &p.promise, last: p.lastPosition, servers: p.servers, ahead: logs, dial: p.dial})
+		promise: &p.promise, last: p.lastPosition, servers: p.servers, ahead: logs, dial: p.dial, replicates: p.replicates})
 	p.mux.handle(route{connAppend, p.name}, id, p.acceptAppends)
 	if err := replaceLog(p.logs, snaps); err != nil {
 		return errors.Join(err, p.trans.Close())
@@ -47,7 +47,7 @@ func (p *partition) run(cfg *Config, snaps raft.SnapshotStore, id string) error 
 			return errors.Join(err, p.checks.Close(), p.trans.Close())
 		}
 	}
-	above := &raftLog{LogStore: entries, snaps: snaps, leads: func() bool { return p.raft.State() == raft.Leader }, refused: p.failForGood, applied: p.applied}
+	above := &raftLog{LogStore: entries, snaps: snaps, leads: func() bool { return p.raft.State() == raft.Leader }, refused: p.failForGood, applied: p.applied, inspect: p.inspectAtStart}
 	p.awaited.Store(&above.awaited)
 	var err error
 	if p.raft, err = newRaft(raftConfig(cfg, id, p.log), &fsm{p}, above, p.logs, snaps, p.trans); err != nil {
@@ -64,6 +64,8 @@ func (p *partition) run(cfg *Config, snaps raft.SnapshotStore, id string) error 
 	p.wg.Go(func() { p.roster.run(p.stopCh) })
 	p.wg.Go(func() { p.registrar.run(p.stopCh) })
 	p.wg.Go(func() { p.watchLeader(p.stopCh) })
+	p.wg.Go(func() { p.watchCatchUp(entries) })
+	p.wg.Go(p.watchContact)
 	p.wg.Go(func() { p.watchdog(p.stopCh) })
 	p.wg.Go(func() { p.co.reap(p.stopCh) })
 	p.wg.Go(func() { p.compactLog(cfg.Timing.TrailingLogs, p.stopCh) })

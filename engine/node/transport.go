@@ -66,6 +66,8 @@ type surroundings struct {
 	ahead     *ahead          // the leader's log, which raft is ahead of; nil: it is not
 	// servers returns raft's latest configuration; nil leaves candidates to raft's own check.
 	servers func() []raft.Server
+	// replicates reports whether raft still sends its log of a term to a server; may be nil.
+	replicates func(id raft.ServerID, term uint64) bool
 	// dial connects to another server; nil: appends go by raft's protocol.
 	dial func(context.Context, peer, connKind) (net.Conn, error)
 }
@@ -74,6 +76,7 @@ type surroundings struct {
 type heardLeader struct {
 	term     uint64
 	id, addr string
+	commit   uint64 // the highest commit index that it sent
 }
 
 func newTransport(t *raft.NetworkTransport, s surroundings) *transport {
@@ -169,6 +172,9 @@ func (t *transport) hear(rpc raft.RPC) {
 	if news {
 		t.mu.heard = heardLeader{term: req.Term, id: string(req.ID), addr: string(t.DecodePeer(req.Addr))}
 	}
+	if req.Term == t.mu.heard.term {
+		t.mu.heard.commit = max(t.mu.heard.commit, req.LeaderCommitIndex)
+	}
 	t.mu.Unlock()
 	if news {
 		t.onHeard()
@@ -190,7 +196,9 @@ func (t *transport) Consumer() <-chan raft.RPC { return t.requests }
 func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	sent := time.Now()
 	err := sendInParts(args, resp, func(part *raft.AppendEntriesRequest) error { return t.send(id, addr, part, resp) })
-	if err == nil && resp.Success {
+	if err != nil {
+		t.awaitFollower(id, args)
+	} else if resp.Success {
 		t.acks.acked(id, args)
 		last := args.PrevLogEntry + uint64(len(args.Entries))
 		t.lease.acked(id, args.Term, sent, last)

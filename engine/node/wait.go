@@ -13,7 +13,7 @@ import (
 var _ httpapi.Waiter = (*Node)(nil)
 
 // Changed implements httpapi.Waiter. Clients wait at the node that they asked, for its own state machine: a change
-// gets there with the log. So those who wait need no leader, and an election does not disturb them.
+// gets there with the log. So an election does not disturb them. See AfterLeaderLoss for longer outages.
 func (n *Node) Changed(ctx context.Context, partition string, q kv.Query, after uint64) (uint64, error) {
 	p, err := n.partition(partition)
 	if err != nil {
@@ -22,6 +22,7 @@ func (n *Node) Changed(ctx context.Context, partition string, q kv.Query, after 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(n.farewell.until, cancel)() // it costs no goroutine
+	defer context.AfterFunc(p.fresh.outOfService, cancel)()
 	if q.Kind.Op() == kv.OpCatalog && p.mayWrite(kv.OpCatalog) != nil {
 		return p.registrar.changedBefore(ctx, q, after)
 	}

@@ -90,6 +90,9 @@ func untilInterrupted(ctx context.Context, archive func(context.Context) (*node.
 func ageOf(m *node.ArchiveMeta) string {
 	heard := time.Duration(m.LastContact) * time.Millisecond
 	switch {
+	case m.Replayed > 0:
+		return fmt.Sprintf("Node %s had no leader since it started, and replayed %d entries of its log. "+
+			"The last of them may never have been acknowledged, and later writes may be missing.", m.Node, m.Replayed)
 	case heard == 0 && m.Unapplied == 0:
 		return fmt.Sprintf("Node %s led, or had just heard from the leader. The newest writes may be missing.", m.Node)
 	case m.Unapplied == 0:

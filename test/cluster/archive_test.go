@@ -94,7 +94,7 @@ func TestArchiveWhileDisksHang(t *testing.T) {
 }
 
 // Without a leader there is no archive, but for who asks for what a node has; and that says how old it is, and
-// after a restart that the node's log has more.
+// after a restart that it was rebuilt from the node's log.
 func TestArchiveWithoutLeader(t *testing.T) {
 	c := New(t, Options{Configure: func(cfg *node.Config) { cfg.RetryWindow = 300e6 }})
 	alone := c.Follower("default")
@@ -127,7 +127,7 @@ func TestArchiveWithoutLeader(t *testing.T) {
 	}
 	c.Stop(alone)
 	c.Start(alone)
-	if m := stale(); m.Unapplied < 5 {
-		t.Errorf("%d entries are said to be missing", m.Unapplied)
+	if m := stale(); m.Replayed < 5 || m.Partitions[0].Keys < 4 {
+		t.Errorf("after a restart: %+v", m)
 	}
 }

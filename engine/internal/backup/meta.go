@@ -50,6 +50,8 @@ type Meta struct {
 	Stale       bool   `json:",omitempty"`
 	LastContact int64  `json:",omitempty"`
 	Unapplied   uint64 `json:",omitempty"`
+	// Replayed is how many log entries are included without a leader's confirmation, by a node that restarted without one.
+	Replayed uint64 `json:",omitempty"`
 }
 
 // Partition is the part of one partition.

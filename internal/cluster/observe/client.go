@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -70,6 +71,9 @@ func (ns Nodes) Settings(ctx context.Context, p platform.Platform) (map[string]s
 	}
 	defer c.Close()
 	s, err := c.Settings(ctx)
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Status == http.StatusServiceUnavailable {
+		return nil, fmt.Errorf("%w and ready: %w", ErrNoEngine, err) // a plan must still be able to start the other engines
+	}
 	if err != nil {
 		return nil, err
 	}

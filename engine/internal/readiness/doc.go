@@ -1,0 +1,7 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package readiness decides whether a server's state is recent enough to be served: whether the server has caught up
+// since it started (CatchUp), and whether it is still in contact with a leader (Contact). It stores nothing on disk
+// and starts no goroutines.
+package readiness
