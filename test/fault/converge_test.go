@@ -111,7 +111,13 @@ func (w *world) judgeAlarms() {
 		if n == nil || w.failed() {
 			continue
 		}
-		for _, st := range n.Stores().Stores {
+		status := n.Stores()
+		for _, p := range status.Partitions() {
+			if h := p.StateHash; h != nil && (h.Quarantined || len(h.Differing)+len(h.Diverged) > 0) {
+				w.fail("%s reports that replicas of %s differ: %+v", s.name, p.Name, *h)
+			}
+		}
+		for _, st := range status.Stores {
 			if v := st.Verification; v != nil && v.LastFailure != nil {
 				w.fail("%s found damage in its log: %+v", s.name, *v.LastFailure)
 			}
@@ -121,7 +127,8 @@ func (w *world) judgeAlarms() {
 
 // judgeReplicas requires all servers to reach the same state in every partition.
 func (w *world) judgeReplicas() {
-	for _, p := range w.partitionNames() {
+	for i, p := range w.partitionNames() {
+		w.await("all state hashes of "+p+" are equal", convergeTime, func(context.Context) error { return w.sameHashes(i) })
 		w.await("all replicas of "+p+" are equal", convergeTime, func(ctx context.Context) error { return w.sameSnapshots(ctx, p) })
 	}
 	w.await("no write of abandoned servers is visible", w.progressTime(), func(ctx context.Context) error {
@@ -132,6 +139,22 @@ func (w *world) judgeReplicas() {
 		return cmp.Or(err, errors.New("the key exists"))
 	})
 	w.judgeAlarms()
+}
+
+// sameHashes compares the latest state hashes that the servers report for the i-th partition.
+func (w *world) sameHashes(i int) error {
+	var first *api.StateHash
+	for _, s := range w.members() {
+		n := s.running()
+		if n == nil {
+			return fmt.Errorf("%s is not running", s.name)
+		}
+		h := n.Stores().Stores[i].Partitions[0].StateHash
+		if first = cmp.Or(first, h); h == nil || h.Index != first.Index || h.Hash != first.Hash {
+			return fmt.Errorf("%s reports %+v, and the first server %+v", s.name, h, first)
+		}
+	}
+	return nil
 }
 
 // sameSnapshots compares raft snapshots, which contain every table, byte by byte. It does not depend on the servers' state hashes.

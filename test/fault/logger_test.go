@@ -87,9 +87,10 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 	}
 }
 
-// noise is what servers log continuously while others are down.
+// noise is what servers log continuously while others are down, or because of how the test is set up.
 func noise(msg string) bool {
-	return strings.HasPrefix(msg, "failed to ") || strings.HasPrefix(msg, "rejecting ") || strings.HasPrefix(msg, "Election timeout")
+	prefixes := []string{"failed to ", "rejecting ", "Election timeout", "a request was refused", "the side is on the same device"}
+	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(msg, p) })
 }
 
 // ballot is one server's vote in an election, or without a voter its result. Servers that a recovery

@@ -32,7 +32,7 @@ type server struct {
 	w        *world
 	index    int // in world.all
 	name     string
-	dir      string        // has a store for each partition, and side/
+	dir      string        // has a directory for each of its two disks
 	api      *api.Client   // the operator's
 	security node.Security // nil without TLS
 
@@ -96,11 +96,16 @@ type condition struct {
 
 func (s *server) isClient() bool { return s.index >= maxServers }
 
-// dataDir is the data disk, which holds all stores.
 func (s *server) dataDir() string { return filepath.Join(s.dir, "data") }
 func (s *server) sideDir() string { return filepath.Join(s.dir, "side") }
 
-func (s *server) storeDir(partition string) string { return filepath.Join(s.dataDir(), partition) }
+// storeDir puts a second store on the side disk, so that the two logs fail over to each other's disks.
+func (s *server) storeDir(partition string) string {
+	if partition != "default" {
+		return filepath.Join(s.sideDir(), partition)
+	}
+	return s.dataDir()
+}
 
 func (s *server) raftDir(partition string) string {
 	return filepath.Join(s.storeDir(partition), "raft", partition)
@@ -129,12 +134,12 @@ func serverList(names []string) (list []node.Server) {
 	return list
 }
 
-// createStoresLocked replaces the contents of the data directory with empty stores.
+// createStoresLocked replaces the stores with empty ones.
 func (s *server) createStoresLocked() error {
 	s.mu.stores++
-	err := errors.Join(os.RemoveAll(s.dataDir()), os.Mkdir(s.dataDir(), 0o700))
+	var err error
 	for _, p := range s.w.partitionNames() {
-		err = errors.Join(err, store.Create(s.storeDir(p), store.Identity{
+		err = errors.Join(err, os.RemoveAll(s.storeDir(p)), store.Create(s.storeDir(p), store.Identity{
 			Cluster: "test", ClusterID: clusterID, Node: s.name, NodeID: "node-" + s.name, StoreID: fmt.Sprintf("store-%s-%s-%d", s.name, p, s.mu.stores),
 		}))
 	}
@@ -179,6 +184,9 @@ func (s *server) config(p *process) node.Config {
 	}
 	if s.w.side {
 		cfg.Failover = node.Failover{Mode: node.FailoverSideDisk, Path: s.sideDir(), JournalFileSize: 256 << 10, JournalBudget: 4 << 20}
+		if s.w.partitions > 1 {
+			cfg.Failover.Mode, cfg.Failover.Path = node.FailoverAmongStores, ""
+		}
 	}
 	if s.w.backups {
 		cfg.Backup = options.Backup{Destination: "file://" + s.w.backupDir(), Interval: backupInterval.String(), RetainCount: 2}

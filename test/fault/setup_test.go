@@ -61,6 +61,7 @@ func (w *world) setUp() {
 		}
 		return err
 	})
+	set("consistency.hash_interval", "10s")
 	if w.alwaysHedge {
 		set(kv.SettingHedge, "0s")
 	}
