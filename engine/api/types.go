@@ -176,6 +176,11 @@ type Partition struct {
 	// LastContactMS is the time since the leader was last heard, in
 	// milliseconds; 0 on the leader, -1 when none was ever heard.
 	LastContactMS int64 `json:"last_contact_ms"`
+	// Lineage identifies the bootstrap or recovery that the log descends from. It is empty for a cluster that a version
+	// without lineages bootstrapped, until its first recovery.
+	Lineage string `json:"lineage,omitempty"`
+	// Recoveries counts the recoveries since the bootstrap.
+	Recoveries int `json:"recoveries,omitempty"`
 	// Waiting says what the server waits for before it is a member of the group,
 	// empty when it is one. In the state Waiting it has no log yet.
 	Waiting string `json:"waiting,omitempty"`

@@ -104,6 +104,11 @@ func (p *partition) status() api.Partition {
 	if p.running.Load() == nil {
 		return api.Partition{Name: p.name, State: "Waiting", Waiting: cmp.Or(waits, "it asks the others whether they have a log"), LastContactMS: -1}
 	}
+	if problem := p.lineage.problem.Load(); problem != nil && problem.Failing {
+		waits = problem.Why
+	} else if waits == "" && view.addr == "" && !p.promise.isKnown() {
+		waits = "a majority of the voters has not responded since this server started"
+	}
 	if waits == "" && !p.placed() {
 		waits = "the leader has not given it its place yet"
 	}
@@ -112,6 +117,8 @@ func (p *partition) status() api.Partition {
 		CommitIndex: p.raft.CommitIndex(), AppliedIndex: p.raft.AppliedIndex(), LastIndex: p.raft.LastIndex(),
 		Index: p.machine.Index(), Keys: p.machine.Keys(), LastContactMS: p.lastContact().Milliseconds(),
 	}
+	id := p.lineage.record().ID
+	s.Lineage, s.Recoveries = id.String(), len(id.Recoveries)
 	if !view.self && p.raft.LastContact().IsZero() {
 		s.LastContactMS = -1
 	}

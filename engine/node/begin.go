@@ -75,8 +75,14 @@ func (p *partition) begin(ctx context.Context, st *openStore, cfg *Config, snaps
 	}
 	for delay := beginEvery; ; {
 		state := *p.logState.Load()
-		states, silent, level := p.survey(ctx)
-		switch quorum.Begin(state, states, cfg.New || st.id.New) {
+		greetings := p.greetAll(ctx)
+		states, silent, level := survey(greetings)
+		founder := st.id.New && state != quorum.Lost
+		step, err := p.lineage.begin(quorum.Begin(state, states, cfg.New || st.id.New), greetings, founder)
+		if err != nil {
+			return err
+		}
+		switch step {
 		case quorum.Promise:
 			if err := p.logs.Set(logstore.KeyPromised, []byte{1}); err != nil {
 				return err
@@ -92,7 +98,7 @@ func (p *partition) begin(ctx context.Context, st *openStore, cfg *Config, snaps
 			p.setState(quorum.Begun)
 			return err
 		case quorum.Join:
-			if st.id.New && state != quorum.Lost {
+			if founder && len(p.lineage.record().ID.Recoveries) == 0 {
 				// It was not there when the others began. What its identity says is as old as
 				// the store, so it has forgotten nothing, and has the place that they keep for it.
 				if err := p.found(st, cfg, kv.FirstLevel); err != nil { // the leader has the rest
@@ -124,13 +130,11 @@ const (
 	beginRarely = 500 * time.Millisecond
 )
 
-// survey asks all other servers for their state. silent names those that did not answer, and level is the newest that
+// survey returns the states of the other servers. silent names those that did not answer, and level is the newest that
 // all are known to know.
-func (p *partition) survey(ctx context.Context) (states []quorum.State, silent []string, level uint64) {
+func survey(greetings []greeting) (states []quorum.State, silent []string, level uint64) {
 	level = kv.MaxLevel
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
-	defer cancel()
-	for _, g := range p.greetAll(ctx) {
+	for _, g := range greetings {
 		states = append(states, g.State)
 		level = max(kv.FirstLevel, min(level, g.Level))
 		if g.err != nil {

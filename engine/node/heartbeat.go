@@ -106,10 +106,10 @@ func (t *transport) vote(rpc raft.RPC, req *raft.RequestVoteRequest) {
 			return
 		}
 	}
-	if err := t.mayVote(req.Term, position{req.LastLogTerm, req.LastLogIndex}); err != nil {
+	if err := t.mayVote(req.Term, position{Term: req.LastLogTerm, Index: req.LastLogIndex}); err != nil {
 		rpc.Respond(&raft.RequestVoteResponse{RPCHeader: req.RPCHeader}, err)
 		return
 	}
-	t.acceptCandidate(&req.RPCHeader, position{req.LastLogTerm, req.LastLogIndex})
+	t.acceptCandidate(&req.RPCHeader, position{Term: req.LastLogTerm, Index: req.LastLogIndex})
 	_ = t.hand(t.ctx, rpc)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/divergence"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -46,6 +47,8 @@ type hello struct {
 	ID      string       `json:"id"` // its server ID; that which it would have while it has no log
 	Address string       `json:"address"`
 	State   quorum.State `json:"state"`
+	// Lineage is nil from versions without lineages.
+	Lineage *lineage.Peer `json:"lineage,omitempty"`
 	// Asks: the configuration does not have it as its node's list of servers does.
 	Asks  bool `json:"asks,omitempty"`
 	Voter bool `json:"voter,omitempty"`
@@ -68,10 +71,8 @@ type welcome struct {
 	AckedTerm uint64 `json:"acked_term,omitempty"`
 	Term      uint64 `json:"term,omitempty"` // the newest that it knows
 	Leads     bool   `json:"leads,omitempty"`
-	// LastTerm and LastIndex are the end of its log, and Voters the nodes that vote according to that log.
-	LastTerm  uint64   `json:"last_term,omitempty"`
-	LastIndex uint64   `json:"last_index,omitempty"`
-	Voters    []string `json:"voters,omitempty"`
+	// Voters are the nodes that vote according to its log.
+	Voters []string `json:"voters,omitempty"`
 	// Index is the partition's index, of a leader, and ACL the default policy by then, empty where nobody needs a right.
 	Index uint64 `json:"index,omitempty"`
 	ACL   string `json:"acl,omitempty"`
@@ -136,6 +137,9 @@ func (p *partition) ask(ctx context.Context, node, addr string, h hello) (welcom
 	if nodeOf(w.ID) == node { // it proved to be no other
 		p.book.note(peer{w.ID, addr})
 	}
+	if err := p.checkLineage(&w.hello); err != nil {
+		return welcome{hello: w.hello}, err
+	}
 	return w, nil
 }
 
@@ -147,8 +151,10 @@ type greeting struct {
 }
 
 // greetAll says hello to all others at once.
-func (p *partition) greetAll(ctx context.Context) []greeting {
-	others := p.others.all()
+func (p *partition) greetAll(ctx context.Context) []greeting { return p.greetEach(ctx, p.others.all()) }
+
+// greetEach greets the given servers concurrently.
+func (p *partition) greetEach(ctx context.Context, others []Server) []greeting {
 	gs := make([]greeting, len(others))
 	var wg sync.WaitGroup
 	for i, s := range others {
@@ -171,6 +177,7 @@ func (p *partition) hello() hello {
 			p.setState(h.State)    // and stays one that was, should it be removed
 		}
 	}
+	h.Lineage = new(p.lineageReport())
 	return h
 }
 
@@ -207,12 +214,19 @@ func (p *partition) welcome(conn net.Conn, from string) error {
 		})
 	}
 	w := welcome{hello: p.hello()}
+	if err := p.checkLineage(&h); err != nil {
+		// For versions that cannot compare lineages.
+		w.Why = err.Error()
+		if own := w.Lineage.Record; own.ID.Compare(h.lineagePeer().Record.ID) == lineage.Older && !own.Recovery.Servers.Has(raft.ServerID(h.ID)) {
+			w.Replaced = nobodyYet
+		}
+		return writeHello(conn, &w)
+	}
 	w.Hash = p.hashes.respond(from, h.Hash)
 	if r := p.running.Load(); r != nil {
 		acked := p.trans.acks.of(raft.ServerID(h.ID))
-		w.Acked, w.AckedTerm, w.Term = acked.index, acked.term, r.CurrentTerm()
-		last := p.lastPosition()
-		w.LastTerm, w.LastIndex, w.Voters = last.term, last.index, p.voterNodes()
+		w.Acked, w.AckedTerm, w.Term = acked.Index, acked.Term, r.CurrentTerm()
+		w.Voters = p.voterNodes()
 		if v := p.view.Load(); v.self && v.ready {
 			w.Leads, w.Index, w.ActiveLevel = true, p.machine.Index(), p.machine.Level()
 			w.ACL = modeOf(p.machine.Settings().Set).policy()

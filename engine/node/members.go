@@ -144,7 +144,7 @@ const nobodyYet = "one that is to come"
 // replacedBy ends a server that has no place any more.
 func (p *partition) replacedBy(id string) {
 	if id == nobodyYet {
-		p.fail(fmt.Errorf("%w: the server was removed, or the others were told to go on without it. To have it join anew, take its node out of the cluster's configuration, apply, and add it again; without such a configuration, use holdfast operator reset-server", errReplaced))
+		p.fail(fmt.Errorf("%w: the server was removed from the cluster. %s", errReplaced, rejoinAdvice))
 		return
 	}
 	p.fail(fmt.Errorf("%w: it was replaced by server %s after it had been silent for long; what it has is on the others. Put its directory aside, and start with the store of that server, or an empty one",

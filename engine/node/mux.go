@@ -7,6 +7,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 )
 
 // A connection between servers begins with a preamble, which says what it is
@@ -36,9 +39,13 @@ import (
 // str is one length byte and that many bytes; length counts all four. from is the
 // caller's node, to the ID of the server that it looks for; a hello is for a node, and gossip
 // for a node or, where to is empty, for whoever is there.
+//
+// In version 2 the caller's lineage.ID follows, as JSON, and length includes it. Version 1 means the zero ID, so servers
+// that know only version 1 connect to clusters that they bootstrapped and that were never recovered, and to no others.
 const (
 	preambleMagic   = "HFRP"
 	preambleVersion = 1
+	lineageVersion  = 2
 	preambleHeader  = len(preambleMagic) + 4
 
 	handshakeTimeout = 3 * time.Second
@@ -67,10 +74,14 @@ func (k connKind) open() bool { return k == connGossip || k.asks() }
 // asks tells whether somebody who does not know the cluster's ID may ask for a connection of the kind, to find out.
 func (k connKind) asks() bool { return k == connAPI || k == connGather }
 
+// fenced reports whether a connection of the kind requires the same lineage on both sides.
+func (k connKind) fenced() bool { return !k.open() && k != connHello }
+
 // preamble is the meaning of the first bytes.
 type preamble struct {
 	kind                           connKind
 	clusterID, partition, from, to string
+	lineage                        lineage.ID
 }
 
 func (p *preamble) append(b []byte) ([]byte, error) {
@@ -82,6 +93,14 @@ func (p *preamble) append(b []byte) ([]byte, error) {
 			return nil, fmt.Errorf("%q is too long for a preamble: 255 bytes at most", s)
 		}
 		b = append(append(b, byte(len(s))), s...)
+	}
+	if !p.lineage.IsZero() {
+		id, err := json.Marshal(p.lineage)
+		if err != nil {
+			return nil, err
+		}
+		b[start-4] = lineageVersion
+		b = append(b, id...)
 	}
 	binary.LittleEndian.PutUint16(b[start-2:], uint16(len(b)-start))
 	return b, nil
@@ -97,8 +116,8 @@ func readPreamble(r io.Reader) (preamble, error) {
 	switch n := len(preambleMagic); {
 	case string(head[:n]) != preambleMagic:
 		return preamble{}, fmt.Errorf("%w: it begins with %q", errHandshake, head[:n])
-	case head[n] != preambleVersion:
-		return preamble{}, fmt.Errorf("%w: version %d, this node knows %d", errHandshake, head[n], preambleVersion)
+	case head[n] != preambleVersion && head[n] != lineageVersion:
+		return preamble{}, fmt.Errorf("%w: version %d, this node knows %d", errHandshake, head[n], lineageVersion)
 	}
 	p := preamble{kind: connKind(head[len(preambleMagic)+1])}
 	b := make([]byte, binary.LittleEndian.Uint16(head[preambleHeader-2:]))
@@ -109,9 +128,13 @@ func readPreamble(r io.Reader) (preamble, error) {
 		if len(b) == 0 || len(b) < 1+int(b[0]) {
 			return preamble{}, fmt.Errorf("%w: the preamble is cut off", errHandshake)
 		}
-		*s, b = string(b[1:1+b[0]]), b[1+b[0]:]
+		*s, b = string(b[1:1+int(b[0])]), b[1+int(b[0]):]
 	}
-	if len(b) != 0 {
+	if head[len(preambleMagic)] == lineageVersion {
+		if err := json.Unmarshal(b, &p.lineage); err != nil {
+			return preamble{}, fmt.Errorf("%w: the lineage in a preamble of version 2: %w", errHandshake, err)
+		}
+	} else if len(b) != 0 {
 		return preamble{}, fmt.Errorf("%w: the preamble is too long", errHandshake)
 	}
 	return p, nil
@@ -132,6 +155,7 @@ type mux struct {
 		sync.Mutex
 		clusterID string // empty while a client does not know it
 		routes    map[route]handler
+		fences    map[string]*fence     // by partition
 		conns     map[net.Conn]struct{} // in their handshake
 		told      map[string]time.Time  // when a refusal was last logged, by its reason
 		nodes     map[string]bool       // names of the servers that the cluster is to have
@@ -159,6 +183,7 @@ func newMux(ln net.Listener, network Network, cfg *Config) *mux {
 	m.mu.clusterID = cfg.ClusterID
 	m.know(cfg.Servers)
 	m.mu.routes = make(map[route]handler)
+	m.mu.fences = make(map[string]*fence)
 	m.mu.conns = make(map[net.Conn]struct{})
 	return m
 }
@@ -193,6 +218,13 @@ func (m *mux) handle(r route, id string, fn func(conn net.Conn, from string)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mu.routes[r] = handler{id, fn}
+}
+
+// guard puts the connections of a partition behind a fence.
+func (m *mux) guard(partition string, f *fence) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.fences[partition] = f
 }
 
 // serve accepts until close.
@@ -340,13 +372,36 @@ func (m *mux) admit(p *preamble) (func(net.Conn, string), error) {
 	case p.to != h.id && (p.to != "" || !p.kind.open()):
 		return nil, fmt.Errorf("this is server %q, the caller %q looks for %q: an address is wrong, or the store that was here is gone", h.id, p.from, p.to)
 	}
-	return h.take, nil
+	f := m.mu.fences[p.partition]
+	if f == nil || !p.kind.fenced() {
+		return h.take, nil
+	}
+	allowed, err := f.incoming(p.lineage)
+	return func(conn net.Conn, from string) {
+		if conn, err := allowed.track(conn); err == nil {
+			h.take(conn, from)
+		}
+	}, err
+}
+
+// permitFor returns the permit for an outgoing connection.
+func (m *mux) permitFor(r route) (permit, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if f := m.mu.fences[r.partition]; f != nil && r.kind.fenced() {
+		return f.outgoing()
+	}
+	return permit{}, nil
 }
 
 // dial connects to another server and agrees with it on what for.
 func (m *mux) dial(ctx context.Context, to peer, r route) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
+	allowed, err := m.permitFor(r)
+	if err != nil {
+		return nil, err
+	}
 	conn, err := m.network.Dial(ctx, to.addr)
 	if err != nil {
 		return nil, err
@@ -356,15 +411,15 @@ func (m *mux) dial(ctx context.Context, to peer, r route) (net.Conn, error) {
 			return nil, fmt.Errorf("TLS with node %s at %s: %w", nodeOf(to.id), to.addr, err)
 		}
 	}
-	if err := m.introduce(conn, to, r); err != nil {
+	if err := m.introduce(conn, to, r, allowed.id); err != nil {
 		_ = conn.Close() // the error to tell is the handshake's
 		return nil, fmt.Errorf("connecting to %s: %w", to.addr, err)
 	}
-	return conn, nil
+	return allowed.track(conn)
 }
 
-func (m *mux) introduce(conn net.Conn, to peer, r route) error {
-	p := preamble{kind: r.kind, clusterID: m.cluster(), partition: r.partition, from: m.node, to: to.id}
+func (m *mux) introduce(conn net.Conn, to peer, r route, id lineage.ID) error {
+	p := preamble{kind: r.kind, clusterID: m.cluster(), partition: r.partition, from: m.node, to: to.id, lineage: id}
 	b, err := p.append(nil)
 	if err != nil {
 		return err

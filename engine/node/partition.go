@@ -93,6 +93,7 @@ type partition struct {
 	begun     chan struct{}                // closed when raft runs, or will not
 	members   *members
 	promise   promise
+	lineage   lineageTracker
 	keeper    *keeper
 	carrier   *carrier
 	roster    *roster
@@ -222,6 +223,10 @@ func (p *partition) start(st *openStore, cfg *Config) error {
 	if cfg.Joins && state == quorum.Blank {
 		state = quorum.Lost // which waits for a server that has one
 	}
+	if err := p.lineage.load(p); err != nil {
+		return err
+	}
+	p.mux.guard(p.name, &p.lineage.fence)
 	p.setState(state)
 	p.mux.handle(route{connHello, p.name}, p.node, p.acceptHello)
 	if quarantined, err := p.hashes.loadQuarantine(cmp.Or(st.id.ServerID, p.node)); quarantined || err != nil {

@@ -23,6 +23,9 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 		if p := st.partition.unconverted; p != nil {
 			found = append(found, *p)
 		}
+		if p := st.partition.lineage.problem.Load(); p != nil {
+			found = append(found, *p)
+		}
 		if full := st.partition.compactor.full.Load(); full != nil {
 			found = append(found, *full)
 		}

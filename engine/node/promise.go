@@ -13,19 +13,12 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 )
 
-// A position is a place in a log. Of two logs the one that ends at the greater
-// position is the more complete one, as raft counts.
-type position struct {
-	term, index uint64
-}
-
-func (a position) before(b position) bool {
-	return a.term < b.term || a.term == b.term && a.index < b.index
-}
-
-func (a position) String() string { return fmt.Sprintf("%d of term %d", a.index, a.term) }
+// position is the end of a log.
+type position = lineage.Position
 
 // A promise is what a server may have promised before it started, and has no
 // word of: a store that was put back from an older copy lacks entries that it
@@ -37,9 +30,10 @@ func (a position) String() string { return fmt.Sprintf("%d of term %d", a.index,
 type promise struct {
 	mu struct {
 		sync.Mutex
-		known bool     // a majority has answered
-		acked position // the newest entry that another server remembers from this one
-		term  uint64   // the newest term that another server knows of
+		known     bool     // a majority has answered
+		acked     position // the newest entry that another server remembers from this one
+		term      uint64   // the newest term that another server knows of
+		recovered uint64   // the term of the last recovery's membership entry
 	}
 }
 
@@ -50,6 +44,14 @@ func (p *promise) keep(acked position, term uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.known, p.mu.acked, p.mu.term = true, acked, term
+}
+
+// require restricts elections to candidates whose log reaches the term of a recovery. Any other candidate would count
+// its votes against the membership from before the recovery.
+func (p *promise) require(term uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.recovered = term
 }
 
 func (p *promise) isKnown() bool {
@@ -81,7 +83,9 @@ func (p *promise) stand(last position) error {
 	switch {
 	case !p.mu.known:
 		return fmt.Errorf("%w: it has not heard of a majority yet", errForgot)
-	case last.before(p.mu.acked):
+	case last.Term < p.mu.recovered:
+		return errors.New("the candidate has not received the recovered membership")
+	case last.Before(p.mu.acked):
 		return fmt.Errorf("%w: it acknowledged entry %v, and the log of who would lead ends at %v", errForgot, p.mu.acked, last)
 	}
 	return nil
@@ -106,17 +110,17 @@ func (p *partition) recall(ctx context.Context) {
 				continue
 			}
 			responded = append(responded, g.server.Name)
-			if last.before(position{g.LastTerm, g.LastIndex}) {
+			if last.Before(g.lineagePeer().Last) {
 				memberships = append(memberships, g.Voters)
 			}
-			if at := (position{g.AckedTerm, g.Acked}); acked.before(at) {
+			if at := (position{Term: g.AckedTerm, Index: g.Acked}); acked.Before(at) {
 				acked = at
 			}
 			term = max(term, g.Term)
 		}
 		if slices.ContainsFunc(memberships, func(voters []string) bool { return isMajority(responded, voters) }) {
 			p.promise.keep(acked, term)
-			if last.before(acked) {
+			if last.Before(acked) {
 				p.waits(fmt.Sprintf("this store is an older copy: it ends at entry %v, and the server acknowledged entry %v. It votes for nobody who has less", last, acked))
 			}
 			return
@@ -160,10 +164,10 @@ func (p *partition) lastPosition() position {
 	at := func(what string) position {
 		index, _ := strconv.ParseUint(stats["last_"+what+"_index"], 10, 64)
 		term, _ := strconv.ParseUint(stats["last_"+what+"_term"], 10, 64)
-		return position{term, index}
+		return position{Term: term, Index: index}
 	}
 	end := at("log")
-	if snapshot := at("snapshot"); end.before(snapshot) {
+	if snapshot := at("snapshot"); end.Before(snapshot) {
 		end = snapshot
 	}
 	return end
@@ -179,16 +183,16 @@ type memory struct {
 
 // acked notes an answer to a request: the server has all entries up to its last.
 func (m *memory) acked(id raft.ServerID, req *raft.AppendEntriesRequest) {
-	at := position{req.PrevLogTerm, req.PrevLogEntry}
+	at := position{Term: req.PrevLogTerm, Index: req.PrevLogEntry}
 	if n := len(req.Entries); n > 0 {
-		at = position{req.Entries[n-1].Term, req.Entries[n-1].Index}
+		at = position{Term: req.Entries[n-1].Term, Index: req.Entries[n-1].Index}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.mu.acked == nil {
 		m.mu.acked = map[raft.ServerID]position{}
 	}
-	if m.mu.acked[id].before(at) {
+	if m.mu.acked[id].Before(at) {
 		m.mu.acked[id] = at
 	}
 }

@@ -12,10 +12,10 @@ import (
 
 func TestPromise(t *testing.T) {
 	var p promise
-	if !errors.Is(p.vote(9, position{9, 900}, 9), errForgot) || !errors.Is(p.stand(position{9, 900}), errForgot) {
+	if !errors.Is(p.vote(9, position{Term: 9, Index: 900}, 9), errForgot) || !errors.Is(p.stand(position{Term: 9, Index: 900}), errForgot) {
 		t.Error("a server takes part in an election before it has heard of the others")
 	}
-	p.keep(position{5, 500}, 7) // the others remember entry 500, and term 7
+	p.keep(position{Term: 5, Index: 500}, 7) // the others remember entry 500, and term 7
 	for _, tc := range []struct {
 		name string
 		term uint64
@@ -23,17 +23,17 @@ func TestPromise(t *testing.T) {
 		has  uint64
 		ok   bool
 	}{
-		{"a candidate that lacks what was acknowledged", 8, position{5, 499}, 3, false},
-		{"one that has it", 8, position{5, 500}, 3, true},
-		{"one with a newer entry in its place", 8, position{6, 450}, 3, true},
-		{"in a term in which it may have voted", 7, position{6, 900}, 3, false},
-		{"in a term whose vote is on its disk", 7, position{6, 900}, 7, true},
+		{"a candidate that lacks what was acknowledged", 8, position{Term: 5, Index: 499}, 3, false},
+		{"one that has it", 8, position{Term: 5, Index: 500}, 3, true},
+		{"one with a newer entry in its place", 8, position{Term: 6, Index: 450}, 3, true},
+		{"in a term in which it may have voted", 7, position{Term: 6, Index: 900}, 3, false},
+		{"in a term whose vote is on its disk", 7, position{Term: 6, Index: 900}, 7, true},
 	} {
 		if err := p.vote(tc.term, tc.last, tc.has); (err == nil) != tc.ok {
 			t.Errorf("%s: %v", tc.name, err)
 		}
 	}
-	if p.stand(position{5, 300}) == nil || p.stand(position{5, 500}) != nil {
+	if p.stand(position{Term: 5, Index: 300}) == nil || p.stand(position{Term: 5, Index: 500}) != nil {
 		t.Error("a server stands with a log that lacks what it acknowledged, or does not with one that has it")
 	}
 }
@@ -43,7 +43,7 @@ func TestMemory(t *testing.T) {
 	m.acked("b", &raft.AppendEntriesRequest{PrevLogEntry: 10, PrevLogTerm: 2})
 	m.acked("b", &raft.AppendEntriesRequest{PrevLogEntry: 10, PrevLogTerm: 2, Entries: []*raft.Log{{Index: 11, Term: 2}, {Index: 12, Term: 3}}})
 	m.acked("b", &raft.AppendEntriesRequest{}) // a heartbeat
-	if got := m.of("b"); got != (position{3, 12}) {
+	if got := m.of("b"); got != (position{Term: 3, Index: 12}) {
 		t.Errorf("b acknowledged %v", got)
 	}
 	if got := m.of("c"); got != (position{}) {

@@ -7,79 +7,220 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/verify"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
 )
 
-// When a majority of a partition's servers is gone for good, those that are left elect nobody: any of the others may have
-// acknowledged more. Only a person can say that they never come back, and says it by a file beside
-// the log of each server that is left: peers.json, in either of Consul's forms. At its next start the server makes the
-// list that of its partition. What it had of the log counts from then on, also what was never committed.
-//
-// Whoever was left out and comes back hears that it was replaced, and ends (members.go, promise.go).
+// Without a majority, the surviving servers elect no leader, because the lost ones may have acknowledged more. An
+// operator declares them lost with peers.json. Package lineage describes the recovery that follows; this file executes it.
 
-// peersFile is the file's name.
-const peersFile = "peers.json"
+const (
+	peersFile     = "peers.json"
+	maxPeersBytes = 16 << 10
+	// suspendTime is how long a listed server stays suspended after it last saw another server's request. It covers a
+	// round of hellos by the source.
+	suspendTime = 10 * time.Second
+)
 
-// ErrPeers is returned by Start where peers.json cannot be used. Nothing was changed.
+// ErrPeers is returned by Start if peers.json cannot be used. Nothing was changed.
 var ErrPeers = errors.New(peersFile + " is refused")
 
-// recover does what peers.json says, where there is one, and removes it.
-func (p *partition) recover(conf *raft.Config, snaps raft.SnapshotStore) error {
-	path := filepath.Join(p.dir, peersFile)
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	known, err := lastConfiguration(p.logs, snaps)
-	if err != nil {
-		return err
-	}
-	wanted, err := readPeers(path, known, conf.LocalID)
-	if err != nil {
-		return fmt.Errorf("%w: %s: %w", ErrPeers, path, err)
-	}
-	var lost []string
-	for _, s := range known.Servers {
-		if !slices.ContainsFunc(wanted.Servers, func(w raft.Server) bool { return w.ID == s.ID }) {
-			lost = append(lost, string(s.ID))
-		}
-	}
-	if there := p.answering(lost); len(there) > 0 {
-		return fmt.Errorf("%w: %s: it gives up servers that answer: %s. Take the file away: once a majority is back, it elects a leader, and nothing is lost. To give them up all the same, stop their engines first",
-			ErrPeers, path, strings.Join(there, ", "))
-	}
-	p.log.Warn("the partition goes on without servers that are gone for good: what only they had is lost", "servers", len(wanted.Servers), "without", strings.Join(lost, ", "))
-	if err := raft.RecoverCluster(conf, &recoverFSM{kv.New()}, p.logs, p.logs, snaps, p.trans, wanted); err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	if err := os.Remove(path); err != nil {
-		return err
-	}
-	return vfs.OS{}.SyncDir(p.dir)
+// A peersRequest is a valid peers.json.
+type peersRequest struct {
+	path    string
+	servers lineage.Servers
 }
 
-// answering are those of the given servers that are there with their logs. One of them may belong to a majority that goes on:
-// a file that was forgotten, and is read after the others came back, would make a second cluster beside it.
-func (p *partition) answering(ids []string) (there []string) {
-	ctx, cancel := context.WithTimeout(p.ctx, handshakeTimeout)
-	defer cancel()
-	for _, g := range p.greetAll(ctx) {
-		if g.err == nil && g.State == quorum.Begun && slices.Contains(ids, g.ID) {
-			there = append(there, g.ID)
+// prepare runs before raft starts. It opens the fence, unless peers.json requests a recovery.
+func (l *lineageTracker) prepare(snaps raft.SnapshotStore) error {
+	var paths []string
+	for _, dir := range []string{l.p.dir, filepath.Dir(l.p.dir)} { // Consul's guide uses the latter
+		path := filepath.Join(dir, peersFile)
+		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+			paths = append(paths, path)
 		}
 	}
-	return there
+	switch len(paths) {
+	case 0:
+		return l.resume()
+	case 2:
+		return fmt.Errorf("%w: both %s and %s exist: remove one", ErrPeers, paths[0], paths[1])
+	}
+	known, err := lastConfiguration(l.p.logs, snaps)
+	if err != nil {
+		return err
+	}
+	servers, err := l.readPeers(paths[0], known.Servers)
+	if err != nil {
+		return fmt.Errorf("%w: %s: %w", ErrPeers, paths[0], err)
+	}
+	l.request.Store(&peersRequest{paths[0], servers})
+	l.suspended.Store(true)
+	return nil
+}
+
+// readPeers refuses a file that omits a running member: a forgotten file must not split a cluster that has come back.
+func (l *lineageTracker) readPeers(path string, known lineage.Servers) (lineage.Servers, error) {
+	data, err := textfile.Read(path, maxPeersBytes)
+	if err != nil {
+		return nil, err
+	}
+	servers, err := lineage.ParsePeers(data, known, raft.ServerID(l.p.self.Name))
+	if err != nil {
+		return nil, err
+	}
+	var running []string
+	for _, p := range l.poll(l.p.ctx) {
+		if known.Has(p.ID) && !servers.Has(p.ID) && l.record().ID.Compare(p.Record.ID) == lineage.Same {
+			running = append(running, string(p.ID))
+		}
+	}
+	if len(running) > 0 {
+		return nil, fmt.Errorf("it omits servers that are running: %s. Remove the file: a majority elects a leader without losing data. To abandon them anyway, stop their engines first",
+			strings.Join(running, ", "))
+	}
+	return servers, nil
+}
+
+// advanceRecovery takes the next step of a recovery that lists this server, and reports whether one is in progress.
+func (l *lineageTracker) advanceRecovery(ctx context.Context, peers []lineage.Peer) (active bool, err error) {
+	self := l.p.lineageReport()
+	request := self.Request
+	for _, p := range peers {
+		if request == nil && p.Request.Has(self.ID) && self.Record.ID.Compare(p.Record.ID) == lineage.Same {
+			request = p.Request
+		}
+	}
+	switch {
+	case request == nil && self.Suspended && time.Since(l.requested) < suspendTime:
+		return true, nil
+	case request == nil || !self.Suspended && l.p.view.Load().addr != "":
+		return false, l.resume()
+	}
+	l.requested = time.Now()
+	step := lineage.Next(request, self, peers)
+	switch step.Action {
+	case lineage.Cancel:
+		if self.Request != nil {
+			l.p.log.Error("recovery canceled: renaming "+peersFile+" to "+peersFile+unusedSuffix, "reason", step.Reason)
+		}
+		return false, errors.Join(l.cancelRequest(), l.resume())
+	case lineage.Recover:
+		return true, l.switchTo(ctx, self.Record.After(step.Recovery))
+	default:
+		l.report(&api.Problem{
+			What: "the recovery of partition " + l.p.name + " is not complete", Why: step.Reason,
+			Next: "To cancel it, remove " + peersFile + " and restart the servers that had the file", Failing: true,
+		})
+		return true, l.suspend(ctx)
+	}
+}
+
+// suspend closes the fence and returns once the log no longer changes: in a newer term, raft rejects the requests that
+// it has already received.
+func (l *lineageTracker) suspend(ctx context.Context) error {
+	if l.suspended.Load() {
+		return nil
+	}
+	l.close()
+	term := max(l.p.raft.CurrentTerm(), l.p.trans.heard().term) + 1
+	if _, err := l.p.trans.appendLocally(ctx, &raft.AppendEntriesRequest{Term: term}); err != nil {
+		return err
+	}
+	l.suspended.Store(true)
+	return nil
+}
+
+// resume opens the fence.
+func (l *lineageTracker) resume() error {
+	if l.record().Superseded {
+		return errSuperseded
+	}
+	l.suspended.Store(false)
+	l.open()
+	return nil
+}
+
+// switchTo moves a suspended server to a lineage.
+func (l *lineageTracker) switchTo(ctx context.Context, next lineage.Record) error {
+	if err := lineage.Save(l.p.dir, next); err != nil {
+		return fmt.Errorf("saving the lineage: %w", err)
+	}
+	// The request is withdrawn first, or the others would take it for a request to recover the new lineage.
+	request := l.request.Swap(nil)
+	l.suspended.Store(false)
+	l.use(next)
+	if err := errors.Join(request.dispose(os.Remove), l.appendMembership(ctx)); err != nil {
+		return err
+	}
+	l.p.log.Warn("continuing in a new lineage: writes that only the abandoned servers had are lost",
+		"lineage", next.ID.String(), "source", next.Recovery.Source, "servers", len(next.Recovery.Servers))
+	l.report(nil)
+	return l.resume()
+}
+
+// appendMembership appends the recovered membership to the source's log, unless it is already there.
+func (l *lineageTracker) appendMembership(ctx context.Context) error {
+	r := l.record().Recovery
+	if string(r.Source) != l.p.self.Name || l.p.lastPosition() != r.Base {
+		return nil
+	}
+	entry := &raft.Log{
+		Index: r.Base.Index + 1, Term: r.Term, Type: raft.LogConfiguration, AppendedAt: time.Now(),
+		Data: raft.EncodeConfiguration(raft.Configuration{Servers: r.Servers}),
+	}
+	stored, err := l.p.trans.appendLocally(ctx, &raft.AppendEntriesRequest{
+		Term: max(r.Term, l.p.raft.CurrentTerm()), PrevLogEntry: r.Base.Index, PrevLogTerm: r.Base.Term, Entries: []*raft.Log{entry},
+	})
+	if err == nil && !stored {
+		err = errors.New("the log did not accept the recovered membership: check the disk and restart the engine")
+	}
+	return err
+}
+
+// appendLocally passes raft an append that names no leader, and reports whether raft accepted it.
+func (t *transport) appendLocally(ctx context.Context, req *raft.AppendEntriesRequest) (bool, error) {
+	req.ProtocolVersion = raft.ProtocolVersionMax
+	responses := make(chan raft.RPCResponse, 1) // at most one, from hand
+	if err := t.hand(ctx, raft.RPC{Command: req, RespChan: responses}); err != nil {
+		return false, err
+	}
+	select {
+	case r := <-responses:
+		resp, ok := r.Response.(*raft.AppendEntriesResponse)
+		return ok && resp.Success, r.Error
+	default:
+		return false, ErrStopping
+	}
+}
+
+// unusedSuffix marks a peers.json that was not executed.
+const unusedSuffix = ".unused"
+
+// cancelRequest withdraws this server's request, if any, and keeps the file for inspection.
+func (l *lineageTracker) cancelRequest() error {
+	return l.request.Swap(nil).dispose(func(path string) error { return os.Rename(path, path+unusedSuffix) })
+}
+
+// dispose durably removes or renames the file. r may be nil.
+func (r *peersRequest) dispose(how func(path string) error) error {
+	if r == nil {
+		return nil
+	}
+	if err := how(r.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return vfs.OS{}.SyncDir(filepath.Dir(r.path))
 }
 
 // lastConfiguration is the newest that the server has, committed or not.
@@ -111,54 +252,3 @@ func lastConfiguration(logs raft.LogStore, snaps raft.SnapshotStore) (c raft.Con
 	}
 	return c, nil
 }
-
-// readPeers reads the list of servers that are left. They are named by ID, or, in the older form, by their addresses.
-func readPeers(path string, known raft.Configuration, self raft.ServerID) (raft.Configuration, error) {
-	var none raft.Configuration
-	c, err := raft.ReadConfigJSON(path)
-	if err != nil {
-		var old error
-		if c, old = raft.ReadPeersJSON(path); old != nil {
-			return none, fmt.Errorf(`%w. Write [{"id": "a", "address": "10.0.0.1:8300"}], or ["10.0.0.1:8300"]`, err)
-		}
-	}
-	for i := range c.Servers {
-		s := &c.Servers[i]
-		at := slices.IndexFunc(known.Servers, func(k raft.Server) bool {
-			return k.ID == s.ID || k.Address == s.Address && string(s.ID) == string(s.Address)
-		})
-		if at < 0 {
-			var all []string
-			for _, k := range known.Servers {
-				all = append(all, fmt.Sprintf("%s at %s", k.ID, k.Address))
-			}
-			return none, fmt.Errorf("%s at %s is no server of this partition. It has %s. New servers join by themselves afterwards", s.ID, s.Address, strings.Join(all, ", "))
-		}
-		s.ID = known.Servers[at].ID
-	}
-	switch {
-	case !slices.ContainsFunc(c.Servers, func(s raft.Server) bool { return s.ID == self && s.Suffrage == raft.Voter }):
-		return none, fmt.Errorf("this server, %s, is not in it, or has no vote there. Put the same file on every server that is left, and on no other", self)
-	}
-	return c, nil
-}
-
-// recoverFSM is a state machine for raft to read the log into, once.
-type recoverFSM struct{ machine *kv.StateMachine }
-
-// Apply implements raft.FSM. An entry that cannot be applied stops the machine, which Snapshot tells.
-func (f *recoverFSM) Apply(log *raft.Log) any {
-	if verify.IsCheckpoint(log) {
-		return nil
-	}
-	_, err := f.machine.Apply(log.Data)
-	return err
-}
-
-// Snapshot implements raft.FSM.
-func (f *recoverFSM) Snapshot() (raft.FSMSnapshot, error) {
-	return &fsmSnapshot{s: f.machine.Snapshot(), log: new(appended)}, f.machine.Err()
-}
-
-// Restore implements raft.FSM.
-func (f *recoverFSM) Restore(r io.ReadCloser) error { return f.machine.Restore(r) }

@@ -36,7 +36,7 @@ func (p *partition) run(cfg *Config, snaps raft.SnapshotStore, id string) error 
 	if err := replaceLog(p.logs, snaps); err != nil {
 		return errors.Join(err, p.trans.Close())
 	}
-	if err := p.recover(raftConfig(cfg, id, p.log), snaps); err != nil {
+	if err := p.lineage.prepare(snaps); err != nil {
 		return errors.Join(err, p.trans.Close())
 	}
 	p.checks = newCheckpoints(p.name, cfg, logs, snaps)
@@ -71,6 +71,7 @@ func (p *partition) run(cfg *Config, snaps raft.SnapshotStore, id string) error 
 	p.wg.Go(func() { p.compactLog(cfg.Timing.TrailingLogs, p.stopCh) })
 	p.wg.Go(func() { p.writeCheckpoints(p.stopCh) })
 	p.wg.Go(func() { p.recall(p.ctx) })
+	p.wg.Go(func() { p.lineage.run(p.ctx) })
 	if p.converted && p.checks != nil {
 		p.wg.Go(func() { p.wantCheckpoint(p.ctx) })
 	}

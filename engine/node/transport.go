@@ -111,7 +111,7 @@ func (t *transport) admit() {
 				t.wg.Go(func() { t.vote(rpc, req) })
 			case *raft.RequestPreVoteRequest:
 				// The term is not checked: a refused pre-vote would keep the candidate in that term forever.
-				last := position{req.LastLogTerm, req.LastLogIndex}
+				last := position{Term: req.LastLogTerm, Index: req.LastLogIndex}
 				if t.promise != nil && t.promise.stand(last) != nil {
 					rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: req.RPCHeader}, nil)
 					continue
@@ -272,7 +272,7 @@ func (t *transport) mayVote(term uint64, last position) error {
 // this server lacks, and then a live majority would elect no leader. Raft uses the ID for this check only: it records
 // the vote by address.
 func (t *transport) acceptCandidate(h *raft.RPCHeader, last position) {
-	if t.servers == nil || !t.last().before(last) {
+	if t.servers == nil || !t.last().Before(last) {
 		return
 	}
 	for _, s := range t.servers() {

@@ -59,7 +59,7 @@ func TestMajorityGone(t *testing.T) {
 				}
 			}
 			for range 2 { // the first one leaves nothing running, which would hold the store
-				if err := c.startGivenUp("b"); err == nil || !strings.Contains(err.Error(), "the others were told to go on without it") {
+				if err := c.startGivenUp("b"); err == nil || !strings.Contains(err.Error(), "the cluster was recovered without this server") {
 					t.Errorf("a server that was given up comes back: %v", err)
 				}
 			}
@@ -94,7 +94,7 @@ func TestPeersAreRefused(t *testing.T) {
 		`[{"id": "a", "address": "127.0.0.1:1"}]`:                                                        "this server, c, is not in it",
 		`[{"id": "c", "address": "127.0.0.1:1", "non_voter": true}]`:                                     "at least one voter",
 		fmt.Sprintf(`[{"id": "c", "address": %q}, {"id": "c", "address": "x:1"}]`, c.servers[2].Address): "duplicate",
-		fmt.Sprintf(`[{"id": "c", "address": %q}]`, c.servers[2].Address):                                "it gives up servers that answer: a, b",
+		fmt.Sprintf(`[{"id": "c", "address": %q}]`, c.servers[2].Address):                                "it omits servers that are running: a, b",
 	} {
 		path := c.putPeers("c", text)
 		if _, err := c.TryStart("c"); !errors.Is(err, node.ErrPeers) || !strings.Contains(err.Error(), want) {

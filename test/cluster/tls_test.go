@@ -231,7 +231,7 @@ func TestTLSImpostor(t *testing.T) {
 		for _, s := range []string{clusterID, "default", tc.from, "a"} {
 			body = append(append(body, byte(len(s))), s...)
 		}
-		preamble := binary.LittleEndian.AppendUint16([]byte("HFRP\x01\x02"), uint16(len(body)))
+		preamble := binary.LittleEndian.AppendUint16([]byte("HFRP\x01\x03"), uint16(len(body)))
 		if _, err := conn.Write(append(preamble, body...)); err != nil {
 			t.Fatal(err)
 		}

@@ -1,0 +1,94 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package lineage
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+)
+
+// FileName is the file in a partition's directory that holds the Record:
+//
+//	{"format": "holdfast-lineage", "version": 1, "record": {…}, "crc32": N}
+//
+// The checksum covers the bytes of "record". The file is replaced atomically.
+const FileName = "lineage.json"
+
+const (
+	fileFormat  = "holdfast-lineage"
+	fileVersion = 1
+)
+
+// A Record is what a server stores about its lineage.
+type Record struct {
+	ID ID `json:"id,omitzero"`
+	// Nonce is this server's contribution to a bootstrap that is in progress.
+	Nonce Nonce `json:"nonce,omitempty"`
+	// Recovery describes the last entry of ID.Recoveries.
+	Recovery Recovery `json:"recovery,omitzero"`
+	// Superseded is set once the server has seen a recovery that excludes it.
+	Superseded bool `json:"superseded,omitempty"`
+}
+
+type envelope struct {
+	Format  string          `json:"format"`
+	Version int             `json:"version"`
+	Record  json.RawMessage `json:"record"`
+	CRC32   uint32          `json:"crc32"`
+}
+
+// Load reads the record in dir. Without a file it returns the zero Record.
+func Load(dir string) (Record, error) {
+	path := filepath.Join(dir, FileName)
+	data, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return Record{}, nil
+	}
+	if err != nil {
+		return Record{}, err
+	}
+	r, err := decode(data)
+	if err != nil {
+		return Record{}, fmt.Errorf("%s: %w", path, err)
+	}
+	return r, nil
+}
+
+// Save durably replaces the record in dir.
+func Save(dir string, r Record) error {
+	body, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	data, err := json.Marshal(envelope{fileFormat, fileVersion, body, crc32.ChecksumIEEE(body)})
+	if err != nil {
+		return err
+	}
+	return vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(dir, FileName), append(data, '\n'))
+}
+
+var (
+	errCorrupt = errors.New("the file is corrupt: reset this server with holdfast operator reset-server")
+	errVersion = errors.New("a newer version of Holdfast wrote the file: upgrade this server")
+)
+
+func decode(data []byte) (r Record, err error) {
+	var e envelope
+	switch {
+	case json.Unmarshal(data, &e) != nil || e.Format != fileFormat:
+		return Record{}, errCorrupt
+	case e.Version > fileVersion:
+		return Record{}, errVersion
+	case e.CRC32 != crc32.ChecksumIEEE(e.Record) || json.Unmarshal(e.Record, &r) != nil:
+		return Record{}, errCorrupt
+	}
+	return r, nil
+}

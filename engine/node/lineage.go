@@ -1,0 +1,231 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
+)
+
+const (
+	// lineagePoll is the interval between rounds of hellos during a recovery, or while lineages differ.
+	lineagePoll = 250 * time.Millisecond
+
+	rejoinAdvice = "To rejoin with an empty store, remove the node from the cluster's configuration, apply, and add it again; without such a configuration, run holdfast operator reset-server"
+)
+
+var errSuperseded = fmt.Errorf("%w: the cluster was recovered without this server's log. Its data is unchanged. %s", errReplaced, rejoinAdvice)
+
+// A lineageTracker maintains a partition's lineage: it takes part in recoveries (recover.go), and stops a server whose
+// log belongs to another history than the cluster's. Its goroutine is idle while all servers agree.
+type lineageTracker struct {
+	p *partition
+	fence
+
+	request   atomic.Pointer[peersRequest] // this server's peers.json; nil without one
+	suspended atomic.Bool                  // the fence is closed, and the log no longer changes
+	problem   atomic.Pointer[api.Problem]
+	requested time.Time // when a request that lists this server was last seen; for run only
+}
+
+// load reads the stored record. The fence stays closed until prepare.
+func (l *lineageTracker) load(p *partition) error {
+	l.p, l.news = p, make(chan struct{}, 1)
+	r, err := lineage.Load(p.dir)
+	l.use(r)
+	return err
+}
+
+// save makes r durable, and then uses it.
+func (l *lineageTracker) save(r lineage.Record) error {
+	if err := lineage.Save(l.p.dir, r); err != nil {
+		return fmt.Errorf("saving the lineage: %w", err)
+	}
+	l.use(r)
+	return nil
+}
+
+func (l *lineageTracker) use(r lineage.Record) {
+	l.p.promise.require(r.Recovery.Term)
+	l.set(r)
+}
+
+// lineageReport returns what this server reports in a hello.
+func (p *partition) lineageReport() lineage.Peer {
+	// The order matters: a request never appears with the lineage that it produced, and the position is final once suspended.
+	self := lineage.Peer{Record: p.lineage.record(), Suspended: p.lineage.suspended.Load()}
+	if request := p.lineage.request.Load(); request != nil {
+		self.Request = request.servers
+	}
+	if r := p.running.Load(); r != nil && r.State() != raft.Shutdown {
+		v := p.view.Load()
+		self.ID, self.Last, self.Term, self.Leads = raft.ServerID(p.self.Name), p.lastPosition(), r.CurrentTerm(), v.self && p.leased(v)
+	}
+	return self
+}
+
+// lineagePeer returns the report in a hello. Versions without lineages have the zero one.
+func (h *hello) lineagePeer() (p lineage.Peer) {
+	if h.Lineage != nil {
+		p = *h.Lineage
+	}
+	p.ID = raft.ServerID(h.ID)
+	return p
+}
+
+// runsRaft reports whether the sender takes part in a raft group.
+func (h *hello) runsRaft() bool {
+	return h.State == quorum.Begun && (h.Lineage == nil || h.Lineage.Term > 0)
+}
+
+// checkLineage returns errOtherLineage if nothing that the sender of h reports about the cluster applies to this server.
+func (p *partition) checkLineage(h *hello) error {
+	other := h.lineagePeer()
+	if p.running.Load() == nil || h.State != quorum.Begun && other.Term == 0 {
+		return nil // one of the two has no log
+	}
+	if other.Request != nil {
+		p.lineage.signal()
+	}
+	return p.lineage.compare(p.lineage.record().ID, other.Record.ID)
+}
+
+// lineagePeers returns the reports of the servers that responded and run raft.
+func lineagePeers(greetings []greeting) (peers []lineage.Peer) {
+	for _, g := range greetings {
+		if (g.err == nil || errors.Is(g.err, errOtherLineage)) && g.runsRaft() {
+			peers = append(peers, g.lineagePeer())
+		}
+	}
+	return peers
+}
+
+// run returns when ctx is done or the partition fails.
+func (l *lineageTracker) run(ctx context.Context) {
+	err := l.appendMembership(ctx) // the process may have exited right after recording a recovery
+	for err == nil {
+		if !l.suspended.Load() && l.problem.Load() == nil {
+			select {
+			case <-l.news:
+			case <-ctx.Done():
+				return
+			}
+		}
+		if err = l.step(ctx); err != nil {
+			break
+		}
+		select {
+		case <-time.After(lineagePoll):
+		case <-ctx.Done():
+			return
+		}
+	}
+	if ctx.Err() == nil {
+		l.p.fail(err)
+	}
+}
+
+// step polls the other servers and acts on their reports.
+func (l *lineageTracker) step(ctx context.Context) error {
+	peers := l.poll(ctx)
+	self := l.p.lineageReport()
+	if ctx.Err() != nil || self.ID == "" { // raft has shut down
+		return nil //nolint:nilerr // run sees the context
+	}
+	if r, ok := lineage.Choose(peers); ok && self.Last.Index == 0 && self.Record.ID.Compare(r.ID) != lineage.Same {
+		return l.follow(ctx, r) // a joining server that has received nothing yet
+	}
+	merged := self.Record
+	var unrelated []lineage.Peer
+	for _, other := range peers {
+		switch self.Record.ID.Compare(other.Record.ID) {
+		case lineage.Newer:
+			return l.follow(ctx, lineage.Record{ID: other.Record.ID, Recovery: other.Record.Recovery})
+		case lineage.Unrelated:
+			unrelated = append(unrelated, other)
+		case lineage.Same:
+			merged.ID = merged.ID.Merge(other.Record.ID)
+		case lineage.Older: // the hello has told it
+		}
+	}
+	if merged.ID.String() != self.Record.ID.String() {
+		if err := l.save(merged); err != nil {
+			return err
+		}
+	}
+	if active, err := l.advanceRecovery(ctx, peers); active || err != nil {
+		return err
+	}
+	return l.reportUnrelated(unrelated)
+}
+
+// poll greets the configured servers, and those in peers.json at the addresses given there.
+func (l *lineageTracker) poll(ctx context.Context) []lineage.Peer {
+	servers := slices.Clone(l.p.others.all())
+	if request := l.request.Load(); request != nil {
+		for _, s := range request.servers {
+			listed := Server{Name: nodeOf(string(s.ID)), Address: string(s.Address)}
+			if listed.Name != l.p.node && !slices.ContainsFunc(servers, func(o Server) bool { return o.Name == listed.Name && o.Address == listed.Address }) {
+				servers = append(servers, listed)
+			}
+		}
+	}
+	return lineagePeers(l.p.greetEach(ctx, servers))
+}
+
+// follow moves this server to another lineage. If its log does not allow that, the server exits, and does not start again.
+func (l *lineageTracker) follow(ctx context.Context, next lineage.Record) error {
+	if err := l.suspend(ctx); err != nil {
+		return err
+	}
+	self := l.p.lineageReport()
+	if self.Last.Index == 0 || next.Admits(self) {
+		return l.switchTo(ctx, next)
+	}
+	self.Record.Superseded = true
+	return errors.Join(errSuperseded, l.save(self.Record), l.cancelRequest())
+}
+
+// reportUnrelated shows servers of an unrelated lineage in the status. It returns an error if they have a leader and
+// leave this server without a possible majority.
+func (l *lineageTracker) reportUnrelated(peers []lineage.Peer) error {
+	if len(peers) == 0 {
+		l.report(nil)
+		return nil
+	}
+	var nodes []string
+	for _, p := range peers {
+		nodes = append(nodes, nodeOf(string(p.ID)))
+	}
+	names, voters := strings.Join(nodes, ", "), l.p.voterNodes()
+	rest := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return slices.Contains(nodes, v) })
+	if len(voters) > 0 && !isMajority(rest, voters) && slices.ContainsFunc(peers, func(p lineage.Peer) bool { return p.Leads }) {
+		return fmt.Errorf("%w: its log belongs to another bootstrap or recovery than that of %s. Its data is unchanged. Check that the right disk is mounted. %s",
+			errReplaced, names, rejoinAdvice)
+	}
+	l.report(&api.Problem{
+		What: fmt.Sprintf("partition %s refuses connections from %s", l.p.name, names),
+		Why:  errOtherLineage.Error() + ", or that server was downgraded to a version without lineages",
+		Next: "Check that the right disks are mounted. Stop the servers whose data you do not want to keep, and run holdfast operator reset-server on them",
+	})
+	return nil
+}
+
+// report shows a problem in the status and logs it once; nil clears it.
+func (l *lineageTracker) report(p *api.Problem) {
+	if old := l.problem.Swap(p); p != nil && (old == nil || *old != *p) {
+		l.p.log.Warn(p.What, "why", p.Why, "next", p.Next)
+	}
+}
