@@ -106,8 +106,6 @@ func (p *partition) status() api.Partition {
 	}
 	if problem := p.lineage.problem.Load(); problem != nil && problem.Failing {
 		waits = problem.Why
-	} else if waits == "" && view.addr == "" && !p.promise.isKnown() {
-		waits = "a majority of the voters has not responded since this server started"
 	}
 	if waits == "" && !p.placed() {
 		waits = "the leader has not given it its place yet"

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -104,7 +105,7 @@ func FuzzFrame(f *testing.F) {
 }
 
 func TestPreamble(t *testing.T) {
-	want := preamble{kind: connForward, clusterID: "c", partition: "p2", from: "a", to: ""}
+	want := preamble{kind: connForward, clusterID: "c", partition: "p2", from: strings.Repeat("a", 255), to: "", lineage: lineage.Bootstrap("x", "y")}
 	b, err := want.append(nil)
 	if err != nil {
 		t.Fatal(err)

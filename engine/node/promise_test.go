@@ -50,3 +50,26 @@ func TestMemory(t *testing.T) {
 		t.Errorf("c acknowledged %v", got)
 	}
 }
+
+// After a recovery, only a server that holds the recovered membership is elected.
+func TestPromiseAfterRecovery(t *testing.T) {
+	var p promise
+	p.keep(position{}, 0)
+	p.require(6)
+	if p.stand(position{Term: 5, Index: 900}) == nil || p.stand(position{Term: 6, Index: 10}) != nil {
+		t.Error("the term of the recovery does not decide who may be elected")
+	}
+}
+
+// A server that may have voted in a term still grants a pre-vote for it, so that the candidate can move past that term.
+func TestPreVoteInRememberedTerm(t *testing.T) {
+	bubble(t, func(t *testing.T, l *led) {
+		l.promise.keep(position{}, 7)
+		l.trans.promise, l.trans.last = &l.promise, l.lastPosition
+		var resp raft.RequestPreVoteResponse
+		req := &raft.RequestPreVoteRequest{RPCHeader: header("b"), Term: 7, LastLogIndex: 100, LastLogTerm: 6}
+		if err := l.peer.RequestPreVote("a", "a", req, &resp); err != nil || !resp.Granted {
+			t.Errorf("%+v, %v", resp, err)
+		}
+	})
+}

@@ -24,6 +24,16 @@ func (c *Cluster) awaitVoters(name, want string) {
 	})
 }
 
+func (c *Cluster) awaitNoLeader(name string) {
+	c.tb.Helper()
+	Eventually(c.tb, "node "+name+" to have no leader", func() error {
+		if leader := c.partition(name).Leader; leader != "" {
+			return errors.New("it has " + leader)
+		}
+		return nil
+	})
+}
+
 // withVoters returns the cluster's servers, of which only the named ones vote.
 func withVoters(servers []node.Server, voters string) []node.Server {
 	servers = slices.Clone(servers)
@@ -46,7 +56,7 @@ func TestMajorityWithStaleMembership(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := New(t, Options{Servers: 5, Configure: func(cfg *node.Config) {
-				soon(cfg)
+				tolerant(cfg)
 				cfg.Servers = withVoters(cfg.Servers, tc.before)
 			}})
 			c.Put("c", "k", "old")
@@ -66,12 +76,7 @@ func TestMajorityWithStaleMembership(t *testing.T) {
 					c.Kill(name)
 				}
 			}
-			Eventually(t, "the survivor to have no leader", func() error {
-				if leader := c.partition(tc.survivor).Leader; leader != "" {
-					return errors.New("it has " + leader)
-				}
-				return nil
-			})
+			c.awaitNoLeader(tc.survivor)
 			c.Start("c")
 			c.Leader("default")
 			if got := c.Get("c", "k", httpapi.Consistent); got != "new" {
