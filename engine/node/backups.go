@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/agent"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
@@ -54,7 +55,7 @@ func (n *Node) SetBackup(b options.Backup) error {
 		return nil
 	}
 	a := agent.New(agent.Config{
-		Options: b, Open: func(ctx context.Context) (destination.Store, error) { return destination.Open(ctx, b) }, Prefix: backup.NamePrefix(n.cfg.Cluster, n.cfg.ClusterID), Leads: n.leadsBackups, Save: n.saveTo,
+		Options: b, Open: func(ctx context.Context) (destination.Store, error) { return destination.Open(ctx, b) }, Prefix: n.backupPrefix, Leads: n.leadsBackups, Save: n.saveTo,
 		Logger: n.log.Named("backup"),
 	})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -86,6 +87,16 @@ func (s *backups) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.endLocked()
+}
+
+// backupPrefix returns the prefix of the backups of the current lineage. A recovery of any partition changes it.
+func (n *Node) backupPrefix() string {
+	bootstrap := lineage.ID{Founders: n.stores[0].partition.lineage.record().ID.Founders}
+	recovery := ""
+	for _, st := range n.stores {
+		recovery += lineage.ID{Recoveries: st.partition.lineage.record().ID.Recoveries}.String()
+	}
+	return backup.LineagePrefix(backup.NamePrefix(n.cfg.Cluster, n.cfg.ClusterID), bootstrap.String(), recovery)
 }
 
 // leadsBackups tells whether this node makes the cluster's backups.

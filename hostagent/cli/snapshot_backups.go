@@ -7,6 +7,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"regexp"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -48,7 +49,7 @@ once all of it was written and checked.
 
 ` + backupsHelp + `
   $ holdfast snapshot fetch backup.snap && holdfast snapshot restore backup.snap
-  $ holdfast snapshot fetch orders-6f2d1c9e-20261222T120000Z.snap backup.snap`,
+  $ holdfast snapshot fetch orders-6f2d1c9e-91b04c7a-20261222T120000Z.snap backup.snap`,
 	make: func(env *Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var o backupFiles
 		o.define(env, flags)
@@ -141,12 +142,18 @@ func (o *backupFiles) fetch(ctx context.Context, args []string) error {
 	return nil
 }
 
-// latest is the name of the first, the newest, where all are of one cluster.
+// recoveryInName matches the part of a backup's name that changes with a recovery.
+var recoveryInName = regexp.MustCompile(`-r[0-9a-f]{8}$`)
+
+// latest returns the name of the first, the newest, if all are of one bootstrap of one cluster. After a total loss the
+// newest backup may be that of an empty cluster.
 func latest(all []api.BackupFile) (string, error) {
 	if len(all) == 0 {
 		return "", fmt.Errorf("%w: the destination has none", node.ErrNoBackup)
 	}
-	cluster := func(f api.BackupFile) string { return f.Name[:strings.LastIndexByte(f.Name, '-')] }
+	cluster := func(f api.BackupFile) string {
+		return recoveryInName.ReplaceAllString(f.Name[:strings.LastIndexByte(f.Name, '-')], "")
+	}
 	for _, f := range all {
 		if cluster(f) != cluster(all[0]) {
 			return "", usage("there are backups of several clusters: name one of holdfast snapshot list, %s for example", all[0].Name)

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
@@ -95,5 +96,29 @@ func TestBackupRefused(t *testing.T) {
 	c.Config("a").Backup.Destination = "s3://key:secret@bucket"
 	if _, err := c.TryStart("a"); !errors.Is(err, node.ErrConfig) || strings.Contains(err.Error(), "secret") {
 		t.Errorf("it starts: %v", err)
+	}
+}
+
+// Retention never removes a backup from before a recovery or a total loss, and listing still finds it.
+func TestBackupsOutliveTheirLineage(t *testing.T) {
+	t.Parallel()
+	to := options.Backup{Destination: "file://" + t.TempDir(), RetainCount: 1}
+	c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) { cfg.Backup = to }})
+	for i, lose := range []func(){
+		func() {},
+		func() { c.putPeers("a", c.peers("a")) },
+		func() { c.blank("a") },
+	} {
+		c.Stop("a")
+		lose()
+		c.Start("a")
+		Eventually(t, "one backup of each lineage", func() error {
+			status := c.Node("a").Stores().Backup
+			all, err := node.Backups(t.Context(), to, "test", c.id)
+			if err == nil && (len(all) != i+1 || status.Count != 1 || !status.NextAt.After(time.Now())) {
+				err = fmt.Errorf("backups %v, status %+v", all, status)
+			}
+			return err
+		})
 	}
 }

@@ -4,7 +4,10 @@
 package backup
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"net/url"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -12,8 +15,10 @@ import (
 // Archives that engines make by themselves lie beside each other, those of several clusters too, and have names that
 // say what they are of and when they were begun:
 //
-//	orders-6f2d1c9e-20261222T134830Z.snap
-//	cluster  its ID  UTC
+//	orders-6f2d1c9e-91b04c7a-r5e8d2f10-20261222T134830Z.snap
+//	cluster  its ID  bootstrap recovery UTC
+//
+// The bootstrap is omitted if a version without lineages created the cluster, and the recovery if there was none.
 const (
 	// Suffix is what their names end with.
 	Suffix     = ".snap"
@@ -24,6 +29,28 @@ const (
 func NamePrefix(cluster, clusterID string) string {
 	id, _, _ := strings.Cut(clusterID, "-")
 	return url.PathEscape(cluster) + "-" + url.PathEscape(id) + "-"
+}
+
+// LineagePrefix extends a NamePrefix by the cluster's bootstrap and its latest recovery, either of which may be empty.
+// Retention applies within one such prefix, so that a cluster that has lost data keeps the backups from before the loss.
+func LineagePrefix(prefix, bootstrap, recovery string) string {
+	if bootstrap != "" {
+		prefix += fmt.Sprintf("%.4x-", sha256.Sum256([]byte(bootstrap)))
+	}
+	if recovery != "" {
+		prefix += fmt.Sprintf("r%.4x-", sha256.Sum256([]byte(recovery)))
+	}
+	return prefix
+}
+
+var lineageInName = regexp.MustCompile(`^([0-9a-f]{8}-)?(r[0-9a-f]{8}-)?`)
+
+// BegunInAnyLineage is Begun for all lineages of a NamePrefix.
+func BegunInAnyLineage(prefix, name string) (begun time.Time, ok bool) {
+	if rest, ok := strings.CutPrefix(name, prefix); ok && prefix != "" {
+		prefix += lineageInName.FindString(rest)
+	}
+	return Begun(prefix, name)
 }
 
 // Name is the name of an archive that is begun at a time.

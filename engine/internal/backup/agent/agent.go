@@ -37,8 +37,8 @@ type Config struct {
 	Options options.Backup // valid, with its defaults
 	// Open opens the destination. It is asked anew each time, so that credentials can be replaced.
 	Open func(ctx context.Context) (destination.Store, error)
-	// Prefix is what the names of the cluster's archives begin with.
-	Prefix string
+	// Prefix returns the prefix of the archives that the agent creates, counts and removes. It may change.
+	Prefix func() string
 	// Leads tells whether this node leads; changed is closed when that may be different.
 	Leads func() (leads bool, changed <-chan struct{})
 	// Save writes an archive of the cluster.
@@ -62,8 +62,9 @@ var (
 
 // Agent backs a cluster up while Run runs.
 type Agent struct {
-	cfg  Config
-	made Kept // the newest of this agent's own; Run's
+	cfg    Config
+	made   Kept   // the newest of this agent's own; Run's
+	prefix string // of the current turn; Run's
 
 	mu struct {
 		sync.Mutex
@@ -133,6 +134,9 @@ func (a *Agent) failed(err error) {
 
 // turn looks at the destination and, on the leader, does what is due. It returns how long nothing is to do.
 func (a *Agent) turn(ctx context.Context, leads bool, changed <-chan struct{}) (time.Duration, error) {
+	if prefix := a.cfg.Prefix(); prefix != a.prefix {
+		a.prefix, a.made = prefix, Kept{}
+	}
 	store, err := a.cfg.Open(ctx)
 	if err != nil {
 		return 0, err
@@ -147,6 +151,9 @@ func (a *Agent) turn(ctx context.Context, leads bool, changed <-chan struct{}) (
 		made, err := a.backUp(ctx, store, changed)
 		if err != nil {
 			return 0, err
+		}
+		if a.cfg.Prefix() != a.prefix { // the new archive may lack data that the older ones have
+			return 0, nil
 		}
 		a.made = made
 		if err := a.tidy(ctx, store, made); err != nil {

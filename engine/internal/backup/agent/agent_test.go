@@ -115,7 +115,7 @@ func newCluster(t *testing.T, o options.Backup) *cluster {
 	ctx, cancel := context.WithCancel(t.Context())
 	for i := range c.agents {
 		c.agents[i] = New(Config{
-			Options: o.WithDefaults(), Open: func(context.Context) (destination.Store, error) { return c.shelf, nil }, Prefix: "c-1-", Logger: hclog.NewNullLogger(),
+			Options: o.WithDefaults(), Open: func(context.Context) (destination.Store, error) { return c.shelf, nil }, Prefix: func() string { return "c-1-" }, Logger: hclog.NewNullLogger(),
 			Leads: func() (bool, <-chan struct{}) {
 				c.mu.Lock()
 				defer c.mu.Unlock()

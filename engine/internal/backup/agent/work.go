@@ -22,7 +22,7 @@ func (a *Agent) look(ctx context.Context, store destination.Store) ([]Kept, erro
 	if err != nil {
 		return nil, w.why(err)
 	}
-	all := archives(files, a.cfg.Prefix)
+	all := archives(files, a.prefix)
 	a.change(func(s *Status) {
 		s.Count, s.Last = len(all), nil
 		if last, ok := newest(all, time.Now()); ok {
@@ -50,7 +50,7 @@ func (a *Agent) backUp(ctx context.Context, store destination.Store, changed <-c
 		}
 	}()
 	begun := time.Now()
-	made := Kept{Name: backup.Name(a.cfg.Prefix, begun), Begun: begun}
+	made := Kept{Name: backup.Name(a.prefix, begun), Begun: begun}
 	a.change(func(s *Status) { s.Running = begun })
 	defer a.change(func(s *Status) { s.Running = time.Time{} })
 	fill := func(to io.Writer) error {
