@@ -163,17 +163,22 @@ unit: ## unit, story, model and real-cluster tests
 	cd engine/internal/backup/destination/buckets && $(GO) vet ./... && $(GO) test -timeout 5m ./...
 
 .PHONY: compat
-RELEASED := test/released/38dbf5e
+# Oldest first.
+RELEASES := 38dbf5e 73de1d1
 compat: build terraform ## what was released is still there, and what it wrote is read (test/released/README.md)
-	@cd tools/compat && $(GO) test ./... && $(GO) run . -dir ../.. ../../$(RELEASED)/api.txt
-	HOLDFAST_TEST_COMPAT=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test -count=1 ./test/released
+	@cd tools/compat && $(GO) test ./... && for r in $(RELEASES); do $(GO) run . -dir ../.. ../../test/released/$$r/api.txt; done
+	@$(GO) test -c -o $(BIN)/released.test ./test/released
+	cd test/released && printf '%s\n' $(RELEASES) | HOLDFAST_TEST_COMPAT=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) xargs -P0 -n1 $(BIN)/released.test -test.timeout 10m -release
 
 .PHONY: testupgrade
-testupgrade: build ## a cluster of the released program is upgraded under writes; needs a clone that has the release
-	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
-	git archive $(notdir $(RELEASED)) | tar -x -C "$$dir" && \
-	(cd "$$dir" && CGO_ENABLED=0 $(GO) build -trimpath -o released ./hostagent) && \
-	HOLDFAST_TEST_COMPAT=1 HOLDFAST_RELEASED_BINARY="$$dir/released" HOLDFAST_BINARY=$(BIN)/holdfast $(GO) test -count=1 -v -run '^TestUpgrade$$' ./test/released
+testupgrade: build $(addprefix $(BIN)/released/,$(RELEASES)) ## a cluster of each release is upgraded under writes; needs a clone that has the releases
+	for r in $(RELEASES); do \
+	  HOLDFAST_TEST_COMPAT=1 HOLDFAST_RELEASED_BINARY=$(BIN)/released/$$r $(GO) test -count=1 -v -run '^TestUpgrade$$' ./test/released -release $$r; done
+
+# The holdfast binary of a commit.
+$(BIN)/released/%:
+	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && git archive $* | tar -x -C "$$dir" && cd "$$dir" && \
+	CGO_ENABLED=0 $(GO) build -trimpath -o $@ $$([ -d cmd/holdfast ] && echo ./cmd/holdfast || echo ./hostagent)
 
 .PHONY: testkilled
 testkilled: build ## applies that change a cluster under writes are killed at each of their steps
@@ -199,8 +204,11 @@ uplot: ## put the pinned uPlot into the console again (npm)
 
 .PHONY: fault
 FAULT_TIME ?= $(if $(FAULT_SEED),,10m)
+# Real processes start on the latest release, if this clone has its commit.
+FAULT_RELEASE := $(if $(FAULT_TIME),$(shell git cat-file -e $(lastword $(RELEASES)) 2>/dev/null && echo $(BIN)/released/$(lastword $(RELEASES))))
+fault: export HOLDFAST_RELEASED_BINARY = $(FAULT_RELEASE)
 # Two runs with one seed have the same faults and the same clients, and goroutines that differ: so it is repeated five times.
-fault: deps ## clusters under stalls, errors, full disks, cuts, kills and power cuts, for FAULT_TIME=10m; FAULT_SEED=N repeats a history
+fault: deps $(FAULT_RELEASE) ## clusters under stalls, errors, full disks, cuts, kills and power cuts, for FAULT_TIME=10m; FAULT_SEED=N repeats a history
 ifeq ($(FAULT_TIME),)
 	HOLDFAST_FAULT_SEED=$(FAULT_SEED) HOLDFAST_FAULT_COUNT=1 HOLDFAST_FAULT_TRACE=1 $(GO) test -count=5 -failfast -timeout 0 -v -run '^TestHistories$$' ./test/fault
 else

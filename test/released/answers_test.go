@@ -106,6 +106,13 @@ var agentRequests = []request{
 	{"POST", "/v1/engine/stop", ""},
 }
 
+// laterAgentRequests are the routes that were added after the first release.
+var laterAgentRequests = []request{
+	{"GET", "/v1/engine/token", ""},
+	{"POST", "/v1/apply", `{"id": "1", "by": "test", "host": "example", "pid": 1}`},
+	{"POST", "/v1/engine/convert", ""},
+}
+
 // TestAgentAnswers does the same with an agent, from its first spec to the end of its engine.
 func TestAgentAnswers(t *testing.T) {
 	t.Parallel()
@@ -132,6 +139,9 @@ func TestAgentAnswers(t *testing.T) {
 	ports := freeport.GetN(t, 2)
 	replace := strings.NewReplacer("SERVER_PORT", fmt.Sprint(ports[0]), "HTTP_PORT", fmt.Sprint(ports[1]), "DIRECTORY", p.dir)
 	requests := slices.Clone(agentRequests)
+	if *release != firstRelease {
+		requests = append(requests, laterAgentRequests...)
+	}
 	for i := range requests {
 		requests[i].body = replace.Replace(requests[i].body)
 	}
@@ -162,7 +172,7 @@ func sameAnswers(t *testing.T, file, comment string, client *http.Client, base s
 
 // byChance reports whether an answer has a field or not as the machine and the moment will have it.
 func byChance(r request, line string) bool {
-	return strings.Contains(line, " .engine.last_exit ") || r.path == "/v1/devices" && strings.Contains(line, "[]")
+	return strings.Contains(line, " .engine.last_exit ") || strings.Contains(line, " .CPU") || r.path == "/v1/devices" && strings.Contains(line, "[]")
 }
 
 // answer has the status, each header and each field of an answer as a line.

@@ -92,6 +92,7 @@ func writeCluster(t *testing.T) {
 	endRecorded(t, node, "agent")
 	endRecorded(t, node, "engine")
 	for _, disk := range []string{"data1", "side"} {
+		image := filepath.Join(dir, "disks", "a-"+disk+".img")
 		disk = filepath.Join(node, disk)
 		if out, err := exec.CommandContext(t.Context(), "fstrim", disk).CombinedOutput(); err != nil { // of what was deleted
 			t.Fatalf("%v: %s", err, out)
@@ -99,11 +100,14 @@ func writeCluster(t *testing.T) {
 		if err := syscall.Unmount(disk, 0); err != nil {
 			t.Fatal(err)
 		}
+		if out, err := exec.CommandContext(t.Context(), "tune2fs", "-M", "/", image).CombinedOutput(); err != nil { // forget the mount point
+			t.Fatalf("%v: %s", err, out)
+		}
 	}
 	kept := []string{
 		"main.tf", "terraform.tfstate", "cluster/cluster.json", "cluster/disks/a-data1.img", "cluster/disks/a-side.img",
 		"cluster/nodes/a/spec.json", "cluster/nodes/a/stores.json", "cluster/nodes/a/engine.json", "cluster/nodes/a/rates.json",
-		"cluster/nodes/a/agent-process.json", "cluster/nodes/a/engine-process.json",
+		"cluster/nodes/a/agent-process.json", "cluster/nodes/a/engine-process.json", "cluster/nodes/a/acl-token",
 	}
 	pack(t, clusterArchive, map[string]string{".": tf.Path}, func(name string) bool { return slices.Contains(kept, name) })
 	tf.Apply(t) // a key is deleted by an engine that runs

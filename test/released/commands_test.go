@@ -25,6 +25,7 @@ type program struct {
 	path string
 	dir  string // where it runs: nothing is there
 	addr string // what it takes for the HTTP API: each connection is closed at once
+	env  []string
 }
 
 func newProgram(t *testing.T) program {
@@ -39,7 +40,7 @@ func newProgram(t *testing.T) program {
 			_ = conn.Close()
 		}
 	}()
-	return program{terraform.Built(t), t.TempDir(), l.Addr().String()}
+	return program{path: terraform.Built(t), dir: t.TempDir(), addr: l.Addr().String()}
 }
 
 // run runs a command line to its end. What it writes to standard error comes last.
@@ -50,7 +51,7 @@ func (p program) run(t *testing.T, args ...string) (code int, out string) {
 	cmd := exec.CommandContext(ctx, p.path, args...)
 	var stderr bytes.Buffer
 	cmd.Dir, cmd.Stderr = p.dir, &stderr
-	cmd.Env = []string{"HOME=" + p.dir, "HOLDFAST_HTTP_ADDR=" + p.addr}
+	cmd.Env = append([]string{"HOME=" + p.dir, "HOLDFAST_HTTP_ADDR=" + p.addr}, p.env...)
 	b, err := cmd.Output()
 	if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
 		t.Fatal(err)
@@ -140,7 +141,7 @@ func listFlags(t *testing.T, p program, command []string) (lines []string) {
 // sample is a flag with a value that its command takes.
 func sample(t *testing.T, p program, command, arg string) string {
 	t.Helper()
-	for _, value := range []string{"", "=x", "=1", "=1s", "=1MiB", "=info", "=path=/x", "=a=127.0.0.1:1", "=127.0.0.1:1"} {
+	for _, value := range []string{"", "=x", "=1", "=1s", "=1MiB", "=info", "=path=/x", "=a=127.0.0.1:1", "=127.0.0.1:1", "=user@127.0.0.1:1", "=a=b", "=json", "=key"} {
 		if p.refused(t, command, arg+value) == "" {
 			return arg + value
 		}

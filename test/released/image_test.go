@@ -9,6 +9,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"regexp"
 	"strconv"
 
 	"golang.org/x/sys/unix"
@@ -22,6 +23,9 @@ const (
 	offsetRecord = "HOLDFAST.offset"
 	sizeRecord   = "HOLDFAST.size"
 )
+
+// mountPoint matches the path in obsolete copies of the superblock, which remain in the journal of an unmounted disk.
+var mountPoint = regexp.MustCompile(regexp.QuoteMeta(os.TempDir()) + `/TestCluster[\w/]+\x00`)
 
 func packImage(w *tar.Writer, path, name string) error {
 	f, err := os.Open(path)
@@ -49,6 +53,9 @@ func packImage(w *tar.Writer, path, name string) error {
 		}
 		if bytes.Equal(b[:n], zeros[:n]) {
 			continue
+		}
+		for _, stale := range mountPoint.FindAll(b[:n], -1) {
+			clear(stale)
 		}
 		err = w.WriteHeader(&tar.Header{Name: name, Typeflag: tar.TypeReg, Mode: 0o600, Size: int64(n), PAXRecords: map[string]string{
 			offsetRecord: strconv.FormatInt(at, 10), sizeRecord: strconv.FormatInt(info.Size(), 10),

@@ -17,7 +17,10 @@ import (
 // update is for write.sh, with HOLDFAST_BINARY naming the program of that commit.
 var update = flag.Bool("update", false, "write the files of -release with the program that HOLDFAST_BINARY names")
 
-var release = flag.String("release", "38dbf5e", "the `commit` to compare with")
+// firstRelease has no sessions, catalog, ACLs or client nodes.
+const firstRelease = "38dbf5e"
+
+var release = flag.String("release", firstRelease, "the `commit` to compare with")
 
 // TestMain leaves the tests to make compat, which builds what they run: make unit would run them twice.
 func TestMain(m *testing.M) {
@@ -26,7 +29,11 @@ func TestMain(m *testing.M) {
 		fmt.Println("make compat runs these tests")
 		return
 	}
-	os.Exit(m.Run())
+	code := m.Run()
+	if code != 0 {
+		fmt.Println("FAIL: compared with release", *release)
+	}
+	os.Exit(code)
 }
 
 // recorded are the lines of a release's file without its comment. With -update they are what

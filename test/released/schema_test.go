@@ -197,12 +197,14 @@ func TestExamples(t *testing.T) {
 		if !strings.Contains(string(text), "required_providers") {
 			tf.File(t, filepath.Join(name, "provider.tf"), provider)
 		}
-		if strings.Contains(string(text), "holdfast_cluster.orders.") && !strings.Contains(string(text), `"holdfast_cluster" "orders"`) {
-			cluster, err := os.ReadFile(filepath.Join(filepath.Dir(path), "resources-holdfast_cluster-resource.tf"))
-			if err != nil {
-				t.Fatal(err)
+		for kind, label := range map[string]string{"holdfast_cluster": "orders", "holdfast_acl_policy": "app"} {
+			if strings.Contains(string(text), kind+"."+label+".") && !strings.Contains(string(text), fmt.Sprintf("%q %q", kind, label)) {
+				referenced, err := os.ReadFile(filepath.Join(filepath.Dir(path), "resources-"+kind+"-resource.tf"))
+				if err != nil {
+					t.Fatal(err)
+				}
+				tf.File(t, filepath.Join(name, kind+".tf"), string(referenced))
 			}
-			tf.File(t, filepath.Join(name, "cluster.tf"), string(cluster))
 		}
 		module := fmt.Sprintf("\nmodule %q {\n  source = \"./%s\"\n", name, name)
 		for _, v := range variable.FindAllStringSubmatch(string(text), -1) {

@@ -127,9 +127,17 @@ func (s *server) knowsServers(t *testing.T) {
 // again. Until the level is raised every server reads what the others write, and can go back.
 func TestUpgrade(t *testing.T) {
 	before, now := os.Getenv("HOLDFAST_RELEASED_BINARY"), os.Getenv("HOLDFAST_BINARY")
-	if before == "" {
+	switch {
+	case before == "":
 		t.Skip("make testupgrade builds the released program, and runs this")
+	case *release == firstRelease:
+		upgradeFirstRelease(t, before, now)
+	default:
+		upgradeDeployment(t, before, now)
 	}
+}
+
+func upgradeFirstRelease(t *testing.T, before, now string) {
 	dir := t.TempDir()
 	ports := freeport.GetN(t, 6)
 	var join, addresses []string
@@ -167,6 +175,14 @@ func TestUpgrade(t *testing.T) {
 			case !errors.Is(err, api.ErrOutcomeUnknown): // the released program cuts its clients off when it stops
 				t.Errorf("%s: %v", key, err)
 			}
+			if i%10 == 0 {
+				key := fmt.Sprint("deleted/", i)
+				for _, err := range []error{all.Put(t.Context(), key, nil, api.Write{}), all.Delete(t.Context(), key, api.Write{})} {
+					if err != nil && !errors.Is(err, api.ErrOutcomeUnknown) {
+						t.Errorf("%s: %v", key, err)
+					}
+				}
+			}
 			select {
 			case <-stop:
 				return
@@ -184,11 +200,14 @@ func TestUpgrade(t *testing.T) {
 	}
 	servers[1].change(t, before) // the way back
 	servers[1].change(t, now)
+	waitEqualHashes(t, servers)
 	level, err := all.Level(t.Context(), "")
 	if err != nil || level.Level != 1 || level.Known < 2 {
 		t.Errorf("before it is raised: %+v, %v", level, err)
 	}
 	cluster.Eventually(t, "the level rises", func() error { return all.RaiseLevel(t.Context(), "") })
+	interval := "1s"
+	cluster.Eventually(t, "a shorter hash interval", func() error { return all.SetSettings(t.Context(), map[string]*string{hashInterval: &interval}) })
 	for _, s := range servers { // and a restart reads what is new
 		s.change(t, now)
 	}
@@ -218,4 +237,5 @@ func TestUpgrade(t *testing.T) {
 	})
 	_ = servers[2].end() // it has ended by itself
 	servers[2].change(t, now)
+	waitEqualHashes(t, servers)
 }

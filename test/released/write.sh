@@ -28,6 +28,7 @@ CGO_ENABLED=0 go build -trimpath -o bin/holdfast "$main"
 CGO_ENABLED=0 go build -trimpath -o bin/terraform-provider-holdfast .
 mkdir -p test/released
 cp "$top"/test/released/*.go test/released/
+rm test/released/upgrade*_test.go # they record nothing, and use API that the release lacks
 cp -r "$out" test/released/
 HOLDFAST_TEST_COMPAT=1 HOLDFAST_BINARY=$work/source/bin/holdfast go test -count=1 ./test/released -update -release "$commit"
 cp -r "test/released/$commit" "$top/test/released/"
