@@ -20,9 +20,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/fault/internal/workload"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
 )
 
@@ -83,52 +84,17 @@ func thaw(point string) {
 	}
 }
 
-// kinds are those of processes.
-func (es *engines) kinds() []kind {
-	one := func(begin func(*engine) func()) func(*rand.Rand, string, string) func() func() {
-		return func(_ *rand.Rand, a, _ string) func() func() {
-			return func() func() { return begin(es.named(a)) }
-		}
-	}
-	ks := []kind{
-		{"process killed", 5, one(func(e *engine) func() { return es.down(syscall.SIGKILL, e) })},
-		{"all processes killed", 1, one(func(*engine) func() { return es.down(syscall.SIGKILL, es.all...) })},
-		{"stopped in order", 3, one(func(e *engine) func() { return es.down(syscall.SIGTERM, e) })},
-		{"process paused", 6, one((*engine).pause)},
-	}
-	if es.thawer == nil {
-		return ks
-	}
-	return append(ks,
-		kind{"data disk hangs", 6, one(func(e *engine) func() { return e.hang(e.data) })},
-		kind{"side disk hangs", 2, one(func(e *engine) func() { return e.hang(e.side) })},
-		kind{"both disks hang", 3, one(func(e *engine) func() { return e.hang(e.data, e.side) })},
-		kind{"data disk is full", 3, one(func(e *engine) func() { return e.fill(e.data) })},
-		kind{"side disk is full", 1, one(func(e *engine) func() { return e.fill(e.side) })},
-	)
-}
-
-func (es *engines) down(s syscall.Signal, all ...*engine) (end func()) {
-	for _, e := range all {
-		e.want(1)
-		e.signal(s)
-	}
-	return func() {
-		for _, e := range all {
-			e.want(-1)
-		}
-	}
-}
-
 const (
-	// realTime is how long faults happen to processes before somebody looks what became of the data.
+	// realTime is how long the faults of one history last.
 	realTime = 90 * time.Second
-	// realThinkTime is a client's.
-	realThinkTime = 20 * time.Millisecond
+	// realThinkTime is the mean pause of the busiest clients.
+	realThinkTime = 100 * time.Millisecond
+	// historiesPerCluster run one after the other on the same data.
+	historiesPerCluster = 4
 )
 
-// TestProcesses runs a cluster of real processes for as long as HOLDFAST_FAULT_TIME says: one history after the other,
-// on the same data.
+// TestProcesses runs clusters of real processes for HOLDFAST_FAULT_TIME. If HOLDFAST_RELEASED_BINARY is set, every
+// other cluster starts on that binary and is upgraded during its first history.
 func TestProcesses(t *testing.T) {
 	long := duration(t)
 	t.Parallel()
@@ -136,68 +102,126 @@ func TestProcesses(t *testing.T) {
 	if err := places.Sweep(); err != nil {
 		t.Log(err) // no reason not to go on
 	}
-	place, err := places.Make()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := place.Remove(); err != nil {
-			t.Error(err)
-		}
-	})
-	es, err := newEngines(newJournal(), place.Path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	for _, e := range es.all {
-		go e.keep(ctx)
+	binaries := []string{os.Getenv("HOLDFAST_RELEASED_BINARY"), ""}
+	if binaries[0] == "" {
+		t.Log("HOLDFAST_RELEASED_BINARY is not set: no mixed versions")
 	}
 	var sum Summary
-	for end := time.Now().Add(long); time.Now().Before(end) && !t.Failed(); seed++ {
-		h := es.live(t, seed)
-		sum.take(es.journal, h)
-		if found := es.found(); found != "" {
-			t.Errorf("seed %d: %s", seed, found)
-		}
-		t.Logf("%v left: %d histories of processes, %d writes", time.Until(end).Round(time.Second), sum.Histories, sum.Writes)
-	}
-	cancel()
-	for _, e := range es.all {
-		<-e.ended
-	}
-	if err := es.close(); err != nil {
-		t.Error(err)
+	for i, end := 0, time.Now().Add(long); time.Now().Before(end); i, seed = i+1, seed+historiesPerCluster {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			es := startEngines(t, seed, binaries[i%2])
+			for n := range uint64(historiesPerCluster) {
+				es.live(seed + n)
+				sum.take(es.journal)
+				es.report(t, seed+n)
+				t.Logf("%v left: %d histories of processes", max(0, time.Until(end).Round(time.Second)), sum.Histories)
+				if time.Now().After(end) {
+					return
+				}
+			}
+		})
 	}
 	t.Log(&sum)
 }
 
-// live is one history.
-func (es *engines) live(t *testing.T, seed uint64) *history {
-	targets, err := es.targets()
+// startEngines starts a cluster that runs until the test finishes.
+func startEngines(t *testing.T, seed uint64, released string) *engines {
+	place, err := places.Make()
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := newHistory()
-	h.prefix = fmt.Sprintf("%d/", seed)
-	quiet := make(chan struct{})
+	es := &engines{journal: newJournal(), dir: place.Path, released: released}
 	var running sync.WaitGroup
-	for i := range clients {
-		c := &client{id: i, rnd: rand.New(rand.NewPCG(seed, uint64(100+i))), targets: targets, history: h, began: es.began}
-		running.Go(func() { c.run(quiet, realThinkTime) })
-	}
-	es.follow(draw(rand.New(rand.NewPCG(seed, 2)), es.kinds(), es.names(), realTime))
-	es.fillers.Wait()
-	es.note("every fault is over")
-	close(quiet)
-	running.Wait()
-	es.judge(h, targets, ofProcesses)
-	es.judgeRegisters(h)
-	es.until("the keys are deleted", ofProcesses.write, ofProcesses.ask, func(ctx context.Context) error {
-		return targets[0].api.DeleteTree(ctx, h.prefix, api.Write{})
+	t.Cleanup(func() {
+		running.Wait()
+		if err := errors.Join(es.close(), place.Remove()); err != nil {
+			t.Error(err)
+		}
 	})
-	for _, to := range targets {
-		to.api.Close()
+	servers := 3
+	if seed%3 == 0 { // only in a larger cluster does a server that leaves give up its vote
+		servers = 5
 	}
-	return h
+	if err := es.prepare(rand.New(rand.NewPCG(seed, 1)), servers); err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range es.all {
+		t.Cleanup(both(e.api.Close, e.anonymous.Close))
+		running.Go(func() { e.keep(t.Context()) })
+	}
+	es.setUp()
+	if released != "" {
+		es.all[0].install("")
+		es.all[0].upgraded.Store(true)
+	}
+	es.report(t, seed)
+	return es
+}
+
+// report fails the test if there are findings, and saves the journal and the nodes' logs.
+func (es *engines) report(t *testing.T, seed uint64) {
+	for _, e := range es.all {
+		e.judgeLog()
+	}
+	found := es.found()
+	if found == "" {
+		return
+	}
+	text := fmt.Appendf(nil, "%s\n\nTimes are in seconds since %s.\n", found, es.began.Format(time.RFC3339Nano))
+	for _, e := range es.all {
+		log, _ := os.ReadFile(e.log) // judgeLog has reported any error
+		text = fmt.Appendf(text, "\n== log of %s\n%s", e.name, log)
+	}
+	file := filepath.Join(os.Getenv("HOLDFAST_FAULT_LOGS"), fmt.Sprintf("fault-processes-%d.log", seed))
+	if err := os.WriteFile(file, text, 0o600); err != nil {
+		t.Error(err)
+	}
+	findings, _, _ := strings.Cut(found, "\n\n")
+	t.Fatalf("seed %d: %s\njournal and logs: %s", seed, findings, file)
+}
+
+// live is one history.
+func (es *engines) live(seed uint64) {
+	rnd, name := rand.New(rand.NewPCG(seed, 2)), fmt.Sprint(seed)
+	if hop := pick[time.Duration](rnd, 0, 1, 10, 30, 60) * time.Millisecond; es.network != nil {
+		es.network.SetDelay(hop)
+		es.note("hops take %v", hop)
+		es.count(fmt.Sprint("histories with hops of ", hop))
+	}
+	es.set(kv.SettingHedge, pick(rnd, "auto", "auto", "0s"))
+	es.awaitWrites(name)
+	load := workload.Start(workload.Config{
+		Seed: seed, Prefix: name + "/", Began: es.began, Duration: realTime, Nodes: es.endpoints, Partitions: processPartitions, Token: managementToken,
+		OldLevel: es.released != "", Think: realThinkTime, Slack: 30 * time.Second, Note: es.note, Fail: es.fail, Count: es.count,
+	})
+	es.load.Store(load)
+	es.injectFaults(rnd)
+	es.awaitWrites(name)
+	load.Stop()
+	es.load.Store(nil)
+	es.awaitPartitions("all servers vote", processConvergeTime, es.sameVoters)
+	load.Verify()
+	es.awaitPartitions("all replicas are equal", processConvergeTime, es.sameReplicas)
+	es.until("a backup is current", processConvergeTime, processRequestTime, func(context.Context) error { return es.verifyBackups(name) })
+	load.Cleanup()
+	load.Close()
+	load.Check()
+}
+
+// injectFaults follows a random plan, and upgrades the cluster meanwhile if it runs the release.
+func (es *engines) injectFaults(rnd *rand.Rand) {
+	ctx, cancel := context.WithTimeout(context.Background(), realTime)
+	defer cancel()
+	if es.released != "" {
+		es.background.Go(func() { es.upgrade(ctx) })
+	}
+	var p plan
+	for len(p) < 8 { // real time is too scarce for nearly empty plans
+		p = draw(rnd, es.kinds(ctx), es.names(), realTime)
+	}
+	es.follow(p)
+	<-ctx.Done()
+	es.background.Wait()
+	es.released = ""
+	es.note("every fault is over")
 }

@@ -104,7 +104,7 @@ func runHistory(t *testing.T, seed uint64, sh shape, length time.Duration, sum *
 		}
 		at.Store(w)
 		w.live(seed, length)
-		sum.take(w.journal, newHistory())
+		sum.take(w.journal)
 	})
 	w := at.Load()
 	if load := w.load.Load(); load != nil {
@@ -131,7 +131,6 @@ const (
 	// long is how long faults happen in one history.
 	long = 5 * time.Minute
 	// Of clients, each with one request at a time.
-	clients   = 6
 	thinkTime = 400 * time.Millisecond
 )
 

@@ -4,7 +4,7 @@
 package fault
 
 import (
-	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -59,6 +59,23 @@ func (j *journal) count(what string) {
 	j.counts[what]++
 }
 
+// until asks until the answer is no error.
+func (j *journal) until(what string, bound, ask time.Duration, check func(context.Context) error) {
+	for began := time.Now(); ; time.Sleep(250 * time.Millisecond) {
+		ctx, cancel := context.WithTimeout(context.Background(), ask)
+		err := check(ctx)
+		cancel()
+		if err == nil {
+			j.note("%s: after %v", what, time.Since(began))
+			return
+		}
+		if time.Since(began) > bound {
+			j.fail("%s: not after %v: %v", what, bound, err)
+			return
+		}
+	}
+}
+
 // found is what must not be, and how it came to it since it was asked last; empty where all is well.
 func (j *journal) found() string {
 	j.mu.Lock()
@@ -73,51 +90,34 @@ func (j *journal) found() string {
 
 // Summary is what histories covered.
 type Summary struct {
-	Histories, Writes, Unknown int
-	Reads                      map[string]int
-	Time                       time.Duration
-	Counts                     map[string]int
+	Histories int
+	Time      time.Duration
+	Counts    map[string]int
 }
 
 // take adds a history, and has the journal begin anew.
-func (s *Summary) take(j *journal, h *history) {
+func (s *Summary) take(j *journal) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	one := Summary{Histories: 1, Writes: h.writes, Unknown: h.unknown, Time: time.Since(j.taken), Counts: j.counts, Reads: map[string]int{}}
+	s.merge(&Summary{Histories: 1, Time: time.Since(j.taken), Counts: j.counts})
 	j.taken, j.counts = time.Now(), map[string]int{}
-	for how, n := range h.reads {
-		one.Reads[cmp.Or(string(how), "default")] = n
-	}
-	s.merge(&one)
 }
 
 func (s *Summary) merge(o *Summary) {
 	s.Histories += o.Histories
-	s.Writes += o.Writes
-	s.Unknown += o.Unknown
 	s.Time += o.Time
-	for _, m := range []struct {
-		to   *map[string]int
-		from map[string]int
-	}{{&s.Reads, o.Reads}, {&s.Counts, o.Counts}} {
-		if *m.to == nil {
-			*m.to = map[string]int{}
-		}
-		for k, n := range m.from {
-			(*m.to)[k] += n
-		}
+	if s.Counts == nil {
+		s.Counts = map[string]int{}
+	}
+	for k, n := range o.Counts {
+		s.Counts[k] += n
 	}
 }
 
 // String is for a person.
 func (s *Summary) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d histories of %v in all: %d writes, %d of an unknown outcome", s.Histories, s.Time.Round(time.Second), s.Writes, s.Unknown)
-	for _, how := range slices.Sorted(maps.Keys(s.Reads)) {
-		fmt.Fprintf(&b, ", %d %s reads", s.Reads[how], how)
-	}
+	fmt.Fprintf(&b, "%d histories of %v in all", s.Histories, s.Time.Round(time.Second))
 	for _, k := range slices.Sorted(maps.Keys(s.Counts)) {
 		fmt.Fprintf(&b, "\n%8d  %s", s.Counts[k], k)
 	}

@@ -5,45 +5,58 @@ package fault
 
 import (
 	"context"
-	"encoding/json"
+	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/stall"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/fault/internal/netns"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/fault/internal/workload"
 )
 
-// engines are a cluster of processes on loopback addresses, each with file systems of its own where the
-// tests are root's.
+// engines are a cluster of processes with TLS, default-deny ACLs, two partitions and a client node. As root, each
+// has its own file systems and network namespace. Otherwise they use directories and loopback addresses.
 type engines struct {
 	*journal
-	all    []*engine
-	thawer *stall.Thawer // nil where there are no file systems to freeze
+	dir      string
+	all      []*engine // the servers, then the client node
+	released string    // the binary that the cluster has yet to be upgraded from, or empty
+	tls      *tls.Config
+	thawer   *stall.Thawer  // nil without root
+	network  *netns.Network // nil without root
 
-	fillers sync.WaitGroup
+	load       atomic.Pointer[workload.Run] // nil between histories
+	background sync.WaitGroup               // of faults
 }
 
-// engine is one server: a process that is kept running, as an agent does.
+// engine is one node: a process that is kept running, as an agent does.
 type engine struct {
 	in         *engines
 	name, host string
-	data, side string // where its disks are
-	config     string // its configuration file
-	log        string // what it says
+	data, side string      // where its disks are
+	config     string      // its configuration file
+	log        string      // what it says
+	namespace  *netns.Host // nil without root
+	upgraded   atomic.Bool // it will not run the release again
+
+	api, anonymous *api.Client
 
 	mu struct {
 		sync.Mutex
+		options engineOptions
 		process *os.Process // nil while there is none
 		killed  bool        // by a fault
 		down    int         // how many faults want it down
@@ -52,7 +65,6 @@ type engine struct {
 		well    time.Time // since when they have none
 		changed chan struct{}
 	}
-	ended chan struct{} // closed when keep has ended
 }
 
 const (
@@ -61,53 +73,41 @@ const (
 	hangTime = 3 * time.Minute
 )
 
-// newEngines prepares a cluster below dir, with addresses that no other program of these tests has.
-func newEngines(j *journal, dir string) (*engines, error) {
-	es := &engines{journal: j}
+// prepare creates the nodes' disks, network and certificates. Call close even if it fails.
+func (es *engines) prepare(rnd *rand.Rand, servers int) (err error) {
 	if os.Getuid() == 0 {
-		t, err := stall.Start(holdfast("drill", "-thawer-of-a-drill"))
-		if err != nil {
-			return nil, err
+		if es.thawer, err = stall.Start(holdfast("drill", "-thawer-of-a-drill")); err != nil {
+			return err
 		}
-		es.thawer = t
+		if es.network, err = netns.New(servers + 1); err != nil {
+			return err
+		}
 	}
-	var servers []config.Server
-	for i, name := range []string{"a", "b", "c"} {
+	for i, name := range append([]string{"a", "b", "c", "d", "e"}[:servers], "web") {
+		base := filepath.Join(es.dir, name)
 		e := &engine{
 			in: es, name: name, host: fmt.Sprintf("127.%d.%d.%d", 100+os.Getpid()/250%100, 1+os.Getpid()%250, i+1),
-			data: filepath.Join(dir, name+"-data"), side: filepath.Join(dir, name+"-side"), config: filepath.Join(dir, name+".json"), log: filepath.Join(dir, name+".log"),
-			ended: make(chan struct{}),
+			data: base + "-data", side: base + "-side", config: base + ".json", log: base + ".log",
 		}
-		e.mu.changed = make(chan struct{})
-		for _, disk := range []string{e.data, e.side} {
-			if err := es.makeDisk(disk); err != nil {
-				return nil, errors.Join(err, es.close())
-			}
+		if es.network != nil {
+			e.namespace, e.host = es.network.Hosts[i], es.network.Hosts[i].Addr.String()
 		}
+		e.mu.changed, e.mu.options = make(chan struct{}), engineOptions{binary: es.released, boltdb: oneIn(rnd, 3), multiplier: 1}
+		e.upgraded.Store(es.released == "")
 		es.all = append(es.all, e)
-		servers = append(servers, config.Server{Name: name, Address: net.JoinHostPort(e.host, "8300")})
 	}
-	for _, e := range es.all {
-		if err := e.configure(servers); err != nil {
-			return nil, errors.Join(err, es.close())
-		}
-	}
-	return es, nil
-}
-
-// configure writes the configuration: segments and snapshots are small, so that there are many.
-func (e *engine) configure(servers []config.Server) error {
-	b, err := json.Marshal(config.File{
-		NodeName: e.name, Cluster: config.Cluster{Name: "fault", ID: clusterID}, BindAddr: e.host, Servers: servers,
-		Stores: []config.Store{{Path: filepath.Join(e.data, "store")}}, WALFailover: "path=" + e.side, LogLevel: "warn",
-		RaftLogStore:          config.RaftLogStore{WAL: config.WAL{SegmentSizeMB: 8}, Verification: config.Verification{Enabled: true, Interval: "10s"}},
-		RaftSnapshotThreshold: 1000, RaftSnapshotInterval: "10s", RaftTrailingLogs: 1000,
-	})
-	if err != nil {
+	if err := errors.Join(os.Mkdir(es.backupDir(), 0o700), es.issueCertificates()); err != nil {
 		return err
 	}
-	return os.WriteFile(e.config, b, 0o600)
+	for _, e := range es.servers() {
+		err = errors.Join(err, es.makeDisk(e.data), es.makeDisk(e.side), e.connect())
+	}
+	return errors.Join(err, es.client().connect())
 }
+
+func (es *engines) servers() []*engine { return es.all[:len(es.all)-1] }
+
+func (es *engines) client() *engine { return es.all[len(es.all)-1] }
 
 func (es *engines) makeDisk(point string) error {
 	if err := os.Mkdir(point, 0o700); err != nil || es.thawer == nil {
@@ -134,6 +134,9 @@ func tool(name string, args ...string) error {
 }
 
 func (es *engines) close() error {
+	if es.network != nil {
+		es.network.Close()
+	}
 	if es.thawer == nil {
 		return nil
 	}
@@ -141,7 +144,7 @@ func (es *engines) close() error {
 }
 
 func (es *engines) names() (names []string) {
-	for _, e := range es.all {
+	for _, e := range es.servers() {
 		names = append(names, e.name)
 	}
 	return names
@@ -156,21 +159,19 @@ func (es *engines) named(name string) *engine {
 	panic("no engine " + name)
 }
 
-func (es *engines) targets() ([]target, error) {
-	var all []target
+// endpoints are the nodes that the workload uses. It avoids those that run the release, which are known to return
+// wrong results after a restart.
+func (es *engines) endpoints() (nodes []workload.Node) {
 	for _, e := range es.all {
-		c, err := api.New(api.Config{Addresses: []string{net.JoinHostPort(e.host, "8500")}})
-		if err != nil {
-			return nil, err
+		if e.upgraded.Load() {
+			nodes = append(nodes, workload.Node{Name: e.name, Client: e == es.client(), API: e.endpoint()})
 		}
-		all = append(all, target{e.name, c})
 	}
-	return all, nil
+	return nodes
 }
 
 // keep keeps the engine running until ctx ends.
 func (e *engine) keep(ctx context.Context) {
-	defer close(e.ended)
 	runtime.LockOSThread() // Pdeathsig watches the thread that starts a process
 	delay := minDelay
 	for e.wanted(ctx) {
@@ -190,7 +191,7 @@ func (e *engine) keep(ctx context.Context) {
 		default:
 			e.in.fail("the engine of %s ended for no fault of its disks: %v: %s", e.name, err, e.last())
 		}
-		if time.Since(began) > longRun {
+		if killed || time.Since(began) > longRun {
 			delay = minDelay
 		}
 		select {
@@ -224,26 +225,72 @@ func (e *engine) run(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = out.Close() }() // the process has its own
-	argv := holdfast("engine", "-config-file", e.config)
-	cmd := exec.Command(argv[0], argv[1:]...)
-	cmd.Stdout, cmd.Stderr, cmd.Dir = out, out, "/"
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	e.mu.Lock()
-	err = cmd.Start()
-	if err == nil {
-		e.mu.process = cmd.Process
-		if e.mu.paused > 0 {
-			err = cmd.Process.Signal(syscall.SIGSTOP)
-		}
+	if load := e.in.load.Load(); load != nil {
+		load.Restarted(e.name)
 	}
-	e.mu.Unlock()
+	cmd, err := e.start(out)
 	if err != nil {
 		return err
 	}
-	e.in.note("%s: started", e.name)
-	stop := context.AfterFunc(ctx, func() { e.signal(syscall.SIGTERM) })
+	stop := context.AfterFunc(ctx, func() { e.signal(syscall.SIGKILL) })
 	defer stop()
 	return cmd.Wait()
+}
+
+func (e *engine) start(log *os.File) (*exec.Cmd, error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	o := e.mu.options
+	if err := e.writeConfig(o); err != nil {
+		return nil, err
+	}
+	argv := holdfast()
+	if o.binary != "" {
+		argv = []string{o.binary}
+	}
+	cmd := exec.Command(argv[0], append(argv[1:], "engine", "-config-file", e.config)...)
+	cmd.Stdout, cmd.Stderr, cmd.Dir = log, log, "/"
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	start := cmd.Start
+	if e.namespace != nil {
+		start = func() error { return e.namespace.Do(cmd.Start) }
+	}
+	if err := start(); err != nil {
+		return nil, err
+	}
+	e.in.note("%s: started with %+v", e.name, o)
+	e.mu.process = cmd.Process
+	if e.mu.paused > 0 {
+		_ = cmd.Process.Signal(syscall.SIGSTOP) // it may have exited
+	}
+	return cmd, nil
+}
+
+// install restarts the node with a binary. It returns once the previous process has exited.
+func (e *engine) install(binary string) {
+	e.reconfigure(func(o *engineOptions) { o.binary = binary })
+	current := func() *os.Process {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		return e.mu.process
+	}
+	previous := current()
+	e.signal(syscall.SIGTERM)
+	if previous != nil && !poll(processConvergeTime, func() bool { return current() != previous }) {
+		e.in.fail("%s does not exit on SIGTERM", e.name)
+	}
+}
+
+var crash = regexp.MustCompile(`(?m)^(panic|fatal error): (.*\n){1,20}`)
+
+// judgeLog reports a crash, which no fault excuses.
+func (e *engine) judgeLog() {
+	b, err := os.ReadFile(e.log)
+	if err != nil {
+		e.in.fail("%v", err)
+	} else if trace := crash.Find(b); trace != nil {
+		e.in.fail("%s crashed: %s", e.name, trace)
+	}
 }
 
 // last is the end of what the engine said.
@@ -262,7 +309,7 @@ func (e *engine) signal(s syscall.Signal) {
 	if e.mu.process == nil {
 		return
 	}
-	if s == syscall.SIGKILL || s == syscall.SIGTERM {
+	if s == syscall.SIGKILL || s == syscall.SIGTERM || s == syscall.SIGINT {
 		e.mu.killed = true
 	}
 	_ = e.mu.process.Signal(s) // it may have ended
@@ -297,9 +344,11 @@ func (e *engine) pause() (end func()) {
 		}
 	}
 	e.suffer(1)
+	resumed := e.in.load.Load().Paused(e.name)
 	change(1, 1, syscall.SIGSTOP)
 	return func() {
 		change(-1, 0, syscall.SIGCONT)
+		resumed()
 		e.suffer(-1)
 	}
 }
@@ -337,7 +386,7 @@ func (e *engine) fill(point string) (end func()) {
 	e.suffer(1)
 	name := filepath.Join(point, "filler")
 	over := make(chan struct{}) // closed by end
-	e.in.fillers.Go(func() {
+	e.in.background.Go(func() {
 		defer e.suffer(-1)
 		if err := fill(name); err != nil {
 			e.in.note("%s: filling %s: %v", e.name, point, err)

@@ -1,0 +1,135 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package fault
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+)
+
+// These limits allow for a busy machine.
+const (
+	// processWriteTime covers the restart delay and elections.
+	processWriteTime = 2 * time.Minute
+	// processConvergeTime also covers installing snapshots and returning logs from their side disks.
+	processConvergeTime = 4 * time.Minute
+	processRequestTime  = 20 * time.Second
+)
+
+// awaitPartitions repeats a check until it passes in every partition.
+func (es *engines) awaitPartitions(what string, limit time.Duration, check func(ctx context.Context, partition string) error) {
+	for _, partition := range processPartitions {
+		es.until(what+" in "+partition, limit, processRequestTime, func(ctx context.Context) error { return check(ctx, partition) })
+	}
+}
+
+// historyKey, followed by the name of a history, is written before that history starts.
+const historyKey = "history/"
+
+func (es *engines) awaitWrites(history string) {
+	es.awaitPartitions("every node accepts a write", processWriteTime, func(ctx context.Context, partition string) error {
+		for _, e := range es.all {
+			if err := e.api.Put(ctx, historyKey+history, nil, api.Write{Partition: partition}); err != nil {
+				return fmt.Errorf("%s: %w", e.name, err)
+			}
+		}
+		return nil
+	})
+}
+
+// sameVoters requires every server to have the same configuration, in which all vote.
+func (es *engines) sameVoters(ctx context.Context, partition string) error {
+	var first []string
+	for _, e := range es.servers() {
+		c, err := e.api.RaftConfiguration(ctx, partition)
+		if err != nil {
+			return err
+		}
+		var voters []string
+		for _, s := range c.Servers {
+			if s.Voter {
+				voters = append(voters, s.ID+" "+s.Address)
+			}
+		}
+		if first == nil {
+			first = voters
+		}
+		if n := len(es.servers()); len(c.Servers) != n || len(voters) != n || !slices.Equal(voters, first) {
+			return fmt.Errorf("%s has the configuration %+v, and the first server has the voters %v", e.name, c.Servers, first)
+		}
+	}
+	return nil
+}
+
+// sameReplicas requires an intact log in the configured backend and the same hash of all tables on every server.
+func (es *engines) sameReplicas(ctx context.Context, partition string) error {
+	var first *api.StateHash
+	for _, e := range es.servers() {
+		status, err := e.api.Stores(ctx)
+		if err != nil {
+			return err
+		}
+		store := status.Stores[slices.Index(processPartitions, partition)]
+		h := store.Partitions[0].StateHash
+		if first == nil {
+			first = h
+		}
+		switch v := store.Verification; {
+		case v != nil && v.LastFailure != nil:
+			es.fail("%s found damage in its log: %+v", e.name, *v.LastFailure)
+			return nil
+		case h.Mismatch() || store.Partitions[0].Quarantined():
+			es.fail("%s reports divergence in %s: %+v", e.name, partition, h)
+			return nil
+		case h == nil || !h.Current || h.Index != first.Index || h.Hash != first.Hash:
+			return fmt.Errorf("%s has the state hash %+v, and the first server %+v", e.name, h, first)
+		case store.EffectiveBackend != store.ConfiguredBackend:
+			// A conversion that fails, as on a full disk, is retried at the next start.
+			es.count("log conversions retried")
+			e.install("")
+			return fmt.Errorf("%s has not converted its log to %s", e.name, store.ConfiguredBackend)
+		}
+	}
+	return nil
+}
+
+// verifyBackups requires every retained backup to be intact, and one to have this history's key in all partitions.
+func (es *engines) verifyBackups(history string) error {
+	files, err := filepath.Glob(filepath.Join(es.backupDir(), "*.snap"))
+	if err != nil {
+		return err
+	}
+	current := false
+	for _, file := range files {
+		b, err := os.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		found := 0
+		count := func(key string, _ int) {
+			if key == historyKey+history {
+				found++
+			}
+		}
+		if _, err := node.ReadArchive(bytes.NewReader(b), count); err != nil {
+			es.fail("backup %s: %v", file, err)
+			return nil
+		}
+		current = current || found == len(processPartitions)
+	}
+	if !current {
+		return errors.New("no backup has the key of this history")
+	}
+	es.count("backups verified")
+	return nil
+}

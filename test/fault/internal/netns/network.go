@@ -1,0 +1,132 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package netns connects network namespaces through TUN devices, and delays or drops the IP packets between them.
+// Unlike with a proxy, processes see the kernel's own retransmissions, keepalives and connection timeouts.
+//
+// It needs root. The namespaces have no route to anything else, and disappear with the processes that use them.
+package netns
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Network is a set of hosts. It is safe for concurrent use.
+type Network struct {
+	Hosts []*Host
+
+	links   map[route]*link
+	delay   atomic.Int64
+	closed  chan struct{} // closed by Close
+	running sync.WaitGroup
+}
+
+type route struct{ from, to netip.Addr }
+
+// link carries packets in one direction.
+type link struct {
+	queue chan packet // from forward to deliver; packets are dropped when it is full
+
+	mu     sync.Mutex
+	losses []float64 // one probability per active fault
+}
+
+type packet struct {
+	due  time.Time
+	data []byte
+}
+
+// New creates a network of hosts with addresses in 192.0.2.0/24.
+func New(hosts int) (*Network, error) {
+	n := &Network{links: map[route]*link{}, closed: make(chan struct{})}
+	for i := range hosts {
+		h, err := newHost(netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)}))
+		if err != nil {
+			n.Close()
+			return nil, err
+		}
+		n.Hosts = append(n.Hosts, h)
+	}
+	for _, from := range n.Hosts {
+		for _, to := range n.Hosts {
+			l := &link{queue: make(chan packet, 1024)}
+			n.links[route{from.Addr, to.Addr}] = l
+			n.running.Go(func() { n.deliver(l, to) })
+		}
+	}
+	for _, h := range n.Hosts {
+		n.running.Go(func() { n.forward(h) })
+	}
+	return n, nil
+}
+
+// Close stops forwarding and releases the namespaces.
+func (n *Network) Close() {
+	close(n.closed)
+	for _, h := range n.Hosts {
+		h.close()
+	}
+	n.running.Wait()
+}
+
+// SetDelay sets the one-way delay between any two hosts.
+func (n *Network) SetDelay(d time.Duration) { n.delay.Store(int64(d)) }
+
+// Drop drops packets in one direction with a probability until restore is called. A probability of 1 cuts the link.
+func (n *Network) Drop(from, to *Host, probability float64) (restore func()) {
+	l := n.links[route{from.Addr, to.Addr}]
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.losses = append(l.losses, probability)
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		i := slices.Index(l.losses, probability)
+		l.losses = slices.Delete(l.losses, i, i+1)
+	}
+}
+
+func (l *link) drops() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.losses, func(p float64) bool { return rand.Float64() < p })
+}
+
+// forward queues the IPv4 packets that a host sends, until its device is closed.
+func (n *Network) forward(from *Host) {
+	b := make([]byte, mtu)
+	for {
+		size, err := from.tun.Read(b)
+		if err != nil {
+			return
+		}
+		if size < 20 || b[0]>>4 != 4 {
+			continue
+		}
+		destination := netip.AddrFrom4([4]byte(b[16:20]))
+		if l := n.links[route{from.Addr, destination}]; l != nil && !l.drops() {
+			select {
+			case l.queue <- packet{time.Now().Add(time.Duration(n.delay.Load())), bytes.Clone(b[:size])}:
+			default:
+			}
+		}
+	}
+}
+
+func (n *Network) deliver(l *link, to *Host) {
+	for {
+		select {
+		case p := <-l.queue:
+			time.Sleep(time.Until(p.due))
+			_, _ = to.tun.Write(p.data) // a failed write is a lost packet
+		case <-n.closed:
+			return
+		}
+	}
+}

@@ -1,0 +1,47 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package netns
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"testing"
+	"time"
+)
+
+func TestNetwork(t *testing.T) {
+	n, err := New(3)
+	if errors.Is(err, os.ErrPermission) || errors.Is(err, os.ErrNotExist) {
+		t.Skip(err)
+	} else if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	a, b, c := n.Hosts[0], n.Hosts[1], n.Hosts[2]
+	var l net.Listener
+	if err := a.Do(func() (err error) { l, err = net.Listen("tcp", a.Addr.String()+":80"); return err }); err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	expect := func(when string, from *Host, limit time.Duration, connects bool) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		defer cancel()
+		conn, err := from.DialContext(ctx, "tcp", l.Addr().String())
+		if err == nil {
+			_ = conn.Close()
+		}
+		if connects != (err == nil) {
+			t.Errorf("%s: connecting from %s: %v", when, from.Addr, err)
+		}
+	}
+	first, second := n.Drop(a, b, 1), n.Drop(a, b, 1)
+	first()
+	expect("with one of two cuts left", b, 100*time.Millisecond, false)
+	expect("beside the cut", c, time.Minute, true)
+	second()
+	expect("after the cuts", b, time.Minute, true)
+}
