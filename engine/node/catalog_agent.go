@@ -18,6 +18,10 @@ import (
 func (n *Node) openServices() (err error) {
 	n.services, err = checks.Open(checks.Config{
 		Node: n.cfg.Node, Dir: filepath.Join(n.cfg.Stores[0].Path, checks.DirName), Catalog: nodeCatalog{n}, Logger: n.log.Named("services"),
+		Generation: func(context.Context) (uint64, error) {
+			node, _ := n.partitions["default"].machine.Catalog().Node(n.cfg.Node)
+			return node.CreateIndex, nil
+		},
 	})
 	return err
 }

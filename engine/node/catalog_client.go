@@ -33,7 +33,8 @@ func (c *Client) openServices() error {
 	if c.dir != "" {
 		dir = filepath.Join(c.dir, checks.DirName)
 	}
-	c.services, err = checks.Open(checks.Config{Node: c.cfg.Node, Dir: dir, Catalog: &clientCatalog{node: c.cfg.Node, servers: servers}, Logger: c.log.Named("services")})
+	catalog := &clientCatalog{node: c.cfg.Node, servers: servers}
+	c.services, err = checks.Open(checks.Config{Node: c.cfg.Node, Dir: dir, Catalog: catalog, Generation: catalog.generation, Logger: c.log.Named("services")})
 	return err
 }
 
@@ -51,7 +52,16 @@ type clientCatalog struct {
 	servers *api.Client
 	// has is what the servers had of this node when they were last asked, and what they were told since: so that they are told
 	// nothing twice.
-	has atomic.Pointer[kv.StateMachine]
+	has   atomic.Pointer[kv.StateMachine]
+	index uint64 // of generation's last response; no other method uses it
+}
+
+// generation implements checks.Config.Generation with a blocking query.
+func (c *clientCatalog) generation(ctx context.Context) (uint64, error) {
+	all, meta, err := c.servers.NodeChecks(ctx, c.node, api.Read{Consistency: api.Stale, Index: c.index})
+	c.index = meta.Index
+	check, _ := serfHealthOf(all)
+	return check.CreateIndex, err
 }
 
 // Register tells the servers what they do not have.

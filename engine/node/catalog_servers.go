@@ -22,9 +22,9 @@ import (
 type registrar struct {
 	p          *partition
 	datacenter string
-	gossiped   func() []gossip.Member
 
 	missing map[string]time.Time // since when a node of the catalog has no server; for run alone
+	reaper  reaper               // for run alone
 
 	mu    sync.Mutex // held while early changes
 	early *kv.StateMachine
@@ -34,7 +34,7 @@ type registrar struct {
 const registrarTick = time.Second
 
 func newRegistrar(p *partition, datacenter string) *registrar {
-	return &registrar{p: p, datacenter: datacenter, gossiped: p.gossiped, early: kv.New()}
+	return &registrar{p: p, datacenter: datacenter, early: kv.New()}
 }
 
 // run keeps the catalog until stop is closed.
@@ -44,7 +44,7 @@ func (r *registrar) run(stop <-chan struct{}) {
 	for {
 		page := r.p.roster.page.Load()
 		if v := r.p.view.Load(); v.self && v.ready && page.Term == v.term && r.p.mayWrite(kv.OpCatalog) == nil {
-			if cmds := r.due(r.p.machine, page.Servers, r.gossiped(), r.waits(time.Now())); len(cmds) > 0 {
+			if cmds := r.reconcile(time.Now(), page.Servers); len(cmds) > 0 {
 				if err := r.write(cmds); err != nil { // the next look tries again
 					r.p.log.Debug("the catalog does not have all servers yet", "error", err)
 				}
@@ -57,6 +57,48 @@ func (r *registrar) run(stop <-chan struct{}) {
 			return
 		}
 	}
+}
+
+// reconcile returns the commands that bring the catalog up to date with raft and gossip.
+func (r *registrar) reconcile(now time.Time, servers []httpapi.Member) []kv.Command {
+	catalog := r.p.machine.Catalog()
+	servers = confirmedServers(catalog, servers, func(id string) bool {
+		return id == r.p.self.Name || now.Sub(r.p.lease.ackOf(raft.ServerID(id)).sent) <= sessionSilence
+	})
+	pool := r.p.gossip()
+	if pool == nil {
+		return r.due(r.p.machine, servers, nil, r.waits(now))
+	}
+	return append(r.due(r.p.machine, servers, pool.Members(), r.waits(now)), r.reaper.due(now, catalog, servers, pool)...)
+}
+
+// confirmedServers corrects a new leader's assumption that every server is alive: until it hears from one, a server that has left
+// stays out of the catalog, and a failed one stays critical.
+func confirmedServers(catalog kv.Catalog, servers []httpapi.Member, heard func(id string) bool) []httpapi.Member {
+	if len(catalog.Service(httpapi.ServersName)) == 0 {
+		return servers // a new cluster
+	}
+	var confirmed []httpapi.Member
+	for _, s := range servers {
+		if !heard(s.ID) {
+			check, registered := serfHealthOf(catalog.ChecksOf(s.Node))
+			if !registered {
+				continue
+			}
+			s.Alive = s.Alive && check.Status == api.HealthPassing
+		}
+		confirmed = append(confirmed, s)
+	}
+	return confirmed
+}
+
+func serfHealthOf(checks []api.HealthCheck) (api.HealthCheck, bool) {
+	for _, c := range checks {
+		if c.CheckID == httpapi.SerfHealth {
+			return c, true
+		}
+	}
+	return api.HealthCheck{}, false
 }
 
 // due is what the catalog of a state machine lacks of the servers and of the other nodes that gossip, and has of those that
@@ -84,8 +126,12 @@ func (r *registrar) due(m *kv.StateMachine, servers []httpapi.Member, members []
 			continue
 		}
 		switch reg := httpapi.ClientRegistration(&members[i], r.datacenter); members[i].Status {
-		case gossip.Alive, gossip.Failed:
+		case gossip.Alive:
 			add(kv.Register(&reg))
+		case gossip.Failed:
+			if _, ok := m.Catalog().Node(reg.Node); ok { // another leader may have reaped it
+				add(kv.Register(&reg))
+			}
 		case gossip.Left:
 			add(kv.Deregister(&api.CatalogDeregistration{Node: members[i].Name}))
 		}

@@ -85,8 +85,8 @@ type partition struct {
 	// onSettings is told the cluster's settings when they changed; it must not
 	// block. Nil but in the partition that holds them.
 	onSettings func(kv.Settings)
-	// gossiped are the members that the node has heard of.
-	gossiped func() []gossip.Member
+	// gossip returns the node's pool, or nil without one.
+	gossip func() *gossip.Pool
 
 	logState  atomic.Pointer[quorum.State] // of the log, until raft runs
 	waiting   atomic.Pointer[string]       // what a server waits for that has no log yet, or no place
@@ -152,7 +152,7 @@ func (n *Node) openPartition(ctx context.Context, clock *opening, i int) (*parti
 		stats: newStats(telemetry.Process(), name, st.id.StoreID, &n.writes), started: time.Now(), mux: n.mux, onFail: n.fail,
 		machine: kv.New(), window: newWindow(), leaseTime: cfg.Timing.LeaderLeaseTimeout, limits: &n.limits,
 		handOverAfter: cfg.Timing.HandOverAfter,
-		gossiped:      n.gossiped,
+		gossip:        n.Gossip,
 		ending:        make(chan struct{}), stopCh: make(chan struct{}), stopped: make(chan struct{}),
 	}
 	if i == 0 {

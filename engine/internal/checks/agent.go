@@ -56,18 +56,22 @@ type Config struct {
 	Node    string
 	Dir     string // its own, made when there is something to keep; empty for none
 	Catalog Catalog
-	Logger  hclog.Logger
-	Probe   func(context.Context, *Definition) (status, output string) // nil: probe
+	// Generation, if set, returns a number that changes when the node's catalog entry is replaced, as by a restore. One goroutine
+	// polls it, and it may block until there is a change.
+	Generation func(context.Context) (uint64, error)
+	Logger     hclog.Logger
+	Probe      func(context.Context, *Definition) (status, output string) // nil: probe
 }
 
 // Agent has the services and checks of one node. Safe for concurrent use.
 type Agent struct {
-	cfg    Config
-	ctx    context.Context
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-	saving chan struct{} // held while a file is written; depth 1; never closed
-	wake   chan struct{} // whoever changes something → run; depth 1; never closed
+	cfg      Config
+	ctx      context.Context
+	cancel   context.CancelFunc
+	wg       sync.WaitGroup
+	saving   chan struct{} // held while a file is written; depth 1; never closed
+	wake     chan struct{} // whoever changes something → run; depth 1; never closed
+	replaced chan struct{} // watch → run; depth 1; never closed
 
 	mu struct {
 		sync.Mutex
@@ -92,7 +96,7 @@ type check struct {
 
 // Open reads the files and starts the checks in them.
 func Open(cfg Config) (*Agent, error) {
-	a := &Agent{cfg: cfg, saving: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
+	a := &Agent{cfg: cfg, saving: make(chan struct{}, 1), wake: make(chan struct{}, 1), replaced: make(chan struct{}, 1)}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	if a.cfg.Probe == nil {
 		a.cfg.Probe = probe
@@ -103,6 +107,9 @@ func Open(cfg Config) (*Agent, error) {
 		return nil, err
 	}
 	a.wg.Go(a.run)
+	if cfg.Generation != nil {
+		a.wg.Go(a.watch)
+	}
 	return a, nil
 }
 

@@ -15,5 +15,5 @@
 //
 // # Goroutines
 //
-// One that compares, and one per check; Close ends them.
+// One that compares, one that triggers a comparison after a restore, and one per check; Close ends them.
 package checks

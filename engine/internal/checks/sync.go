@@ -16,6 +16,8 @@ import (
 const (
 	// compareEvery is how often the catalog is compared with all that the node has.
 	compareEvery = time.Minute
+	// watchEvery is the pause between two calls of Config.Generation.
+	watchEvery = time.Second
 	// retryAfter is how long it is left alone after an error.
 	retryAfter = 2 * time.Second
 	// patience is how long the catalog may be away before the log tells: a cluster that starts has none at first.
@@ -37,6 +39,8 @@ func (a *Agent) run() {
 		select {
 		case <-a.wake:
 		case <-compare.C:
+			all = true
+		case <-a.replaced:
 			all = true
 		case <-reap.C:
 			a.reap()
@@ -62,6 +66,25 @@ func (a *Agent) run() {
 			compare.Reset(next)
 		}
 		all = err != nil
+	}
+}
+
+// watch triggers a full comparison whenever the node's catalog entry is replaced.
+func (a *Agent) watch() {
+	var last uint64
+	for {
+		if generation, err := a.cfg.Generation(a.ctx); err == nil && generation != last { // run reports an unavailable catalog
+			last = generation
+			select {
+			case a.replaced <- struct{}{}:
+			default:
+			}
+		}
+		select {
+		case <-time.After(watchEvery):
+		case <-a.ctx.Done():
+			return
+		}
 	}
 }
 

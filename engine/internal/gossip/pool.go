@@ -102,6 +102,8 @@ type Pool struct {
 	heard   chan serf.Event        // from serf, which waits for nobody long; never closed
 	dirty   chan struct{}          // the members changed: to remember; depth 1; never closed
 	known   atomic.Pointer[memory] // what the file had at the start; nil until it is read
+	started time.Time
+	reaped  sync.Map // name → when serf forgot the member
 	left    atomic.Bool
 	leaving chan struct{} // closed when Leave has been done
 	stop    chan struct{} // closed by Close
@@ -117,7 +119,7 @@ func Start(cfg Config) *Pool {
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
 	}
-	p := &Pool{cfg: cfg, log: cfg.Logger, heard: make(chan serf.Event, 256), dirty: make(chan struct{}, 1), leaving: make(chan struct{}), stop: make(chan struct{})}
+	p := &Pool{cfg: cfg, log: cfg.Logger, started: time.Now(), heard: make(chan serf.Event, 256), dirty: make(chan struct{}, 1), leaving: make(chan struct{}), stop: make(chan struct{})}
 	p.events.changed = make(chan struct{})
 	p.view.Store(&view{[]Member{{Name: cfg.Node, Address: cfg.Address, Tags: cfg.Tags, Status: Alive}}})
 	p.wg.Go(p.run)
@@ -162,6 +164,7 @@ func (p *Pool) run() {
 				seeds = append(seeds, p.some()...)
 			}
 		}
+		seeds = p.reachable(ctx, append(seeds, sample(p.awaited(), maxAwaited)...))
 		if len(seeds) > 0 && !p.left.Load() {
 			n, err := p.join(seeds)
 			joined = joined || n > 0
@@ -289,9 +292,13 @@ func (p *Pool) listen() {
 		p.look()
 		select {
 		case <-tick.C:
+			p.expireReaped()
 		case e := <-p.heard:
-			if u, ok := e.(serf.UserEvent); ok {
-				p.events.add(&u, &p.cfg)
+			switch e := e.(type) {
+			case serf.UserEvent:
+				p.events.add(&e, &p.cfg)
+			case serf.MemberEvent:
+				p.noteReaped(e)
 			}
 		case <-p.stop:
 			return
@@ -344,7 +351,7 @@ func (p *Pool) remember() {
 		case <-p.stop:
 			return
 		}
-		now := memory{Left: p.left.Load(), Members: worthKeeping(p.Members(), p.cfg.Node)}
+		now := memory{Left: p.left.Load(), Members: append(worthKeeping(p.Members(), p.cfg.Node), p.awaited()...)}
 		if len(now.Members) == 0 && !now.Left || now.equal(saved) { // whoever is alone remembers the others
 			continue
 		}
@@ -407,7 +414,9 @@ func (p *Pool) Leave(ctx context.Context) error {
 	done := make(chan error, 1) // one result, whether somebody waits or not
 	go func() {
 		defer close(p.leaving)
-		done <- s.Leave()
+		err := s.Leave()
+		p.confirmLeave(s)
+		done <- err
 	}()
 	select {
 	case err := <-done:
@@ -417,7 +426,7 @@ func (p *Pool) Leave(ctx context.Context) error {
 	}
 }
 
-// ForceLeave has a member that failed count as one that left, or with prune as one that never was. One that lives says so.
+// ForceLeave has a member that failed count as one that left, or with prune as one that never was. A live one is not affected.
 func (p *Pool) ForceLeave(name string, prune bool) error {
 	s := p.serf.Load()
 	switch {
@@ -425,6 +434,12 @@ func (p *Pool) ForceLeave(name string, prune bool) error {
 		return ErrNotReady
 	case !slices.ContainsFunc(p.Members(), func(m Member) bool { return m.Name == name }):
 		return fmt.Errorf("%w '%s'", ErrUnknown, name)
+	}
+	// A live member cannot be relied on to refute the leave: the broadcast may be lost, and serf erases a pruned member regardless.
+	for _, m := range p.Members() {
+		if m.Name == name && m.Status == Alive && len(p.reachable(context.Background(), []Seed{{m.Name, m.Address}})) > 0 {
+			return nil
+		}
 	}
 	force := s.RemoveFailedNode
 	if prune {

@@ -1,0 +1,129 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package gossip
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// lan connects pools in virtual time. Servers a and b are the seeds.
+type lan struct {
+	t     *testing.T
+	dir   string
+	pools sync.Map    // by address
+	lossy atomic.Bool // packets are lost, streams are not
+}
+
+func onLAN(t *testing.T, test func(*testing.T, *lan)) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &lan{t: t, dir: t.TempDir()}
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // serf does not wait for its goroutines
+		test(t, l)
+	})
+}
+
+func addressOf(name string) string { return fmt.Sprintf("127.0.0.%d:8300", name[0]) }
+
+func (l *lan) start(name, role string) *Pool {
+	p := Start(Config{
+		Node: name, Address: addressOf(name), Tags: map[string]string{"role": role}, Dir: l.dir + "/" + name,
+		Seeds: func(context.Context) []Seed { return []Seed{{"a", addressOf("a")}, {"b", addressOf("b")}} },
+		Dial: func(_ context.Context, _, address string) (net.Conn, error) {
+			to, ok := l.pools.Load(address)
+			if !ok {
+				return nil, errors.New("connection refused")
+			}
+			near, far := net.Pipe()
+			to.(*Pool).Take(far)
+			return &lanConn{Conn: near, lan: l}, nil
+		},
+	})
+	l.pools.Store(addressOf(name), p)
+	l.t.Cleanup(p.Close)
+	synctest.Wait()
+	return p
+}
+
+type lanConn struct {
+	net.Conn
+	lan  *lan
+	kind byte
+}
+
+// Write implements net.Conn.
+func (c *lanConn) Write(b []byte) (int, error) {
+	if c.kind == 0 {
+		c.kind = b[0]
+	} else if c.kind == forPackets && c.lan.lossy.Load() {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
+
+func expectMembers(t *testing.T, p *Pool, after time.Duration, want string) {
+	t.Helper()
+	time.Sleep(after)
+	var got []string
+	for _, m := range p.Members() {
+		got = append(got, m.Name+":"+m.Status.String())
+	}
+	if got := strings.Join(got, " "); got != want {
+		t.Fatalf("got %s, want %s", got, want)
+	}
+}
+
+func TestRestartedServersFindClients(t *testing.T) {
+	onLAN(t, func(t *testing.T, l *lan) {
+		a, b := l.start("a", "consul"), l.start("b", "consul")
+		l.start("x", "node")
+		for range 3 {
+			expectMembers(t, a, 70*time.Second, "a:alive b:alive x:alive")
+			a.Close()
+			b.Close()
+			x, _ := l.pools.LoadAndDelete(addressOf("x")) // the servers find each other first
+			a, b = l.start("a", "consul"), l.start("b", "consul")
+			l.pools.Store(addressOf("x"), x)
+			expectMembers(t, a, 2*time.Second, "a:alive b:alive x:alive")
+		}
+	})
+}
+
+func TestLeaveSurvivesLostBroadcast(t *testing.T) {
+	onLAN(t, func(t *testing.T, l *lan) {
+		a, x := l.start("a", "consul"), l.start("x", "node")
+		expectMembers(t, a, time.Minute, "a:alive x:alive")
+		l.lossy.Store(true)
+		if err := x.Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		x.Close()
+		expectMembers(t, a, 20*time.Second, "a:alive x:left")
+	})
+}
+
+func TestPrune(t *testing.T) {
+	onLAN(t, func(t *testing.T, l *lan) {
+		a, x := l.start("a", "consul"), l.start("x", "node")
+		l.start("y", "node")
+		expectMembers(t, a, time.Minute, "a:alive x:alive y:alive")
+		x.Close()
+		expectMembers(t, a, time.Minute, "a:alive x:failed y:alive")
+		if err := errors.Join(a.ForceLeave("x", true), a.ForceLeave("y", true)); err != nil {
+			t.Fatal(err)
+		}
+		expectMembers(t, a, 10*time.Second, "a:alive y:alive")
+		if !a.Reaped("x") || a.Reaped("y") {
+			t.Errorf("reaped: failed node %v, live node %v", a.Reaped("x"), a.Reaped("y"))
+		}
+	})
+}
