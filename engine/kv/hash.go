@@ -13,14 +13,10 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// byteEqualLevel is the level from which replicas are equal in every snapshot record. Below it,
-// released versions keep different tombstones for the same log, and the results that they keep
-// for retries were never required to be equal.
-const byteEqualLevel = 6
-
 var tableNames = map[tableID]string{
 	tableSessions: "sessions", tableLocks: "locks", tableNodes: "nodes", tableServices: "services", tableChecks: "checks",
 	tableNews: "catalog_indexes", tableACL: "acl", tableQueries: "prepared_queries",
+	tableDelays: "lock_delays", tableLockIndexes: "lock_indexes",
 }
 
 // Checksums returns a checksum for each non-empty table, by name, and the number of bytes covered.
@@ -33,7 +29,9 @@ var tableNames = map[tableID]string{
 func (s *Snapshot) Checksums(ctx context.Context) (sums map[string]uint64, size int64, err error) {
 	h := tableHasher{tables: map[string]*xxhash.Digest{}}
 	v := *s.view
-	if v.Level() < byteEqualLevel {
+	if v.Level() < strictLevel {
+		// Released versions keep different tombstones for the same log. Request results
+		// are omitted too while those versions may write them.
 		v.stone = newGraveyard(0)
 	} else {
 		for _, id := range slices.Sorted(maps.Keys(s.dedup.origins)) {
