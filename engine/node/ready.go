@@ -50,6 +50,9 @@ func (n *Node) serving(ctx context.Context, name string, c httpapi.Consistency) 
 	if err != nil {
 		return nil, err
 	}
+	if acls := n.partitions[PartitionName(0)]; acls.quarantined.Load() != nil {
+		return p, acls.inService() // this node would not learn that ACLs were enabled
+	}
 	if c == httpapi.Stale {
 		return p, p.readable(ctx)
 	}

@@ -90,7 +90,7 @@ func (h *stateHashes) ownProblem(q *divergence.Quarantine) api.Problem {
 		What: fmt.Sprintf("this server stopped serving partition %s because its data differs from the majority", h.p.name),
 		Why:  q.Difference().String(),
 		Next: fmt.Sprintf("Stop the engine and run `holdfast operator reset-server -http-addr OTHER_SERVER %s`, "+
-			"which keeps the old data for inspection", storePath),
+			"or set replace_store in the cluster's configuration. Both keep the old data for inspection", storePath),
 		Failing: true,
 	}
 }
