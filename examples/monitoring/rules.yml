@@ -238,6 +238,17 @@ groups:
 
   - name: holdfast-integrity
     rules:
+      # Every server reports a mismatch, so this fires even if the affected server cannot be scraped.
+      - alert: HoldfastReplicasDiffer
+        expr: max by (cluster, partition) (consistency_mismatched_servers{job="holdfast"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}: the servers have different data in partition {{ $labels.partition }}"
+          description: >-
+            A server that differs from the majority has stopped serving and no longer counts toward the quorum. If no majority agrees, all servers
+            keep serving. Run holdfast status to see the server, the tables and the remedy.
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastreplicasdiffer
+
       # Corruption does not heal: these fire until the engine is restarted, not for a while only.
       - alert: HoldfastLogCorrupt
         expr: raft_logstore_verifier_read_checksum_failures{job="holdfast"} > 0

@@ -263,6 +263,22 @@ tests:
           - {labels: '{alertname="HoldfastBackupFailing",cluster="c"}', value: 1}
           - {labels: '{alertname="HoldfastBackupOld",cluster="c"}', value: 1}
 
+  - name: a replica differs until it is reset
+    interval: 1m
+    input_series:
+      - {series: 'consistency_mismatched_servers{job="holdfast",cluster="c",node="a",partition="default"}', values: '0x5 1x10 0x10'}
+      - {series: 'consistency_mismatched_servers{job="holdfast",cluster="c",node="b",partition="default"}', values: '0x5 1x10 0x10'}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 7m
+        exp_samples: [{labels: '{alertname="HoldfastReplicasDiffer",severity="critical"}', value: 1}]
+      - expr: *firing
+        eval_time: 20m
+        exp_samples: []
+
   - name: what is on the disk is not what was written
     interval: 1m
     input_series: # b's counter appears with its first failure in it

@@ -70,6 +70,7 @@ func unwell(s *api.NodeStores) string {
 	for _, st := range s.Stores {
 		for _, p := range st.Partitions {
 			switch {
+			case p.Quarantined(): // no rollback: the previous binary may ignore the quarantine and serve the data
 			case p.Error != "":
 				return p.Error
 			case p.Waiting != "":

@@ -30,6 +30,7 @@ func TestDoubt(t *testing.T) {
 		{"far behind", with(api.Partition{Name: "default", Leader: "a", CommitIndex: 1000}), supervise.State{}, "it is 1000 entries behind in the partition default", false},
 		{"no member", with(api.Partition{Leader: "a", Waiting: "it joins"}), supervise.State{}, "it joins", false},
 		{"broken", with(api.Partition{Leader: "a", Error: "its log is gone"}), supervise.State{}, "its log is gone", false},
+		{"quarantined", with(api.Partition{Error: "quarantined", StateHash: &api.StateHash{Quarantined: true}}), supervise.State{}, "", false},
 		{"it starts", agentapi.Engine{State: agentapi.EngineStarting}, supervise.State{}, "it does not answer", false},
 		{"it ended", failed, supervise.State{Failures: 1}, "exit status 1", true},
 		{"it was not started", failed, supervise.State{Failures: 1, Err: errors.New("permission denied")}, "permission denied", true},

@@ -32,6 +32,8 @@ votes once it has it.
 
   $ sudo holdfast operator reset-server -http-addr 10.0.0.2:8500 /srv/holdfast/data1/store
 
+It also repairs a server that is quarantined because its data differs from the majority. Stop its engine first.
+
 It is refused while an engine has the store open, and where the others have no leader: then see holdfast operator
 recover. What was put aside is yours to remove when the server votes again.`,
 	make: func(env *Env, flags *flag.FlagSet) func(context.Context, []string) error {

@@ -31,7 +31,7 @@ var statusCommand = command{
 	usage:    "[options]",
 	help: `Asks every node that is named, and those that their raft configurations name beside
 them, which are expected on the same HTTP port. One that does not answer is shown as such. The
-command fails only where none answers.
+command fails if no node responds, or if any node reports that the servers' data differs.
 
 Below the table stand the newest backup, where the cluster is backed up by itself, and what the
 disks of this machine's node were measured to take, where its agent answers, which takes root, and
@@ -64,7 +64,7 @@ the node has a side disk.
 				fmt.Fprintf(env.Stderr, "the agent at %s does not answer: %v\n", *socket, err)
 			}
 			if *asJSON {
-				return printJSON(env.Stdout, clusterStatus{Leaders: leaders(nodes), Nodes: nodes, Backup: lastBackup(nodes), Rates: rates})
+				return cmp.Or(printJSON(env.Stdout, clusterStatus{Leaders: leaders(nodes), Nodes: nodes, Backup: lastBackup(nodes), Rates: rates}), checkReplicas(nodes))
 			}
 			if err := printStatus(env.Stdout, nodes); err != nil {
 				return err
@@ -72,9 +72,21 @@ the node has a side disk.
 			if err := printBackup(env.Stdout, lastBackup(nodes), time.Now()); err != nil {
 				return err
 			}
-			return rates.print(env.Stdout)
+			return cmp.Or(rates.print(env.Stdout), checkReplicas(nodes))
 		}
 	},
+}
+
+// checkReplicas returns an error if any node reports that the servers' data differs.
+func checkReplicas(nodes []nodeStatus) error {
+	for _, n := range nodes {
+		for _, p := range n.Partitions() {
+			if p.StateHash.Mismatch() {
+				return fmt.Errorf("the servers have different data in partition %s: see the problems that node %s reports", p.Name, n.Name)
+			}
+		}
+	}
+	return nil
 }
 
 // clusterStatus is what -json prints.
@@ -282,7 +294,7 @@ func printLeaderless(out io.Writer, nodes []nodeStatus) error {
 	led := leaders(nodes)
 	for _, n := range nodes {
 		for _, p := range n.Partitions() {
-			if p.Waiting != "" { // told below
+			if p.Waiting != "" || p.Quarantined() && len(nodes) == 1 { // told below
 				delete(led, p.Name)
 			}
 		}

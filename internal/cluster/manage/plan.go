@@ -141,6 +141,7 @@ func (c *Cluster) planChanges(ctx context.Context, p *Plan) {
 	p.warn(plan.Notices(s.Is, c.Want, known, specs)...)
 	p.warn(plan.RepairNotice(s.Is, c.Want, s.Nodes)...)
 	p.warn(plan.SlowSides(c.Want, s.Nodes)...)
+	p.warn(plan.Divergence(s.Nodes)...)
 	if failing := plan.Failing(s.Nodes, c.Want.Names()); failing != nil {
 		p.warn(*failing)
 	}

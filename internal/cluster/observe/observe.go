@@ -243,7 +243,7 @@ func (ns Nodes) Keys() int64 {
 func (ns Nodes) Ready() []string {
 	ready := []string{}
 	for _, name := range ns.Names() {
-		if ns[name].EngineRunning() && ns[name].Waiting() == "" {
+		if ns[name].EngineRunning() && ns[name].Waiting() == "" && ns[name].Quarantine() == nil {
 			ready = append(ready, name)
 		}
 	}
@@ -255,6 +255,22 @@ func (ns Nodes) Ready() []string {
 func (n Node) Failure() error {
 	if e := n.Status.Engine; n.Status.Converging == nil && e.State == agentapi.EngineFailed && e.LastExit != "" {
 		return &EngineError{Node: n.Name, LastExit: e.LastExit}
+	}
+	return nil
+}
+
+// Quarantine returns an error if the node has stopped serving a partition because its data has diverged.
+func (n Node) Quarantine() error {
+	if n.Status.Engine.Stores == nil {
+		return nil
+	}
+	for _, s := range n.Status.Engine.Stores.Stores {
+		for _, p := range s.Partitions {
+			if p.Quarantined() {
+				return fmt.Errorf("node %s is quarantined because its data in partition %s differs from the majority: "+
+					"set replace_store = %q for this node and apply", n.Name, p.Name, s.ID)
+			}
+		}
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
@@ -20,6 +21,11 @@ import (
 // HasStore tells whether a node has the store of that ID, as its agent says.
 func HasStore(n observe.Node, id string) bool {
 	return id != "" && slices.ContainsFunc(n.Status.Stores, func(s agentapi.StoreStatus) bool { return s.ID == id })
+}
+
+// PartitionOf returns the partition that a store of the node holds. The node must have the store.
+func PartitionOf(n observe.Node, id string) string {
+	return store.PartitionName(slices.IndexFunc(n.Status.Stores, func(s agentapi.StoreStatus) bool { return s.ID == id }))
 }
 
 // Repairs are the servers, in order, that have the store which their configuration gives up.
@@ -44,7 +50,7 @@ func MayRepair(want spec.Cluster, repairs []string, nodes []Node) *problem.Error
 		return refuse(fmt.Sprintf("without %s the others are no majority, and nobody else may have what was acknowledged", name),
 			"Restore a snapshot into a new cluster, or put back the files from a copy of this disk that was made after the engine had ended.")
 	}
-	if slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == name && n.Running }) {
+	if slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == name && n.Running && n.Quarantine == nil }) {
 		return refuse(fmt.Sprintf("the engine of %s runs: its store can be used", name), "Leave replace_store out.")
 	}
 	if why := MayStop(nodes, name); why != "" {
@@ -71,7 +77,7 @@ func RepairNotice(old, want spec.Cluster, nodes observe.Nodes) []problem.Error {
 		switch n := nodes[name]; {
 		case !n.Reachable(): // an apply starts its agent, and looks again
 		case HasStore(n, id):
-			all = append(all, problem.Error{Field: at, What: "A damaged store will be replaced", Why: fmt.Sprintf(`The engine of %s does not run, and its store %s is given up:
+			all = append(all, problem.Error{Field: at, What: "A damaged store will be replaced", Why: fmt.Sprintf(`The engine of %s does not run or is quarantined, and its store %s is given up:
     1. the others take the server out of the cluster
     2. its store is put aside, beside the new one
     3. the server joins anew, copies the data from the others, and votes once it has been caught up for 10 s`, name, id),

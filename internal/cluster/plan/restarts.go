@@ -41,6 +41,8 @@ type Node struct {
 	// Log is the backend that the engine keeps a log in which belongs in the backend Convert. Both are empty
 	// where its logs are as they should be.
 	Log, Convert string
+	// Quarantine is set if the node's data has diverged, so that it does not count toward a quorum.
+	Quarantine error
 	// Problems are what the engine says of itself.
 	Problems []string
 	// Unverified says that no range of the log was verified yet since the engine started; never so where verification is off.
@@ -74,6 +76,7 @@ func Nodes(d spec.Cluster, nodes observe.Nodes) []Node {
 			continue
 		}
 		node.Starting, node.ReadTime = n.Status.Engine.State == agentapi.EngineStarting, n.Status.ReadTime()
+		node.Quarantine = n.Quarantine()
 		node.log(d.Nodes[name].LogStore, n.Status.Engine.Stores)
 		for _, p := range n.Partitions() {
 			node.Partitions = append(node.Partitions, Partition{
@@ -178,6 +181,9 @@ func MayStop(nodes []Node, name string) string {
 	for _, n := range nodes {
 		if n.Voter && n.Name != name && !n.Running {
 			return fmt.Sprintf("voter %s does not run", n.Name)
+		}
+		if n.Voter && n.Name != name && n.Quarantine != nil {
+			return n.Quarantine.Error()
 		}
 		if len(n.Hung) > 0 && (n.Voter || n.Name == name) { // its engine would be held by it, or a voter may end for it
 			return fmt.Sprintf("a disk of %s hangs: %s", n.Name, strings.Join(n.Hung, ", "))

@@ -81,6 +81,11 @@ func TestWaitEndsWithTheCause(t *testing.T) {
 			b:    &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineStarting, LastExit: "killed"}, Stores: []agentapi.StoreStatus{{ReadSeconds: 9}}},
 			want: "node b: the engine does not stay up: killed", engine: true, most: patience + 9*time.Second,
 		},
+		"a quarantined server": {
+			b: &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineRunning, Stores: &api.NodeStores{Stores: []api.Store{
+				{Partitions: []api.Partition{{Name: "default", StateHash: &api.StateHash{Quarantined: true}}}}}}}},
+			want: "node b is quarantined",
+		},
 		"a node with a problem": {
 			b:    &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineNone}, Problems: []agentapi.Problem{{What: "the store cannot be made", Why: "no space", Next: "Make room."}}},
 			want: "node b: the store cannot be made: no space. Make room.",

@@ -51,7 +51,7 @@ func (w *Apply) leave(ctx context.Context) error {
 			Do: func(ctx context.Context) error {
 				if client {
 					w.forget(ctx, name)
-				} else if err := w.expel(ctx, w.Leaving.From, name); err != nil {
+				} else if err := w.expel(ctx, w.Leaving.From, name, ""); err != nil {
 					return err
 				}
 				left = slices.Delete(left, i, i+1)
@@ -86,8 +86,9 @@ func (w *Apply) forget(ctx context.Context, name string) {
 // expelBound is how long the others may take to agree that a server is out: an election, and more.
 const expelBound = time.Minute
 
-// expel stops a node's engine, where its agent answers, and has the others take its servers out.
-func (w *Apply) expel(ctx context.Context, at platform.Platform, name string) error {
+// expel stops a node's engine, where its agent answers, and has the others take its servers out:
+// of the partition only, or of all partitions if that is empty.
+func (w *Apply) expel(ctx context.Context, at platform.Platform, name, only string) error {
 	if _, err := at.Node(name).Agent().Stop(ctx); err != nil {
 		w.Step("node %s: its engine was not stopped (%v): the others go on without it", name, err)
 	}
@@ -96,7 +97,7 @@ func (w *Apply) expel(ctx context.Context, at platform.Platform, name string) er
 	tick := time.NewTicker(w.every())
 	defer tick.Stop()
 	for {
-		err := w.withoutServer(ctx, at, name)
+		err := w.withoutServer(ctx, at, name, only)
 		if err == nil {
 			return nil
 		}
@@ -110,9 +111,12 @@ func (w *Apply) expel(ctx context.Context, at platform.Platform, name string) er
 
 // withoutServer asks the leader of each partition to remove what it has of a node, and returns nil once no partition has
 // anything.
-func (w *Apply) withoutServer(ctx context.Context, at platform.Platform, name string) error {
+func (w *Apply) withoutServer(ctx context.Context, at platform.Platform, name, only string) error {
 	nodes := observe.Agents(ctx, at, w.Want.Names())
 	partitions := nodes.Partitions()
+	if only != "" {
+		partitions = []string{only}
+	}
 	slices.Reverse(partitions) // default is the last one
 	for _, p := range partitions {
 		leader := nodes.LeaderOf(p)

@@ -104,6 +104,8 @@ func notReady(nodes observe.Nodes) error {
 			return fmt.Errorf("node %s: %w", name, busy(n.Status.Converging))
 		case !n.EngineRunning():
 			return fmt.Errorf("node %s: the engine is %s", name, n.Status.Engine.State)
+		case n.Quarantine() != nil:
+			return n.Quarantine()
 		case n.Waiting() != "":
 			return fmt.Errorf("node %s is no full member of the cluster yet: %s", name, n.Waiting())
 		}
@@ -131,7 +133,7 @@ func trouble(n observe.Node) error {
 	case !n.Reachable():
 		return fmt.Errorf("node %s: %w", n.Name, n.Err)
 	case n.EngineRunning():
-		return nil
+		return n.Quarantine()
 	case n.Status.Engine.LastExit != "" && n.Status.Engine.State != agentapi.EngineHeld:
 		return &observe.EngineError{Node: n.Name, LastExit: n.Status.Engine.LastExit}
 	}

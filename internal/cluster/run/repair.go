@@ -17,7 +17,8 @@ import (
 // its agent makes a blank store. It joins with that when it gets its spec.
 func (w *Apply) repair(ctx context.Context, machines map[string]platform.Machine) error {
 	return step.Run(ctx, func(ctx context.Context) (*step.Step, error) {
-		names := plan.Repairs(w.Want, observe.Agents(ctx, w.Platform, w.Want.Names()))
+		observed := observe.Agents(ctx, w.Platform, w.Want.Names())
+		names := plan.Repairs(w.Want, observed)
 		if len(names) == 0 {
 			return nil, nil
 		}
@@ -35,7 +36,9 @@ func (w *Apply) repair(ctx context.Context, machines map[string]platform.Machine
 				return "", nil
 			},
 			Do: func(ctx context.Context) error {
-				if err := w.expel(ctx, w.Platform, name); err != nil {
+				// The node's other stores stay members: once removed, they could not rejoin.
+				partition := plan.PartitionOf(observed[name], w.Want.Nodes[name].ReplaceStore)
+				if err := w.expel(ctx, w.Platform, name, partition); err != nil {
 					return err
 				}
 				spec, ok := w.Want.NodeSpec(w.ID, name, machines)

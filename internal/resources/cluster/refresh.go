@@ -76,6 +76,7 @@ func look(ctx context.Context, p platform.Platform, id, program string, d spec.C
 		v.silent = append(v.silent, problem.Error{What: "Servers are no full members of the cluster yet", Why: strings.Join(joining, "\n"),
 			Next: "They become that by themselves. Until then the cluster may not be able to do without another server."})
 	}
+	v.silent = append(v.silent, plan.Divergence(nodes)...)
 	if p := plan.Failing(nodes, d.Names()); p != nil {
 		v.silent = append(v.silent, *p)
 	}
