@@ -26,6 +26,7 @@ type allowedError struct {
 var allowedErrors = []allowedError{
 	{http.StatusInternalServerError, "the outcome of the write is unknown", unknown},
 	{http.StatusInternalServerError, "No cluster leader", rejected},
+	{http.StatusServiceUnavailable, "this node is not ready", rejected},
 	{http.StatusServiceUnavailable, "", unknown},
 }
 

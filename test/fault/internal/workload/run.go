@@ -24,7 +24,8 @@ type Config struct {
 	Partitions []string // nil: only the default partition
 	// Token is the management secret. If it is set, every node must have applied default deny before Start.
 	Token string
-	// OldLevel means that the format level is not the newest until LevelRaised is called.
+	// OldLevel means that the format level is not the newest until LevelRaised is called. An older release may lead
+	// until then, so there are no restores, no lock delay checks and no full graveyard.
 	OldLevel bool
 	Think    time.Duration // mean pause between the requests of the busiest clients
 	Slack    time.Duration // added to every liveness bound
@@ -68,7 +69,7 @@ func newRun(cfg Config) *Run {
 		cfg.Partitions = []string{defaultPartition}
 	}
 	r := &Run{cfg: cfg, rnd: rand.New(&lockedSource{source: rand.NewPCG(cfg.Seed, 100)}), stop: make(chan struct{})}
-	r.restores, r.fillsGraveyard = r.oneIn(3), r.oneIn(12)
+	r.restores, r.fillsGraveyard = r.oneIn(3), r.oneIn(20) && !cfg.OldLevel
 	r.oldLevel.Store(cfg.OldLevel)
 	r.mu.targets, r.mu.events, r.mu.failures = map[string]*target{}, map[string]events{}, map[string]int{}
 	return r

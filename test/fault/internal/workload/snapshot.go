@@ -41,7 +41,7 @@ func (w *snapshots) run() {
 	}
 	for e.awaitNode() && e.sleep(e.cfg.Duration/8) && w.mark("saved/") {
 		archive, err := w.save()
-		if err == nil && e.now() > restoreAt && e.think(10) && w.mark("discarded/") {
+		if err == nil && e.now() > restoreAt && !e.oldLevel.Load() && e.think(10) && w.mark("discarded/") {
 			restoreAt = never
 			w.restore(archive)
 		}
@@ -84,10 +84,7 @@ func (w *snapshots) save() (archive []byte, err error) {
 // restore repeats the restore until it is acknowledged, which supersedes attempts with an unknown outcome.
 func (w *snapshots) restore(archive []byte) {
 	e := w.e
-	var held *lockRound // by a session that is not in the snapshot
-	if !e.oldLevel.Load() {
-		held = w.locks.acquire(byRestore, 15*time.Second)
-	}
+	held := w.locks.acquire(byRestore, 15*time.Second) // by a session that is not in the snapshot
 	if held != nil {
 		held.validUntil = e.now()
 	}
