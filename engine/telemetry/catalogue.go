@@ -42,6 +42,12 @@ var (
 )
 
 var catalogue = []Description{
+	// Divergence detection (engine/node).
+	{"consistency.hash.duration", "sample", perPartition, "Time to hash the partition's data, in ms."},
+	{"consistency.hash.index", "gauge", perPartition, "Raft index at which this server last hashed its data."},
+	{"consistency.mismatched_servers", "gauge", perPartition, "Servers that differ from the majority or, without a majority, from this server."},
+	{"consistency.quarantined", "gauge", perPartition, "1 while this server does not serve because its data differs from the majority."},
+
 	// Keys and their way through the cluster (engine/node).
 	{"kv.apply", "sample", perPartition, "Time from a client's write to its answer, in ms."},
 	{"kv.elected", "counter", perPartition, "Elections that this node won."},
