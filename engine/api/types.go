@@ -61,6 +61,7 @@ type LeaderTransfer struct {
 // Level answers GET /v1/operator/level. Data of a partition is never in a format above its level, so that every
 // program which knows the level reads it.
 type Level struct {
+	// Level is 0 if the node has not caught up since it started.
 	Level uint64 `json:"level"`
 	// Known is the newest level that all servers know, 0 where one does not answer.
 	Known uint64 `json:"known"`

@@ -96,6 +96,9 @@ func (h *handler) preparedQueries(w http.ResponseWriter, r *http.Request, p *par
 // allowsQueries asks this node whether the partition's level has queries.
 func (h *handler) allowsQueries(r *http.Request, p *params) error {
 	_, _, err := h.data.Read(r.Context(), p.partition, kv.Query{Kind: kv.QueryPrepared}, Stale)
+	if c := p.consistency(); c != Stale && (errors.Is(err, ErrRefused) || errors.Is(err, ErrNotReady)) { // the node may lag
+		_, _, err = h.data.Read(r.Context(), p.partition, kv.Query{Kind: kv.QueryPrepared}, c)
+	}
 	return err
 }
 

@@ -61,6 +61,15 @@ func (p *partition) inspectAtStart(e *raft.Log) {
 	p.fresh.logEnablesACLs.CompareAndSwap(false, enables)
 }
 
+// resetInspection is called when a snapshot is restored. At its start raft first reads the last entry, which the
+// snapshot may cover.
+func (p *partition) resetInspection() {
+	if p.running.Load() == nil {
+		p.fresh.logChangesACLs.Store(false)
+		p.fresh.logEnablesACLs.Store(false)
+	}
+}
+
 // watchCatchUp returns when the partition has caught up or stops.
 func (p *partition) watchCatchUp(log raft.LogStore) {
 	var catchUp readiness.CatchUp

@@ -63,6 +63,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	f.p.delays.timers.Start(f.p.machine.LockDelays()...)
 	f.p.compactor.log.restored(snapshot.n)
 	f.p.checks.restored()
+	f.p.resetInspection()
 	f.p.hashes.restored()
 	f.p.noticeSettings()
 	return nil

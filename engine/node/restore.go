@@ -129,7 +129,9 @@ func (r *restore) begin(ctx context.Context, m *backup.Meta) error {
 		if err != nil {
 			return err
 		}
-		p.catchUpTo(ctx, res.Index, n.cfg.RetryWindow)
+		if err := p.awaitState(ctx, n.cfg.RetryWindow, func() bool { return p.machine.Index() >= res.Index }); err != nil {
+			return err
+		}
 		if err := p.mayWrite(kv.OpLoad); err != nil {
 			return err
 		}

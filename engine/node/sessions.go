@@ -189,7 +189,7 @@ func (p *partition) heardFrom(node string) time.Time {
 
 // RenewSession implements httpapi.Sessioner: the leader has the clocks.
 func (n *Node) RenewSession(ctx context.Context, partition, id string) (kv.Session, error) {
-	p, err := n.partition(partition)
+	p, err := n.serving(ctx, partition, httpapi.Default)
 	if err != nil {
 		return kv.Session{}, err
 	}

@@ -67,12 +67,16 @@ func level(ctx context.Context, t *target, raise, asJSON bool) error {
 	w := newTable(t.env.Stdout)
 	fmt.Fprintln(w, "PARTITION\tLEVEL\tSERVER\tKNOWS")
 	for _, name := range slices.Sorted(maps.Keys(all)) {
+		level := "unknown"
+		if l := all[name].Level; l > 0 {
+			level = fmt.Sprint(l)
+		}
 		for _, id := range slices.Sorted(maps.Keys(all[name].Servers)) {
 			knows := "does not answer"
 			if k := all[name].Servers[id]; k > 0 {
 				knows = fmt.Sprint(k)
 			}
-			fmt.Fprintf(w, "%s\t%d\t%s\t%s\n", name, all[name].Level, id, knows)
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", name, level, id, knows)
 		}
 	}
 	return w.Flush()
