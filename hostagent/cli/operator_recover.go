@@ -21,17 +21,17 @@ import (
 )
 
 var operatorRecoverCommand = command{
-	synopsis: "Go on without a majority of the servers, which is gone for good",
+	synopsis: "Recover from the permanent loss of a majority of the servers",
 	usage:    "[options]",
-	help: `For a cluster that has no leader, since more servers are lost than it can do without. Run it as root
-on a server that is left. It shows who answers and how far the log here goes, asks, and has this server
-go on with those that answer. Run it on each of them.
+	help: `Restores a quorum from the surviving servers. Start all of them, then run this command once, as root,
+on one of them. It lists the servers that respond, asks for confirmation, and restarts the local
+engine. The survivors continue from the most complete log among them.
 
   $ sudo holdfast operator recover
 
-WRITES THAT ONLY THE LOST SERVERS HAD ARE LOST. If one of them can come back with its disk, bring it back
-instead: then nothing is lost. A lost server that comes back later ends by itself. New ones join as
-always, such as by terraform apply.`,
+WRITES THAT ONLY THE LOST SERVERS HAD ARE LOST. If you can restore a majority with its disks, do that
+instead: it loses nothing. A lost server that returns later exits when it reaches a survivor. Add
+replacements as usual, for example with terraform apply.`,
 	make: func(env *Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		r := recovery{}
 		r.define(env, flags)
@@ -115,13 +115,16 @@ func (r *recovery) partitionOf(ctx context.Context, c *api.Client, node *api.Nod
 		return &agentapi.Error{What: "nothing was changed", Why: fmt.Sprintf("%d of %d voters answer, which is a majority: they elect a leader by themselves", votes, voters),
 			Next: "Wait a few seconds. If there is none then, look at `holdfast status` on each."}
 	case votes == 0:
-		return &agentapi.Error{What: "nothing was changed", Why: "no server that is left has a vote", Next: "Run it on a server that had one."}
+		fmt.Fprintln(r.env.Stdout, "No survivor is a voter, so their logs may be far behind. The recovery makes them voters.")
+		for i := range peers {
+			peers[i].NonVoter = false
+		}
 	}
 	if err := r.here(asking, node, path); err != nil {
 		return err
 	}
 	if !r.approved {
-		question := fmt.Sprintf("Go on without %s for good? Type the cluster's name.", strings.Join(lost, ", "))
+		question := fmt.Sprintf("Permanently abandon %s? Type the cluster's name.", strings.Join(lost, ", "))
 		if err := r.env.ask(question, node.Cluster); err != nil {
 			return err
 		}
@@ -133,11 +136,6 @@ func (r *recovery) partitionOf(ctx context.Context, c *api.Client, node *api.Nod
 	path = filepath.Join(path, "raft", p.Name, "peers.json")
 	if err := os.WriteFile(path, append(list, '\n'), 0o644); err != nil { //nolint:gosec // the engine's user reads it, and it is no secret
 		return &agentapi.Error{What: "nothing was changed", Why: err.Error(), Next: "Run it as root."}
-	}
-	for _, s := range peers {
-		if name, _, _ := strings.Cut(s.ID, "."); name != node.Node {
-			fmt.Fprintf(r.env.Stdout, "Run the same command on %s now.\n", name)
-		}
 	}
 	return r.restart(ctx, c, node, p.Name)
 }
@@ -203,9 +201,12 @@ func (r *recovery) restart(ctx context.Context, c *api.Client, node *api.NodeSto
 		now, err := c.Stores(ctx)
 		for _, s := range now.Stores {
 			for _, p := range s.Partitions {
-				if p.Name == partition && p.Leader != "" && !now.StartedAt.Equal(node.StartedAt) {
+				if p.Name == partition && p.Leader != "" && p.AppliedIndex == p.CommitIndex && p.CommitIndex > 0 && !now.StartedAt.Equal(node.StartedAt) {
 					fmt.Fprintf(r.env.Stdout, "Success! %s leads the partition %s, with %d keys.\n", p.Leader, partition, p.Keys)
 					return nil
+				}
+				if p.Name == partition && p.Waiting != "" {
+					last = errors.New(p.Waiting)
 				}
 			}
 		}
@@ -215,7 +216,7 @@ func (r *recovery) restart(ctx context.Context, c *api.Client, node *api.NodeSto
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return &agentapi.Error{What: "there is no leader yet", Why: last.Error(), Next: "Run the command on the other servers that are left, and see the engine's log."}
+			return &agentapi.Error{What: "there is no leader yet", Why: last.Error(), Next: "Check that all survivors are running. `holdfast status` and the engine's log show what the recovery is waiting for."}
 		}
 	}
 }
