@@ -114,7 +114,7 @@ func (e *engine) leader(ctx context.Context, partition string) (leader *engine, 
 
 // takeLeadership requests a transfer to e, which the leader may refuse.
 func (e *engine) takeLeadership(ctx context.Context, rnd *rand.Rand) {
-	partition := pick(rnd, processPartitions...)
+	partition := pick(rnd, e.in.partitions...)
 	if leader, id := e.leader(ctx, partition); leader != nil && leader != e {
 		err := leader.api.TransferLeader(ctx, partition, id)
 		e.in.note("transfer of %s from %s to %s: %v", partition, leader.name, e.name, err)
@@ -126,7 +126,7 @@ func (e *engine) takeLeadership(ctx context.Context, rnd *rand.Rand) {
 
 // pauseAndIsolateLeader resumes a leader with queued requests while it cannot learn that it has been replaced.
 func (e *engine) pauseAndIsolateLeader(ctx context.Context, rnd *rand.Rand) {
-	leader, _ := e.leader(ctx, pick(rnd, processPartitions...))
+	leader, _ := e.leader(ctx, pick(rnd, e.in.partitions...))
 	if leader == nil {
 		return
 	}
@@ -153,7 +153,7 @@ func (e *engine) convert(ctx context.Context, rnd *rand.Rand) {
 	flip := func(o *engineOptions) { o.boltdb = !o.boltdb }
 	e.reconfigure(flip)
 	e.signal(pick(rnd, syscall.SIGTERM, syscall.SIGKILL))
-	dir := e.raftDir(pick(rnd, processPartitions...))
+	dir := e.raftDir(pick(rnd, e.in.partitions...))
 	if oneIn(rnd, 4) || !e.awaitCreation(ctx, dir, pick(rnd, "converting", "conversion.json")) {
 		return
 	}
@@ -166,7 +166,7 @@ func (e *engine) convert(ctx context.Context, rnd *rand.Rand) {
 
 // killDuringSnapshot kills the server when it next writes or receives a raft snapshot.
 func (e *engine) killDuringSnapshot(ctx context.Context, rnd *rand.Rand) {
-	dir := filepath.Join(e.raftDir(processPartitions[0]), "snapshots")
+	dir := filepath.Join(e.raftDir(e.in.partitions[0]), "snapshots")
 	if e.awaitCreation(ctx, dir, ".tmp") {
 		time.Sleep(upTo(rnd, 2*time.Millisecond))
 		e.killDuring("a snapshot", filepath.Join(dir, "*.tmp"))

@@ -26,10 +26,23 @@ const (
 	processRequestTime  = 20 * time.Second
 )
 
+// await repeats a check until it passes. After one has timed out, the remaining ones are skipped.
+func (es *engines) await(what string, limit time.Duration, check func(context.Context) error) {
+	if es.stuck.Load() {
+		return
+	}
+	var last error
+	es.until(what, limit, processRequestTime, func(ctx context.Context) error {
+		last = check(ctx)
+		return last
+	})
+	es.stuck.Store(last != nil)
+}
+
 // awaitPartitions repeats a check until it passes in every partition.
 func (es *engines) awaitPartitions(what string, limit time.Duration, check func(ctx context.Context, partition string) error) {
-	for _, partition := range processPartitions {
-		es.until(what+" in "+partition, limit, processRequestTime, func(ctx context.Context) error { return check(ctx, partition) })
+	for _, partition := range es.partitions {
+		es.await(what+" in "+partition, limit, func(ctx context.Context) error { return check(ctx, partition) })
 	}
 }
 
@@ -79,7 +92,7 @@ func (es *engines) sameReplicas(ctx context.Context, partition string) error {
 		if err != nil {
 			return err
 		}
-		store := status.Stores[slices.Index(processPartitions, partition)]
+		store := status.Stores[slices.Index(es.partitions, partition)]
 		h := store.Partitions[0].StateHash
 		if first == nil {
 			first = h
@@ -125,7 +138,7 @@ func (es *engines) verifyBackups(history string) error {
 			es.fail("backup %s: %v", file, err)
 			return nil
 		}
-		current = current || found == len(processPartitions)
+		current = current || found == len(es.partitions)
 	}
 	if !current {
 		return errors.New("no backup has the key of this history")

@@ -23,8 +23,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 )
 
-var processPartitions = []string{"default", "p2"}
-
 // engineOptions can change between two starts of a node.
 type engineOptions struct {
 	binary     string // empty for the current code
@@ -45,8 +43,16 @@ func (es *engines) certsDir(name string) pki.Dir {
 	return pki.Dir(filepath.Join(es.dir, name+"-certs"))
 }
 
+// storeDir puts a second store on the side disk, so that each store fails over to the other.
+func (e *engine) storeDir(partition string) string {
+	if partition == e.in.partitions[0] {
+		return filepath.Join(e.data, "store")
+	}
+	return filepath.Join(e.side, "store")
+}
+
 func (e *engine) raftDir(partition string) string {
-	return filepath.Join(e.data, partition, "raft", partition)
+	return filepath.Join(e.storeDir(partition), "raft", partition)
 }
 
 // writeConfig writes the configuration. Segments and snapshot thresholds are small, so that there are many of both.
@@ -61,10 +67,13 @@ func (e *engine) writeConfig(o engineOptions) error {
 	if e == e.in.client() {
 		f.Server, f.DataDir = new(false), e.data
 	} else {
-		for _, partition := range processPartitions {
-			f.Stores = append(f.Stores, config.Store{Path: filepath.Join(e.data, partition)})
+		for _, partition := range e.in.partitions {
+			f.Stores = append(f.Stores, config.Store{Path: e.storeDir(partition)})
 		}
 		f.WALFailover, f.ConvertLog, f.LeaveOnInterrupt = "path="+e.side, true, true
+		if len(f.Stores) > 1 {
+			f.WALFailover = "among-stores"
+		}
 		f.RaftLogStore = config.RaftLogStore{WAL: config.WAL{SegmentSizeMB: 8}, Verification: config.Verification{Enabled: true, Interval: "10s"}}
 		if o.boltdb {
 			f.RaftLogStore.Backend = "boltdb"
@@ -134,13 +143,13 @@ func (es *engines) setUp() {
 		es.raiseLevel()
 	}
 	es.set("acl.enabled", "true")
-	es.until("ACLs are bootstrapped", processWriteTime, processRequestTime, func(ctx context.Context) error {
+	es.await("ACLs are bootstrapped", processWriteTime, func(ctx context.Context) error {
 		_, err := es.all[0].anonymous.BootstrapACLs(ctx, managementToken)
 		return err
 	})
 	es.set("acl.default_policy", "deny")
 	for _, e := range es.all {
-		es.until(e.name+" denies by default", processWriteTime, processRequestTime, func(ctx context.Context) error {
+		es.await(e.name+" denies by default", processWriteTime, func(ctx context.Context) error {
 			_, _, err := e.anonymous.Get(ctx, historyKey, api.Read{Consistency: api.Stale})
 			if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Status == http.StatusForbidden {
 				return nil
@@ -151,7 +160,7 @@ func (es *engines) setUp() {
 }
 
 func (es *engines) set(name, value string) {
-	es.until(name+" is "+value, processConvergeTime, processRequestTime, func(ctx context.Context) error {
+	es.await(name+" is "+value, processConvergeTime, func(ctx context.Context) error {
 		return es.all[0].api.SetSettings(ctx, map[string]*string{name: &value})
 	})
 }

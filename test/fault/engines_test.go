@@ -130,7 +130,10 @@ func startEngines(t *testing.T, seed uint64, released string) *engines {
 	if err != nil {
 		t.Fatal(err)
 	}
-	es := &engines{journal: newJournal(), dir: place.Path, released: released}
+	es := &engines{journal: newJournal(), dir: place.Path, released: released, partitions: []string{"default"}}
+	if seed%5 < 3 {
+		es.partitions = append(es.partitions, "p2")
+	}
 	var running sync.WaitGroup
 	t.Cleanup(func() {
 		running.Wait()
@@ -191,7 +194,7 @@ func (es *engines) live(seed uint64) {
 	es.set(kv.SettingHedge, pick(rnd, "auto", "auto", "0s"))
 	es.awaitWrites(name)
 	load := workload.Start(workload.Config{
-		Seed: seed, Prefix: name + "/", Began: es.began, Duration: realTime, Nodes: es.endpoints, Partitions: processPartitions, Token: managementToken,
+		Seed: seed, Prefix: name + "/", Began: es.began, Duration: realTime, Nodes: es.endpoints, Partitions: es.partitions, Token: managementToken,
 		OldLevel: es.released != "", Think: realThinkTime, Slack: 30 * time.Second, Note: es.note, Fail: es.fail, Count: es.count,
 	})
 	es.load.Store(load)
@@ -200,10 +203,14 @@ func (es *engines) live(seed uint64) {
 	load.Stop()
 	es.load.Store(nil)
 	es.awaitPartitions("all servers vote", processConvergeTime, es.sameVoters)
-	load.Verify()
+	if !es.stuck.Load() {
+		load.Verify()
+	}
 	es.awaitPartitions("all replicas are equal", processConvergeTime, es.sameReplicas)
-	es.until("a backup is current", processConvergeTime, processRequestTime, func(context.Context) error { return es.verifyBackups(name) })
-	load.Cleanup()
+	es.await("a backup is current", processConvergeTime, func(context.Context) error { return es.verifyBackups(name) })
+	if !es.stuck.Load() {
+		load.Cleanup()
+	}
 	load.Close()
 	load.Check()
 }

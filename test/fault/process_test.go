@@ -27,18 +27,20 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/fault/internal/workload"
 )
 
-// engines are a cluster of processes with TLS, default-deny ACLs, two partitions and a client node. As root, each
+// engines are a cluster of processes with TLS, default-deny ACLs and a client node. As root, each
 // has its own file systems and network namespace. Otherwise they use directories and loopback addresses.
 type engines struct {
 	*journal
-	dir      string
-	all      []*engine // the servers, then the client node
-	released string    // the binary that the cluster has yet to be upgraded from, or empty
-	tls      *tls.Config
-	thawer   *stall.Thawer  // nil without root
-	network  *netns.Network // nil without root
+	partitions []string
+	dir        string
+	all        []*engine // the servers, then the client node
+	released   string    // the binary that the cluster has yet to be upgraded from, or empty
+	tls        *tls.Config
+	thawer     *stall.Thawer  // nil without root
+	network    *netns.Network // nil without root
 
 	load       atomic.Pointer[workload.Run] // nil between histories
+	stuck      atomic.Bool                  // a wait has timed out
 	background sync.WaitGroup               // of faults
 }
 
