@@ -112,7 +112,7 @@ func (c *Client) start() error {
 	c.servers = &relay.Members{Seeds: cfg.Gossip.addresses, Gossiped: c.gossipedServers}
 	c.relay = &relay.Relay{
 		Context: c.ctx, Servers: c.servers.List, Window: cfg.RetryWindow, Number: c.number, Observe: c.access.observe, Logger: c.log.Named("relay"),
-		Transport: &http.Transport{DialContext: c.dial, DisableCompression: true, IdleConnTimeout: carrierIdle, MaxIdleConnsPerHost: 256},
+		Transport: &lineageTransport{log: c.log, Transport: &http.Transport{DialContext: c.dial, DisableCompression: true, IdleConnTimeout: carrierIdle, MaxIdleConnsPerHost: 256}},
 	}
 	c.servers.Relay, c.access.relay = c.relay, c.relay
 	if err := c.openServices(); err != nil {

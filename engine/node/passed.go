@@ -5,6 +5,7 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
@@ -95,6 +96,8 @@ func (n *Node) newPassedHTTP() *http.Server {
 	}
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		from, _ := r.Context().Value(callerNode{}).(string)
+		id, _ := json.Marshal(n.partitions["default"].lineage.record().ID) // strings only
+		w.Header().Set(lineageHeader, string(id))
 		api.ServeHTTP(w, httpapi.From(relay.Accept(w, r), &httpapi.Origin{Node: from, Own: r.Header.Get(ownHeader) != "", Write: parseWriteNumber(r.Header.Get(writeHeader))}))
 	})
 	return s

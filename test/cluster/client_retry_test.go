@@ -146,3 +146,22 @@ func TestClientToOtherDatacenter(t *testing.T) {
 	// The other cluster would not recognize a retry, and would report this successful write as a conflict.
 	expectResponse(t, c.clientOn(&lossyNetwork{}, "lossy", "a"), "PUT /v1/kv/k?cas=0&dc=west", "", 500, outcomeUnknown)
 }
+
+func TestClientIgnoresAbandonedServers(t *testing.T) {
+	t.Parallel()
+	c := New(t, Options{Configure: tolerant})
+	c.replicate("old", "a", "b", "c")
+	c.killAll("a", "b", "c")
+	c.putPeers("a", c.peers("a"))
+	c.Start("a")
+	c.Put("a", "k", "recovered")
+	cl := c.clientOn(node.TCP{}, "web", "a", func(cfg *node.Config) {
+		cfg.Gossip.Join, cfg.RetryWindow = append(cfg.Gossip.Join, c.address("b")), 3*time.Second
+	})
+	awaitResponse(t, cl, "/v1/kv/k?raw", "recovered")
+	c.Kill("a")
+	c.Start("b")
+	c.Start("c")
+	c.wantValue("b", "old")
+	expectResponse(t, cl, "GET /v1/kv/k?raw", "", 500, "No cluster leader")
+}

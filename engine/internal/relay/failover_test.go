@@ -42,8 +42,6 @@ func server(readiness int, leader string, api behavior) behavior {
 		switch r.URL.Path {
 		case "/_status/ready":
 			return says(readiness, "")(r)
-		case "/_status/stores":
-			return says(200, "{}")(r)
 		case "/v1/status/leader":
 			return says(200, `"`+leader+`"`)(r)
 		}
@@ -214,12 +212,6 @@ func TestMembers(t *testing.T) {
 				return map[string]string{"stray": "S", "alone": "L", "a": "A", "b": "B", "c": "C", "moved": "C"}
 			},
 		}
-		recovered := func(r *http.Request) (*http.Response, error) {
-			if r.URL.Path == "/_status/stores" {
-				return says(200, `{"stores": [{"partitions": [{"recoveries": 1}]}]}`)(r)
-			}
-			return healthy(says(200, `["c"]`))(r)
-		}
 		r.Servers = m.List
 		go m.Run(t.Context())
 		for _, step := range []struct {
@@ -235,8 +227,6 @@ func TestMembers(t *testing.T) {
 			{"a server was added unnoticed", servers{"c": healthy(says(200, `["b","c"]`))}, []string{"b", "c"}, true},
 			{"a removed server returns", servers{"a": server(503, "", says(200, `["a","b"]`)), "c": refuses}, []string{"b", "c"}, false},
 			{"a member changes its address", servers{"moved": healthy(says(200, `["moved"]`))}, []string{"moved"}, true},
-			{"a recovery", servers{"moved": refuses, "c": recovered}, []string{"c"}, true},
-			{"abandoned servers elect a leader", servers{"c": refuses, "a": healthy(says(200, `["a","b","c"]`))}, []string{"c"}, false},
 		} {
 			for name, b := range step.changes {
 				n.Store(name, b)

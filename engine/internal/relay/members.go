@@ -10,8 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
 const (
@@ -32,10 +30,6 @@ type Members struct {
 	list  atomic.Pointer[[]string]
 	ready atomic.Bool
 	names map[string]string // of the members, by address; used by Run only
-	mu    struct {
-		sync.Mutex     // held while list changes
-		recoveries int // of the cluster that list describes
-	}
 }
 
 // List returns the members' addresses.
@@ -59,7 +53,7 @@ func (m *Members) Run(ctx context.Context) {
 		if h == ready {
 			if time.Since(read) >= membersInterval {
 				if peers := m.peers(ctx, server); len(peers) > 0 {
-					m.adopt(ctx, server, peers, h)
+					m.list.Store(&peers)
 				}
 				read = time.Now()
 			}
@@ -110,33 +104,14 @@ func (m *Members) search(ctx context.Context) {
 			switch {
 			case len(peers) == 0: // it was never added to the cluster
 			case !trust && !slices.ContainsFunc(peers, func(p string) bool { return slices.Contains(known, p) }):
+			case h == leaderless: // possibly outdated, but stale reads need some list
+				m.list.CompareAndSwap(nil, &peers)
 			default:
-				m.adopt(ctx, address, peers, h)
+				m.list.Store(&peers)
 			}
 		})
 	}
 	wg.Wait()
-}
-
-// adopt replaces the list by the one that a server reported, unless that is older.
-func (m *Members) adopt(ctx context.Context, server string, peers []string, h health) {
-	var status api.NodeStores
-	if slices.Equal(peers, m.List()) || m.Relay.get(ctx, server, "/_status/stores", &status) != nil {
-		return
-	}
-	recoveries := 0
-	if len(status.Stores) > 0 && len(status.Stores[0].Partitions) > 0 {
-		recoveries = status.Stores[0].Partitions[0].Recoveries
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	switch known := m.List(); {
-	case h == leaderless && known != nil: // possibly outdated; it is only better than no list, for stale reads
-	case recoveries < m.mu.recoveries && !slices.Contains(known, server): // servers that a recovery abandoned can elect their own leader
-	default:
-		m.mu.recoveries = recoveries
-		m.list.Store(&peers)
-	}
 }
 
 func (m *Members) peers(ctx context.Context, server string) (peers []string) {
