@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -48,7 +49,10 @@ func TestAccRestoreFrom(t *testing.T) {
 	tf.must(0, "plan", "-detailed-exitcode")
 	tf.must(0, "destroy", "-auto-approve")
 
-	from(snapshot, "stores = [{}, {}]")
+	const protected = `stores = [{}, {}]
+settings = { "acl.enabled" = "true", "acl.default_policy" = "deny" }
+`
+	from(snapshot, protected)
 	tf.killAt("restore the keys", true, "apply", "-auto-approve")
 	tf.must(0, "apply", "-auto-approve")
 	tf.must(0, "plan", "-detailed-exitcode")
@@ -56,6 +60,32 @@ func TestAccRestoreFrom(t *testing.T) {
 		if v, err := s.client().GetValue(t.Context(), key, api.Read{Partition: partition}); err != nil || len(v) != 80 {
 			t.Errorf("%s in %s: %q, %v", key, partition, v, err)
 		}
+	}
+	token, err := s.client().CreateACLToken(t.Context(), api.ACLToken{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var saved strings.Builder
+	if err := s.client().SaveSnapshot(t.Context(), &saved, api.Read{}); err != nil {
+		t.Fatal(err)
+	}
+	tf.file("tokens.snap", saved.String())
+	tf.must(0, "destroy", "-auto-approve")
+
+	from(filepath.Join(tf.dir, "tokens.snap"), protected+"restore_keep_acls = true")
+	if out := tf.must(0, "apply", "-auto-approve"); !strings.Contains(out, "without its ACL tokens") {
+		t.Errorf("the plan does not mention tokens:\n%s", out)
+	}
+	key, _, err := s.client().Get(t.Context(), "p0/2", api.Read{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if settings, err := s.client().Settings(t.Context()); err != nil || settings.Index > key.ModifyIndex {
+		t.Errorf("the keys were restored at index %d, and ACLs enabled at %d: %v", key.ModifyIndex, settings.Index, err)
+	}
+	tokens, err := s.client().ACLTokens(t.Context())
+	if err != nil || slices.ContainsFunc(tokens, func(got api.ACLToken) bool { return got.AccessorID == token.AccessorID }) {
+		t.Errorf("with restore_keep_acls: %+v, %v", tokens, err)
 	}
 	tf.must(0, "destroy", "-auto-approve")
 }
