@@ -207,17 +207,17 @@ uplot: ## put the pinned uPlot into the console again (npm)
 	@scripts/uplot.sh
 
 .PHONY: fault
-FAULT_TIME ?= $(if $(FAULT_SEED),,10m)
+FAULT_TIME ?= $(if $(FAULT_SEED)$(FAULT_VIRTUAL),,10m)
 # Real processes start on the latest release, if this clone has its commit.
 FAULT_RELEASE := $(if $(FAULT_TIME),$(shell git cat-file -e $(lastword $(RELEASES)) 2>/dev/null && echo $(BIN)/released/$(lastword $(RELEASES))))
 fault: export HOLDFAST_RELEASED_BINARY = $(FAULT_RELEASE)
 # Two runs with one seed have the same faults and the same clients, and goroutines that differ: so it is repeated five times.
-fault: deps $(FAULT_RELEASE) ## clusters under stalls, errors, full disks, cuts, kills and power cuts, for FAULT_TIME=10m; FAULT_SEED=N repeats a history
-ifeq ($(FAULT_TIME),)
+fault: deps $(FAULT_RELEASE) ## clusters under stalls, errors, full disks, cuts, kills and power cuts, for FAULT_TIME=10m or FAULT_VIRTUAL=24h; FAULT_SEED=N repeats a history
+ifeq ($(FAULT_TIME)$(FAULT_VIRTUAL),)
 	HOLDFAST_FAULT_SEED=$(FAULT_SEED) HOLDFAST_FAULT_COUNT=1 HOLDFAST_FAULT_TRACE=1 $(GO) test -count=5 -failfast -timeout 0 -v -run '^TestHistories$$' ./test/fault
 else
 	@mkdir -p $(BIN)
-	HOLDFAST_FAULT_SEED=$(FAULT_SEED) HOLDFAST_FAULT_TIME=$(FAULT_TIME) HOLDFAST_FAULT_LOGS=$(BIN) $(GO) test -count=1 -timeout 0 -v -run '^Test(ForLong|Processes)$$' ./test/fault
+	HOLDFAST_FAULT_SEED=$(FAULT_SEED) HOLDFAST_FAULT_TIME=$(FAULT_TIME) HOLDFAST_FAULT_VIRTUAL=$(FAULT_VIRTUAL) HOLDFAST_FAULT_LOGS=$(BIN) $(GO) test -count=1 -timeout 0 -v -run '^Test(ForLong|Processes)$$' ./test/fault
 endif
 
 .PHONY: testacc

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -30,6 +31,7 @@ type disks struct {
 	faults *vfstest.Faults
 	stall  *vfstest.Stall
 	gate   *vfstest.Stall // over an empty disk: waits as stall does, and does nothing
+	hangs  atomic.Int32   // in progress; without any, calls skip the gate to save CPU time
 	wal    vfs.FS         // what raft-wal writes to
 
 	mu   sync.Mutex
@@ -80,11 +82,13 @@ func within(path, dir string) bool {
 // hang has every write to a directory wait until release is called, before it happens or after.
 func (ds *disks) hang(dir string, at vfstest.Moment) (release func()) {
 	place := map[vfstest.Moment]string{vfstest.Before: before, vfstest.After: after}[at]
+	ds.hangs.Add(1)
 	held := []*vfstest.Hang{
 		ds.gate.Hang(vfstest.Match{Under: place + dir}, vfstest.Before),
 		ds.stall.Hang(vfstest.Match{Kind: vfstest.Disk, Under: dir}, at),
 	}
 	return func() {
+		ds.hangs.Add(-1)
 		for _, h := range held {
 			h.Release()
 		}
@@ -153,7 +157,9 @@ func (l *heldLog) wait(at string) {
 	if at == before {
 		time.Sleep(l.disks.latency(vfstest.Op{Kind: vfstest.SyncData, Path: l.dir}))
 	}
-	_ = l.disks.gate.MkdirAll(at + l.dir) // always possible
+	if l.disks.hangs.Load() > 0 {
+		_ = l.disks.gate.MkdirAll(at + l.dir) // always possible
+	}
 }
 
 func (l *heldLog) do(f func() error) error {

@@ -1,25 +1,33 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package fault runs clusters while everything under them goes wrong, and checks that they keep what they
-// promise. `make fault` does so for as long as one likes, in two ways at once.
+// Package fault runs clusters under random faults and checks their guarantees. `make fault` does so in virtual time
+// and with real processes. Both use the clients and checkers of internal/workload.
 //
 // # In virtual time
 //
-// TestHistories runs whole engines in a testing/synctest bubble: package node with all that is below it, on a
-// network and disks in memory, under clients of the HTTP API. A history is five minutes of random faults and takes
-// some seconds of one processor.
+// TestHistories runs whole nodes in a testing/synctest bubble, with the network and the disks in memory. A history
+// lasts about five minutes and takes several seconds of CPU time.
 //
-//	disks    of data, of a side, or both: hang before or after a call takes effect, are slow, fail
-//	         writes and syncs (what was not synced is lost, or not), are full
-//	network  cut between two servers, one way too, or around one; slow; connections reset
-//	process  killed, its disks as they were written; stopped in order; paused
-//	power    cut of one machine or of all: of what was not synced some is lost, some torn, some kept
-//	memory   a server comes back on a blank store, or without its logs beside its snapshots: never
-//	         before whoever forgot last was replaced
+// The seed selects the cluster (shape_test.go): three or five servers, client nodes, gossip, a second partition, log
+// failover, hedge = 0s, TLS between nodes, default-deny ACLs, unequal raft timing, network hops of up to 60 ms,
+// scheduled backups, and frequent or default raft snapshots. It also selects a sequence of phases of three kinds.
 //
-// The seed gives the plan of the faults (plan_test.go) and what each client draws. What goroutines make of
-// it differs from run to run: a finding shows again in most runs of its seed, not in all.
+// Random faults overlap freely (kinds_test.go):
+//
+//	disks     hang before or after a call takes effect, are slow, fail writes and syncs, are full
+//	network   cut between two nodes, in one direction, or around a node; delay; low bandwidth; resets
+//	process   a server or client node is killed, stopped or paused, or leaves; leadership is transferred
+//	power     cut on one machine or all, also during a raft snapshot: unsynced writes are lost, torn or kept
+//	data      a server returns with empty stores or without its logs, one server at a time
+//
+// Membership changes (membership_test.go): while a minority is unavailable, servers are added, are removed or leave.
+// Then only a bare majority of the voters is available, including those that missed the changes.
+//
+// Recovery (recovery_test.go): a majority is lost, and one survivor or all get peers.json. Survivors may restart
+// afterwards. The lost servers may return with their old logs, and may elect a leader before they reach a survivor.
+//
+// Goroutine scheduling and raft's timeouts do not follow the seed, so a finding may need several runs to recur.
 //
 // # As processes
 //
@@ -29,26 +37,31 @@
 //
 // # What must hold
 //
-// After each history, when every fault is over (judge_test.go):
+// Package workload lists what clients must observe. In virtual time, the judge also requires throughout a history:
 //
-//   - every server takes a write within 30 s, and all come to have the same state and configuration;
-//   - every acknowledged write is there, and none whose client was told that nobody took it;
-//   - porcupine finds an order that explains all answers about a register, of consistent and of default reads, of
-//     comparisons, transactions and locks; no session ends that nobody ended;
-//   - every server votes, and none that forgot is a member (virtual time);
-//   - no server voted for two others in a term, and no term had two leaders (virtual time);
-//   - no engine ended by itself but for a fault of its disks.
+//   - every partition commits a write within 30 s while a majority of its voters is healthy and connected,
+//     plus 10 s for each step of the highest raft_multiplier above 1 (progress_test.go);
+//   - no server votes twice in a term, and no term has two leaders;
+//   - no server reports a corrupt log or a differing state hash;
+//   - an engine exits only after a disk fault, a removal, or a recovery that excluded it, and in the last case it must.
 //
-// TestLostSyncsAreFound shows that it notices disks that lie.
+// When all faults are over (converge_test.go):
+//
+//   - every node accepts writes;
+//   - all servers have the same membership, in which each votes and none has the ID of an erased log;
+//   - in every partition, all servers have the same state hash and write byte-identical raft snapshots;
+//   - nothing that abandoned servers wrote is visible;
+//   - a recent scheduled backup exists, and all retained ones are intact.
+//
+// TestLostSyncsAreFound and TestStallsAreFound show that the suite notices lost writes and a lack of progress.
 //
 // # What it does not show
 //
-// In virtual time a process that is paused neither hears nor says anything, and its disks take nothing, but its
-// timers go on; a real one stands still. The store's identity and raft's snapshots are files of the operating system
-// that no fault touches: a death leaves all of them that was written. Only the wal runs there, with a database of
-// its own for terms and votes, since bbolt writes to no disk of a test. Disks that hang do so between operations of
-// raft-wal, not in the middle of one: it holds a mutex then, which virtual time does not pass.
+// In virtual time, a paused process does no I/O but its timers keep running. The store's identity and raft's snapshots
+// are files of the operating system: they do not hang or fail, and completed writes to them survive a power cut.
+// Only the wal backend runs there. Disks hang between operations of raft-wal, not within one, because virtual time
+// stops while a goroutine waits for a mutex. Servers have a configured list of each other, and clients cannot reach
+// the ones that a recovery abandoned.
 //
-// Neither way steps a clock, and no network between processes is cut. Nobody takes servers in or out
-// but the cluster itself, and no store is put back from an older copy.
+// No clock is stepped, and no store is restored from an older copy.
 package fault

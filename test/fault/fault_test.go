@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -58,7 +59,7 @@ func TestHistories(t *testing.T) {
 	var sum Summary
 	for seed := first; seed < first+n; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			if found := runHistory(t, seed, drawShape(rand.New(rand.NewPCG(seed, 1))), long, &sum); found != "" {
+			if found := runHistory(t, seed, drawShape(rand.New(rand.NewPCG(seed, 1))), &sum); found != "" {
 				t.Errorf("%s\n\nto repeat it: make fault FAULT_SEED=%d", found, seed)
 			}
 		})
@@ -82,7 +83,7 @@ func TestLostSyncsAreFound(t *testing.T) {
 	}
 	for seed := uint64(1); seed <= 10; seed++ { // the first does, as a rule
 		var sum Summary
-		if found := runHistory(t, seed, shape{servers: minServers, partitions: 1, hop: localHop, liars: true}, long, &sum); found != "" {
+		if found := runHistory(t, seed, shape{servers: minServers, partitions: 1, hop: localHop, liars: true}, &sum); found != "" {
 			t.Logf("seed %d: %s", seed, found[:strings.IndexByte(found, '\n')])
 			return
 		}
@@ -90,9 +91,44 @@ func TestLostSyncsAreFound(t *testing.T) {
 	t.Error("nobody noticed")
 }
 
+// TestStallsAreFound: the monitor reports a cluster that commits nothing, unless known faults leave it no majority.
+func TestStallsAreFound(t *testing.T) {
+	for cutOff, want := range []bool{true, true, false} {
+		dir := t.TempDir()
+		bubble(t, func(t *testing.T) {
+			w, err := newWorld(dir, shape{servers: minServers, partitions: 1, hop: localHop})
+			if err != nil {
+				t.Fatal(err)
+			}
+			var running sync.WaitGroup
+			end := make(chan struct{})
+			for _, s := range w.members() {
+				running.Go(func() { s.keep(end) })
+			}
+			w.setUp()
+			stop := w.monitor()
+			w.awaitProbe(requestTime)
+			for _, s := range w.members()[:cutOff] {
+				w.isolate(s.name)
+			}
+			w.separate([]string{people}, namesOf(w.all)) // no probe arrives, for a reason that the monitor does not consider
+			time.Sleep(w.progressTime() + 2*time.Second)
+			stop()
+			if found := w.found(); strings.Contains(found, "connected majority") != want {
+				t.Errorf("with %d servers cut off, want a finding: %t, got %q", cutOff, want, found)
+			}
+			close(end)
+			running.Wait()
+		})
+	}
+}
+
 // runHistory returns what must not be, and how it came to it.
-func runHistory(t *testing.T, seed uint64, sh shape, length time.Duration, sum *Summary) string {
+func runHistory(t *testing.T, seed uint64, sh shape, sum *Summary) string {
 	t.Helper()
+	if os.Getenv("GOMAXPROCS") == "" { // threads contend for the bubble's lock, so one is fastest
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	}
 	dir := t.TempDir()
 	var at atomic.Pointer[world]
 	stop := watch(&at)
@@ -103,7 +139,7 @@ func runHistory(t *testing.T, seed uint64, sh shape, length time.Duration, sum *
 			t.Fatal(err)
 		}
 		at.Store(w)
-		w.live(seed, length)
+		w.live(seed, long)
 		sum.take(w.journal)
 	})
 	w := at.Load()
@@ -130,7 +166,7 @@ func bubble(t *testing.T, f func(t *testing.T)) {
 const (
 	// long is how long faults happen in one history.
 	long = 5 * time.Minute
-	// Of clients, each with one request at a time.
+	// thinkTime is the mean pause between the requests of a busy client.
 	thinkTime = 400 * time.Millisecond
 )
 

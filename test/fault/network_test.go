@@ -368,12 +368,14 @@ func (s *stream) send(b []byte) error {
 	if n := len(s.mu.parts); n > 0 && at.Before(s.mu.parts[n-1].at) {
 		at = s.mu.parts[n-1].at
 	}
+	if len(s.mu.parts) == 0 { // otherwise the reader is waiting for an earlier part
+		s.nudge()
+	}
 	for ; perByte > 0 && len(b) > burst; b = b[burst:] {
 		at = at.Add(burst * perByte)
 		s.mu.parts = append(s.mu.parts, part{at, b[:burst]})
 	}
 	s.mu.parts = append(s.mu.parts, part{at.Add(time.Duration(len(b)) * perByte), b})
-	s.nudge()
 	return nil
 }
 
