@@ -1,0 +1,31 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package api_test
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi/httpapitest"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+type notReady struct{ httpapi.Backend }
+
+func (notReady) Apply(context.Context, string, kv.Command) (kv.Result, error) {
+	return kv.Result{}, httpapi.ErrNotReady
+}
+
+func TestClientSkipsNodeThatIsNotReady(t *testing.T) {
+	starting := node(t, notReady{httpapitest.NewMemory()})
+	must(t, client(t, starting, node(t, httpapitest.NewMemory())).Put(t.Context(), "k", []byte("v"), api.Write{}))
+	err := client(t, starting).Put(t.Context(), "k", []byte("v"), api.Write{})
+	if e, ok := errors.AsType[*api.Error](err); !ok || e.Status != http.StatusServiceUnavailable {
+		t.Errorf("without a ready node: %v", err)
+	}
+}
