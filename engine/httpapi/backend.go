@@ -22,6 +22,8 @@ var (
 	// ErrOutcomeUnknown: the write was handed to a leader whose answer never
 	// came within the retry window; it may or may not be applied. 500.
 	ErrOutcomeUnknown = errors.New("the outcome of the write is unknown")
+	// ErrStopping: the node shut down during the request. A write may or may not be applied. 503.
+	ErrStopping = errors.New("the node is stopping: try another one")
 	// ErrRefused: the request cannot be met as things are now. 409.
 	ErrRefused = errors.New("refused")
 	// ErrBadArchive: what is to be restored is damaged, or no archive of this version. 400.

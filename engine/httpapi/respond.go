@@ -81,7 +81,7 @@ func (h *handler) failErr(w http.ResponseWriter, err error) {
 		fail(w, http.StatusConflict, err.Error())
 	case errors.Is(err, kv.ErrInvalid), errors.Is(err, ErrBadArchive):
 		fail(w, http.StatusBadRequest, err.Error())
-	case errors.Is(err, context.Canceled):
+	case errors.Is(err, ErrStopping), errors.Is(err, context.Canceled):
 		// The client is gone, or the node is going: 503 is read by nobody or
 		// by somebody who should try another node.
 		fail(w, http.StatusServiceUnavailable, err.Error())

@@ -141,6 +141,7 @@ func TestBackendErrors(t *testing.T) {
 		{fmt.Errorf("partition p9: %w", httpapi.ErrNoPartition), 404, "no such partition"},
 		{fmt.Errorf("after 10s: %w", httpapi.ErrOutcomeUnknown), 500, "the outcome of the write is unknown"},
 		{fmt.Errorf("%w: bad", kv.ErrInvalid), 400, "bad"},
+		{httpapi.ErrStopping, 503, "the node is stopping"},
 		{context.Canceled, 503, "canceled"},
 		{errors.New("disk on fire"), 500, "disk on fire"},
 	} {

@@ -3,14 +3,18 @@
 
 package node
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+)
 
 var (
 	// ErrBusy is returned by Apply and Read when a queue on the way is full:
 	// nothing was done, and the client should slow down.
 	ErrBusy = errors.New("the node is overloaded and did nothing: send fewer requests at a time")
 	// ErrStopping is returned to requests that meet a node on its way down.
-	ErrStopping = errors.New("the node is stopping: try another one")
+	ErrStopping = httpapi.ErrStopping
 	// ErrLogDamaged is returned by Start where an entry of the log cannot be read.
 	ErrLogDamaged = errors.New("the raft log is damaged")
 	// ErrLogLost is returned by Start where the log of a bootstrapped
