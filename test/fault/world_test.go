@@ -135,6 +135,7 @@ func (w *world) exercise(seed uint64, length time.Duration) {
 	load := workload.Start(workload.Config{
 		Seed: seed, Began: w.began, Duration: length, Nodes: w.endpoints, Partitions: w.partitionNames(), Token: w.token(),
 		Think: thinkTime, Note: w.note, Fail: w.fail, Count: w.count,
+		Slack: 6 * (w.slowest() - time.Second), // blocking queries detect a lost leader after six heartbeat timeouts
 	})
 	defer load.Close()
 	w.load.Store(load)

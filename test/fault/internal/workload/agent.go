@@ -34,7 +34,7 @@ func (w *agentServices) run() {
 		s := agentService{id: w.name + e.unique(), node: to.Name, wipes: e.eventsOf(to.Name).wipes, deregister: rejected}
 		s.register = e.send("agent register", to, func(ctx context.Context, c *api.Client) error {
 			return c.RegisterService(ctx, api.ServiceRegistration{ID: s.id, Name: w.name, Checks: []api.CheckRegistration{{TTL: "1h", Status: api.HealthPassing}}})
-		}).outcome
+		}, notPersisted).outcome
 		if s.register == acknowledged && e.oneIn(2) && e.think(10) {
 			s.deregister = s.remove(e, to).outcome
 		}
@@ -43,7 +43,7 @@ func (w *agentServices) run() {
 }
 
 func (s agentService) remove(e *epoch, to *target) op {
-	return e.send("agent deregister", to, func(ctx context.Context, c *api.Client) error { return c.DeregisterService(ctx, s.id) }, notFound)
+	return e.send("agent deregister", to, func(ctx context.Context, c *api.Client) error { return c.DeregisterService(ctx, s.id) }, notFound, notPersisted)
 }
 
 // check compares the service with the IDs in the catalog.

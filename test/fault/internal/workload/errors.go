@@ -26,6 +26,8 @@ type allowedError struct {
 var allowedErrors = []allowedError{
 	{http.StatusInternalServerError, "the outcome of the write is unknown", unknown},
 	{http.StatusInternalServerError, "No cluster leader", rejected},
+	{http.StatusInternalServerError, "the node is overloaded", rejected},
+	{http.StatusInternalServerError, "is nearly full and takes no new data", rejected},
 	{http.StatusServiceUnavailable, "this node is not ready", rejected},
 	{http.StatusServiceUnavailable, "", unknown},
 }
@@ -38,9 +40,12 @@ var (
 	notFound         = allowedError{http.StatusNotFound, "", rejected}
 	snapshotRefused  = allowedError{http.StatusConflict, "", unknown}
 	snapshotBusy     = allowedError{http.StatusTooManyRequests, "", rejected}
+	partialRestore   = allowedError{http.StatusInternalServerError, "restored before it", unknown}
+	notPersisted     = allowedError{http.StatusInternalServerError, "could not be written down", unknown}
 	nodeUnhealthy    = []allowedError{
 		{http.StatusInternalServerError, "Missing node registration", rejected},
-		{http.StatusInternalServerError, "'serfHealth'", rejected},
+		{http.StatusInternalServerError, "Missing check", rejected},
+		{http.StatusInternalServerError, "is in critical state", rejected},
 	}
 )
 

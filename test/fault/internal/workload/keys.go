@@ -56,7 +56,7 @@ func (k *keys) writeSmall() {
 		dir := k.prefix + e.unique() + "/"
 		k.directories.add(dir)
 		for range 8 {
-			if !e.think(2) {
+			if !e.think(4) {
 				return
 			}
 			k.put(dir + e.unique())

@@ -123,7 +123,7 @@ func (r *Run) Restarted(name string) {
 
 func (e *epoch) probeAfterStart(name string, start int) {
 	to := e.node(name)
-	for pause := time.Millisecond; ; pause += pause / 2 {
+	for pause := time.Millisecond; ; pause = min(2*pause, retryInterval) {
 		if to == nil || !e.sleep(pause) || e.eventsOf(name).starts != start {
 			return
 		}
@@ -135,7 +135,7 @@ func (e *epoch) probeAfterStart(name string, start int) {
 			break
 		}
 	}
-	for _, pause := range []time.Duration{0, 200 * time.Millisecond, 2 * time.Second} {
+	for _, pause := range []time.Duration{0, time.Duration(e.rnd.ExpFloat64() * float64(time.Second))} {
 		if !e.sleep(pause) {
 			return
 		}

@@ -23,8 +23,8 @@ type registers struct {
 
 // A key is replaced after maxOps operations or maxUnknown unknown outcomes, which bounds the linearizability search.
 const (
-	registerClients = 5
-	registerSlots   = 3
+	registerClients = 4
+	registerSlots   = 2
 	maxOps          = 300
 	maxUnknown      = 5
 )
@@ -42,7 +42,7 @@ func newRegisters(e *epoch) *registers { return &registers{e: e} }
 func (w *registers) run() {
 	for range registerClients {
 		w.e.spawn(func() {
-			for c := new(registerClient); w.e.think(1); {
+			for c := new(registerClient); w.e.think(1.5); {
 				w.use(c, w.e.anyNode(), w.e.rnd.IntN(registerSlots), pick(w.e.rnd, read, read, read, read, read, read, put, put, remove,
 					compareAndSet, compareAndSet, compareAndRemove, swap, swap, lock, lock, unlock))
 			}

@@ -36,12 +36,13 @@ type Config struct {
 
 // Run is the client activity of one history. Call Stop, Verify, optionally Cleanup, Close and Check, in this order.
 type Run struct {
-	cfg      Config
-	rnd      *rand.Rand    // safe for concurrent use
-	stop     chan struct{} // closed by Stop
-	clients  sync.WaitGroup
-	oldLevel atomic.Bool
-	serial   atomic.Int64
+	cfg         Config
+	rnd         *rand.Rand    // safe for concurrent use
+	stop        chan struct{} // closed by Stop
+	clients     sync.WaitGroup
+	oldLevel    atomic.Bool
+	serial      atomic.Int64
+	bulkDeletes atomic.Int64 // keys that fillGraveyard has deleted, in all epochs
 
 	// These expensive operations occur only in some histories.
 	restores, fillsGraveyard bool

@@ -92,10 +92,10 @@ func (w *snapshots) restore(archive []byte) {
 	restored := e.retry(func() error {
 		o := e.sendWithin(restoreTimeout, "snapshot restore", e.anyNode(), func(ctx context.Context, c *api.Client) error {
 			return c.RestoreSnapshot(ctx, bytes.NewReader(archive), int64(len(archive)), api.Restore{})
-		}, snapshotRefused, snapshotBusy)
+		}, snapshotRefused, snapshotBusy, partialRestore)
 		e.cfg.Note("snapshot restore %v", o)
-		if o.responded() && o.err != nil && len(w.markers) > 1 {
-			o.outcome = unknown // partitions are restored one after the other
+		if partialRestore.matches(o.err) {
+			o.outcome = unknown // whatever cause the error names
 		}
 		for _, k := range w.markers {
 			k.removes.add(setWrite{o, k.prefix + "discarded/"})

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"sync/atomic"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
@@ -48,7 +47,7 @@ func (w *transactions) run() {
 
 func (w *transactions) client() {
 	e := w.e
-	for session := ""; e.think(6); w.probe(e.anyNode()) {
+	for session := ""; e.think(10); w.probe(e.anyNode()) {
 		if session == "" {
 			session, _ = e.createSession(e.anyNode(), api.SessionOptions{Partition: w.partition})
 			continue
@@ -137,8 +136,7 @@ const graveyardSize = 65536
 // fillGraveyard creates and deletes keys until every further deletion evicts a tombstone.
 func (w *transactions) fillGraveyard() {
 	const clients, perTxn = 16, api.MaxTxnOps / 2
-	e := w.e
-	var deleted atomic.Int64
+	e, deleted := w.e, &w.e.bulkDeletes
 	for range clients {
 		e.spawn(func() {
 			for deleted.Load() < graveyardSize && e.think(0.1) {
