@@ -71,8 +71,7 @@ func (a *ahead) StoreLogs(entries []*raft.Log) error {
 // changesACLs selects entries that must be on the local disk before they are applied: after a power failure the log
 // has to show that the ACLs in the snapshot are outdated.
 func changesACLs(e *raft.Log) bool {
-	changes, _ := kv.ACLEffect(e.Data)
-	return changes
+	return e.Type == raft.LogCommand && kv.EffectOf(e.Data).ChangesACLs
 }
 
 // answered returns when raft may hear that a server has this leader's log of a term up

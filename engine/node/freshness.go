@@ -32,8 +32,8 @@ type freshness struct {
 	caughtUp atomic.Bool   // everything that was committed before the start is applied; never reset
 	contact  *readiness.Contact
 
-	// What the log entries after the snapshot may do to ACLs, as found at the start.
-	logChangesACLs, logEnablesACLs atomic.Bool
+	// What the log entries after the snapshot may do, as found at the start.
+	logChangesSettings, logChangesACLs, logEnablesACLs atomic.Bool
 
 	outOfService context.Context // canceled when inService fails
 	takeOut      context.CancelFunc
@@ -56,15 +56,17 @@ func (p *partition) inspectAtStart(e *raft.Log) {
 	if p.running.Load() != nil || e.Type != raft.LogCommand || p.onSettings == nil {
 		return
 	}
-	changes, enables := kv.ACLEffect(e.Data)
-	p.fresh.logChangesACLs.CompareAndSwap(false, changes)
-	p.fresh.logEnablesACLs.CompareAndSwap(false, enables)
+	effect := kv.EffectOf(e.Data)
+	p.fresh.logChangesSettings.CompareAndSwap(false, effect.ChangesSettings)
+	p.fresh.logChangesACLs.CompareAndSwap(false, effect.ChangesACLs)
+	p.fresh.logEnablesACLs.CompareAndSwap(false, effect.EnablesACLs)
 }
 
 // resetInspection is called when a snapshot is restored. At its start raft first reads the last entry, which the
 // snapshot may cover.
 func (p *partition) resetInspection() {
 	if p.running.Load() == nil {
+		p.fresh.logChangesSettings.Store(false)
 		p.fresh.logChangesACLs.Store(false)
 		p.fresh.logEnablesACLs.Store(false)
 	}
@@ -104,6 +106,13 @@ func (p *partition) progress() readiness.Progress {
 	return readiness.Progress{
 		Term: p.raft.CurrentTerm(), Commit: readiness.Position{Term: heard.term, Index: heard.commit},
 		Snapshot: readiness.Position{Term: term, Index: index}, Dispatched: p.raft.AppliedIndex(), Applied: p.fresh.applied.Load(),
+	}
+}
+
+// publishSnapshotSettings activates the settings of the snapshot at the start, unless the log has newer ones.
+func (p *partition) publishSnapshotSettings() {
+	if s := p.machine.Settings(); p.onSettings != nil && s.Index > 0 && !p.fresh.logChangesSettings.Load() {
+		p.onSettings(s)
 	}
 }
 

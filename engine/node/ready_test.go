@@ -37,6 +37,11 @@ const (
 	denyByDefault  = `PUT /v1/operator/settings {"settings":{"acl.enabled":"true","acl.default_policy":"deny"}}`
 )
 
+// steadyTiming keeps a leader in place on a busy machine.
+func steadyTiming(cfg *node.Config) {
+	cfg.Timing = node.Timing{HeartbeatTimeout: max(cfg.Timing.HeartbeatTimeout, 600*time.Millisecond)}
+}
+
 // checkResponse sends "METHOD PATH [BODY]", and compares the start of "STATUS BODY" with want.
 func checkResponse(ctx context.Context, n *node.Node, token, request, want string) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
@@ -83,7 +88,7 @@ func awaitResponses(t *testing.T, n *node.Node, token, want string, requests ...
 
 func TestRestartedServerServesNoEmptyState(t *testing.T) {
 	t.Parallel()
-	c := cluster.New(t, cluster.Options{})
+	c := cluster.New(t, cluster.Options{Configure: steadyTiming})
 	awaitResponses(t, c.Node("a"), "", "200", registerOrders, "PUT /v1/kv/k v", "GET /v1/kv/k?stale")
 	c.Stop("a")
 	c.Isolate("a", true)
@@ -127,7 +132,10 @@ func TestRestartedServerKeepsACLs(t *testing.T) {
 	for _, snapshot := range []string{"before ACLs", "before ACLs, no cache", "before the deletion", "current"} {
 		t.Run(snapshot, func(t *testing.T) {
 			t.Parallel()
-			c := cluster.New(t, cluster.Options{Configure: func(cfg *node.Config) { cfg.OwnerToken = func(s string) bool { return s == ownerSecret } }})
+			c := cluster.New(t, cluster.Options{Configure: func(cfg *node.Config) {
+				steadyTiming(cfg)
+				cfg.OwnerToken = func(s string) bool { return s == ownerSecret }
+			}})
 			n := c.Node("a")
 			snapshotAt := func(step string) {
 				if strings.HasPrefix(snapshot, step) {
@@ -188,7 +196,7 @@ func TestRestartedServerKeepsACLs(t *testing.T) {
 // A leader applies other entries once its followers have them. A power failure must not erase an applied ACL change.
 func TestACLChangeWaitsForLeadersDisk(t *testing.T) {
 	t.Parallel()
-	c := cluster.New(t, cluster.Options{})
+	c := cluster.New(t, cluster.Options{Configure: steadyTiming})
 	name := c.Leader("default")
 	n := c.Node(name)
 	awaitResponses(t, n, "", "200", "GET /v1/session/list")
@@ -212,7 +220,7 @@ func awaitWatches(t *testing.T, n *node.Node, want int) {
 
 func TestBlockingQueriesFailWithoutLeader(t *testing.T) {
 	t.Parallel()
-	c := cluster.New(t, cluster.Options{})
+	c := cluster.New(t, cluster.Options{Configure: steadyTiming})
 	c.Leader("default")
 	index := c.Put("a", "k", "old").Index
 	var failing, stale sync.WaitGroup
@@ -262,7 +270,7 @@ func (d observedDisks) OpenLog(dir string, o logstore.Options) (logstore.Store, 
 
 func TestPortsOpenWhenReady(t *testing.T) {
 	t.Parallel()
-	c := cluster.New(t, cluster.Options{})
+	c := cluster.New(t, cluster.Options{Configure: steadyTiming})
 	c.Put("a", "k", "v")
 	c.Stop("a")
 	index := c.Put("b", "k", "while a was down").Index

@@ -54,6 +54,7 @@ func (p *partition) run(cfg *Config, snaps raft.SnapshotStore, id string) error 
 		return errors.Join(err, p.checks.Close(), p.trans.Close())
 	}
 	p.running.Store(p.raft)
+	p.publishSnapshotSettings()
 	p.waiting.Store(nil)
 	p.mux.handle(route{connForward, p.name}, id, p.acceptForward)
 	p.mux.handle(route{connHTTP, p.name}, id, p.carrier.take)
