@@ -31,9 +31,22 @@
 //
 // # As processes
 //
-// TestProcesses runs engines as the agent does, each a process on a loopback address. They are killed, stopped and
-// continued by signals, and, as root, have file systems of their own, which are frozen and filled. One history
-// follows the other on the same data.
+// TestProcesses runs three or five servers and a client node with mutual TLS, default-deny ACLs, one or two partitions,
+// both log backends and scheduled backups. Each cluster goes through four histories with 90 s of faults
+// (engines_faults_test.go):
+//
+//	process   killed, also during a raft snapshot or a log conversion; stopped; paused; leaves
+//	operator  leadership is transferred; one server changes its log backend or raft_multiplier
+//	disks     as root: file systems are frozen and filled
+//	network   as root: hops of up to 60 ms, packet loss and cuts, also around a paused leader (internal/netns)
+//
+// If the clone has the latest release, every other cluster starts on it. During the faults of the first history the
+// nodes are upgraded, one server is rolled back and forward, and the format level is raised. To avoid that release's
+// known bugs, this history has no leaves or unequal multipliers, and clients use only upgraded nodes.
+//
+// After each history, every node must accept writes, and all servers must vote, use their configured backend and have
+// the same state hash. All backups must be intact, and one must be from this history. No process may panic, or exit
+// without a fault. Progress during the faults is checked only in virtual time.
 //
 // # What must hold
 //

@@ -88,7 +88,7 @@ const (
 	// realTime is how long the faults of one history last.
 	realTime = 90 * time.Second
 	// realThinkTime is the mean pause of the busiest clients.
-	realThinkTime = 100 * time.Millisecond
+	realThinkTime = 50 * time.Millisecond
 	// historiesPerCluster run one after the other on the same data.
 	historiesPerCluster = 4
 )
