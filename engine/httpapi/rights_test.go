@@ -64,7 +64,7 @@ func startGuarded(t testing.TB, policy string) *guarded {
 	t.Helper()
 	b := newBackend()
 	for _, cmd := range []kv.Command{
-		{Op: kv.OpLevel, Index: kv.MaxLevel},
+		{Op: kv.OpLevel, Index: kv.LatestLevel()},
 		{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingACL: new("true"), kv.SettingACLDefault: &policy}},
 	} {
 		if res, err := b.Apply(t.Context(), "default", cmd); err != nil || !res.OK {

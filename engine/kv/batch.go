@@ -179,8 +179,8 @@ func (f *frame) decode(b []byte) ([]byte, error) {
 	f.id.Floor = r.uvarint()
 	f.flags = r.uvarint()
 	f.index = r.uvarint()
-	if f.op == OpLevel && f.index > MaxLevel {
-		return nil, fmt.Errorf("%w: the cluster writes formats of level %d, this program knows %d", ErrVersion, f.index, MaxLevel)
+	if f.op == OpLevel && f.index > LatestLevel() {
+		return nil, fmt.Errorf("%w: the cluster writes formats of level %d, this program knows %d", ErrVersion, f.index, LatestLevel())
 	}
 	f.key = r.bytes()
 	f.value = r.bytes()

@@ -140,8 +140,8 @@ func (c *Command) Validate() error {
 		return fmt.Errorf("%w: a %v needs a key", ErrInvalid, c.Op)
 	case c.Op == OpSettings && len(c.Settings) == 0:
 		return fmt.Errorf("%w: a change of settings names none", ErrInvalid)
-	case c.Op == OpLevel && (c.Index < FirstLevel || c.Index > MaxLevel):
-		return fmt.Errorf("%w: there is no level %d, this program knows %d to %d", ErrInvalid, c.Index, FirstLevel, MaxLevel)
+	case c.Op == OpLevel && (c.Index < FirstLevel || c.Index > LatestLevel()):
+		return fmt.Errorf("%w: there is no level %d, this program knows %d to %d", ErrInvalid, c.Index, FirstLevel, LatestLevel())
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func TestChecksumsNameTheTable(t *testing.T) {
 		changes[tableNames[id]] = func(_ *StateMachine, t *txn) { t.tables[id].put([]byte("row"), nil, 2) }
 	}
 	for want, change := range changes {
-		m := hashedMachine(t, MaxLevel)
+		m := hashedMachine(t, LatestLevel())
 		before, tx := checksumsOf(t, m), begin(m.view.Load())
 		change(m, tx)
 		m.publish(tx.commit())

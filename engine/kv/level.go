@@ -16,13 +16,18 @@ package kv
 //	6  byte-equal replicas; OpExpireDelay and the tables of lock delays and lock indexes; KeepACLs
 const (
 	FirstLevel = 1
-	// MaxLevel is the newest level that this program knows.
-	MaxLevel = 6
+	// MaxLevel was the newest level before level 6.
+	//
+	// Deprecated: Use LatestLevel. The value of a released constant cannot change.
+	MaxLevel = 5
 
 	// strictLevel is the level from which replicas are byte-equal and the state machine enforces
 	// lock delays. Below it, entries are applied exactly as earlier releases apply them.
 	strictLevel = 6
 )
+
+// LatestLevel returns the newest level that this program supports.
+func LatestLevel() uint64 { return 6 }
 
 // Level is the least level at which the operation may be written.
 func (o Op) Level() uint64 {

@@ -23,10 +23,10 @@ func TestLevel(t *testing.T) {
 	if got := throughSnapshot(t, m).Level(); got != 2 {
 		t.Errorf("level %d after a restore", got)
 	}
-	if _, err := m.Apply(AppendBatch(nil, Command{Op: OpLevel, Index: MaxLevel + 1})); !errors.Is(err, ErrVersion) || !errors.Is(err, ErrStopped) {
+	if _, err := m.Apply(AppendBatch(nil, Command{Op: OpLevel, Index: LatestLevel() + 1})); !errors.Is(err, ErrVersion) || !errors.Is(err, ErrStopped) {
 		t.Errorf("a level that nobody here knows: %v", err)
 	}
-	for level, ok := range map[uint64]bool{0: false, 1: true, MaxLevel: true, MaxLevel + 1: false} {
+	for level, ok := range map[uint64]bool{0: false, 1: true, LatestLevel(): true, LatestLevel() + 1: false} {
 		if err := (&Command{Op: OpLevel, Index: level}).Validate(); (err == nil) != ok {
 			t.Errorf("level %d: %v", level, err)
 		}
@@ -36,7 +36,7 @@ func TestLevel(t *testing.T) {
 // What is new needs a level, so that no server meets what it does not know.
 func TestOpLevel(t *testing.T) {
 	for op := OpPut; op <= maxOp; op++ {
-		if got, old := op.Level(), op <= OpBarrier; (got == FirstLevel) != old || got > MaxLevel {
+		if got, old := op.Level(), op <= OpBarrier; (got == FirstLevel) != old || got > LatestLevel() {
 			t.Errorf("%v needs level %d", op, got)
 		}
 	}

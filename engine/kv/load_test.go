@@ -62,7 +62,7 @@ func contents(m *StateMachine) string {
 // Sessions and locks are in an export, and in force again where it is loaded.
 func TestLoadSessions(t *testing.T) {
 	m := New()
-	apply(t, m, Command{Op: OpLevel, Index: MaxLevel}, NewSession(&Session{ID: "s", Node: "a"}), NewSession(&Session{ID: "t", Delete: true}),
+	apply(t, m, Command{Op: OpLevel, Index: LatestLevel()}, NewSession(&Session{ID: "s", Node: "a"}), NewSession(&Session{ID: "t", Delete: true}),
 		Command{Op: OpPut, Key: "free"}, Command{Op: OpLock, Key: "k", Value: []byte("v"), Session: "s"}, Command{Op: OpLock, Key: "l", Session: "t"})
 	e := m.Export()
 	defer e.Close()

@@ -36,7 +36,7 @@ func formatObjects(c Catalog) string {
 // What objects are, told by one story after the other on one machine.
 func TestObjects(t *testing.T) {
 	m := New()
-	apply(t, m, Command{Op: OpLevel, Index: MaxLevel}, NewSession(&Session{ID: "s"}))
+	apply(t, m, Command{Op: OpLevel, Index: LatestLevel()}, NewSession(&Session{ID: "s"}))
 	one := func(name, alias, session string) *Object {
 		return &Object{Name: name, Alias: alias, Session: session, JSON: []byte(`{}`)}
 	}
@@ -86,7 +86,7 @@ func TestObjects(t *testing.T) {
 // Who waits for a table is woken by it alone, and who asks how new the catalog is hears of both.
 func TestWaitForObjects(t *testing.T) {
 	m := New()
-	apply(t, m, Command{Op: OpLevel, Index: MaxLevel}, changeObjects(t, Queries.Set(&Object{Name: "q", JSON: []byte("{}")})))
+	apply(t, m, Command{Op: OpLevel, Index: LatestLevel()}, changeObjects(t, Queries.Set(&Object{Name: "q", JSON: []byte("{}")})))
 	for kind, want := range map[QueryKind]bool{QueryPrepared: true, QueryACL: false, QueryCatalog: true, QueryNodes: false} {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()

@@ -73,7 +73,7 @@ func TestReplicasAreByteEqual(t *testing.T) {
 	t.Parallel()
 	const firstRestore = 400
 	r := rand.New(rand.NewPCG(1, 2))
-	leader := fullGraveyard(t, MaxLevel)
+	leader := fullGraveyard(t, LatestLevel())
 	follower := throughSnapshot(t, leader)
 	indexes := map[Query]uint64{
 		{Kind: QueryGet, Key: "k1"}: 0, {Kind: QueryGet, Key: "never"}: 0, {Kind: QueryList, Key: "k"}: 0,

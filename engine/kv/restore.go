@@ -115,8 +115,8 @@ func (rs *restorer) record(kind recordKind, r reader) error {
 	}
 	switch kind {
 	case recordLevel:
-		if rs.view.level = r.uvarint(); rs.view.level > MaxLevel {
-			return fmt.Errorf("%w: the cluster writes formats of level %d, this program knows %d", ErrVersion, rs.view.level, MaxLevel)
+		if rs.view.level = r.uvarint(); rs.view.level > LatestLevel() {
+			return fmt.Errorf("%w: the cluster writes formats of level %d, this program knows %d", ErrVersion, rs.view.level, LatestLevel())
 		}
 	case recordState:
 		rs.view.index = r.uvarint()

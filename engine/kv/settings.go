@@ -61,7 +61,7 @@ func (s Settings) change(changes map[string]*string, index, level uint64) (Setti
 func ParseSetting(name, value string) (time.Duration, error) {
 	s, ok := lookupSetting(name)
 	if !ok {
-		return 0, unknownSetting(name, MaxLevel)
+		return 0, unknownSetting(name, LatestLevel())
 	}
 	if s.Kind == KindChoice {
 		if !slices.Contains(s.Choices, value) {

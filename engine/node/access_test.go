@@ -31,7 +31,7 @@ func TestAccessOfLateNode(t *testing.T) {
 		"disabled later":            {enabled: "false", cached: deny, reported: &deny, enables: true, caughtUp: true, want: off, usable: true},
 	} {
 		p := &partition{machine: kv.New()}
-		_, err := p.machine.Apply(kv.AppendBatch(nil, kv.Command{Op: kv.OpLevel, Index: kv.MaxLevel},
+		_, err := p.machine.Apply(kv.AppendBatch(nil, kv.Command{Op: kv.OpLevel, Index: kv.LatestLevel()},
 			kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingACL: &tc.enabled}}))
 		if err != nil {
 			t.Fatal(err)

@@ -133,7 +133,7 @@ const (
 // survey returns the states of the other servers. silent names those that did not answer, and level is the newest that
 // all are known to know.
 func survey(greetings []greeting) (states []quorum.State, silent []string, level uint64) {
-	level = kv.MaxLevel
+	level = kv.LatestLevel()
 	for _, g := range greetings {
 		states = append(states, g.State)
 		level = max(kv.FirstLevel, min(level, g.Level))

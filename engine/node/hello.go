@@ -42,7 +42,7 @@ const maxHello = 64 << 10
 
 // A hello is what a server says of itself.
 type hello struct {
-	Level   uint64       `json:"level"` // the newest that its program knows, see kv.MaxLevel
+	Level   uint64       `json:"level"` // the newest that its program knows, see kv.LatestLevel
 	Node    string       `json:"node"`
 	ID      string       `json:"id"` // its server ID; that which it would have while it has no log
 	Address string       `json:"address"`
@@ -169,7 +169,7 @@ func (p *partition) greetEach(ctx context.Context, others []Server) []greeting {
 
 // hello is what this server says of itself.
 func (p *partition) hello() hello {
-	h := hello{Level: kv.MaxLevel, Node: p.node, ID: p.node, Address: p.self.Address, State: *p.logState.Load(), Voter: p.votes.Load(), Leaves: p.leaving.Load()}
+	h := hello{Level: kv.LatestLevel(), Node: p.node, ID: p.node, Address: p.self.Address, State: *p.logState.Load(), Voter: p.votes.Load(), Leaves: p.leaving.Load()}
 	if p.running.Load() != nil {
 		h.ID, h.Asks = p.self.Name, !p.placed()
 		if slices.ContainsFunc(p.servers(), func(s raft.Server) bool { return string(s.ID) == h.ID }) {

@@ -118,7 +118,7 @@ func (p *partition) levels(ctx context.Context) api.Level {
 // levelOf is the newest level that a server knows, 0 where it does not answer.
 func (p *partition) levelOf(ctx context.Context, s raft.Server) uint64 {
 	if string(s.ID) == p.self.Name {
-		return kv.MaxLevel
+		return kv.LatestLevel()
 	}
 	w, err := p.greet(ctx, nodeOf(string(s.ID)), string(s.Address))
 	switch {
@@ -137,7 +137,7 @@ func (m *members) raise(ctx context.Context) error {
 	}
 	defer m.changing.Release(1)
 	p := m.p
-	if p.machine.Level() >= kv.MaxLevel {
+	if p.machine.Level() >= kv.LatestLevel() {
 		return nil
 	}
 	all := p.levels(ctx)

@@ -253,7 +253,7 @@ func TestNoFalseDivergence(t *testing.T) {
 	c.awaitEqualHashes() // with the default settings
 
 	Eventually(t, "the level raise", func() error { return c.Node("a").RaiseLevel(t.Context(), "default") })
-	c.atLevel("a", kv.MaxLevel)
+	c.atLevel("a", kv.LatestLevel())
 	c.hashEvery("1ms")
 	archive := mustSave(t, c, "a")
 	c.Stop("b")

@@ -32,7 +32,7 @@ func TestNewLevel(t *testing.T) {
 		t.Errorf("the first write has index %d", got)
 	}
 	for _, name := range c.Names() {
-		c.atLevel(name, kv.MaxLevel)
+		c.atLevel(name, kv.LatestLevel())
 	}
 }
 
@@ -46,18 +46,18 @@ func TestRaiseLevel(t *testing.T) {
 	if !errors.Is(err, httpapi.ErrRefused) || !strings.Contains(err.Error(), "c does not answer") {
 		t.Errorf("with a silent server: %v", err)
 	}
-	if l, err := c.Node(follower).Level(t.Context(), "default"); err != nil || l.Level != kv.FirstLevel || l.Known != 0 || l.Servers["a"] != kv.MaxLevel {
+	if l, err := c.Node(follower).Level(t.Context(), "default"); err != nil || l.Level != kv.FirstLevel || l.Known != 0 || l.Servers["a"] != kv.LatestLevel() {
 		t.Errorf("%+v, %v", l, err)
 	}
 	c.Start("c")
 	Eventually(t, "raised by a follower", func() error { return c.Node(follower).RaiseLevel(t.Context(), "default") })
 	for _, name := range c.Names() {
-		c.atLevel(name, kv.MaxLevel)
+		c.atLevel(name, kv.LatestLevel())
 	}
 	if err := c.Node("a").RaiseLevel(t.Context(), "default"); err != nil {
 		t.Errorf("once more: %v", err)
 	}
 	c.Stop("b") // the level is in its log
 	c.Start("b")
-	c.atLevel("b", kv.MaxLevel)
+	c.atLevel("b", kv.LatestLevel())
 }

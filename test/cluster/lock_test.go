@@ -16,7 +16,7 @@ import (
 func TestLockSurvivesElection(t *testing.T) {
 	c := New(t, Options{})
 	leader := c.Leader("default")
-	c.atLevel(leader, kv.MaxLevel)
+	c.atLevel(leader, kv.LatestLevel())
 	addresses := []string{c.Node(leader).HTTPAddr()}
 	for _, name := range c.Names() {
 		if name != leader {

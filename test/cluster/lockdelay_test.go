@@ -15,7 +15,7 @@ import (
 func TestLockDelaysAfterRestart(t *testing.T) {
 	t.Parallel()
 	c := New(t, Options{})
-	c.atLevel("a", kv.MaxLevel)
+	c.atLevel("a", kv.LatestLevel())
 	c.apply("a", kv.NewSession(&kv.Session{ID: "next"}))
 	for id, delay := range map[string]time.Duration{"short": 500 * time.Millisecond, "long": time.Minute} {
 		c.apply("a", kv.NewSession(&kv.Session{ID: id, LockDelay: delay}))
@@ -28,7 +28,7 @@ func TestLockDelaysAfterRestart(t *testing.T) {
 	for _, name := range c.Names() {
 		c.Start(name)
 	}
-	c.atLevel("a", kv.MaxLevel)
+	c.atLevel("a", kv.LatestLevel())
 	Eventually(t, "the short delay to expire", func() error {
 		if !c.apply("a", kv.Command{Op: kv.OpLock, Key: "short", Session: "next"}).OK {
 			return errors.New("the key cannot be locked")

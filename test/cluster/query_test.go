@@ -26,7 +26,7 @@ func TestQueryOfClientNode(t *testing.T) {
 	address := fmt.Sprintf("127.0.0.1:%d", freeport.GetOne(t))
 	cl := c.clientOn(&view{net: c.net, node: "web"}, "web", "a", func(cfg *node.Config) { cfg.DNSAddress = address })
 	for _, name := range c.Names() {
-		c.atLevel(name, kv.MaxLevel)
+		c.atLevel(name, kv.LatestLevel())
 	}
 	for i, on := range []string{"a", "b", "c", "web"} {
 		Eventually(t, on+" to be registered", func() error {

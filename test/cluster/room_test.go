@@ -130,7 +130,7 @@ func TestNearlyFullDisk(t *testing.T) {
 			t.Errorf("a write on %s: %v", on, err)
 		}
 	}
-	c.atLevel(other, kv.MaxLevel)
+	c.atLevel(other, kv.LatestLevel())
 	txn := kv.Command{Op: kv.OpTxn, Value: kv.AppendTxn(nil, []kv.TxnOp{{Verb: kv.VerbSet, Key: "more"}})}
 	if _, err := c.Node(other).Apply(t.Context(), "", txn); err == nil || !strings.Contains(err.Error(), "takes no new data") {
 		t.Errorf("a transaction: %v", err)

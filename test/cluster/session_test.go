@@ -33,7 +33,7 @@ func TestSessionEnds(t *testing.T) {
 	c := New(t, Options{})
 	leader := c.Leader("default")
 	follower := c.Follower("default")
-	c.atLevel(follower, kv.MaxLevel)
+	c.atLevel(follower, kv.LatestLevel())
 	cmd := kv.NewSession(&kv.Session{ID: "s", Node: follower, TTLValue: time.Second})
 	c.apply(follower, cmd)
 	c.apply(follower, kv.Command{Op: kv.OpLock, Key: "k", Session: "s"})

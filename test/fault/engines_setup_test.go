@@ -172,7 +172,7 @@ func (es *engines) raiseLevel() {
 			return err
 		}
 		level, err := es.all[0].api.Level(ctx, partition)
-		if err == nil && level.Level != kv.MaxLevel {
+		if err == nil && level.Level != kv.LatestLevel() {
 			err = fmt.Errorf("%+v", level)
 		}
 		return err

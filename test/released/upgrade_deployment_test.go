@@ -78,7 +78,7 @@ func upgradeDeployment(t *testing.T, before, now string) {
 		}
 		a.eventually(t, "PUT", "/v1/operator/level?partition="+partition, "")
 		cluster.Eventually(t, "the latest level in partition "+partition, func() error {
-			if got := level(partition); got.Level != kv.MaxLevel {
+			if got := level(partition); got.Level != kv.LatestLevel() {
 				return fmt.Errorf("%+v", got)
 			}
 			return nil

@@ -54,7 +54,7 @@ func (d *datacenter) RoundTrip(r *http.Request) (*http.Response, error) {
 func machine(t testing.TB, queries []string, services ...string) *kv.StateMachine {
 	t.Helper()
 	m := kv.New()
-	cmds := []kv.Command{{Op: kv.OpLevel, Index: kv.MaxLevel}}
+	cmds := []kv.Command{{Op: kv.OpLevel, Index: kv.LatestLevel()}}
 	add := func(c kv.Command, err error) {
 		if err != nil {
 			t.Fatal(err)
