@@ -5,6 +5,7 @@ package observe
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -78,5 +79,19 @@ func TestOneAddressOnEveryNode(t *testing.T) {
 	}
 	if _, err := nodes.Settings(t.Context(), p); err == nil || !strings.Contains(err.Error(), api.ErrNotReached.Error()) {
 		t.Errorf("where no engine runs: %v", err)
+	}
+}
+
+// An engine that restarted without a quorum must not block the plan that starts the others.
+func TestSettingsOfEngineThatIsNotReady(t *testing.T) {
+	engine := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set(api.NotReadyHeader, "true")
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	defer engine.Close()
+	nodes := Nodes{"a": {Name: "a", Status: agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineRunning, HTTPAddress: plain, Stores: &api.NodeStores{}}}}}
+	_, err := nodes.Settings(t.Context(), &sameAddress{t: t, engines: map[string]*httptest.Server{"a": engine}})
+	if _, responded := errors.AsType[*api.Error](err); !responded || !errors.Is(err, ErrNoEngine) {
+		t.Errorf("got %v, want ErrNoEngine with the engine's response", err)
 	}
 }
