@@ -60,6 +60,12 @@
 // An archive of all keys (archive.go) is made by the node that is asked for it, once it has
 // applied what the leader says was the last change.
 //
+// # Which state may be served
+//
+// Raft and forwarding connections pass a fence (fence.go) that admits servers of the same lineage only; a recovery moves
+// the survivors to a new one (recover.go). A partition serves from its own state once it has caught up after a start
+// (freshness.go), and until it is found to differ from the majority (statehash.go).
+//
 // # On disk
 //
 // Per store, beside the identity (package store): raft/<partition>/ with the

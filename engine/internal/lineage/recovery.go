@@ -115,7 +115,7 @@ func Next(request Servers, self Peer, peers []Peer) Step {
 	case conflict != "":
 		return Step{Reason: conflict}
 	case len(missing) > 0:
-		return Step{Reason: fmt.Sprintf("waiting for %s: start every listed server with this version of Holdfast, or run holdfast operator recover again", strings.Join(missing, ", "))}
+		return Step{Reason: fmt.Sprintf("waiting for %s: every listed server must run this version of Holdfast and not be quarantined. To omit one, stop it and run holdfast operator recover again", strings.Join(missing, ", "))}
 	case source.ID != self.ID:
 		return Step{Reason: fmt.Sprintf("waiting for %s, which has the most complete log", source.ID)}
 	}
