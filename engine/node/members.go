@@ -159,7 +159,11 @@ func (m *members) lead(v *leaderView) {
 	defer m.changing.Release(1)
 	now := time.Now()
 	if !m.p.votes.Load() && len(m.p.voterNodes()) > 1 { // the only voter has to admit a successor first
-		if to, ok := m.p.successor(now, nil); ok {
+		to, ok := m.p.successor(now, m.resigning())
+		if !ok {
+			to, ok = m.p.successor(now, nil)
+		}
+		if ok {
 			m.p.handTo(to, "this server is to have no vote")
 		}
 		return
@@ -194,6 +198,19 @@ func (m *members) lead(v *leaderView) {
 	m.mu.Lock()
 	m.mu.why = why
 	m.mu.Unlock()
+}
+
+// resigning returns the servers that are to have no vote either, and would transfer leadership straight back.
+func (m *members) resigning() (ids []raft.ServerID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range m.p.servers() {
+		request, asks := m.mu.asking[string(s.ID)]
+		if asks && !request.server.Voter || slices.ContainsFunc(m.p.others.all(), func(o Server) bool { return o.Name == nodeOf(string(s.ID)) && !o.Voter }) {
+			ids = append(ids, s.ID)
+		}
+	}
+	return ids
 }
 
 // view is what the leader knows of the servers. The caller holds m.changing.

@@ -85,3 +85,21 @@ func TestMajorityWithStaleMembership(t *testing.T) {
 		})
 	}
 }
+
+// Two servers that are to lose their votes must not pass leadership back and forth.
+func TestLeadershipSkipsFutureNonVoters(t *testing.T) {
+	t.Parallel()
+	c := New(t, Options{Servers: 5, Configure: tolerant})
+	Eventually(t, "e to lead", func() error {
+		if leader := c.Leader("default"); leader != "e" {
+			return errors.Join(errors.New(leader+" leads"), c.Node(leader).TransferLeader(t.Context(), "default", "e"))
+		}
+		return nil
+	})
+	for _, name := range c.Names() {
+		if err := c.Node(name).SetServers(withVoters(c.servers, "a b c")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.awaitVoters("a", "a b c")
+}
