@@ -140,7 +140,7 @@ func (p *partition) watchContact() {
 			at = time.Now()
 		case v.self:
 			at = p.lease.since(v.term, time.Now())
-		default:
+		case !p.stalled(): // heartbeats arrive even while no entry can be stored
 			at = p.raft.LastContact()
 		}
 		p.fresh.contact.Update(at)

@@ -33,7 +33,7 @@ func (n *Node) Ready() error {
 		}
 		switch {
 		case p.view.Load().addr == "" || time.Since(p.fresh.contact.Last()) > 2*(n.cfg.Timing.HeartbeatTimeout+contactInterval):
-			return fmt.Errorf("%w: partition %q has no leader", httpapi.ErrNotReady, p.name)
+			return fmt.Errorf("%w: partition %q has no leader, or cannot store its entries", httpapi.ErrNotReady, p.name)
 		case !p.fresh.caughtUp.Load():
 			return p.errCatchingUp()
 		case p.trans.heard().commit > p.applied()+maxReadyLag:
