@@ -31,6 +31,7 @@ type freshness struct {
 	applied  atomic.Uint64 // the raft index of the last command applied by this process
 	caughtUp atomic.Bool   // everything that was committed before the start is applied; never reset
 	contact  *readiness.Contact
+	current  *readiness.Contact // like contact, but a follower counts only appends whose commit index it has applied
 
 	// What the log entries after the snapshot may do, as found at the start.
 	logChangesSettings, logChangesACLs, logEnablesACLs atomic.Bool
@@ -42,6 +43,7 @@ type freshness struct {
 
 func (f *freshness) init(cfg *Config) {
 	f.contact = readiness.NewContact(cfg.leaderLossTimeout())
+	f.current = readiness.NewContact(cfg.leaderLossTimeout())
 	f.outOfService, f.takeOut = context.WithCancel(context.Background())
 }
 
@@ -131,6 +133,7 @@ func (p *partition) publishSettings() {
 func (p *partition) watchContact() {
 	tick := time.NewTicker(contactInterval)
 	defer tick.Stop()
+	var lag readiness.Lag
 	for previous := new(leaderView); p.inService() == nil; {
 		v := p.view.Load()
 		var at time.Time
@@ -144,6 +147,10 @@ func (p *partition) watchContact() {
 			at = p.raft.LastContact()
 		}
 		p.fresh.contact.Update(at)
+		if !at.IsZero() && !v.self && v.sameLeader(previous) {
+			at = lag.CurrentAsOf(p.trans.lastCommit(), p.applied())
+		}
+		p.fresh.current.Update(at)
 		previous = v
 		select {
 		case <-tick.C:

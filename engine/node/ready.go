@@ -36,7 +36,7 @@ func (n *Node) Ready() error {
 			return fmt.Errorf("%w: partition %q has no leader, or cannot store its entries", httpapi.ErrNotReady, p.name)
 		case !p.fresh.caughtUp.Load():
 			return p.errCatchingUp()
-		case p.trans.heard().commit > p.applied()+maxReadyLag:
+		case p.trans.heard().commit > p.applied()+maxReadyLag, time.Since(p.fresh.current.Last()) >= n.cfg.leaderLossTimeout():
 			return fmt.Errorf("%w: partition %q lags behind its leader", httpapi.ErrNotReady, p.name)
 		}
 	}
@@ -108,7 +108,7 @@ func (n *Node) AfterLeaderLoss(partition string, f func()) (stop func() bool) {
 	if err != nil {
 		return func() bool { return true }
 	}
-	return p.fresh.contact.AfterLoss(f)
+	return p.fresh.current.AfterLoss(f)
 }
 
 // Readable implements httpapi.Replica.

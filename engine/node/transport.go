@@ -13,6 +13,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"golang.org/x/sync/semaphore"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/readiness"
 )
 
 // errStalledNode is what a node whose disks all hang says to a request that
@@ -48,7 +50,8 @@ type transport struct {
 
 	mu struct {
 		sync.Mutex
-		heard heardLeader
+		heard    heardLeader
+		appended time.Time // when that leader last sent a commit index; heartbeats have none
 	}
 }
 
@@ -170,9 +173,11 @@ func (t *transport) hear(rpc raft.RPC) {
 	t.mu.Lock()
 	news := req.Term > t.mu.heard.term
 	if news {
+		t.mu.appended = time.Time{}
 		t.mu.heard = heardLeader{term: req.Term, id: string(req.ID), addr: string(t.DecodePeer(req.Addr))}
 	}
-	if req.Term == t.mu.heard.term {
+	if req.Term == t.mu.heard.term && req.LeaderCommitIndex > 0 {
+		t.mu.appended = time.Now()
 		t.mu.heard.commit = max(t.mu.heard.commit, req.LeaderCommitIndex)
 	}
 	t.mu.Unlock()
@@ -186,6 +191,13 @@ func (t *transport) heard() heardLeader {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.mu.heard
+}
+
+// lastCommit returns the commit index that the leader sent last.
+func (t *transport) lastCommit() readiness.Commit {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return readiness.Commit{Index: t.mu.heard.commit, Received: t.mu.appended}
 }
 
 // Consumer implements raft.Transport.

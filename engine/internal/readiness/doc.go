@@ -2,6 +2,6 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Package readiness decides whether a server's state is recent enough to be served: whether the server has caught up
-// since it started (CatchUp), and whether it is still in contact with a leader (Contact). It stores nothing on disk
-// and starts no goroutines.
+// since it started (CatchUp), whether it is still in contact with a leader (Contact), and how far it is behind (Lag).
+// It stores nothing on disk and starts no goroutines.
 package readiness

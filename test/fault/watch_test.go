@@ -1,0 +1,71 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package fault
+
+import (
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
+)
+
+// A follower that falls behind still receives heartbeats. A lock holder that watches its key there must not
+// take the silence as proof that it still has the lock.
+func TestWatchAtStalledFollower(t *testing.T) {
+	for name, fault := range map[string]func(*server, *disks) func(){
+		"disk hangs":       func(s *server, ds *disks) func() { return ds.hang(s.dataDir(), vfstest.Before) },
+		"disk is full":     func(s *server, ds *disks) func() { return ds.fail(full(s.dataDir())...) },
+		"bandwidth is low": func(s *server, _ *disks) func() { return s.w.net.slow(s.name, 0, 80*time.Microsecond) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			bubble(t, func(t *testing.T) {
+				w, err := newWorld(dir, shape{servers: 3, partitions: 1, hop: localHop})
+				if err != nil {
+					t.Fatal(err)
+				}
+				var running sync.WaitGroup
+				defer running.Wait()
+				end := make(chan struct{})
+				defer close(end)
+				for _, s := range w.members() {
+					running.Go(func() { s.keep(end) })
+					defer s.api.Close()
+				}
+				if w.setUp(); w.failed() {
+					t.Fatal(w.found())
+				}
+				watchAtStalledFollower(t, w, fault)
+			})
+		})
+	}
+}
+
+func watchAtStalledFollower(t *testing.T, w *world, fault func(*server, *disks) func()) {
+	leader := w.leader("default")
+	follower := without(w.members(), leader)[0]
+	watch := func() error {
+		_, _, err := follower.api.List(t.Context(), "k", api.Read{Index: 1 << 40, Wait: 10 * time.Second})
+		return err
+	}
+	repair := w.onDisk(follower.name, fault)()
+	if err := leader.api.Put(t.Context(), "large", make([]byte, 256<<10), api.Write{}); err != nil {
+		t.Error(err)
+	}
+	err := watch()
+	if e, ok := errors.AsType[*api.Error](err); !ok || e.Body != "No cluster leader" {
+		t.Errorf("watch during the fault: got %v, want No cluster leader", err)
+	}
+	if follower.running().Ready() == nil {
+		t.Error("the follower is ready during the fault")
+	}
+	repair()
+	time.Sleep(w.progressTime())
+	if err := errors.Join(watch(), follower.running().Ready()); err != nil {
+		t.Errorf("after the fault: %v", err)
+	}
+}
