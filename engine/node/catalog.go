@@ -105,6 +105,9 @@ func (n *Node) freshenCatalog(ctx context.Context, p *partition, c httpapi.Consi
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
+			if p.view.Load().addr == "" {
+				return httpapi.ErrNoLeader
+			}
 			return fmt.Errorf("%w: it lacks the latest changes of the catalog: retry, or use another node", httpapi.ErrNotReady)
 		}
 	}
