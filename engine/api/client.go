@@ -176,6 +176,7 @@ func (c *Client) do(ctx context.Context, r request) (*http.Response, error) {
 	first := c.first.Load()
 	var failures []error
 	var notReady error // the response of a node that did nothing
+	sent := false      // a repeatable write may have been applied
 	for i := range c.bases {
 		n := (int(first) + i) % len(c.bases)
 		u := c.bases[n]
@@ -207,7 +208,11 @@ func (c *Client) do(ctx context.Context, r request) (*http.Response, error) {
 		if ctx.Err() != nil {
 			return nil, err
 		}
+		sent = sent || r.method != http.MethodGet && !notConnected(err)
 		failures = append(failures, err)
+	}
+	if sent {
+		return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, errors.Join(failures...))
 	}
 	if notReady != nil {
 		return nil, notReady
