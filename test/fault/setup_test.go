@@ -61,7 +61,9 @@ func (w *world) setUp() {
 		}
 		return err
 	})
-	set("consistency.hash_interval", "10s")
+	if !w.tls { // each comparison connects all pairs of servers, and handshakes cost CPU time
+		set("consistency.hash_interval", "15s")
+	}
 	if w.alwaysHedge {
 		set(kv.SettingHedge, "0s")
 	}
