@@ -60,7 +60,7 @@ func TestDelaysBelowLevel6(t *testing.T) {
 		if commit(second).OK {
 			t.Error("raising the level cancelled the delay")
 		}
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		if p.delays.any() || !commit(second).OK {
 			t.Error("the delay does not expire")
 		}

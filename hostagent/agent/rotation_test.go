@@ -171,7 +171,7 @@ func (s *secured) dial(from, to string) error {
 	for _, word := range []string{n.spec.Cluster.ID, "default", from, to} {
 		body = append(append(body, byte(len(word))), word...)
 	}
-	if _, err := conn.Write(append(binary.LittleEndian.AppendUint16([]byte("HFRP\x01\x02"), uint16(len(body))), body...)); err != nil {
+	if _, err := conn.Write(append(binary.LittleEndian.AppendUint16([]byte("HFRP\x01\x03"), uint16(len(body))), body...)); err != nil {
 		return err
 	}
 	head := make([]byte, 3)

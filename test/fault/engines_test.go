@@ -186,7 +186,7 @@ func (es *engines) report(t *testing.T, seed uint64) {
 // live is one history.
 func (es *engines) live(seed uint64) {
 	rnd, name := rand.New(rand.NewPCG(seed, 2)), fmt.Sprint(seed)
-	if hop := pick[time.Duration](rnd, 0, 1, 10, 30, 60) * time.Millisecond; es.network != nil {
+	if hop := time.Duration(pick(rnd, 0, 1, 10, 30, 60)) * time.Millisecond; es.network != nil {
 		es.network.SetDelay(hop)
 		es.note("hops take %v", hop)
 		es.count(fmt.Sprint("histories with hops of ", hop))

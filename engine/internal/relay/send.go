@@ -164,7 +164,7 @@ func (a *attempt) watch(ctx context.Context) error {
 		serving := h > leaderless || h == leaderless && (!req.blocking || req.stale || !waiting)
 		switch {
 		case ctx.Err() != nil:
-			return nil
+			return nil //nolint:nilerr // the attempt is complete
 		case !serving && req.unserved() >= r.Window:
 			return fmt.Errorf("it is %v", h)
 		case waiting && !req.snapshot && time.Since(sent) >= req.timeout(r.Window):

@@ -12,11 +12,12 @@ import (
 )
 
 // at returns a request to node a that is sent in the given second and takes half a second.
-func at(second time.Duration, o outcome) op {
-	return op{node: "a", call: second * time.Second, ret: second*time.Second + time.Second/2, outcome: o}
+func at(second int, o outcome) op {
+	call := time.Duration(second) * time.Second
+	return op{node: "a", call: call, ret: call + time.Second/2, outcome: o}
 }
 
-func acked(second time.Duration) op { return at(second, acknowledged) }
+func acked(second int) op { return at(second, acknowledged) }
 
 // wantFinding requires an error that contains want, or no error if want is empty.
 func wantFinding(t *testing.T, name string, err error, want string) {
