@@ -68,6 +68,14 @@ func secretOf(r *http.Request) string {
 	return ""
 }
 
+// startingAccess is an Access that does not know the cluster's ACL settings from the start.
+type startingAccess interface {
+	// Provisional reports whether On returns the strictest possible settings instead of the actual ones.
+	Provisional() bool
+	// Uninformed reports whether ACLs could be enabled although the node has no record of it.
+	Uninformed() bool
+}
+
 // identify notes who sent a request. A token is noted also while nobody is asked: everybody may be before the request ends.
 func (h *handler) identify(w http.ResponseWriter, r *http.Request) *http.Request {
 	on, allows := h.access.On()
@@ -76,7 +84,8 @@ func (h *handler) identify(w http.ResponseWriter, r *http.Request) *http.Request
 	if !on && secret == "" && !own {
 		return r
 	}
-	if on && strings.HasPrefix(r.URL.Path, "/v1/") {
+	starting, _ := h.access.(startingAccess)
+	if on && strings.HasPrefix(r.URL.Path, "/v1/") && (starting == nil || !starting.Provisional()) { // client nodes adopt the header
 		w.Header()["X-Consul-Default-Acl-Policy"] = policyNames[allows]
 	}
 	c := &caller{secret: secret, answer: w.Header()}

@@ -52,6 +52,11 @@ func (h *handler) awaitACLs(r *http.Request, path string, p *params) error {
 		return h.data.readable(r.Context())
 	case aboutACLs, path == "/v1/snapshot" && (!read || !p.stale), !read && strings.HasPrefix(path, "/v1/operator/"):
 		return h.access.Settled(r.Context())
+	case !read && (strings.HasPrefix(path, "/v1/agent/service/") || strings.HasPrefix(path, "/v1/agent/check/") || path == "/v1/agent/maintenance"):
+		// The node later writes these into the catalog without a token.
+		if starting, ok := h.access.(startingAccess); ok && starting.Uninformed() {
+			return h.access.Settled(r.Context())
+		}
 	}
 	return nil
 }

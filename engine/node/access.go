@@ -79,9 +79,24 @@ func (a *access) On() (on, allows bool) {
 	return m.on, m.allows
 }
 
+// Provisional reports whether On returns the strictest possible settings instead of the actual ones.
+func (a *access) Provisional() bool {
+	_, usable := a.mode()
+	return !usable
+}
+
+// Uninformed reports whether the server started without a log and has not caught up, or is quarantined.
+func (a *access) Uninformed() bool {
+	p := a.partition()
+	return p.fresh.startedBlank && !p.fresh.caughtUp.Load() || p.quarantined.Load() != nil
+}
+
 // Settled implements httpapi.Access. Without ACLs the leader's word is enough, so the node forwards requests while it catches up.
 func (a *access) Settled(ctx context.Context) error {
 	p := a.partition()
+	if err := p.inService(); err != nil {
+		return err
+	}
 	return p.awaitState(ctx, a.n.cfg.RetryWindow, func() bool {
 		if p.fresh.caughtUp.Load() {
 			return true

@@ -33,6 +33,8 @@ type freshness struct {
 	contact  *readiness.Contact
 	current  *readiness.Contact // like contact, but a follower counts only appends whose commit index it has applied
 
+	startedBlank bool // there was no log; set before any request is served
+
 	// What the log entries after the snapshot may do, as found at the start.
 	logChangesSettings, logChangesACLs, logEnablesACLs atomic.Bool
 

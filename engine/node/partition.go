@@ -228,6 +228,7 @@ func (p *partition) start(st *openStore, cfg *Config) error {
 	}
 	p.mux.guard(p.name, &p.lineage.fence)
 	p.setState(state)
+	p.fresh.startedBlank = state != quorum.Begun
 	p.mux.handle(route{connHello, p.name}, p.node, p.acceptHello)
 	if quarantined, err := p.hashes.loadQuarantine(cmp.Or(st.id.ServerID, p.node)); quarantined || err != nil {
 		close(p.begun)
