@@ -72,6 +72,7 @@ func (p *partition) lineageReport() lineage.Peer {
 	if r := p.running.Load(); r != nil && r.State() != raft.Shutdown {
 		v := p.view.Load()
 		self.ID, self.Last, self.Term, self.Leads = raft.ServerID(p.self.Name), p.lastPosition(), r.CurrentTerm(), v.self && p.leased(v)
+		self.SoleVoter = slices.Equal(p.voterNodes(), []string{p.node})
 	}
 	return self
 }
@@ -144,7 +145,7 @@ func (l *lineageTracker) step(ctx context.Context) error {
 	if ctx.Err() != nil || self.ID == "" { // raft has shut down
 		return nil //nolint:nilerr // run sees the context
 	}
-	if r, ok := lineage.Choose(peers); ok && self.Last.Index == 0 && self.Record.ID.Compare(r.ID) != lineage.Same {
+	if r, ok := lineage.Choose(self.Record.ID, peers); ok && self.Last.Index == 0 && self.Record.ID.Compare(r.ID) != lineage.Same {
 		return l.follow(ctx, r) // a joining server that has received nothing yet
 	}
 	merged := self.Record

@@ -43,7 +43,7 @@ func (l *lineageTracker) begin(step quorum.Step, greetings []greeting, founder b
 
 // join adopts the lineage of the servers that have a log.
 func (l *lineageTracker) join(step quorum.Step, peers []lineage.Peer) (quorum.Step, error) {
-	r, ok := lineage.Choose(peers)
+	r, ok := lineage.Choose(l.record().ID, peers)
 	if !ok {
 		if len(peers) > 0 {
 			l.report(&api.Problem{

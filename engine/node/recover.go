@@ -43,6 +43,9 @@ type peersRequest struct {
 
 // prepare runs before raft starts. It opens the fence, unless peers.json requests a recovery.
 func (l *lineageTracker) prepare(snaps raft.SnapshotStore) error {
+	if err := l.disarmLeftover(); err != nil {
+		return err
+	}
 	var paths []string
 	for _, dir := range []string{l.p.dir, filepath.Dir(l.p.dir)} { // Consul's guide uses the latter
 		path := filepath.Join(dir, peersFile)
@@ -66,6 +69,25 @@ func (l *lineageTracker) prepare(snaps raft.SnapshotStore) error {
 	}
 	l.request.Store(&peersRequest{paths[0], servers})
 	l.suspended.Store(true)
+	return nil
+}
+
+// disarmLeftover renames raft/peers.json at the first start after an upgrade. Earlier versions ignored that path, so the
+// file may date from an outage that is long over. The lineage file marks that start as done.
+func (l *lineageTracker) disarmLeftover() error {
+	if _, err := os.Stat(filepath.Join(l.p.dir, lineage.FileName)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	leftover := &peersRequest{path: filepath.Join(filepath.Dir(l.p.dir), peersFile)}
+	if _, err := os.Stat(leftover.path); err == nil {
+		l.p.log.Error("ignoring a peers.json from before the upgrade: to recover with it, remove the suffix and restart", "renamed_to", leftover.path+unusedSuffix)
+		if err := leftover.dispose(markUnused); err != nil {
+			return err
+		}
+	}
+	if err := l.save(l.record()); err != nil { // a full disk must not prevent the start
+		l.p.log.Warn("the next start will also ignore raft/peers.json", "error", err)
+	}
 	return nil
 }
 
@@ -207,9 +229,11 @@ func (t *transport) appendLocally(ctx context.Context, req *raft.AppendEntriesRe
 // unusedSuffix marks a peers.json that was not executed.
 const unusedSuffix = ".unused"
 
+func markUnused(path string) error { return os.Rename(path, path+unusedSuffix) }
+
 // cancelRequest withdraws this server's request, if any, and keeps the file for inspection.
 func (l *lineageTracker) cancelRequest() error {
-	return l.request.Swap(nil).dispose(func(path string) error { return os.Rename(path, path+unusedSuffix) })
+	return l.request.Swap(nil).dispose(markUnused)
 }
 
 // dispose durably removes or renames the file. r may be nil.

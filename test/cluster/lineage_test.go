@@ -213,3 +213,23 @@ func TestNonVoterRecovers(t *testing.T) {
 	c.LeaderOther("default", "b")
 	c.wantValue("a", "v")
 }
+
+// Earlier versions ignored raft/peers.json. A file that is left from that time must not start a recovery.
+func TestLeftoverPeersFile(t *testing.T) {
+	t.Parallel()
+	c := New(t, Options{Configure: tolerant})
+	c.replicate("v", "a")
+	c.killAll(c.Names()...)
+	dir := filepath.Join(c.Config("a").Stores[0].Path, "raft")
+	path := filepath.Join(dir, "peers.json")
+	if err := errors.Join(os.Remove(filepath.Join(dir, "default", "lineage.json")), os.WriteFile(path, []byte(c.peers("a")), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	c.Start("a")
+	c.Stop("a")
+	if err := os.Rename(path+".unused", path); err != nil {
+		t.Fatal(err)
+	}
+	c.Start("a")
+	c.wantValue("a", "v")
+}

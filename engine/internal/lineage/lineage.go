@@ -93,9 +93,11 @@ func (id ID) String() string {
 
 // Choose returns the history that a server without a log joins: the most recently recovered one among the peers that
 // have a log, and among unrelated ones the one with a leader. It returns false while that is ambiguous.
-func Choose(peers []Peer) (Record, bool) {
+// It never returns a history from before the known one.
+func Choose(known ID, peers []Peer) (Record, bool) {
 	current := slices.DeleteFunc(slices.Clone(peers), func(p Peer) bool {
-		return slices.ContainsFunc(peers, func(o Peer) bool { return p.Record.ID.Compare(o.Record.ID) == Newer })
+		return known.Compare(p.Record.ID) == Older ||
+			slices.ContainsFunc(peers, func(o Peer) bool { return p.Record.ID.Compare(o.Record.ID) == Newer })
 	})
 	if slices.ContainsFunc(current, func(p Peer) bool { return p.Leads }) {
 		current = slices.DeleteFunc(current, func(p Peer) bool { return !p.Leads })

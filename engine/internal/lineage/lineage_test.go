@@ -65,13 +65,14 @@ func TestChoose(t *testing.T) {
 		peers []Peer
 		want  string // empty for no choice
 	}{
+		"only abandoned servers":     {[]Peer{peer(id("k", ""), true)}, ""},
 		"no peers":                   {nil, ""},
 		"no leader":                  {[]Peer{peer(id("a", ""), false)}, "a"},
 		"an abandoned leader":        {[]Peer{peer(id("a", ""), true), peer(id("a", "x"), false)}, "x"},
 		"unrelated, one leads":       {[]Peer{peer(id("a", ""), false), peer(id("b", ""), true)}, "b"},
 		"unrelated, without leaders": {[]Peer{peer(id("a", ""), false), peer(id("b", ""), false)}, ""},
 	} {
-		if got, ok := Choose(tc.peers); got.ID.String() != tc.want || ok != (tc.want != "") {
+		if got, ok := Choose(id("k", "x"), tc.peers); got.ID.String() != tc.want || ok != (tc.want != "") {
 			t.Errorf("%s: %v, %t, want %q", name, got.ID, ok, tc.want)
 		}
 	}
@@ -95,6 +96,7 @@ func TestNext(t *testing.T) {
 		"equal logs":                  {[]Peer{{ID: "a", Last: self.Last, Suspended: true}}, Wait, "most complete"},
 		"different lists":             {[]Peer{{ID: "a", Suspended: true, Request: servers("a")}}, Wait, "different servers"},
 		"a lost server is back":       {[]Peer{behind, {ID: "c"}}, Cancel, "not listed"},
+		"the only voter survives":     {[]Peer{{ID: "a", Suspended: true, SoleVoter: true}}, Cancel, "quorum"},
 		"there is a leader":           {[]Peer{{ID: "a", Leads: true}}, Cancel, "leader"},
 	} {
 		got := Next(request, self, tc.peers)

@@ -63,6 +63,7 @@ type Peer struct {
 	Last      Position      `json:"last,omitzero"`
 	Term      uint64        `json:"term,omitempty"`
 	Leads     bool          `json:"leads,omitempty"`
+	SoleVoter bool          `json:"sole_voter,omitempty"` // it elects itself even while suspended
 	Suspended bool          `json:"suspended,omitempty"`
 	Request   Servers       `json:"request,omitempty"` // its own peers.json
 }
@@ -97,6 +98,8 @@ func Next(request Servers, self Peer, peers []Peer) Step {
 			return Step{Action: Cancel, Reason: fmt.Sprintf("server %s responds, and is not listed", p.ID)}
 		case p.Leads:
 			return Step{Action: Cancel, Reason: fmt.Sprintf("server %s is the leader", p.ID)}
+		case p.SoleVoter && len(request) > 1:
+			return Step{Action: Cancel, Reason: fmt.Sprintf("server %s is the only voter, so there is a quorum", p.ID)}
 		case p.Request != nil && !request.SameMembers(p.Request):
 			conflict = fmt.Sprintf("the peers.json of server %s lists different servers: use the same list on both, and restart them", p.ID)
 		}
