@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
+	_ "github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stdlog" // raft-wal replaces the standard logger
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/internal/boltfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/internal/guard"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
