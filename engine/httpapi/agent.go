@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 // agentMember is one node as /v1/agent/members has it.
@@ -39,7 +40,7 @@ const (
 )
 
 func (h *handler) memberOf(m *Member) agentMember {
-	host, port := splitAddress(m.Address)
+	host, port := contract.SplitAddress(m.Address)
 	out := agentMember{
 		Name: m.Node, Addr: host, Port: port, Status: memberAlive, Source: "raft",
 		Tags: map[string]string{
@@ -126,7 +127,7 @@ func (h *handler) agentSelf(w http.ResponseWriter, r *http.Request, p *params) e
 			Server                                                    bool
 			Version, BuildDate                                        string
 		}{h.datacenter, h.datacenter, s.Node, s.NodeID, built.SHA, h.relay == nil, s.Version, built.BuildDate},
-		Member: member, Stats: statsOf(&s, p.partition, len(known)), Meta: metaOf(s.Version),
+		Member: member, Stats: statsOf(&s, p.partition, len(known)), Meta: contract.NodeMeta(s.Version),
 	}, p.pretty)
 }
 

@@ -14,6 +14,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 // Autopilot is what the cluster does by itself with its servers, in Consul's words. It is built in.
@@ -203,7 +205,7 @@ func (h *handler) autopilotState(w http.ResponseWriter, r *http.Request, p *para
 		}
 		answer.Servers[m.ID] = server{
 			ID: m.ID, Name: m.Node, Address: m.Address, NodeStatus: serfStatus(m), Version: m.Version, LastContact: m.Silent.String(),
-			LastTerm: m.LastTerm, LastIndex: m.LastIndex, Healthy: m.Healthy, StableSince: m.Since.UTC(), Status: status, Meta: metaOf(m.Version), NodeType: "voter",
+			LastTerm: m.LastTerm, LastIndex: m.LastIndex, Healthy: m.Healthy, StableSince: m.Since.UTC(), Status: status, Meta: contract.NodeMeta(m.Version), NodeType: "voter",
 		}
 	}
 	return writeJSON(w, answer, p.pretty)

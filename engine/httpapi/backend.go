@@ -5,52 +5,10 @@ package httpapi
 
 import (
 	"context"
-	"errors"
-	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
-
-// Errors that a Backend returns, wrapped, and the status each becomes.
-var (
-	// ErrNoLeader: no leader was found within the retry window. 500 with
-	// Consul's text "No cluster leader".
-	ErrNoLeader = errors.New("No cluster leader") //nolint:staticcheck // Consul's text, capital and all
-	// ErrNoPartition: the named partition is not on this cluster. 404.
-	ErrNoPartition = errors.New("no such partition")
-	// ErrOutcomeUnknown: the write was handed to a leader whose answer never
-	// came within the retry window; it may or may not be applied. 500.
-	ErrOutcomeUnknown = errors.New("the outcome of the write is unknown")
-	// ErrStopping: the node shut down during the request. A write may or may not be applied. 503.
-	ErrStopping = errors.New("the node is stopping: try another one")
-	// ErrRefused: the request cannot be met as things are now. 409.
-	ErrRefused = errors.New("refused")
-	// ErrBadArchive: what is to be restored is damaged, or no archive of this version. 400.
-	ErrBadArchive = errors.New("the snapshot cannot be used")
-	// ErrCutOff: the rest of a list cannot be had any more. The list is begun anew
-	// where the client has seen nothing of it, and else the connection breaks.
-	ErrCutOff = errors.New("the list was cut off")
-)
-
-// Consistency is the way a read is served.
-type Consistency int
-
-const (
-	// Default is served by the leader under its lease.
-	Default Consistency = iota
-	// Consistent is served by the leader after a majority confirmed it.
-	Consistent
-	// Stale is served by any node from its own memory.
-	Stale
-)
-
-// Meta is what the X-Consul headers of a read say.
-type Meta struct {
-	Index       uint64 // index of the partition that the answer reflects
-	KnownLeader bool
-	LastContact time.Duration // 0 where the leader served the read
-}
 
 // Backend is what the handlers need of a node. Safe for concurrent use; every
 // method but Apply and Read answers from memory and never blocks on a disk.
@@ -84,12 +42,6 @@ type Transferrer interface {
 	// Only the leader does, and only to a voter that answers and lacks nothing that was acknowledged: else ErrRefused.
 	TransferLeader(ctx context.Context, partition, id string) error
 }
-
-// SerfHealth is the check that every node of a cluster has: whether it is there.
-const SerfHealth = "serfHealth"
-
-// ErrNoSession: there is no such session, or it has ended.
-var ErrNoSession = errors.New("no such session")
 
 // Sessioner is a Backend that ends sessions by itself, when nobody renews them.
 type Sessioner interface {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/distance"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/prepared"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -45,7 +46,7 @@ func (h *handler) clientAddress(r *http.Request) string {
 	if pool := h.pool(); pool != nil {
 		for _, m := range pool.Members() {
 			if m.Name == h.here(r) {
-				host, _ := splitAddress(m.Address)
+				host, _ := contract.SplitAddress(m.Address)
 				return host
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -113,7 +114,7 @@ func (h *handler) gossiped(pool *gossip.Pool, servers []Member) []agentMember {
 	var all []agentMember
 	there := map[string]bool{}
 	for _, m := range pool.Members() {
-		host, port := splitAddress(m.Address)
+		host, port := contract.SplitAddress(m.Address)
 		there[m.Name] = true
 		all = append(all, agentMember{
 			Name: m.Name, Addr: host, Port: port, Tags: m.Tags, Status: int(m.Status), Source: "gossip",

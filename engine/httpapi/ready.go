@@ -13,10 +13,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// ErrNotReady is returned, wrapped, by a node that cannot serve a request because it is starting, catching up or out of
-// service. The request had no effect and may be sent to another node. 503, with NotReadyHeader.
-var ErrNotReady = errors.New("this node is not ready")
-
 // NotReadyHeader is "true" in the response for ErrNotReady. Other responses with status 503 do not have it.
 const NotReadyHeader = api.NotReadyHeader
 

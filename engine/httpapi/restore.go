@@ -18,17 +18,6 @@ type Restorer interface {
 	Restore(ctx context.Context, archive io.Reader, o RestoreOptions) error
 }
 
-// RestoreOptions say what to restore.
-type RestoreOptions struct {
-	Partition string // alone; empty: all that the archive has
-	// OtherCluster allows the archive of another cluster.
-	OtherCluster bool
-	// OnlyEmpty refuses it where the cluster holds keys.
-	OnlyEmpty bool
-	// KeepACLs keeps the cluster's tokens, policies and roles instead of restoring the archive's.
-	KeepACLs bool
-}
-
 var (
 	errStaleRestore = &statusError{http.StatusInternalServerError, "stale not allowed for restore"} // Consul's text
 	errRestoring    = &statusError{http.StatusTooManyRequests, "this node restores a snapshot already: wait for its end"}

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -172,7 +172,7 @@ func (a *access) Who(ctx context.Context, secret string) (*acl.Identity, error) 
 	if unusable != nil {
 		return nil, unusable
 	}
-	all, _, err := a.n.Catalog(ctx, "default", httpapi.Default)
+	all, _, err := a.n.Catalog(ctx, "default", contract.Default)
 	if err == nil {
 		m, err = a.usableMode(ctx)
 	}

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 )
 
@@ -151,7 +151,7 @@ func (a *clientAccess) Who(ctx context.Context, secret string) (*acl.Identity, e
 		a.mu.off = time.Now().Add(time.Second)
 		return nil, nil //nolint:nilnil // the identity with every permission
 	}
-	return nil, fmt.Errorf("%w: %w", httpapi.ErrNoLeader, err)
+	return nil, fmt.Errorf("%w: %w", contract.ErrNoLeader, err)
 }
 
 // resolve asks any server for a token's identity, and the leader if the response would relax the mode.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 // partsTime is how long sendInParts keeps sending before it reports progress to raft.
@@ -18,11 +20,11 @@ const partsTime = time.Second
 // send stores the follower's response in resp. After a success, req.Entries holds the entries that the follower
 // acknowledged, which is where raft reads the follower's progress from.
 func sendInParts(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, send func(*raft.AppendEntriesRequest) error) error {
-	if fitting(req.Entries, maxEntryBytes) == len(req.Entries) {
+	if fitting(req.Entries, contract.MaxEntryBytes) == len(req.Entries) {
 		return send(req)
 	}
 	part, sent, start := *req, 0, time.Now()
-	for limit := maxEntryBytes; sent == 0 || sent < len(req.Entries) && time.Since(start) < partsTime; limit *= 2 {
+	for limit := contract.MaxEntryBytes; sent == 0 || sent < len(req.Entries) && time.Since(start) < partsTime; limit *= 2 {
 		rest := req.Entries[sent:]
 		part.Entries = rest[:fitting(rest, limit)]
 		if err := send(&part); err != nil || !resp.Success {

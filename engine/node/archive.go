@@ -13,6 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -22,7 +23,7 @@ var _ httpapi.Archiver = (*Node)(nil)
 // Archive implements httpapi.Archiver. The keys come from this node's memory: the
 // leader answers one read for it, and no disk is read. The exception is a stale archive of a node
 // that has had no leader since it started, which is rebuilt from its disk.
-func (n *Node) Archive(ctx context.Context, partition string, c httpapi.Consistency) (httpapi.Archive, httpapi.Meta, error) {
+func (n *Node) Archive(ctx context.Context, partition string, c contract.Consistency) (httpapi.Archive, contract.Meta, error) {
 	names := []string{partition}
 	if partition == "" {
 		names = names[:0]
@@ -31,19 +32,19 @@ func (n *Node) Archive(ctx context.Context, partition string, c httpapi.Consiste
 		}
 	}
 	a := &archive{meta: backup.Meta{Cluster: n.cfg.Cluster, ClusterID: n.cfg.ClusterID, Node: n.cfg.Node, Created: time.Now().UTC()}}
-	said := httpapi.Meta{KnownLeader: true}
+	said := contract.Meta{KnownLeader: true}
 	for _, name := range names {
-		p, err := n.serving(ctx, name, httpapi.Default) // the local state is checked below
+		p, err := n.serving(ctx, name, contract.Default) // the local state is checked below
 		if err != nil {
-			return nil, httpapi.Meta{}, err
+			return nil, contract.Meta{}, err
 		}
 		r := p.running.Load()
 		if r == nil || *p.logState.Load() != quorum.Begun {
-			return nil, httpapi.Meta{}, fmt.Errorf("%w: this node is no member of the partition %q yet, and has no data: ask another one", httpapi.ErrRefused, p.name)
+			return nil, contract.Meta{}, fmt.Errorf("%w: this node is no member of the partition %q yet, and has no data: ask another one", contract.ErrRefused, p.name)
 		}
 		machine := p.machine
 		switch leaderless := p.view.Load().addr == ""; {
-		case c != httpapi.Stale:
+		case c != contract.Stale:
 			err = n.freshen(ctx, p)
 		case !leaderless:
 			err = p.readable(ctx)
@@ -57,15 +58,15 @@ func (n *Node) Archive(ctx context.Context, partition string, c httpapi.Consiste
 			a.meta.Replayed += entries
 		}
 		if err != nil {
-			return nil, httpapi.Meta{}, err
+			return nil, contract.Meta{}, err
 		}
-		if c == httpapi.Stale {
+		if c == contract.Stale {
 			said.LastContact = max(said.LastContact, p.lastContact())
 		}
 		a.meta.Partitions = append(a.meta.Partitions, backup.Partition{Name: p.name, Term: r.CurrentTerm()})
 		a.machines = append(a.machines, machine)
 	}
-	a.meta.Stale, a.meta.LastContact = c == httpapi.Stale, said.LastContact.Milliseconds()
+	a.meta.Stale, a.meta.LastContact = c == contract.Stale, said.LastContact.Milliseconds()
 	for _, m := range a.machines { // all at about the same time, once none is waited for
 		a.exports = append(a.exports, m.Export())
 	}
@@ -77,9 +78,9 @@ func (n *Node) Archive(ctx context.Context, partition string, c httpapi.Consiste
 func (n *Node) freshen(ctx context.Context, p *partition) error {
 	// No key has an empty name, and for one that is not there a leader answers with the index of the
 	// last change of any.
-	last, _, err := n.Read(ctx, p.name, kv.Query{Kind: kv.QueryGet}, httpapi.Consistent)
+	last, _, err := n.Read(ctx, p.name, kv.Query{Kind: kv.QueryGet}, contract.Consistent)
 	if err == nil && last.Index == 1 { // which also stands for none
-		last, _, err = n.Read(ctx, p.name, kv.Query{Kind: kv.QueryKeys}, httpapi.Consistent)
+		last, _, err = n.Read(ctx, p.name, kv.Query{Kind: kv.QueryKeys}, contract.Consistent)
 		if !last.Found {
 			last.Index = 0
 		}
@@ -87,7 +88,7 @@ func (n *Node) freshen(ctx context.Context, p *partition) error {
 	if err != nil {
 		return err
 	}
-	if err := n.freshenCatalog(ctx, p, httpapi.Consistent); err != nil && !errors.Is(err, errLevel) {
+	if err := n.freshenCatalog(ctx, p, contract.Consistent); err != nil && !errors.Is(err, contract.ErrLevel) {
 		return err
 	}
 	return p.awaitState(ctx, n.cfg.RetryWindow, func() bool { return p.fresh.caughtUp.Load() && p.machine.Index() >= last.Index })

@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/agent"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
@@ -107,7 +107,7 @@ func (n *Node) leadsBackups() (leads bool, changed <-chan struct{}) {
 
 // saveTo writes an archive of all partitions.
 func (n *Node) saveTo(ctx context.Context, w io.Writer) error {
-	a, _, err := n.Archive(ctx, "", httpapi.Consistent)
+	a, _, err := n.Archive(ctx, "", contract.Consistent)
 	if err != nil {
 		return err
 	}

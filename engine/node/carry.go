@@ -13,19 +13,16 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 // What servers ask each other beside reads, writes and raft goes over connections that carry HTTP, so that a new question
 // is a pattern here, and may be answered by a stream. Nobody but a server of the cluster gets that far (mux.go).
 //
 //	PUT /sessions/{id}/renew    200 and the session; 404 where there is none
-//	GET /members?after=INDEX    200 and httpapi.Members, when they have another index; also node_id, version and locality of who asks
+//	GET /members?after=INDEX    200 and contract.Members, when they have another index; also node_id, version and locality of who asks
 //
 // 421 says that another server leads.
-
-// errNotLeading is what only the leader can do, at a server that does not lead, or cannot be reached. Nothing was done.
-var errNotLeading = errors.New("this server does not lead")
 
 // carrierIdle is how long a connection is kept that nobody uses.
 const carrierIdle = time.Minute
@@ -67,7 +64,7 @@ func newCarrier(p *partition) *carrier {
 		if v := p.view.Load(); err == nil && v.id == id {
 			return p.dial(ctx, peer{id, v.addr}, connHTTP)
 		}
-		return nil, errNotLeading
+		return nil, contract.ErrNotLeader
 	}}
 	return c
 }
@@ -123,9 +120,9 @@ func (c *carrier) take(conn net.Conn, from string) {
 // carried answers a question.
 func carried(w http.ResponseWriter, v any, err error) {
 	switch {
-	case errors.Is(err, errNotLeading):
+	case errors.Is(err, contract.ErrNotLeader):
 		w.WriteHeader(http.StatusMisdirectedRequest)
-	case errors.Is(err, httpapi.ErrNoSession):
+	case errors.Is(err, contract.ErrNoSession):
 		w.WriteHeader(http.StatusNotFound)
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -142,7 +139,7 @@ func (c *carrier) ask(ctx context.Context, to peer, method, path string, out any
 	}
 	resp, err := c.client.RoundTrip(r)
 	if err != nil {
-		return fmt.Errorf("%w: %w", errNotLeading, err)
+		return fmt.Errorf("%w: %w", contract.ErrNotLeader, err)
 	}
 	defer func() { _ = resp.Body.Close() }() // it was only read
 	body := http.MaxBytesReader(nil, resp.Body, maxCarried)
@@ -150,9 +147,9 @@ func (c *carrier) ask(ctx context.Context, to peer, method, path string, out any
 	case http.StatusOK:
 		return json.NewDecoder(body).Decode(out)
 	case http.StatusMisdirectedRequest:
-		return errNotLeading
+		return contract.ErrNotLeader
 	case http.StatusNotFound:
-		return httpapi.ErrNoSession
+		return contract.ErrNoSession
 	}
 	return fmt.Errorf("the leader, %s, answers %s", to.id, resp.Status)
 }
@@ -179,30 +176,30 @@ func (p *partition) atLeader(ctx context.Context, window time.Duration, here fun
 	bound, cancel := context.WithTimeout(ctx, window)
 	defer cancel()
 	for tries := 0; ; tries++ {
-		v, err := p.view.Load(), errNotLeading
+		v, err := p.view.Load(), contract.ErrNotLeader
 		switch {
 		case v.self:
 			err = here()
 		case v.addr != "":
 			attempt, done := p.untilNewLeader(bound, v)
 			if err = there(attempt, peer{v.id, v.addr}); err != nil && attempt.Err() != nil {
-				err = errNotLeading
+				err = contract.ErrNotLeader
 			}
 			done()
 		}
-		if !errors.Is(err, errNotLeading) {
+		if !errors.Is(err, contract.ErrNotLeader) {
 			return err
 		}
 		select {
 		case <-v.changed:
 		case <-time.After(dialBackoff(tries + 1)):
 		case <-p.stopped:
-			return ErrStopping
+			return contract.ErrStopping
 		case <-bound.Done():
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			return httpapi.ErrNoLeader
+			return contract.ErrNoLeader
 		}
 	}
 }

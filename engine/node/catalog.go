@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -70,29 +71,29 @@ func (n *Node) changeCatalog(ctx context.Context, cmd *kv.Command) error {
 
 // Catalog implements httpapi.Cataloger. The leader says how new its catalog is, and this node answers from its own memory
 // once it has that: so an answer of any size is read where it is asked for.
-func (n *Node) Catalog(ctx context.Context, partition string, c httpapi.Consistency) (kv.Catalog, httpapi.Meta, error) {
+func (n *Node) Catalog(ctx context.Context, partition string, c contract.Consistency) (kv.Catalog, contract.Meta, error) {
 	p, err := n.serving(ctx, partition, c)
 	if err != nil {
-		return kv.Catalog{}, httpapi.Meta{}, err
+		return kv.Catalog{}, contract.Meta{}, err
 	}
-	if err := n.requireLevel(ctx, p, kv.OpCatalog, c); errors.Is(err, errLevel) {
+	if err := n.requireLevel(ctx, p, kv.OpCatalog, c); errors.Is(err, contract.ErrLevel) {
 		all, meta, err := n.Members(ctx, partition, c)
 		if err != nil || p.running.Load() == nil {
 			return kv.New().Catalog(), meta, err
 		}
 		return p.registrar.before(all.Servers).Catalog(), meta, nil
 	} else if err != nil {
-		return kv.Catalog{}, httpapi.Meta{}, err
+		return kv.Catalog{}, contract.Meta{}, err
 	}
 	if meta, ok := p.here(c); ok {
 		return p.machine.Catalog(), meta, nil
 	}
 	err = n.freshenCatalog(ctx, p, c)
-	return p.machine.Catalog(), leaderMeta(p.machine.Index()), err
+	return p.machine.Catalog(), contract.LeaderMeta(p.machine.Index()), err
 }
 
 // freshenCatalog waits until this node has every change of the catalog that was acknowledged before the call.
-func (n *Node) freshenCatalog(ctx context.Context, p *partition, c httpapi.Consistency) error {
+func (n *Node) freshenCatalog(ctx context.Context, p *partition, c contract.Consistency) error {
 	q := kv.Query{Kind: kv.QueryCatalog}
 	last, _, err := n.Read(ctx, p.name, q, c)
 	if err != nil || last.Index <= 1 { // 1 stands for nothing
@@ -106,9 +107,9 @@ func (n *Node) freshenCatalog(ctx context.Context, p *partition, c httpapi.Consi
 				return ctx.Err()
 			}
 			if p.view.Load().addr == "" {
-				return httpapi.ErrNoLeader
+				return contract.ErrNoLeader
 			}
-			return fmt.Errorf("%w: it lacks the latest changes of the catalog: retry, or use another node", httpapi.ErrNotReady)
+			return fmt.Errorf("%w: it lacks the latest changes of the catalog: retry, or use another node", contract.ErrNotReady)
 		}
 	}
 	return nil

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -48,10 +48,10 @@ var errNodeUnregistered = errors.New("the leader has not registered this node ye
 // Known leaves out what the leader writes.
 func (c nodeCatalog) Known(ctx context.Context) (services, ids []string, err error) {
 	p := c.n.partitions["default"]
-	if err := p.mayWrite(kv.OpCatalog); err != nil {
+	if err := contract.CheckLevel(p.machine, kv.OpCatalog); err != nil {
 		return nil, nil, err
 	}
-	all, _, err := c.n.Catalog(ctx, "default", httpapi.Default)
+	all, _, err := c.n.Catalog(ctx, "default", contract.Default)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -59,12 +59,12 @@ func (c nodeCatalog) Known(ctx context.Context) (services, ids []string, err err
 		return nil, nil, errNodeUnregistered
 	}
 	for _, s := range all.ServicesOf(c.n.cfg.Node) {
-		if s.ID != httpapi.ServersName {
+		if s.ID != contract.ServersName {
 			services = append(services, s.ID)
 		}
 	}
 	for _, h := range all.ChecksOf(c.n.cfg.Node) {
-		if h.CheckID != httpapi.SerfHealth && h.ServiceID != httpapi.ServersName {
+		if h.CheckID != contract.SerfHealth && h.ServiceID != contract.ServersName {
 			ids = append(ids, h.CheckID)
 		}
 	}

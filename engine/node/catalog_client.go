@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -102,7 +102,7 @@ func (c *clientCatalog) Known(ctx context.Context) (services, ids []string, err 
 	if err != nil {
 		return nil, nil, err
 	}
-	if !slices.ContainsFunc(all, func(h api.HealthCheck) bool { return h.CheckID == httpapi.SerfHealth }) {
+	if !slices.ContainsFunc(all, func(h api.HealthCheck) bool { return h.CheckID == contract.SerfHealth }) {
 		return nil, nil, errNodeUnregistered
 	}
 	has, _, err := c.servers.NodeServices(ctx, c.node, api.Read{})
@@ -122,7 +122,7 @@ func (c *clientCatalog) Known(ctx context.Context) (services, ids []string, err 
 	}
 	for i := range all {
 		add(api.CatalogRegistration{Check: &all[i]})
-		if all[i].CheckID != httpapi.SerfHealth {
+		if all[i].CheckID != contract.SerfHealth {
 			ids = append(ids, all[i].CheckID)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -30,7 +31,7 @@ type reaper struct {
 }
 
 // due returns the commands that mark or remove such nodes.
-func (r *reaper) due(now time.Time, catalog kv.Catalog, servers []httpapi.Member, pool membership) []kv.Command {
+func (r *reaper) due(now time.Time, catalog kv.Catalog, servers []contract.Member, pool membership) []kv.Command {
 	before := r.since
 	r.since = map[string]time.Time{}
 	status := map[string]gossip.Status{}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -47,8 +48,8 @@ func TestReaper(t *testing.T) {
 		return httpapi.ClientRegistration(&gossip.Member{Name: name, Address: "10.0.0.1:8300", Status: gossip.Alive}, "dc1")
 	}
 	m := machineWith(t, client("dead"), client("Late"), client("pruned"), api.CatalogRegistration{Node: "db", Address: "x"},
-		api.CatalogRegistration{Node: "external", Address: "x", Check: &api.HealthCheck{CheckID: httpapi.SerfHealth, Name: "own", Status: api.HealthPassing}})
-	servers := []httpapi.Member{{Node: "a", Alive: true}, {Node: "b", Alive: true}, {Node: "c"}}
+		api.CatalogRegistration{Node: "external", Address: "x", Check: &api.HealthCheck{CheckID: contract.SerfHealth, Name: "own", Status: api.HealthPassing}})
+	servers := []contract.Member{{Node: "a", Alive: true}, {Node: "b", Alive: true}, {Node: "c"}}
 	r, start := &reaper{}, time.Now()
 	for _, step := range []struct {
 		second int
@@ -77,14 +78,14 @@ func TestReaper(t *testing.T) {
 }
 
 func TestConfirmedServers(t *testing.T) {
-	server := func(name string, alive bool) httpapi.Member {
-		return httpapi.Member{ID: name, Node: name, Address: "10.0.0.1:8300", Alive: alive}
+	server := func(name string, alive bool) contract.Member {
+		return contract.Member{ID: name, Node: name, Address: "10.0.0.1:8300", Alive: alive}
 	}
 	quiet, failed := server("quiet", true), server("failed", false)
 	m := machineWith(t, quiet.Registration("dc1"), failed.Registration("dc1"))
-	assumed := []httpapi.Member{quiet, server("failed", true), server("left", true), server("back", true)}
+	assumed := []contract.Member{quiet, server("failed", true), server("left", true), server("back", true)}
 	got := confirmedServers(m.Catalog(), assumed, func(id string) bool { return id == "back" })
-	if diff := cmp.Diff([]httpapi.Member{quiet, failed, server("back", true)}, got); diff != "" {
+	if diff := cmp.Diff([]contract.Member{quiet, failed, server("back", true)}, got); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -43,7 +44,7 @@ func (r *registrar) run(stop <-chan struct{}) {
 	defer tick.Stop()
 	for {
 		page := r.p.roster.page.Load()
-		if v := r.p.view.Load(); v.self && v.ready && page.Term == v.term && r.p.mayWrite(kv.OpCatalog) == nil {
+		if v := r.p.view.Load(); v.self && v.ready && page.Term == v.term && contract.CheckLevel(r.p.machine, kv.OpCatalog) == nil {
 			if cmds := r.reconcile(time.Now(), page.Servers); len(cmds) > 0 {
 				if err := r.write(cmds); err != nil { // the next look tries again
 					r.p.log.Debug("the catalog does not have all servers yet", "error", err)
@@ -60,10 +61,10 @@ func (r *registrar) run(stop <-chan struct{}) {
 }
 
 // reconcile returns the commands that bring the catalog up to date with raft and gossip.
-func (r *registrar) reconcile(now time.Time, servers []httpapi.Member) []kv.Command {
+func (r *registrar) reconcile(now time.Time, servers []contract.Member) []kv.Command {
 	catalog := r.p.machine.Catalog()
 	servers = confirmedServers(catalog, servers, func(id string) bool {
-		return id == r.p.self.Name || now.Sub(r.p.lease.ackOf(raft.ServerID(id)).sent) <= sessionSilence
+		return id == r.p.self.Name || now.Sub(r.p.lease.ackOf(raft.ServerID(id)).sent) <= contract.FailAfter
 	})
 	pool := r.p.gossip()
 	if pool == nil {
@@ -74,11 +75,11 @@ func (r *registrar) reconcile(now time.Time, servers []httpapi.Member) []kv.Comm
 
 // confirmedServers corrects a new leader's assumption that every server is alive: until it hears from one, a server that has left
 // stays out of the catalog, and a failed one stays critical.
-func confirmedServers(catalog kv.Catalog, servers []httpapi.Member, heard func(id string) bool) []httpapi.Member {
-	if len(catalog.Service(httpapi.ServersName)) == 0 {
+func confirmedServers(catalog kv.Catalog, servers []contract.Member, heard func(id string) bool) []contract.Member {
+	if len(catalog.Service(contract.ServersName)) == 0 {
 		return servers // a new cluster
 	}
-	var confirmed []httpapi.Member
+	var confirmed []contract.Member
 	for _, s := range servers {
 		if !heard(s.ID) {
 			check, registered := serfHealthOf(catalog.ChecksOf(s.Node))
@@ -94,7 +95,7 @@ func confirmedServers(catalog kv.Catalog, servers []httpapi.Member, heard func(i
 
 func serfHealthOf(checks []api.HealthCheck) (api.HealthCheck, bool) {
 	for _, c := range checks {
-		if c.CheckID == httpapi.SerfHealth {
+		if c.CheckID == contract.SerfHealth {
 			return c, true
 		}
 	}
@@ -106,11 +107,11 @@ func serfHealthOf(checks []api.HealthCheck) (api.HealthCheck, bool) {
 // failed stays there, and its check says so.
 //
 // waits tells whether a node that is gone for no such reason stays for now; nil for none.
-func (r *registrar) due(m *kv.StateMachine, servers []httpapi.Member, members []gossip.Member, waits func(node string) bool) []kv.Command {
+func (r *registrar) due(m *kv.StateMachine, servers []contract.Member, members []gossip.Member, waits func(node string) bool) []kv.Command {
 	left := func(node string) bool {
 		return slices.ContainsFunc(members, func(m gossip.Member) bool { return m.Name == node && m.Status == gossip.Left })
 	}
-	servers = slices.DeleteFunc(slices.Clone(servers), func(s httpapi.Member) bool { return !s.Alive && left(s.Node) })
+	servers = slices.DeleteFunc(slices.Clone(servers), func(s contract.Member) bool { return !s.Alive && left(s.Node) })
 	var cmds []kv.Command
 	add := func(cmd kv.Command, err error) {
 		if err == nil && m.Changes(&cmd) {
@@ -136,9 +137,9 @@ func (r *registrar) due(m *kv.StateMachine, servers []httpapi.Member, members []
 			add(kv.Deregister(&api.CatalogDeregistration{Node: members[i].Name}))
 		}
 	}
-	for _, e := range m.Catalog().Service(httpapi.ServersName) {
+	for _, e := range m.Catalog().Service(contract.ServersName) {
 		node := e.Node.Node
-		if e.Service.ID == httpapi.ServersName && !slices.ContainsFunc(servers, func(s httpapi.Member) bool { return s.Node == node }) && (waits == nil || left(node) || !waits(node)) {
+		if e.Service.ID == contract.ServersName && !slices.ContainsFunc(servers, func(s contract.Member) bool { return s.Node == node }) && (waits == nil || left(node) || !waits(node)) {
 			add(kv.Deregister(&api.CatalogDeregistration{Node: e.Node.Node}))
 		}
 	}
@@ -171,7 +172,7 @@ func (r *registrar) write(cmds []kv.Command) error {
 }
 
 // before is the catalog of a partition whose level knows none: it has the servers and nothing else.
-func (r *registrar) before(servers []httpapi.Member) *kv.StateMachine {
+func (r *registrar) before(servers []contract.Member) *kv.StateMachine {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if cmds := r.due(r.early, servers, nil, nil); len(cmds) > 0 {
@@ -187,7 +188,7 @@ func (r *registrar) changedBefore(ctx context.Context, q kv.Query, after uint64)
 		look, cancel := context.WithTimeout(ctx, registrarTick)
 		seen, err := m.Wait(look, q, after)
 		cancel()
-		if err == nil || ctx.Err() != nil || r.p.mayWrite(kv.OpCatalog) == nil {
+		if err == nil || ctx.Err() != nil || contract.CheckLevel(r.p.machine, kv.OpCatalog) == nil {
 			return seen, ctx.Err()
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -24,18 +24,18 @@ func TestRegistrar(t *testing.T) {
 	if _, err := m.Apply(kv.AppendBatch(nil, other)); err != nil {
 		t.Fatal(err)
 	}
-	server := func(name string, alive bool) httpapi.Member {
-		return httpapi.Member{Node: name, Address: "127.0.0.1:8300", Voter: true, Alive: alive}
+	server := func(name string, alive bool) contract.Member {
+		return contract.Member{Node: name, Address: "127.0.0.1:8300", Voter: true, Alive: alive}
 	}
 	for _, step := range []struct {
-		servers []httpapi.Member
+		servers []contract.Member
 		writes  int
 		want    string
 	}{
-		{[]httpapi.Member{server("a", true), server("b", true)}, 2, "a=passing b=passing other="},
-		{[]httpapi.Member{server("a", true), server("b", true)}, 0, "a=passing b=passing other="},
-		{[]httpapi.Member{server("a", true), server("b", false)}, 1, "a=passing b=critical other="},
-		{[]httpapi.Member{server("a", true)}, 1, "a=passing other="},
+		{[]contract.Member{server("a", true), server("b", true)}, 2, "a=passing b=passing other="},
+		{[]contract.Member{server("a", true), server("b", true)}, 0, "a=passing b=passing other="},
+		{[]contract.Member{server("a", true), server("b", false)}, 1, "a=passing b=critical other="},
+		{[]contract.Member{server("a", true)}, 1, "a=passing other="},
 	} {
 		cmds := r.due(m, step.servers, nil, nil)
 		if len(cmds) != step.writes {

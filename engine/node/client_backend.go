@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -30,8 +31,8 @@ func (c *Client) Apply(context.Context, string, kv.Command) (kv.Result, error) {
 }
 
 // Read implements httpapi.Backend.
-func (c *Client) Read(context.Context, string, kv.Query, httpapi.Consistency) (kv.Answer, httpapi.Meta, error) {
-	return kv.Answer{}, httpapi.Meta{}, errNoServer
+func (c *Client) Read(context.Context, string, kv.Query, contract.Consistency) (kv.Answer, contract.Meta, error) {
+	return kv.Answer{}, contract.Meta{}, errNoServer
 }
 
 // LeaderAddress implements httpapi.Backend.

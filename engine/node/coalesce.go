@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -60,13 +61,13 @@ func (c *coalescer) submit(cmd []byte, s sink) error {
 	switch {
 	case c.mu.closed:
 		c.mu.Unlock()
-		return ErrStopping
-	case c.mu.bytes+len(cmd) > maxQueuedBytes:
+		return contract.ErrStopping
+	case c.mu.bytes+len(cmd) > contract.MaxQueuedBytes:
 		c.mu.Unlock()
-		return ErrBusy
+		return contract.ErrBusy
 	}
 	n := len(c.mu.waiting)
-	if n == 0 || len(c.mu.waiting[n-1].data)+len(cmd) > maxEntryBytes {
+	if n == 0 || len(c.mu.waiting[n-1].data)+len(cmd) > contract.MaxEntryBytes {
 		// The memory becomes raft's, which keeps it in its log cache: it is
 		// not used again.
 		c.mu.waiting = append(c.mu.waiting, &entry{data: kv.AppendBatchHeader(make([]byte, 0, max(512, len(cmd)+16)))})

@@ -17,7 +17,6 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
@@ -139,13 +138,6 @@ type Store struct {
 	Attrs []string
 }
 
-// Server is one server of the cluster.
-type Server struct {
-	Name    string // its raft ID
-	Address string // host:port of its server RPC
-	Voter   bool
-}
-
 // Failover is wal_failover: where a store's log writes while its disk hangs.
 type Failover struct {
 	Mode string // side-disk | among-stores | disabled
@@ -164,34 +156,6 @@ const (
 	FailoverAmongStores = options.AmongStores
 	FailoverDisabled    = options.Disabled
 )
-
-// Timing holds raft's timeouts; see the fields of the same name in
-// raft.Config. The defaults suit a LAN. Tests shorten them.
-type Timing struct {
-	HeartbeatTimeout   time.Duration // 1 s
-	ElectionTimeout    time.Duration // 1 s
-	LeaderLeaseTimeout time.Duration // 500 ms
-	CommitTimeout      time.Duration // 50 ms
-	SnapshotInterval   time.Duration // 2 min
-	SnapshotThreshold  uint64        // 8192 entries
-	TrailingLogs       uint64        // 4096 entries
-	// HandOverAfter is how long a leader whose log is on its side stays: 5 s.
-	HandOverAfter time.Duration
-	// ReplaceAfter is for how long a voter has been silent when a blank store of its
-	// node may take its place: 1 min.
-	ReplaceAfter time.Duration
-	// DemoteAfter is for how long a voter has been silent when it loses its vote until it is back, where
-	// three others keep theirs: 10 min.
-	DemoteAfter time.Duration
-	// SettleFor is for how long a server that joined has been caught up when it
-	// gets its vote: 10 s.
-	SettleFor time.Duration
-	// EntriesInFlight is how many log entries a leader has under way at once;
-	// commands that come meanwhile wait and share the next one. 1 by default:
-	// with more, entries get smaller and the disk is no busier (measured with
-	// 16 to 256 clients: 2 costs 5 to 15 % of the throughput, 4 up to 25 %).
-	EntriesInFlight int
-}
 
 // setDefaults fills in the zero values.
 func (c *Config) setDefaults() {
@@ -275,7 +239,7 @@ func (c *Config) validate() error {
 	if err := c.validateListeners(); err != nil {
 		return err
 	}
-	for _, check := range []func() error{c.validateStores, c.validateServers, c.validateLog, c.Timing.validate, c.Gossip.validate, c.validateDatacenters} {
+	for _, check := range []func() error{c.validateStores, c.validateServers, c.validateLog, c.validateTiming, c.Gossip.validate, c.validateDatacenters} {
 		if err := check(); err != nil {
 			return err
 		}
@@ -436,8 +400,8 @@ func (c *Config) paths() string {
 	return strings.Join(paths, ", ")
 }
 
-func (t *Timing) validate() error {
-	switch {
+func (c *Config) validateTiming() error {
+	switch t := &c.Timing; {
 	case t.HeartbeatTimeout < 5*time.Millisecond:
 		return refuse("Timing.HeartbeatTimeout", t.HeartbeatTimeout, "use 5ms or more")
 	case t.ElectionTimeout < t.HeartbeatTimeout:
@@ -465,21 +429,8 @@ func (c *Config) logOptions() logstore.Options {
 	}
 }
 
-// Limits that follow from one another.
 const (
-	// maxEntryBytes is the most that one log entry holds: two values of the
-	// largest size with their keys do not fit, one does.
-	maxEntryBytes = 1 << 20
 	// maxEntriesInFlight stays below raft's apply queue, so that handing an
 	// entry to raft never blocks.
 	maxEntriesInFlight = 8
-	// maxQueuedBytes is what may wait on a leader for its turn, and what may
-	// wait on a node for a connection to the leader.
-	maxQueuedBytes = 64 << 20
-	// maxOutstanding is how many writes of one node to one partition may be
-	// under way; it stays clear of the window in which the state machine
-	// knows a retry for what it is.
-	maxOutstanding = 1 << 16
 )
-
-var _ [maxEntryBytes - kv.MaxValueBytes - kv.MaxKeyBytes - 1024]struct{} // the largest command fits an entry

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lockdelay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -75,7 +76,7 @@ func (d *delays) any() bool {
 func (p *partition) expireDelays() {
 	p.delays.timers.Run(p.stopCh, p.machine, func(entry []byte) error {
 		if !p.view.Load().self {
-			return errNotLeading
+			return contract.ErrNotLeader
 		}
 		ctx, cancel := context.WithTimeout(p.ctx, changeTime)
 		defer cancel()

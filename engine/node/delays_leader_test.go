@@ -14,8 +14,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -98,10 +98,10 @@ func TestRestoreBelowLevel6(t *testing.T) {
 			}
 			l.replay(append(heldLock(5), bootstrap)...)
 			l.elect()
-			if err := l.node.Restore(t.Context(), bytes.NewReader(archive.Bytes()), httpapi.RestoreOptions{OtherCluster: true, KeepACLs: true}); !errors.Is(err, errLevel) {
+			if err := l.node.Restore(t.Context(), bytes.NewReader(archive.Bytes()), contract.RestoreOptions{OtherCluster: true, KeepACLs: true}); !errors.Is(err, contract.ErrLevel) {
 				t.Errorf("with KeepACLs: %v", err)
 			}
-			if err := l.node.Restore(t.Context(), &archive, httpapi.RestoreOptions{OtherCluster: true}); err != nil {
+			if err := l.node.Restore(t.Context(), &archive, contract.RestoreOptions{OtherCluster: true}); err != nil {
 				t.Fatal(err)
 			}
 			if _, ok := l.machine.Catalog().Object(kv.ACL, kv.BootstrapName); !ok {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -19,17 +20,17 @@ import (
 // the ID that it had, so that it is applied once.
 //
 // Errors: ErrNoLeader where no leader took it within the retry window,
-// ErrOutcomeUnknown where one did and never answered, ErrBusy, ErrStopping,
+// ErrOutcomeUnknown where one did and never answered, contract.ErrBusy, contract.ErrStopping,
 // kv.ErrInvalid, or ctx's; after ctx's the command may yet be applied.
 func (n *Node) Apply(ctx context.Context, partition string, cmd kv.Command) (kv.Result, error) {
-	p, err := n.serving(ctx, partition, httpapi.Default)
+	p, err := n.serving(ctx, partition, contract.Default)
 	if err != nil {
 		return kv.Result{}, err
 	}
 	if err := cmd.Validate(); err != nil {
 		return kv.Result{}, err
 	}
-	if err := n.requireLevel(ctx, p, cmd.Op, httpapi.Default); err != nil {
+	if err := n.requireLevel(ctx, p, cmd.Op, contract.Default); err != nil {
 		return kv.Result{}, err
 	}
 	begun := time.Now()
@@ -38,7 +39,7 @@ func (n *Node) Apply(ctx context.Context, partition string, cmd kv.Command) (kv.
 	} else {
 		seq, floor, ok := p.window.begin()
 		if !ok {
-			return kv.Result{}, ErrBusy
+			return kv.Result{}, contract.ErrBusy
 		}
 		defer p.window.end(seq)
 		cmd.ID = kv.ID{Origin: n.origin, Seq: seq, Floor: floor}
@@ -50,7 +51,7 @@ func (n *Node) Apply(ctx context.Context, partition string, cmd kv.Command) (kv.
 	case err != nil:
 		return kv.Result{}, err
 	case r.result.Code == kv.CodeExpired:
-		return kv.Result{}, fmt.Errorf("%w: %s", httpapi.ErrOutcomeUnknown, r.result.Message)
+		return kv.Result{}, fmt.Errorf("%w: %s", contract.ErrOutcomeUnknown, r.result.Message)
 	}
 	p.stats.applied(time.Since(begun))
 	if cmd.Op == kv.OpSettings {
@@ -79,7 +80,7 @@ func (p *partition) catchUpTo(ctx context.Context, index uint64, most time.Durat
 }
 
 // Read implements httpapi.Backend. A list is better read in pieces: see List.
-func (n *Node) Read(ctx context.Context, partition string, q kv.Query, consistency httpapi.Consistency) (kv.Answer, httpapi.Meta, error) {
+func (n *Node) Read(ctx context.Context, partition string, q kv.Query, consistency contract.Consistency) (kv.Answer, contract.Meta, error) {
 	if q.Kind.IsList() {
 		return n.readWhole(ctx, partition, q, consistency)
 	}
@@ -88,38 +89,38 @@ func (n *Node) Read(ctx context.Context, partition string, q kv.Query, consisten
 		err = n.requireLevel(ctx, p, q.Kind.Op(), consistency) // older servers know no such query
 	}
 	if err != nil {
-		return kv.Answer{}, httpapi.Meta{}, err
+		return kv.Answer{}, contract.Meta{}, err
 	}
 	if meta, ok := p.here(consistency); ok {
 		return p.machine.Read(q), meta, nil
 	}
 	c := newCall(readKind(consistency), n.readWindow(p, consistency))
 	c.body = kv.AppendQuery(c.body, &q)
-	if consistency == httpapi.Consistent && !p.view.Load().self {
+	if consistency == contract.Consistent && !p.view.Load().self {
 		c.vouch(p)
 	}
 	r, err := p.drive(ctx, c)
 	if err != nil {
-		return kv.Answer{}, httpapi.Meta{}, err
+		return kv.Answer{}, contract.Meta{}, err
 	}
-	return r.answer, leaderMeta(max(r.answer.Index, p.machine.Index())), nil
+	return r.answer, contract.LeaderMeta(max(r.answer.Index, p.machine.Index())), nil
 }
 
 // here tells whether a read can be answered from this node's memory without
 // asking anybody, and what the answer says of itself.
-func (p *partition) here(c httpapi.Consistency) (httpapi.Meta, bool) {
+func (p *partition) here(c contract.Consistency) (contract.Meta, bool) {
 	v := p.view.Load()
 	switch {
-	case c == httpapi.Stale:
-		return httpapi.Meta{Index: p.machine.Index(), KnownLeader: v.addr != "", LastContact: p.lastContact()}, true
-	case c == httpapi.Default && v.self && v.ready && !v.confirm && p.leased(v):
-		return leaderMeta(p.machine.Index()), true
+	case c == contract.Stale:
+		return contract.Meta{Index: p.machine.Index(), KnownLeader: v.addr != "", LastContact: p.lastContact()}, true
+	case c == contract.Default && v.self && v.ready && !v.confirm && p.leased(v):
+		return contract.LeaderMeta(p.machine.Index()), true
 	}
-	return httpapi.Meta{}, false
+	return contract.Meta{}, false
 }
 
-func readKind(c httpapi.Consistency) callKind {
-	if c == httpapi.Consistent {
+func readKind(c contract.Consistency) callKind {
+	if c == contract.Consistent {
 		return callConsistentRead
 	}
 	return callRead
@@ -191,7 +192,7 @@ func (p *partition) drive(ctx context.Context, c *call) (reply, error) {
 			return r, nil
 		case outcomeBusy:
 			c.release()
-			return reply{}, ErrBusy
+			return reply{}, contract.ErrBusy
 		case outcomeRefused:
 			c.release()
 			return reply{}, fmt.Errorf("the leader refused the request: %s", r.text)
@@ -214,7 +215,7 @@ func (p *partition) send(c *call, view *leaderView) (attempt, error) {
 	}
 	a.link = p.link(peer{view.id, view.addr})
 	if a.link == nil {
-		return a, ErrStopping
+		return a, contract.ErrStopping
 	}
 	p.stats.forwarded()
 	var err error
@@ -297,7 +298,7 @@ func (p *partition) pause(ctx context.Context, c *call, view *leaderView, tries 
 	case <-ctx.Done():
 		err = ctx.Err()
 	case <-p.stopped:
-		err = ErrStopping
+		err = contract.ErrStopping
 	}
 	c.release()
 	return err
@@ -306,9 +307,9 @@ func (p *partition) pause(ctx context.Context, c *call, view *leaderView, tries 
 // errWindow is the error of a call whose retry window is over.
 func errWindow(kind callKind, handed bool) error {
 	if kind == callApply && handed {
-		return fmt.Errorf("%w: a leader took it and did not answer in time: read the key and decide", httpapi.ErrOutcomeUnknown)
+		return fmt.Errorf("%w: a leader took it and did not answer in time: read the key and decide", contract.ErrOutcomeUnknown)
 	}
-	return httpapi.ErrNoLeader
+	return contract.ErrNoLeader
 }
 
 var errRaftEnded = errors.New("raft stopped by itself")

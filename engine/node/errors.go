@@ -6,17 +6,16 @@ package node
 import (
 	"errors"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 var (
-	// ErrBusy is returned by Apply and Read when a queue on the way is full:
-	// nothing was done, and the client should slow down.
-	ErrBusy = errors.New("the node is overloaded and did nothing: send fewer requests at a time")
+	// ErrBusy is returned by Apply and Read if a queue is full. The request had no effect.
+	ErrBusy = contract.ErrBusy
+	// ErrLogDamaged is returned by Start if an entry of the log cannot be read.
+	ErrLogDamaged = contract.ErrLogDamaged
 	// ErrStopping is returned to requests that meet a node on its way down.
-	ErrStopping = httpapi.ErrStopping
-	// ErrLogDamaged is returned by Start where an entry of the log cannot be read.
-	ErrLogDamaged = errors.New("the raft log is damaged")
+	ErrStopping = contract.ErrStopping
 	// ErrLogLost is returned by Start where the log of a bootstrapped
 	// partition is gone: votes and acknowledged entries went with it.
 	ErrLogLost = errors.New("the raft log is gone")

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 )
 
@@ -46,7 +47,7 @@ func (n *Node) find(stop <-chan struct{}) {
 }
 
 // peers are the other servers of raft's configuration.
-func (p *partition) peers() (all []Server) {
+func (p *partition) peers() (all []contract.Server) {
 	for _, s := range p.servers() {
 		if id := string(s.ID); id != p.self.Name {
 			all = append(all, Server{Name: nodeOf(id), Address: string(s.Address), Voter: true})
@@ -56,8 +57,8 @@ func (p *partition) peers() (all []Server) {
 }
 
 // merged is the list of servers by what is known now. Who is in no other list any more, and has left or failed, goes.
-func merged(now, raft []Server, members []gossip.Member, self string) []Server {
-	all := map[string]Server{}
+func merged(now, raft []contract.Server, members []gossip.Member, self string) []contract.Server {
+	all := map[string]contract.Server{}
 	for _, s := range raft {
 		all[s.Name] = s
 	}
@@ -69,17 +70,17 @@ func merged(now, raft []Server, members []gossip.Member, self string) []Server {
 	}
 	for _, m := range members {
 		if m.Tags["role"] == "consul" && m.Status == gossip.Alive && m.Name != self {
-			all[m.Name] = Server{Name: m.Name, Address: m.Address, Voter: true}
+			all[m.Name] = contract.Server{Name: m.Name, Address: m.Address, Voter: true}
 		}
 	}
-	var list []Server
+	var list []contract.Server
 	for _, s := range all {
 		list = append(list, s)
 	}
 	return sorted(list)
 }
 
-func sorted(servers []Server) []Server {
-	slices.SortFunc(servers, func(a, b Server) int { return strings.Compare(a.Name, b.Name) })
+func sorted(servers []contract.Server) []contract.Server {
+	slices.SortFunc(servers, func(a, b contract.Server) int { return strings.Compare(a.Name, b.Name) })
 	return servers
 }

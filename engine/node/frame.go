@@ -11,7 +11,6 @@ import (
 	"hash/crc32"
 	"io"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -264,9 +263,4 @@ func decodeReply(kind callKind, out outcome, body []byte) (reply, error) {
 		err = fmt.Errorf("%w: bytes follow an answer", errFrame)
 	}
 	return r, err
-}
-
-// meta is what a read from a leader says of itself.
-func leaderMeta(index uint64) httpapi.Meta {
-	return httpapi.Meta{Index: index, KnownLeader: true}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -161,7 +162,7 @@ func TestWindow(t *testing.T) {
 
 func TestWindowIsBounded(t *testing.T) {
 	w := newWindow()
-	for range maxOutstanding {
+	for range contract.MaxOutstanding {
 		if _, _, ok := w.begin(); !ok {
 			t.Fatal("full too early")
 		}
@@ -174,7 +175,7 @@ func TestWindowIsBounded(t *testing.T) {
 		t.Fatal("the floor passed a write that is under way")
 	}
 	w.end(1)
-	if seq, floor, ok := w.begin(); !ok || floor != 3 || seq != maxOutstanding+1 {
+	if seq, floor, ok := w.begin(); !ok || floor != 3 || seq != contract.MaxOutstanding+1 {
 		t.Fatal(seq, floor, ok)
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/readiness"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -167,7 +167,7 @@ func (p *partition) watchContact() {
 }
 
 func (p *partition) errCatchingUp() error {
-	return fmt.Errorf("%w: partition %q has not caught up with a leader since the node started: retry, or use another node", httpapi.ErrNotReady, p.name)
+	return fmt.Errorf("%w: partition %q has not caught up with a leader since the node started: retry, or use another node", contract.ErrNotReady, p.name)
 }
 
 // awaitState waits for up to timeout until the partition's state meets a condition.
@@ -182,14 +182,14 @@ func (p *partition) awaitState(ctx context.Context, timeout time.Duration, met f
 		}
 		if time.Now().After(deadline) {
 			if p.view.Load().addr == "" {
-				return httpapi.ErrNoLeader
+				return contract.ErrNoLeader
 			}
-			return fmt.Errorf("%w: partition %q lags behind its leader: retry, or use another node", httpapi.ErrNotReady, p.name)
+			return fmt.Errorf("%w: partition %q lags behind its leader: retry, or use another node", contract.ErrNotReady, p.name)
 		}
 		select {
 		case <-time.After(pause):
 		case <-p.stopped:
-			return ErrStopping
+			return contract.ErrStopping
 		case <-ctx.Done():
 			return ctx.Err()
 		}

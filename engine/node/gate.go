@@ -6,17 +6,17 @@ package node
 import (
 	"fmt"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 // inService returns nil unless the partition's state must not be used for any request, in which case the error wraps
-// httpapi.ErrNotReady. Every request for data calls it, so it must not block.
+// contract.ErrNotReady. Every request for data calls it, so it must not block.
 func (p *partition) inService() error {
 	if p.quarantined.Load() != nil {
-		return fmt.Errorf("%w: partition %q is %s: use another node", httpapi.ErrNotReady, p.name, quarantineReason)
+		return fmt.Errorf("%w: partition %q is %s: use another node", contract.ErrNotReady, p.name, quarantineReason)
 	}
 	if p.failure.Load() != nil {
-		return fmt.Errorf("%w: partition %q has failed: use another node", httpapi.ErrNotReady, p.name)
+		return fmt.Errorf("%w: partition %q has failed: use another node", contract.ErrNotReady, p.name)
 	}
 	return nil
 }

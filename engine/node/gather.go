@@ -22,6 +22,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
@@ -36,17 +37,17 @@ import (
 type gathering struct {
 	quorum.Founder
 
-	Cluster   string   `json:"cluster"` // its name
-	ClusterID string   `json:"cluster_id,omitempty"`
-	Servers   []Server `json:"servers,omitempty"` // of the cluster
-	Known     []string `json:"known,omitempty"`   // addresses of others without one
+	Cluster   string            `json:"cluster"` // its name
+	ClusterID string            `json:"cluster_id,omitempty"`
+	Servers   []contract.Server `json:"servers,omitempty"` // of the cluster
+	Known     []string          `json:"known,omitempty"`   // addresses of others without one
 }
 
 // A Founding is the cluster that a server begins or joins.
 type Founding struct {
 	ClusterID string
-	Servers   []Server // this one among them, by name
-	Joins     bool     // the cluster is there, and does not have this server yet
+	Servers   []contract.Server // this one among them, by name
+	Joins     bool              // the cluster is there, and does not have this server yet
 }
 
 const (
@@ -227,9 +228,9 @@ func (g *gatherer) round(ctx context.Context, join []string) (answers []gatherin
 
 // enter joins a cluster that is there. One of its founders that was slow is in its list: it begins the log with the others.
 func (g *gatherer) enter(a *gathering) Founding {
-	self := Server{Name: g.cfg.Node, Address: g.cfg.AdvertiseAddress, Voter: true}
+	self := contract.Server{Name: g.cfg.Node, Address: g.cfg.AdvertiseAddress, Voter: true}
 	f := Founding{ClusterID: a.ClusterID, Servers: slices.Clone(a.Servers), Joins: !slices.Contains(a.Servers, self)}
-	f.Servers = sorted(append(slices.DeleteFunc(f.Servers, func(s Server) bool { return s.Name == self.Name }), self))
+	f.Servers = sorted(append(slices.DeleteFunc(f.Servers, func(s contract.Server) bool { return s.Name == self.Name }), self))
 	g.cfg.Logger.Info("this server has found its cluster", "cluster", a.Cluster, "id", a.ClusterID, "joins", f.Joins)
 	return f
 }
@@ -285,9 +286,9 @@ func (n *Node) answerGatherings() {
 }
 
 // serversNow are the servers of the cluster, as the node knows them.
-func (n *Node) serversNow() []Server {
+func (n *Node) serversNow() []contract.Server {
 	p := n.partitions["default"]
-	self := Server{Name: n.cfg.Node, Address: n.cfg.AdvertiseAddress, Voter: p.votes.Load()}
+	self := contract.Server{Name: n.cfg.Node, Address: n.cfg.AdvertiseAddress, Voter: p.votes.Load()}
 	return append(slices.Clone(p.others.all()), self)
 }
 
@@ -297,8 +298,8 @@ const ServersFile = "servers.json"
 
 // KnownServers is what it has.
 type KnownServers struct {
-	Version int      `json:"version"` // set by SaveServers
-	Servers []Server `json:"servers"`
+	Version int               `json:"version"` // set by SaveServers
+	Servers []contract.Server `json:"servers"`
 	// Joins: the server is no founder of the cluster, and begins no log.
 	Joins bool `json:"joins,omitempty"`
 }

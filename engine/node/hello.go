@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/divergence"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
@@ -145,7 +146,7 @@ func (p *partition) ask(ctx context.Context, node, addr string, h hello) (welcom
 
 // A greeting is what came of one.
 type greeting struct {
-	server Server
+	server contract.Server
 	welcome
 	err error
 }
@@ -154,7 +155,7 @@ type greeting struct {
 func (p *partition) greetAll(ctx context.Context) []greeting { return p.greetEach(ctx, p.others.all()) }
 
 // greetEach greets the given servers concurrently.
-func (p *partition) greetEach(ctx context.Context, others []Server) []greeting {
+func (p *partition) greetEach(ctx context.Context, others []contract.Server) []greeting {
 	gs := make([]greeting, len(others))
 	var wg sync.WaitGroup
 	for i, s := range others {

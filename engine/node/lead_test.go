@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
@@ -54,7 +54,7 @@ func newLed(t *testing.T) *led {
 	l := &led{gate: make(chan struct{}, 1), hold: func(any) bool { return false }}
 	l.peer = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: b, MaxPool: 3, Timeout: time.Minute, Logger: log})
 	p := &partition{
-		name: "default", log: log, self: Server{Name: "a", Address: "a"}, started: time.Now(), onFail: func(err error) { t.Error(err) },
+		name: "default", log: log, self: contract.Server{Name: "a", Address: "a"}, started: time.Now(), onFail: func(err error) { t.Error(err) },
 		machine: kv.New(), window: newWindow(), lease: newLease("a"), leaseTime: testLease,
 		mux:    &mux{},
 		ending: make(chan struct{}), stopCh: make(chan struct{}), stopped: make(chan struct{}), heard: make(chan struct{}, 1),
@@ -63,7 +63,7 @@ func newLed(t *testing.T) *led {
 	l.node = &Node{partitions: map[string]*partition{"default": p}}
 	l.node.cfg.RetryWindow = 100 * time.Millisecond
 	p.stats = newStats(telemetry.New(), p.name, "s", &l.node.writes)
-	p.others.set([]Server{{Name: "b", Address: "b"}})
+	p.others.set([]contract.Server{{Name: "b", Address: "b"}})
 	p.hashes = newStateHashes(p, &Config{})
 	p.verify = &verifier{p: p}
 	p.ctx, p.cancel = context.WithCancel(t.Context())
@@ -73,7 +73,7 @@ func newLed(t *testing.T) *led {
 	p.trans = newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: a, MaxPool: 3, Timeout: time.Minute, Logger: log}),
 		surroundings{lease: p.lease, leaseTime: p.leaseTime, following: p.following, stalled: func() bool { return false }, onHeard: p.noticeHeard})
 	logs, snaps := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
-	rc := raftConfig(&Config{Node: "a", Timing: Timing{HeartbeatTimeout: 2 * testLease, ElectionTimeout: 2 * testLease, LeaderLeaseTimeout: testLease,
+	rc := raftConfig(&Config{Node: "a", Timing: contract.Timing{HeartbeatTimeout: 2 * testLease, ElectionTimeout: 2 * testLease, LeaderLeaseTimeout: testLease,
 		CommitTimeout: testLease / 10, SnapshotInterval: time.Hour, SnapshotThreshold: 1 << 20, TrailingLogs: 1 << 20}}, "a", log)
 	servers := raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b"}}}
 	if err := raft.BootstrapCluster(rc, logs, logs, snaps, p.trans, servers); err != nil {
@@ -176,7 +176,7 @@ func (l *led) stop(t *testing.T) {
 }
 
 // read starts a read and returns where its answer will be: whether there was one.
-func (l *led) read(consistency httpapi.Consistency) <-chan bool {
+func (l *led) read(consistency contract.Consistency) <-chan bool {
 	out := make(chan bool, 1)
 	go func() {
 		_, _, err := l.node.Read(context.Background(), "default", kv.Query{Kind: kv.QueryGet, Key: "k"}, consistency)
@@ -218,12 +218,12 @@ func TestReadsWaitForEarlierTerms(t *testing.T) {
 	bubble(t, func(t *testing.T, l *led) {
 		l.gate <- struct{}{}
 		l.elect()
-		if answered(l.read(httpapi.Default)) || answered(l.read(httpapi.Consistent)) {
+		if answered(l.read(contract.Default)) || answered(l.read(contract.Consistent)) {
 			t.Error("a read was answered before the state machine was there")
 		}
 		<-l.gate
 		synctest.Wait()
-		if !answered(l.read(httpapi.Default)) || !answered(l.read(httpapi.Consistent)) {
+		if !answered(l.read(contract.Default)) || !answered(l.read(contract.Consistent)) {
 			t.Error("no read is answered")
 		}
 	})
@@ -238,7 +238,7 @@ func TestConsistentReadAsksAnew(t *testing.T) {
 		time.Sleep(testLease / 2) // a heartbeat is on its way
 		synctest.Wait()
 		before := len(l.held)
-		read := l.read(httpapi.Consistent)
+		read := l.read(contract.Consistent)
 		if answered(read) {
 			t.Error("answered without asking anybody")
 		}
@@ -260,7 +260,7 @@ func TestConsistentReadAsksAnew(t *testing.T) {
 func TestNoReadAfterVote(t *testing.T) {
 	bubble(t, func(t *testing.T, l *led) {
 		l.elect()
-		if !answered(l.read(httpapi.Consistent)) {
+		if !answered(l.read(contract.Consistent)) {
 			t.Fatal("no read is answered")
 		}
 		req := &raft.RequestVoteRequest{RPCHeader: header("b"), Term: l.raft.CurrentTerm() + 1, LastLogIndex: 100, LastLogTerm: l.raft.CurrentTerm(), LeadershipTransfer: true}
@@ -268,7 +268,7 @@ func TestNoReadAfterVote(t *testing.T) {
 		if err := l.peer.RequestVote("a", "a", req, &resp); err != nil || !resp.Granted {
 			t.Fatalf("a does not vote: %+v, %v", resp, err)
 		}
-		if answered(l.read(httpapi.Consistent)) {
+		if answered(l.read(contract.Consistent)) {
 			t.Error("a read was answered by a server that had voted for another")
 		}
 	})
@@ -286,7 +286,7 @@ func TestDefaultReadsAreConfirmed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, l *led) {
 				l.elect()
-				if !answered(l.read(httpapi.Default)) {
+				if !answered(l.read(contract.Default)) {
 					t.Fatal("no default read is answered")
 				}
 				l.holdBack(func(c any) bool { return isAppend(c) || isStand(c) })
@@ -295,7 +295,7 @@ func TestDefaultReadsAreConfirmed(t *testing.T) {
 				if !slices.ContainsFunc(l.held, func(rpc raft.RPC) bool { return isStand(rpc.Command) }) {
 					t.Fatal("b was not told to stand")
 				}
-				if answered(l.read(httpapi.Default)) {
+				if answered(l.read(contract.Default)) {
 					t.Error("a default read was answered under the lease")
 				}
 			})
@@ -316,7 +316,7 @@ func TestReadsEndWithHandOver(t *testing.T) {
 			t.Fatal("b was not told to stand")
 		}
 		l.look() // which would have it serve reads again
-		for _, c := range []httpapi.Consistency{httpapi.Default, httpapi.Consistent} {
+		for _, c := range []contract.Consistency{contract.Default, contract.Consistent} {
 			if answered(l.read(c)) {
 				t.Errorf("a read was answered: %v", c)
 			}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 // leaderView is what this node knows of a partition's leader. Immutable; a
@@ -160,7 +162,7 @@ func (p *partition) answer(f raft.Future) error {
 	case err := <-done:
 		return err
 	case <-p.stopCh:
-		return ErrStopping
+		return contract.ErrStopping
 	}
 }
 
@@ -168,7 +170,7 @@ func (p *partition) answer(f raft.Future) error {
 func (p *partition) awaitRaft(ctx context.Context, ask func() raft.Future) error {
 	done := make(chan error, 1) // one result, whether somebody waits or not
 	if !p.spawn(func() { done <- p.answer(ask()) }) {
-		return ErrStopping
+		return contract.ErrStopping
 	}
 	select {
 	case err := <-done:

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 // A leader with long timeouts must not rely on its followers having them too.
@@ -16,7 +16,7 @@ func TestLeaseIsBounded(t *testing.T) {
 	bubble(t, func(t *testing.T, l *led) {
 		l.elect()
 		sessions := &keeper{p: l.partition}
-		if _, err := sessions.renew("unknown"); !errors.Is(err, httpapi.ErrNoSession) {
+		if _, err := sessions.renew("unknown"); !errors.Is(err, contract.ErrNoSession) {
 			t.Fatalf("a renewal under the lease: %v", err)
 		}
 		l.holdBack(isAppend)
@@ -24,10 +24,10 @@ func TestLeaseIsBounded(t *testing.T) {
 		if !l.leads() {
 			t.Fatal("raft stepped down before its own lease expired")
 		}
-		if _, err := sessions.renew("unknown"); !errors.Is(err, errNotLeading) {
+		if _, err := sessions.renew("unknown"); !errors.Is(err, contract.ErrNotLeader) {
 			t.Errorf("a renewal without the lease: %v", err)
 		}
-		read := l.read(httpapi.Default)
+		read := l.read(contract.Default)
 		if answered(read) {
 			t.Fatal("a default read was served after the lease expired")
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 )
 
@@ -74,7 +75,7 @@ func (p *partition) resign(ctx context.Context) error {
 		case <-ctx.Done():
 			return fmt.Errorf("%w: no leader took it in time (%w)", ErrStays, ctx.Err())
 		case <-p.stopped:
-			return ErrStopping
+			return contract.ErrStopping
 		}
 	}
 	p.log.Info("this server has given up its vote, and gets it back when it is back")

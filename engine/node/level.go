@@ -18,22 +18,11 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 var _ httpapi.Leveler = (*Node)(nil)
-
-// errLevel refuses a command that some server may not know.
-var errLevel = fmt.Errorf("%w: the cluster still writes what older programs read", httpapi.ErrRefused)
-
-// mayWrite refuses what the partition's level does not allow yet, according to the local state. Requests of
-// clients use requireLevel.
-func (p *partition) mayWrite(op kv.Op) error {
-	if is := p.machine.Level(); op != kv.OpLevel && op.Level() > is {
-		return fmt.Errorf("%w (level %d), and this needs level %d: once all servers are upgraded, run `holdfast operator level -raise`", errLevel, is, op.Level())
-	}
-	return nil
-}
 
 // Level implements httpapi.Leveler.
 func (n *Node) Level(ctx context.Context, partition string) (api.Level, error) {
@@ -42,7 +31,7 @@ func (n *Node) Level(ctx context.Context, partition string) (api.Level, error) {
 		return api.Level{}, err
 	}
 	if p.running.Load() == nil {
-		return api.Level{}, httpapi.ErrNoLeader
+		return api.Level{}, contract.ErrNoLeader
 	}
 	unknown := p.readable(ctx) != nil // a recovery still needs to know which servers respond
 	all := p.levels(ctx)
@@ -61,7 +50,7 @@ func (n *Node) RaiseLevel(ctx context.Context, partition string) error {
 	v := p.view.Load()
 	switch {
 	case v.addr == "":
-		return httpapi.ErrNoLeader
+		return contract.ErrNoLeader
 	case v.self:
 		return p.members.raise(ctx)
 	}
@@ -72,9 +61,9 @@ func (n *Node) RaiseLevel(ctx context.Context, partition string) error {
 	case err != nil:
 		return fmt.Errorf("asking the leader, %s: %w", v.id, err)
 	case w.Level <= kv.FirstLevel || !w.Leads: // it does not know the question, or leads no more
-		return fmt.Errorf("%w: %s did not raise the level: ask again", httpapi.ErrRefused, v.id)
+		return fmt.Errorf("%w: %s did not raise the level: ask again", contract.ErrRefused, v.id)
 	case w.Why != "":
-		return fmt.Errorf("%w: %s", httpapi.ErrRefused, w.Why)
+		return fmt.Errorf("%w: %s", contract.ErrRefused, w.Why)
 	}
 	return nil
 }
@@ -88,7 +77,7 @@ func (p *partition) raiseFor(conn net.Conn) string {
 		err = p.members.raise(ctx)
 	}
 	if err != nil {
-		return strings.TrimPrefix(err.Error(), httpapi.ErrRefused.Error()+": ")
+		return strings.TrimPrefix(err.Error(), contract.ErrRefused.Error()+": ")
 	}
 	return ""
 }
@@ -150,7 +139,7 @@ func (m *members) raise(ctx context.Context) error {
 	slices.Sort(silent)
 	switch {
 	case len(silent) > 0:
-		return fmt.Errorf("%w: %s does not answer, and may run an older program: upgrade or remove it first", httpapi.ErrRefused, strings.Join(silent, ", "))
+		return fmt.Errorf("%w: %s does not answer, and may run an older program: upgrade or remove it first", contract.ErrRefused, strings.Join(silent, ", "))
 	case all.Known <= all.Level:
 		return nil
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 )
@@ -177,8 +178,8 @@ func (l *lineageTracker) poll(ctx context.Context) []lineage.Peer {
 	servers := slices.Clone(l.p.others.all())
 	if request := l.request.Load(); request != nil {
 		for _, s := range request.servers {
-			listed := Server{Name: nodeOf(string(s.ID)), Address: string(s.Address)}
-			if listed.Name != l.p.node && !slices.ContainsFunc(servers, func(o Server) bool { return o.Name == listed.Name && o.Address == listed.Address }) {
+			listed := contract.Server{Name: nodeOf(string(s.ID)), Address: string(s.Address)}
+			if listed.Name != l.p.node && !slices.ContainsFunc(servers, func(o contract.Server) bool { return o.Name == listed.Name && o.Address == listed.Address }) {
 				servers = append(servers, listed)
 			}
 		}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 // link is the way to one peer's partition: one connection, made when there is
@@ -48,17 +50,17 @@ func newLink(dial func(context.Context) (net.Conn, error), log hclog.Logger) *li
 
 // send hands a call to the peer; it will be answered, with outcomeNotLeader
 // where it could not be sent and outcomeUnknown where the connection broke.
-// The returned id is for forget. The error is ErrBusy, ErrStopping or, for the
+// The returned id is for forget. The error is contract.ErrBusy, contract.ErrStopping or, for the
 // rest of a list, errListLost, and then there is no answer.
 func (l *link) send(c *call) (uint64, error) {
 	l.mu.Lock()
 	if l.mu.closed {
 		l.mu.Unlock()
-		return 0, ErrStopping
+		return 0, contract.ErrStopping
 	}
-	if len(l.mu.calls)+len(l.mu.parked) >= 2*maxOutstanding {
+	if len(l.mu.calls)+len(l.mu.parked) >= 2*contract.MaxOutstanding {
 		l.mu.Unlock()
-		return 0, ErrBusy
+		return 0, contract.ErrBusy
 	}
 	out := l.mu.out
 	if c.rest != nil && c.rest.out != out {
@@ -84,11 +86,11 @@ func (l *link) send(c *call) (uint64, error) {
 	err := out.put(true, func(b []byte) []byte { return appendRequest(b, id, c.kind, body) })
 	switch {
 	case err == nil:
-	case errors.Is(err, ErrBusy):
+	case errors.Is(err, contract.ErrBusy):
 		if !l.remove(id) {
 			return id, nil // answered meanwhile: the connection broke
 		}
-		return 0, ErrBusy
+		return 0, contract.ErrBusy
 	default:
 		// The reader ends with the connection and answers every call.
 		_ = out.conn.Close()
@@ -177,7 +179,7 @@ func (l *link) connect(out *outbox) {
 	for _, c := range l.mu.parked {
 		l.mu.calls[c.id], c.plain = c, false
 		err := out.put(false, func(b []byte) []byte { return appendRequest(b, c.id, c.kind, c.body) })
-		if errors.Is(err, ErrBusy) { // another error is the connection's: the reader answers the call
+		if errors.Is(err, contract.ErrBusy) { // another error is the connection's: the reader answers the call
 			delete(l.mu.calls, c.id)
 			c.answer(&reply{out: outcomeBusy})
 		}
@@ -283,7 +285,7 @@ func (l *link) askPlainly(at *outbox, c *call) {
 	l.mu.plain, c.plain = true, true
 	l.mu.calls[c.id] = c
 	err := at.put(false, func(b []byte) []byte { return appendRequest(b, c.id, c.kind, c.wire()) })
-	if errors.Is(err, ErrBusy) { // another error is the connection's, whose reader this is
+	if errors.Is(err, contract.ErrBusy) { // another error is the connection's, whose reader this is
 		delete(l.mu.calls, c.id)
 		c.answer(&reply{out: outcomeBusy})
 	}

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 // farEnd is the other end of a link: it takes a connection per dial, and closes
@@ -107,7 +109,7 @@ func TestLinkOutlivesARefusal(t *testing.T) {
 // one. Every call is answered all the same.
 func TestParkedBeyondTheQueue(t *testing.T) {
 	l := newLink(nil, hclog.NewNullLogger())
-	const n = maxQueuedBytes>>20 + 3
+	const n = contract.MaxQueuedBytes>>20 + 3
 	var parked []*call
 	for range n {
 		c := newCall(callApply, time.Minute)

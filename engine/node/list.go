@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -39,10 +40,10 @@ var (
 )
 
 // pieceFunc takes a piece of a list, see httpapi.Lister.
-type pieceFunc = func(kv.Answer, httpapi.Meta) error
+type pieceFunc = func(kv.Answer, contract.Meta) error
 
 // List implements httpapi.Lister.
-func (n *Node) List(ctx context.Context, partition string, q kv.Query, consistency httpapi.Consistency, piece pieceFunc) error {
+func (n *Node) List(ctx context.Context, partition string, q kv.Query, consistency contract.Consistency, piece pieceFunc) error {
 	p, err := n.serving(ctx, partition, consistency)
 	if err != nil {
 		return err
@@ -56,7 +57,7 @@ func (n *Node) List(ctx context.Context, partition string, q kv.Query, consisten
 	if err != nil {
 		return err
 	}
-	meta := leaderMeta(max(r.answer.Index, p.machine.Index()))
+	meta := contract.LeaderMeta(max(r.answer.Index, p.machine.Index()))
 	if r.scan != nil { // this node leads
 		return walk(r.scan, meta, piece)
 	}
@@ -68,18 +69,18 @@ func (n *Node) List(ctx context.Context, partition string, q kv.Query, consisten
 			return err
 		}
 		if r, err = r.rest.next(ctx); err != nil {
-			return fmt.Errorf("%w: %w", httpapi.ErrCutOff, err)
+			return fmt.Errorf("%w: %w", contract.ErrCutOff, err)
 		}
 	}
 }
 
 // walk reads a list of this node's own memory.
-func walk(s *kv.Scan, meta httpapi.Meta, piece pieceFunc) error {
+func walk(s *kv.Scan, meta contract.Meta, piece pieceFunc) error {
 	defer s.Close()
 	for size := firstPiece; ; size = nextPiece {
 		a, more, err := s.Next(size)
 		if err != nil {
-			return fmt.Errorf("%w: %w", httpapi.ErrCutOff, err)
+			return fmt.Errorf("%w: %w", contract.ErrCutOff, err)
 		}
 		if err := piece(a, meta); err != nil || !more {
 			return err
@@ -151,14 +152,14 @@ func (l *restOfList) leave() {
 }
 
 // readWhole is a list in one piece.
-func (n *Node) readWhole(ctx context.Context, partition string, q kv.Query, consistency httpapi.Consistency) (whole kv.Answer, meta httpapi.Meta, err error) {
-	err = n.List(ctx, partition, q, consistency, func(a kv.Answer, m httpapi.Meta) error {
+func (n *Node) readWhole(ctx context.Context, partition string, q kv.Query, consistency contract.Consistency) (whole kv.Answer, meta contract.Meta, err error) {
+	err = n.List(ctx, partition, q, consistency, func(a kv.Answer, m contract.Meta) error {
 		a.Entries, a.Keys = append(whole.Entries, a.Entries...), append(whole.Keys, a.Keys...)
 		whole, meta = a, m
 		return nil
 	})
 	if err != nil {
-		return kv.Answer{}, httpapi.Meta{}, err
+		return kv.Answer{}, contract.Meta{}, err
 	}
 	return whole, meta, nil
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
@@ -59,7 +59,7 @@ func follower(t *testing.T, serve func(net.Conn)) *Node {
 	p.mu.links = map[peer]*link{{addr: "leader"}: l}
 	wg.Go(func() { l.run(ctx) })
 	t.Cleanup(func() { cancel(); wg.Wait() })
-	return &Node{cfg: Config{Timing: Timing{}, RetryWindow: time.Minute}, partitions: map[string]*partition{"default": p}}
+	return &Node{cfg: Config{Timing: contract.Timing{}, RetryWindow: time.Minute}, partitions: map[string]*partition{"default": p}}
 }
 
 // same compares the bytes of answers: cmp takes seconds for so many.
@@ -79,7 +79,7 @@ func TestListInPieces(t *testing.T) {
 			want := leader.machine.Read(q)
 			var got kv.Answer
 			pieces := 0
-			err := n.List(t.Context(), "default", q, httpapi.Default, func(a kv.Answer, _ httpapi.Meta) error {
+			err := n.List(t.Context(), "default", q, contract.Default, func(a kv.Answer, _ contract.Meta) error {
 				pieces++
 				size := 0
 				for _, e := range a.Entries {
@@ -111,7 +111,7 @@ func TestListLeft(t *testing.T) {
 			served.run()
 		})
 		gone := errors.New("the client left")
-		if err := n.List(t.Context(), "default", listA, httpapi.Default, func(kv.Answer, httpapi.Meta) error { return gone }); !errors.Is(err, gone) {
+		if err := n.List(t.Context(), "default", listA, contract.Default, func(kv.Answer, contract.Meta) error { return gone }); !errors.Is(err, gone) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
@@ -123,7 +123,7 @@ func TestListLeft(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if err := n.List(ctx, "default", listA, httpapi.Default, nil); !errors.Is(err, context.DeadlineExceeded) {
+		if err := n.List(ctx, "default", listA, contract.Default, nil); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatal(err)
 		}
 		for range listWorkers {
@@ -144,13 +144,13 @@ func TestListOfLostLeader(t *testing.T) {
 		var conn net.Conn
 		n := follower(t, func(c net.Conn) { conn = c; leader.serveForward(c, "follower") })
 		pieces := 0
-		err := n.List(t.Context(), "default", listA, httpapi.Default, func(kv.Answer, httpapi.Meta) error {
+		err := n.List(t.Context(), "default", listA, contract.Default, func(kv.Answer, contract.Meta) error {
 			if pieces++; pieces == 2 {
 				return conn.Close()
 			}
 			return nil
 		})
-		if pieces != 2 || !errors.Is(err, httpapi.ErrCutOff) {
+		if pieces != 2 || !errors.Is(err, contract.ErrCutOff) {
 			t.Errorf("after %d pieces: %v", pieces, err)
 		}
 	})
@@ -172,7 +172,7 @@ func TestListOfSilentLeader(t *testing.T) {
 		silent := make(chan struct{}) // closed once every reader has its first piece
 		for range readers {
 			go func() {
-				ended <- n.List(t.Context(), "default", listA, httpapi.Default, func(kv.Answer, httpapi.Meta) error {
+				ended <- n.List(t.Context(), "default", listA, contract.Default, func(kv.Answer, contract.Meta) error {
 					<-silent
 					return nil
 				})
@@ -184,7 +184,7 @@ func TestListOfSilentLeader(t *testing.T) {
 		}
 		close(silent)
 		for range readers {
-			if err := <-ended; !errors.Is(err, httpapi.ErrCutOff) || !errors.Is(err, errSilent) {
+			if err := <-ended; !errors.Is(err, contract.ErrCutOff) || !errors.Is(err, errSilent) {
 				t.Error(err)
 			}
 		}
@@ -234,7 +234,7 @@ func TestListOfFirstVersion(t *testing.T) {
 		leader := leading(t, 200, 1000)
 		n := follower(t, func(conn net.Conn) { firstVersion(t, leader, conn) })
 		for range 2 {
-			got, _, err := n.Read(t.Context(), "default", listA, httpapi.Default)
+			got, _, err := n.Read(t.Context(), "default", listA, contract.Default)
 			if err != nil || !same(leader.machine.Read(listA), got) {
 				t.Errorf("%v; %d entries", err, len(got.Entries))
 			}
@@ -282,7 +282,7 @@ func TestAnswersAreNotDropped(t *testing.T) {
 		ours, theirs := net.Pipe()
 		s := newServerConn(p, theirs, "follower")
 		go s.run()
-		const long = maxQueuedBytes/kv.MaxValueBytes + 10
+		const long = contract.MaxQueuedBytes/kv.MaxValueBytes + 10
 		value := make([]byte, kv.MaxValueBytes)
 		for i := range long {
 			s.answer(uint64(i), callRead, &reply{out: outcomeOK, answer: kv.Answer{Found: true, Entries: []kv.Entry{{Key: "k", Value: value}}}})

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 )
 
@@ -57,7 +58,7 @@ const (
 	changeTime = 10 * time.Second
 )
 
-func rulesOf(t *Timing) quorum.Rules {
+func rulesOf(t *contract.Timing) quorum.Rules {
 	return quorum.Rules{ReplaceAfter: t.ReplaceAfter, DemoteAfter: t.DemoteAfter, Answering: 2 * t.HeartbeatTimeout, Near: nearBehind, Settle: t.SettleFor}
 }
 
@@ -70,7 +71,7 @@ func (n *Node) autopilot() httpapi.Autopilot {
 	}
 }
 
-func newMembers(p *partition, t *Timing) *members {
+func newMembers(p *partition, t *contract.Timing) *members {
 	m := &members{p: p, changing: semaphore.NewWeighted(1), every: t.HeartbeatTimeout, rules: rulesOf(t)}
 	m.mu.asking, m.mu.why = map[string]wish{}, map[string]string{}
 	return m
@@ -206,7 +207,7 @@ func (m *members) resigning() (ids []raft.ServerID) {
 	defer m.mu.Unlock()
 	for _, s := range m.p.servers() {
 		request, asks := m.mu.asking[string(s.ID)]
-		if asks && !request.server.Voter || slices.ContainsFunc(m.p.others.all(), func(o Server) bool { return o.Name == nodeOf(string(s.ID)) && !o.Voter }) {
+		if asks && !request.server.Voter || slices.ContainsFunc(m.p.others.all(), func(o contract.Server) bool { return o.Name == nodeOf(string(s.ID)) && !o.Voter }) {
 			ids = append(ids, s.ID)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 )
 
@@ -203,7 +204,7 @@ func (m *mux) belong(clusterID string) {
 }
 
 // know has the mux take calls from these servers, and from no others, where callers prove who they are.
-func (m *mux) know(servers []Server) {
+func (m *mux) know(servers []contract.Server) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mu.nodes = make(map[string]bool, len(servers))

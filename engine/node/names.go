@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/distance"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/names"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/prepared"
@@ -43,7 +43,7 @@ func (n *Node) namesHere() nodeNames {
 
 // seen is what somebody without a token may see: DNS has none.
 func (s nodeNames) seen(ctx context.Context) (acl.View, error) {
-	if _, err := s.n.serving(ctx, "default", httpapi.Stale); err != nil {
+	if _, err := s.n.serving(ctx, "default", contract.Stale); err != nil {
 		return acl.View{}, err
 	}
 	v := acl.View{All: s.n.access.state()}

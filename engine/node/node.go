@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/brief"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/names"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
@@ -364,7 +365,7 @@ func (n *Node) partition(name string) (*partition, error) {
 		for i := range names {
 			names[i] = PartitionName(i)
 		}
-		return nil, fmt.Errorf("%w %q: this cluster has %s", httpapi.ErrNoPartition, name, strings.Join(names, ", "))
+		return nil, fmt.Errorf("%w %q: this cluster has %s", contract.ErrNoPartition, name, strings.Join(names, ", "))
 	}
 	return p, nil
 }

@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"sync"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 const (
@@ -51,9 +53,9 @@ func newOutbox(conn net.Conn) *outbox {
 // ErrBusy where too much waits, or that of the connection, sticky.
 func (o *outbox) put(direct bool, add appender) error {
 	o.mu.Lock()
-	if o.mu.err == nil && o.mu.bytes > maxQueuedBytes {
+	if o.mu.err == nil && o.mu.bytes > contract.MaxQueuedBytes {
 		o.mu.Unlock()
-		return ErrBusy
+		return contract.ErrBusy
 	}
 	o.addLocked(add)
 	return o.sendLocked(direct)

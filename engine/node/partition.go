@@ -20,6 +20,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/divergence"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
@@ -50,11 +51,11 @@ const (
 // connections have their own, ended by closing the connections.
 type partition struct {
 	name    string
-	node    string      // its name
-	others  others      // servers that the cluster is to have
-	self    Server      // Name is the server ID; not there before running is
-	votes   atomic.Bool // it is to vote
-	leaving atomic.Bool // it gives up its vote, and is to stop
+	node    string          // its name
+	others  others          // servers that the cluster is to have
+	self    contract.Server // Name is the server ID; not there before running is
+	votes   atomic.Bool     // it is to vote
+	leaving atomic.Bool     // it gives up its vote, and is to stop
 	dir     string
 	log     hclog.Logger
 	stats   *partitionStats
@@ -158,7 +159,7 @@ func (n *Node) openPartition(ctx context.Context, clock *opening, i int) (*parti
 	if i == 0 {
 		p.onSettings = n.applySettings
 	}
-	var all []Server
+	var all []contract.Server
 	for _, s := range cfg.Servers {
 		if s.Name == cfg.Node {
 			p.self = s
@@ -182,7 +183,7 @@ func (n *Node) openPartition(ctx context.Context, clock *opening, i int) (*parti
 	}
 	logs, err := n.openLog(ctx, clock, i, p)
 	if errors.Is(err, types.ErrCorrupt) {
-		err = fmt.Errorf("%w: %w", ErrLogDamaged, err)
+		err = fmt.Errorf("%w: %w", contract.ErrLogDamaged, err)
 	}
 	if err == nil {
 		p.logs = logs

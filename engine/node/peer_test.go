@@ -13,6 +13,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 func TestPeer(t *testing.T) {
@@ -33,7 +35,7 @@ func TestOtherServerID(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := Config{ClusterID: "c", Node: "b", Servers: []Server{{Name: "b"}}, Logger: hclog.NewNullLogger(), Network: TCP{}}
+	cfg := Config{ClusterID: "c", Node: "b", Servers: []contract.Server{{Name: "b"}}, Logger: hclog.NewNullLogger(), Network: TCP{}}
 	m := newMux(ln, TCP{}, &cfg)
 	m.handle(route{connRaft, "default"}, "b.7c1e90d2", func(conn net.Conn, _ string) { _ = conn.Close() })
 	m.serve()

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
@@ -58,7 +58,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 
 // crowded names a place whose loss would stop the cluster, where the voters are in several: nil where there is none, or
 // not all of them say where they are.
-func crowded(servers []httpapi.Member) *api.Problem {
+func crowded(servers []contract.Member) *api.Problem {
 	voters, places := 0, map[string]int{}
 	for _, s := range servers {
 		if !s.Voter {

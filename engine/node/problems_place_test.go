@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 func TestCrowded(t *testing.T) {
@@ -23,10 +23,10 @@ func TestCrowded(t *testing.T) {
 		{"a a ?", ""},
 		{"a b c -a -a", ""},
 	} {
-		var servers []httpapi.Member
+		var servers []contract.Member
 		for place := range strings.FieldsSeq(tc.places) {
 			rest, silent := strings.CutPrefix(place, "-")
-			servers = append(servers, httpapi.Member{Voter: !silent, Locality: strings.TrimPrefix(rest, "?")})
+			servers = append(servers, contract.Member{Voter: !silent, Locality: strings.TrimPrefix(rest, "?")})
 		}
 		p := crowded(servers)
 		if p == nil != (tc.want == "") || p != nil && !strings.Contains(p.Why, tc.want) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -24,7 +25,7 @@ const maxReadyLag = 1024
 // Ready implements httpapi.ReadinessReporter.
 func (n *Node) Ready() error {
 	if n.leaving.Load() {
-		return fmt.Errorf("%w: it is leaving the cluster", httpapi.ErrNotReady)
+		return fmt.Errorf("%w: it is leaving the cluster", contract.ErrNotReady)
 	}
 	for _, s := range n.stores {
 		p := s.partition
@@ -33,11 +34,11 @@ func (n *Node) Ready() error {
 		}
 		switch {
 		case p.view.Load().addr == "" || time.Since(p.fresh.contact.Last()) > 2*(n.cfg.Timing.HeartbeatTimeout+contactInterval):
-			return fmt.Errorf("%w: partition %q has no leader, or cannot store its entries", httpapi.ErrNotReady, p.name)
+			return fmt.Errorf("%w: partition %q has no leader, or cannot store its entries", contract.ErrNotReady, p.name)
 		case !p.fresh.caughtUp.Load():
 			return p.errCatchingUp()
 		case p.trans.heard().commit > p.applied()+maxReadyLag, time.Since(p.fresh.current.Last()) >= n.cfg.leaderLossTimeout():
-			return fmt.Errorf("%w: partition %q lags behind its leader", httpapi.ErrNotReady, p.name)
+			return fmt.Errorf("%w: partition %q lags behind its leader", contract.ErrNotReady, p.name)
 		}
 	}
 	return nil
@@ -45,7 +46,7 @@ func (n *Node) Ready() error {
 
 // serving returns the named partition if it may serve a request for data. Requests other than stale reads go to the
 // leader, so they do not need the local state.
-func (n *Node) serving(ctx context.Context, name string, c httpapi.Consistency) (*partition, error) {
+func (n *Node) serving(ctx context.Context, name string, c contract.Consistency) (*partition, error) {
 	p, err := n.partition(name)
 	if err != nil {
 		return nil, err
@@ -53,29 +54,29 @@ func (n *Node) serving(ctx context.Context, name string, c httpapi.Consistency) 
 	if acls := n.partitions[PartitionName(0)]; acls.quarantined.Load() != nil {
 		return p, acls.inService() // this node would not learn that ACLs were enabled
 	}
-	if c == httpapi.Stale {
+	if c == contract.Stale {
 		return p, p.readable(ctx)
 	}
 	return p, p.inService()
 }
 
-// requireLevel returns errLevel if the cluster's level does not allow op. Levels only rise, so the local state is
+// requireLevel returns contract.ErrLevel if the cluster's level does not allow op. Levels only rise, so the local state is
 // enough to allow an operation. To refuse one it must be as recent as the leader's.
-func (n *Node) requireLevel(ctx context.Context, p *partition, op kv.Op, c httpapi.Consistency) error {
-	if err := p.mayWrite(op); err == nil || c == httpapi.Stale {
+func (n *Node) requireLevel(ctx context.Context, p *partition, op kv.Op, c contract.Consistency) error {
+	if err := contract.CheckLevel(p.machine, op); err == nil || c == contract.Stale {
 		return err
 	}
 	start := time.Now()
 	var level uint64 // 0 if the leader's version does not report it
 	err := p.atLeader(ctx, n.cfg.RetryWindow, func() error {
 		if !p.view.Load().ready {
-			return errNotLeading
+			return contract.ErrNotLeader
 		}
 		return nil
 	}, func(ctx context.Context, leader peer) error {
 		w, err := p.greet(ctx, nodeOf(leader.id), leader.addr)
 		if !w.Leads && !errors.Is(err, errForeign) { // the first release refuses every hello
-			return errNotLeading
+			return contract.ErrNotLeader
 		}
 		level = w.ActiveLevel
 		return nil
@@ -86,13 +87,13 @@ func (n *Node) requireLevel(ctx context.Context, p *partition, op kv.Op, c httpa
 	if err := p.awaitState(ctx, n.cfg.RetryWindow-time.Since(start), p.fresh.caughtUp.Load); err != nil {
 		return err
 	}
-	return p.mayWrite(op)
+	return contract.CheckLevel(p.machine, op)
 }
 
 // readWindow is how long a read waits for a leader. Consul's lock client repeats a failed watch as a consistent read
 // several times before it reports the lock as lost, so the time that the node has been without a leader counts for those.
-func (n *Node) readWindow(p *partition, c httpapi.Consistency) time.Duration {
-	if c != httpapi.Consistent || p.view.Load().addr != "" {
+func (n *Node) readWindow(p *partition, c contract.Consistency) time.Duration {
+	if c != contract.Consistent || p.view.Load().addr != "" {
 		return n.cfg.RetryWindow
 	}
 	last := p.fresh.contact.Last()

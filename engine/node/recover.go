@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
@@ -222,7 +223,7 @@ func (t *transport) appendLocally(ctx context.Context, req *raft.AppendEntriesRe
 		resp, ok := r.Response.(*raft.AppendEntriesResponse)
 		return ok && resp.Success, r.Error
 	default:
-		return false, ErrStopping
+		return false, contract.ErrStopping
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 )
 
@@ -24,7 +25,7 @@ func (n *Node) RemoveServer(ctx context.Context, partition, id string) error {
 	}
 	v := p.view.Load()
 	if p.running.Load() == nil || !v.self || !v.ready {
-		return fmt.Errorf("%w: this node does not lead the partition %q", httpapi.ErrRefused, p.name)
+		return fmt.Errorf("%w: this node does not lead the partition %q", contract.ErrRefused, p.name)
 	}
 	return p.members.remove(ctx, v, id)
 }
@@ -36,7 +37,7 @@ func (m *members) remove(ctx context.Context, leads *leaderView, id string) erro
 	}
 	defer m.changing.Release(1)
 	if why := quorum.MayRemove(m.view(leads, time.Now()), id, m.rules); why != "" {
-		return fmt.Errorf("%w: %s", httpapi.ErrRefused, why)
+		return fmt.Errorf("%w: %s", contract.ErrRefused, why)
 	}
 	p := m.p
 	if err := p.awaitRaft(ctx, func() raft.Future { return p.raft.RemoveServer(raft.ServerID(id), 0, changeTime) }); err != nil {

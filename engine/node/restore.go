@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -39,7 +40,7 @@ const (
 // Restore implements httpapi.Restorer. The keys go through the log like any write (kv.OpLoad), from whichever
 // node was asked. raft's own Restore would cut a hole into the log, send every follower a
 // snapshot, and take the index back.
-func (n *Node) Restore(ctx context.Context, r io.Reader, o httpapi.RestoreOptions) error {
+func (n *Node) Restore(ctx context.Context, r io.Reader, o contract.RestoreOptions) error {
 	restore := &restore{node: n, options: o, id: fmt.Sprintf("%x", rand.Uint64())}
 	m, err := backup.Read(r, backup.Visitor{Meta: func(m *backup.Meta) error { return restore.begin(ctx, m) }, Key: func(p *backup.Partition, e *kv.Entry, encoded []byte) error {
 		l := restore.loads[p.Name]
@@ -47,7 +48,7 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, o httpapi.RestoreOption
 		case l == nil:
 			return nil
 		case e.Key == "": // older servers would take it for a key, or not know the table
-			if err := l.p.mayWrite(kv.OpOfRow(e)); err != nil {
+			if err := contract.CheckLevel(l.p.machine, kv.OpOfRow(e)); err != nil {
 				return err
 			}
 			if kv.IsBootstrap(e) {
@@ -61,7 +62,7 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, o httpapi.RestoreOption
 		return l.add(ctx, encoded)
 	}})
 	if errors.Is(err, backup.ErrDamaged) || errors.Is(err, backup.ErrForeign) || errors.Is(err, backup.ErrVersion) {
-		err = fmt.Errorf("%w: %w", httpapi.ErrBadArchive, err)
+		err = fmt.Errorf("%w: %w", contract.ErrBadArchive, err)
 	}
 	for _, l := range restore.loads {
 		if err == nil {
@@ -85,7 +86,7 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, o httpapi.RestoreOption
 		if err := l.putInForce(ctx); err != nil {
 			restore.drop(context.WithoutCancel(ctx))
 			what := "was not restored"
-			if errors.Is(err, httpapi.ErrOutcomeUnknown) {
+			if errors.Is(err, contract.ErrOutcomeUnknown) {
 				what = "may be restored or not"
 			}
 			err = fmt.Errorf("the partition %q %s (restored before it: %d): %w", p.Name, what, done, err)
@@ -102,7 +103,7 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, o httpapi.RestoreOption
 // restore is one restore: a load for each partition that is in it.
 type restore struct {
 	node    *Node
-	options httpapi.RestoreOptions
+	options contract.RestoreOptions
 	id      string
 	loads   map[string]*loading
 }
@@ -112,7 +113,7 @@ func (r *restore) begin(ctx context.Context, m *backup.Meta) error {
 	n := r.node
 	if m.ClusterID != n.cfg.ClusterID && !r.options.OtherCluster {
 		return fmt.Errorf("%w: the snapshot is of the cluster %.80q (%.80s), and this is %q (%s): to restore it here all the same, say -other-cluster, or ?other-cluster in HTTP",
-			httpapi.ErrRefused, m.Cluster, m.ClusterID, n.cfg.Cluster, n.cfg.ClusterID)
+			contract.ErrRefused, m.Cluster, m.ClusterID, n.cfg.Cluster, n.cfg.ClusterID)
 	}
 	loads := map[string]*loading{}
 	need := uint64(0)
@@ -132,25 +133,25 @@ func (r *restore) begin(ctx context.Context, m *backup.Meta) error {
 		if err := p.awaitState(ctx, n.cfg.RetryWindow, func() bool { return p.machine.Index() >= res.Index }); err != nil {
 			return err
 		}
-		if err := p.mayWrite(kv.OpLoad); err != nil {
+		if err := contract.CheckLevel(p.machine, kv.OpLoad); err != nil {
 			return err
 		}
 		if r.options.KeepACLs && p.name == PartitionName(0) {
-			if err := p.mayWrite(kv.OpExpireDelay); err != nil { // kv.KeepACLs has the same level
+			if err := contract.CheckLevel(p.machine, kv.OpExpireDelay); err != nil { // kv.KeepACLs has the same level
 				return fmt.Errorf("keeping the ACLs: %w", err)
 			}
 		}
 		if keys := p.machine.Keys(); keys > 0 && r.options.OnlyEmpty {
-			return fmt.Errorf("%w: the partition %q holds %d keys, and the restore was to replace none", httpapi.ErrRefused, part.Name, keys)
+			return fmt.Errorf("%w: the partition %q holds %d keys, and the restore was to replace none", contract.ErrRefused, part.Name, keys)
 		}
 		loads[part.Name] = &loading{restore: r, node: n, p: p, id: r.id}
 		need += uint64(part.Size) //nolint:gosec // checked: not negative
 	}
 	if len(loads) == 0 {
-		return fmt.Errorf("%w: the snapshot has no partition %q", httpapi.ErrRefused, r.options.Partition)
+		return fmt.Errorf("%w: the snapshot has no partition %q", contract.ErrRefused, r.options.Partition)
 	}
 	if has := machineMemory(); need > has {
-		return fmt.Errorf("%w: the snapshot has %d MB of keys, and this machine %d MB of memory", httpapi.ErrRefused, need>>20, has>>20)
+		return fmt.Errorf("%w: the snapshot has %d MB of keys, and this machine %d MB of memory", contract.ErrRefused, need>>20, has>>20)
 	}
 	r.loads = loads
 	return nil
@@ -251,10 +252,10 @@ func (l *loading) send(ctx context.Context, cmd kv.Command) error {
 		case err == nil && res.OK:
 			return nil
 		case err == nil:
-			return fmt.Errorf("%w: %s", httpapi.ErrRefused, res.Message)
-		case errors.Is(err, httpapi.ErrOutcomeUnknown) && unknown < 3:
+			return fmt.Errorf("%w: %s", contract.ErrRefused, res.Message)
+		case errors.Is(err, contract.ErrOutcomeUnknown) && unknown < 3:
 			unknown++
-		case !errors.Is(err, ErrBusy):
+		case !errors.Is(err, contract.ErrBusy):
 			return err
 		}
 		select {
@@ -289,7 +290,7 @@ func (l *loading) putInForce(ctx context.Context) error {
 	case err != nil:
 		return err
 	case !res.OK:
-		return fmt.Errorf("%w: %s", httpapi.ErrRefused, res.Message)
+		return fmt.Errorf("%w: %s", contract.ErrRefused, res.Message)
 	}
 	l.p.log.Info("the keys of the partition were replaced by those of a snapshot", "keys", l.keys, "index", res.Index, "keep_acls", l.restore.options.KeepACLs)
 	l.p.catchUpTo(ctx, res.Index, settingsTime)

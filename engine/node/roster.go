@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 const (
@@ -49,7 +50,7 @@ type roster struct {
 
 // A page is the state of a roster. Immutable.
 type page struct {
-	httpapi.Members
+	contract.Members
 	changed chan struct{} // closed when there is one with a greater index
 }
 
@@ -76,7 +77,7 @@ func (r *roster) run(stop <-chan struct{}) {
 			if err == nil {
 				continue
 			}
-			if errors.Is(err, httpapi.ErrRefused) {
+			if errors.Is(err, contract.ErrRefused) {
 				next = time.After(rosterPause)
 			}
 		}
@@ -98,11 +99,11 @@ func (r *roster) look(v *leaderView, node string, who caller) *page {
 		r.mu.term, r.mu.since, r.mu.callers = v.term, now, map[string]caller{}
 	}
 	r.mu.callers[node] = who
-	commit, seen := p.raft.CommitIndex(), httpapi.Members{Leader: v.id, Term: v.term}
+	commit, seen := p.raft.CommitIndex(), contract.Members{Leader: v.id, Term: v.term}
 	for _, s := range p.servers() {
 		id := string(s.ID)
 		who := r.mu.callers[nodeOf(id)]
-		m := httpapi.Member{ID: id, Node: nodeOf(id), NodeID: who.nodeID, Version: who.version, Locality: who.locality, Voter: s.Suffrage == raft.Voter, LastTerm: v.term}
+		m := contract.Member{ID: id, Node: nodeOf(id), NodeID: who.nodeID, Version: who.version, Locality: who.locality, Voter: s.Suffrage == raft.Voter, LastTerm: v.term}
 		if id == p.self.Name {
 			m.Address, m.LastIndex, m.Alive, m.Healthy = p.self.Address, p.raft.LastIndex(), true, true
 		} else {
@@ -112,7 +113,7 @@ func (r *roster) look(v *leaderView, node string, who caller) *page {
 				m.LastTerm = 0
 			}
 			m.Silent = now.Sub(later(a.sent, r.mu.since))
-			m.Alive = m.Silent <= sessionSilence
+			m.Alive = m.Silent <= contract.FailAfter
 			m.Healthy = m.Silent <= p.members.rules.Answering && commit <= a.last+p.members.rules.Near && !p.hashes.differs(id)
 		}
 		seen.Servers = append(seen.Servers, m)
@@ -121,8 +122,8 @@ func (r *roster) look(v *leaderView, node string, who caller) *page {
 }
 
 // follows gives what a leader sees its indexes, which go on from those that it knew before.
-func follows(before *httpapi.Members, seen httpapi.Members, now time.Time) httpapi.Members {
-	known := map[string]httpapi.Member{}
+func follows(before *contract.Members, seen contract.Members, now time.Time) contract.Members {
+	known := map[string]contract.Member{}
 	for _, m := range before.Servers {
 		known[m.ID] = m
 	}
@@ -151,7 +152,7 @@ func follows(before *httpapi.Members, seen httpapi.Members, now time.Time) httpa
 }
 
 // turnLocked puts members on the page.
-func (r *roster) turnLocked(m httpapi.Members) *page {
+func (r *roster) turnLocked(m contract.Members) *page {
 	old := r.page.Load()
 	next := &page{m, old.changed}
 	if m.Index != old.Index {
@@ -185,23 +186,23 @@ func (r *roster) follow(v *leaderView) error {
 	return nil
 }
 
-func (r *roster) ask(ctx context.Context, to peer, after uint64) (m httpapi.Members, err error) {
+func (r *roster) ask(ctx context.Context, to peer, after uint64) (m contract.Members, err error) {
 	q := url.Values{"after": {strconv.FormatUint(after, 10)}, "node_id": {r.self.nodeID}, "version": {r.self.version}, "locality": {r.self.locality}}
 	err = r.p.carrier.ask(ctx, to, http.MethodGet, "/members?"+q.Encode(), &m)
-	if errors.Is(err, errForeign) || errors.Is(err, httpapi.ErrNoSession) { // it knows no questions, or not this one
-		err = fmt.Errorf("%w: the leader, %s, runs an older program that does not tell what it knows of the servers: upgrade it, or ask with ?stale", httpapi.ErrRefused, to.id)
+	if errors.Is(err, errForeign) || errors.Is(err, contract.ErrNoSession) { // it knows no questions, or not this one
+		err = fmt.Errorf("%w: the leader, %s, runs an older program that does not tell what it knows of the servers: upgrade it, or ask with ?stale", contract.ErrRefused, to.id)
 	}
 	return m, err
 }
 
 // answer is the leader's, to a server of a node. It waits until there is something newer than after.
-func (r *roster) answer(ctx context.Context, node string, who caller, after uint64) (httpapi.Members, error) {
+func (r *roster) answer(ctx context.Context, node string, who caller, after uint64) (contract.Members, error) {
 	ctx, cancel := context.WithTimeout(ctx, rosterHold)
 	defer cancel()
 	for {
 		v := r.p.view.Load()
 		if !v.self || !v.ready || !r.p.leased(v) {
-			return httpapi.Members{}, errNotLeading
+			return contract.Members{}, contract.ErrNotLeader
 		}
 		now := r.look(v, node, who)
 		if after == 0 || now.Index != after || ctx.Err() != nil {
@@ -212,22 +213,22 @@ func (r *roster) answer(ctx context.Context, node string, who caller, after uint
 		case <-v.changed:
 		case <-ctx.Done():
 		case <-r.p.stopped:
-			return httpapi.Members{}, errNotLeading
+			return contract.Members{}, contract.ErrNotLeader
 		}
 	}
 }
 
 // heard are the members as this node heard last. Before it has heard of any, they are those of raft's configuration, and
 // regarded as alive if some server leads them.
-func (r *roster) heard() httpapi.Members {
+func (r *roster) heard() contract.Members {
 	if now := r.page.Load(); now.Index > 0 {
 		return now.Members
 	}
 	v := r.p.view.Load()
-	all := httpapi.Members{Leader: v.id, Term: v.term}
+	all := contract.Members{Leader: v.id, Term: v.term}
 	for _, s := range r.p.servers() {
 		id := string(s.ID)
-		m := httpapi.Member{ID: id, Node: nodeOf(id), Address: cmp.Or(r.p.book.addr(id), string(s.Address)), Voter: s.Suffrage == raft.Voter, Alive: v.addr != ""}
+		m := contract.Member{ID: id, Node: nodeOf(id), Address: cmp.Or(r.p.book.addr(id), string(s.Address)), Voter: s.Suffrage == raft.Voter, Alive: v.addr != ""}
 		if id == r.p.self.Name {
 			m.NodeID, m.Version, m.Address, m.Alive = r.self.nodeID, r.self.version, r.p.self.Address, true
 		}
@@ -239,22 +240,22 @@ func (r *roster) heard() httpapi.Members {
 var _ httpapi.MemberLister = (*Node)(nil)
 
 // Members implements httpapi.MemberLister.
-func (n *Node) Members(ctx context.Context, partition string, c httpapi.Consistency) (httpapi.Members, httpapi.Meta, error) {
+func (n *Node) Members(ctx context.Context, partition string, c contract.Consistency) (contract.Members, contract.Meta, error) {
 	p, err := n.partition(partition)
 	if err != nil {
-		return httpapi.Members{}, httpapi.Meta{}, err
+		return contract.Members{}, contract.Meta{}, err
 	}
 	if p.running.Load() == nil {
-		if c != httpapi.Stale {
-			err = httpapi.ErrNoLeader
+		if c != contract.Stale {
+			err = contract.ErrNoLeader
 		}
-		return httpapi.Members{}, httpapi.Meta{}, err
+		return contract.Members{}, contract.Meta{}, err
 	}
-	if c == httpapi.Stale {
+	if c == contract.Stale {
 		meta, _ := p.here(c)
 		return p.roster.heard(), meta, nil
 	}
-	var all httpapi.Members
+	var all contract.Members
 	err = p.atLeader(ctx, n.cfg.RetryWindow, func() (err error) {
 		all, err = p.roster.answer(ctx, p.node, p.roster.self, 0)
 		return err
@@ -262,7 +263,7 @@ func (n *Node) Members(ctx context.Context, partition string, c httpapi.Consiste
 		all, err = p.roster.ask(ctx, to, 0)
 		return err
 	})
-	return all, leaderMeta(all.Index), err
+	return all, contract.LeaderMeta(all.Index), err
 }
 
 // MembersChanged implements httpapi.MemberLister. Who waits does so at the node that was asked.
@@ -272,7 +273,7 @@ func (n *Node) MembersChanged(ctx context.Context, partition string, after uint6
 		return after, err
 	}
 	if p.running.Load() == nil {
-		return after, httpapi.ErrNoLeader
+		return after, contract.ErrNoLeader
 	}
 	for {
 		now := p.roster.page.Load()

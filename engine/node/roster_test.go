@@ -8,35 +8,35 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 // TestRosterIndexes: who waits for a change is woken by what counts, and by nothing else.
 func TestRosterIndexes(t *testing.T) {
 	start := time.Unix(1000, 0)
-	a := httpapi.Member{ID: "a", NodeID: "id-a", Version: "1", Alive: true, Healthy: true}
-	b := httpapi.Member{ID: "b", NodeID: "id-b", Version: "1", Alive: true, Healthy: true}
-	with := func(m httpapi.Member, change func(*httpapi.Member)) httpapi.Member {
+	a := contract.Member{ID: "a", NodeID: "id-a", Version: "1", Alive: true, Healthy: true}
+	b := contract.Member{ID: "b", NodeID: "id-b", Version: "1", Alive: true, Healthy: true}
+	with := func(m contract.Member, change func(*contract.Member)) contract.Member {
 		change(&m)
 		return m
 	}
-	var is httpapi.Members
+	var is contract.Members
 	for _, step := range []struct {
 		what  string
 		after time.Duration
-		seen  []httpapi.Member
+		seen  []contract.Member
 		index uint64
 		since time.Duration // of the last server
 		mod   []uint64
 	}{
-		{"the first look", 0, []httpapi.Member{a, b}, 1000, 0, []uint64{1000, 1000}},
-		{"no change", time.Second, []httpapi.Member{a, b}, 1000, 0, []uint64{1000, 1000}},
-		{"one that is behind", 2 * time.Second, []httpapi.Member{a, with(b, func(m *httpapi.Member) { m.Healthy, m.LastIndex = false, 7 })}, 1000, 2 * time.Second, []uint64{1000, 1000}},
-		{"one that is silent", 9 * time.Second, []httpapi.Member{a, with(b, func(m *httpapi.Member) { m.Healthy, m.Alive = false, false })}, 1009, 2 * time.Second, []uint64{1000, 1009}},
-		{"the next leader, which has not heard who b is", 9 * time.Second, []httpapi.Member{a, with(b, func(m *httpapi.Member) { m.NodeID, m.Version = "", "" })}, 1010, 9 * time.Second, []uint64{1000, 1010}},
-		{"one that is gone, while the clock was set back", -time.Minute, []httpapi.Member{a}, 1011, 0, []uint64{1000}},
+		{"the first look", 0, []contract.Member{a, b}, 1000, 0, []uint64{1000, 1000}},
+		{"no change", time.Second, []contract.Member{a, b}, 1000, 0, []uint64{1000, 1000}},
+		{"one that is behind", 2 * time.Second, []contract.Member{a, with(b, func(m *contract.Member) { m.Healthy, m.LastIndex = false, 7 })}, 1000, 2 * time.Second, []uint64{1000, 1000}},
+		{"one that is silent", 9 * time.Second, []contract.Member{a, with(b, func(m *contract.Member) { m.Healthy, m.Alive = false, false })}, 1009, 2 * time.Second, []uint64{1000, 1009}},
+		{"the next leader, which has not heard who b is", 9 * time.Second, []contract.Member{a, with(b, func(m *contract.Member) { m.NodeID, m.Version = "", "" })}, 1010, 9 * time.Second, []uint64{1000, 1010}},
+		{"one that is gone, while the clock was set back", -time.Minute, []contract.Member{a}, 1011, 0, []uint64{1000}},
 	} {
-		is = follows(&is, httpapi.Members{Servers: slices.Clone(step.seen)}, start.Add(step.after))
+		is = follows(&is, contract.Members{Servers: slices.Clone(step.seen)}, start.Add(step.after))
 		var mod []uint64
 		for _, m := range is.Servers {
 			mod = append(mod, m.ModifyIndex)

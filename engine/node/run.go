@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 )
 
@@ -87,7 +88,7 @@ func newRaft(c *raft.Config, state raft.FSM, logs raft.LogStore, stable raft.Sta
 		case nil:
 		case error:
 			err = fmt.Errorf("%w: %w. Its disk lost what it had promised to keep: look at the disk, and give this server an empty store; it gets its data from the others",
-				ErrLogDamaged, broken)
+				contract.ErrLogDamaged, broken)
 		default:
 			panic(broken)
 		}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 // unreadable is a log of which one entry cannot be read.
@@ -35,11 +37,11 @@ func TestDamagedLog(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	cfg := Config{Timing: Timing{HeartbeatTimeout: time.Second, ElectionTimeout: time.Second, LeaderLeaseTimeout: time.Second,
+	cfg := Config{Timing: contract.Timing{HeartbeatTimeout: time.Second, ElectionTimeout: time.Second, LeaderLeaseTimeout: time.Second,
 		CommitTimeout: time.Second, SnapshotInterval: time.Second, TrailingLogs: 1}}
 	_, trans := raft.NewInmemTransport("")
 	_, err := newRaft(raftConfig(&cfg, "a", hclog.NewNullLogger()), &fsm{}, unreadable{store, 2}, store, raft.NewInmemSnapshotStore(), trans)
-	if !errors.Is(err, ErrLogDamaged) || !errors.Is(err, errUnreadable) {
+	if !errors.Is(err, contract.ErrLogDamaged) || !errors.Is(err, errUnreadable) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -137,7 +138,7 @@ func (p *partition) lead(kind callKind, body []byte, to sink) {
 			return
 		}
 		switch err := p.co.submit(body, to); {
-		case errors.Is(err, ErrBusy):
+		case errors.Is(err, contract.ErrBusy):
 			to.answer(&reply{out: outcomeBusy})
 		case err != nil:
 			to.answer(&reply{out: outcomeNotLeader})

@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -26,8 +26,6 @@ const (
 	// sessionSlack times its TTL a session lives on without a renewal. Consul has the same, and clients count on it: Patroni
 	// asks for half of the time that it needs.
 	sessionSlack = 2
-	// sessionSilence is how long a node may be silent before sessions end that have its health for a check.
-	sessionSilence = 10 * time.Second
 	// sessionsAtATime is how many ends share a log entry.
 	sessionsAtATime = 256
 )
@@ -120,10 +118,10 @@ func (k *keeper) due(now time.Time) []string {
 				k.mu.ended[s.ID] = true
 			}
 		}
-		if slices.Contains(s.NodeChecks, httpapi.SerfHealth) {
+		if slices.Contains(s.NodeChecks, contract.SerfHealth) {
 			gone, known := silent[s.Node]
 			if !known {
-				gone = now.Sub(later(k.heard(s.Node), k.mu.since)) > sessionSilence
+				gone = now.Sub(later(k.heard(s.Node), k.mu.since)) > contract.FailAfter
 				silent[s.Node] = gone
 			}
 			if gone {
@@ -149,17 +147,17 @@ func (k *keeper) end(ids []string) error {
 	return k.p.awaitRaft(ctx, func() raft.Future { return k.p.raft.Apply(entry, 0) })
 }
 
-// renew gives a session its full time again. errNotLeading where another node leads.
+// renew gives a session its full time again. contract.ErrNotLeader where another node leads.
 func (k *keeper) renew(id string) (kv.Session, error) {
 	v := k.p.view.Load()
 	if !v.self || !v.ready || !k.p.leased(v) {
-		return kv.Session{}, errNotLeading
+		return kv.Session{}, contract.ErrNotLeader
 	}
 	s, ok := k.p.machine.Session(id)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if !ok || k.mu.ended[id] {
-		return kv.Session{}, httpapi.ErrNoSession
+		return kv.Session{}, contract.ErrNoSession
 	}
 	if k.mu.term == v.term && s.TTLValue > 0 {
 		k.mu.until[id] = time.Now().Add(sessionSlack * s.TTLValue)
@@ -181,7 +179,7 @@ func (p *partition) heardFrom(node string) time.Time {
 			server = true
 		}
 	}
-	if !server && slices.ContainsFunc(p.machine.Catalog().ChecksOf(node), func(c api.HealthCheck) bool { return c.CheckID == httpapi.SerfHealth }) {
+	if !server && slices.ContainsFunc(p.machine.Catalog().ChecksOf(node), func(c api.HealthCheck) bool { return c.CheckID == contract.SerfHealth }) {
 		return time.Now() // the state machine ends its sessions when somebody says that the node is gone
 	}
 	return heard
@@ -189,7 +187,7 @@ func (p *partition) heardFrom(node string) time.Time {
 
 // RenewSession implements httpapi.Sessioner: the leader has the clocks.
 func (n *Node) RenewSession(ctx context.Context, partition, id string) (kv.Session, error) {
-	p, err := n.serving(ctx, partition, httpapi.Default)
+	p, err := n.serving(ctx, partition, contract.Default)
 	if err != nil {
 		return kv.Session{}, err
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -17,10 +17,10 @@ func TestKeeper(t *testing.T) {
 	start := time.Now()
 	heard := map[string]time.Time{"a": start.Add(time.Hour), "b": start}
 	k := &keeper{heard: func(node string) time.Time { return heard[node] }, all: []kv.Session{
-		{ID: "forever", Node: "a", NodeChecks: []string{httpapi.SerfHealth}},
+		{ID: "forever", Node: "a", NodeChecks: []string{contract.SerfHealth}},
 		{ID: "free", Node: "b"},
-		{ID: "on b", Node: "b", NodeChecks: []string{httpapi.SerfHealth}},
-		{ID: "on nobody", Node: "x", NodeChecks: []string{httpapi.SerfHealth}},
+		{ID: "on b", Node: "b", NodeChecks: []string{contract.SerfHealth}},
+		{ID: "on nobody", Node: "x", NodeChecks: []string{contract.SerfHealth}},
 		{ID: "ttl", Node: "a", TTLValue: 15 * time.Second},
 	}}
 	for _, step := range []struct {

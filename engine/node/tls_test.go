@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 // noCerts is a Security that never gets as far as a certificate.
@@ -84,7 +86,7 @@ func TestHandshakeTimeout(t *testing.T) {
 // What others can reach has TLS.
 func TestListenerRules(t *testing.T) {
 	base := Config{Cluster: "c", ClusterID: "c-1", Node: "a", NodeID: "a-1", Stores: []Store{{Path: "/data"}},
-		Servers: []Server{{Name: "a", Address: "10.0.0.1:8300", Voter: true}}, AdvertiseAddress: "10.0.0.1:8300"}
+		Servers: []contract.Server{{Name: "a", Address: "10.0.0.1:8300", Voter: true}}, AdvertiseAddress: "10.0.0.1:8300"}
 	for _, tc := range []struct {
 		name   string
 		change func(*Config)
@@ -99,7 +101,7 @@ func TestListenerRules(t *testing.T) {
 		{"one address for both", func(c *Config) { c.HTTPSAddress, c.Security = "127.0.0.1:8500", noCerts{} }, "HTTPSAddress"},
 		{"nobody can dial it", func(c *Config) {
 			c.AdvertiseAddress, c.Security = "0.0.0.0:8300", noCerts{}
-			c.Servers = []Server{{Name: "a", Address: "0.0.0.0:8300", Voter: true}}
+			c.Servers = []contract.Server{{Name: "a", Address: "0.0.0.0:8300", Voter: true}}
 		}, "AdvertiseAddress"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

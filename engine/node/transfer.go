@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 var _ httpapi.Transferrer = (*Node)(nil)
@@ -24,13 +25,13 @@ func (n *Node) TransferLeader(ctx context.Context, partition, id string) error {
 	}
 	v := p.view.Load()
 	if p.running.Load() == nil || !v.self || !v.ready {
-		return fmt.Errorf("%w: this node does not lead the partition %q", httpapi.ErrRefused, p.name)
+		return fmt.Errorf("%w: this node does not lead the partition %q", contract.ErrRefused, p.name)
 	}
 	var others []raft.ServerID // than the one that is meant
 	if id != "" {
 		servers := p.servers()
 		if !slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == id && s.Suffrage == raft.Voter }) {
-			return fmt.Errorf("%w: no server %q votes", httpapi.ErrRefused, id)
+			return fmt.Errorf("%w: no server %q votes", contract.ErrRefused, id)
 		}
 		for _, s := range servers {
 			if string(s.ID) != id {
@@ -40,7 +41,7 @@ func (n *Node) TransferLeader(ctx context.Context, partition, id string) error {
 	}
 	to, ok := p.successor(time.Now(), others)
 	if !ok {
-		return fmt.Errorf("%w: no such voter answers and has all that may be committed", httpapi.ErrRefused)
+		return fmt.Errorf("%w: no such voter answers and has all that may be committed", contract.ErrRefused)
 	}
 	p.log.Info("leadership goes to another server", "to", to.ID, "because", "somebody asked for it")
 	p.confirmReads()

@@ -6,6 +6,7 @@ package node
 import (
 	"sync"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -30,7 +31,7 @@ type verifiedRead struct {
 // submit answers the read once a majority has confirmed the leader, after now.
 func (v *verifier) submit(r verifiedRead) {
 	v.mu.Lock()
-	if len(v.mu.waiting) >= maxOutstanding {
+	if len(v.mu.waiting) >= contract.MaxOutstanding {
 		v.mu.Unlock()
 		r.to.answer(&reply{out: outcomeBusy})
 		return

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -90,7 +90,7 @@ func TestVouchForFirstVersion(t *testing.T) {
 		leader := leading(t, 1, 10)
 		n := follower(t, func(conn net.Conn) { firstVersion(t, leader, conn) })
 		for range 2 {
-			got, _, err := n.Read(t.Context(), "default", kv.Query{Kind: kv.QueryGet, Key: "a/0000"}, httpapi.Consistent)
+			got, _, err := n.Read(t.Context(), "default", kv.Query{Kind: kv.QueryGet, Key: "a/0000"}, contract.Consistent)
 			if err != nil || !got.Found {
 				t.Errorf("%+v, %v", got, err)
 			}

@@ -7,6 +7,7 @@ import (
 	"context"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -23,7 +24,7 @@ func (n *Node) Changed(ctx context.Context, partition string, q kv.Query, after 
 	defer cancel()
 	defer context.AfterFunc(n.farewell.until, cancel)() // it costs no goroutine
 	defer context.AfterFunc(p.fresh.outOfService, cancel)()
-	if q.Kind.Op() == kv.OpCatalog && p.mayWrite(kv.OpCatalog) != nil {
+	if q.Kind.Op() == kv.OpCatalog && contract.CheckLevel(p.machine, kv.OpCatalog) != nil {
 		return p.registrar.changedBefore(ctx, q, after)
 	}
 	return p.machine.Wait(ctx, q, after)

@@ -3,7 +3,11 @@
 
 package node
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+)
 
 // window numbers the writes of this node to one partition, and knows the
 // lowest number that may still be retried: the floor, below which the state
@@ -13,9 +17,9 @@ type window struct {
 		sync.Mutex
 		// floor ≤ every number under way < next.
 		floor, next uint64
-		// ended has a bit per number modulo maxOutstanding: done with, though
+		// ended has a bit per number modulo contract.MaxOutstanding: done with, though
 		// an older one is not. Invariant: bits outside of floor … next are 0.
-		ended [maxOutstanding / 64]uint64
+		ended [contract.MaxOutstanding / 64]uint64
 	}
 }
 
@@ -30,7 +34,7 @@ func newWindow() *window {
 func (w *window) begin() (seq, floor uint64, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.mu.next-w.mu.floor >= maxOutstanding {
+	if w.mu.next-w.mu.floor >= contract.MaxOutstanding {
 		return 0, 0, false
 	}
 	seq = w.mu.next
@@ -43,11 +47,11 @@ func (w *window) end(seq uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if seq != w.mu.floor {
-		w.mu.ended[seq%maxOutstanding/64] |= 1 << (seq % 64)
+		w.mu.ended[seq%contract.MaxOutstanding/64] |= 1 << (seq % 64)
 		return
 	}
 	for w.mu.floor++; w.mu.floor < w.mu.next; w.mu.floor++ {
-		word, bit := &w.mu.ended[w.mu.floor%maxOutstanding/64], uint64(1)<<(w.mu.floor%64)
+		word, bit := &w.mu.ended[w.mu.floor%contract.MaxOutstanding/64], uint64(1)<<(w.mu.floor%64)
 		if *word&bit == 0 {
 			return
 		}

@@ -1,0 +1,50 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package contract
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// Errors of requests. They are returned wrapped; package httpapi maps each to a status code.
+var (
+	// ErrNoLeader means that no leader was found within the retry window. The request had no effect.
+	ErrNoLeader = errors.New("No cluster leader") //nolint:staticcheck // Consul's text
+	// ErrNoPartition means that the cluster has no partition of the given name.
+	ErrNoPartition = errors.New("no such partition")
+	// ErrOutcomeUnknown means that a leader received the write and did not respond within the retry window.
+	ErrOutcomeUnknown = errors.New("the outcome of the write is unknown")
+	// ErrStopping means that the node shut down during the request. A write may or may not be applied.
+	ErrStopping = errors.New("the node is stopping: try another one")
+	// ErrNotReady means that the node is starting, catching up or out of service. The request had no effect.
+	ErrNotReady = errors.New("this node is not ready")
+	// ErrBusy means that a queue was full. The request had no effect.
+	ErrBusy = errors.New("the node is overloaded and did nothing: send fewer requests at a time")
+	// ErrRefused means that the cluster's current state does not allow the request.
+	ErrRefused = errors.New("refused")
+	// ErrLevel means that the partition's format level does not allow the operation yet.
+	ErrLevel = fmt.Errorf("%w: the cluster still writes what older programs read", ErrRefused)
+	// ErrBadArchive means that a snapshot is corrupt or has an unsupported version.
+	ErrBadArchive = errors.New("the snapshot cannot be used")
+	// ErrCutOff means that the remaining pages of a list are no longer available.
+	ErrCutOff = errors.New("the list was cut off")
+	// ErrNoSession means that the session does not exist or has been invalidated.
+	ErrNoSession = errors.New("no such session")
+	// ErrNotLeader means that a call for the leader did not reach one. It had no effect, and clients never see it.
+	ErrNotLeader = errors.New("this server does not lead")
+)
+
+// ErrLogDamaged means that an entry of the raft log cannot be read.
+var ErrLogDamaged = errors.New("the raft log is damaged")
+
+// CheckLevel returns ErrLevel if the format level of a state does not allow op.
+func CheckLevel(state *kv.StateMachine, op kv.Op) error {
+	if is := state.Level(); op != kv.OpLevel && op.Level() > is {
+		return fmt.Errorf("%w (level %d), and this needs level %d: once all servers are upgraded, run `holdfast operator level -raise`", ErrLevel, is, op.Level())
+	}
+	return nil
+}

@@ -1,0 +1,66 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package contract
+
+import (
+	"net"
+	"net/netip"
+	"strconv"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+// SerfHealth is the ID of the health check that reports whether a node is alive.
+const SerfHealth = "serfHealth"
+
+// ServersName is the name of the service that the cluster's servers are, and its ID on every node.
+const ServersName = "consul"
+
+// Registration is what the catalog has of a server of the cluster: its node, the check that the node is there, and
+// the service.
+func (m *Member) Registration(datacenter string) api.CatalogRegistration {
+	host, port := SplitAddress(m.Address)
+	r := NodeRegistration(m.Node, m.NodeID, host, m.Version, datacenter, m.Alive)
+	r.Service = &api.NodeService{
+		ID: ServersName, Service: ServersName, Port: port,
+		Meta: map[string]string{"version": m.Version, "raft_version": "3", "non_voter": strconv.FormatBool(!m.Voter)},
+	}
+	return r
+}
+
+// NodeRegistration returns the catalog entry of a node with its serfHealth check.
+func NodeRegistration(node, id, host, version, datacenter string, alive bool) api.CatalogRegistration {
+	r := api.CatalogRegistration{
+		ID: id, Node: node, Address: host, Datacenter: datacenter,
+		TaggedAddresses: map[string]string{"lan": host, "wan": host},
+		NodeMeta:        NodeMeta(version),
+		Check:           &api.HealthCheck{CheckID: SerfHealth, Name: "Serf Health Status", Status: api.HealthPassing, Output: "Agent alive and reachable"},
+	}
+	if ip, err := netip.ParseAddr(host); err == nil {
+		family := "ipv4"
+		if ip.Is6() {
+			family = "ipv6"
+		}
+		r.TaggedAddresses["lan_"+family], r.TaggedAddresses["wan_"+family] = host, host
+	}
+	if !alive {
+		r.Check.Status, r.Check.Output = api.HealthCritical, "Agent not live or unreachable"
+	}
+	return r
+}
+
+// SplitAddress takes host:port apart.
+func SplitAddress(address string) (host string, port int) {
+	host, text, err := net.SplitHostPort(address)
+	if err != nil {
+		return address, 0
+	}
+	port, _ = strconv.Atoi(text) // 0 for the name of a port
+	return host, port
+}
+
+// NodeMeta returns the metadata of a node that runs a version.
+func NodeMeta(version string) map[string]string {
+	return map[string]string{"consul-network-segment": "", "consul-version": version}
+}
