@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -125,8 +126,8 @@ func (a *access) has(ctx context.Context, p *partition) bool {
 	if v.self || v.addr == "" || p.running.Load() == nil {
 		return v.self && v.ready
 	}
-	w, err := p.greet(ctx, nodeOf(v.id), v.addr)
-	leads := err == nil && w.Leads || errors.Is(err, errForeign) && p.takesCalls(ctx, peer{v.id, v.addr})
+	w, err := p.greet(ctx, peernet.NodeOf(v.id), v.addr)
+	leads := err == nil && w.Leads || errors.Is(err, peernet.ErrRejected) && p.takesCalls(ctx, peernet.Peer{ID: v.id, Addr: v.addr})
 	if !leads {
 		return false
 	}
@@ -136,8 +137,8 @@ func (a *access) has(ctx context.Context, p *partition) bool {
 
 // takesCalls tells whether a leader has nothing against this node. If it refuses a hello all the same, it runs
 // the first program, which cannot lead where clients need rights.
-func (p *partition) takesCalls(ctx context.Context, leader peer) bool {
-	conn, err := p.mux.dial(ctx, leader, route{connForward, p.name})
+func (p *partition) takesCalls(ctx context.Context, leader peernet.Peer) bool {
+	conn, err := p.net.Dial(ctx, leader, peernet.KindForward)
 	if err == nil {
 		_ = conn.Close() // nothing was sent
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 )
 
@@ -102,14 +103,14 @@ func (a *clientAccess) setModeLocked(mode aclMode) {
 // learn confirms the mode after a start, so that the first request does not depend on a leader.
 func (a *clientAccess) learn(ctx context.Context) {
 	for {
-		attempt, cancel := context.WithTimeout(ctx, handshakeTimeout)
+		attempt, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
 		_, err := a.resolve(attempt, "", false)
 		cancel()
 		if err == nil || errors.Is(err, acl.ErrUnknown) {
 			return
 		}
 		select {
-		case <-time.After(handshakeTimeout):
+		case <-time.After(peernet.HandshakeTimeout):
 		case <-ctx.Done():
 			return
 		}
@@ -121,7 +122,7 @@ func (a *clientAccess) Who(ctx context.Context, secret string) (*acl.Identity, e
 	if a.owner != nil && secret != "" && a.owner(secret) {
 		return acl.Manager(acl.OwnerName), nil
 	}
-	hash, timeout := acl.HashSecret(secret), handshakeTimeout
+	hash, timeout := acl.HashSecret(secret), peernet.HandshakeTimeout
 	a.mu.Lock()
 	was, known := a.mu.known[hash]
 	if !known && a.mu.off.IsZero() { // there is nothing to fall back on

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 )
 
@@ -17,19 +18,18 @@ import (
 // One that refuses this node altogether has said nothing of rights.
 func TestSettlesWithTheFirstProgram(t *testing.T) {
 	for cluster, want := range map[string]bool{"ours": true, "another": false} {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
+		leader := peernet.NewMux(peernet.Options{ClusterID: cluster, Node: "a", Network: peernet.TCP{}, Logger: hclog.NewNullLogger()})
+		if err := leader.Listen("127.0.0.1:0"); err != nil {
 			t.Fatal(err)
 		}
-		leader := newMux(ln, TCP{}, &Config{ClusterID: cluster, Node: "a", Logger: hclog.NewNullLogger()})
-		leader.handle(route{connForward, "default"}, "a", func(conn net.Conn, _ string) { _ = conn.Close() })
-		leader.serve()
-		defer leader.close()
+		leader.Handle(peernet.Route{Kind: peernet.KindForward, Partition: "default"}, "a", func(conn net.Conn, _ string) { _ = conn.Close() })
+		leader.Serve()
+		defer leader.Close()
 
-		p := &partition{name: "default", raft: &raft.Raft{}, mux: newMux(nil, TCP{}, &Config{ClusterID: "ours", Node: "b", Logger: hclog.NewNullLogger()})}
+		p := &partition{name: "default", raft: &raft.Raft{}, net: peernet.NewMux(peernet.Options{ClusterID: "ours", Node: "b", Network: peernet.TCP{}, Logger: hclog.NewNullLogger()}).Endpoint("default")}
 		p.setState(quorum.Begun)
 		p.running.Store(p.raft)
-		p.view.Store(&leaderView{id: "a", addr: ln.Addr().String()})
+		p.view.Store(&leaderView{id: "a", addr: leader.Addr().String()})
 		if got := new(access).has(t.Context(), p); got != want {
 			t.Errorf("with a leader of the cluster %q: %v", cluster, got)
 		}

@@ -3,12 +3,21 @@
 
 package node
 
-import "github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+import (
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+)
 
 // Types of Config that other packages of the engine declare.
 type (
 	// Server is one server of the cluster.
 	Server = contract.Server
+	// Network is how servers reach each other.
+	Network = peernet.Network
+	// TCP is the network of the operating system.
+	TCP = peernet.TCP
+	// Security authenticates the nodes of a cluster, and its clients, with certificates.
+	Security = peernet.Security
 	// Timing holds raft's timeouts. The defaults suit a LAN.
 	Timing = contract.Timing
 )

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
 // Appends are in the way of every write, so they have connections of their own, on which
@@ -26,11 +28,11 @@ const olderFor = 10 * time.Second
 
 // appendConns are a transport's connections for appends.
 type appendConns struct {
-	all connSet // made and accepted
+	all peernet.ConnSet // made and accepted
 	mu  struct {
 		sync.Mutex
-		idle  map[peer]*appendConn // raft sends a follower one append at a time
-		older map[peer]time.Time   // when it was found to be
+		idle  map[peernet.Peer]*appendConn // raft sends a follower one append at a time
+		older map[peernet.Peer]time.Time   // when it was found to be
 	}
 }
 
@@ -42,7 +44,7 @@ type appendConn struct {
 }
 
 func (a *appendConns) add(conn net.Conn) (*appendConn, error) {
-	tracked, ok := a.all.add(conn)
+	tracked, ok := a.all.Add(conn)
 	if !ok {
 		return nil, net.ErrClosed
 	}
@@ -50,7 +52,7 @@ func (a *appendConns) add(conn net.Conn) (*appendConn, error) {
 }
 
 // take returns the idle connection to a server, if there is one, and whether the server is an older one.
-func (a *appendConns) take(to peer) (c *appendConn, older bool) {
+func (a *appendConns) take(to peernet.Peer) (c *appendConn, older bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	c = a.mu.idle[to]
@@ -58,7 +60,7 @@ func (a *appendConns) take(to peer) (c *appendConn, older bool) {
 	return c, c == nil && time.Since(a.mu.older[to]) < olderFor
 }
 
-func (a *appendConns) keep(to peer, c *appendConn) {
+func (a *appendConns) keep(to peernet.Peer, c *appendConn) {
 	a.mu.Lock()
 	other := a.mu.idle[to] // of a request that outlasted its term
 	a.mu.idle[to] = c
@@ -68,7 +70,7 @@ func (a *appendConns) keep(to peer, c *appendConn) {
 	}
 }
 
-func (a *appendConns) noteOlder(to peer) {
+func (a *appendConns) noteOlder(to peernet.Peer) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.mu.older[to] = time.Now()
@@ -76,14 +78,14 @@ func (a *appendConns) noteOlder(to peer) {
 
 func newAppendConns() *appendConns {
 	a := &appendConns{}
-	a.mu.idle, a.mu.older = map[peer]*appendConn{}, map[peer]time.Time{}
+	a.mu.idle, a.mu.older = map[peernet.Peer]*appendConn{}, map[peernet.Peer]time.Time{}
 	return a
 }
 
 // write seals and writes a frame that was begun in c.out.
 func (c *appendConn) write(frame []byte) error {
-	sealFrame(frame)
-	if cap(frame) <= 2*softFrameBytes {
+	peernet.SealFrame(frame)
+	if cap(frame) <= 2*peernet.SoftFrameBytes {
 		c.out = frame[:0]
 	}
 	_, err := c.Write(frame)
@@ -94,10 +96,10 @@ func (c *appendConn) ask(req *raft.AppendEntriesRequest, resp *raft.AppendEntrie
 	if err := c.SetDeadline(time.Now().Add(raftTimeout)); err != nil {
 		return err
 	}
-	if err := c.write(encodeAppend(beginFrame(c.out), req)); err != nil {
+	if err := c.write(encodeAppend(peernet.BeginFrame(c.out), req)); err != nil {
 		return err
 	}
-	answer, err := readFrame(c.r, nil)
+	answer, err := peernet.ReadFrame(c.r, nil)
 	if err != nil {
 		return err
 	}
@@ -110,14 +112,14 @@ func (t *transport) send(id raft.ServerID, addr raft.ServerAddress, req *raft.Ap
 	if heartbeat := req.PrevLogEntry == 0 && len(req.Entries) == 0; heartbeat || t.dial == nil {
 		return byRaft()
 	}
-	to := peer{string(id), string(addr)}
+	to := peernet.Peer{ID: string(id), Addr: string(addr)}
 	c, older := t.appends.take(to)
 	if older {
 		return byRaft()
 	}
 	if c == nil {
-		conn, err := t.dial(t.ctx, to, connAppend)
-		if errors.Is(err, errForeign) { // so says one that is just starting, too
+		conn, err := t.dial(t.ctx, to, peernet.KindAppend)
+		if errors.Is(err, peernet.ErrRejected) { // so says one that is just starting, too
 			if err = byRaft(); err == nil {
 				t.appends.noteOlder(to)
 			}
@@ -147,7 +149,7 @@ func (t *transport) serveAppends(conn net.Conn) error {
 	defer func() { _ = c.Close() }()          // the leader sees it
 	answers := make(chan raft.RPCResponse, 1) // from raft, one per request; never closed
 	for {
-		frame, err := readFrame(c.r, nil) // its memory becomes that of the entries
+		frame, err := peernet.ReadFrame(c.r, nil) // its memory becomes that of the entries
 		if err != nil {
 			return err
 		}
@@ -158,7 +160,7 @@ func (t *transport) serveAppends(conn net.Conn) error {
 		t.deliver(raft.RPC{Command: req, RespChan: answers})
 		select {
 		case answer := <-answers:
-			if err := c.write(encodeAppended(beginFrame(c.out), answer)); err != nil {
+			if err := c.write(encodeAppended(peernet.BeginFrame(c.out), answer)); err != nil {
 				return err
 			}
 		case <-t.ctx.Done():
@@ -182,7 +184,7 @@ func (t *transport) deliver(rpc raft.RPC) {
 
 func (p *partition) acceptAppends(conn net.Conn, from string) {
 	if !p.spawn(func() {
-		if err := p.trans.serveAppends(conn); errors.Is(err, errFrame) {
+		if err := p.trans.serveAppends(conn); errors.Is(err, peernet.ErrFrame) {
 			p.log.Error("an append was damaged on its way: the leader sends it again", "from", from, "error", err)
 		}
 	}) {

@@ -14,6 +14,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
 func sampleAppend(term uint64) *raft.AppendEntriesRequest {
@@ -87,7 +89,7 @@ func withAppendee(t *testing.T, story func(*testing.T, *appendee)) {
 	synctest.Test(t, func(t *testing.T) {
 		a := &appendee{voter: newVoter()}
 		defer a.close()
-		a.dial = func(context.Context, peer, connKind) (net.Conn, error) {
+		a.dial = func(context.Context, peernet.Peer, peernet.Kind) (net.Conn, error) {
 			if a.dials++; a.refusal != nil {
 				return nil, a.refusal
 			}
@@ -140,7 +142,7 @@ func TestAppendsShareAConnection(t *testing.T) {
 
 func TestAppendsForAnOlderServer(t *testing.T) {
 	withAppendee(t, func(t *testing.T, a *appendee) {
-		a.refusal = errForeign
+		a.refusal = peernet.ErrRejected
 		a.arrives(t, 1)
 		a.arrives(t, 1)
 		a.refusal = nil // it was upgraded

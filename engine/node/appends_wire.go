@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
 // A connection for appends carries frames (frame.go), in turn one request and its answer:
@@ -143,7 +145,7 @@ func (f *fields) header() raft.RPCHeader {
 
 func (f *fields) end() error {
 	if f.cut || len(f.rest) > 0 {
-		return fmt.Errorf("%w: an append or its answer does not parse", errFrame)
+		return fmt.Errorf("%w: an append or its answer does not parse", peernet.ErrFrame)
 	}
 	return nil
 }

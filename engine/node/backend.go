@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
 // LeaderAddress implements httpapi.Backend.
@@ -39,7 +40,7 @@ func (n *Node) RaftConfiguration(partition string) (api.RaftConfiguration, error
 	view := p.view.Load()
 	for _, s := range f.Configuration().Servers {
 		out := api.RaftServer{
-			ID: string(s.ID), Node: nodeOf(string(s.ID)), Address: cmp.Or(p.book.addr(string(s.ID)), string(s.Address)),
+			ID: string(s.ID), Node: peernet.NodeOf(string(s.ID)), Address: cmp.Or(p.net.Address(string(s.ID)), string(s.Address)),
 			Leader: string(s.ID) == view.id, Voter: s.Suffrage == raft.Voter, ProtocolVersion: "3",
 		}
 		switch {
@@ -111,11 +112,11 @@ func (p *partition) status() api.Partition {
 		waits = "the leader has not given it its place yet"
 	}
 	s := api.Partition{
-		Name: p.name, Waiting: waits, State: p.state(p.raft).String(), Leader: nodeOf(view.id), LeaderAddr: view.addr, Term: p.raft.CurrentTerm(),
+		Name: p.name, Waiting: waits, State: p.state(p.raft).String(), Leader: peernet.NodeOf(view.id), LeaderAddr: view.addr, Term: p.raft.CurrentTerm(),
 		CommitIndex: p.raft.CommitIndex(), AppliedIndex: p.raft.AppliedIndex(), LastIndex: p.raft.LastIndex(),
 		Index: p.machine.Index(), Keys: p.machine.Keys(), LastContactMS: p.lastContact().Milliseconds(),
 	}
-	id := p.lineage.record().ID
+	id := p.lineage.Record().ID
 	s.Lineage, s.Recoveries = id.String(), len(id.Recoveries)
 	if !view.self && p.raft.LastContact().IsZero() {
 		s.LastContactMS = -1

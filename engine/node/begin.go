@@ -98,7 +98,7 @@ func (p *partition) begin(ctx context.Context, st *openStore, cfg *Config, snaps
 			p.setState(quorum.Begun)
 			return err
 		case quorum.Join:
-			if founder && len(p.lineage.record().ID.Recoveries) == 0 {
+			if founder && len(p.lineage.Record().ID.Recoveries) == 0 {
 				// It was not there when the others began. What its identity says is as old as
 				// the store, so it has forgotten nothing, and has the place that they keep for it.
 				if err := p.found(st, cfg, kv.FirstLevel); err != nil { // the leader has the rest

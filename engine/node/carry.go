@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
 // What servers ask each other beside reads, writes and raft goes over connections that carry HTTP, so that a new question
@@ -37,82 +38,48 @@ type carrier struct {
 	p      *partition
 	server *http.Server
 	client *http.Transport
-	conns  chan net.Conn // to the server; never closed
+	ln     *peernet.Listener
 }
 
 func newCarrier(p *partition) *carrier {
-	c := &carrier{p: p, conns: make(chan net.Conn)}
+	c := &carrier{p: p, ln: peernet.NewListener(address(p.self.Address))}
 	questions := http.NewServeMux()
 	questions.HandleFunc("PUT /sessions/{id}/renew", func(w http.ResponseWriter, r *http.Request) {
 		s, err := p.keeper.renew(r.PathValue("id"))
 		carried(w, s, err)
 	})
 	questions.HandleFunc("GET /members", func(w http.ResponseWriter, r *http.Request) {
-		node, _ := r.Context().Value(callerNode{}).(string)
+		node := peernet.Caller(r.Context())
 		after, _ := strconv.ParseUint(r.FormValue("after"), 10, 64) // 0 waits for nothing
 		m, err := p.roster.answer(r.Context(), node, caller{r.FormValue("node_id"), r.FormValue("version"), r.FormValue("locality")}, after)
 		carried(w, m, err)
 	})
-	c.server = &http.Server{Handler: questions, ReadHeaderTimeout: handshakeTimeout, IdleTimeout: 2 * carrierIdle, ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
-		if conn, ok := conn.(*carriedConn); ok {
-			ctx = context.WithValue(ctx, callerNode{}, conn.from)
-		}
-		return ctx
-	}}
+	c.server = &http.Server{Handler: questions, ReadHeaderTimeout: peernet.HandshakeTimeout, IdleTimeout: 2 * carrierIdle, ConnContext: peernet.ConnContext}
 	c.client = &http.Transport{IdleConnTimeout: carrierIdle, DisableCompression: true, DialContext: func(ctx context.Context, _, to string) (net.Conn, error) {
 		id, _, err := net.SplitHostPort(to)
 		if v := p.view.Load(); err == nil && v.id == id {
-			return p.dial(ctx, peer{id, v.addr}, connHTTP)
+			return p.net.Dial(ctx, peernet.Peer{ID: id, Addr: v.addr}, peernet.KindHTTP)
 		}
 		return nil, contract.ErrNotLeader
 	}}
 	return c
 }
 
-// Accept implements net.Listener, for the server alone.
-func (c *carrier) Accept() (net.Conn, error) {
-	select {
-	case conn := <-c.conns:
-		return conn, nil
-	case <-c.p.stopped:
-		return nil, net.ErrClosed
-	}
-}
-
-// Close implements net.Listener.
-func (c *carrier) Close() error { return nil }
-
-// Addr implements net.Listener.
-func (c *carrier) Addr() net.Addr { return c.p.mux.ln.Addr() }
-
 // run answers until the partition stops.
 func (c *carrier) run() {
-	_ = c.server.Serve(c) // ends with Accept
+	defer context.AfterFunc(c.p.ctx, func() { _ = c.ln.Close() })()
+	_ = c.server.Serve(c.ln) // returns when the listener is closed
 	_ = c.server.Close()
 	c.client.CloseIdleConnections()
 }
 
-// carriedConn is a connection from a node that has proved its name, which callerNode has in a question's context.
-type carriedConn struct {
-	net.Conn
-	from string
-}
-
-type callerNode struct{}
-
 // take takes a connection that a peer made.
 func (c *carrier) take(conn net.Conn, from string) {
-	tracked, ok := c.p.conns.add(conn)
+	tracked, ok := c.p.conns.Add(conn)
 	if !ok {
 		return
 	}
-	if !c.p.spawn(func() {
-		select {
-		case c.conns <- &carriedConn{tracked, from}:
-		case <-c.p.stopped:
-			_ = tracked.Close()
-		}
-	}) {
+	if !c.p.spawn(func() { c.ln.Offer(tracked, from) }) {
 		_ = tracked.Close()
 	}
 }
@@ -132,8 +99,8 @@ func carried(w http.ResponseWriter, v any, err error) {
 }
 
 // ask asks the leader, and reads its answer into out.
-func (c *carrier) ask(ctx context.Context, to peer, method, path string, out any) error {
-	r, err := http.NewRequestWithContext(ctx, method, "http://"+to.id+path, http.NoBody)
+func (c *carrier) ask(ctx context.Context, to peernet.Peer, method, path string, out any) error {
+	r, err := http.NewRequestWithContext(ctx, method, "http://"+to.ID+path, http.NoBody)
 	if err != nil {
 		return err
 	}
@@ -151,7 +118,7 @@ func (c *carrier) ask(ctx context.Context, to peer, method, path string, out any
 	case http.StatusNotFound:
 		return contract.ErrNoSession
 	}
-	return fmt.Errorf("the leader, %s, answers %s", to.id, resp.Status)
+	return fmt.Errorf("the leader, %s, answers %s", to.ID, resp.Status)
 }
 
 // untilNewLeader returns a context that is canceled when the leader of v has a successor: a paused leader never responds.
@@ -172,7 +139,7 @@ func (p *partition) untilNewLeader(ctx context.Context, v *leaderView) (context.
 
 // atLeader does what only the leader can do, and may be done twice: here, or there. While nobody leads it waits, as
 // writes do.
-func (p *partition) atLeader(ctx context.Context, window time.Duration, here func() error, there func(context.Context, peer) error) error {
+func (p *partition) atLeader(ctx context.Context, window time.Duration, here func() error, there func(context.Context, peernet.Peer) error) error {
 	bound, cancel := context.WithTimeout(ctx, window)
 	defer cancel()
 	for tries := 0; ; tries++ {
@@ -182,7 +149,7 @@ func (p *partition) atLeader(ctx context.Context, window time.Duration, here fun
 			err = here()
 		case v.addr != "":
 			attempt, done := p.untilNewLeader(bound, v)
-			if err = there(attempt, peer{v.id, v.addr}); err != nil && attempt.Err() != nil {
+			if err = there(attempt, peernet.Peer{ID: v.id, Addr: v.addr}); err != nil && attempt.Err() != nil {
 				err = contract.ErrNotLeader
 			}
 			done()

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
 func TestRequestLeavesPausedLeader(t *testing.T) {
@@ -17,8 +19,8 @@ func TestRequestLeavesPausedLeader(t *testing.T) {
 		time.AfterFunc(time.Second, func() { close(p.view.Swap(&leaderView{changed: make(chan struct{})}).changed) })
 		time.AfterFunc(2*time.Second, func() { close(p.view.Swap(&leaderView{id: "b", addr: "b:1", term: 2}).changed) })
 		start := time.Now()
-		err := p.atLeader(t.Context(), 7*time.Second, nil, func(ctx context.Context, to peer) error {
-			if to.id == "a" {
+		err := p.atLeader(t.Context(), 7*time.Second, nil, func(ctx context.Context, to peernet.Peer) error {
+			if to.ID == "a" {
 				<-ctx.Done()
 			}
 			return ctx.Err()

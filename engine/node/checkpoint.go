@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/verify"
 )
@@ -128,8 +129,8 @@ func (p *partition) wantCheckpoint(ctx context.Context) {
 		} else if v.addr != "" {
 			h := p.hello()
 			h.Check = true
-			bound, cancel := context.WithTimeout(ctx, handshakeTimeout)
-			if _, err := p.ask(bound, nodeOf(v.id), v.addr, h); err != nil {
+			bound, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
+			if _, err := p.ask(bound, peernet.NodeOf(v.id), v.addr, h); err != nil {
 				p.log.Debug("the leader was not asked for a checkpoint", "leader", v.id, "error", err)
 			}
 			cancel()

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/names"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
@@ -39,9 +40,9 @@ type Client struct {
 	started time.Time
 	dir     string
 
-	sockets  connSet
+	sockets  peernet.ConnSet
 	crowd    *crowd
-	mux      *mux
+	mux      *peernet.Mux
 	http     []webServer
 	farewell farewell
 	plain    string
@@ -99,15 +100,10 @@ func StartClient(cfg Config, dir string) (*Client, error) {
 func (c *Client) start() error {
 	cfg := &c.cfg
 	server := net.JoinHostPort(cfg.BindAddress, fmt.Sprint(cfg.ServerPort))
-	network := &trackedNetwork{cfg.Network, &c.sockets}
-	ln, err := network.Listen(server)
-	if err != nil {
+	c.mux = cfg.newMux(c.sockets.Network(cfg.Network))
+	if err := c.mux.Listen(server); err != nil {
 		return listenError("gossip", server, "ServerPort", err)
 	}
-	if cfg.Security != nil {
-		ln = &securedListener{ln, cfg.Security.Server(), cfg.Security}
-	}
-	c.mux = newMux(ln, network, cfg)
 	c.access = &clientAccess{owner: cfg.OwnerToken}
 	c.servers = &relay.Members{Seeds: cfg.Gossip.addresses, Gossiped: c.gossipedServers}
 	c.relay = &relay.Relay{
@@ -123,7 +119,7 @@ func (c *Client) start() error {
 		return err
 	}
 	c.plain, c.secured = addresses(web)
-	c.mux.serve()
+	c.mux.Serve()
 	c.wg.Go(c.find)
 	for i, l := range web {
 		s := c.newHTTP(i > 0)
@@ -184,7 +180,7 @@ func (c *Client) gossipedServers() map[string]string {
 }
 
 func (c *Client) dial(ctx context.Context, _, address string) (net.Conn, error) {
-	return c.mux.dial(ctx, peer{c.gossipedServers()[address], address}, route{connAPI, ""})
+	return c.mux.Dial(ctx, peernet.Peer{ID: c.gossipedServers()[address], Addr: address}, peernet.Route{Kind: peernet.KindAPI, Partition: ""})
 }
 
 // find asks servers for the cluster, joins its gossip, and tracks its servers until the node stops.
@@ -227,7 +223,7 @@ func (c *Client) belong() error {
 		case c.cfg.ClusterID != "" && s.ClusterID != c.cfg.ClusterID, c.cfg.Cluster != "" && s.Cluster != c.cfg.Cluster:
 			errs = append(errs, fmt.Errorf("%s is of the cluster %q with id %s, and this node of %q: one of the two has another cluster's address", address, s.Cluster, s.ClusterID, c.cfg.Cluster))
 		default:
-			c.mux.belong(s.ClusterID)
+			c.mux.SetClusterID(s.ClusterID)
 			return nil
 		}
 	}
@@ -235,7 +231,7 @@ func (c *Client) belong() error {
 }
 
 func (c *Client) ask(address string) (s api.NodeStores, err error) {
-	ctx, cancel := context.WithTimeout(c.ctx, handshakeTimeout)
+	ctx, cancel := context.WithTimeout(c.ctx, peernet.HandshakeTimeout)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/_status/stores", http.NoBody)
 	if err != nil {
@@ -255,7 +251,7 @@ func (c *Client) ask(address string) (s api.NodeStores, err error) {
 func (c *Client) gossip() {
 	tags := map[string]string{"role": "node", "dc": c.cfg.Datacenter, "id": c.cfg.NodeID, "build": c.cfg.Version, "vsn": "2"}
 	p := c.cfg.Gossip.pool(&c.cfg, c.mux, tags, c.services, c.dir, func() []gossip.Seed { return nil })
-	c.mux.handle(route{connGossip, ""}, c.cfg.Node, func(conn net.Conn, _ string) { p.Take(conn) })
+	c.mux.Handle(peernet.Route{Kind: peernet.KindGossip, Partition: ""}, c.cfg.Node, func(conn net.Conn, _ string) { p.Take(conn) })
 	c.pool.Store(p)
 	if c.ctx.Err() != nil { // Shutdown came between, and did not see it
 		p.Close()
@@ -308,9 +304,9 @@ func (c *Client) Shutdown(ctx context.Context) error {
 		p.Close()
 	}
 	if c.mux != nil {
-		c.mux.close()
+		c.mux.Close()
 	}
-	c.sockets.close()
+	c.sockets.Close()
 	c.wg.Wait()
 	c.stop.Do(func() { close(c.done) })
 	return nil

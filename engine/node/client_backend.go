@@ -49,7 +49,7 @@ func (c *Client) Settings() api.Settings { return api.Settings{} }
 // Stores implements httpapi.Backend: it has none.
 func (c *Client) Stores() api.NodeStores {
 	return api.NodeStores{
-		Node: c.cfg.Node, NodeID: c.cfg.NodeID, Cluster: c.cfg.Cluster, ClusterID: c.mux.cluster(), Version: c.cfg.Version, StartedAt: c.started,
+		Node: c.cfg.Node, NodeID: c.cfg.NodeID, Cluster: c.cfg.Cluster, ClusterID: c.mux.ClusterID(), Version: c.cfg.Version, StartedAt: c.started,
 		ConfigHash: c.cfg.ConfigHash, Stores: []api.Store{},
 	}
 }

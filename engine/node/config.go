@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
@@ -434,3 +435,7 @@ const (
 	// entry to raft never blocks.
 	maxEntriesInFlight = 8
 )
+
+func (c *Config) newMux(network Network) *peernet.Mux {
+	return peernet.NewMux(peernet.Options{Node: c.Node, ClusterID: c.ClusterID, Servers: c.Servers, Network: network, Security: c.Security, Logger: c.Logger})
+}

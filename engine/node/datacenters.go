@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 )
 
@@ -64,8 +65,8 @@ func elsewhere(all []Datacenter, window time.Duration, log hclog.Logger) map[str
 			Context: context.Background(), // every request and probe has a deadline
 			Servers: func() []string { return d.Addresses }, Window: window, Logger: log.Named("relay").With("datacenter", d.Name), Scheme: "http",
 			Transport: &http.Transport{
-				DialContext:     (&net.Dialer{Timeout: handshakeTimeout, KeepAliveConfig: keepAlive}).DialContext,
-				TLSClientConfig: d.TLS, TLSHandshakeTimeout: handshakeTimeout, DisableCompression: true, IdleConnTimeout: carrierIdle, MaxIdleConnsPerHost: 64,
+				DialContext:     (&net.Dialer{Timeout: peernet.HandshakeTimeout, KeepAliveConfig: peernet.KeepAlive}).DialContext,
+				TLSClientConfig: d.TLS, TLSHandshakeTimeout: peernet.HandshakeTimeout, DisableCompression: true, IdleConnTimeout: carrierIdle, MaxIdleConnsPerHost: 64,
 			},
 		}
 		if d.TLS != nil {

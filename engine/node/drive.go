@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -213,7 +214,7 @@ func (p *partition) send(c *call, view *leaderView) (attempt, error) {
 		p.lead(c.kind, c.body, sink{call: c, kind: c.kind})
 		return a, nil
 	}
-	a.link = p.link(peer{view.id, view.addr})
+	a.link = p.link(peernet.Peer{ID: view.id, Addr: view.addr})
 	if a.link == nil {
 		return a, contract.ErrStopping
 	}

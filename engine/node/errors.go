@@ -25,10 +25,6 @@ var (
 	ErrOrder = errors.New("the stores are given in another order than they were made in, or one is left out")
 	// ErrFailed wraps what ended an engine by itself; Wait returns it.
 	ErrFailed = errors.New("the engine failed")
-
-	// errForeign and errHandshake are a dialer's view of a refused connection.
-	errForeign   = errors.New("the peer refused the connection")
-	errHandshake = errors.New("the peer does not speak Holdfast's protocol")
 )
 
 // outcome is what became of one attempt at a call. The values cross the wire.

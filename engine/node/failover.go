@@ -160,7 +160,7 @@ const giveUpTime = 500 * time.Millisecond
 // A node that is still starting serves nobody: its start fails with the error.
 func (n *Node) giveUp(err error) {
 	if !n.up.Load() {
-		n.sockets.close()
+		n.sockets.Close()
 		n.fail(err)
 		return
 	}
@@ -172,7 +172,7 @@ func (n *Node) giveUp(err error) {
 		wg.Go(func() { p.handOver(ctx) })
 	}
 	wg.Wait()
-	n.sockets.close()
+	n.sockets.Close()
 	for _, p := range n.partitions {
 		p.sever()
 	}
@@ -181,7 +181,7 @@ func (n *Node) giveUp(err error) {
 
 // sever closes every connection of the partition.
 func (p *partition) sever() {
-	p.conns.close()
+	p.conns.Close()
 	p.cancel()
 	if p.running.Load() != nil {
 		_ = p.trans.Close()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
 // findEvery is how often a server looks who the others are.
@@ -50,7 +51,7 @@ func (n *Node) find(stop <-chan struct{}) {
 func (p *partition) peers() (all []contract.Server) {
 	for _, s := range p.servers() {
 		if id := string(s.ID); id != p.self.Name {
-			all = append(all, Server{Name: nodeOf(id), Address: string(s.Address), Voter: true})
+			all = append(all, Server{Name: peernet.NodeOf(id), Address: string(s.Address), Voter: true})
 		}
 	}
 	return all

@@ -4,24 +4,16 @@
 package node
 
 import (
-	"bufio"
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"hash/crc32"
-	"io"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // A forwarding connection carries frames both ways: requests to the leader,
 // answers back. A frame holds whatever waited while the one before it was
 // being written.
-//
-//	frame    0        4        8
-//	        ┌────────┬────────┬──────┬──────┬───
-//	        │ length │ CRC32C │ item │ item │ …    both numbers 4 bytes, little-endian, of the items
-//	        └────────┴────────┴──────┴──────┴───
 //
 //	request ┌───────┬────────┬─────────────────────────────┐
 //	        │ id uv │ kind 1 │ command, or uv length, body │   body: query and perhaps a tail, or
@@ -42,60 +34,9 @@ import (
 // (link.askPlainly); they never ask with one, and their lists are answered
 // whole (serverConn.list).
 const (
-	frameHeader = 8
-	inPieces    = 1 // a tail; ends an answer, too, that is a piece
-	vouched     = 2 // the other tail
-	// softFrameBytes is when a frame is closed and the next one begun.
-	softFrameBytes = 1 << 20
-	// maxFrameBytes bounds a frame that is read: one answer may be a large list.
-	maxFrameBytes = 512 << 20
+	inPieces = 1 // a tail; ends an answer, too, that is a piece
+	vouched  = 2 // the other tail
 )
-
-var errFrame = errors.New("a damaged frame")
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// beginFrame leaves room for the header.
-func beginFrame(b []byte) []byte {
-	var head [frameHeader]byte
-	return append(b, head[:]...)
-}
-
-// sealFrame fills the header in.
-func sealFrame(b []byte) {
-	binary.LittleEndian.PutUint32(b, uint32(len(b)-frameHeader))
-	binary.LittleEndian.PutUint32(b[4:], crc32.Checksum(b[frameHeader:], castagnoli))
-}
-
-// readFrame reads a frame's items into buf, which it grows as bytes come in
-// and not as the length claims.
-func readFrame(r *bufio.Reader, buf []byte) ([]byte, error) {
-	var head [frameHeader]byte
-	if _, err := io.ReadFull(r, head[:]); err != nil {
-		return nil, err
-	}
-	n := int(binary.LittleEndian.Uint32(head[:]))
-	if n > maxFrameBytes {
-		return nil, fmt.Errorf("%w: it claims %d bytes", errFrame, n)
-	}
-	buf = buf[:0]
-	for len(buf) < n {
-		step := min(n-len(buf), max(softFrameBytes, len(buf)))
-		at := len(buf)
-		if cap(buf) < at+step {
-			buf = append(buf, make([]byte, step)...)
-		} else {
-			buf = buf[:at+step]
-		}
-		if _, err := io.ReadFull(r, buf[at:]); err != nil {
-			return nil, err
-		}
-	}
-	if sum := binary.LittleEndian.Uint32(head[4:]); crc32.Checksum(buf, castagnoli) != sum {
-		return nil, fmt.Errorf("%w: its checksum does not match", errFrame)
-	}
-	return buf, nil
-}
 
 // callKind is what is asked of a leader. The values cross the wire.
 type callKind byte
@@ -131,13 +72,13 @@ type request struct {
 func nextRequest(b []byte) (request, []byte, error) {
 	id, n := binary.Uvarint(b)
 	if n <= 0 || len(b) < n+2 {
-		return request{}, nil, fmt.Errorf("%w: a request is cut off", errFrame)
+		return request{}, nil, fmt.Errorf("%w: a request is cut off", peernet.ErrFrame)
 	}
 	req := request{id: id, kind: callKind(b[n])}
 	b = b[n+1:]
 	size, n := binary.Uvarint(b)
 	if n <= 0 || size > uint64(len(b)-n) {
-		return request{}, nil, fmt.Errorf("%w: a request is cut off", errFrame)
+		return request{}, nil, fmt.Errorf("%w: a request is cut off", peernet.ErrFrame)
 	}
 	end := n + int(size)
 	switch req.kind {
@@ -146,7 +87,7 @@ func nextRequest(b []byte) (request, []byte, error) {
 	case callRead, callConsistentRead, callMore, callLeave:
 		req.body = b[n:end]
 	default:
-		return request{}, nil, fmt.Errorf("%w: request kind %d", errFrame, req.kind)
+		return request{}, nil, fmt.Errorf("%w: request kind %d", peernet.ErrFrame, req.kind)
 	}
 	return req, b[end:], nil
 }
@@ -169,7 +110,7 @@ func decodeRead(body []byte) (q kv.Query, t tail, err error) {
 		t.voucher, ok = decodeVoucher(rest[1:])
 	}
 	if !ok {
-		err = fmt.Errorf("%w: bytes follow a query", errFrame)
+		err = fmt.Errorf("%w: bytes follow a query", peernet.ErrFrame)
 	}
 	return q, t, err
 }
@@ -228,13 +169,13 @@ func appendReply(b []byte, id uint64, kind callKind, r *reply) []byte {
 func nextReply(b []byte) (id uint64, out outcome, body, rest []byte, err error) {
 	id, n := binary.Uvarint(b)
 	if n <= 0 || len(b) < n+2 {
-		return 0, 0, nil, nil, fmt.Errorf("%w: an answer is cut off", errFrame)
+		return 0, 0, nil, nil, fmt.Errorf("%w: an answer is cut off", peernet.ErrFrame)
 	}
 	out = outcome(b[n])
 	b = b[n+1:]
 	size, n := binary.Uvarint(b)
 	if n <= 0 || size > uint64(len(b)-n) || out < outcomeOK || out > outcomeRefused {
-		return 0, 0, nil, nil, fmt.Errorf("%w: an answer does not parse", errFrame)
+		return 0, 0, nil, nil, fmt.Errorf("%w: an answer does not parse", peernet.ErrFrame)
 	}
 	end := n + int(size)
 	return id, out, b[n:end], b[end:], nil
@@ -260,7 +201,7 @@ func decodeReply(kind callKind, out outcome, body []byte) (reply, error) {
 		r.text = string(body)
 	}
 	if err == nil && len(rest) != 0 {
-		err = fmt.Errorf("%w: bytes follow an answer", errFrame)
+		err = fmt.Errorf("%w: bytes follow an answer", peernet.ErrFrame)
 	}
 	return r, err
 }

@@ -14,18 +14,18 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 func TestFrame(t *testing.T) {
 	cmd := kv.AppendCommand(nil, &kv.Command{ID: kv.ID{Origin: 7, Seq: 9, Floor: 3}, Op: kv.OpPut, Key: "k", Value: make([]byte, 300)})
 	query := kv.AppendQuery(nil, &kv.Query{Kind: kv.QueryGet, Key: "k"})
-	f := beginFrame(nil)
+	f := peernet.BeginFrame(nil)
 	f = appendRequest(f, 1, callApply, cmd)
 	f = appendRequest(f, 1<<40, callConsistentRead, query)
-	sealFrame(f)
-	rest, err := readFrame(bufio.NewReader(bytes.NewReader(f)), nil)
+	peernet.SealFrame(f)
+	rest, err := peernet.ReadFrame(bufio.NewReader(bytes.NewReader(f)), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func TestFrame(t *testing.T) {
 		t.Errorf("%d bytes are left", len(rest))
 	}
 	f[len(f)-1] ^= 1
-	if _, err := readFrame(bufio.NewReader(bytes.NewReader(f)), nil); !errors.Is(err, errFrame) {
+	if _, err := peernet.ReadFrame(bufio.NewReader(bytes.NewReader(f)), nil); !errors.Is(err, peernet.ErrFrame) {
 		t.Errorf("a flipped bit: %v", err)
 	}
 }
@@ -100,31 +100,7 @@ func FuzzFrame(f *testing.F) {
 			}
 			rest = next
 		}
-		_, _ = readFrame(bufio.NewReader(bytes.NewReader(data)), nil)
-		_, _ = readPreamble(bytes.NewReader(data))
 	})
-}
-
-func TestPreamble(t *testing.T) {
-	want := preamble{kind: connForward, clusterID: "c", partition: "p2", from: strings.Repeat("a", 255), to: "", lineage: lineage.Bootstrap("x", "y")}
-	b, err := want.append(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	got, err := readPreamble(bytes.NewReader(append(b, "raft's"...)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(want, got, cmp.AllowUnexported(preamble{})); diff != "" {
-		t.Error(diff)
-	}
-	for at, what := range map[int]string{0: "magic", 4: "version"} {
-		bad := bytes.Clone(b)
-		bad[at]++
-		if _, err := readPreamble(bytes.NewReader(bad)); !errors.Is(err, errHandshake) {
-			t.Errorf("another %s: %v", what, err)
-		}
-	}
 }
 
 // TestWindow compares the floor with a plain set of what is under way.

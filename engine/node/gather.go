@@ -23,6 +23,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
@@ -31,7 +32,7 @@ import (
 // that it hears of. Where a cluster is there it joins that. Else as many as are expected begin one together (package quorum, Gather), of which
 // they make the ID. Nothing is on a disk before that.
 //
-// A question is a gathering in the frame of a hello, over a connection of the kind connGather; so is the answer.
+// A question is a gathering in the frame of a hello, over a connection of the kind KindDiscovery; so is the answer.
 
 // gathering is what a server without a cluster says, or one that has one.
 type gathering struct {
@@ -63,30 +64,26 @@ const (
 // until it returns.
 func Gather(ctx context.Context, cfg Config, expect int, join func(context.Context) []string) (Founding, error) {
 	cfg.setDefaults()
-	ln, err := cfg.Network.Listen(net.JoinHostPort(cfg.BindAddress, fmt.Sprint(cfg.ServerPort)))
-	if err != nil {
-		return Founding{}, listenError("server RPC", cfg.AdvertiseAddress, "ServerPort", err)
-	}
-	if cfg.Security != nil {
-		ln = &securedListener{ln, cfg.Security.Server(), cfg.Security}
-	}
 	word := make([]byte, 8)
 	if _, err := rand.Read(word); err != nil {
 		return Founding{}, err
 	}
-	g := &gatherer{cfg: &cfg, mux: newMux(ln, cfg.Network, &cfg)}
+	g := &gatherer{cfg: &cfg, mux: cfg.newMux(cfg.Network)}
+	if err := g.mux.Listen(cfg.serverAddress()); err != nil {
+		return Founding{}, listenError("server RPC", cfg.AdvertiseAddress, "ServerPort", err)
+	}
 	g.mu.self = gathering{Founder: quorum.Founder{Name: cfg.Node, Address: cfg.AdvertiseAddress, Word: hex.EncodeToString(word), Expect: expect}, Cluster: cfg.Cluster}
 	g.mu.met = map[string]time.Time{}
-	g.mux.belong("")
-	g.mux.handle(route{connGather, ""}, cfg.Node, func(conn net.Conn, _ string) { go answerGathering(conn, g.meet) })
-	g.mux.serve()
-	defer g.mux.close()
+	g.mux.SetClusterID("")
+	g.mux.Handle(peernet.Route{Kind: peernet.KindDiscovery, Partition: ""}, cfg.Node, func(conn net.Conn, _ string) { go answerGathering(conn, g.meet) })
+	g.mux.Serve()
+	defer g.mux.Close()
 	return g.run(ctx, join)
 }
 
 type gatherer struct {
 	cfg *Config
-	mux *mux
+	mux *peernet.Mux
 
 	mu struct {
 		sync.Mutex
@@ -197,7 +194,8 @@ func (g *gatherer) round(ctx context.Context, join []string) (answers []gatherin
 	var wg sync.WaitGroup
 	for address := range asked {
 		wg.Go(func() {
-			a, err := askGathering(ctx, g.mux, address, g.say())
+			var a gathering
+			err := g.mux.Exchange(ctx, peernet.Peer{ID: "", Addr: address}, peernet.Route{Kind: peernet.KindDiscovery, Partition: ""}, g.say(), &a)
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
@@ -251,32 +249,17 @@ func (g *gatherer) found(set []string, all []quorum.Founder) Founding {
 	return f
 }
 
-func askGathering(ctx context.Context, m *mux, address string, say gathering) (a gathering, err error) {
-	conn, err := m.dial(ctx, peer{"", address}, route{connGather, ""})
-	if err != nil {
-		return a, err
-	}
-	defer func() { _ = conn.Close() }()
-	if err := conn.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
-		return a, err
-	}
-	if err := writeHello(conn, say); err != nil {
-		return a, err
-	}
-	return a, readHello(conn, &a)
-}
-
 func answerGathering(conn net.Conn, say func(*gathering) gathering) {
 	defer func() { _ = conn.Close() }()
 	var asked gathering
-	if conn.SetDeadline(time.Now().Add(handshakeTimeout)) == nil && readHello(conn, &asked) == nil {
-		_ = writeHello(conn, say(&asked)) // whoever is gone asks again
+	if conn.SetDeadline(time.Now().Add(peernet.HandshakeTimeout)) == nil && peernet.ReadMessage(conn, &asked) == nil {
+		_ = peernet.WriteMessage(conn, say(&asked)) // whoever is gone asks again
 	}
 }
 
 // answerGatherings tells servers without a cluster of this one.
 func (n *Node) answerGatherings() {
-	n.mux.handle(route{connGather, ""}, n.cfg.Node, func(conn net.Conn, _ string) {
+	n.mux.Handle(peernet.Route{Kind: peernet.KindDiscovery, Partition: ""}, n.cfg.Node, func(conn net.Conn, _ string) {
 		go answerGathering(conn, func(*gathering) gathering {
 			return gathering{
 				Founder: quorum.Founder{Name: n.cfg.Node, Address: n.cfg.AdvertiseAddress}, Cluster: n.cfg.Cluster, ClusterID: n.cfg.ClusterID, Servers: n.serversNow(),

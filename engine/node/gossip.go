@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
 // Gossip is how a node takes part in the gossip of its cluster.
@@ -59,7 +60,7 @@ func (g *Gossip) addresses(ctx context.Context) []string {
 }
 
 // pool is what a gossip is made of, whoever takes part in it.
-func (g *Gossip) pool(cfg *Config, m *mux, tags map[string]string, services *checks.Agent, dir string, seeds func() []gossip.Seed) *gossip.Pool {
+func (g *Gossip) pool(cfg *Config, m *peernet.Mux, tags map[string]string, services *checks.Agent, dir string, seeds func() []gossip.Seed) *gossip.Pool {
 	return gossip.Start(gossip.Config{
 		Services: func(yield func(string, []string) bool) {
 			if tags["role"] == "consul" && !yield("consul", nil) { // as the leader registers it
@@ -75,7 +76,7 @@ func (g *Gossip) pool(cfg *Config, m *mux, tags map[string]string, services *che
 		Node: cfg.Node, Address: cfg.AdvertiseAddress, Tags: tags, Key: g.Key, Dir: dir, Rejoin: g.RejoinAfterLeave,
 		JoinEvery: g.JoinEvery, ReconnectTimeout: g.ReconnectTimeout, Probe: g.Probe, Logger: cfg.Logger.Named("gossip"),
 		Dial: func(ctx context.Context, name, address string) (net.Conn, error) {
-			return m.dial(ctx, peer{name, address}, route{connGossip, ""})
+			return m.Dial(ctx, peernet.Peer{ID: name, Addr: address}, peernet.Route{Kind: peernet.KindGossip, Partition: ""})
 		},
 		Seeds: func(ctx context.Context) []gossip.Seed {
 			all := seeds()
@@ -104,7 +105,7 @@ func (n *Node) startGossip() {
 		}
 		return seeds
 	})
-	n.mux.handle(route{connGossip, ""}, n.cfg.Node, func(conn net.Conn, _ string) { pool.Take(conn) })
+	n.mux.Handle(peernet.Route{Kind: peernet.KindGossip, Partition: ""}, n.cfg.Node, func(conn net.Conn, _ string) { pool.Take(conn) })
 	n.gossip.Store(pool)
 }
 

@@ -5,10 +5,7 @@ package node
 
 import (
 	"context"
-	"encoding/binary"
-	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"sync"
@@ -19,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/divergence"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -26,20 +24,11 @@ import (
 // Servers of a partition say hello to each other, beside raft: one that has no
 // log yet finds out whether the others have one, one that starts again hears
 // what it had acknowledged, and one that has no place in the configuration asks the
-// leader for it. A connection of the kind connHello carries one question and
+// leader for it. A connection of the kind KindHello carries one question and
 // one answer.
 //
-//	 0        4
-//	┌────────┬──────┐
-//	│ length │ JSON │   64 KiB at most
-//	│ 4, LE  │      │
-//	└────────┴──────┘
-//
-// Unknown fields are ignored. A program that does not know this kind of connection
-// refuses it (errForeign).
-
-// maxHello bounds a question or an answer.
-const maxHello = 64 << 10
+// A program that does not know this kind of connection
+// refuses it (ErrRejected).
 
 // A hello is what a server says of itself.
 type hello struct {
@@ -85,34 +74,6 @@ type welcome struct {
 	Replaced string `json:"replaced,omitempty"`
 }
 
-func writeHello(w io.Writer, v any) error {
-	body, err := json.Marshal(v)
-	if err != nil {
-		return err
-	}
-	_, err = w.Write(append(binary.LittleEndian.AppendUint32(nil, uint32(len(body))), body...)) //nolint:gosec // small
-	return err
-}
-
-func readHello(r io.Reader, v any) error {
-	var head [4]byte
-	if _, err := io.ReadFull(r, head[:]); err != nil {
-		return err
-	}
-	n := binary.LittleEndian.Uint32(head[:])
-	if n > maxHello {
-		return fmt.Errorf("%w: a hello of %d bytes", errHandshake, n)
-	}
-	body := make([]byte, n)
-	if _, err := io.ReadFull(r, body); err != nil {
-		return err
-	}
-	if err := json.Unmarshal(body, v); err != nil {
-		return fmt.Errorf("%w: %w", errHandshake, err)
-	}
-	return nil
-}
-
 // greet says hello to the node at an address, whichever store it has by now.
 func (p *partition) greet(ctx context.Context, node, addr string) (welcome, error) {
 	return p.ask(ctx, node, addr, p.hello())
@@ -120,23 +81,12 @@ func (p *partition) greet(ctx context.Context, node, addr string) (welcome, erro
 
 // ask says hello with a question in it.
 func (p *partition) ask(ctx context.Context, node, addr string, h hello) (welcome, error) {
-	conn, err := p.mux.dial(ctx, peer{node, addr}, route{connHello, p.name})
-	if err != nil {
-		return welcome{}, err
-	}
-	defer func() { _ = conn.Close() }()
-	if err := conn.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
-		return welcome{}, err
-	}
-	if err := writeHello(conn, h); err != nil {
-		return welcome{}, err
-	}
 	var w welcome
-	if err := readHello(conn, &w); err != nil {
+	if err := p.net.Exchange(ctx, peernet.Peer{ID: node, Addr: addr}, h, &w); err != nil {
 		return welcome{}, err
 	}
-	if nodeOf(w.ID) == node { // it proved to be no other
-		p.book.note(peer{w.ID, addr})
+	if peernet.NodeOf(w.ID) == node { // it proved to be no other
+		p.net.Remember(peernet.Peer{ID: w.ID, Addr: addr})
 	}
 	if err := p.checkLineage(&w.hello); err != nil {
 		return welcome{hello: w.hello}, err
@@ -195,19 +145,19 @@ func (p *partition) acceptHello(conn net.Conn, from string) {
 }
 
 func (p *partition) welcome(conn net.Conn, from string) error {
-	if err := conn.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(peernet.HandshakeTimeout)); err != nil {
 		return err
 	}
 	var h hello
-	if err := readHello(conn, &h); err != nil {
+	if err := peernet.ReadMessage(conn, &h); err != nil {
 		return err
 	}
 	if h.Node != from {
-		return fmt.Errorf("%w: it calls itself %q", errImpostor, h.Node)
+		return fmt.Errorf("%w: it calls itself %q", peernet.ErrImpostor, h.Node)
 	}
-	if p.book.addr(h.ID) != h.Address {
+	if p.net.Address(h.ID) != h.Address {
 		p.spawn(func() { // to see that it is there
-			ctx, cancel := context.WithTimeout(p.ctx, handshakeTimeout)
+			ctx, cancel := context.WithTimeout(p.ctx, peernet.HandshakeTimeout)
 			defer cancel()
 			if _, err := p.greet(ctx, h.Node, h.Address); err != nil {
 				p.log.Debug("a server says hello from an address where it is not found", "server", h.ID, "address", h.Address, "error", err)
@@ -221,7 +171,7 @@ func (p *partition) welcome(conn net.Conn, from string) error {
 		if own := w.Lineage.Record; own.ID.Compare(h.lineagePeer().Record.ID) == lineage.Older && !own.Recovery.Servers.Has(raft.ServerID(h.ID)) {
 			w.Replaced = nobodyYet
 		}
-		return writeHello(conn, &w)
+		return peernet.WriteMessage(conn, &w)
 	}
 	w.Hash = p.hashes.respond(from, h.Hash)
 	if r := p.running.Load(); r != nil {
@@ -241,5 +191,5 @@ func (p *partition) welcome(conn net.Conn, from string) error {
 			}
 		}
 	}
-	return writeHello(conn, &w)
+	return peernet.WriteMessage(conn, &w)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
@@ -56,7 +57,7 @@ func newLed(t *testing.T) *led {
 	p := &partition{
 		name: "default", log: log, self: contract.Server{Name: "a", Address: "a"}, started: time.Now(), onFail: func(err error) { t.Error(err) },
 		machine: kv.New(), window: newWindow(), lease: newLease("a"), leaseTime: testLease,
-		mux:    &mux{},
+		net:    new(peernet.Mux).Endpoint("default"),
 		ending: make(chan struct{}), stopCh: make(chan struct{}), stopped: make(chan struct{}), heard: make(chan struct{}, 1),
 	}
 	l.partition = p
@@ -67,7 +68,7 @@ func newLed(t *testing.T) *led {
 	p.hashes = newStateHashes(p, &Config{})
 	p.verify = &verifier{p: p}
 	p.ctx, p.cancel = context.WithCancel(t.Context())
-	p.mu.links = make(map[peer]*link)
+	p.mu.links = make(map[peernet.Peer]*link)
 	p.view.Store(&leaderView{changed: make(chan struct{})})
 	p.co = newCoalescer(func(data []byte) raft.ApplyFuture { return p.raft.Apply(data, 0) }, 1, p.stats)
 	p.trans = newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: a, MaxPool: 3, Timeout: time.Minute, Logger: log}),

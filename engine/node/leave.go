@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 )
 
@@ -88,7 +89,7 @@ func (p *partition) mayResign(ctx context.Context) string {
 	if v.self || v.addr == "" {
 		return ""
 	}
-	w, err := p.ask(ctx, nodeOf(v.id), v.addr, p.hello())
+	w, err := p.ask(ctx, peernet.NodeOf(v.id), v.addr, p.hello())
 	if err != nil || !w.Leads {
 		return ""
 	}

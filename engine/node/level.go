@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -56,7 +57,7 @@ func (n *Node) RaiseLevel(ctx context.Context, partition string) error {
 	}
 	h := p.hello()
 	h.Raise = true
-	w, err := p.ask(ctx, nodeOf(v.id), v.addr, h)
+	w, err := p.ask(ctx, peernet.NodeOf(v.id), v.addr, h)
 	switch {
 	case err != nil:
 		return fmt.Errorf("asking the leader, %s: %w", v.id, err)
@@ -84,7 +85,7 @@ func (p *partition) raiseFor(conn net.Conn) string {
 
 // levels asks every server of the configuration for the newest level that it knows.
 func (p *partition) levels(ctx context.Context) api.Level {
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
 	defer cancel()
 	all := api.Level{Level: p.machine.Level(), Servers: map[string]uint64{}}
 	var mu sync.Mutex // guards all.Servers
@@ -109,9 +110,9 @@ func (p *partition) levelOf(ctx context.Context, s raft.Server) uint64 {
 	if string(s.ID) == p.self.Name {
 		return kv.LatestLevel()
 	}
-	w, err := p.greet(ctx, nodeOf(string(s.ID)), string(s.Address))
+	w, err := p.greet(ctx, peernet.NodeOf(string(s.ID)), string(s.Address))
 	switch {
-	case errors.Is(err, errForeign): // the first program does not know the question
+	case errors.Is(err, peernet.ErrRejected): // the first program does not know the question
 		return kv.FirstLevel
 	case err != nil || w.ID != string(s.ID):
 		return 0

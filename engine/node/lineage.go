@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 )
 
@@ -33,7 +34,7 @@ var errSuperseded = fmt.Errorf("%w: the cluster was recovered without this serve
 // log belongs to another history than the cluster's. Its goroutine is idle while all servers agree.
 type lineageTracker struct {
 	p *partition
-	fence
+	peernet.Fence
 
 	request   atomic.Pointer[peersRequest] // this server's peers.json; nil without one
 	suspended atomic.Bool                  // the fence is closed, and the log no longer changes
@@ -43,7 +44,8 @@ type lineageTracker struct {
 
 // load reads the stored record. The fence stays closed until prepare.
 func (l *lineageTracker) load(p *partition) error {
-	l.p, l.news = p, make(chan struct{}, 1)
+	l.p = p
+	l.Init()
 	r, err := lineage.Load(p.dir)
 	l.use(r)
 	return err
@@ -60,13 +62,13 @@ func (l *lineageTracker) save(r lineage.Record) error {
 
 func (l *lineageTracker) use(r lineage.Record) {
 	l.p.promise.require(r.Recovery.Term)
-	l.set(r)
+	l.SetRecord(r)
 }
 
 // lineageReport returns what this server reports in a hello.
 func (p *partition) lineageReport() lineage.Peer {
 	// The order matters: a request never appears with the lineage that it produced, and the position is final once suspended.
-	self := lineage.Peer{Record: p.lineage.record(), Suspended: p.lineage.suspended.Load()}
+	self := lineage.Peer{Record: p.lineage.Record(), Suspended: p.lineage.suspended.Load()}
 	if request := p.lineage.request.Load(); request != nil {
 		self.Request = request.servers
 	}
@@ -92,22 +94,22 @@ func (h *hello) runsRaft() bool {
 	return h.State == quorum.Begun && (h.Lineage == nil || h.Lineage.Term > 0)
 }
 
-// checkLineage returns errOtherLineage if nothing that the sender of h reports about the cluster applies to this server.
+// checkLineage returns ErrOtherLineage if nothing that the sender of h reports about the cluster applies to this server.
 func (p *partition) checkLineage(h *hello) error {
 	other := h.lineagePeer()
 	if p.running.Load() == nil || h.State != quorum.Begun && other.Term == 0 {
 		return nil // one of the two has no log
 	}
 	if other.Request != nil {
-		p.lineage.signal()
+		p.lineage.Signal()
 	}
-	return p.lineage.compare(p.lineage.record().ID, other.Record.ID)
+	return p.lineage.Compare(p.lineage.Record().ID, other.Record.ID)
 }
 
 // lineagePeers returns the reports of the servers that responded and run raft.
 func lineagePeers(greetings []greeting) (peers []lineage.Peer) {
 	for _, g := range greetings {
-		if (g.err == nil || errors.Is(g.err, errOtherLineage)) && g.runsRaft() {
+		if (g.err == nil || errors.Is(g.err, peernet.ErrOtherLineage)) && g.runsRaft() {
 			peers = append(peers, g.lineagePeer())
 		}
 	}
@@ -120,7 +122,7 @@ func (l *lineageTracker) run(ctx context.Context) {
 	for err == nil {
 		if !l.suspended.Load() && l.problem.Load() == nil {
 			select {
-			case <-l.news:
+			case <-l.Changed():
 			case <-ctx.Done():
 				return
 			}
@@ -178,7 +180,7 @@ func (l *lineageTracker) poll(ctx context.Context) []lineage.Peer {
 	servers := slices.Clone(l.p.others.all())
 	if request := l.request.Load(); request != nil {
 		for _, s := range request.servers {
-			listed := contract.Server{Name: nodeOf(string(s.ID)), Address: string(s.Address)}
+			listed := contract.Server{Name: peernet.NodeOf(string(s.ID)), Address: string(s.Address)}
 			if listed.Name != l.p.node && !slices.ContainsFunc(servers, func(o contract.Server) bool { return o.Name == listed.Name && o.Address == listed.Address }) {
 				servers = append(servers, listed)
 			}
@@ -209,7 +211,7 @@ func (l *lineageTracker) reportUnrelated(peers []lineage.Peer) error {
 	}
 	var nodes []string
 	for _, p := range peers {
-		nodes = append(nodes, nodeOf(string(p.ID)))
+		nodes = append(nodes, peernet.NodeOf(string(p.ID)))
 	}
 	names, voters := strings.Join(nodes, ", "), l.p.voterNodes()
 	rest := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return slices.Contains(nodes, v) })
@@ -219,7 +221,7 @@ func (l *lineageTracker) reportUnrelated(peers []lineage.Peer) error {
 	}
 	l.report(&api.Problem{
 		What: fmt.Sprintf("partition %s refuses connections from %s", l.p.name, names),
-		Why:  errOtherLineage.Error() + ", or that server was downgraded to a version without lineages",
+		Why:  peernet.ErrOtherLineage.Error() + ", or that server was downgraded to a version without lineages",
 		Next: "Check that the right disks are mounted. Stop the servers whose data you do not want to keep, and run holdfast operator reset-server on them",
 	})
 	return nil

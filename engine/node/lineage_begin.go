@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
@@ -30,7 +31,7 @@ func (l *lineageTracker) begin(step quorum.Step, greetings []greeting, founder b
 	case step == quorum.Join:
 		return step, nil // it adopts a lineage once a server with a log responds
 	}
-	r := l.record()
+	r := l.Record()
 	founders := []lineage.Nonce{r.Nonce}
 	for _, g := range greetings {
 		if g.State == quorum.Promised {
@@ -43,11 +44,11 @@ func (l *lineageTracker) begin(step quorum.Step, greetings []greeting, founder b
 
 // join adopts the lineage of the servers that have a log.
 func (l *lineageTracker) join(step quorum.Step, peers []lineage.Peer) (quorum.Step, error) {
-	r, ok := lineage.Choose(l.record().ID, peers)
+	r, ok := lineage.Choose(l.Record().ID, peers)
 	if !ok {
 		if len(peers) > 0 {
 			l.report(&api.Problem{
-				What: "this server cannot determine which servers of partition " + l.p.name + " to join", Why: errOtherLineage.Error(),
+				What: "this server cannot determine which servers of partition " + l.p.name + " to join", Why: peernet.ErrOtherLineage.Error(),
 				Next: "Stop the servers whose data you do not want to keep", Failing: true,
 			})
 		}
@@ -56,12 +57,12 @@ func (l *lineageTracker) join(step quorum.Step, peers []lineage.Peer) (quorum.St
 	if len(r.ID.Recoveries) > 0 {
 		step = quorum.Join // the original membership no longer applies
 	}
-	if l.record().ID.Compare(r.ID) != lineage.Same {
+	if l.Record().ID.Compare(r.ID) != lineage.Same {
 		if err := l.p.setSnapshotsAside(); err != nil {
 			return step, err
 		}
 	}
-	r.Nonce = l.record().Nonce // founders that are still bootstrapping need it
+	r.Nonce = l.Record().Nonce // founders that are still bootstrapping need it
 	return step, l.save(r)
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
 // link is the way to one peer's partition: one connection, made when there is
@@ -226,7 +227,7 @@ func (l *link) read(from *outbox) error {
 	var buf []byte
 	for {
 		var err error
-		if buf, err = readFrame(r, buf); err != nil {
+		if buf, err = peernet.ReadFrame(r, buf); err != nil {
 			return err
 		}
 		for rest := buf; len(rest) > 0; {
@@ -240,7 +241,7 @@ func (l *link) read(from *outbox) error {
 				return err
 			}
 		}
-		if cap(buf) > 4*softFrameBytes {
+		if cap(buf) > 4*peernet.SoftFrameBytes {
 			buf = nil // one large list is not kept
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
@@ -56,7 +57,7 @@ func follower(t *testing.T, serve func(net.Conn)) *Node {
 		wg.Go(func() { serve(theirs) })
 		return ours, nil
 	}, p.log)
-	p.mu.links = map[peer]*link{{addr: "leader"}: l}
+	p.mu.links = map[peernet.Peer]*link{{Addr: "leader"}: l}
 	wg.Go(func() { l.run(ctx) })
 	t.Cleanup(func() { cancel(); wg.Wait() })
 	return &Node{cfg: Config{Timing: contract.Timing{}, RetryWindow: time.Minute}, partitions: map[string]*partition{"default": p}}
@@ -202,7 +203,7 @@ func firstVersion(t *testing.T, p *partition, conn net.Conn) {
 	defer func() { _ = conn.Close() }()
 	r := bufio.NewReader(conn)
 	for {
-		b, err := readFrame(r, nil)
+		b, err := peernet.ReadFrame(r, nil)
 		if err != nil {
 			return
 		}
@@ -218,8 +219,8 @@ func firstVersion(t *testing.T, p *partition, conn net.Conn) {
 			} else {
 				answer.answer = p.machine.Read(q)
 			}
-			f := appendReply(beginFrame(nil), req.id, req.kind, &answer)
-			sealFrame(f)
+			f := appendReply(peernet.BeginFrame(nil), req.id, req.kind, &answer)
+			peernet.SealFrame(f)
 			if _, err := conn.Write(f); err != nil {
 				return
 			}
@@ -239,7 +240,7 @@ func TestListOfFirstVersion(t *testing.T) {
 				t.Errorf("%v; %d entries", err, len(got.Entries))
 			}
 		}
-		l := n.partitions["default"].mu.links[peer{addr: "leader"}]
+		l := n.partitions["default"].mu.links[peernet.Peer{Addr: "leader"}]
 		if l.mu.nextID != 2 || !l.mu.plain {
 			t.Errorf("%d requests for two lists", l.mu.nextID)
 		}
@@ -254,12 +255,12 @@ func TestListForFirstVersion(t *testing.T) {
 		ours, theirs := net.Pipe()
 		done := make(chan struct{})
 		go func() { leader.serveForward(theirs, "follower"); close(done) }()
-		f := appendRequest(beginFrame(nil), 7, callRead, kv.AppendQuery(nil, &listA))
-		sealFrame(f)
+		f := appendRequest(peernet.BeginFrame(nil), 7, callRead, kv.AppendQuery(nil, &listA))
+		peernet.SealFrame(f)
 		if _, err := ours.Write(f); err != nil {
 			t.Fatal(err)
 		}
-		b, err := readFrame(bufio.NewReader(ours), nil)
+		b, err := peernet.ReadFrame(bufio.NewReader(ours), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -294,7 +295,7 @@ func TestAnswersAreNotDropped(t *testing.T) {
 		r := bufio.NewReader(ours)
 		var order []uint64
 		for len(order) <= long {
-			b, err := readFrame(r, nil)
+			b, err := peernet.ReadFrame(r, nil)
 			if err != nil {
 				t.Fatalf("after %d of %d answers: %v", len(order), long+1, err)
 			}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/socket"
 )
 
@@ -45,7 +46,7 @@ func portChecker(listen func(string) (net.Listener, error)) func(string) error {
 // checkPorts reports a port that is in use, before the node writes anything.
 func checkPorts(cfg *Config, checkHTTP func(string) error) error {
 	checkServer := socket.CheckBind
-	if _, tcp := cfg.Network.(TCP); !tcp {
+	if _, tcp := cfg.Network.(peernet.TCP); !tcp {
 		checkServer = portChecker(cfg.Network.Listen)
 	}
 	if err := checkServer(cfg.serverAddress()); err != nil {
@@ -64,15 +65,9 @@ func checkPorts(cfg *Config, checkHTTP func(string) error) error {
 
 // listenServer opens the server port.
 func (n *Node) listenServer() error {
-	cfg := &n.cfg
-	ln, err := n.mux.network.Listen(cfg.serverAddress())
-	if err != nil {
-		return listenError("server RPC", cfg.serverAddress(), "ServerPort", err)
+	if err := n.mux.Listen(n.cfg.serverAddress()); err != nil {
+		return listenError("server RPC", n.cfg.serverAddress(), "ServerPort", err)
 	}
-	if cfg.Security != nil {
-		ln = &securedListener{ln, cfg.Security.Server(), cfg.Security}
-	}
-	n.mux.ln = ln
 	return nil
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 )
 
@@ -85,7 +86,7 @@ func (m *members) hear(h hello) (why, replaced string) {
 	if h.State == quorum.Begun && !slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == h.ID }) {
 		replaced = nobodyYet
 		for _, s := range servers {
-			if nodeOf(string(s.ID)) == h.Node {
+			if peernet.NodeOf(string(s.ID)) == h.Node {
 				replaced = string(s.ID)
 			}
 		}
@@ -127,7 +128,7 @@ func (m *members) run(stop <-chan struct{}) {
 // ask says hello to all others, of whom one may lead.
 func (m *members) ask() {
 	p := m.p
-	ctx, cancel := context.WithTimeout(p.ctx, handshakeTimeout)
+	ctx, cancel := context.WithTimeout(p.ctx, peernet.HandshakeTimeout)
 	defer cancel()
 	for _, g := range p.greetAll(ctx) {
 		switch {
@@ -207,7 +208,7 @@ func (m *members) resigning() (ids []raft.ServerID) {
 	defer m.mu.Unlock()
 	for _, s := range m.p.servers() {
 		request, asks := m.mu.asking[string(s.ID)]
-		if asks && !request.server.Voter || slices.ContainsFunc(m.p.others.all(), func(o contract.Server) bool { return o.Name == nodeOf(string(s.ID)) && !o.Voter }) {
+		if asks && !request.server.Voter || slices.ContainsFunc(m.p.others.all(), func(o contract.Server) bool { return o.Name == peernet.NodeOf(string(s.ID)) && !o.Voter }) {
 			ids = append(ids, s.ID)
 		}
 	}
@@ -224,7 +225,7 @@ func (m *members) view(leads *leaderView, now time.Time) *quorum.View {
 	commit := p.raft.CommitIndex()
 	for _, s := range p.servers() {
 		id := string(s.ID)
-		v.Servers = append(v.Servers, quorum.Server{ID: id, Node: nodeOf(id), Address: string(s.Address), Voter: s.Suffrage == raft.Voter})
+		v.Servers = append(v.Servers, quorum.Server{ID: id, Node: peernet.NodeOf(id), Address: string(s.Address), Voter: s.Suffrage == raft.Voter})
 		a := p.lease.ackOf(s.ID)
 		h := quorum.Health{Unheard: a.sent.IsZero(), Silent: now.Sub(later(a.sent, m.led))}
 		if commit > a.last {
@@ -253,11 +254,11 @@ func later(a, b time.Time) time.Time {
 // make has raft make a change, and returns when it is committed.
 func (m *members) make(c quorum.Change, asking []quorum.Server) error {
 	p := m.p
-	ctx, cancel := context.WithTimeout(p.ctx, handshakeTimeout)
+	ctx, cancel := context.WithTimeout(p.ctx, peernet.HandshakeTimeout)
 	defer cancel()
 	for _, g := range p.greetAll(ctx) {
 		// Whoever does not know server IDs would look for the node's first store.
-		if errors.Is(g.err, errForeign) {
+		if errors.Is(g.err, peernet.ErrRejected) {
 			return fmt.Errorf("server %s does not know how a server joins: upgrade it first (%w)", g.server.Name, g.err)
 		}
 	}

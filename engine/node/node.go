@@ -25,6 +25,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/names"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
@@ -42,9 +43,9 @@ type Node struct {
 	logs       limitedLogs
 	cache      *settingsCache        // nil until the stores are locked
 	partitions map[string]*partition // never changed after Start
-	sockets    connSet               // all that it has, of peers and of clients
+	sockets    peernet.ConnSet       // all that it has, of peers and of clients
 	crowd      *crowd                // the clients among them
-	mux        *mux
+	mux        *peernet.Mux
 	http       []webServer // plain, and over TLS where there are certificates
 	farewell   farewell    // to their clients
 	httpAddr   string
@@ -121,18 +122,18 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		case <-started: //nolint:errcheck // Wait has the reason
 			n.abandonStart(ctx)
 		case <-time.After(openGrace): // by that disk
-			n.sockets.close()
+			n.sockets.Close()
 		}
 		return nil, n.Wait()
 	case <-clock.over.C:
-		n.sockets.close() // the process may be held, and they with it
+		n.sockets.Close() // the process may be held, and they with it
 		return nil, fmt.Errorf("%w: the node did not start within %v: one of the disks of %s does not answer", failover.ErrHung, (time.Since(n.started) - openGrace).Round(time.Second), n.cfg.paths())
 	}
 }
 
 // abandonStart ends what a start has begun that failed. The error to tell is the start's.
 func (n *Node) abandonStart(ctx context.Context) {
-	n.sockets.close()
+	n.sockets.Close()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	_ = n.Shutdown(ctx)
@@ -155,7 +156,7 @@ func (n *Node) start(ctx context.Context, clock *opening, checkHTTP func(address
 	if err := checkPorts(cfg, checkHTTP); err != nil {
 		return err
 	}
-	n.mux = newMux(nil, &trackedNetwork{cfg.Network, &n.sockets}, cfg)
+	n.mux = cfg.newMux(n.sockets.Network(cfg.Network))
 	if err := n.openPartitions(ctx, clock); err != nil {
 		return err
 	}
@@ -174,7 +175,7 @@ func (n *Node) start(ctx context.Context, clock *opening, checkHTTP func(address
 	}
 	n.answerGatherings()
 	n.startGossip()
-	n.mux.serve()
+	n.mux.Serve()
 	if err := n.SetBackup(cfg.Backup); err != nil {
 		return err
 	}
@@ -334,9 +335,9 @@ func (n *Node) shutdown(ctx context.Context) error {
 	}
 	wg.Wait()
 	if n.mux != nil {
-		n.mux.close()
+		n.mux.Close()
 	}
-	n.sockets.close() // those of a request that outlasts its time
+	n.sockets.Close() // those of a request that outlasts its time
 	if n.disks != nil {
 		n.disks.close()
 	}

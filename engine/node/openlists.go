@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -25,8 +26,8 @@ const (
 	// clients than that (httpapi's maxLists and maxWaiting).
 	maxOpenLists = 2048
 	// maxWholeBytes is the longest list for a peer that knows no pieces: with it
-	// a frame stays below maxFrameBytes, beyond which such a peer ends the connection.
-	maxWholeBytes = maxFrameBytes - 1<<20
+	// a frame stays below MaxFrameBytes, beyond which such a peer ends the connection.
+	maxWholeBytes = peernet.MaxFrameBytes - 1<<20
 )
 
 // openLists are the lists of one connection of which not all pieces were sent.

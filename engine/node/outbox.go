@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
 const (
@@ -87,8 +88,8 @@ func (o *outbox) addLocked(add appender) {
 		return
 	}
 	n := len(o.mu.frames)
-	if n == 0 || len(o.mu.frames[n-1]) >= softFrameBytes {
-		o.mu.frames = append(o.mu.frames, beginFrame(o.mu.spare[:0]))
+	if n == 0 || len(o.mu.frames[n-1]) >= peernet.SoftFrameBytes {
+		o.mu.frames = append(o.mu.frames, peernet.BeginFrame(o.mu.spare[:0]))
 		o.mu.spare = nil
 		n++
 	}
@@ -172,12 +173,12 @@ func (o *outbox) take() ([]byte, bool) {
 		spare := o.mu.spare
 		o.mu.spare, o.mu.longNext = nil, false
 		o.mu.Unlock()
-		return add(beginFrame(spare[:0])), true // nobody waits for the lock meanwhile
+		return add(peernet.BeginFrame(spare[:0])), true // nobody waits for the lock meanwhile
 	}
 	defer o.mu.Unlock()
 	var f []byte
 	f, o.mu.frames = shift(o.mu.frames)
-	o.mu.bytes -= len(f) - frameHeader
+	o.mu.bytes -= len(f) - peernet.FrameHeader
 	o.mu.longNext = true
 	return f, true
 }
@@ -195,7 +196,7 @@ func shift[T any](s []T) (T, []T) {
 
 // write writes a frame. The caller has set writing.
 func (o *outbox) write(f []byte) error {
-	sealFrame(f)
+	peernet.SealFrame(f)
 	var err error
 	for rest := f; len(rest) > 0 && err == nil; {
 		step := rest[:min(len(rest), writeStep)]
@@ -210,7 +211,7 @@ func (o *outbox) write(f []byte) error {
 		o.failLocked(err)
 		return err
 	}
-	if cap(f) <= 2*softFrameBytes && cap(f) > cap(o.mu.spare) {
+	if cap(f) <= 2*peernet.SoftFrameBytes && cap(f) > cap(o.mu.spare) {
 		o.mu.spare = f[:0]
 	}
 	return nil

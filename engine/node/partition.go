@@ -23,6 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/divergence"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
@@ -60,7 +61,7 @@ type partition struct {
 	log     hclog.Logger
 	stats   *partitionStats
 	started time.Time
-	mux     *mux
+	net     *peernet.Endpoint
 	onFail  func(error)
 
 	fresh     freshness
@@ -100,7 +101,6 @@ type partition struct {
 	roster    *roster
 	registrar *registrar
 	delays    delays
-	book      book
 
 	hashes      *stateHashes
 	quarantined atomic.Pointer[divergence.Quarantine] // set at most once
@@ -128,12 +128,12 @@ type partition struct {
 	stopCh   chan struct{} // closed by shutdown, when raft has ended: ends watchLeader and the reaper
 	stopped  chan struct{} // closed by shutdown: ends waiting calls
 	stopping atomic.Bool
-	conns    connSet // forwarding connections that peers made
+	conns    peernet.ConnSet // forwarding connections that peers made
 	failure  atomic.Pointer[error]
 
 	mu struct {
 		sync.Mutex
-		links  map[peer]*link
+		links  map[peernet.Peer]*link
 		closed bool
 	}
 	wg sync.WaitGroup
@@ -150,7 +150,7 @@ func (n *Node) openPartition(ctx context.Context, clock *opening, i int) (*parti
 	}
 	p := &partition{
 		name: name, node: cfg.Node, heard: make(chan struct{}, 1), begun: make(chan struct{}), dir: filepath.Join(st.cfg.Path, "raft", name), log: cfg.Logger.With("partition", name),
-		stats: newStats(telemetry.Process(), name, st.id.StoreID, &n.writes), started: time.Now(), mux: n.mux, onFail: n.fail,
+		stats: newStats(telemetry.Process(), name, st.id.StoreID, &n.writes), started: time.Now(), net: n.mux.Endpoint(name), onFail: n.fail,
 		machine: kv.New(), window: newWindow(), leaseTime: cfg.Timing.LeaderLeaseTimeout, limits: &n.limits,
 		handOverAfter: cfg.Timing.HandOverAfter,
 		gossip:        n.Gossip,
@@ -174,7 +174,7 @@ func (n *Node) openPartition(ctx context.Context, clock *opening, i int) (*parti
 	p.hashes = newStateHashes(p, cfg)
 	p.compactor.size = sizeOn(cfg.Disks)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	p.mu.links = make(map[peer]*link)
+	p.mu.links = make(map[peernet.Peer]*link)
 	p.view.Store(&leaderView{changed: make(chan struct{})})
 	p.co = newCoalescer(func(data []byte) raft.ApplyFuture { return p.raft.Apply(data, 0) }, cfg.Timing.EntriesInFlight, p.stats)
 	if err := (vfs.OS{}).MkdirAll(p.dir); err != nil {
@@ -227,10 +227,10 @@ func (p *partition) start(st *openStore, cfg *Config) error {
 	if err := p.lineage.load(p); err != nil {
 		return err
 	}
-	p.mux.guard(p.name, &p.lineage.fence)
+	p.net.Guard(&p.lineage.Fence)
 	p.setState(state)
 	p.fresh.startedBlank = state != quorum.Begun
-	p.mux.handle(route{connHello, p.name}, p.node, p.acceptHello)
+	p.net.Handle(peernet.KindHello, p.node, p.acceptHello)
 	if quarantined, err := p.hashes.loadQuarantine(cmp.Or(st.id.ServerID, p.node)); quarantined || err != nil {
 		close(p.begun)
 		return err
@@ -257,7 +257,7 @@ func (p *partition) start(st *openStore, cfg *Config) error {
 }
 
 func (p *partition) acceptForward(conn net.Conn, from string) {
-	tracked, ok := p.conns.add(conn)
+	tracked, ok := p.conns.Add(conn)
 	if !ok {
 		return
 	}
@@ -267,14 +267,14 @@ func (p *partition) acceptForward(conn net.Conn, from string) {
 }
 
 // link returns the way to a peer, nil while stopping.
-func (p *partition) link(to peer) *link {
+func (p *partition) link(to peernet.Peer) *link {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.mu.links[to]
 	if l == nil && !p.mu.closed {
 		l = newLink(func(ctx context.Context) (net.Conn, error) {
-			return p.dial(ctx, to, connForward)
-		}, p.log.With("peer", to.addr))
+			return p.net.Dial(ctx, to, peernet.KindForward)
+		}, p.log.With("peer", to.Addr))
 		p.mu.links[to] = l
 		p.wg.Go(func() { l.run(p.ctx) })
 	}
@@ -377,7 +377,7 @@ func (p *partition) shutdown(ctx context.Context) error {
 	p.co.close()
 	close(p.stopped)
 	p.cancel()
-	p.conns.close()
+	p.conns.Close()
 	done := make(chan error, 1)
 	go func() {
 		<-p.begun // ends with p.ctx

@@ -4,14 +4,13 @@
 package node
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
-	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -36,50 +35,10 @@ func parseWriteNumber(text string) kv.ID {
 	return id
 }
 
-// A handed listener accepts connections that the mux hands on.
-type handed struct {
-	addr   net.Addr
-	conns  chan net.Conn // from the mux; never closed
-	closed chan struct{} // closed by Close
-	once   sync.Once
-}
-
-func newHanded(addr net.Addr) *handed {
-	return &handed{addr: addr, conns: make(chan net.Conn), closed: make(chan struct{})}
-}
-
-// take waits for the listener to accept it.
-func (l *handed) take(conn net.Conn) {
-	select {
-	case l.conns <- conn:
-	case <-l.closed:
-		_ = conn.Close()
-	}
-}
-
-// Accept implements net.Listener.
-func (l *handed) Accept() (net.Conn, error) {
-	select {
-	case conn := <-l.conns:
-		return conn, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-// Close implements net.Listener.
-func (l *handed) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return nil
-}
-
-// Addr implements net.Listener.
-func (l *handed) Addr() net.Addr { return l.addr }
-
 // acceptPassed has the mux hand over connections for requests that were passed on.
 func (n *Node) acceptPassed() net.Listener {
-	l := newHanded(n.mux.ln.Addr())
-	n.mux.handle(route{connAPI, ""}, n.cfg.Node, func(conn net.Conn, from string) { go l.take(&carriedConn{conn, from}) })
+	l := peernet.NewListener(n.mux.Addr())
+	n.mux.Handle(peernet.Route{Kind: peernet.KindAPI, Partition: ""}, n.cfg.Node, func(conn net.Conn, from string) { go l.Offer(conn, from) })
 	return l
 }
 
@@ -88,15 +47,10 @@ func (n *Node) newPassedHTTP() *http.Server {
 	s := n.newHTTP(true)
 	api := s.Handler
 	s.ConnState = nil // nobody's client is turned away here
-	s.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
-		if conn, ok := conn.(*carriedConn); ok {
-			ctx = context.WithValue(ctx, callerNode{}, conn.from)
-		}
-		return ctx
-	}
+	s.ConnContext = peernet.ConnContext
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		from, _ := r.Context().Value(callerNode{}).(string)
-		id, _ := json.Marshal(n.partitions["default"].lineage.record().ID) // strings only
+		from := peernet.Caller(r.Context())
+		id, _ := json.Marshal(n.partitions["default"].lineage.Record().ID) // strings only
 		w.Header().Set(lineageHeader, string(id))
 		api.ServeHTTP(w, httpapi.From(relay.Accept(w, r), &httpapi.Origin{Node: from, Own: r.Header.Get(ownHeader) != "", Write: parseWriteNumber(r.Header.Get(writeHeader))}))
 	})

@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
 // ends are certificates of which the tests need no more than when they end.
 type ends struct {
-	noCerts
+	peernet.Security
 	certs map[string]*x509.Certificate
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
 // position is the end of a log.
@@ -94,7 +95,7 @@ func (p *promise) stand(last position) error {
 // recall asks the other servers what they remember of this one, until a majority of the voters has responded.
 func (p *partition) recall(ctx context.Context) {
 	for delay := beginEvery; !p.promise.isKnown(); delay = min(2*delay, beginRarely) {
-		bound, cancel := context.WithTimeout(ctx, handshakeTimeout)
+		bound, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
 		greetings := p.greetAll(bound)
 		cancel()
 		responded, acked, term := []string{p.node}, position{}, uint64(0)
@@ -106,7 +107,7 @@ func (p *partition) recall(ctx context.Context) {
 				p.replacedBy(g.Replaced)
 				return
 			}
-			if g.err != nil && !errors.Is(g.err, errForeign) { // the first release refuses a hello, but is running
+			if g.err != nil && !errors.Is(g.err, peernet.ErrRejected) { // the first release refuses a hello, but is running
 				continue
 			}
 			responded = append(responded, g.server.Name)
@@ -148,7 +149,7 @@ func isMajority(nodes, voters []string) bool {
 func (p *partition) voterNodes() (nodes []string) {
 	for _, s := range p.servers() {
 		if s.Suffrage == raft.Voter {
-			nodes = append(nodes, nodeOf(string(s.ID)))
+			nodes = append(nodes, peernet.NodeOf(string(s.ID)))
 		}
 	}
 	return nodes

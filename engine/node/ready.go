@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -73,9 +74,9 @@ func (n *Node) requireLevel(ctx context.Context, p *partition, op kv.Op, c contr
 			return contract.ErrNotLeader
 		}
 		return nil
-	}, func(ctx context.Context, leader peer) error {
-		w, err := p.greet(ctx, nodeOf(leader.id), leader.addr)
-		if !w.Leads && !errors.Is(err, errForeign) { // the first release refuses every hello
+	}, func(ctx context.Context, leader peernet.Peer) error {
+		w, err := p.greet(ctx, peernet.NodeOf(leader.ID), leader.Addr)
+		if !w.Leads && !errors.Is(err, peernet.ErrRejected) { // the first release refuses every hello
 			return contract.ErrNotLeader
 		}
 		level = w.ActiveLevel

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
 // Raft sees one failure however long a follower is down, so its backoff stays short.
@@ -20,7 +22,7 @@ func TestFailedAppendWaitsForFollower(t *testing.T) {
 		var deposed atomic.Bool
 		tr := &transport{ctx: t.Context(), appends: newAppendConns(), surroundings: surroundings{
 			lease:      newLease("a"),
-			dial:       func(context.Context, peer, connKind) (net.Conn, error) { return nil, net.ErrClosed },
+			dial:       func(context.Context, peernet.Peer, peernet.Kind) (net.Conn, error) { return nil, net.ErrClosed },
 			replicates: func(raft.ServerID, uint64) bool { return !deposed.Load() },
 		}}
 		for i, release := range []func(){func() { tr.lease.acked("b", 1, time.Now(), 0) }, func() { deposed.Store(true) }} {

@@ -86,7 +86,7 @@ func (l *lineageTracker) disarmLeftover() error {
 			return err
 		}
 	}
-	if err := l.save(l.record()); err != nil { // a full disk must not prevent the start
+	if err := l.save(l.Record()); err != nil { // a full disk must not prevent the start
 		l.p.log.Warn("the next start will also ignore raft/peers.json", "error", err)
 	}
 	return nil
@@ -104,7 +104,7 @@ func (l *lineageTracker) readPeers(path string, known lineage.Servers) (lineage.
 	}
 	var running []string
 	for _, p := range l.poll(l.p.ctx) {
-		if known.Has(p.ID) && !servers.Has(p.ID) && l.record().ID.Compare(p.Record.ID) == lineage.Same {
+		if known.Has(p.ID) && !servers.Has(p.ID) && l.Record().ID.Compare(p.Record.ID) == lineage.Same {
 			running = append(running, string(p.ID))
 		}
 	}
@@ -155,7 +155,7 @@ func (l *lineageTracker) suspend(ctx context.Context) error {
 	if l.suspended.Load() {
 		return nil
 	}
-	l.close()
+	l.Close()
 	term := max(l.p.raft.CurrentTerm(), l.p.trans.heard().term) + 1
 	if _, err := l.p.trans.appendLocally(ctx, &raft.AppendEntriesRequest{Term: term}); err != nil {
 		return err
@@ -166,11 +166,11 @@ func (l *lineageTracker) suspend(ctx context.Context) error {
 
 // resume opens the fence.
 func (l *lineageTracker) resume() error {
-	if l.record().Superseded {
+	if l.Record().Superseded {
 		return errSuperseded
 	}
 	l.suspended.Store(false)
-	l.open()
+	l.Open()
 	return nil
 }
 
@@ -194,7 +194,7 @@ func (l *lineageTracker) switchTo(ctx context.Context, next lineage.Record) erro
 
 // appendMembership appends the recovered membership to the source's log, unless it is already there.
 func (l *lineageTracker) appendMembership(ctx context.Context) error {
-	r := l.record().Recovery
+	r := l.Record().Recovery
 	if string(r.Source) != l.p.self.Name || l.p.lastPosition() != r.Base {
 		return nil
 	}

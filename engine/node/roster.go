@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
 const (
@@ -102,13 +103,13 @@ func (r *roster) look(v *leaderView, node string, who caller) *page {
 	commit, seen := p.raft.CommitIndex(), contract.Members{Leader: v.id, Term: v.term}
 	for _, s := range p.servers() {
 		id := string(s.ID)
-		who := r.mu.callers[nodeOf(id)]
-		m := contract.Member{ID: id, Node: nodeOf(id), NodeID: who.nodeID, Version: who.version, Locality: who.locality, Voter: s.Suffrage == raft.Voter, LastTerm: v.term}
+		who := r.mu.callers[peernet.NodeOf(id)]
+		m := contract.Member{ID: id, Node: peernet.NodeOf(id), NodeID: who.nodeID, Version: who.version, Locality: who.locality, Voter: s.Suffrage == raft.Voter, LastTerm: v.term}
 		if id == p.self.Name {
 			m.Address, m.LastIndex, m.Alive, m.Healthy = p.self.Address, p.raft.LastIndex(), true, true
 		} else {
 			a := p.lease.ackOf(s.ID)
-			m.Address, m.LastIndex = cmp.Or(p.book.addr(id), string(s.Address)), a.last
+			m.Address, m.LastIndex = cmp.Or(p.net.Address(id), string(s.Address)), a.last
 			if a.sent.IsZero() {
 				m.LastTerm = 0
 			}
@@ -165,7 +166,7 @@ func (r *roster) turnLocked(m contract.Members) *page {
 
 // follow asks the leader for what is newer than the page, and waits for it as long as the leader does.
 func (r *roster) follow(v *leaderView) error {
-	ctx, cancel := context.WithTimeout(r.p.ctx, rosterHold+handshakeTimeout)
+	ctx, cancel := context.WithTimeout(r.p.ctx, rosterHold+peernet.HandshakeTimeout)
 	defer cancel()
 	go func() { // another leader has to be asked
 		select {
@@ -174,7 +175,7 @@ func (r *roster) follow(v *leaderView) error {
 		case <-ctx.Done():
 		}
 	}()
-	m, err := r.ask(ctx, peer{v.id, v.addr}, r.page.Load().Index)
+	m, err := r.ask(ctx, peernet.Peer{ID: v.id, Addr: v.addr}, r.page.Load().Index)
 	if err != nil {
 		return err
 	}
@@ -186,11 +187,11 @@ func (r *roster) follow(v *leaderView) error {
 	return nil
 }
 
-func (r *roster) ask(ctx context.Context, to peer, after uint64) (m contract.Members, err error) {
+func (r *roster) ask(ctx context.Context, to peernet.Peer, after uint64) (m contract.Members, err error) {
 	q := url.Values{"after": {strconv.FormatUint(after, 10)}, "node_id": {r.self.nodeID}, "version": {r.self.version}, "locality": {r.self.locality}}
 	err = r.p.carrier.ask(ctx, to, http.MethodGet, "/members?"+q.Encode(), &m)
-	if errors.Is(err, errForeign) || errors.Is(err, contract.ErrNoSession) { // it knows no questions, or not this one
-		err = fmt.Errorf("%w: the leader, %s, runs an older program that does not tell what it knows of the servers: upgrade it, or ask with ?stale", contract.ErrRefused, to.id)
+	if errors.Is(err, peernet.ErrRejected) || errors.Is(err, contract.ErrNoSession) { // it knows no questions, or not this one
+		err = fmt.Errorf("%w: the leader, %s, runs an older program that does not tell what it knows of the servers: upgrade it, or ask with ?stale", contract.ErrRefused, to.ID)
 	}
 	return m, err
 }
@@ -228,7 +229,7 @@ func (r *roster) heard() contract.Members {
 	all := contract.Members{Leader: v.id, Term: v.term}
 	for _, s := range r.p.servers() {
 		id := string(s.ID)
-		m := contract.Member{ID: id, Node: nodeOf(id), Address: cmp.Or(r.p.book.addr(id), string(s.Address)), Voter: s.Suffrage == raft.Voter, Alive: v.addr != ""}
+		m := contract.Member{ID: id, Node: peernet.NodeOf(id), Address: cmp.Or(r.p.net.Address(id), string(s.Address)), Voter: s.Suffrage == raft.Voter, Alive: v.addr != ""}
 		if id == r.p.self.Name {
 			m.NodeID, m.Version, m.Address, m.Alive = r.self.nodeID, r.self.version, r.p.self.Address, true
 		}
@@ -259,7 +260,7 @@ func (n *Node) Members(ctx context.Context, partition string, c contract.Consist
 	err = p.atLeader(ctx, n.cfg.RetryWindow, func() (err error) {
 		all, err = p.roster.answer(ctx, p.node, p.roster.self, 0)
 		return err
-	}, func(ctx context.Context, to peer) (err error) {
+	}, func(ctx context.Context, to peernet.Peer) (err error) {
 		all, err = p.roster.ask(ctx, to, 0)
 		return err
 	})

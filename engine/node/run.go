@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 )
 
@@ -26,14 +27,14 @@ func (p *partition) run(cfg *Config, snaps raft.SnapshotStore, id string) error 
 		p.promise.keep(position{}, 0) // it has promised nothing, or nobody else could know
 	}
 	logs := newAhead(p.logs, raft.ServerID(id), p.running.Load)
-	stream := newStream(p, peer{id, p.self.Address})
+	stream := newStream(p, peernet.Peer{ID: id, Addr: p.self.Address})
 	p.trans = newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: stream, MaxPool: raftPool, Timeout: raftTimeout, Logger: p.log.Named("raft-net"),
 		// With 2, a follower's store error wedges its replication for good.
 		MaxRPCsInFlight: 1,
 	}), surroundings{lease: p.lease, leaseTime: p.leaseTime, following: p.following, stalled: p.stalled, onHeard: p.noticeHeard,
-		promise: &p.promise, last: p.lastPosition, servers: p.servers, ahead: logs, dial: p.dial, replicates: p.replicates})
-	p.mux.handle(route{connAppend, p.name}, id, p.acceptAppends)
+		promise: &p.promise, last: p.lastPosition, servers: p.servers, ahead: logs, dial: p.net.Dial, replicates: p.replicates})
+	p.net.Handle(peernet.KindAppend, id, p.acceptAppends)
 	if err := replaceLog(p.logs, snaps); err != nil {
 		return errors.Join(err, p.trans.Close())
 	}
@@ -57,8 +58,8 @@ func (p *partition) run(cfg *Config, snaps raft.SnapshotStore, id string) error 
 	p.running.Store(p.raft)
 	p.publishSnapshotSettings()
 	p.waiting.Store(nil)
-	p.mux.handle(route{connForward, p.name}, id, p.acceptForward)
-	p.mux.handle(route{connHTTP, p.name}, id, p.carrier.take)
+	p.net.Handle(peernet.KindForward, id, p.acceptForward)
+	p.net.Handle(peernet.KindHTTP, id, p.carrier.take)
 	p.hashes.start()
 	p.wg.Go(p.carrier.run)
 	p.wg.Go(func() { p.keeper.run(p.stopCh) })

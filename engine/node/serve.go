@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -63,7 +64,7 @@ func (s *serverConn) read(wg *sync.WaitGroup) error {
 	var buf []byte
 	for {
 		var err error
-		if buf, err = readFrame(r, buf); err != nil {
+		if buf, err = peernet.ReadFrame(r, buf); err != nil {
 			return err
 		}
 		for rest := buf; len(rest) > 0; {
@@ -73,7 +74,7 @@ func (s *serverConn) read(wg *sync.WaitGroup) error {
 			}
 			s.serve(req, wg)
 		}
-		if cap(buf) > 4*softFrameBytes {
+		if cap(buf) > 4*peernet.SoftFrameBytes {
 			buf = nil
 		}
 	}

@@ -32,7 +32,7 @@ func (n *Node) SetServers(servers []contract.Server) error {
 	if self < 0 {
 		return fmt.Errorf("%w: node %q is not among the servers %v", ErrConfig, n.cfg.Node, servers)
 	}
-	n.mux.know(servers)
+	n.mux.SetServers(servers)
 	rest := slices.DeleteFunc(slices.Clone(servers), func(s contract.Server) bool { return s.Name == n.cfg.Node })
 	for _, p := range n.partitions {
 		p.others.set(rest)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -174,7 +175,7 @@ func (p *partition) heardFrom(node string) time.Time {
 	var heard time.Time
 	server := false
 	for _, s := range p.servers() {
-		if nodeOf(string(s.ID)) == node {
+		if peernet.NodeOf(string(s.ID)) == node {
 			heard = later(heard, p.lease.ackOf(s.ID).sent)
 			server = true
 		}
@@ -195,7 +196,7 @@ func (n *Node) RenewSession(ctx context.Context, partition, id string) (kv.Sessi
 	err = p.atLeader(ctx, n.cfg.RetryWindow, func() (err error) {
 		s, err = p.keeper.renew(id)
 		return err
-	}, func(ctx context.Context, to peer) error {
+	}, func(ctx context.Context, to peernet.Peer) error {
 		return p.carrier.ask(ctx, to, http.MethodPut, "/sessions/"+url.PathEscape(id)+"/renew", &s)
 	})
 	if err != nil {

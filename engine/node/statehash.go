@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/divergence"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -192,22 +193,22 @@ func (h *stateHashes) exchangeReports(ctx context.Context) {
 }
 
 func (h *stateHashes) exchange(ctx context.Context, s raft.Server) {
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
 	defer cancel()
 	p, id := h.p, string(s.ID)
 	request := p.hello()
 	request.Hash = h.report()
-	response, err := p.ask(ctx, nodeOf(id), cmp.Or(p.book.addr(id), string(s.Address)), request)
+	response, err := p.ask(ctx, peernet.NodeOf(id), cmp.Or(p.net.Address(id), string(s.Address)), request)
 	if err != nil {
 		p.log.Debug("failed to exchange state hashes", "server", id, "error", err)
 		return
 	}
-	h.receive(nodeOf(id), response.Hash)
+	h.receive(peernet.NodeOf(id), response.Hash)
 }
 
 // receive records the report of an authenticated node. Older versions send none.
 func (h *stateHashes) receive(node string, r *divergence.Report) {
-	if r != nil && nodeOf(r.Server) == node && h.p.running.Load() != nil {
+	if r != nil && peernet.NodeOf(r.Server) == node && h.p.running.Load() != nil {
 		h.update(func(m *divergence.Monitor) { m.Receive(r) })
 	}
 }

@@ -38,7 +38,7 @@ func (h *stateHashes) quarantine(q *divergence.Quarantine) {
 	stopped := p.raft.Shutdown()
 	p.look()
 	p.co.close()
-	p.conns.close()
+	p.conns.Close()
 	_ = p.trans.Close() // always nil
 	h.logQuarantine(q)
 	h.exchangeNow()

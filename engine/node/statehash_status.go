@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/divergence"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
@@ -72,7 +73,7 @@ func (h *stateHashes) problems() (found []api.Problem) {
 		problem := api.Problem{
 			What: fmt.Sprintf("the data of server %s differs from the majority in partition %s", id, h.p.name),
 			Why:  s.Differs[id].String(),
-			Next: fmt.Sprintf("Stop the engine on node %s and run `holdfast operator reset-server` there", nodeOf(id)),
+			Next: fmt.Sprintf("Stop the engine on node %s and run `holdfast operator reset-server` there", peernet.NodeOf(id)),
 		}
 		if !s.Differs[id].Diverged {
 			problem.What = fmt.Sprintf("the data of server %s differs from this server's in partition %s, and no majority agrees", id, h.p.name)

@@ -6,9 +6,12 @@ package node
 import (
 	"context"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
 // stream is raft's StreamLayer over the mux. It keeps every connection, for
@@ -19,18 +22,18 @@ type stream struct {
 	advertise net.Addr
 	accepted  chan net.Conn // from the mux; depth 8; never closed
 	done      chan struct{} // closed by Close
-	conns     connSet
+	conns     peernet.ConnSet
 }
 
 var _ raft.StreamLayer = (*stream)(nil)
 
-func newStream(p *partition, self peer) *stream {
+func newStream(p *partition, self peernet.Peer) *stream {
 	s := &stream{
-		p: p, advertise: address(self.addr),
+		p: p, advertise: address(self.Addr),
 		accepted: make(chan net.Conn, 8), done: make(chan struct{}),
 	}
-	p.mux.handle(route{connRaft, p.name}, self.id, func(conn net.Conn, _ string) {
-		tracked, ok := s.conns.add(conn)
+	p.net.Handle(peernet.KindRaft, self.ID, func(conn net.Conn, _ string) {
+		tracked, ok := s.conns.Add(conn)
 		if !ok {
 			return
 		}
@@ -47,11 +50,11 @@ func newStream(p *partition, self peer) *stream {
 func (s *stream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	conn, err := s.p.dial(ctx, peerOf(to), connRaft)
+	conn, err := s.p.net.Dial(ctx, peerOf(to), peernet.KindRaft)
 	if err != nil {
 		return nil, err
 	}
-	tracked, ok := s.conns.add(conn)
+	tracked, ok := s.conns.Add(conn)
 	if !ok {
 		return nil, net.ErrClosed
 	}
@@ -70,7 +73,7 @@ func (s *stream) Accept() (net.Conn, error) {
 
 // Close implements net.Listener; it closes every connection too.
 func (s *stream) Close() error {
-	if s.conns.close() {
+	if s.conns.Close() {
 		close(s.done)
 	}
 	return nil
@@ -84,3 +87,15 @@ type address string
 
 func (address) Network() string  { return "tcp" }
 func (a address) String() string { return string(a) }
+
+// target is the peer as raft's transport hands it to its stream, which gets one
+// string alone: ID@address.
+func target(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
+	return raft.ServerAddress(id) + "@" + addr
+}
+
+// peerOf takes a target apart.
+func peerOf(t raft.ServerAddress) peernet.Peer {
+	id, addr, _ := strings.Cut(string(t), "@")
+	return peernet.Peer{ID: id, Addr: addr}
+}

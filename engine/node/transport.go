@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/readiness"
 )
 
@@ -72,7 +73,7 @@ type surroundings struct {
 	// replicates reports whether raft still sends its log of a term to a server; may be nil.
 	replicates func(id raft.ServerID, term uint64) bool
 	// dial connects to another server; nil: appends go by raft's protocol.
-	dial func(context.Context, peer, connKind) (net.Conn, error)
+	dial func(context.Context, peernet.Peer, peernet.Kind) (net.Conn, error)
 }
 
 // heardLeader is the leader of the newest term that anybody claimed to lead.
@@ -300,7 +301,7 @@ func (t *transport) acceptCandidate(h *raft.RPCHeader, last position) {
 func (t *transport) Close() error {
 	err := t.NetworkTransport.Close()
 	t.cancel()
-	t.appends.all.close()
+	t.appends.all.Close()
 	if t.ahead != nil {
 		t.ahead.held.end()
 	}

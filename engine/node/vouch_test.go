@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -95,7 +96,7 @@ func TestVouchForFirstVersion(t *testing.T) {
 				t.Errorf("%+v, %v", got, err)
 			}
 		}
-		if l := n.partitions["default"].mu.links[peer{addr: "leader"}]; l.mu.nextID != 2 || !l.mu.plain {
+		if l := n.partitions["default"].mu.links[peernet.Peer{Addr: "leader"}]; l.mu.nextID != 2 || !l.mu.plain {
 			t.Errorf("%d requests for two reads", l.mu.nextID)
 		}
 	})

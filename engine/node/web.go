@@ -9,15 +9,17 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
 // listenHTTP opens the plain listener of the HTTP API and, where there are certificates, that of TLS behind it.
-func listenHTTP(cfg *Config, sockets *connSet, crowd *crowd) ([]net.Listener, error) {
+func listenHTTP(cfg *Config, sockets *peernet.ConnSet, crowd *crowd) ([]net.Listener, error) {
 	web, err := cfg.ListenHTTP(cfg.HTTPAddress)
 	if err != nil {
 		return nil, listenError("HTTP API", cfg.HTTPAddress, "HTTPPort", err)
 	}
-	web = sockets.listen(crowd.watch(web))
+	web = sockets.Listen(crowd.watch(web))
 	if cfg.Security == nil {
 		return []net.Listener{web}, nil
 	}
@@ -25,7 +27,7 @@ func listenHTTP(cfg *Config, sockets *connSet, crowd *crowd) ([]net.Listener, er
 	if err != nil {
 		return nil, listenError("HTTPS API", cfg.HTTPSAddress, "HTTPSAddress", err)
 	}
-	return []net.Listener{web, tls.NewListener(sockets.listen(crowd.watch(safe)), cfg.Security.HTTPS())}, nil
+	return []net.Listener{web, tls.NewListener(sockets.Listen(crowd.watch(safe)), cfg.Security.HTTPS())}, nil
 }
 
 // addresses are those of listenHTTP's listeners.

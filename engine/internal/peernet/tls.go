@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package peernet
 
 import (
 	"context"
@@ -29,21 +29,21 @@ type Security interface {
 	Expirations() map[string]time.Time
 }
 
-// errImpostor is a caller that is not the node it says.
-var errImpostor = errors.New("the caller is refused")
+// ErrImpostor is a caller that is not the node it says.
+var ErrImpostor = errors.New("the caller is refused")
 
 // What it costs, in one process with three nodes and the clients, two cores
 // (BenchmarkPutTLS in test/cluster): 98 → 104 µs of CPU per write with 64
 // clients, 469 → 477 with one; a handshake, both ends of it, 1.4 ms on a busy
 // machine (BenchmarkHandshake in hostagent/pki). Peers keep their connections.
 
-// proven is a connection whose other end has proved which node it is, once
+// authenticated is a connection whose other end has proved which node it is, once
 // something was read from it.
-type proven interface{ Node() (string, error) }
+type authenticated interface{ Node() (string, error) }
 
-// prove puts TLS over a connection that was dialed, and returns it when the other
+// secure puts TLS over a connection that was dialed, and returns it when the other
 // end has proven to be the node; it closes any other. ctx bounds it.
-func prove(ctx context.Context, raw net.Conn, s Security, node string) (net.Conn, error) {
+func secure(ctx context.Context, raw net.Conn, s Security, node string) (net.Conn, error) {
 	conn := tls.Client(raw, s.Dial(node))
 	if err := conn.HandshakeContext(ctx); err != nil {
 		_ = raw.Close() // the error to tell is the handshake's

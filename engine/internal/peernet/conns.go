@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package peernet
 
 import (
 	"context"
@@ -11,8 +11,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/socket"
 )
 
-// connSet holds listeners and open connections, so that all can be closed.
-type connSet struct {
+// ConnSet holds listeners and open connections, so that all can be closed.
+type ConnSet struct {
 	mu struct {
 		sync.Mutex
 		listeners []net.Listener
@@ -21,8 +21,8 @@ type connSet struct {
 	}
 }
 
-// add takes a connection in; it closes it and returns false after close.
-func (s *connSet) add(conn net.Conn) (*trackedConn, bool) {
+// Add takes a connection in; it closes it and returns false after close.
+func (s *ConnSet) Add(conn net.Conn) (net.Conn, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.closed {
@@ -37,8 +37,8 @@ func (s *connSet) add(conn net.Conn) (*trackedConn, bool) {
 	return t, true
 }
 
-// listen takes in a listener and whatever it will accept.
-func (s *connSet) listen(ln net.Listener) net.Listener {
+// Listen takes in a listener and whatever it will accept.
+func (s *ConnSet) Listen(ln net.Listener) net.Listener {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.closed {
@@ -48,9 +48,9 @@ func (s *connSet) listen(ln net.Listener) net.Listener {
 	return &trackedListener{ln, s}
 }
 
-// close closes all of them, and returns when the kernel has; it returns false if
+// Close closes all of them, and returns when the kernel has; it returns false if
 // it was called before.
-func (s *connSet) close() bool {
+func (s *ConnSet) Close() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.closed {
@@ -69,7 +69,7 @@ func (s *connSet) close() bool {
 // trackedConn leaves its set when it is closed.
 type trackedConn struct {
 	net.Conn
-	set *connSet
+	set *ConnSet
 }
 
 // Close implements net.Conn.
@@ -92,7 +92,7 @@ func (c *trackedConn) CloseWrite() error {
 // trackedListener has a set know what it accepts.
 type trackedListener struct {
 	net.Listener
-	set *connSet
+	set *ConnSet
 }
 
 // Accept implements net.Listener.
@@ -101,18 +101,21 @@ func (l *trackedListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	tracked, ok := l.set.add(conn)
+	tracked, ok := l.set.Add(conn)
 	if !ok {
 		return nil, net.ErrClosed
 	}
 	return tracked, nil
 }
 
+// Network returns a network whose listeners and connections all belong to the set.
+func (s *ConnSet) Network(n Network) Network { return &trackedNetwork{n, s} }
+
 // trackedNetwork has a set know every socket of a network. It is below TLS,
 // whose goodbye waits for who is to take it.
 type trackedNetwork struct {
 	Network
-	set *connSet
+	set *ConnSet
 }
 
 // Listen implements Network.
@@ -121,7 +124,7 @@ func (t *trackedNetwork) Listen(address string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	return t.set.listen(ln), nil
+	return t.set.Listen(ln), nil
 }
 
 // Dial implements Network.
@@ -130,7 +133,7 @@ func (t *trackedNetwork) Dial(ctx context.Context, address string) (net.Conn, er
 	if err != nil {
 		return nil, err
 	}
-	tracked, ok := t.set.add(conn)
+	tracked, ok := t.set.Add(conn)
 	if !ok {
 		return nil, net.ErrClosed
 	}

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package peernet
 
 import (
 	"context"
@@ -21,18 +21,18 @@ type Network interface {
 // TCP is the network of the operating system.
 type TCP struct{}
 
-// keepAlive finds a peer that vanished without closing, in some 10 s. Raft's
+// KeepAlive finds a peer that vanished without closing, in some 10 s. Raft's
 // heartbeats find it sooner; this is for connections that nobody waits on.
-var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 2 * time.Second, Count: 3}
+var KeepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 2 * time.Second, Count: 3}
 
 // Listen implements Network.
 func (TCP) Listen(address string) (net.Listener, error) {
-	lc := net.ListenConfig{KeepAliveConfig: keepAlive}
+	lc := net.ListenConfig{KeepAliveConfig: KeepAlive}
 	return lc.Listen(context.Background(), "tcp", address)
 }
 
 // Dial implements Network.
 func (TCP) Dial(ctx context.Context, address string) (net.Conn, error) {
-	d := net.Dialer{KeepAliveConfig: keepAlive}
+	d := net.Dialer{KeepAliveConfig: KeepAlive}
 	return d.DialContext(ctx, "tcp", address)
 }

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package peernet
 
 import (
 	"fmt"
@@ -12,41 +12,27 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
-func TestPeer(t *testing.T) {
-	for _, p := range []peer{{"b", "127.0.0.1:8300"}, {"b.7c1e90d2", "[::1]:8300"}, {"b", ""}} {
-		if got := peerOf(target(raft.ServerID(p.id), raft.ServerAddress(p.addr))); got != p {
-			t.Errorf("%+v became %+v", p, got)
-		}
-		if node := nodeOf(p.id); node != "b" {
-			t.Errorf("%s is of node %q", p.id, node)
-		}
-	}
-}
-
 // A server answers calls for its own ID only. A blank store at the address of one
 // that is lost would vote otherwise, and has forgotten what that one promised.
 func TestOtherServerID(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
+	m := NewMux(Options{ClusterID: "c", Node: "b", Servers: []contract.Server{{Name: "b"}}, Logger: hclog.NewNullLogger(), Network: TCP{}})
+	if err := m.Listen("127.0.0.1:0"); err != nil {
 		t.Fatal(err)
 	}
-	cfg := Config{ClusterID: "c", Node: "b", Servers: []contract.Server{{Name: "b"}}, Logger: hclog.NewNullLogger(), Network: TCP{}}
-	m := newMux(ln, TCP{}, &cfg)
-	m.handle(route{connRaft, "default"}, "b.7c1e90d2", func(conn net.Conn, _ string) { _ = conn.Close() })
-	m.serve()
-	defer m.close()
+	m.Handle(Route{KindRaft, "default"}, "b.7c1e90d2", func(conn net.Conn, _ string) { _ = conn.Close() })
+	m.Serve()
+	defer m.Close()
 	for id, want := range map[string]string{
 		"b.7c1e90d2": "",
 		"b":          `this is server "b.7c1e90d2", the caller "b" looks for "b"`,
 		"":           `looks for ""`,
 		"b.00000000": `looks for "b.00000000"`,
 	} {
-		conn, err := m.dial(t.Context(), peer{id, ln.Addr().String()}, route{connRaft, "default"})
+		conn, err := m.Dial(t.Context(), Peer{id, m.Addr().String()}, Route{KindRaft, "default"})
 		if err == nil {
 			_ = conn.Close()
 		}
@@ -58,18 +44,18 @@ func TestOtherServerID(t *testing.T) {
 
 func TestRefusalsAreLoggedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var m mux
-		if !m.newsLocked("a") || m.newsLocked("a") || !m.newsLocked("b") {
+		var m Mux
+		if !m.shouldLogLocked("a") || m.shouldLogLocked("a") || !m.shouldLogLocked("b") {
 			t.Error("a reason is not told, or told twice")
 		}
-		time.Sleep(tellEvery)
-		if !m.newsLocked("a") {
+		time.Sleep(logRefusalEvery)
+		if !m.shouldLogLocked("a") {
 			t.Error("a reason is told once and never again")
 		}
-		for i := range 10 * maxTold {
-			m.newsLocked(fmt.Sprint(i))
+		for i := range 10 * maxLogged {
+			m.shouldLogLocked(fmt.Sprint(i))
 		}
-		if n := len(m.mu.told); n > maxTold {
+		if n := len(m.mu.logged); n > maxLogged {
 			t.Errorf("%d reasons are remembered", n)
 		}
 	})

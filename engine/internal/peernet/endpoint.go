@@ -1,0 +1,79 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package peernet
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync"
+)
+
+// An Endpoint makes and accepts the connections of one partition.
+type Endpoint struct {
+	mux       *Mux
+	partition string
+
+	mu struct {
+		sync.Mutex
+		// addrs has the address at which each server ID was last authenticated. Raft's configuration keeps the
+		// address with which a server joined, because replication reads it while a change would write it.
+		addrs map[string]string
+	}
+}
+
+// Endpoint returns a new endpoint for a partition.
+func (m *Mux) Endpoint(partition string) *Endpoint {
+	e := &Endpoint{mux: m, partition: partition}
+	e.mu.addrs = map[string]string{}
+	return e
+}
+
+// Handle passes connections of a kind that are addressed to id to fn, which owns them and must not block.
+func (e *Endpoint) Handle(kind Kind, id string, fn func(conn net.Conn, from string)) {
+	e.mux.Handle(Route{kind, e.partition}, id, fn)
+}
+
+// Guard puts the partition's connections behind a fence.
+func (e *Endpoint) Guard(f *Fence) {
+	e.mux.mu.Lock()
+	defer e.mux.mu.Unlock()
+	e.mux.mu.fences[e.partition] = f
+}
+
+// Remember records the address at which a server was authenticated.
+func (e *Endpoint) Remember(p Peer) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.mu.addrs[p.ID] = p.Addr
+}
+
+// Address returns the remembered address of a server, or the empty string.
+func (e *Endpoint) Address(id string) string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.mu.addrs[id]
+}
+
+// Dial connects to another server of the partition, at its remembered address first.
+func (e *Endpoint) Dial(ctx context.Context, to Peer, kind Kind) (net.Conn, error) {
+	var moved error
+	if addr := e.Address(to.ID); addr != "" && addr != to.Addr {
+		conn, err := e.mux.Dial(ctx, Peer{to.ID, addr}, Route{kind, e.partition})
+		if err == nil {
+			return conn, nil
+		}
+		moved = err
+	}
+	conn, err := e.mux.Dial(ctx, to, Route{kind, e.partition})
+	if err != nil && moved != nil {
+		err = fmt.Errorf("%w; %w", moved, err)
+	}
+	return conn, err
+}
+
+// Exchange sends a hello to the node at exactly the given address and decodes the response.
+func (e *Endpoint) Exchange(ctx context.Context, to Peer, request, response any) error {
+	return e.mux.Exchange(ctx, to, Route{KindHello, e.partition}, request, response)
+}

@@ -1,0 +1,70 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package peernet
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"io"
+	"time"
+)
+
+// Connections for membership and discovery carry one request and one response. Unknown fields are ignored.
+//
+//	 0        4
+//	┌────────┬──────┐
+//	│ length │ JSON │   64 KiB at most
+//	│ 4, LE  │      │
+//	└────────┴──────┘
+
+// maxMessage limits the size of a message.
+const maxMessage = 64 << 10
+
+// WriteMessage sends v as a message.
+func WriteMessage(w io.Writer, v any) error {
+	body, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	_, err = w.Write(append(binary.LittleEndian.AppendUint32(nil, uint32(len(body))), body...)) //nolint:gosec // small
+	return err
+}
+
+// ReadMessage decodes a message into v.
+func ReadMessage(r io.Reader, v any) error {
+	var head [4]byte
+	if _, err := io.ReadFull(r, head[:]); err != nil {
+		return err
+	}
+	n := binary.LittleEndian.Uint32(head[:])
+	if n > maxMessage {
+		return fmt.Errorf("%w: a hello of %d bytes", errHandshake, n)
+	}
+	body := make([]byte, n)
+	if _, err := io.ReadFull(r, body); err != nil {
+		return err
+	}
+	if err := json.Unmarshal(body, v); err != nil {
+		return fmt.Errorf("%w: %w", errHandshake, err)
+	}
+	return nil
+}
+
+// Exchange sends a request on a new connection and decodes the response.
+func (m *Mux) Exchange(ctx context.Context, to Peer, r Route, request, response any) error {
+	conn, err := m.Dial(ctx, to, r)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	if err := conn.SetDeadline(time.Now().Add(HandshakeTimeout)); err != nil {
+		return err
+	}
+	if err := WriteMessage(conn, request); err != nil {
+		return err
+	}
+	return ReadMessage(conn, response)
+}

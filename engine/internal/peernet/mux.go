@@ -1,0 +1,376 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package peernet
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
+)
+
+const (
+	HandshakeTimeout = 3 * time.Second
+	// maxHandshakes bounds what strangers can make us hold.
+	maxHandshakes = 256
+)
+
+// Mux shares one listener among raft and forwarding of all partitions.
+type Mux struct {
+	ln       net.Listener
+	network  Network
+	security Security // nil without TLS
+	node     string
+	log      hclog.Logger
+
+	slots chan struct{} // one per handshake under way; depth maxHandshakes; never closed
+	wg    sync.WaitGroup
+
+	mu struct {
+		sync.Mutex
+		clusterID string // empty while a client does not know it
+		routes    map[Route]handler
+		fences    map[string]*Fence     // by partition
+		conns     map[net.Conn]struct{} // in their handshake
+		logged    map[string]time.Time  // when a refusal was last logged, by its reason
+		nodes     map[string]bool       // names of the servers that the cluster is to have
+		closed    bool
+	}
+}
+
+// A Route selects the handler of a connection.
+type Route struct {
+	Kind      Kind
+	Partition string
+}
+
+// A handler takes the connections of a route, for the server of an ID.
+type handler struct {
+	id   string
+	take func(conn net.Conn, from string)
+}
+
+// Options configure a Mux.
+type Options struct {
+	Node      string
+	ClusterID string // empty until the node has found its cluster
+	Servers   []contract.Server
+	Network   Network
+	Security  Security // nil without TLS
+	Logger    hclog.Logger
+}
+
+// NewMux returns a Mux that can dial. It accepts connections after Listen and Serve.
+func NewMux(o Options) *Mux {
+	m := &Mux{
+		network: o.Network, node: o.Node, security: o.Security, log: o.Logger.Named("server"),
+		slots: make(chan struct{}, maxHandshakes),
+	}
+	m.mu.clusterID = o.ClusterID
+	m.SetServers(o.Servers)
+	m.mu.routes = make(map[Route]handler)
+	m.mu.fences = make(map[string]*Fence)
+	m.mu.conns = make(map[net.Conn]struct{})
+	return m
+}
+
+// ClusterID is the ID of the cluster that the node belongs to.
+func (m *Mux) ClusterID() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mu.clusterID
+}
+
+// SetClusterID has the node belong to a cluster, once it has found one.
+func (m *Mux) SetClusterID(clusterID string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.clusterID = clusterID
+}
+
+// SetServers has the mux take calls from these servers, and from no others, where callers prove who they are.
+func (m *Mux) SetServers(servers []contract.Server) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.nodes = make(map[string]bool, len(servers))
+	for _, s := range servers {
+		m.mu.nodes[s.Name] = true
+	}
+}
+
+// Handle sends connections of a kind that look for the server id to fn, which owns
+// them and must not block.
+func (m *Mux) Handle(r Route, id string, fn func(conn net.Conn, from string)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.routes[r] = handler{id, fn}
+}
+
+// Listen opens the server port, with TLS if it is configured.
+func (m *Mux) Listen(address string) error {
+	ln, err := m.network.Listen(address)
+	if err != nil {
+		return err
+	}
+	if m.security != nil {
+		ln = &securedListener{ln, m.security.Server(), m.security}
+	}
+	m.ln = ln
+	return nil
+}
+
+// Addr returns the address that Listen has bound.
+func (m *Mux) Addr() net.Addr { return m.ln.Addr() }
+
+// Serve accepts until close.
+func (m *Mux) Serve() {
+	m.wg.Go(func() {
+		for delay := time.Duration(0); ; {
+			conn, err := m.ln.Accept()
+			if err != nil {
+				if m.isClosed() || errors.Is(err, net.ErrClosed) {
+					return
+				}
+				// Most likely out of file descriptors: wait for some to be closed.
+				delay = min(max(2*delay, 5*time.Millisecond), time.Second)
+				m.log.Error("accepting a connection failed", "error", err, "retry_in", delay)
+				time.Sleep(delay)
+				continue
+			}
+			delay = 0
+			select {
+			case m.slots <- struct{}{}:
+				m.wg.Go(func() { m.accept(conn); <-m.slots })
+			default:
+				_ = conn.Close() // too many strangers at the door
+			}
+		}
+	})
+}
+
+func (m *Mux) isClosed() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mu.closed
+}
+
+// accept reads the preamble, answers, and hands the connection on.
+func (m *Mux) accept(conn net.Conn) {
+	m.mu.Lock()
+	if m.mu.closed {
+		m.mu.Unlock()
+		_ = conn.Close()
+		return
+	}
+	m.mu.conns[conn] = struct{}{}
+	m.mu.Unlock()
+
+	fn, from, err := m.handshake(conn)
+
+	m.mu.Lock()
+	delete(m.mu.conns, conn)
+	closed := m.mu.closed
+	tell := err != nil && !errors.Is(err, io.EOF) && !closed && m.shouldLogLocked(err.Error())
+	m.mu.Unlock()
+	if err != nil || closed {
+		if tell {
+			m.log.Warn("a connection was refused", "from", conn.RemoteAddr(), "error", err)
+		}
+		_ = conn.Close()
+		return
+	}
+	fn(conn, from)
+}
+
+// A peer that is refused tries again all the time: the same reason is logged once in
+// logRefusalEvery. maxLogged bounds what strangers can make us remember.
+const (
+	logRefusalEvery = 10 * time.Minute
+	maxLogged       = 64
+)
+
+// shouldLogLocked tells whether the reason of a refusal was not logged lately. The caller holds m.mu.
+func (m *Mux) shouldLogLocked(reason string) bool {
+	if time.Since(m.mu.logged[reason]) < logRefusalEvery {
+		return false
+	}
+	if m.mu.logged == nil || len(m.mu.logged) >= maxLogged {
+		m.mu.logged = make(map[string]time.Time)
+	}
+	m.mu.logged[reason] = time.Now()
+	return true
+}
+
+func (m *Mux) handshake(conn net.Conn) (fn func(net.Conn, string), from string, err error) {
+	if err := conn.SetDeadline(time.Now().Add(HandshakeTimeout)); err != nil {
+		return nil, "", err
+	}
+	p, err := readPreamble(conn)
+	if err == nil {
+		err = m.authenticate(conn, &p)
+	}
+	if err == nil {
+		fn, err = m.admit(&p)
+	} else if !errors.Is(err, errHandshake) && !errors.Is(err, ErrImpostor) {
+		return nil, "", err
+	}
+	answer := []byte{0, 0, 0}
+	if err != nil {
+		text := err.Error()
+		answer[0] = 1
+		binary.LittleEndian.PutUint16(answer[1:], uint16(len(text)))
+		answer = append(answer, text...)
+	}
+	if _, werr := conn.Write(answer); err == nil && werr != nil {
+		err = werr
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	return fn, p.from, conn.SetDeadline(time.Time{})
+}
+
+// authenticate refuses a caller that says it is another node than it proved to be.
+// It says nothing where callers prove nothing.
+func (m *Mux) authenticate(conn net.Conn, p *preamble) error {
+	c, ok := conn.(authenticated)
+	if !ok {
+		return nil
+	}
+	name, err := c.Node()
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w: %w", ErrImpostor, err)
+	case name != p.from:
+		return fmt.Errorf("%w: the certificate is that of node %q, the caller says it is %q", ErrImpostor, name, p.from)
+	case p.kind.open():
+		return nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.mu.nodes[name] {
+		return nil
+	}
+	return fmt.Errorf("%w: node %q is not in the list of servers of node %q", ErrImpostor, name, m.node)
+}
+
+func (m *Mux) admit(p *preamble) (func(net.Conn, string), error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p.clusterID != m.mu.clusterID && (p.clusterID != "" || !p.kind.anonymous()) {
+		return nil, fmt.Errorf("node %s belongs to the cluster with id %q, the caller %q to %q", m.node, m.mu.clusterID, p.from, p.clusterID)
+	}
+	h, ok := m.mu.routes[Route{p.kind, p.partition}]
+	switch {
+	case !ok:
+		return nil, fmt.Errorf("node %s has no partition %q (connection kind %d)", m.node, p.partition, p.kind)
+	case p.to != h.id && (p.to != "" || !p.kind.open()):
+		return nil, fmt.Errorf("this is server %q, the caller %q looks for %q: an address is wrong, or the store that was here is gone", h.id, p.from, p.to)
+	}
+	f := m.mu.fences[p.partition]
+	if f == nil || !p.kind.fenced() {
+		return h.take, nil
+	}
+	allowed, err := f.incoming(p.lineage)
+	return func(conn net.Conn, from string) {
+		if conn, err := allowed.track(conn); err == nil {
+			h.take(conn, from)
+		}
+	}, err
+}
+
+// permitFor returns the permit for an outgoing connection.
+func (m *Mux) permitFor(r Route) (permit, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if f := m.mu.fences[r.Partition]; f != nil && r.Kind.fenced() {
+		return f.outgoing()
+	}
+	return permit{}, nil
+}
+
+// Dial connects to another server and agrees with it on what for.
+func (m *Mux) Dial(ctx context.Context, to Peer, r Route) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, HandshakeTimeout)
+	defer cancel()
+	allowed, err := m.permitFor(r)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := m.network.Dial(ctx, to.Addr)
+	if err != nil {
+		return nil, err
+	}
+	if m.security != nil {
+		if conn, err = secure(ctx, conn, m.security, NodeOf(to.ID)); err != nil {
+			return nil, fmt.Errorf("TLS with node %s at %s: %w", NodeOf(to.ID), to.Addr, err)
+		}
+	}
+	if err := m.introduce(conn, to, r, allowed.id); err != nil {
+		_ = conn.Close() // the error to tell is the handshake's
+		return nil, fmt.Errorf("connecting to %s: %w", to.Addr, err)
+	}
+	return allowed.track(conn)
+}
+
+func (m *Mux) introduce(conn net.Conn, to Peer, r Route, id lineage.ID) error {
+	p := preamble{kind: r.Kind, clusterID: m.ClusterID(), partition: r.Partition, from: m.node, to: to.ID, lineage: id}
+	b, err := p.append(nil)
+	if err != nil {
+		return err
+	}
+	if err := conn.SetDeadline(time.Now().Add(HandshakeTimeout)); err != nil {
+		return err
+	}
+	if _, err := conn.Write(b); err != nil {
+		return err
+	}
+	var answer [3]byte
+	if _, err := io.ReadFull(conn, answer[:]); err != nil {
+		return err
+	}
+	switch n := binary.LittleEndian.Uint16(answer[1:]); {
+	case answer[0] == 0 && n == 0:
+	case answer[0] == 1:
+		text := make([]byte, n)
+		if _, err := io.ReadFull(bufio.NewReader(conn), text); err != nil {
+			return err
+		}
+		return fmt.Errorf("%w: %s", ErrRejected, text)
+	default:
+		return fmt.Errorf("%w: it answered %x", errHandshake, answer)
+	}
+	return conn.SetDeadline(time.Time{})
+}
+
+// Close stops accepting, ends handshakes and waits for them. Connections that
+// were handed on are their owners'.
+func (m *Mux) Close() {
+	m.mu.Lock()
+	m.mu.closed = true
+	for conn := range m.mu.conns {
+		_ = conn.Close() // its handshake sees the error
+	}
+	m.mu.Unlock()
+	if m.ln != nil { // nil if the start failed early
+		_ = m.ln.Close() // nothing is lost with a listener
+	}
+	m.wg.Wait()
+}
+
+var (
+	// ErrRejected and errHandshake are a dialer's view of a refused connection.
+	ErrRejected  = errors.New("the peer refused the connection")
+	errHandshake = errors.New("the peer does not speak Holdfast's protocol")
+)
