@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/forward"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
@@ -159,7 +160,7 @@ func (p *partition) atLeader(ctx context.Context, window time.Duration, here fun
 		}
 		select {
 		case <-v.changed:
-		case <-time.After(dialBackoff(tries + 1)):
+		case <-time.After(forward.Backoff(tries + 1)):
 		case <-p.stopped:
 			return contract.ErrStopping
 		case <-bound.Done():

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/forward"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/names"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
@@ -54,7 +55,7 @@ type Client struct {
 	relay   *relay.Relay
 	pool    atomic.Pointer[gossip.Pool] // nil until a server told the cluster's ID
 	origin  uint64                      // of the numbers of this process's writes
-	window  *window
+	window  *forward.Window
 	servers *relay.Members
 
 	ctx    context.Context // ended by Shutdown
@@ -87,7 +88,7 @@ func StartClient(cfg Config, dir string) (*Client, error) {
 			return nil, err
 		}
 	}
-	c := &Client{cfg: cfg, log: cfg.Logger, started: time.Now(), dir: dir, crowd: newCrowd(cfg.Logger), origin: rand.Uint64() | 1, window: newWindow(), done: make(chan struct{})}
+	c := &Client{cfg: cfg, log: cfg.Logger, started: time.Now(), dir: dir, crowd: newCrowd(cfg.Logger), origin: rand.Uint64() | 1, window: forward.NewWindow(), done: make(chan struct{})}
 	c.farewell.until, c.farewell.end = context.WithCancel(context.Background())
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if err := c.start(); err != nil {
@@ -158,12 +159,12 @@ func (c *Client) number(r *http.Request) (done func(), ok bool) {
 	if dc := r.URL.Query().Get("dc"); dc != "" && !strings.EqualFold(dc, c.cfg.datacenter()) {
 		return nil, false // the number does not reach another datacenter
 	}
-	seq, floor, ok := c.window.begin()
+	seq, floor, ok := c.window.Begin()
 	if !ok {
 		return nil, false
 	}
 	r.Header.Set(writeHeader, writeNumber(kv.ID{Origin: c.origin, Seq: seq, Floor: floor}))
-	return func() { c.window.end(seq) }, true
+	return func() { c.window.End(seq) }, true
 }
 
 // gossipedServers returns the names, by address, of the live nodes that claim to be servers.

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/forward"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -41,7 +42,7 @@ type coalescer struct {
 // entry is a log entry and who waits for it.
 type entry struct {
 	data    []byte
-	sinks   []sink
+	sinks   []forward.Sink
 	settled bool // guarded by the coalescer's mu
 }
 
@@ -56,7 +57,7 @@ func newCoalescer(apply func([]byte) raft.ApplyFuture, limit int, stats *partiti
 
 // submit adds an encoded command, which it copies. The sink gets the answer,
 // unless submit returns an error.
-func (c *coalescer) submit(cmd []byte, s sink) error {
+func (c *coalescer) submit(cmd []byte, s forward.Sink) error {
 	c.mu.Lock()
 	switch {
 	case c.mu.closed:
@@ -143,20 +144,20 @@ func (c *coalescer) landLocked(match func(*entry) bool) *entry {
 func (e *entry) answer(results []kv.Result) {
 	if len(results) != len(e.sinks) {
 		// A retry of a result that does not line up would be a lie to somebody.
-		e.fail(outcomeUnknown)
+		e.fail(forward.Unknown)
 		return
 	}
-	r := reply{out: outcomeOK}
+	r := forward.Reply{Outcome: forward.OK}
 	for i := range e.sinks {
-		r.result = results[i]
-		e.sinks[i].answer(&r)
+		r.Result = results[i]
+		e.sinks[i].Send(&r)
 	}
 }
 
-func (e *entry) fail(out outcome) {
-	r := reply{out: out}
+func (e *entry) fail(out forward.Outcome) {
+	r := forward.Reply{Outcome: out}
 	for i := range e.sinks {
-		e.sinks[i].answer(&r)
+		e.sinks[i].Send(&r)
 	}
 }
 
@@ -173,7 +174,7 @@ func (c *coalescer) reap(stop <-chan struct{}) {
 	}
 	c.mu.Unlock()
 	for _, e := range flying {
-		e.fail(outcomeUnknown)
+		e.fail(forward.Unknown)
 	}
 }
 
@@ -216,9 +217,9 @@ func (c *coalescer) reapOne(f flight) {
 		results, _ := f.future.Response().([]kv.Result) // none: outcome unknown
 		f.entry.answer(results)
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress), errors.Is(err, raft.ErrEnqueueTimeout):
-		f.entry.fail(outcomeNotLeader) // it never got into the log
+		f.entry.fail(forward.NotLeader) // it never got into the log
 	default:
-		f.entry.fail(outcomeUnknown)
+		f.entry.fail(forward.Unknown)
 	}
 }
 
@@ -230,6 +231,6 @@ func (c *coalescer) close() {
 	c.mu.waiting, c.mu.bytes = nil, 0
 	c.mu.Unlock()
 	for _, e := range waiting {
-		e.fail(outcomeNotLeader)
+		e.fail(forward.NotLeader)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/forward"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lockdelay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -86,7 +87,7 @@ func (p *partition) expireDelays() {
 
 // screenLocks enforces, on the leader, the lock delays that the state machine does not know.
 // It returns either the command to append or the reply.
-func (p *partition) screenLocks(v *leaderView, body []byte) ([]byte, *reply) {
+func (p *partition) screenLocks(v *leaderView, body []byte) ([]byte, *forward.Reply) {
 	replicated := p.machine.Level() >= kv.OpExpireDelay.Level()
 	if replicated && !p.delays.any() {
 		return body, nil
@@ -95,11 +96,11 @@ func (p *partition) screenLocks(v *leaderView, body []byte) ([]byte, *reply) {
 		return body, nil
 	}
 	if !v.ready { // entries of earlier terms may start delays
-		return nil, &reply{out: outcomeNotLeader}
+		return nil, &forward.Reply{Outcome: forward.NotLeader}
 	}
 	cmd, _, err := kv.DecodeCommand(body)
 	if err != nil {
-		return nil, &reply{out: outcomeRefused, text: err.Error()}
+		return nil, &forward.Reply{Outcome: forward.Refused, Text: err.Error()}
 	}
 	p.delays.mu.Lock()
 	defer p.delays.mu.Unlock()
@@ -124,7 +125,7 @@ func (p *partition) screenLocks(v *leaderView, body []byte) ([]byte, *reply) {
 		return body, nil
 	}
 	res.Code = kv.CodeDelayed
-	return nil, &reply{out: outcomeOK, result: res}
+	return nil, &forward.Reply{Outcome: forward.OK, Result: res}
 }
 
 // delayedLocked ignores a delay on a key that is held: it comes from a replayed entry.

@@ -23,7 +23,7 @@ func TestDelaysBelowLevel6(t *testing.T) {
 			for _, c := range cmds {
 				body, refusal := p.screenLocks(&leaderView{ready: true}, kv.AppendCommand(nil, &c))
 				if refusal != nil {
-					return refusal.result
+					return refusal.Result
 				}
 				entry = append(entry, body...)
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/forward"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -38,27 +39,25 @@ func (n *Node) Apply(ctx context.Context, partition string, cmd kv.Command) (kv.
 	if id, ok := httpapi.WriteNumber(ctx); ok { // a node that is no server numbers what it passes on
 		cmd.ID = id
 	} else {
-		seq, floor, ok := p.window.begin()
+		seq, floor, ok := p.window.Begin()
 		if !ok {
 			return kv.Result{}, contract.ErrBusy
 		}
-		defer p.window.end(seq)
+		defer p.window.End(seq)
 		cmd.ID = kv.ID{Origin: n.origin, Seq: seq, Floor: floor}
 	}
-	c := newCall(callApply, n.cfg.RetryWindow)
-	c.body = kv.AppendCommand(c.body, &cmd)
-	r, err := p.drive(ctx, c)
+	r, err := p.drive(ctx, p.calls.Write(&cmd, n.cfg.RetryWindow))
 	switch {
 	case err != nil:
 		return kv.Result{}, err
-	case r.result.Code == kv.CodeExpired:
-		return kv.Result{}, fmt.Errorf("%w: %s", contract.ErrOutcomeUnknown, r.result.Message)
+	case r.Result.Code == kv.CodeExpired:
+		return kv.Result{}, fmt.Errorf("%w: %s", contract.ErrOutcomeUnknown, r.Result.Message)
 	}
 	p.stats.applied(time.Since(begun))
 	if cmd.Op == kv.OpSettings {
-		p.catchUpTo(ctx, r.result.Index, settingsTime)
+		p.catchUpTo(ctx, r.Result.Index, settingsTime)
 	}
-	return r.result, nil
+	return r.Result, nil
 }
 
 // settingsTime is how long a change of the settings waits for this node.
@@ -95,16 +94,16 @@ func (n *Node) Read(ctx context.Context, partition string, q kv.Query, consisten
 	if meta, ok := p.here(consistency); ok {
 		return p.machine.Read(q), meta, nil
 	}
-	c := newCall(readKind(consistency), n.readWindow(p, consistency))
-	c.body = kv.AppendQuery(c.body, &q)
+	c := p.calls.Read(&q, consistency, n.readWindow(p, consistency))
 	if consistency == contract.Consistent && !p.view.Load().self {
-		c.vouch(p)
+		term, _ := p.following()
+		c.Confirm(term, p.self.Name)
 	}
 	r, err := p.drive(ctx, c)
 	if err != nil {
 		return kv.Answer{}, contract.Meta{}, err
 	}
-	return r.answer, contract.LeaderMeta(max(r.answer.Index, p.machine.Index())), nil
+	return r.Answer, contract.LeaderMeta(max(r.Answer.Index, p.machine.Index())), nil
 }
 
 // here tells whether a read can be answered from this node's memory without
@@ -118,13 +117,6 @@ func (p *partition) here(c contract.Consistency) (contract.Meta, bool) {
 		return contract.LeaderMeta(p.machine.Index()), true
 	}
 	return contract.Meta{}, false
-}
-
-func readKind(c contract.Consistency) callKind {
-	if c == contract.Consistent {
-		return callConsistentRead
-	}
-	return callRead
 }
 
 // lastContact is how long ago the leader was heard.
@@ -144,74 +136,74 @@ func (p *partition) lastContact() time.Duration {
 
 // attempt is one sending of a call.
 type attempt struct {
-	view *leaderView // whom it was sent to
-	link *link       // nil where that is this node
+	view *leaderView   // whom it was sent to
+	link *forward.Link // nil where that is this node
 	id   uint64
 }
 
 // drive brings a call to the leader, whoever that is by then, and returns its
 // answer. It takes the call over.
-func (p *partition) drive(ctx context.Context, c *call) (reply, error) {
-	handed := c.kind == callApply && relay.Retried(ctx) // some leader may have done it
+func (p *partition) drive(ctx context.Context, c *forward.Call) (forward.Reply, error) {
+	handed := c.Kind == forward.KindApply && relay.Retried(ctx) // some leader may have done it
 	for tries := 0; ; tries++ {
 		view := p.view.Load()
 		if view.addr == "" {
 			if err := p.pause(ctx, c, view, 0, handed); err != nil {
-				return reply{}, err
+				return forward.Reply{}, err
 			}
 			continue
 		}
 		a, err := p.send(c, view)
 		if err != nil {
-			c.release()
-			return reply{}, err
+			c.Release()
+			return forward.Reply{}, err
 		}
 		answered, err := p.await(ctx, c, &a)
 		if err != nil {
-			return reply{}, err
+			return forward.Reply{}, err
 		}
 		if !answered {
 			handed = true
 			p.stats.retried()
-			c = c.again()
+			c = c.Clone()
 			continue
 		}
-		r, kind := c.reply, c.kind
-		if (r.out == outcomeBusy || r.out == outcomeRefused) && kind == callApply && handed {
-			c.release()
-			return reply{}, errWindow(kind, handed) // refused is this attempt alone: an earlier one may be in the log
+		r, kind := c.Reply, c.Kind
+		if (r.Outcome == forward.Busy || r.Outcome == forward.Refused) && kind == forward.KindApply && handed {
+			c.Release()
+			return forward.Reply{}, errWindow(kind, handed) // refused is this attempt alone: an earlier one may be in the log
 		}
-		switch r.out {
-		case outcomeOK:
-			c.release()
-			if r.result.Code == kv.CodeDelayed {
+		switch r.Outcome {
+		case forward.OK:
+			c.Release()
+			if r.Result.Code == kv.CodeDelayed {
 				if handed { // an earlier attempt may be in the log, and its lock have ended since
-					return reply{}, errWindow(kind, handed)
+					return forward.Reply{}, errWindow(kind, handed)
 				}
-				r.result.Code = kv.CodeOK
+				r.Result.Code = kv.CodeOK
 			}
 			return r, nil
-		case outcomeBusy:
-			c.release()
-			return reply{}, contract.ErrBusy
-		case outcomeRefused:
-			c.release()
-			return reply{}, fmt.Errorf("the leader refused the request: %s", r.text)
-		case outcomeUnknown:
+		case forward.Busy:
+			c.Release()
+			return forward.Reply{}, contract.ErrBusy
+		case forward.Refused:
+			c.Release()
+			return forward.Reply{}, fmt.Errorf("the leader refused the request: %s", r.Text)
+		case forward.Unknown:
 			handed = true
 		}
 		p.stats.retried()
 		if err := p.pause(ctx, c, view, tries+1, handed); err != nil {
-			return reply{}, err
+			return forward.Reply{}, err
 		}
 	}
 }
 
 // send starts an attempt.
-func (p *partition) send(c *call, view *leaderView) (attempt, error) {
+func (p *partition) send(c *forward.Call, view *leaderView) (attempt, error) {
 	a := attempt{view: view}
 	if view.self {
-		p.lead(c.kind, c.body, sink{call: c, kind: c.kind})
+		c.Serve(p)
 		return a, nil
 	}
 	a.link = p.link(peernet.Peer{ID: view.id, Addr: view.addr})
@@ -220,17 +212,17 @@ func (p *partition) send(c *call, view *leaderView) (attempt, error) {
 	}
 	p.stats.forwarded()
 	var err error
-	a.id, err = a.link.send(c)
+	a.id, err = a.link.Send(c)
 	return a, err
 }
 
 // await waits for the answer of an attempt. It returns false if there is a
 // new leader, and so perhaps nobody left to answer. With an error the call is
 // gone.
-func (p *partition) await(ctx context.Context, c *call, a *attempt) (bool, error) {
+func (p *partition) await(ctx context.Context, c *forward.Call, a *attempt) (bool, error) {
 	for {
 		select {
-		case <-c.done:
+		case <-c.Done:
 			return true, nil
 		case <-a.view.changed:
 			next := p.view.Load()
@@ -243,8 +235,8 @@ func (p *partition) await(ctx context.Context, c *call, a *attempt) (bool, error
 			// The same leader under a new view, or none yet: the old one may
 			// still answer.
 			a.view = a.view.under(next)
-		case <-c.timer.C:
-			return false, p.giveUp(c, a, errWindow(c.kind, true))
+		case <-c.Deadline.C:
+			return false, p.giveUp(c, a, errWindow(c.Kind, true))
 		case <-ctx.Done():
 			return false, p.giveUp(c, a, ctx.Err())
 		}
@@ -257,12 +249,12 @@ func (v *leaderView) under(next *leaderView) *leaderView {
 }
 
 // abandon gives an attempt up; true means that its answer came just now.
-func (a *attempt) abandon(c *call) bool {
+func (a *attempt) abandon(c *forward.Call) bool {
 	if a.link != nil {
-		a.link.forget(a.id)
+		a.link.Forget(a.id)
 	}
 	select {
-	case <-c.done:
+	case <-c.Done:
 		return true
 	default:
 		return false
@@ -271,20 +263,20 @@ func (a *attempt) abandon(c *call) bool {
 
 // giveUp ends a call that was sent. Its memory is left to the collector:
 // somebody may be about to answer.
-func (p *partition) giveUp(c *call, a *attempt, err error) error {
+func (p *partition) giveUp(c *forward.Call, a *attempt, err error) error {
 	if a.link != nil {
-		a.link.forget(a.id)
+		a.link.Forget(a.id)
 	}
-	c.timer.Stop()
+	c.Deadline.Stop()
 	return err
 }
 
 // pause waits until another attempt may go better: the leader changed, or, if
 // that takes long, the same one may be back. With an error the call is gone.
-func (p *partition) pause(ctx context.Context, c *call, view *leaderView, tries int, handed bool) error {
+func (p *partition) pause(ctx context.Context, c *forward.Call, view *leaderView, tries int, handed bool) error {
 	var again <-chan time.Time // nil where there is no leader to try again
 	if view.addr != "" {
-		t := time.NewTimer(dialBackoff(tries))
+		t := time.NewTimer(forward.Backoff(tries))
 		defer t.Stop()
 		again = t.C
 	}
@@ -294,20 +286,20 @@ func (p *partition) pause(ctx context.Context, c *call, view *leaderView, tries 
 		return nil
 	case <-again:
 		return nil
-	case <-c.timer.C:
-		err = errWindow(c.kind, handed)
+	case <-c.Deadline.C:
+		err = errWindow(c.Kind, handed)
 	case <-ctx.Done():
 		err = ctx.Err()
 	case <-p.stopped:
 		err = contract.ErrStopping
 	}
-	c.release()
+	c.Release()
 	return err
 }
 
 // errWindow is the error of a call whose retry window is over.
-func errWindow(kind callKind, handed bool) error {
-	if kind == callApply && handed {
+func errWindow(kind forward.Kind, handed bool) error {
+	if kind == forward.KindApply && handed {
 		return fmt.Errorf("%w: a leader took it and did not answer in time: read the key and decide", contract.ErrOutcomeUnknown)
 	}
 	return contract.ErrNoLeader

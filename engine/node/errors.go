@@ -26,21 +26,3 @@ var (
 	// ErrFailed wraps what ended an engine by itself; Wait returns it.
 	ErrFailed = errors.New("the engine failed")
 )
-
-// outcome is what became of one attempt at a call. The values cross the wire.
-type outcome byte
-
-const (
-	// outcomeOK: the answer is there.
-	outcomeOK outcome = 1
-	// outcomeNotLeader: whoever got it is not the leader, or not yet ready to
-	// be; nothing was done. Also for what was never sent.
-	outcomeNotLeader outcome = 2
-	// outcomeUnknown: a command is in a log, or may be; a retry with the same
-	// ID finds out.
-	outcomeUnknown outcome = 3
-	// outcomeBusy: a queue was full; nothing was done.
-	outcomeBusy outcome = 4
-	// outcomeRefused: the leader could not make sense of it; the text says why.
-	outcomeRefused outcome = 5
-)

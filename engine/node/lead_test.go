@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/forward"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
@@ -56,7 +57,7 @@ func newLed(t *testing.T) *led {
 	l.peer = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: b, MaxPool: 3, Timeout: time.Minute, Logger: log})
 	p := &partition{
 		name: "default", log: log, self: contract.Server{Name: "a", Address: "a"}, started: time.Now(), onFail: func(err error) { t.Error(err) },
-		machine: kv.New(), window: newWindow(), lease: newLease("a"), leaseTime: testLease,
+		machine: kv.New(), window: forward.NewWindow(), lease: newLease("a"), leaseTime: testLease,
 		net:    new(peernet.Mux).Endpoint("default"),
 		ending: make(chan struct{}), stopCh: make(chan struct{}), stopped: make(chan struct{}), heard: make(chan struct{}, 1),
 	}
@@ -68,7 +69,7 @@ func newLed(t *testing.T) *led {
 	p.hashes = newStateHashes(p, &Config{})
 	p.verify = &verifier{p: p}
 	p.ctx, p.cancel = context.WithCancel(t.Context())
-	p.mu.links = make(map[peernet.Peer]*link)
+	p.mu.links = make(map[peernet.Peer]*forward.Link)
 	p.view.Store(&leaderView{changed: make(chan struct{})})
 	p.co = newCoalescer(func(data []byte) raft.ApplyFuture { return p.raft.Apply(data, 0) }, 1, p.stats)
 	p.trans = newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: a, MaxPool: 3, Timeout: time.Minute, Logger: log}),
@@ -203,9 +204,6 @@ func isStand(command any) bool  { _, ok := command.(*raft.TimeoutNowRequest); re
 // bubble runs a test with a partition that is made in its bubble.
 func bubble(t *testing.T, test func(t *testing.T, l *led)) {
 	t.Helper()
-	fresh := func() { calls = sync.Pool{New: calls.New} } // timers stay in their bubble
-	fresh()
-	defer fresh()
 	synctest.Test(t, func(t *testing.T) {
 		l := newLed(t)
 		defer l.stop(t)

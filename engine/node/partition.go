@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/divergence"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/forward"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
@@ -108,7 +109,8 @@ type partition struct {
 	compactor compactor
 	co        *coalescer
 	verify    *verifier
-	window    *window
+	window    *forward.Window
+	calls     forward.Calls
 	lease     *lease
 	leaseTime time.Duration
 	votersOf  atomic.Pointer[raft.Server] // the first one of the configuration that the lease knows
@@ -133,7 +135,7 @@ type partition struct {
 
 	mu struct {
 		sync.Mutex
-		links  map[peernet.Peer]*link
+		links  map[peernet.Peer]*forward.Link
 		closed bool
 	}
 	wg sync.WaitGroup
@@ -151,7 +153,7 @@ func (n *Node) openPartition(ctx context.Context, clock *opening, i int) (*parti
 	p := &partition{
 		name: name, node: cfg.Node, heard: make(chan struct{}, 1), begun: make(chan struct{}), dir: filepath.Join(st.cfg.Path, "raft", name), log: cfg.Logger.With("partition", name),
 		stats: newStats(telemetry.Process(), name, st.id.StoreID, &n.writes), started: time.Now(), net: n.mux.Endpoint(name), onFail: n.fail,
-		machine: kv.New(), window: newWindow(), leaseTime: cfg.Timing.LeaderLeaseTimeout, limits: &n.limits,
+		machine: kv.New(), window: forward.NewWindow(), leaseTime: cfg.Timing.LeaderLeaseTimeout, limits: &n.limits,
 		handOverAfter: cfg.Timing.HandOverAfter,
 		gossip:        n.Gossip,
 		ending:        make(chan struct{}), stopCh: make(chan struct{}), stopped: make(chan struct{}),
@@ -174,7 +176,7 @@ func (n *Node) openPartition(ctx context.Context, clock *opening, i int) (*parti
 	p.hashes = newStateHashes(p, cfg)
 	p.compactor.size = sizeOn(cfg.Disks)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	p.mu.links = make(map[peernet.Peer]*link)
+	p.mu.links = make(map[peernet.Peer]*forward.Link)
 	p.view.Store(&leaderView{changed: make(chan struct{})})
 	p.co = newCoalescer(func(data []byte) raft.ApplyFuture { return p.raft.Apply(data, 0) }, cfg.Timing.EntriesInFlight, p.stats)
 	if err := (vfs.OS{}).MkdirAll(p.dir); err != nil {
@@ -261,22 +263,26 @@ func (p *partition) acceptForward(conn net.Conn, from string) {
 	if !ok {
 		return
 	}
-	if !p.spawn(func() { p.serveForward(tracked, from) }) {
+	if !p.spawn(func() {
+		if err := forward.Serve(tracked, p); err != nil {
+			p.log.Debug("a forwarding connection failed", "from", from, "error", err)
+		}
+	}) {
 		_ = tracked.Close()
 	}
 }
 
 // link returns the way to a peer, nil while stopping.
-func (p *partition) link(to peernet.Peer) *link {
+func (p *partition) link(to peernet.Peer) *forward.Link {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.mu.links[to]
 	if l == nil && !p.mu.closed {
-		l = newLink(func(ctx context.Context) (net.Conn, error) {
+		l = forward.NewLink(func(ctx context.Context) (net.Conn, error) {
 			return p.net.Dial(ctx, to, peernet.KindForward)
 		}, p.log.With("peer", to.Addr))
 		p.mu.links[to] = l
-		p.wg.Go(func() { l.run(p.ctx) })
+		p.wg.Go(func() { l.Run(p.ctx) })
 	}
 	return l
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/forward"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -25,7 +26,7 @@ type verifier struct {
 type verifiedRead struct {
 	q    kv.Query
 	view *leaderView // the leadership to confirm
-	to   sink
+	to   forward.Sink
 }
 
 // submit answers the read once a majority has confirmed the leader, after now.
@@ -33,7 +34,7 @@ func (v *verifier) submit(r verifiedRead) {
 	v.mu.Lock()
 	if len(v.mu.waiting) >= contract.MaxOutstanding {
 		v.mu.Unlock()
-		r.to.answer(&reply{out: outcomeBusy})
+		r.to.Send(&forward.Reply{Outcome: forward.Busy})
 		return
 	}
 	v.mu.waiting = append(v.mu.waiting, r)
@@ -61,10 +62,10 @@ func (v *verifier) run() {
 		err := v.confirm(view)
 		for _, r := range reads {
 			if err != nil || r.view.term != view.term {
-				r.to.answer(&reply{out: outcomeNotLeader})
+				r.to.Send(&forward.Reply{Outcome: forward.NotLeader})
 				continue
 			}
-			r.to.answer(v.p.read(r.q))
+			r.to.Send(v.p.read(r.q))
 		}
 	}
 }
@@ -75,6 +76,6 @@ func (v *verifier) drain() {
 	v.mu.waiting, v.mu.running = nil, false
 	v.mu.Unlock()
 	for _, r := range reads {
-		r.to.answer(&reply{out: outcomeNotLeader})
+		r.to.Send(&forward.Reply{Outcome: forward.NotLeader})
 	}
 }

@@ -4,10 +4,11 @@
 package node
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/forward"
 )
 
 // A server that passes a consistent read on to the leader vouches for it: behind the query stands in which term this
@@ -15,35 +16,13 @@ import (
 // leader, who looks at its own term when it answers. So where the two are a majority nobody else was elected before the read
 // came, and the leader need not ask anybody.
 
-// voucher is what stands behind a query. Its zero value vouches for nobody.
-type voucher struct {
-	term uint64
-	id   []byte // aliases what it was decoded from
-}
-
-// vouch has the server that asks vouch for the leader.
-func (c *call) vouch(p *partition) {
-	term, _ := p.following()
-	before := len(c.body)
-	c.body = append(binary.AppendUvarint(append(c.body, vouched), term), p.self.Name...)
-	c.tail = len(c.body) - before
-}
-
-func decodeVoucher(b []byte) (v voucher, ok bool) {
-	term, n := binary.Uvarint(b)
-	if n <= 0 {
-		return v, false
-	}
-	return voucher{term: term, id: b[n:]}, true
-}
-
 // confirmedBy tells whether this node led in view's term when a server vouched for it.
-func (p *partition) confirmedBy(v voucher, view *leaderView) bool {
-	if v.term == 0 || v.term != view.term {
+func (p *partition) confirmedBy(v forward.Confirmation, view *leaderView) bool {
+	if v.Term == 0 || v.Term != view.term {
 		return false
 	}
 	p.refreshVoters()
-	return p.lease.majorityWith(v.id) && p.raft.CurrentTerm() == view.term
+	return p.lease.majorityWith(v.ID) && p.raft.CurrentTerm() == view.term
 }
 
 // majorityWith tells whether this node and another one are a majority of those who vote.

@@ -4,23 +4,22 @@
 package node
 
 import (
-	"encoding/binary"
-	"net"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/forward"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // passOn brings a consistent read to the leader as a server does that is in a term. The answer goes to the call that it returns.
-func (l *led) passOn(id string, term uint64) *call {
-	c := &call{kind: callConsistentRead, done: make(chan struct{}, 1)}
-	body := append(kv.AppendQuery(nil, &kv.Query{Kind: kv.QueryGet, Key: "k"}), vouched)
-	l.lead(c.kind, append(binary.AppendUvarint(body, term), id...), sink{call: c, kind: c.kind})
+func (l *led) passOn(id string, term uint64) *forward.Call {
+	c := l.calls.Read(&kv.Query{Kind: kv.QueryGet, Key: "k"}, contract.Consistent, time.Minute)
+	c.Confirm(term, id)
+	c.Serve(l.partition)
 	synctest.Wait()
 	return c
 }
@@ -31,7 +30,7 @@ func TestVouchedRead(t *testing.T) {
 		l.elect()
 		l.holdBack(isAppend)
 		term := l.raft.CurrentTerm()
-		var waiting []*call
+		var waiting []*forward.Call
 		for _, c := range []struct {
 			name   string
 			voters []raft.ServerID
@@ -51,7 +50,7 @@ func TestVouchedRead(t *testing.T) {
 		} {
 			l.lease.setVoters(c.voters)
 			asked := l.passOn(c.id, c.term)
-			if got := len(asked.done) > 0; got != c.want {
+			if got := len(asked.Done) > 0; got != c.want {
 				t.Errorf("%s: answered at once: %t", c.name, got)
 			}
 			if !c.want {
@@ -62,8 +61,8 @@ func TestVouchedRead(t *testing.T) {
 		l.holdBack(func(any) bool { return false })
 		l.release()
 		for _, c := range waiting {
-			if <-c.done; c.reply.out != outcomeOK {
-				t.Errorf("a read that had to wait: %+v", c.reply)
+			if <-c.Done; c.Reply.Outcome != forward.OK {
+				t.Errorf("a read that had to wait: %+v", c.Reply)
 			}
 		}
 	})
@@ -79,25 +78,8 @@ func TestNoVouchedReadAfterVote(t *testing.T) {
 		if err := l.peer.RequestVote("a", "a", req, &resp); err != nil || !resp.Granted {
 			t.Fatalf("a does not vote: %+v, %v", resp, err)
 		}
-		if c := l.passOn("b", term); len(c.done) > 0 && c.reply.out == outcomeOK {
+		if c := l.passOn("b", term); len(c.Done) > 0 && c.Reply.Outcome == forward.OK {
 			t.Error("a read was answered by a server that had voted for another")
-		}
-	})
-}
-
-// TestVouchForFirstVersion: a leader that knows no vouching refuses the question, once, and is then asked for what it knows.
-func TestVouchForFirstVersion(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		leader := leading(t, 1, 10)
-		n := follower(t, func(conn net.Conn) { firstVersion(t, leader, conn) })
-		for range 2 {
-			got, _, err := n.Read(t.Context(), "default", kv.Query{Kind: kv.QueryGet, Key: "a/0000"}, contract.Consistent)
-			if err != nil || !got.Found {
-				t.Errorf("%+v, %v", got, err)
-			}
-		}
-		if l := n.partitions["default"].mu.links[peernet.Peer{Addr: "leader"}]; l.mu.nextID != 2 || !l.mu.plain {
-			t.Errorf("%d requests for two reads", l.mu.nextID)
 		}
 	})
 }

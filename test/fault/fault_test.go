@@ -152,9 +152,6 @@ func runHistory(t *testing.T, seed uint64, sh shape, sum *Summary) string {
 // bubble is synctest.Test for a cluster that may leave goroutines: raft does not answer
 // everybody who waits for it when it ends.
 func bubble(t *testing.T, f func(t *testing.T)) {
-	for range 2 { // package node keeps calls for later, whose timers are of their bubble: two collections empty a sync.Pool
-		runtime.GC()
-	}
 	defer func() {
 		if r := recover(); r != nil && !strings.Contains(fmt.Sprint(r), "main bubble goroutine has exited") {
 			panic(r)

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package forward
 
 import (
 	"sync"
@@ -9,10 +9,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
-// window numbers the writes of this node to one partition, and knows the
+// Window numbers the writes of this node to one partition, and knows the
 // lowest number that may still be retried: the floor, below which the state
 // machine may forget results.
-type window struct {
+type Window struct {
 	mu struct {
 		sync.Mutex
 		// floor ≤ every number under way < next.
@@ -23,15 +23,16 @@ type window struct {
 	}
 }
 
-func newWindow() *window {
-	w := &window{}
+// NewWindow returns a window that starts at 1.
+func NewWindow() *Window {
+	w := &Window{}
 	w.mu.floor, w.mu.next = 1, 1
 	return w
 }
 
-// begin returns a new number and the floor; ok is false where too many are
+// Begin returns a new number and the floor; ok is false where too many are
 // under way, or one has been for very long.
-func (w *window) begin() (seq, floor uint64, ok bool) {
+func (w *Window) Begin() (seq, floor uint64, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.mu.next-w.mu.floor >= contract.MaxOutstanding {
@@ -42,8 +43,8 @@ func (w *window) begin() (seq, floor uint64, ok bool) {
 	return seq, w.mu.floor, true
 }
 
-// end says that seq will not be sent again.
-func (w *window) end(seq uint64) {
+// End says that seq will not be sent again.
+func (w *Window) End(seq uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if seq != w.mu.floor {

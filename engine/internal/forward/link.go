@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package forward
 
 import (
 	"bufio"
@@ -18,42 +18,44 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
-// link is the way to one peer's partition: one connection, made when there is
+// Link is the way to one peer's partition: one connection, made when there is
 // something to send and kept from then on.
 //
 // Goroutines: run, owned by the link, which dials and then flushes; one
 // reader per connection, which run waits for.
-type link struct {
-	dial func(context.Context) (net.Conn, error)
-	log  hclog.Logger
-	wake chan struct{} // send → run; depth 1; never closed
-	// pieces has one element per piece of a list that is on its way, but for
-	// first ones; depth piecesAtATime; never closed.
-	pieces chan struct{}
+type Link struct {
+	dial  func(context.Context) (net.Conn, error)
+	log   hclog.Logger
+	calls Calls         // for further pages of lists
+	wake  chan struct{} // send → run; depth 1; never closed
+	// pages has one element per piece of a list that is on its way, but for
+	// first ones; depth maxPagesInFlight; never closed.
+	pages chan struct{}
 
 	mu struct {
 		sync.Mutex
 		out     *outbox          // nil while there is no connection
 		plain   bool             // the peer at the other end of out knows no tails of queries
-		calls   map[uint64]*call // sent or about to be, not answered
-		parked  []*call          // sent once connected
+		calls   map[uint64]*Call // sent or about to be, not answered
+		parked  []*Call          // sent once connected
 		nextID  uint64
 		closed  bool
 		dialing bool
 	}
 }
 
-func newLink(dial func(context.Context) (net.Conn, error), log hclog.Logger) *link {
-	l := &link{dial: dial, log: log, wake: make(chan struct{}, 1), pieces: make(chan struct{}, piecesAtATime)}
-	l.mu.calls = make(map[uint64]*call)
+// NewLink returns a link that connects on demand. The caller starts Run.
+func NewLink(dial func(context.Context) (net.Conn, error), log hclog.Logger) *Link {
+	l := &Link{dial: dial, log: log, wake: make(chan struct{}, 1), pages: make(chan struct{}, maxPagesInFlight)}
+	l.mu.calls = make(map[uint64]*Call)
 	return l
 }
 
-// send hands a call to the peer; it will be answered, with outcomeNotLeader
-// where it could not be sent and outcomeUnknown where the connection broke.
+// Send hands a call to the peer; it will be answered, with NotLeader
+// where it could not be sent and Unknown where the connection broke.
 // The returned id is for forget. The error is contract.ErrBusy, contract.ErrStopping or, for the
 // rest of a list, errListLost, and then there is no answer.
-func (l *link) send(c *call) (uint64, error) {
+func (l *Link) Send(c *Call) (uint64, error) {
 	l.mu.Lock()
 	if l.mu.closed {
 		l.mu.Unlock()
@@ -70,7 +72,7 @@ func (l *link) send(c *call) (uint64, error) {
 	}
 	l.mu.nextID++
 	id := l.mu.nextID
-	c.id, c.left = id, false
+	c.id, c.abandoned = id, false
 	if out == nil {
 		l.mu.parked = append(l.mu.parked, c)
 		if !l.mu.dialing {
@@ -84,7 +86,7 @@ func (l *link) send(c *call) (uint64, error) {
 	c.plain = c.tail > 0 && l.mu.plain
 	body := c.wire()
 	l.mu.Unlock()
-	err := out.put(true, func(b []byte) []byte { return appendRequest(b, id, c.kind, body) })
+	err := out.put(true, func(b []byte) []byte { return appendRequest(b, id, c.Kind, body) })
 	switch {
 	case err == nil:
 	case errors.Is(err, contract.ErrBusy):
@@ -100,7 +102,7 @@ func (l *link) send(c *call) (uint64, error) {
 }
 
 // remove takes a call back; false means that it was answered or is about to be.
-func (l *link) remove(id uint64) bool {
+func (l *Link) remove(id uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, ok := l.mu.calls[id]
@@ -108,27 +110,27 @@ func (l *link) remove(id uint64) bool {
 	return ok
 }
 
-// forget gives a call up.
-func (l *link) forget(id uint64) {
+// Forget gives a call up.
+func (l *Link) Forget(id uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if c := l.mu.calls[id]; c != nil && c.list {
-		c.left = true // its answer may begin a list at the leader
+		c.abandoned = true // its answer may begin a list at the leader
 		return
 	}
 	delete(l.mu.calls, id)
-	l.mu.parked = slices.DeleteFunc(l.mu.parked, func(c *call) bool { return c.id == id })
+	l.mu.parked = slices.DeleteFunc(l.mu.parked, func(c *Call) bool { return c.id == id })
 }
 
-func (l *link) kick() {
+func (l *Link) kick() {
 	select {
 	case l.wake <- struct{}{}:
 	default:
 	}
 }
 
-// run makes connections and serves them until ctx ends.
-func (l *link) run(ctx context.Context) {
+// Run makes connections and serves them until ctx ends.
+func (l *Link) Run(ctx context.Context) {
 	defer l.close()
 	for {
 		select {
@@ -147,7 +149,7 @@ func (l *link) run(ctx context.Context) {
 }
 
 // serve owns a connection until it breaks or ctx ends.
-func (l *link) serve(ctx context.Context, conn net.Conn) {
+func (l *Link) serve(ctx context.Context, conn net.Conn) {
 	out := newOutbox(conn)
 	// Before there is a reader, which disconnects when a connection ends: one that
 	// is dead already would else become everybody's after that, and stay it.
@@ -173,16 +175,16 @@ func (l *link) serve(ctx context.Context, conn net.Conn) {
 }
 
 // connect sends what was parked and makes the connection everybody's.
-func (l *link) connect(out *outbox) {
+func (l *Link) connect(out *outbox) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.dialing, l.mu.plain = false, false
 	for _, c := range l.mu.parked {
 		l.mu.calls[c.id], c.plain = c, false
-		err := out.put(false, func(b []byte) []byte { return appendRequest(b, c.id, c.kind, c.body) })
+		err := out.put(false, func(b []byte) []byte { return appendRequest(b, c.id, c.Kind, c.body) })
 		if errors.Is(err, contract.ErrBusy) { // another error is the connection's: the reader answers the call
 			delete(l.mu.calls, c.id)
-			c.answer(&reply{out: outcomeBusy})
+			c.deliver(&Reply{Outcome: Busy})
 		}
 	}
 	l.mu.parked = nil
@@ -191,29 +193,29 @@ func (l *link) connect(out *outbox) {
 
 // disconnect answers every call on the connection. Those that never left this
 // node are answered like the others: it is not known which.
-func (l *link) disconnect() {
+func (l *Link) disconnect() {
 	l.mu.Lock()
 	calls := l.mu.calls
-	l.mu.calls = make(map[uint64]*call)
+	l.mu.calls = make(map[uint64]*Call)
 	l.mu.out = nil
 	l.mu.Unlock()
 	for _, c := range calls {
-		c.answer(&reply{out: outcomeUnknown})
+		c.deliver(&Reply{Outcome: Unknown})
 	}
 }
 
 // failParked answers the calls that waited for a connection.
-func (l *link) failParked() {
+func (l *Link) failParked() {
 	l.mu.Lock()
 	parked := l.mu.parked
 	l.mu.parked, l.mu.dialing = nil, false
 	l.mu.Unlock()
 	for _, c := range parked {
-		c.answer(&reply{out: outcomeNotLeader})
+		c.deliver(&Reply{Outcome: NotLeader})
 	}
 }
 
-func (l *link) close() {
+func (l *Link) close() {
 	l.mu.Lock()
 	l.mu.closed = true
 	l.mu.Unlock()
@@ -222,7 +224,7 @@ func (l *link) close() {
 }
 
 // read takes answers off the connection until it breaks.
-func (l *link) read(from *outbox) error {
+func (l *Link) read(from *outbox) error {
 	r := bufio.NewReaderSize(from.conn, 64<<10)
 	var buf []byte
 	for {
@@ -232,7 +234,7 @@ func (l *link) read(from *outbox) error {
 		}
 		for rest := buf; len(rest) > 0; {
 			var id uint64
-			var out outcome
+			var out Outcome
 			var body []byte
 			if id, out, body, rest, err = nextReply(rest); err != nil {
 				return err
@@ -248,52 +250,52 @@ func (l *link) read(from *outbox) error {
 }
 
 // take hands an answer to who waits for it.
-func (l *link) take(from *outbox, id uint64, out outcome, body []byte) error {
+func (l *Link) take(from *outbox, id uint64, out Outcome, body []byte) error {
 	l.mu.Lock()
 	c := l.mu.calls[id]
 	delete(l.mu.calls, id)
-	left := c != nil && c.left
+	left := c != nil && c.abandoned
 	l.mu.Unlock()
 	if c == nil {
 		return nil // given up by its caller
 	}
-	if out == outcomeRefused && c.tail > 0 && !c.plain {
-		l.askPlainly(from, c)
+	if out == Refused && c.tail > 0 && !c.plain {
+		l.resendWithoutTail(from, c)
 		return nil
 	}
-	r, err := decodeReply(c.kind, out, body)
+	r, err := decodeReply(c.Kind, out, body)
 	if err != nil {
-		c.answer(&reply{out: outcomeUnknown})
+		c.deliver(&Reply{Outcome: Unknown})
 		return err
 	}
 	if r.more {
 		if r.rest = c.rest; r.rest == nil {
-			r.rest = &restOfList{link: l, out: from, id: id}
+			r.rest = &listCursor{link: l, out: from, id: id}
 		}
 		if left {
-			r.rest.leave()
+			r.rest.close()
 		}
 	}
-	c.answer(&r)
+	c.deliver(&r)
 	return nil
 }
 
-// askPlainly asks again without a tail, of a peer that is of the first version
+// resendWithoutTail asks again without a tail, of a peer that is of the first version
 // and has refused the question. It gets no other one with a tail.
-func (l *link) askPlainly(at *outbox, c *call) {
+func (l *Link) resendWithoutTail(at *outbox, c *Call) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.plain, c.plain = true, true
 	l.mu.calls[c.id] = c
-	err := at.put(false, func(b []byte) []byte { return appendRequest(b, c.id, c.kind, c.wire()) })
+	err := at.put(false, func(b []byte) []byte { return appendRequest(b, c.id, c.Kind, c.wire()) })
 	if errors.Is(err, contract.ErrBusy) { // another error is the connection's, whose reader this is
 		delete(l.mu.calls, c.id)
-		c.answer(&reply{out: outcomeBusy})
+		c.deliver(&Reply{Outcome: Busy})
 	}
 }
 
-// dialBackoff is how long a call waits before it tries a leader again that
+// Backoff is how long a call waits before it tries a leader again that
 // could not be reached, while nobody else is elected.
-func dialBackoff(attempt int) time.Duration {
+func Backoff(attempt int) time.Duration {
 	return min(5*time.Millisecond<<min(attempt, 6), 100*time.Millisecond)
 }

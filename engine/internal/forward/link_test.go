@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package forward
 
 import (
 	"context"
@@ -15,6 +15,10 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
+
+type notLeader struct{}
+
+func (notLeader) Serve(_ Kind, _ []byte, to Sink) { to.Send(&Reply{Outcome: NotLeader}) }
 
 // farEnd is the other end of a link: it takes a connection per dial, and closes
 // it at once while refuse is set, as a partition does that is shutting down.
@@ -33,9 +37,7 @@ func (p *farEnd) dial(context.Context) (net.Conn, error) {
 	if p.refuse {
 		return ours, theirs.Close()
 	}
-	part := &partition{log: hclog.NewNullLogger()}
-	part.view.Store(&leaderView{}) // every call is answered: not the leader
-	p.wg.Go(func() { part.serveForward(theirs, "test") })
+	p.wg.Go(func() { _ = Serve(theirs, notLeader{}) })
 	return ours, nil
 }
 
@@ -43,16 +45,6 @@ func (p *farEnd) set(refuse bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.refuse = refuse
-}
-
-// inBubble is synctest.Test with calls of its own: a channel belongs to the
-// bubble that it was made in.
-func inBubble(t *testing.T, f func(*testing.T)) {
-	t.Helper()
-	empty := func() { calls = sync.Pool{New: calls.New} }
-	empty()
-	defer empty()
-	synctest.Test(t, f)
 }
 
 // lateHook is a context whose AfterFunc takes its time: what serve does after
@@ -67,17 +59,17 @@ func (lateHook) AfterFunc(func()) func() bool {
 }
 
 // ask sends a read and returns what became of it.
-func ask(t *testing.T, l *link) outcome {
+func ask(t *testing.T, l *Link) Outcome {
 	t.Helper()
-	c := newCall(callRead, time.Minute)
+	c := new(Calls).get(KindRead, time.Minute)
 	c.body = append(c.body, 1, 0, 0)
-	if _, err := l.send(c); err != nil {
+	if _, err := l.Send(c); err != nil {
 		t.Fatal(err)
 	}
 	select {
-	case <-c.done:
-		return c.reply.out
-	case <-c.timer.C:
+	case <-c.Done:
+		return c.Reply.Outcome
+	case <-c.Deadline.C:
 		return 0
 	}
 }
@@ -85,16 +77,16 @@ func ask(t *testing.T, l *link) outcome {
 // TestLinkOutlivesARefusal: a connection that is dead before the link has
 // made it everybody's is taken away again, and the next call dials anew.
 func TestLinkOutlivesARefusal(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		p := &farEnd{t: t, refuse: true}
-		l := newLink(p.dial, hclog.NewNullLogger())
-		p.wg.Go(func() { l.run(lateHook{ctx}) })
-		if got := ask(t, l); got != outcomeUnknown {
+		l := NewLink(p.dial, hclog.NewNullLogger())
+		p.wg.Go(func() { l.Run(lateHook{ctx}) })
+		if got := ask(t, l); got != Unknown {
 			t.Errorf("the call that met the refusal: outcome %d", got)
 		}
 		p.set(false)
-		if got := ask(t, l); got != outcomeNotLeader {
+		if got := ask(t, l); got != NotLeader {
 			t.Errorf("the peer is well again, and a call ends with outcome %d", got)
 		}
 		cancel()
@@ -108,13 +100,13 @@ func TestLinkOutlivesARefusal(t *testing.T) {
 // TestParkedBeyondTheQueue: more bytes wait for a connection than may wait on
 // one. Every call is answered all the same.
 func TestParkedBeyondTheQueue(t *testing.T) {
-	l := newLink(nil, hclog.NewNullLogger())
+	l := NewLink(nil, hclog.NewNullLogger())
 	const n = contract.MaxQueuedBytes>>20 + 3
-	var parked []*call
+	var parked []*Call
 	for range n {
-		c := newCall(callApply, time.Minute)
+		c := new(Calls).get(KindApply, time.Minute)
 		c.body = make([]byte, 1<<20)
-		if _, err := l.send(c); err != nil {
+		if _, err := l.Send(c); err != nil {
 			t.Fatal(err)
 		}
 		parked = append(parked, c)
@@ -123,7 +115,7 @@ func TestParkedBeyondTheQueue(t *testing.T) {
 	l.disconnect()
 	busy := 0
 	for _, c := range parked {
-		if <-c.done; c.reply.out == outcomeBusy {
+		if <-c.Done; c.Reply.Outcome == Busy {
 			busy++
 		}
 	}

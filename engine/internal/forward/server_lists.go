@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package forward
 
 import (
 	"encoding/binary"
@@ -12,7 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// listID is the body of callMore and callLeave. No list has the id 0.
+// listID is the body of kindNextPage and kindCloseList. No list has the id 0.
 func listID(body []byte) uint64 {
 	id, _ := binary.Uvarint(body)
 	return id
@@ -88,56 +88,56 @@ func (o *openLists) close() {
 
 // list begins a list for the peer: as this node's own clients do, but that the
 // pieces go over the connection.
-func (s *serverConn) list(to sink, body []byte) {
-	c := &call{kind: to.kind, done: make(chan struct{}, 1)}
-	s.p.lead(c.kind, body, sink{call: c, kind: c.kind})
-	<-c.done
-	if c.reply.scan == nil {
-		to.answer(&c.reply)
+func (s *serverConn) list(to Sink, body []byte) {
+	c := &Call{Kind: to.kind, body: body, Done: make(chan struct{}, 1)}
+	c.Serve(s.handler)
+	<-c.Done
+	if c.Reply.Scan == nil {
+		to.Send(&c.Reply)
 		return
 	}
-	if _, tail, _ := decodeRead(body); tail.pieces {
-		s.piece(to, to.id, c.reply.scan, firstPiece)
+	if _, tail, _ := DecodeRead(body); tail.paged {
+		s.page(to, to.id, c.Reply.Scan, firstPageBytes)
 		return
 	}
-	s.whole(to, c.reply.scan)
+	s.whole(to, c.Reply.Scan)
 }
 
 // whole answers a peer of the version before lists came in pieces.
-func (s *serverConn) whole(to sink, scan *kv.Scan) {
+func (s *serverConn) whole(to Sink, scan *kv.Scan) {
 	defer scan.Close()
 	a, more, err := s.next(scan, maxWholeBytes)
 	switch {
 	case err != nil:
-		to.answer(&reply{out: outcomeRefused, text: err.Error()})
+		to.Send(&Reply{Outcome: Refused, Text: err.Error()})
 	case more:
-		to.answer(&reply{out: outcomeRefused, text: "the list is too long for this node's version: ask the leader itself, or install the version that the leader has"})
+		to.Send(&Reply{Outcome: Refused, Text: "the list is too long for this node's version: ask the leader itself, or install the version that the leader has"})
 	default:
-		to.answer(&reply{out: outcomeOK, answer: a})
+		to.Send(&Reply{Outcome: OK, Answer: a})
 	}
 }
 
 // more answers with the next piece of a list.
-func (s *serverConn) more(to sink, id uint64) {
+func (s *serverConn) more(to Sink, id uint64) {
 	scan := s.lists.take(id)
 	if scan == nil {
-		to.answer(&reply{out: outcomeRefused, text: "the leader does not know the list any more"})
+		to.Send(&Reply{Outcome: Refused, Text: "the leader does not know the list any more"})
 		return
 	}
-	s.piece(to, id, scan, nextPiece)
+	s.page(to, id, scan, pageBytes)
 }
 
-// piece answers with a piece of the list id, and keeps the list if others follow.
-func (s *serverConn) piece(to sink, id uint64, scan *kv.Scan, size int) {
+// page answers with a piece of the list id, and keeps the list if others follow.
+func (s *serverConn) page(to Sink, id uint64, scan *kv.Scan, size int) {
 	a, more, err := s.next(scan, size)
 	if err != nil {
-		to.answer(&reply{out: outcomeRefused, text: err.Error()})
+		to.Send(&Reply{Outcome: Refused, Text: err.Error()})
 		return
 	}
 	if more {
 		s.lists.put(id, scan)
 	}
-	to.answer(&reply{out: outcomeOK, answer: a, more: more})
+	to.Send(&Reply{Outcome: OK, Answer: a, more: more})
 }
 
 func (s *serverConn) next(scan *kv.Scan, size int) (kv.Answer, bool, error) {

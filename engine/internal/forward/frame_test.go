@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package forward
 
 import (
 	"bufio"
@@ -22,14 +22,14 @@ func TestFrame(t *testing.T) {
 	cmd := kv.AppendCommand(nil, &kv.Command{ID: kv.ID{Origin: 7, Seq: 9, Floor: 3}, Op: kv.OpPut, Key: "k", Value: make([]byte, 300)})
 	query := kv.AppendQuery(nil, &kv.Query{Kind: kv.QueryGet, Key: "k"})
 	f := peernet.BeginFrame(nil)
-	f = appendRequest(f, 1, callApply, cmd)
-	f = appendRequest(f, 1<<40, callConsistentRead, query)
+	f = appendRequest(f, 1, KindApply, cmd)
+	f = appendRequest(f, 1<<40, KindConsistentRead, query)
 	peernet.SealFrame(f)
 	rest, err := peernet.ReadFrame(bufio.NewReader(bytes.NewReader(f)), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []request{{1, callApply, cmd}, {1 << 40, callConsistentRead, query}} {
+	for _, want := range []request{{1, KindApply, cmd}, {1 << 40, KindConsistentRead, query}} {
 		var got request
 		if got, rest, err = nextRequest(rest); err != nil {
 			t.Fatal(err)
@@ -49,14 +49,14 @@ func TestFrame(t *testing.T) {
 
 func TestReply(t *testing.T) {
 	for _, tc := range []struct {
-		kind callKind
-		want reply
+		kind Kind
+		want Reply
 	}{
-		{callApply, reply{out: outcomeOK, result: kv.Result{Index: 12, OK: true}}},
-		{callApply, reply{out: outcomeOK, result: kv.Result{Index: 12, Code: kv.CodeBadValue, Message: strings.Repeat("long", 100)}}},
-		{callRead, reply{out: outcomeOK, answer: kv.Answer{Found: true, Index: 3, Entries: []kv.Entry{{Key: "k", Value: []byte("v"), ModifyIndex: 3}}}}},
-		{callRead, reply{out: outcomeNotLeader}},
-		{callApply, reply{out: outcomeRefused, text: "why"}},
+		{KindApply, Reply{Outcome: OK, Result: kv.Result{Index: 12, OK: true}}},
+		{KindApply, Reply{Outcome: OK, Result: kv.Result{Index: 12, Code: kv.CodeBadValue, Message: strings.Repeat("long", 100)}}},
+		{KindRead, Reply{Outcome: OK, Answer: kv.Answer{Found: true, Index: 3, Entries: []kv.Entry{{Key: "k", Value: []byte("v"), ModifyIndex: 3}}}}},
+		{KindRead, Reply{Outcome: NotLeader}},
+		{KindApply, Reply{Outcome: Refused, Text: "why"}},
 	} {
 		id, out, body, rest, err := nextReply(appendReply(nil, 99, tc.kind, &tc.want))
 		if err != nil || id != 99 || len(rest) != 0 {
@@ -66,16 +66,16 @@ func TestReply(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(tc.want, got, cmp.AllowUnexported(reply{})); diff != "" {
+		if diff := cmp.Diff(tc.want, got, cmp.AllowUnexported(Reply{})); diff != "" {
 			t.Error(diff)
 		}
 	}
 }
 
 func FuzzFrame(f *testing.F) {
-	f.Add(appendRequest(nil, 1, callRead, kv.AppendQuery(nil, &kv.Query{Kind: kv.QueryGet, Key: "k"})))
-	f.Add(appendRequest(nil, 1, callConsistentRead, append(kv.AppendQuery(nil, &kv.Query{Kind: kv.QueryGet, Key: "k"}), vouched, 7, 'b')))
-	f.Add(appendReply(nil, 1, callApply, &reply{out: outcomeOK, result: kv.Result{Index: 1, OK: true}}))
+	f.Add(appendRequest(nil, 1, KindRead, kv.AppendQuery(nil, &kv.Query{Kind: kv.QueryGet, Key: "k"})))
+	f.Add(appendRequest(nil, 1, KindConsistentRead, append(kv.AppendQuery(nil, &kv.Query{Kind: kv.QueryGet, Key: "k"}), tailConfirmation, 7, 'b')))
+	f.Add(appendReply(nil, 1, KindApply, &Reply{Outcome: OK, Result: kv.Result{Index: 1, OK: true}}))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for rest := data; len(rest) > 0; {
 			req, next, err := nextRequest(rest)
@@ -85,7 +85,7 @@ func FuzzFrame(f *testing.F) {
 			if len(next) >= len(rest) || len(req.body) > len(rest) {
 				t.Fatal("a request took nothing")
 			}
-			if _, tail, err := decodeRead(req.body); err == nil && tail.pieces && tail.term != 0 {
+			if _, tail, err := DecodeRead(req.body); err == nil && tail.paged && tail.Term != 0 {
 				t.Fatal("a query has two tails")
 			}
 			rest = next
@@ -95,7 +95,7 @@ func FuzzFrame(f *testing.F) {
 			if err != nil {
 				break
 			}
-			for _, kind := range []callKind{callApply, callRead} {
+			for _, kind := range []Kind{KindApply, KindRead} {
 				_, _ = decodeReply(kind, out, body) // must not panic
 			}
 			rest = next
@@ -105,23 +105,23 @@ func FuzzFrame(f *testing.F) {
 
 // TestWindow compares the floor with a plain set of what is under way.
 func TestWindow(t *testing.T) {
-	w := newWindow()
+	w := NewWindow()
 	rng := rand.New(rand.NewPCG(1, 2))
 	underWay := []uint64{}
 	for range 200_000 {
 		if len(underWay) > 0 && (rng.IntN(2) == 0 || len(underWay) > 500) {
 			i := rng.IntN(len(underWay))
-			w.end(underWay[i])
+			w.End(underWay[i])
 			underWay[i] = underWay[len(underWay)-1]
 			underWay = underWay[:len(underWay)-1]
 			continue
 		}
-		seq, floor, ok := w.begin()
+		seq, floor, ok := w.Begin()
 		if !ok {
 			if len(underWay) == 0 {
 				t.Fatal("full, and nothing is under way")
 			}
-			w.end(underWay[0])
+			w.End(underWay[0])
 			underWay = underWay[1:]
 			continue
 		}
@@ -137,21 +137,21 @@ func TestWindow(t *testing.T) {
 }
 
 func TestWindowIsBounded(t *testing.T) {
-	w := newWindow()
+	w := NewWindow()
 	for range contract.MaxOutstanding {
-		if _, _, ok := w.begin(); !ok {
+		if _, _, ok := w.Begin(); !ok {
 			t.Fatal("full too early")
 		}
 	}
-	if _, _, ok := w.begin(); ok {
+	if _, _, ok := w.Begin(); ok {
 		t.Fatal("never full")
 	}
-	w.end(2) // not the oldest: the window cannot move
-	if _, _, ok := w.begin(); ok {
+	w.End(2) // not the oldest: the window cannot move
+	if _, _, ok := w.Begin(); ok {
 		t.Fatal("the floor passed a write that is under way")
 	}
-	w.end(1)
-	if seq, floor, ok := w.begin(); !ok || floor != 3 || seq != contract.MaxOutstanding+1 {
+	w.End(1)
+	if seq, floor, ok := w.Begin(); !ok || floor != 3 || seq != contract.MaxOutstanding+1 {
 		t.Fatal(seq, floor, ok)
 	}
 }
