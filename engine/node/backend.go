@@ -48,7 +48,7 @@ func (n *Node) RaftConfiguration(partition string) (api.RaftConfiguration, error
 			out.Address = p.self.Address
 			out.LastIndex = p.raft.LastIndex()
 		case view.self: // a follower does not know how far the others are
-			out.LastIndex = p.lease.ackOf(s.ID).last
+			out.LastIndex = p.trans.Ack(s.ID).Last
 		}
 		c.Servers = append(c.Servers, out)
 	}
@@ -61,7 +61,7 @@ func (n *Node) PeerContact(partition, server string) time.Time {
 	if err != nil || !p.view.Load().self {
 		return time.Time{}
 	}
-	return p.lease.ackOf(raft.ServerID(server)).sent
+	return p.trans.Ack(raft.ServerID(server)).Sent
 }
 
 // Settings implements httpapi.Backend.

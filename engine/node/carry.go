@@ -43,7 +43,7 @@ type carrier struct {
 }
 
 func newCarrier(p *partition) *carrier {
-	c := &carrier{p: p, ln: peernet.NewListener(address(p.self.Address))}
+	c := &carrier{p: p, ln: peernet.NewListener(peernet.Addr(p.self.Address))}
 	questions := http.NewServeMux()
 	questions.HandleFunc("PUT /sessions/{id}/renew", func(w http.ResponseWriter, r *http.Request) {
 		s, err := p.keeper.renew(r.PathValue("id"))

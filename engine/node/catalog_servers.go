@@ -64,7 +64,7 @@ func (r *registrar) run(stop <-chan struct{}) {
 func (r *registrar) reconcile(now time.Time, servers []contract.Member) []kv.Command {
 	catalog := r.p.machine.Catalog()
 	servers = confirmedServers(catalog, servers, func(id string) bool {
-		return id == r.p.self.Name || now.Sub(r.p.lease.ackOf(raft.ServerID(id)).sent) <= contract.FailAfter
+		return id == r.p.self.Name || now.Sub(r.p.trans.Ack(raft.ServerID(id)).Sent) <= contract.FailAfter
 	})
 	pool := r.p.gossip()
 	if pool == nil {

@@ -96,7 +96,7 @@ func (n *Node) Read(ctx context.Context, partition string, q kv.Query, consisten
 	}
 	c := p.calls.Read(&q, consistency, n.readWindow(p, consistency))
 	if consistency == contract.Consistent && !p.view.Load().self {
-		term, _ := p.following()
+		term, _ := p.running.Following()
 		c.Confirm(term, p.self.Name)
 	}
 	r, err := p.drive(ctx, c)
@@ -113,7 +113,7 @@ func (p *partition) here(c contract.Consistency) (contract.Meta, bool) {
 	switch {
 	case c == contract.Stale:
 		return contract.Meta{Index: p.machine.Index(), KnownLeader: v.addr != "", LastContact: p.lastContact()}, true
-	case c == contract.Default && v.self && v.ready && !v.confirm && p.leased(v):
+	case c == contract.Default && v.self && v.ready && !v.confirm && p.trans.HasLease(v.term):
 		return contract.LeaderMeta(p.machine.Index()), true
 	}
 	return contract.Meta{}, false

@@ -49,7 +49,7 @@ func (n *Node) find(stop <-chan struct{}) {
 
 // peers are the other servers of raft's configuration.
 func (p *partition) peers() (all []contract.Server) {
-	for _, s := range p.servers() {
+	for _, s := range p.running.Servers() {
 		if id := string(s.ID); id != p.self.Name {
 			all = append(all, Server{Name: peernet.NodeOf(id), Address: string(s.Address), Voter: true})
 		}

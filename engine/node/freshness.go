@@ -6,7 +6,6 @@ package node
 import (
 	"context"
 	"fmt"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -104,12 +103,10 @@ func (p *partition) watchCatchUp(log raft.LogStore) {
 }
 
 func (p *partition) progress() readiness.Progress {
-	heard, stats := p.trans.heard(), p.raft.Stats()
-	term, _ := strconv.ParseUint(stats["last_snapshot_term"], 10, 64)
-	index, _ := strconv.ParseUint(stats["last_snapshot_index"], 10, 64)
+	heard, snapshot := p.trans.Leader(), p.running.SnapshotPosition()
 	return readiness.Progress{
-		Term: p.raft.CurrentTerm(), Commit: readiness.Position{Term: heard.term, Index: heard.commit},
-		Snapshot: readiness.Position{Term: term, Index: index}, Dispatched: p.raft.AppliedIndex(), Applied: p.fresh.applied.Load(),
+		Term: p.raft.CurrentTerm(), Commit: readiness.Position{Term: heard.Term, Index: heard.Commit},
+		Snapshot: readiness.Position{Term: snapshot.Term, Index: snapshot.Index}, Dispatched: p.raft.AppliedIndex(), Applied: p.fresh.applied.Load(),
 	}
 }
 
@@ -144,13 +141,13 @@ func (p *partition) watchContact() {
 		case !v.sameLeader(previous):
 			at = time.Now()
 		case v.self:
-			at = p.lease.since(v.term, time.Now())
+			at = p.trans.LeaseStart(v.term)
 		case !p.stalled(): // heartbeats arrive even while no entry can be stored
 			at = p.raft.LastContact()
 		}
 		p.fresh.contact.Update(at)
 		if !at.IsZero() && !v.self && v.sameLeader(previous) {
-			at = lag.CurrentAsOf(p.trans.lastCommit(), p.applied())
+			at = lag.CurrentAsOf(p.trans.LastCommit(), p.running.Applied())
 		}
 		p.fresh.current.Update(at)
 		previous = v

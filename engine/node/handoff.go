@@ -65,14 +65,6 @@ func (p *partition) stalled() bool {
 	return late > p.stalledFor()
 }
 
-// applied is raft's applied index; 0 before raft runs.
-func (p *partition) applied() uint64 {
-	if r := p.running.Load(); r != nil {
-		return r.AppliedIndex()
-	}
-	return 0
-}
-
 // watchdog runs beside raft's main loop until stop is closed.
 func (p *partition) watchdog(stop <-chan struct{}) {
 	tick := time.NewTicker(watchdogTick)
@@ -142,7 +134,7 @@ func (p *partition) leads() bool {
 // one that leads a newer term; it counts as the follower that it is.
 func (p *partition) state(r *raft.Raft) raft.RaftState {
 	s := r.State()
-	if s == raft.Leader && p.trans.heard().term > r.CurrentTerm() {
+	if s == raft.Leader && p.trans.Leader().Term > r.CurrentTerm() {
 		return raft.Follower
 	}
 	return s
@@ -159,12 +151,12 @@ func (p *partition) successor(now time.Time, tried []raft.ServerID) (best raft.S
 	// elected, and a disturbance for nothing.
 	most := p.raft.CommitIndex()
 	for _, s := range f.Configuration().Servers {
-		a := p.lease.ackOf(s.ID)
+		a := p.trans.Ack(s.ID)
 		if s.Suffrage != raft.Voter || string(s.ID) == p.self.Name || slices.Contains(tried, s.ID) {
 			continue
 		}
-		if a.last >= most && now.Sub(a.sent) < heardWithin {
-			best, most, ok = s, a.last, true
+		if a.Last >= most && now.Sub(a.Sent) < heardWithin {
+			best, most, ok = s, a.Last, true
 		}
 	}
 	return best, ok
@@ -188,13 +180,7 @@ func (p *partition) standNow(to raft.Server) {
 	if !p.leads() {
 		return
 	}
-	req := raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
-		ProtocolVersion: raft.ProtocolVersionMax,
-		ID:              []byte(p.self.Name),
-		Addr:            p.trans.EncodePeer(raft.ServerID(p.self.Name), raft.ServerAddress(p.self.Address)),
-	}}
-	var resp raft.TimeoutNowResponse
-	if err := p.trans.TimeoutNow(to.ID, to.Address, &req, &resp); err != nil {
+	if err := p.trans.ForceElection(to); err != nil {
 		p.log.Warn("the server did not take over", "to", to.ID, "error", err)
 	}
 }

@@ -123,7 +123,7 @@ func (p *partition) hello() hello {
 	h := hello{Level: kv.LatestLevel(), Node: p.node, ID: p.node, Address: p.self.Address, State: *p.logState.Load(), Voter: p.votes.Load(), Leaves: p.leaving.Load()}
 	if p.running.Load() != nil {
 		h.ID, h.Asks = p.self.Name, !p.placed()
-		if slices.ContainsFunc(p.servers(), func(s raft.Server) bool { return string(s.ID) == h.ID }) {
+		if slices.ContainsFunc(p.running.Servers(), func(s raft.Server) bool { return string(s.ID) == h.ID }) {
 			h.State = quorum.Begun // of one that joined: it was taken in
 			p.setState(h.State)    // and stays one that was, should it be removed
 		}
@@ -175,7 +175,7 @@ func (p *partition) welcome(conn net.Conn, from string) error {
 	}
 	w.Hash = p.hashes.respond(from, h.Hash)
 	if r := p.running.Load(); r != nil {
-		acked := p.trans.acks.of(raft.ServerID(h.ID))
+		acked := p.trans.Acknowledged(raft.ServerID(h.ID))
 		w.Acked, w.AckedTerm, w.Term = acked.Index, acked.Term, r.CurrentTerm()
 		w.Voters = p.voterNodes()
 		if v := p.view.Load(); v.self && v.ready {

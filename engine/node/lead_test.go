@@ -18,10 +18,15 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/forward"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftnet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftnet/raftnettest"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
+
+const ledLease = time.Second
 
 // led is a partition that leads, with a raft of its own in memory. The other
 // voter, b, is played by the test: it agrees to everything, but for what the
@@ -50,14 +55,14 @@ func (l *led) Restore(r io.ReadCloser) error       { return (&fsm{l.partition}).
 // newLed starts raft; elect has it lead. Both in a bubble.
 func newLed(t *testing.T) *led {
 	t.Helper()
-	a, b := newPipes("a"), newPipes("b")
-	a.to, b.to = b, a
+	a, b := raftnettest.NewPipes("a"), raftnettest.NewPipes("b")
+	a.To, b.To = b, a
 	log := hclog.NewNullLogger()
 	l := &led{gate: make(chan struct{}, 1), hold: func(any) bool { return false }}
 	l.peer = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: b, MaxPool: 3, Timeout: time.Minute, Logger: log})
 	p := &partition{
 		name: "default", log: log, self: contract.Server{Name: "a", Address: "a"}, started: time.Now(), onFail: func(err error) { t.Error(err) },
-		machine: kv.New(), window: forward.NewWindow(), lease: newLease("a"), leaseTime: testLease,
+		machine: kv.New(), window: forward.NewWindow(), leaseTime: ledLease,
 		net:    new(peernet.Mux).Endpoint("default"),
 		ending: make(chan struct{}), stopCh: make(chan struct{}), stopped: make(chan struct{}), heard: make(chan struct{}, 1),
 	}
@@ -72,11 +77,12 @@ func newLed(t *testing.T) *led {
 	p.mu.links = make(map[peernet.Peer]*forward.Link)
 	p.view.Store(&leaderView{changed: make(chan struct{})})
 	p.co = newCoalescer(func(data []byte) raft.ApplyFuture { return p.raft.Apply(data, 0) }, 1, p.stats)
-	p.trans = newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: a, MaxPool: 3, Timeout: time.Minute, Logger: log}),
-		surroundings{lease: p.lease, leaseTime: p.leaseTime, following: p.following, stalled: func() bool { return false }, onHeard: p.noticeHeard})
+	p.promise.Set(lineage.Position{}, 0)
+	p.trans = raftnet.New(raftnet.Options{Self: peernet.Peer{ID: "a", Addr: "a"}, Raft: &p.running, Stream: a, VoteFloor: &p.promise, LeaseTime: ledLease,
+		Stalled: func() bool { return false }, OnLeader: p.noticeHeard, Spawn: p.spawn, Await: p.answer, Logger: log})
 	logs, snaps := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
-	rc := raftConfig(&Config{Node: "a", Timing: contract.Timing{HeartbeatTimeout: 2 * testLease, ElectionTimeout: 2 * testLease, LeaderLeaseTimeout: testLease,
-		CommitTimeout: testLease / 10, SnapshotInterval: time.Hour, SnapshotThreshold: 1 << 20, TrailingLogs: 1 << 20}}, "a", log)
+	rc := raftConfig(&Config{Node: "a", Timing: contract.Timing{HeartbeatTimeout: 2 * ledLease, ElectionTimeout: 2 * ledLease, LeaderLeaseTimeout: ledLease,
+		CommitTimeout: ledLease / 10, SnapshotInterval: time.Hour, SnapshotThreshold: 1 << 20, TrailingLogs: 1 << 20}}, "a", log)
 	servers := raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b"}}}
 	if err := raft.BootstrapCluster(rc, logs, logs, snaps, p.trans, servers); err != nil {
 		t.Fatal(err)
@@ -152,7 +158,7 @@ func (l *led) releaseFirst(most int) int {
 // elect waits until raft leads, and looks.
 func (l *led) elect() {
 	for !l.leads() {
-		time.Sleep(testLease / 10)
+		time.Sleep(ledLease / 10)
 	}
 	synctest.Wait()
 	l.look()
@@ -234,7 +240,7 @@ func TestConsistentReadAsksAnew(t *testing.T) {
 	bubble(t, func(t *testing.T, l *led) {
 		l.elect()
 		l.holdBack(isAppend)
-		time.Sleep(testLease / 2) // a heartbeat is on its way
+		time.Sleep(ledLease / 2) // a heartbeat is on its way
 		synctest.Wait()
 		before := len(l.held)
 		read := l.read(contract.Consistent)
@@ -262,7 +268,7 @@ func TestNoReadAfterVote(t *testing.T) {
 		if !answered(l.read(contract.Consistent)) {
 			t.Fatal("no read is answered")
 		}
-		req := &raft.RequestVoteRequest{RPCHeader: header("b"), Term: l.raft.CurrentTerm() + 1, LastLogIndex: 100, LastLogTerm: l.raft.CurrentTerm(), LeadershipTransfer: true}
+		req := &raft.RequestVoteRequest{RPCHeader: raftnettest.Header("b"), Term: l.raft.CurrentTerm() + 1, LastLogIndex: 100, LastLogTerm: l.raft.CurrentTerm(), LeadershipTransfer: true}
 		var resp raft.RequestVoteResponse
 		if err := l.peer.RequestVote("a", "a", req, &resp); err != nil || !resp.Granted {
 			t.Fatalf("a does not vote: %+v, %v", resp, err)
@@ -328,9 +334,21 @@ func TestReadsEndWithHandOver(t *testing.T) {
 func TestDeposedWhileHung(t *testing.T) {
 	bubble(t, func(t *testing.T, l *led) {
 		l.elect()
-		l.trans.hear(raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: header("b"), Term: l.raft.CurrentTerm() + 1}})
+		l.trans.Observe(raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: raftnettest.Header("b"), Term: l.raft.CurrentTerm() + 1}})
 		if l.leads() || l.raft.State() != raft.Leader {
 			t.Errorf("the partition leads: %v; raft is the %v", l.leads(), l.raft.State())
+		}
+	})
+}
+
+// A server that may have voted in a term still grants a pre-vote for it, so that the candidate can move past that term.
+func TestPreVoteInRememberedTerm(t *testing.T) {
+	bubble(t, func(t *testing.T, l *led) {
+		l.promise.Set(lineage.Position{}, 7)
+		var resp raft.RequestPreVoteResponse
+		req := &raft.RequestPreVoteRequest{RPCHeader: raftnettest.Header("b"), Term: 7, LastLogIndex: 100, LastLogTerm: 6}
+		if err := l.peer.RequestPreVote("a", "a", req, &resp); err != nil || !resp.Granted {
+			t.Errorf("%+v, %v", resp, err)
 		}
 	})
 }

@@ -69,7 +69,7 @@ func (p *partition) watchLeader(stop <-chan struct{}) {
 
 // look makes the view anew where something changed.
 func (p *partition) look() {
-	p.refreshVoters()
+	p.trans.RefreshVoters()
 	p.viewMu.Lock()
 	defer p.viewMu.Unlock()
 	old := p.view.Load()
@@ -86,11 +86,11 @@ func (p *partition) look() {
 		}
 		v = &leaderView{term: v.term}
 	}
-	heard := p.trans.heard()
-	if heard.term > v.term && heard.id != p.self.Name && state != raft.Shutdown {
+	heard := p.trans.Leader()
+	if heard.Term > v.term && heard.ID != p.self.Name && state != raft.Shutdown {
 		// Raft has not taken note of the newer term, since it would have to write
 		// it first. While the disks hang that takes its time, and clients need not wait.
-		v = &leaderView{addr: heard.addr, id: heard.id, term: heard.term}
+		v = &leaderView{addr: heard.Addr, id: heard.ID, term: heard.Term}
 	} else if v.self {
 		v.addr, v.id = p.self.Address, p.self.Name
 	} else if v.id == p.self.Name {
@@ -110,18 +110,6 @@ func (p *partition) look() {
 	} else if old.addr != v.addr {
 		p.log.Info("leader", "leader", v.id, "address", v.addr, "term", v.term)
 	}
-}
-
-// following is raft's term and the leader that it follows, from memory; zero
-// before raft runs.
-func (p *partition) following() (term uint64, leader raft.ServerID) {
-	r := p.running.Load()
-	if r == nil {
-		return 0, ""
-	}
-	term = r.CurrentTerm()
-	_, leader = r.LeaderWithID()
-	return term, leader
 }
 
 // publishLocked puts v in the view's place. The caller holds viewMu.
@@ -177,34 +165,5 @@ func (p *partition) awaitRaft(ctx context.Context, ask func() raft.Future) error
 		return err
 	case <-ctx.Done():
 		return ctx.Err()
-	}
-}
-
-// leased tells whether the leader's lease holds, so that it may serve a read
-// without asking. It cannot be older than LeaderLeaseTimeout, whatever hangs.
-func (p *partition) leased(v *leaderView) bool {
-	now := time.Now()
-	return now.Sub(p.lease.since(v.term, now)) < min(p.leaseTime, maxReadLease)
-}
-
-// refreshVoters tells the lease who votes.
-func (p *partition) refreshVoters() {
-	f := p.raft.GetConfiguration()
-	if f.Error() != nil {
-		return
-	}
-	servers := f.Configuration().Servers // each configuration has memory of its own
-	if len(servers) > 0 && p.votersOf.Load() == &servers[0] {
-		return
-	}
-	var voters []raft.ServerID
-	for _, s := range servers {
-		if s.Suffrage == raft.Voter {
-			voters = append(voters, s.ID)
-		}
-	}
-	p.lease.setVoters(voters)
-	if len(servers) > 0 {
-		p.votersOf.Store(&servers[0])
 	}
 }

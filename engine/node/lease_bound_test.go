@@ -20,7 +20,7 @@ func TestLeaseIsBounded(t *testing.T) {
 			t.Fatalf("a renewal under the lease: %v", err)
 		}
 		l.holdBack(isAppend)
-		time.Sleep(maxReadLease)
+		time.Sleep(500 * time.Millisecond)
 		if !l.leads() {
 			t.Fatal("raft stepped down before its own lease expired")
 		}

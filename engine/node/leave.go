@@ -51,7 +51,7 @@ func (p *partition) resign(ctx context.Context) error {
 		return nil
 	}
 	voters := 0
-	for _, s := range p.servers() {
+	for _, s := range p.running.Servers() {
 		if s.Suffrage == raft.Voter {
 			voters++
 		}

@@ -90,7 +90,7 @@ func (p *partition) levels(ctx context.Context) api.Level {
 	all := api.Level{Level: p.machine.Level(), Servers: map[string]uint64{}}
 	var mu sync.Mutex // guards all.Servers
 	var wg sync.WaitGroup
-	for _, s := range p.servers() {
+	for _, s := range p.running.Servers() {
 		wg.Go(func() {
 			level := p.levelOf(ctx, s)
 			mu.Lock()

@@ -61,7 +61,7 @@ func (l *lineageTracker) save(r lineage.Record) error {
 }
 
 func (l *lineageTracker) use(r lineage.Record) {
-	l.p.promise.require(r.Recovery.Term)
+	l.p.promise.Require(r.Recovery.Term)
 	l.SetRecord(r)
 }
 
@@ -74,7 +74,7 @@ func (p *partition) lineageReport() lineage.Peer {
 	}
 	if r := p.running.Load(); r != nil && r.State() != raft.Shutdown {
 		v := p.view.Load()
-		self.ID, self.Last, self.Term, self.Leads = raft.ServerID(p.self.Name), p.lastPosition(), r.CurrentTerm(), v.self && p.leased(v)
+		self.ID, self.Last, self.Term, self.Leads = raft.ServerID(p.self.Name), p.running.LastPosition(), r.CurrentTerm(), v.self && p.trans.HasLease(v.term)
 		self.SoleVoter = slices.Equal(p.voterNodes(), []string{p.node})
 	}
 	return self

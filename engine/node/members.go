@@ -82,7 +82,7 @@ func newMembers(p *partition, t *contract.Timing) *members {
 // got the place that it asks for. A server that has had one, and has none any more,
 // never gets it back, since nobody waits for what it promised: it hears who replaced it.
 func (m *members) hear(h hello) (why, replaced string) {
-	servers := m.p.servers()
+	servers := m.p.running.Servers()
 	if h.State == quorum.Begun && !slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == h.ID }) {
 		replaced = nobodyYet
 		for _, s := range servers {
@@ -114,7 +114,7 @@ func (m *members) run(stop <-chan struct{}) {
 			m.lead(v)
 		} else if v.addr == "" || !m.p.placed() {
 			m.ask() // for a place, or whether there is still one
-		} else if m.p.waiting.Load() != nil && m.p.promise.stand(m.p.lastPosition()) == nil {
+		} else if m.p.waiting.Load() != nil && m.p.promise.AllowsCandidate(m.p.running.LastPosition()) == nil {
 			m.p.waiting.Store(nil)
 		}
 		select {
@@ -206,7 +206,7 @@ func (m *members) lead(v *leaderView) {
 func (m *members) resigning() (ids []raft.ServerID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, s := range m.p.servers() {
+	for _, s := range m.p.running.Servers() {
 		request, asks := m.mu.asking[string(s.ID)]
 		if asks && !request.server.Voter || slices.ContainsFunc(m.p.others.all(), func(o contract.Server) bool { return o.Name == peernet.NodeOf(string(s.ID)) && !o.Voter }) {
 			ids = append(ids, s.ID)
@@ -223,13 +223,13 @@ func (m *members) view(leads *leaderView, now time.Time) *quorum.View {
 	p := m.p
 	v := &quorum.View{Self: p.self.Name, Health: map[string]quorum.Health{}}
 	commit := p.raft.CommitIndex()
-	for _, s := range p.servers() {
+	for _, s := range p.running.Servers() {
 		id := string(s.ID)
 		v.Servers = append(v.Servers, quorum.Server{ID: id, Node: peernet.NodeOf(id), Address: string(s.Address), Voter: s.Suffrage == raft.Voter})
-		a := p.lease.ackOf(s.ID)
-		h := quorum.Health{Unheard: a.sent.IsZero(), Silent: now.Sub(later(a.sent, m.led))}
-		if commit > a.last {
-			h.Behind = commit - a.last
+		a := p.trans.Ack(s.ID)
+		h := quorum.Health{Unheard: a.Sent.IsZero(), Silent: now.Sub(later(a.Sent, m.led))}
+		if commit > a.Last {
+			h.Behind = commit - a.Last
 		}
 		if h.Unheard || h.Silent > m.rules.Answering || h.Behind > m.rules.Near {
 			delete(m.well, id)
@@ -287,7 +287,7 @@ func (m *members) make(c quorum.Change, asking []quorum.Server) error {
 	if err := p.answer(f); err != nil {
 		return err
 	}
-	p.refreshVoters() // before anything else changes
+	p.trans.RefreshVoters() // before anything else changes
 	p.log.Info("the configuration changed", "change", describe(c))
 	return nil
 }
@@ -297,23 +297,10 @@ func describe(c quorum.Change) string {
 	return c.Server.ID + " " + what[c.Kind]
 }
 
-// servers are those of raft's configuration, from memory.
-func (p *partition) servers() []raft.Server {
-	r := p.running.Load()
-	if r == nil {
-		return nil
-	}
-	f := r.GetConfiguration()
-	if f.Error() != nil {
-		return nil
-	}
-	return f.Configuration().Servers
-}
-
 // placed tells whether the configuration, as far as this server has it, has the
 // server as it is meant to be.
 func (p *partition) placed() bool {
-	for _, s := range p.servers() {
+	for _, s := range p.running.Servers() {
 		if string(s.ID) == p.self.Name {
 			return (s.Suffrage == raft.Voter) == p.votes.Load()
 		}

@@ -26,6 +26,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftnet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
@@ -41,8 +42,6 @@ const (
 	// is the depth of raft's apply queue.
 	maxAppendEntries = 32
 	snapshotsKept    = 2
-	raftPool         = 3 // idle connections to a peer
-	raftTimeout      = 10 * time.Second
 )
 
 // partition is one raft group of this node.
@@ -78,10 +77,10 @@ type partition struct {
 	converted   bool         // by this start; set before the partition is anybody's
 	side        *side        // what the log fails over to; nil for nothing
 	checks      *checkpoints // above logs; nil without verification
-	trans       *transport
+	trans       *raftnet.Transport
 	raft        *raft.Raft
-	running     atomic.Pointer[raft.Raft] // raft, and all that run makes, for those who may ask before it is there
-	limits      *atomic.Pointer[limits]   // the node's
+	running     raftnet.Handle          // raft, and all that run makes, for those who may ask before it is there
+	limits      *atomic.Pointer[limits] // the node's
 
 	handOverAfter time.Duration
 
@@ -95,7 +94,7 @@ type partition struct {
 	waiting   atomic.Pointer[string]       // what a server waits for that has no log yet, or no place
 	begun     chan struct{}                // closed when raft runs, or will not
 	members   *members
-	promise   promise
+	promise   raftnet.VoteFloor
 	lineage   lineageTracker
 	keeper    *keeper
 	carrier   *carrier
@@ -111,10 +110,8 @@ type partition struct {
 	verify    *verifier
 	window    *forward.Window
 	calls     forward.Calls
-	lease     *lease
 	leaseTime time.Duration
-	votersOf  atomic.Pointer[raft.Server] // the first one of the configuration that the lease knows
-	settings  atomic.Uint64               // index of the settings that were noticed
+	settings  atomic.Uint64 // index of the settings that were noticed
 
 	view   atomic.Pointer[leaderView]
 	viewMu sync.Mutex    // one writer of view at a time
@@ -403,5 +400,15 @@ func (p *partition) shutdown(ctx context.Context) error {
 		return err
 	case <-ctx.Done():
 		return fmt.Errorf("partition %q did not stop in time: does its disk hang? %w", p.name, ctx.Err())
+	}
+}
+
+func (p *partition) acceptAppends(conn net.Conn, from string) {
+	if !p.spawn(func() {
+		if err := p.trans.ServeAppends(conn); errors.Is(err, peernet.ErrFrame) {
+			p.log.Error("an append was damaged on its way: the leader sends it again", "from", from, "error", err)
+		}
+	}) {
+		_ = conn.Close() // the partition stops
 	}
 }

@@ -38,7 +38,7 @@ func (n *Node) Ready() error {
 			return fmt.Errorf("%w: partition %q has no leader, or cannot store its entries", contract.ErrNotReady, p.name)
 		case !p.fresh.caughtUp.Load():
 			return p.errCatchingUp()
-		case p.trans.heard().commit > p.applied()+maxReadyLag, time.Since(p.fresh.current.Last()) >= n.cfg.leaderLossTimeout():
+		case p.trans.Leader().Commit > p.running.Applied()+maxReadyLag, time.Since(p.fresh.current.Last()) >= n.cfg.leaderLossTimeout():
 			return fmt.Errorf("%w: partition %q lags behind its leader", contract.ErrNotReady, p.name)
 		}
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
@@ -156,8 +155,8 @@ func (l *lineageTracker) suspend(ctx context.Context) error {
 		return nil
 	}
 	l.Close()
-	term := max(l.p.raft.CurrentTerm(), l.p.trans.heard().term) + 1
-	if _, err := l.p.trans.appendLocally(ctx, &raft.AppendEntriesRequest{Term: term}); err != nil {
+	term := max(l.p.raft.CurrentTerm(), l.p.trans.Leader().Term) + 1
+	if _, err := l.p.trans.AppendLocally(ctx, &raft.AppendEntriesRequest{Term: term}); err != nil {
 		return err
 	}
 	l.suspended.Store(true)
@@ -195,36 +194,20 @@ func (l *lineageTracker) switchTo(ctx context.Context, next lineage.Record) erro
 // appendMembership appends the recovered membership to the source's log, unless it is already there.
 func (l *lineageTracker) appendMembership(ctx context.Context) error {
 	r := l.Record().Recovery
-	if string(r.Source) != l.p.self.Name || l.p.lastPosition() != r.Base {
+	if string(r.Source) != l.p.self.Name || l.p.running.LastPosition() != r.Base {
 		return nil
 	}
 	entry := &raft.Log{
 		Index: r.Base.Index + 1, Term: r.Term, Type: raft.LogConfiguration, AppendedAt: time.Now(),
 		Data: raft.EncodeConfiguration(raft.Configuration{Servers: r.Servers}),
 	}
-	stored, err := l.p.trans.appendLocally(ctx, &raft.AppendEntriesRequest{
+	stored, err := l.p.trans.AppendLocally(ctx, &raft.AppendEntriesRequest{
 		Term: max(r.Term, l.p.raft.CurrentTerm()), PrevLogEntry: r.Base.Index, PrevLogTerm: r.Base.Term, Entries: []*raft.Log{entry},
 	})
 	if err == nil && !stored {
 		err = errors.New("the log did not accept the recovered membership: check the disk and restart the engine")
 	}
 	return err
-}
-
-// appendLocally passes raft an append that names no leader, and reports whether raft accepted it.
-func (t *transport) appendLocally(ctx context.Context, req *raft.AppendEntriesRequest) (bool, error) {
-	req.ProtocolVersion = raft.ProtocolVersionMax
-	responses := make(chan raft.RPCResponse, 1) // at most one, from hand
-	if err := t.hand(ctx, raft.RPC{Command: req, RespChan: responses}); err != nil {
-		return false, err
-	}
-	select {
-	case r := <-responses:
-		resp, ok := r.Response.(*raft.AppendEntriesResponse)
-		return ok && resp.Success, r.Error
-	default:
-		return false, contract.ErrStopping
-	}
 }
 
 // unusedSuffix marks a peers.json that was not executed.

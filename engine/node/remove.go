@@ -43,7 +43,7 @@ func (m *members) remove(ctx context.Context, leads *leaderView, id string) erro
 	if err := p.awaitRaft(ctx, func() raft.Future { return p.raft.RemoveServer(raft.ServerID(id), 0, changeTime) }); err != nil {
 		return err
 	}
-	p.refreshVoters() // before anything else changes
+	p.trans.RefreshVoters() // before anything else changes
 	m.mu.Lock()
 	delete(m.mu.asking, id) // what it asked for when it had a place
 	m.mu.Unlock()

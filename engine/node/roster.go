@@ -101,21 +101,21 @@ func (r *roster) look(v *leaderView, node string, who caller) *page {
 	}
 	r.mu.callers[node] = who
 	commit, seen := p.raft.CommitIndex(), contract.Members{Leader: v.id, Term: v.term}
-	for _, s := range p.servers() {
+	for _, s := range p.running.Servers() {
 		id := string(s.ID)
 		who := r.mu.callers[peernet.NodeOf(id)]
 		m := contract.Member{ID: id, Node: peernet.NodeOf(id), NodeID: who.nodeID, Version: who.version, Locality: who.locality, Voter: s.Suffrage == raft.Voter, LastTerm: v.term}
 		if id == p.self.Name {
 			m.Address, m.LastIndex, m.Alive, m.Healthy = p.self.Address, p.raft.LastIndex(), true, true
 		} else {
-			a := p.lease.ackOf(s.ID)
-			m.Address, m.LastIndex = cmp.Or(p.net.Address(id), string(s.Address)), a.last
-			if a.sent.IsZero() {
+			a := p.trans.Ack(s.ID)
+			m.Address, m.LastIndex = cmp.Or(p.net.Address(id), string(s.Address)), a.Last
+			if a.Sent.IsZero() {
 				m.LastTerm = 0
 			}
-			m.Silent = now.Sub(later(a.sent, r.mu.since))
+			m.Silent = now.Sub(later(a.Sent, r.mu.since))
 			m.Alive = m.Silent <= contract.FailAfter
-			m.Healthy = m.Silent <= p.members.rules.Answering && commit <= a.last+p.members.rules.Near && !p.hashes.differs(id)
+			m.Healthy = m.Silent <= p.members.rules.Answering && commit <= a.Last+p.members.rules.Near && !p.hashes.differs(id)
 		}
 		seen.Servers = append(seen.Servers, m)
 	}
@@ -202,7 +202,7 @@ func (r *roster) answer(ctx context.Context, node string, who caller, after uint
 	defer cancel()
 	for {
 		v := r.p.view.Load()
-		if !v.self || !v.ready || !r.p.leased(v) {
+		if !v.self || !v.ready || !r.p.trans.HasLease(v.term) {
 			return contract.Members{}, contract.ErrNotLeader
 		}
 		now := r.look(v, node, who)
@@ -227,7 +227,7 @@ func (r *roster) heard() contract.Members {
 	}
 	v := r.p.view.Load()
 	all := contract.Members{Leader: v.id, Term: v.term}
-	for _, s := range r.p.servers() {
+	for _, s := range r.p.running.Servers() {
 		id := string(s.ID)
 		m := contract.Member{ID: id, Node: peernet.NodeOf(id), Address: cmp.Or(r.p.net.Address(id), string(s.Address)), Voter: s.Suffrage == raft.Voter, Alive: v.addr != ""}
 		if id == r.p.self.Name {

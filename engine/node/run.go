@@ -11,29 +11,28 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftnet"
 )
 
 // run starts raft over the log, as the server of an ID, and what works beside it.
 func (p *partition) run(cfg *Config, snaps raft.SnapshotStore, id string) error {
 	p.self.Name, p.snapshots = id, snaps
 	p.hashes.identify(id)
-	p.lease = newLease(raft.ServerID(id))
 	p.members = newMembers(p, &cfg.Timing)
 	p.keeper, p.carrier, p.roster = &keeper{p: p, heard: p.heardFrom}, newCarrier(p), newRoster(p, cfg)
 	p.registrar = newRegistrar(p, cfg.datacenter())
 	if *p.logState.Load() != quorum.Begun || len(p.others.all()) == 0 {
-		p.promise.keep(position{}, 0) // it has promised nothing, or nobody else could know
+		p.promise.Set(lineage.Position{}, 0) // it has promised nothing, or nobody else could know
 	}
-	logs := newAhead(p.logs, raft.ServerID(id), p.running.Load)
-	stream := newStream(p, peernet.Peer{ID: id, Addr: p.self.Address})
-	p.trans = newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: stream, MaxPool: raftPool, Timeout: raftTimeout, Logger: p.log.Named("raft-net"),
-		// With 2, a follower's store error wedges its replication for good.
-		MaxRPCsInFlight: 1,
-	}), surroundings{lease: p.lease, leaseTime: p.leaseTime, following: p.following, stalled: p.stalled, onHeard: p.noticeHeard,
-		promise: &p.promise, last: p.lastPosition, servers: p.servers, ahead: logs, dial: p.net.Dial, replicates: p.replicates})
+	logs := raftnet.NewAheadLog(p.logs, raft.ServerID(id), p.running.Load)
+	self := peernet.Peer{ID: id, Addr: p.self.Address}
+	p.trans = raftnet.New(raftnet.Options{
+		Self: self, Raft: &p.running, Stream: raftnet.NewStream(p.net, self), Dial: p.net.Dial, Log: logs, VoteFloor: &p.promise, LeaseTime: p.leaseTime,
+		Stalled: p.stalled, OnLeader: p.noticeHeard, Spawn: p.spawn, Await: p.answer, Logger: p.log.Named("raft-net"),
+	})
 	p.net.Handle(peernet.KindAppend, id, p.acceptAppends)
 	if err := replaceLog(p.logs, snaps); err != nil {
 		return errors.Join(err, p.trans.Close())
@@ -49,7 +48,7 @@ func (p *partition) run(cfg *Config, snaps raft.SnapshotStore, id string) error 
 			return errors.Join(err, p.checks.Close(), p.trans.Close())
 		}
 	}
-	above := &raftLog{LogStore: entries, snaps: snaps, leads: func() bool { return p.raft.State() == raft.Leader }, refused: p.failForGood, applied: p.applied, inspect: p.inspectAtStart}
+	above := &raftLog{LogStore: entries, snaps: snaps, leads: func() bool { return p.raft.State() == raft.Leader }, refused: p.failForGood, applied: p.running.Applied, inspect: p.inspectAtStart}
 	p.awaited.Store(&above.awaited)
 	var err error
 	if p.raft, err = newRaft(raftConfig(cfg, id, p.log), &fsm{p}, above, p.logs, snaps, p.trans); err != nil {

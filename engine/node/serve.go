@@ -47,13 +47,13 @@ func (p *partition) Serve(kind forward.Kind, body []byte, to forward.Sink) {
 		to.Send(&forward.Reply{Outcome: forward.Refused, Text: "the query does not parse"})
 	case !v.ready:
 		to.Send(&forward.Reply{Outcome: forward.NotLeader})
-	case kind == forward.KindConsistentRead && p.confirmedBy(tail.Confirmation, v):
+	case kind == forward.KindConsistentRead && tail.Term == v.term && p.trans.ConfirmedBy(tail.ID, v.term):
 		to.Send(p.read(q))
 	case kind == forward.KindConsistentRead || v.confirm:
 		p.verify.submit(verifiedRead{q, v, to})
-	case p.leased(v):
+	case p.trans.HasLease(v.term):
 		to.Send(p.read(q))
-	case time.Since(p.lease.since(v.term, time.Now())) < p.leaseTime: // round trips are longer than maxReadLease
+	case time.Since(p.trans.LeaseStart(v.term)) < p.leaseTime: // round trips are longer than maxReadLease
 		p.verify.submit(verifiedRead{q, v, to})
 	default:
 		to.Send(&forward.Reply{Outcome: forward.NotLeader})

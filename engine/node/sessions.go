@@ -151,7 +151,7 @@ func (k *keeper) end(ids []string) error {
 // renew gives a session its full time again. contract.ErrNotLeader where another node leads.
 func (k *keeper) renew(id string) (kv.Session, error) {
 	v := k.p.view.Load()
-	if !v.self || !v.ready || !k.p.leased(v) {
+	if !v.self || !v.ready || !k.p.trans.HasLease(v.term) {
 		return kv.Session{}, contract.ErrNotLeader
 	}
 	s, ok := k.p.machine.Session(id)
@@ -174,9 +174,9 @@ func (p *partition) heardFrom(node string) time.Time {
 	}
 	var heard time.Time
 	server := false
-	for _, s := range p.servers() {
+	for _, s := range p.running.Servers() {
 		if peernet.NodeOf(string(s.ID)) == node {
-			heard = later(heard, p.lease.ackOf(s.ID).sent)
+			heard = later(heard, p.trans.Ack(s.ID).Sent)
 			server = true
 		}
 	}

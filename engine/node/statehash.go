@@ -105,7 +105,7 @@ func (h *stateHashes) exchangeNow() {
 // quarantines the partition if it has diverged. Raft must have been started.
 func (h *stateHashes) update(fn func(*divergence.Monitor)) {
 	votes := map[string]bool{}
-	for _, s := range h.p.servers() {
+	for _, s := range h.p.running.Servers() {
 		votes[string(s.ID)] = s.Suffrage == raft.Voter
 	}
 	h.mu.Lock()
@@ -181,7 +181,7 @@ func (h *stateHashes) exchangeReports(ctx context.Context) {
 			return
 		}
 		var wg sync.WaitGroup
-		for _, s := range h.p.servers() {
+		for _, s := range h.p.running.Servers() {
 			var awaited bool
 			h.update(func(m *divergence.Monitor) { awaited = m.Awaits(string(s.ID)) })
 			if awaited || all && string(s.ID) != h.id {
@@ -226,7 +226,7 @@ func (h *stateHashes) report() *divergence.Report {
 	if q := h.p.quarantined.Load(); q != nil {
 		return &divergence.Report{Server: h.id, Quarantine: q}
 	}
-	applied := h.p.applied()
+	applied := h.p.running.Applied()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.mu.monitor.Report(applied)

@@ -29,7 +29,7 @@ func (n *Node) TransferLeader(ctx context.Context, partition, id string) error {
 	}
 	var others []raft.ServerID // than the one that is meant
 	if id != "" {
-		servers := p.servers()
+		servers := p.running.Servers()
 		if !slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == id && s.Suffrage == raft.Voter }) {
 			return fmt.Errorf("%w: no server %q votes", contract.ErrRefused, id)
 		}

@@ -59,9 +59,9 @@ func (v *verifier) run() {
 		}
 		v.mu.Unlock()
 		view := v.p.view.Load()
-		err := v.confirm(view)
+		confirmed := view.self && view.ready && v.p.trans.Confirm(view.term) == nil
 		for _, r := range reads {
-			if err != nil || r.view.term != view.term {
+			if !confirmed || r.view.term != view.term {
 				r.to.Send(&forward.Reply{Outcome: forward.NotLeader})
 				continue
 			}

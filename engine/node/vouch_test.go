@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/forward"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftnet/raftnettest"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -32,23 +33,18 @@ func TestVouchedRead(t *testing.T) {
 		term := l.raft.CurrentTerm()
 		var waiting []*forward.Call
 		for _, c := range []struct {
-			name   string
-			voters []raft.ServerID
-			id     string
-			term   uint64
-			want   bool
+			name string
+			id   string
+			term uint64
+			want bool
 		}{
-			{"two voters", []raft.ServerID{"a", "b"}, "b", term, true},
-			{"three voters", []raft.ServerID{"a", "b", "c"}, "b", term, true},
-			{"four voters, of which two are no majority", []raft.ServerID{"a", "b", "c", "d"}, "b", term, false},
-			{"the leader has no vote", []raft.ServerID{"b", "c"}, "b", term, false},
-			{"who asks has no vote", []raft.ServerID{"a", "b"}, "c", term, false},
-			{"the leader itself", []raft.ServerID{"a", "b"}, "a", term, false},
-			{"it may have voted for another", []raft.ServerID{"a", "b"}, "b", term + 1, false},
-			{"it has not heard of the leader yet", []raft.ServerID{"a", "b"}, "b", term - 1, false},
-			{"it has no raft yet", []raft.ServerID{"a", "b"}, "b", 0, false},
+			{"two voters", "b", term, true},
+			{"who asks has no vote", "c", term, false},
+			{"the leader itself", "a", term, false},
+			{"it may have voted for another", "b", term + 1, false},
+			{"it has not heard of the leader yet", "b", term - 1, false},
+			{"it has no raft yet", "b", 0, false},
 		} {
-			l.lease.setVoters(c.voters)
 			asked := l.passOn(c.id, c.term)
 			if got := len(asked.Done) > 0; got != c.want {
 				t.Errorf("%s: answered at once: %t", c.name, got)
@@ -57,7 +53,6 @@ func TestVouchedRead(t *testing.T) {
 				waiting = append(waiting, asked)
 			}
 		}
-		l.lease.setVoters([]raft.ServerID{"a", "b"})
 		l.holdBack(func(any) bool { return false })
 		l.release()
 		for _, c := range waiting {
@@ -73,7 +68,7 @@ func TestNoVouchedReadAfterVote(t *testing.T) {
 	bubble(t, func(t *testing.T, l *led) {
 		l.elect()
 		term := l.raft.CurrentTerm()
-		req := &raft.RequestVoteRequest{RPCHeader: header("b"), Term: term + 1, LastLogIndex: 100, LastLogTerm: term, LeadershipTransfer: true}
+		req := &raft.RequestVoteRequest{RPCHeader: raftnettest.Header("b"), Term: term + 1, LastLogIndex: 100, LastLogTerm: term, LeadershipTransfer: true}
 		var resp raft.RequestVoteResponse
 		if err := l.peer.RequestVote("a", "a", req, &resp); err != nil || !resp.Granted {
 			t.Fatalf("a does not vote: %+v, %v", resp, err)

@@ -36,3 +36,10 @@ func (TCP) Dial(ctx context.Context, address string) (net.Conn, error) {
 	d := net.Dialer{KeepAliveConfig: KeepAlive}
 	return d.DialContext(ctx, "tcp", address)
 }
+
+// Addr is an unresolved host:port.
+type Addr string
+
+// Network implements net.Addr.
+func (Addr) Network() string  { return "tcp" }
+func (a Addr) String() string { return string(a) }

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package raftnet
 
 import (
 	"context"
@@ -19,7 +19,7 @@ import (
 
 // A leaderLog is a leader's log over a disk in memory, in a synctest bubble.
 type leaderLog struct {
-	*ahead
+	*AheadLog
 	disk *vfstest.Stall
 }
 
@@ -36,7 +36,7 @@ func newLeaderLog(t *testing.T, voters ...raft.ServerID) *leaderLog {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &leaderLog{newAhead(log, "a", nil), disk}
+	l := &leaderLog{NewAheadLog(log, "a", nil), disk}
 	l.vote(voters...)
 	return l
 }

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package raftnet
 
 import (
 	"context"
@@ -16,11 +16,12 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftnet/raftnettest"
 )
 
 func sampleAppend(term uint64) *raft.AppendEntriesRequest {
 	return &raft.AppendEntriesRequest{
-		RPCHeader: header("a"), Term: term, Leader: []byte("l"), PrevLogEntry: 300, PrevLogTerm: 4, LeaderCommitIndex: 299, //nolint:staticcheck // raft still sends and reads Leader
+		RPCHeader: raftnettest.Header("a"), Term: term, Leader: []byte("l"), PrevLogEntry: 300, PrevLogTerm: 4, LeaderCommitIndex: 299, //nolint:staticcheck // raft still sends and reads Leader
 		Entries: []*raft.Log{
 			{Index: 301, Term: 5, Type: raft.LogBarrier, Data: []byte("data"), Extensions: []byte("x"), AppendedAt: time.Unix(7, 8)},
 			{Index: 302, Term: 5},
@@ -29,7 +30,7 @@ func sampleAppend(term uint64) *raft.AppendEntriesRequest {
 }
 
 func sampleAppended() *raft.AppendEntriesResponse {
-	return &raft.AppendEntriesResponse{RPCHeader: header("b"), Term: 5, LastLog: 302, Success: true, NoRetryBackoff: true}
+	return &raft.AppendEntriesResponse{RPCHeader: raftnettest.Header("b"), Term: 5, LastLog: 302, Success: true, NoRetryBackoff: true}
 }
 
 // TestAppendsOnTheWire: the bytes stay what they are, and a field that a later raft adds is not dropped in silence.
@@ -94,7 +95,7 @@ func withAppendee(t *testing.T, story func(*testing.T, *appendee)) {
 				return nil, a.refusal
 			}
 			near, far := net.Pipe()
-			go func() { _ = a.serveAppends(far) }()
+			go func() { _ = a.ServeAppends(far) }()
 			if a.damages {
 				return damaging{near}, nil
 			}
@@ -146,7 +147,7 @@ func TestAppendsForAnOlderServer(t *testing.T) {
 		a.arrives(t, 1)
 		a.arrives(t, 1)
 		a.refusal = nil // it was upgraded
-		time.Sleep(olderFor)
+		time.Sleep(legacyFor)
 		a.arrives(t, 2)
 	})
 }
@@ -178,7 +179,7 @@ func TestAppendDamagedOnItsWay(t *testing.T) {
 func TestAppendOfANewerTerm(t *testing.T) {
 	withAppendee(t, func(t *testing.T, a *appendee) {
 		a.begin(6)
-		if got := a.heard().term; got != 6 {
+		if got := a.Leader().Term; got != 6 {
 			t.Errorf("heard of term %d", got)
 		}
 		a.heartbeat("a", 5)

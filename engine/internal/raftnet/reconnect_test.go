@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package raftnet
 
 import (
 	"context"
@@ -20,7 +20,7 @@ import (
 func TestFailedAppendWaitsForFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var deposed atomic.Bool
-		tr := &transport{ctx: t.Context(), appends: newAppendConns(), surroundings: surroundings{
+		tr := &Transport{ctx: t.Context(), appends: newAppendConns(), dependencies: dependencies{
 			lease:      newLease("a"),
 			dial:       func(context.Context, peernet.Peer, peernet.Kind) (net.Conn, error) { return nil, net.ErrClosed },
 			replicates: func(raft.ServerID, uint64) bool { return !deposed.Load() },
@@ -33,7 +33,7 @@ func TestFailedAppendWaitsForFollower(t *testing.T) {
 				t.Fatalf("case %d: the append returned while the follower was down", i)
 			}
 			release()
-			time.Sleep(2 * watchdogTick)
+			time.Sleep(2 * reconnectPoll)
 			if len(result) == 0 || <-result == nil {
 				t.Fatalf("case %d: the failure was not reported", i)
 			}

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package raftnet
 
 import (
 	"errors"
@@ -31,24 +31,25 @@ import (
 // whatever comes (a change of the servers), or commits it without an answer (there
 // is no other voter).
 
-// ahead is the log below raft's.
-type ahead struct {
+// AheadLog is the log below raft's.
+type AheadLog struct {
 	*failover.Log
 	self    raft.ServerID
 	running func() *raft.Raft // nil before raft runs
 	held    held
 }
 
-func newAhead(log *failover.Log, self raft.ServerID, running func() *raft.Raft) *ahead {
-	return &ahead{Log: log, self: self, running: running}
+// NewAheadLog wraps the log of the server self. running returns nil until raft has started.
+func NewAheadLog(log *failover.Log, self raft.ServerID, running func() *raft.Raft) *AheadLog {
+	return &AheadLog{Log: log, self: self, running: running}
 }
 
 // StoreLog implements raft.LogStore.
-func (a *ahead) StoreLog(e *raft.Log) error { return a.StoreLogs([]*raft.Log{e}) }
+func (a *AheadLog) StoreLog(e *raft.Log) error { return a.StoreLogs([]*raft.Log{e}) }
 
 // StoreLogs implements raft.LogStore. Raft's main loop alone calls it, and alone
 // changes raft's state and its servers: what it reads of them here is what raft will count by.
-func (a *ahead) StoreLogs(entries []*raft.Log) error {
+func (a *AheadLog) StoreLogs(entries []*raft.Log) error {
 	r := a.running()
 	if len(entries) == 0 || r == nil || r.State() != raft.Leader ||
 		slices.ContainsFunc(entries, func(e *raft.Log) bool { return e.Type == raft.LogConfiguration }) {
@@ -76,7 +77,7 @@ func changesACLs(e *raft.Log) bool {
 
 // answered returns when raft may hear that a server has this leader's log of a term up
 // to index, or with the reason why it never may.
-func (a *ahead) answered(id raft.ServerID, term, index uint64) error {
+func (a *AheadLog) answered(id raft.ServerID, term, index uint64) error {
 	a.held.note(id, term, index)
 	if a.Durable(index) {
 		return nil
@@ -188,7 +189,7 @@ func (h *held) leave(w *heldAnswer) {
 // releaseLocked lets go of the answers that a majority without the leader bears out.
 func (h *held) releaseLocked() {
 	h.mu.wait = slices.DeleteFunc(h.mu.wait, func(w *heldAnswer) bool {
-		if !h.mu.over && !h.borneOutLocked(w) {
+		if !h.mu.over && !h.onMajorityLocked(w) {
 			return false
 		}
 		close(w.enough)
@@ -196,7 +197,7 @@ func (h *held) releaseLocked() {
 	})
 }
 
-func (h *held) borneOutLocked(w *heldAnswer) bool {
+func (h *held) onMajorityLocked(w *heldAnswer) bool {
 	if !h.mu.known || w.term != h.mu.term {
 		return false
 	}

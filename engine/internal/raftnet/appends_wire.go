@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package raftnet
 
 import (
 	"encoding/binary"
@@ -64,7 +64,7 @@ func decodeAppend(b []byte) (*raft.AppendEntriesRequest, error) {
 		RPCHeader: f.header(), Term: f.number(), Leader: f.bytes(), //nolint:staticcheck // raft still sends and reads Leader
 		PrevLogEntry: f.number(), PrevLogTerm: f.number(), LeaderCommitIndex: f.number(),
 	}
-	for len(f.rest) > 0 && len(req.Entries) < mostEntries {
+	for len(f.rest) > 0 && len(req.Entries) < maxEntries {
 		req.Entries = append(req.Entries, &raft.Log{
 			Index: f.number(), Term: f.number(), Type: raft.LogType(f.number()),
 			AppendedAt: time.Unix(int64(f.number()), int64(f.number())).UTC(), Data: f.bytes(), Extensions: f.bytes(),
@@ -73,8 +73,8 @@ func decodeAppend(b []byte) (*raft.AppendEntriesRequest, error) {
 	return req, f.end()
 }
 
-// mostEntries is the most that raft can be told to put into one request.
-const mostEntries = 1024
+// maxEntries is the most that raft can be told to put into one request.
+const maxEntries = 1024
 
 func encodeAppended(b []byte, answer raft.RPCResponse) []byte {
 	resp, ok := answer.Response.(*raft.AppendEntriesResponse)

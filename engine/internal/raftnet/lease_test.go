@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package raftnet
 
 import (
 	"slices"
@@ -61,10 +61,31 @@ func TestNearest(t *testing.T) {
 			l.answered("d", 9*time.Millisecond)
 			l.answered("gone", time.Microsecond)
 		}
-		l.silent("gone")
+		l.markSlow("gone")
 		l.setVoters(test.voters)
 		if got := l.nearest(); !slices.Equal(got, test.want) {
 			t.Errorf("%s: %v, want %v", name, got, test.want)
+		}
+	}
+}
+
+func TestMajorityWith(t *testing.T) {
+	for name, tc := range map[string]struct {
+		voters []raft.ServerID
+		other  string
+		want   bool
+	}{
+		"two voters":            {[]raft.ServerID{"a", "b"}, "b", true},
+		"three voters":          {[]raft.ServerID{"a", "b", "c"}, "b", true},
+		"four voters":           {[]raft.ServerID{"a", "b", "c", "d"}, "b", false},
+		"leader is a non-voter": {[]raft.ServerID{"b", "c"}, "b", false},
+		"other is a non-voter":  {[]raft.ServerID{"a", "b"}, "c", false},
+		"the leader itself":     {[]raft.ServerID{"a", "b"}, "a", false},
+	} {
+		l := newLease("a")
+		l.setVoters(tc.voters)
+		if got := l.majorityWith([]byte(tc.other)); got != tc.want {
+			t.Errorf("%s: got %t", name, got)
 		}
 	}
 }

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package raftnet
 
 import (
 	"bufio"
@@ -22,9 +22,9 @@ import (
 // Heartbeats, votes and snapshots stay with raft's protocol, and so do appends for a server
 // that knows no other.
 
-// olderFor is how long a server that takes appends in raft's protocol alone is not offered
+// legacyFor is how long a server that takes appends in raft's protocol alone is not offered
 // another: it may be upgraded.
-const olderFor = 10 * time.Second
+const legacyFor = 10 * time.Second
 
 // appendConns are a transport's connections for appends.
 type appendConns struct {
@@ -57,7 +57,7 @@ func (a *appendConns) take(to peernet.Peer) (c *appendConn, older bool) {
 	defer a.mu.Unlock()
 	c = a.mu.idle[to]
 	delete(a.mu.idle, to)
-	return c, c == nil && time.Since(a.mu.older[to]) < olderFor
+	return c, c == nil && time.Since(a.mu.older[to]) < legacyFor
 }
 
 func (a *appendConns) keep(to peernet.Peer, c *appendConn) {
@@ -107,7 +107,7 @@ func (c *appendConn) ask(req *raft.AppendEntriesRequest, resp *raft.AppendEntrie
 }
 
 // send brings a follower an append or a heartbeat, and waits for its answer.
-func (t *transport) send(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *Transport) send(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	byRaft := func() error { return t.NetworkTransport.AppendEntries(id, target(id, addr), req, resp) }
 	if heartbeat := req.PrevLogEntry == 0 && len(req.Entries) == 0; heartbeat || t.dial == nil {
 		return byRaft()
@@ -140,8 +140,8 @@ func (t *transport) send(id raft.ServerID, addr raft.ServerAddress, req *raft.Ap
 	return nil
 }
 
-// serveAppends answers a leader's appends until the connection or the transport ends, and closes the former.
-func (t *transport) serveAppends(conn net.Conn) error {
+// ServeAppends answers a leader's appends until the connection or the transport ends, and closes the former.
+func (t *Transport) ServeAppends(conn net.Conn) error {
 	c, err := t.appends.add(conn)
 	if err != nil {
 		return err
@@ -170,24 +170,14 @@ func (t *transport) serveAppends(conn net.Conn) error {
 }
 
 // deliver is admit for an append whose goroutine can wait for raft's main loop itself.
-func (t *transport) deliver(rpc raft.RPC) {
-	t.hear(rpc)
+func (t *Transport) deliver(rpc raft.RPC) {
+	t.Observe(rpc)
 	if t.newer(rpc) {
-		_ = t.hand(t.ctx, rpc) // the caller sees the end of ctx, too
+		_ = t.deliverExclusively(t.ctx, rpc) // the caller sees the end of ctx, too
 		return
 	}
 	select {
 	case t.requests <- rpc:
 	case <-t.ctx.Done():
-	}
-}
-
-func (p *partition) acceptAppends(conn net.Conn, from string) {
-	if !p.spawn(func() {
-		if err := p.trans.serveAppends(conn); errors.Is(err, peernet.ErrFrame) {
-			p.log.Error("an append was damaged on its way: the leader sends it again", "from", from, "error", err)
-		}
-	}) {
-		_ = conn.Close() // the partition stops
 	}
 }

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package raftnet
 
 import (
 	"errors"
@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftnet/raftnettest"
 )
 
 // localStream is a raft.StreamLayer over TCP.
@@ -40,9 +42,9 @@ func TestStand(t *testing.T) {
 	peer := newLocalTransport(t)
 	defer func() { _ = peer.Close() }()
 	inner := newLocalTransport(t)
-	tr := newTransport(inner, surroundings{lease: newLease("b"), stalled: stalled.Load,
+	tr := newTransport(inner, dependencies{lease: newLease("b"), stalled: stalled.Load,
 		following: func() (uint64, raft.ServerID) { return 6, "c" },
-		onHeard: func() {
+		onLeader: func() {
 			select {
 			case heard <- struct{}{}:
 			default:
@@ -72,7 +74,7 @@ func TestStand(t *testing.T) {
 		}, &raft.AppendEntriesResponse{})
 	}()
 	<-heard
-	if h := tr.heard(); h != (heardLeader{term: 7, id: "a", addr: "127.0.0.1:1"}) {
+	if h := tr.Leader(); h != (Claim{Term: 7, ID: "a", Addr: "127.0.0.1:1"}) {
 		t.Errorf("heard %+v", h)
 	}
 	refused("another request waits")
@@ -108,10 +110,10 @@ func TestStalledNodeAsksForNoVotes(t *testing.T) {
 		v.stalls.Store(true)
 		for name, ask := range map[string]func() error{
 			"vote": func() error {
-				return v.RequestVote("b", "b", &raft.RequestVoteRequest{RPCHeader: header("b")}, &raft.RequestVoteResponse{})
+				return v.RequestVote("b", "b", &raft.RequestVoteRequest{RPCHeader: raftnettest.Header("b")}, &raft.RequestVoteResponse{})
 			},
 			"pre-vote": func() error {
-				return v.RequestPreVote("b", "b", &raft.RequestPreVoteRequest{RPCHeader: header("b")}, &raft.RequestPreVoteResponse{})
+				return v.RequestPreVote("b", "b", &raft.RequestPreVoteRequest{RPCHeader: raftnettest.Header("b")}, &raft.RequestPreVoteResponse{})
 			},
 		} {
 			asked := make(chan error, 1)

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package raftnet
 
 import (
 	"cmp"
@@ -30,7 +30,7 @@ type lease struct {
 		sync.Mutex
 		term   uint64
 		voters []raft.ServerID
-		acks   map[raft.ServerID]ack // of this term
+		acks   map[raft.ServerID]Ack // of this term
 		sorted []time.Time           // scratch
 	}
 }
@@ -39,16 +39,16 @@ type lease struct {
 // raft_multiplier than its leader, and at the lowest it refuses votes for twice this long.
 const maxReadLease = 500 * time.Millisecond
 
-// ack is the newest acknowledgement of one server.
-type ack struct {
-	sent time.Time
-	last uint64        // the last log index that the server has
+// Ack is the newest acknowledgement of one server.
+type Ack struct {
+	Sent time.Time
+	Last uint64        // the last log index that the server has
 	took time.Duration // for a request without entries, of late
 }
 
 func newLease(self raft.ServerID) *lease {
 	l := &lease{self: self}
-	l.mu.acks = make(map[raft.ServerID]ack)
+	l.mu.acks = make(map[raft.ServerID]Ack)
 	return l
 }
 
@@ -64,10 +64,10 @@ func (l *lease) acked(id raft.ServerID, term uint64, sent time.Time, last uint64
 		clear(l.mu.acks)
 	}
 	a := l.mu.acks[id]
-	if sent.After(a.sent) {
-		a.sent = sent
+	if sent.After(a.Sent) {
+		a.Sent = sent
 	}
-	a.last = max(a.last, last)
+	a.Last = max(a.Last, last)
 	l.mu.acks[id] = a
 }
 
@@ -83,8 +83,8 @@ func (l *lease) answered(id raft.ServerID, took time.Duration) {
 	l.mu.acks[id] = a
 }
 
-// silent records that a server did not answer.
-func (l *lease) silent(id raft.ServerID) {
+// markSlow records that a server did not answer.
+func (l *lease) markSlow(id raft.ServerID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	a := l.mu.acks[id]
@@ -131,7 +131,7 @@ func (l *lease) since(term uint64, now time.Time) time.Time {
 		case id == l.self:
 			times = append(times, now)
 		case term == l.mu.term:
-			times = append(times, l.mu.acks[id].sent)
+			times = append(times, l.mu.acks[id].Sent)
 		default:
 			times = append(times, time.Time{})
 		}
@@ -145,8 +145,16 @@ func (l *lease) since(term uint64, now time.Time) time.Time {
 }
 
 // ackOf is the newest acknowledgement of a server, zero where there is none.
-func (l *lease) ackOf(id raft.ServerID) ack {
+func (l *lease) ackOf(id raft.ServerID) Ack {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.acks[id]
+}
+
+// majorityWith tells whether this node and another one are a majority of those who vote.
+func (l *lease) majorityWith(id []byte) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.mu.voters) <= 3 && string(id) != string(l.self) && slices.Contains(l.mu.voters, l.self) &&
+		slices.ContainsFunc(l.mu.voters, func(v raft.ServerID) bool { return string(v) == string(id) })
 }

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package raftnet
 
 import (
 	"context"
@@ -28,47 +28,47 @@ import (
 // its patience is over, while a heartbeat is passing. Raft asks for pre-votes
 // first then, and those wait until nothing passes any more (settle).
 
-// everybody is the weight in transport.calm of who must be alone; a heartbeat
+// exclusive is the weight in transport.calm of who must be alone; a heartbeat
 // that passes weighs 1.
-const everybody = math.MaxInt64
+const exclusive = math.MaxInt64
 
 // SetHeartbeatHandler implements raft.Transport. pass answers a heartbeat
 // beside raft's main loop.
-func (t *transport) SetHeartbeatHandler(pass func(raft.RPC)) {
+func (t *Transport) SetHeartbeatHandler(pass func(raft.RPC)) {
 	if pass == nil {
 		t.NetworkTransport.SetHeartbeatHandler(nil)
 		return
 	}
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
-		t.hear(rpc)
-		if t.calm.TryAcquire(1) {
+		t.Observe(rpc)
+		if t.barrier.TryAcquire(1) {
 			follows := t.follows(rpc)
 			if follows {
 				pass(rpc)
 			}
-			t.calm.Release(1)
+			t.barrier.Release(1)
 			if follows {
 				return
 			}
 		}
-		_ = t.hand(t.ctx, rpc) // this goroutine is the connection's, which waits for the answer anyway
+		_ = t.deliverExclusively(t.ctx, rpc) // this goroutine is the connection's, which waits for the answer anyway
 	})
 }
 
 // follows tells whether raft follows the sender of an append, in its term.
-func (t *transport) follows(rpc raft.RPC) bool {
+func (t *Transport) follows(rpc raft.RPC) bool {
 	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	term, leader := t.following()
 	return ok && req.Term == term && leader != "" && leader == raft.ServerID(req.ID)
 }
 
-// hand gives a request to raft's main loop. No heartbeat passes from before
+// deliverExclusively gives a request to raft's main loop. No heartbeat passes from before
 // raft has it until it is answered. The error is ctx's: raft did not take it.
-func (t *transport) hand(ctx context.Context, rpc raft.RPC) error {
-	if err := t.calm.Acquire(ctx, everybody); err != nil {
+func (t *Transport) deliverExclusively(ctx context.Context, rpc raft.RPC) error {
+	if err := t.barrier.Acquire(ctx, exclusive); err != nil {
 		return err
 	}
-	defer t.calm.Release(everybody)
+	defer t.barrier.Release(exclusive)
 	asker, answer := rpc.RespChan, make(chan raft.RPCResponse, 1) // one answer, whether somebody waits or not
 	rpc.RespChan = answer
 	select {
@@ -84,11 +84,11 @@ func (t *transport) hand(ctx context.Context, rpc raft.RPC) error {
 	return nil
 }
 
-// settle waits until no heartbeat passes that began to do so before.
-func (t *transport) settle() error {
-	err := t.calm.Acquire(t.ctx, everybody)
+// awaitHeartbeats waits until no heartbeat passes that began to do so before.
+func (t *Transport) awaitHeartbeats() error {
+	err := t.barrier.Acquire(t.ctx, exclusive)
 	if err == nil {
-		t.calm.Release(everybody)
+		t.barrier.Release(exclusive)
 	}
 	return err
 }
@@ -96,9 +96,9 @@ func (t *transport) settle() error {
 // vote hands on a request for a vote. A server that has just started does not
 // know which leader it told that it follows. That one's lease may last for
 // leaseTime yet, and no vote is given before, unless the leader itself asked for it.
-func (t *transport) vote(rpc raft.RPC, req *raft.RequestVoteRequest) {
+func (t *Transport) vote(rpc raft.RPC, req *raft.RequestVoteRequest) {
 	if !req.LeadershipTransfer {
-		over := time.NewTimer(time.Until(t.began.Add(t.leaseTime)))
+		over := time.NewTimer(time.Until(t.started.Add(t.leaseTime)))
 		defer over.Stop()
 		select {
 		case <-over.C:
@@ -111,5 +111,5 @@ func (t *transport) vote(rpc raft.RPC, req *raft.RequestVoteRequest) {
 		return
 	}
 	t.acceptCandidate(&req.RPCHeader, position{Term: req.LastLogTerm, Index: req.LastLogIndex})
-	_ = t.hand(t.ctx, rpc)
+	_ = t.deliverExclusively(t.ctx, rpc)
 }

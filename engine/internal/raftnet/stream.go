@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package raftnet
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 // raft's transport, when it is closed, leaves those that it accepted open and
 // their goroutines waiting in a read.
 type stream struct {
-	p         *partition
+	endpoint  *peernet.Endpoint
 	advertise net.Addr
 	accepted  chan net.Conn // from the mux; depth 8; never closed
 	done      chan struct{} // closed by Close
@@ -27,12 +27,13 @@ type stream struct {
 
 var _ raft.StreamLayer = (*stream)(nil)
 
-func newStream(p *partition, self peernet.Peer) *stream {
+// NewStream registers the raft connections of a server with its endpoint.
+func NewStream(endpoint *peernet.Endpoint, self peernet.Peer) *stream {
 	s := &stream{
-		p: p, advertise: address(self.Addr),
+		endpoint: endpoint, advertise: peernet.Addr(self.Addr),
 		accepted: make(chan net.Conn, 8), done: make(chan struct{}),
 	}
-	p.net.Handle(peernet.KindRaft, self.ID, func(conn net.Conn, _ string) {
+	endpoint.Handle(peernet.KindRaft, self.ID, func(conn net.Conn, _ string) {
 		tracked, ok := s.conns.Add(conn)
 		if !ok {
 			return
@@ -50,7 +51,7 @@ func newStream(p *partition, self peernet.Peer) *stream {
 func (s *stream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	conn, err := s.p.net.Dial(ctx, peerOf(to), peernet.KindRaft)
+	conn, err := s.endpoint.Dial(ctx, peerOf(to), peernet.KindRaft)
 	if err != nil {
 		return nil, err
 	}
@@ -81,12 +82,6 @@ func (s *stream) Close() error {
 
 // Addr implements net.Listener: what the peers call this server.
 func (s *stream) Addr() net.Addr { return s.advertise }
-
-// address is a host:port that is not resolved.
-type address string
-
-func (address) Network() string  { return "tcp" }
-func (a address) String() string { return string(a) }
 
 // target is the peer as raft's transport hands it to its stream, which gets one
 // string alone: ID@address.

@@ -1,10 +1,9 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package raftnet
 
 import (
-	"net"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -12,49 +11,14 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftnet/raftnettest"
 )
-
-// pipes is a raft.StreamLayer in memory, so that tests have their own time.
-type pipes struct {
-	name     string
-	to       *pipes        // whom Dial reaches
-	accepted chan net.Conn // from Dial; unbuffered; never closed
-	done     chan struct{} // closed by Close
-}
-
-// newPipes leads to itself.
-func newPipes(name string) *pipes {
-	p := &pipes{name: name, accepted: make(chan net.Conn), done: make(chan struct{})}
-	p.to = p
-	return p
-}
-
-func (p *pipes) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
-	near, far := net.Pipe()
-	select {
-	case p.to.accepted <- far:
-		return near, nil
-	case <-p.to.done:
-		return nil, net.ErrClosed
-	}
-}
-
-func (p *pipes) Accept() (net.Conn, error) {
-	select {
-	case c := <-p.accepted:
-		return c, nil
-	case <-p.done:
-		return nil, net.ErrClosed
-	}
-}
-
-func (p *pipes) Close() error   { close(p.done); return nil }
-func (p *pipes) Addr() net.Addr { return address(p.name) }
 
 // voter is one server's transport, b's, whose raft is played by the test.
 // Whatever it sends comes back to itself, as if from the server named.
 type voter struct {
-	*transport
+	*Transport
 	term    atomic.Uint64
 	leader  atomic.Value // raft.ServerID
 	stalls  atomic.Bool
@@ -68,10 +32,10 @@ func newVoter() *voter {
 	a.term.Store(5)
 	a.leader.Store(raft.ServerID("a"))
 	inner := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: newPipes("b"), MaxPool: 3, Timeout: time.Minute, Logger: hclog.NewNullLogger(),
+		Stream: raftnettest.NewPipes("b"), MaxPool: 3, Timeout: time.Minute, Logger: hclog.NewNullLogger(),
 	})
-	a.transport = newTransport(inner, surroundings{
-		lease: newLease("b"), leaseTime: testLease, stalled: a.stalls.Load, onHeard: func() {},
+	a.Transport = newTransport(inner, dependencies{
+		lease: newLease("b"), leaseTime: testLease, stalled: a.stalls.Load, onLeader: func() {},
 		following: func() (uint64, raft.ServerID) { return a.term.Load(), a.leader.Load().(raft.ServerID) },
 	})
 	a.SetHeartbeatHandler(func(rpc raft.RPC) { a.passing <- rpc })
@@ -80,16 +44,12 @@ func newVoter() *voter {
 
 func (a *voter) close() { _ = a.Close(); a.CloseStreams() }
 
-func header(from string) raft.RPCHeader {
-	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(from), Addr: []byte(from)}
-}
-
 // heartbeat sends one, and returns where the answer will be: whether it was a success.
 func (a *voter) heartbeat(from string, term uint64) <-chan bool {
 	out := make(chan bool, 1)
 	go func() {
 		var resp raft.AppendEntriesResponse
-		err := a.NetworkTransport.AppendEntries("b", "b", &raft.AppendEntriesRequest{RPCHeader: header(from), Term: term}, &resp)
+		err := a.NetworkTransport.AppendEntries("b", "b", &raft.AppendEntriesRequest{RPCHeader: raftnettest.Header(from), Term: term}, &resp)
 		out <- err == nil && resp.Success
 	}()
 	return out
@@ -100,7 +60,7 @@ func (a *voter) vote(from string, term uint64, transfer bool) <-chan bool {
 	out := make(chan bool, 1)
 	go func() {
 		var resp raft.RequestVoteResponse
-		err := a.NetworkTransport.RequestVote("b", "b", &raft.RequestVoteRequest{RPCHeader: header(from), Term: term, LeadershipTransfer: transfer}, &resp)
+		err := a.NetworkTransport.RequestVote("b", "b", &raft.RequestVoteRequest{RPCHeader: raftnettest.Header(from), Term: term, LeadershipTransfer: transfer}, &resp)
 		out <- err == nil && resp.Granted
 	}()
 	return out
@@ -201,7 +161,7 @@ func TestPreVoteWaitsForHeartbeat(t *testing.T) {
 		synctest.Wait()
 		sent := make(chan error, 1)
 		go func() {
-			sent <- a.RequestPreVote("b", "b", &raft.RequestPreVoteRequest{RPCHeader: header("b"), Term: 6}, &raft.RequestPreVoteResponse{})
+			sent <- a.RequestPreVote("b", "b", &raft.RequestPreVoteRequest{RPCHeader: raftnettest.Header("b"), Term: 6}, &raft.RequestPreVoteResponse{})
 		}()
 		synctest.Wait()
 		select {

@@ -1,0 +1,15 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package raftnet is raft's transport, and contains everything that changes the safety argument of hashicorp/raft.
+// A change to any of these files needs a review against docs/design/guarantees.md:
+//
+//	lease.go, reads.go  Reads are served under a lease, or after a confirmation that bypasses raft's main loop.
+//	ahead.go            The leader replicates entries before they are on its own disk, and never commits on that basis.
+//	votefloor.go        A server that may have lost its votes or entries does not vote below what its peers remember.
+//	heartbeat.go        A heartbeat bypasses raft's main loop only if it changes nothing. No vote follows a start too soon.
+//	transport.go        A candidate with a longer log need not be a voter in the local configuration.
+//
+// The other files change only how messages travel: appends have their own connections and encoding, are limited in bytes,
+// and resume as soon as a follower returns.
+package raftnet

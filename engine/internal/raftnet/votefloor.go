@@ -1,0 +1,119 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package raftnet
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
+)
+
+// position is the end of a log.
+type position = lineage.Position
+
+// A VoteFloor is what a server may have promised before it started, and has no
+// word of: a store that was put back from an older copy lacks entries that it
+// acknowledged and votes that it gave. So a server that starts with a log asks
+// the others first, and takes part in no election before a majority has answered.
+// What they remember of it then counts as if it were in its log.
+//
+// What it does not cover: all those that remember are down, or restarted too.
+type VoteFloor struct {
+	mu struct {
+		sync.Mutex
+		known     bool     // a majority has answered
+		acked     position // the newest entry that another server remembers from this one
+		term      uint64   // the newest term that another server knows of
+		recovered uint64   // the term of the last recovery's membership entry
+	}
+}
+
+var errVoteFloor = errors.New("this server may have forgotten what it promised")
+
+// Set notes what the others remember.
+func (p *VoteFloor) Set(acked position, term uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.known, p.mu.acked, p.mu.term = true, acked, term
+}
+
+// Require restricts elections to candidates whose log reaches the term of a recovery. Any other candidate would count
+// its votes against the membership from before the recovery.
+func (p *VoteFloor) Require(term uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.recovered = term
+}
+
+func (p *VoteFloor) Known() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.known
+}
+
+// allowsVote returns nil where the server may give its vote to a candidate that stands
+// in term with a log up to last. has is the server's own term: votes up to it
+// are on its disk.
+func (p *VoteFloor) allowsVote(term uint64, last position, has uint64) error {
+	if err := p.AllowsCandidate(last); err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if term <= p.mu.term && has < term {
+		return fmt.Errorf("%w: it may have voted in term %d", errVoteFloor, term)
+	}
+	return nil
+}
+
+// AllowsCandidate returns nil where a server whose log ends at last may lead, as far as
+// this one is asked.
+func (p *VoteFloor) AllowsCandidate(last position) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case !p.mu.known:
+		return fmt.Errorf("%w: it has not heard of a majority yet", errVoteFloor)
+	case last.Term < p.mu.recovered:
+		return errors.New("the candidate has not received the recovered membership")
+	case last.Before(p.mu.acked):
+		return fmt.Errorf("%w: it acknowledged entry %v, and the log of who would lead ends at %v", errVoteFloor, p.mu.acked, last)
+	}
+	return nil
+}
+
+// A ackHistory is what other servers acknowledged to this one.
+type ackHistory struct {
+	mu struct {
+		sync.Mutex
+		acked map[raft.ServerID]position
+	}
+}
+
+// acked notes an answer to a request: the server has all entries up to its last.
+func (m *ackHistory) acked(id raft.ServerID, req *raft.AppendEntriesRequest) {
+	at := position{Term: req.PrevLogTerm, Index: req.PrevLogEntry}
+	if n := len(req.Entries); n > 0 {
+		at = position{Term: req.Entries[n-1].Term, Index: req.Entries[n-1].Index}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.mu.acked == nil {
+		m.mu.acked = map[raft.ServerID]position{}
+	}
+	if m.mu.acked[id].Before(at) {
+		m.mu.acked[id] = at
+	}
+}
+
+// of is the newest entry that a server acknowledged.
+func (m *ackHistory) of(id raft.ServerID) position {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mu.acked[id]
+}
