@@ -6,6 +6,7 @@ package node
 import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
 )
 
 // Types of Config that other packages of the engine declare.
@@ -18,6 +19,16 @@ type (
 	TCP = peernet.TCP
 	// Security authenticates the nodes of a cluster, and its clients, with certificates.
 	Security = peernet.Security
+	// Store is one store of the node.
+	Store = stores.Store
+	// Failover is wal_failover: where a store's log writes while its disk hangs.
+	Failover = stores.Failover
+	// Disks open the logs of a node.
+	Disks = stores.Disks
+	// Converter is implemented by Disks that can move a log to another backend.
+	Converter = stores.Converter
+	// OSDisks are the disks of the operating system.
+	OSDisks = stores.OSDisks
 	// Timing holds raft's timeouts. The defaults suit a LAN.
 	Timing = contract.Timing
 )

@@ -27,7 +27,7 @@ func (n *Node) Archive(ctx context.Context, partition string, c contract.Consist
 	names := []string{partition}
 	if partition == "" {
 		names = names[:0]
-		for i := range n.stores {
+		for i := range n.ordered {
 			names = append(names, PartitionName(i))
 		}
 	}

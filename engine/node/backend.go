@@ -66,7 +66,7 @@ func (n *Node) PeerContact(partition, server string) time.Time {
 
 // Settings implements httpapi.Backend.
 func (n *Node) Settings() api.Settings {
-	return httpapi.SettingsOf(n.partitions["default"].machine.Settings(), n.cfg.defaults())
+	return httpapi.SettingsOf(n.partitions["default"].machine.Settings(), n.set.DefaultSettings())
 }
 
 // Stores implements httpapi.Backend. It takes no lock that is held during I/O.
@@ -76,15 +76,10 @@ func (n *Node) Stores() api.NodeStores {
 		Version: n.cfg.Version, StartedAt: n.started, ConfigHash: n.cfg.ConfigHash,
 		Problems: n.problems(time.Now()), Backup: n.backups.status(),
 	}
-	for _, s := range n.stores {
-		size := s.size.Load()
-		out.Stores = append(out.Stores, api.Store{
-			ID: s.id.StoreID, Path: s.cfg.Path, Mountpoint: s.mount.Point, Device: s.mount.Device(), MajMin: s.majMin(),
-			SizeBytes: size.total, FreeBytes: size.free, Attrs: append([]string{}, s.cfg.Attrs...),
-			Partitions:        []api.Partition{s.partition.hashes.annotate(s.partition.status())},
-			ConfiguredBackend: n.cfg.RaftLogStore.Backend, EffectiveBackend: string(*s.partition.backend.Load()),
-			Failover: n.failoverStatus(s), Verification: s.partition.verification(),
-		})
+	for _, p := range n.ordered {
+		s := p.logs.Report()
+		s.Partitions, s.Verification = []api.Partition{p.hashes.annotate(p.status())}, p.verification()
+		out.Stores = append(out.Stores, s)
 	}
 	return out
 }
@@ -93,7 +88,7 @@ func (p *partition) verification() *api.Verification {
 	if p.running.Load() == nil {
 		return nil
 	}
-	return p.checks.status()
+	return p.checks.Status()
 }
 
 func (p *partition) status() api.Partition {

@@ -55,8 +55,9 @@ func (s *backups) measure() {
 	if is.Last != nil {
 		begun, size = float64(is.Last.At.Unix()), float64(is.Last.SizeBytes)
 	}
+	telemetry.Process().Gauge("backup.failing").SetBool(is.Error != "")
 	for name, v := range map[string]float64{
-		"backup.interval": every.Seconds(), "backup.count": float64(is.Count), "backup.failing": truth(is.Error != ""),
+		"backup.interval": every.Seconds(), "backup.count": float64(is.Count),
 		"backup.last.time": begun, "backup.last.size": size,
 	} {
 		telemetry.Process().Gauge(name).Set(v)

@@ -91,10 +91,10 @@ func (s *backups) close() {
 
 // backupPrefix returns the prefix of the backups of the current lineage. A recovery of any partition changes it.
 func (n *Node) backupPrefix() string {
-	bootstrap := lineage.ID{Founders: n.stores[0].partition.lineage.Record().ID.Founders}
+	bootstrap := lineage.ID{Founders: n.ordered[0].lineage.Record().ID.Founders}
 	recovery := ""
-	for _, st := range n.stores {
-		recovery += lineage.ID{Recoveries: st.partition.lineage.Record().ID.Recoveries}.String()
+	for _, st := range n.ordered {
+		recovery += lineage.ID{Recoveries: st.lineage.Record().ID.Recoveries}.String()
 	}
 	return backup.LineagePrefix(backup.NamePrefix(n.cfg.Cluster, n.cfg.ClusterID), bootstrap.String(), recovery)
 }

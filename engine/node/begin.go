@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
@@ -27,7 +28,7 @@ var keyCurrentTerm = []byte("CurrentTerm")
 // a snapshot remembers of one that is gone makes it a lost one: votes and
 // acknowledged entries went with it. A term alone is no log: the power was cut when the
 // first entry was to follow.
-func (p *partition) stateOfLog(st *openStore, snaps raft.SnapshotStore) (quorum.State, error) {
+func (p *partition) stateOfLog(st *stores.Log, snaps raft.SnapshotStore) (quorum.State, error) {
 	last, err := p.logs.LastIndex()
 	if err != nil {
 		return "", err
@@ -47,7 +48,7 @@ func (p *partition) stateOfLog(st *openStore, snaps raft.SnapshotStore) (quorum.
 	switch {
 	case last > 0 || len(kept) > 0 && term > 0:
 		return quorum.Begun, nil
-	case st.id.ServerID != "" || slices.Contains(st.id.Bootstrapped, p.name) || len(kept) > 0:
+	case st.Identity.ServerID != "" || slices.Contains(st.Identity.Bootstrapped, p.name) || len(kept) > 0:
 		return quorum.Lost, nil
 	case len(promised) > 0:
 		return quorum.Promised, nil
@@ -68,7 +69,7 @@ func optional[T any](v T, err error) (T, error) {
 // begin gives a partition without a log its place: it begins the log with the
 // other servers, or joins them, and then has raft run. Until then it answers
 // hello alone: whoever forgot a log must not vote. It returns with ctx, too.
-func (p *partition) begin(ctx context.Context, st *openStore, cfg *Config, snaps raft.SnapshotStore) error {
+func (p *partition) begin(ctx context.Context, st *stores.Log, cfg *Config, snaps raft.SnapshotStore) error {
 	if *p.logState.Load() == quorum.Lost && len(p.others.all()) == 0 {
 		return fmt.Errorf("%w: the store's identity says that it was begun here. There is no other server that has its entries: put the log back, or begin with an empty store",
 			ErrLogLost)
@@ -77,8 +78,8 @@ func (p *partition) begin(ctx context.Context, st *openStore, cfg *Config, snaps
 		state := *p.logState.Load()
 		greetings := p.greetAll(ctx)
 		states, silent, level := survey(greetings)
-		founder := st.id.New && state != quorum.Lost
-		step, err := p.lineage.begin(quorum.Begin(state, states, cfg.New || st.id.New), greetings, founder)
+		founder := st.Identity.New && state != quorum.Lost
+		step, err := p.lineage.begin(quorum.Begin(state, states, cfg.New || st.Identity.New), greetings, founder)
 		if err != nil {
 			return err
 		}
@@ -178,7 +179,7 @@ func (p *partition) setState(s quorum.State) { p.logState.Store(&s) }
 // A new cluster has nothing that an older program could want to read, and is at once at the newest level that all
 // servers know. Who knows less of the others writes the first entry alone, and gets the second, or loses it, as any
 // server does whose log is not that of the leader.
-func (p *partition) found(st *openStore, cfg *Config, level uint64) error {
+func (p *partition) found(st *stores.Log, cfg *Config, level uint64) error {
 	var c raft.Configuration
 	for _, s := range cfg.Servers {
 		suffrage := raft.Voter
@@ -198,19 +199,19 @@ func (p *partition) found(st *openStore, cfg *Config, level uint64) error {
 		return err
 	}
 	p.log.Info("the log was begun", "servers", len(c.Servers))
-	return store.MarkBootstrapped(st.cfg.Path, p.name)
+	return store.MarkBootstrapped(st.StorePath, p.name)
 }
 
 // joinAs makes the store another server than the one that was here: that one's
 // votes and entries are lost, and nobody may take this one for it. The cluster
 // has its entries, so the leader takes the new server in (members.go).
-func (p *partition) joinAs(st *openStore) (string, error) {
+func (p *partition) joinAs(st *stores.Log) (string, error) {
 	var word [4]byte
 	if _, err := rand.Read(word[:]); err != nil {
 		return "", err
 	}
 	id := p.node + "." + hex.EncodeToString(word[:])
-	if err := store.SetServerID(st.cfg.Path, id); err != nil {
+	if err := store.SetServerID(st.StorePath, id); err != nil {
 		return "", err
 	}
 	p.setState(quorum.Lost)

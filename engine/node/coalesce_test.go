@@ -38,7 +38,7 @@ func (s submitter) Serve(_ forward.Kind, cmd []byte, to forward.Sink) {
 func TestReapAfterRaft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		never := make(chan struct{})
-		stats := newStats(telemetry.New(), "default", "s", nil)
+		stats := newStats(telemetry.New(), "default", nil)
 		co := newCoalescer(func([]byte) raft.ApplyFuture { return unanswered{never} }, 1, stats)
 		stop, reaped := make(chan struct{}), make(chan struct{})
 		go func() { co.reap(stop); close(reaped) }()

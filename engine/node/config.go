@@ -18,7 +18,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
@@ -129,26 +128,6 @@ type Config struct {
 	Security Security
 	// Disks open logs; the operating system's by default.
 	Disks Disks
-}
-
-// Store is one store of the node.
-type Store struct {
-	Path string
-	// ID must be that of the identity file; empty takes the file's.
-	ID    string
-	Attrs []string
-}
-
-// Failover is wal_failover: where a store's log writes while its disk hangs.
-type Failover struct {
-	Mode string // side-disk | among-stores | disabled
-	Path string // of side-disk: a directory that exists, on a disk of its own
-	// PrevPaths are directories that logs were failing over to before. What
-	// they hold is brought into the log at start, and they are forgotten.
-	PrevPaths []string
-	// JournalFileSize and JournalBudget bound what a log may hold on its side,
-	// in bytes; 0: package failover's defaults.
-	JournalFileSize, JournalBudget int64
 }
 
 // The modes of Failover.
@@ -419,15 +398,6 @@ func (c *Config) validateTiming() error {
 
 func refuse(field string, value any, advice string) error {
 	return fmt.Errorf("%w: %s = %q: %s", ErrConfig, field, fmt.Sprint(value), advice)
-}
-
-func (c *Config) logOptions() logstore.Options {
-	return logstore.Options{
-		Backend:          logstore.Backend(c.RaftLogStore.Backend),
-		WALSegmentSizeMB: c.RaftLogStore.WAL.SegmentSizeMB,
-		NoFreelistSync:   c.RaftLogStore.BoltDB.NoFreelistSync,
-		Logger:           c.Logger,
-	}
 }
 
 const (

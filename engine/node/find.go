@@ -35,7 +35,7 @@ func (n *Node) find(stop <-chan struct{}) {
 		if slices.Equal(found, sorted(n.serversNow())) {
 			continue
 		}
-		if err := SaveServers(n.stores[0].cfg.Path, KnownServers{Servers: found}); err != nil { // it is known before anybody counts on it
+		if err := SaveServers(n.cfg.Stores[0].Path, KnownServers{Servers: found}); err != nil { // it is known before anybody counts on it
 			n.log.Warn("the list of servers could not be kept, and stays as it is", "error", err)
 			continue
 		}

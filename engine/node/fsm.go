@@ -9,7 +9,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/verify"
 )
 
@@ -26,13 +25,13 @@ var _ raft.FSM = (*fsm)(nil)
 func (f *fsm) Apply(log *raft.Log) any {
 	defer f.p.fresh.applied.Store(log.Index)
 	if verify.IsCheckpoint(log) {
-		f.p.checks.passed()
+		f.p.checks.Passed()
 		return nil
 	}
 	if marker := f.p.hashes.observe(log); marker {
 		return nil
 	}
-	f.p.compactor.log.add(log.Index, len(log.Data))
+	f.p.compactor.Applied(log)
 	results, err := f.p.delays.apply(f.p.machine, log.Data)
 	if err != nil {
 		// Raft has no way to hear of this: it would go on and acknowledge
@@ -50,47 +49,18 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.p.machine.Err(); err != nil {
 		return nil, err
 	}
-	log := &f.p.compactor.log
-	return &fsmSnapshot{s: f.p.machine.Snapshot(), dir: f.p.dir, log: log, upTo: log.bytes()}, nil
+	return f.p.compactor.Snapshot(f.p.machine), nil
 }
 
 // Restore implements raft.FSM.
 func (f *fsm) Restore(r io.ReadCloser) error {
-	snapshot := &counted{Reader: r}
-	if err := f.p.machine.Restore(snapshot); err != nil {
+	if err := f.p.compactor.Restore(f.p.machine, r); err != nil {
 		return err
 	}
 	f.p.delays.timers.Start(f.p.machine.LockDelays()...)
-	f.p.compactor.log.restored(snapshot.n)
-	f.p.checks.restored()
+	f.p.checks.Restored()
 	f.p.resetInspection()
 	f.p.hashes.restored()
 	f.p.noticeSettings()
 	return nil
 }
-
-type fsmSnapshot struct {
-	s    *kv.Snapshot
-	dir  string // of the partition
-	log  *appended
-	upTo int64 // bytes of the log that it stands for
-}
-
-// Persist implements raft.FSMSnapshot.
-func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
-	to := paced(sink, s.dir)
-	defer to.done()
-	size, err := s.s.WriteTo(to)
-	if err != nil {
-		_ = sink.Cancel() // the error to tell is the write's
-		return fmt.Errorf("writing snapshot %s: %w", sink.ID(), err)
-	}
-	if err := sink.Close(); err != nil {
-		return err
-	}
-	s.log.saved(s.upTo, size)
-	return nil
-}
-
-// Release implements raft.FSMSnapshot.
-func (s *fsmSnapshot) Release() {}

@@ -41,28 +41,14 @@ const (
 	heardWithin = time.Second
 )
 
-// stalledAlone is when a leader without a side, or with failover turned off, is
-// given up on: its one disk may be slow now and then.
-const stalledAlone = time.Second
-
-// stalledFor is when a leader is given up on. With a side that is two thirds
-// of the way to the moment at which its log gives the append up.
-func (p *partition) stalledFor() time.Duration {
-	l := p.limits.Load()
-	if p.side == nil || l.off() {
-		return max(stalledAlone, 2*l.threshold)
-	}
-	return 2 * l.threshold
-}
-
 // stalled tells whether no disk of the log takes what was handed to it, or the one that
 // has what is to be applied does not give it.
 func (p *partition) stalled() bool {
 	late := p.logs.Stalled()
-	if a := p.awaited.Load(); a != nil {
-		late = max(late, a.longest())
+	if guard := p.guard.Load(); guard != nil {
+		late = max(late, guard.Stalled())
 	}
-	return late > p.stalledFor()
+	return late > p.logs.StallLimit()
 }
 
 // watchdog runs beside raft's main loop until stop is closed.
@@ -99,7 +85,7 @@ func (p *partition) watchdog(stop <-chan struct{}) {
 			continue
 		}
 		refused = nil
-		since := p.onSideSince()
+		since := p.logs.OnSideSince()
 		after := p.handOverAfter << doubles
 		switch {
 		case since.IsZero() && now.Sub(moved) > p.handOverAfter<<handOverDoubles:
@@ -113,14 +99,6 @@ func (p *partition) watchdog(stop <-chan struct{}) {
 			}
 		}
 	}
-}
-
-// onSideSince is since when the log writes to its side, zero where it does not.
-func (p *partition) onSideSince() time.Time {
-	if s := p.logs.Status(); s.Active == "secondary" {
-		return s.LastSwitch
-	}
-	return time.Time{}
 }
 
 // leads tells whether raft, as of now, is the leader. It waits for nothing,

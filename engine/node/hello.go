@@ -182,7 +182,7 @@ func (p *partition) welcome(conn net.Conn, from string) error {
 			w.Leads, w.Index, w.ActiveLevel = true, p.machine.Index(), p.machine.Level()
 			w.ACL = modeOf(p.machine.Settings().Set).policy()
 			if h.Check {
-				p.checks.wantNow()
+				p.checks.Request()
 			}
 			if h.Raise {
 				w.Why = p.raiseFor(conn)
@@ -192,4 +192,32 @@ func (p *partition) welcome(conn net.Conn, from string) error {
 		}
 	}
 	return peernet.WriteMessage(conn, &w)
+}
+
+// wantEvery is the time between two wishes for a checkpoint.
+const wantEvery = time.Second
+
+// wantCheckpoint asks the leader for checkpoints until this server has compared a range of its log, which is new: the
+// interval may be long, and no other log is converted before.
+func (p *partition) wantCheckpoint(ctx context.Context) {
+	tick := time.NewTicker(wantEvery)
+	defer tick.Stop()
+	for !p.checks.Verified() {
+		if v := p.view.Load(); v.self {
+			p.checks.Request()
+		} else if v.addr != "" {
+			h := p.hello()
+			h.Check = true
+			bound, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
+			if _, err := p.ask(bound, peernet.NodeOf(v.id), v.addr, h); err != nil {
+				p.log.Debug("the leader was not asked for a checkpoint", "leader", v.id, "error", err)
+			}
+			cancel()
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
 }

@@ -18,9 +18,8 @@ var _ httpapi.Hoster = (*Node)(nil)
 
 // Host implements httpapi.Hoster. It comes from the kernel's memory, so that it can be had while every disk hangs.
 func (n *Node) Host() httpapi.Host {
-	s := n.stores[0]
-	size := s.size.Load()
-	return hostOf(s.cfg.Path, size.total, size.free)
+	total, free := n.ordered[0].logs.Size()
+	return hostOf(n.cfg.Stores[0].Path, total, free)
 }
 
 // hostOf is the machine, with a directory and the size of its disk.

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/forward"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftlog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftnet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftnet/raftnettest"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -67,9 +68,10 @@ func newLed(t *testing.T) *led {
 		ending: make(chan struct{}), stopCh: make(chan struct{}), stopped: make(chan struct{}), heard: make(chan struct{}, 1),
 	}
 	l.partition = p
+	p.compactor = raftlog.NewCompactor("", nil, log)
 	l.node = &Node{partitions: map[string]*partition{"default": p}}
 	l.node.cfg.RetryWindow = 100 * time.Millisecond
-	p.stats = newStats(telemetry.New(), p.name, "s", &l.node.writes)
+	p.stats = newStats(telemetry.New(), p.name, &l.node.writes)
 	p.others.set([]contract.Server{{Name: "b", Address: "b"}})
 	p.hashes = newStateHashes(p, &Config{})
 	p.verify = &verifier{p: p}

@@ -32,9 +32,9 @@ const leaveEvery = 50 * time.Millisecond
 func (n *Node) Leave(ctx context.Context) error {
 	n.leaving.Store(true)
 	var errs []error
-	for _, s := range n.stores {
-		if err := s.partition.resign(ctx); err != nil {
-			errs = append(errs, fmt.Errorf("partition %q: %w", s.partition.name, err))
+	for _, s := range n.ordered {
+		if err := s.resign(ctx); err != nil {
+			errs = append(errs, fmt.Errorf("partition %q: %w", s.name, err))
 		}
 	}
 	if pool := n.gossip.Load(); pool != nil {

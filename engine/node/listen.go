@@ -75,13 +75,13 @@ func (n *Node) listenServer() error {
 func (n *Node) awaitReady(ctx context.Context) {
 	leaderTimeout := min(2*n.cfg.Timing.HeartbeatTimeout, startLeaderTimeout)
 	start := time.Now()
-	unlikely := func(s *openStore) bool {
-		p := s.partition
+	unlikely := func(s *partition) bool {
+		p := s
 		return p.running.Load() == nil || p.inService() != nil || p.view.Load().addr == "" && time.Since(start) > leaderTimeout
 	}
 	tick := time.NewTicker(catchUpInterval)
 	defer tick.Stop()
-	for n.Ready() != nil && !slices.ContainsFunc(n.stores, unlikely) && time.Since(start) < startCatchUpTimeout {
+	for n.Ready() != nil && !slices.ContainsFunc(n.ordered, unlikely) && time.Since(start) < startCatchUpTimeout {
 		select {
 		case <-tick.C:
 		case <-n.done:

@@ -26,6 +26,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/names"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
@@ -37,11 +38,8 @@ type Node struct {
 	started time.Time
 	origin  uint64 // of the ids of this process's writes
 
-	stores     []*openStore
-	sides      map[string]*side // by path; never changed after Start
-	limits     atomic.Pointer[limits]
-	logs       limitedLogs
-	cache      *settingsCache        // nil until the stores are locked
+	set        *stores.Set // nil until the stores are locked
+	ordered    []*partition
 	partitions map[string]*partition // never changed after Start
 	sockets    peernet.ConnSet       // all that it has, of peers and of clients
 	crowd      *crowd                // the clients among them
@@ -52,7 +50,6 @@ type Node struct {
 	httpsAddr  string // empty without TLS
 	console    *console.Console
 	writes     console.Latency // of this node's clients
-	disks      *diskWatch
 	backups    backups
 	gossip     atomic.Pointer[gossip.Pool] // nil without, and before it began
 	differs    differences
@@ -106,7 +103,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		crowd: newCrowd(cfg.Logger),
 	}
 	n.farewell.until, n.farewell.end = context.WithCancel(context.Background())
-	clock := newOpening(cfg.OpenTimeout)
+	clock := stores.NewDeadline(cfg.OpenTimeout)
 	started := make(chan error, 1) // one result, whether somebody waits or not
 	go func() { started <- n.start(ctx, clock, checkHTTP) }()
 	select {
@@ -121,13 +118,13 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		select {
 		case <-started: //nolint:errcheck // Wait has the reason
 			n.abandonStart(ctx)
-		case <-time.After(openGrace): // by that disk
+		case <-time.After(stores.Grace): // by that disk
 			n.sockets.Close()
 		}
 		return nil, n.Wait()
-	case <-clock.over.C:
+	case <-clock.Expired():
 		n.sockets.Close() // the process may be held, and they with it
-		return nil, fmt.Errorf("%w: the node did not start within %v: one of the disks of %s does not answer", failover.ErrHung, (time.Since(n.started) - openGrace).Round(time.Second), n.cfg.paths())
+		return nil, fmt.Errorf("%w: the node did not start within %v: one of the disks of %s does not answer", failover.ErrHung, (time.Since(n.started) - stores.Grace).Round(time.Second), n.cfg.paths())
 	}
 }
 
@@ -139,18 +136,15 @@ func (n *Node) abandonStart(ctx context.Context) {
 	_ = n.Shutdown(ctx)
 }
 
-func (n *Node) start(ctx context.Context, clock *opening, checkHTTP func(address string) error) error {
+func (n *Node) start(ctx context.Context, clock *stores.Deadline, checkHTTP func(address string) error) error {
 	cfg := &n.cfg
 	// What fails for reasons outside comes first: until all stores are ours
 	// and the ports are free, nothing is written.
-	for _, s := range cfg.Stores {
-		st, err := openStoreDir(s, cfg)
-		if err != nil {
-			return fmt.Errorf("store %s: %w", s.Path, err)
-		}
-		n.stores = append(n.stores, st)
-	}
-	if err := n.checkOrder(); err != nil {
+	var err error
+	if n.set, err = stores.Lock(stores.Options{
+		Cluster: cfg.Cluster, ClusterID: cfg.ClusterID, Node: cfg.Node, NodeID: cfg.NodeID, Stores: cfg.Stores, Failover: cfg.Failover, LogStore: cfg.RaftLogStore,
+		ConvertLog: cfg.ConvertLog, MaxSyncDefault: cfg.MaxSyncDefault, OpenTimeout: cfg.OpenTimeout, Disks: cfg.Disks, Fatal: n.giveUp, Logger: n.log,
+	}); err != nil {
 		return err
 	}
 	if err := checkPorts(cfg, checkHTTP); err != nil {
@@ -166,7 +160,6 @@ func (n *Node) start(ctx context.Context, clock *opening, checkHTTP func(address
 	if err := n.listenServer(); err != nil {
 		return err
 	}
-	n.disks = n.watchDisks()
 	n.console = console.Start(console.Config{Source: n, Writes: &n.writes, Logger: n.log.Named("console")})
 	n.stopMeasure = make(chan struct{})
 	n.wg.Go(func() { n.measure(n.stopMeasure) })
@@ -180,7 +173,7 @@ func (n *Node) start(ctx context.Context, clock *opening, checkHTTP func(address
 		return err
 	}
 	var web []net.Listener
-	if err := clock.aside(startCatchUpTimeout, func() (err error) {
+	if err := clock.Extend(startCatchUpTimeout, func() (err error) {
 		n.awaitReady(ctx)
 		web, err = listenHTTP(cfg, &n.sockets, n.crowd)
 		return err
@@ -201,7 +194,7 @@ func (n *Node) start(ctx context.Context, clock *opening, checkHTTP func(address
 		})
 	}
 	n.names = startNames(cfg, n.namesHere())
-	n.log.Info("the engine runs", "node", cfg.Node, "cluster", cfg.Cluster, "server", cfg.serverAddress(), "http", n.httpAddr, "https", n.httpsAddr, "stores", len(n.stores))
+	n.log.Info("the engine runs", "node", cfg.Node, "cluster", cfg.Cluster, "server", cfg.serverAddress(), "http", n.httpAddr, "https", n.httpsAddr, "stores", len(n.ordered))
 	return nil
 }
 
@@ -222,22 +215,17 @@ func (n *Node) newHTTP(secured bool) *http.Server {
 }
 
 // openPartitions opens the sides and every store's partition.
-func (n *Node) openPartitions(ctx context.Context, clock *opening) error {
-	l := limitsOf(n.stores[0].id.Settings, n.cfg.defaults())
-	n.limits.Store(&l)
-	n.cache = newSettingsCache(n.stores, n.log)
-	n.access = newAccess(n, n.stores[0].id.Settings)
-	bound, cancel := clock.bound(ctx)
-	defer cancel()
-	n.openSides(bound)
-	for i, st := range n.stores {
+func (n *Node) openPartitions(ctx context.Context, clock *stores.Deadline) error {
+	n.access = newAccess(n, n.set.CachedSettings())
+	n.set.OpenSides(ctx, clock)
+	for i := range n.cfg.Stores {
 		p, err := n.openPartition(ctx, clock, i)
 		if err != nil {
 			return err
 		}
-		n.partitions[p.name], st.partition = p, p
+		n.partitions[p.name], n.ordered = p, append(n.ordered, p)
 	}
-	n.cache.start()
+	n.set.Start()
 	settling, end := context.WithCancel(context.Background())
 	n.endAccess = end
 	n.wg.Go(func() { n.access.settle(settling) })
@@ -338,18 +326,10 @@ func (n *Node) shutdown(ctx context.Context) error {
 		n.mux.Close()
 	}
 	n.sockets.Close() // those of a request that outlasts its time
-	if n.disks != nil {
-		n.disks.close()
-	}
-	if n.cache != nil {
-		errs = append(errs, n.cache.close(ctx))
-	}
-	if errors.Join(errs...) == nil && !n.held.Load() { // else a lock must outlast what still writes
-		for _, s := range n.sides {
-			errs = append(errs, s.disk.Close(ctx))
-		}
-		for _, s := range n.stores {
-			errs = append(errs, s.lock.Close())
+	if n.set != nil {
+		errs = append(errs, n.set.Stop(ctx))
+		if errors.Join(errs...) == nil && !n.held.Load() { // else a lock must outlast what still writes
+			return n.set.Unlock(ctx)
 		}
 	}
 	return errors.Join(errs...)
@@ -362,11 +342,42 @@ func (n *Node) partition(name string) (*partition, error) {
 	}
 	p := n.partitions[name]
 	if p == nil {
-		names := make([]string, len(n.stores))
+		names := make([]string, len(n.ordered))
 		for i := range names {
 			names[i] = PartitionName(i)
 		}
 		return nil, fmt.Errorf("%w %q: this cluster has %s", contract.ErrNoPartition, name, strings.Join(names, ", "))
 	}
 	return p, nil
+}
+
+// giveUpTime is how long a node that ends for its disk takes to hand leadership over.
+const giveUpTime = 500 * time.Millisecond
+
+// giveUp ends the node although a call hangs in the kernel, which keeps the
+// process, and with it every socket, for as long as the disk hangs: so every
+// socket is closed before anybody hears that the node failed, for who hears it
+// ends the process, and peers and clients turn to others. Where the log is on
+// its side leadership can still be handed over before, which saves the election.
+//
+// A node that is still starting serves nobody: its start fails with the error.
+func (n *Node) giveUp(err error) {
+	if !n.up.Load() {
+		n.sockets.Close()
+		n.fail(err)
+		return
+	}
+	n.log.Error("the node ends: its disk takes no writes", "error", err)
+	ctx, cancel := context.WithTimeout(context.Background(), giveUpTime)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, p := range n.partitions {
+		wg.Go(func() { p.handOver(ctx) })
+	}
+	wg.Wait()
+	n.sockets.Close()
+	for _, p := range n.partitions {
+		p.sever()
+	}
+	n.fail(err)
 }

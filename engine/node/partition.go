@@ -16,9 +16,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/divergence"
@@ -26,12 +24,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftlog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftnet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 const (
@@ -41,13 +39,12 @@ const (
 	// maxAppendEntries bounds one request to a follower that catches up, and
 	// is the depth of raft's apply queue.
 	maxAppendEntries = 32
-	snapshotsKept    = 2
 )
 
 // partition is one raft group of this node.
 //
 // Goroutines, all in wg and ended by stopCh or ctx: watchLeader, the watchdog,
-// the reaper, compactLog, writeCheckpoints, one per link, and short ones (catchUp, the
+// the reaper, compactLog, Run, one per link, and short ones (catchUp, the
 // verifier, a handing over). Forwarding
 // connections have their own, ended by closing the connections.
 type partition struct {
@@ -68,19 +65,13 @@ type partition struct {
 	snapshots raft.SnapshotStore // set before running
 
 	machine *kv.StateMachine
-	logs    *failover.Log
-	awaited atomic.Pointer[awaited]          // of raft's log; nil before raft runs
-	backend atomic.Pointer[logstore.Backend] // of the log: the effective one
-	// unconverted says why the log is not in the configured backend although it should be by now.
-	// Set before the partition is anybody's.
-	unconverted *api.Problem
-	converted   bool         // by this start; set before the partition is anybody's
-	side        *side        // what the log fails over to; nil for nothing
-	checks      *checkpoints // above logs; nil without verification
-	trans       *raftnet.Transport
-	raft        *raft.Raft
-	running     raftnet.Handle          // raft, and all that run makes, for those who may ask before it is there
-	limits      *atomic.Pointer[limits] // the node's
+	logs    *stores.Log
+	guard   atomic.Pointer[raftlog.Guard] // nil before raft runs
+	checks  *raftlog.Checkpoints          // above logs; nil without verification
+	trans   *raftnet.Transport
+	raft    *raft.Raft
+	running raftnet.Handle // raft, and all that run makes, for those who may ask before it is there
+	set     *stores.Set
 
 	handOverAfter time.Duration
 
@@ -105,7 +96,7 @@ type partition struct {
 	hashes      *stateHashes
 	quarantined atomic.Pointer[divergence.Quarantine] // set at most once
 
-	compactor compactor
+	compactor *raftlog.Compactor
 	co        *coalescer
 	verify    *verifier
 	window    *forward.Window
@@ -140,23 +131,24 @@ type partition struct {
 
 // openPartition opens the log of the i-th store's partition and starts its
 // raft group.
-func (n *Node) openPartition(ctx context.Context, clock *opening, i int) (*partition, error) {
-	cfg, st, name := &n.cfg, n.stores[i], PartitionName(i)
-	bound, cancel := clock.bound(ctx)
-	defer cancel()
-	if err := bound.Err(); err != nil {
-		return nil, fmt.Errorf("%w: opening the store %s: %w", failover.ErrHung, st.cfg.Path, err)
+func (n *Node) openPartition(ctx context.Context, clock *stores.Deadline, i int) (*partition, error) {
+	logs, err := n.set.OpenLog(ctx, clock, i)
+	if err != nil {
+		n.held.Store(errors.Is(err, failover.ErrHung))
+		return nil, fmt.Errorf("partition %q in %s: %w", PartitionName(i), filepath.Join(n.cfg.Stores[i].Path, "raft", PartitionName(i)), err)
 	}
+	cfg, name := &n.cfg, logs.Partition
 	p := &partition{
-		name: name, node: cfg.Node, heard: make(chan struct{}, 1), begun: make(chan struct{}), dir: filepath.Join(st.cfg.Path, "raft", name), log: cfg.Logger.With("partition", name),
-		stats: newStats(telemetry.Process(), name, st.id.StoreID, &n.writes), started: time.Now(), net: n.mux.Endpoint(name), onFail: n.fail,
-		machine: kv.New(), window: forward.NewWindow(), leaseTime: cfg.Timing.LeaderLeaseTimeout, limits: &n.limits,
+		logs: logs,
+		name: name, node: cfg.Node, heard: make(chan struct{}, 1), begun: make(chan struct{}), dir: logs.Dir, log: cfg.Logger.With("partition", name),
+		stats: newStats(telemetry.Process(), name, &n.writes), started: time.Now(), net: n.mux.Endpoint(name), onFail: n.fail,
+		machine: kv.New(), window: forward.NewWindow(), leaseTime: cfg.Timing.LeaderLeaseTimeout, set: n.set,
 		handOverAfter: cfg.Timing.HandOverAfter,
 		gossip:        n.Gossip,
 		ending:        make(chan struct{}), stopCh: make(chan struct{}), stopped: make(chan struct{}),
 	}
 	if i == 0 {
-		p.onSettings = n.applySettings
+		p.onSettings = n.set.Apply
 	}
 	var all []contract.Server
 	for _, s := range cfg.Servers {
@@ -171,28 +163,15 @@ func (n *Node) openPartition(ctx context.Context, clock *opening, i int) (*parti
 	p.fresh.init(cfg)
 	p.verify = &verifier{p: p}
 	p.hashes = newStateHashes(p, cfg)
-	p.compactor.size = sizeOn(cfg.Disks)
+	p.compactor = raftlog.NewCompactor(p.dir, logs.QuerySize, p.log)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.mu.links = make(map[peernet.Peer]*forward.Link)
 	p.view.Store(&leaderView{changed: make(chan struct{})})
 	p.co = newCoalescer(func(data []byte) raft.ApplyFuture { return p.raft.Apply(data, 0) }, cfg.Timing.EntriesInFlight, p.stats)
-	if err := (vfs.OS{}).MkdirAll(p.dir); err != nil {
-		p.cancel()
-		return nil, err
-	}
-	logs, err := n.openLog(ctx, clock, i, p)
-	if errors.Is(err, types.ErrCorrupt) {
-		err = fmt.Errorf("%w: %w", contract.ErrLogDamaged, err)
-	}
-	if err == nil {
-		p.logs = logs
-		if err = clock.aside(store.ReadTime(st.cfg.Path), func() error { return p.start(st, cfg) }); err != nil {
-			closing, cancel := clock.bound(ctx)
-			defer cancel()
-			err = errors.Join(err, logs.Close(closing))
-		}
-	}
-	if err != nil {
+	if err = clock.Extend(store.ReadTime(logs.StorePath), func() error { return p.start(logs, cfg) }); err != nil {
+		closing, cancel := clock.Context(ctx)
+		defer cancel()
+		err = errors.Join(err, logs.Close(closing))
 		p.cancel()
 		if errors.Is(err, failover.ErrHung) {
 			n.held.Store(true) // what hangs still has the store's files
@@ -205,15 +184,9 @@ func (n *Node) openPartition(ctx context.Context, clock *opening, i int) (*parti
 // start gives the partition its raft group over the open log, which stays the
 // caller's where it fails. A server without a log may have to wait for the others
 // first, and does so in the background.
-func (p *partition) start(st *openStore, cfg *Config) error {
-	if err := p.removeHalfSnapshots(); err != nil {
-		return err
-	}
-	snaps, err := raft.NewFileSnapshotStoreWithLogger(p.dir, snapshotsKept, p.log.Named("snapshot"))
+func (p *partition) start(st *stores.Log, cfg *Config) error {
+	snaps, err := raftlog.OpenSnapshots(p.dir, p.log)
 	if err != nil {
-		return err
-	}
-	if err := (vfs.OS{}).SyncDir(p.dir); err != nil { // raft makes the directory of its snapshots, and no more
 		return err
 	}
 	state, err := p.stateOfLog(st, snaps)
@@ -230,7 +203,7 @@ func (p *partition) start(st *openStore, cfg *Config) error {
 	p.setState(state)
 	p.fresh.startedBlank = state != quorum.Begun
 	p.net.Handle(peernet.KindHello, p.node, p.acceptHello)
-	if quarantined, err := p.hashes.loadQuarantine(cmp.Or(st.id.ServerID, p.node)); quarantined || err != nil {
+	if quarantined, err := p.hashes.loadQuarantine(cmp.Or(st.Identity.ServerID, p.node)); quarantined || err != nil {
 		close(p.begun)
 		return err
 	}
@@ -247,12 +220,12 @@ func (p *partition) start(st *openStore, cfg *Config) error {
 	if state != quorum.Begun {
 		return p.begin(p.ctx, st, cfg, snaps)
 	}
-	if st.id.ServerID == "" {
-		if err := store.MarkBootstrapped(st.cfg.Path, p.name); err != nil {
+	if st.Identity.ServerID == "" {
+		if err := store.MarkBootstrapped(st.StorePath, p.name); err != nil {
 			return err
 		}
 	}
-	return p.run(cfg, snaps, cmp.Or(st.id.ServerID, p.node))
+	return p.run(cfg, snaps, cmp.Or(st.Identity.ServerID, p.node))
 }
 
 func (p *partition) acceptForward(conn net.Conn, from string) {
@@ -410,5 +383,14 @@ func (p *partition) acceptAppends(conn net.Conn, from string) {
 		}
 	}) {
 		_ = conn.Close() // the partition stops
+	}
+}
+
+// sever closes every connection of the partition.
+func (p *partition) sever() {
+	p.conns.Close()
+	p.cancel()
+	if p.running.Load() != nil {
+		_ = p.trans.Close()
 	}
 }

@@ -18,15 +18,15 @@ import (
 // problems are the limits that the node comes near to, for the status. It reads
 // memory alone.
 func (n *Node) problems(now time.Time) (found []api.Problem) {
-	for _, st := range n.stores {
-		found = append(found, st.partition.hashes.problems()...)
-		if p := st.partition.unconverted; p != nil {
+	for _, st := range n.ordered {
+		found = append(found, st.hashes.problems()...)
+		if p := st.logs.Problem(); p != nil {
 			found = append(found, *p)
 		}
-		if p := st.partition.lineage.problem.Load(); p != nil {
+		if p := st.lineage.problem.Load(); p != nil {
 			found = append(found, *p)
 		}
-		if full := st.partition.compactor.full.Load(); full != nil {
+		if full := st.compactor.Full(); full != nil {
 			found = append(found, *full)
 		}
 	}
@@ -35,11 +35,11 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 			found = append(found, *p)
 		}
 	}
-	for _, st := range n.stores {
-		if st.partition.running.Load() == nil {
+	for _, st := range n.ordered {
+		if st.running.Load() == nil {
 			continue
 		}
-		if p := crowded(st.partition.roster.page.Load().Servers); p != nil {
+		if p := crowded(st.roster.page.Load().Servers); p != nil {
 			found = append(found, *p)
 			break // the partitions have the same servers, but for moments
 		}
@@ -137,7 +137,7 @@ const remindEvery = 24 * time.Hour
 func (n *Node) remind(told reminders, now time.Time) {
 	for _, c := range n.certificates() {
 		p := ending(c.name, c.cert, now)
-		telemetry.Process().Gauge("security.certificate.ending", telemetry.Label{Name: "certificate", Value: c.name}).Set(truth(p != nil))
+		telemetry.Process().Gauge("security.certificate.ending", telemetry.Label{Name: "certificate", Value: c.name}).SetBool(p != nil)
 		if p == nil || now.Sub(told[p.What]) < remindEvery {
 			continue
 		}

@@ -28,8 +28,8 @@ func (n *Node) Ready() error {
 	if n.leaving.Load() {
 		return fmt.Errorf("%w: it is leaving the cluster", contract.ErrNotReady)
 	}
-	for _, s := range n.stores {
-		p := s.partition
+	for _, s := range n.ordered {
+		p := s
 		if err := p.inService(); err != nil {
 			return err
 		}

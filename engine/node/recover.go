@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftlog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
 )
@@ -59,7 +60,7 @@ func (l *lineageTracker) prepare(snaps raft.SnapshotStore) error {
 	case 2:
 		return fmt.Errorf("%w: both %s and %s exist: remove one", ErrPeers, paths[0], paths[1])
 	}
-	known, err := lastConfiguration(l.p.logs, snaps)
+	known, err := raftlog.LastConfiguration(l.p.logs, snaps)
 	if err != nil {
 		return err
 	}
@@ -229,34 +230,4 @@ func (r *peersRequest) dispose(how func(path string) error) error {
 		return err
 	}
 	return vfs.OS{}.SyncDir(filepath.Dir(r.path))
-}
-
-// lastConfiguration is the newest that the server has, committed or not.
-func lastConfiguration(logs raft.LogStore, snaps raft.SnapshotStore) (c raft.Configuration, err error) {
-	from := uint64(1)
-	list, err := snaps.List() // newest first
-	if err != nil {
-		return c, err
-	}
-	if len(list) > 0 {
-		c, from = list[0].Configuration, list[0].Index+1
-	}
-	first, err := logs.FirstIndex()
-	if err != nil {
-		return c, err
-	}
-	last, err := logs.LastIndex()
-	if err != nil {
-		return c, err
-	}
-	for i := max(from, first, 1); i <= last; i++ {
-		var e raft.Log
-		if err := logs.GetLog(i, &e); err != nil {
-			return c, err
-		}
-		if e.Type == raft.LogConfiguration {
-			c = raft.DecodeConfiguration(e.Data)
-		}
-	}
-	return c, nil
 }

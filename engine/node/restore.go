@@ -300,5 +300,5 @@ func (l *loading) putInForce(ctx context.Context) error {
 // refusesLoad tells whether a leader does not take a part of a load now: on its side a log has
 // little room, and nobody waits for a restore as clients wait for their writes.
 func (p *partition) refusesLoad(cmd []byte) bool {
-	return len(cmd) > smallLoad && kv.OpOf(cmd) == kv.OpLoad && p.logs.Status().Active == "secondary"
+	return len(cmd) > smallLoad && kv.OpOf(cmd) == kv.OpLoad && !p.logs.OnSideSince().IsZero()
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftlog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftnet"
 )
 
@@ -27,29 +28,29 @@ func (p *partition) run(cfg *Config, snaps raft.SnapshotStore, id string) error 
 	if *p.logState.Load() != quorum.Begun || len(p.others.all()) == 0 {
 		p.promise.Set(lineage.Position{}, 0) // it has promised nothing, or nobody else could know
 	}
-	logs := raftnet.NewAheadLog(p.logs, raft.ServerID(id), p.running.Load)
+	logs := raftnet.NewAheadLog(p.logs.Log, raft.ServerID(id), p.running.Load)
 	self := peernet.Peer{ID: id, Addr: p.self.Address}
 	p.trans = raftnet.New(raftnet.Options{
 		Self: self, Raft: &p.running, Stream: raftnet.NewStream(p.net, self), Dial: p.net.Dial, Log: logs, VoteFloor: &p.promise, LeaseTime: p.leaseTime,
 		Stalled: p.stalled, OnLeader: p.noticeHeard, Spawn: p.spawn, Await: p.answer, Logger: p.log.Named("raft-net"),
 	})
 	p.net.Handle(peernet.KindAppend, id, p.acceptAppends)
-	if err := replaceLog(p.logs, snaps); err != nil {
+	if err := raftlog.DropIfOutdated(p.logs, snaps); err != nil {
 		return errors.Join(err, p.trans.Close())
 	}
 	if err := p.lineage.prepare(snaps); err != nil {
 		return errors.Join(err, p.trans.Close())
 	}
-	p.checks = newCheckpoints(p.name, cfg, logs, snaps)
-	entries := p.checks.above(logs)
+	p.checks = raftlog.NewCheckpoints(p.name, cfg.RaftLogStore.Verification, cfg.Logger, logs, snaps)
+	entries := p.checks.Wrap(logs)
 	if !cfg.RaftLogStore.DisableLogCache {
 		var err error
 		if entries, err = raft.NewLogCache(logCacheEntries, entries); err != nil {
 			return errors.Join(err, p.checks.Close(), p.trans.Close())
 		}
 	}
-	above := &raftLog{LogStore: entries, snaps: snaps, leads: func() bool { return p.raft.State() == raft.Leader }, refused: p.failForGood, applied: p.running.Applied, inspect: p.inspectAtStart}
-	p.awaited.Store(&above.awaited)
+	above := &raftlog.Guard{LogStore: entries, Snapshots: snaps, Leads: func() bool { return p.raft.State() == raft.Leader }, Refused: p.failForGood, Applied: p.running.Applied, Inspect: p.inspectAtStart}
+	p.guard.Store(above)
 	var err error
 	if p.raft, err = newRaft(raftConfig(cfg, id, p.log), &fsm{p}, above, p.logs, snaps, p.trans); err != nil {
 		return errors.Join(err, p.checks.Close(), p.trans.Close())
@@ -70,11 +71,11 @@ func (p *partition) run(cfg *Config, snaps raft.SnapshotStore, id string) error 
 	p.wg.Go(p.watchContact)
 	p.wg.Go(func() { p.watchdog(p.stopCh) })
 	p.wg.Go(func() { p.co.reap(p.stopCh) })
-	p.wg.Go(func() { p.compactLog(cfg.Timing.TrailingLogs, p.stopCh) })
-	p.wg.Go(func() { p.writeCheckpoints(p.stopCh) })
+	p.wg.Go(func() { p.compactor.Run(p.stopCh, p.raft, cfg.Timing.TrailingLogs, p.answer) })
+	p.wg.Go(func() { p.checks.Run(p.stopCh, p.raft) })
 	p.wg.Go(func() { p.recall(p.ctx) })
 	p.wg.Go(func() { p.lineage.run(p.ctx) })
-	if p.converted && p.checks != nil {
+	if p.logs.Converted && p.checks != nil {
 		p.wg.Go(func() { p.wantCheckpoint(p.ctx) })
 	}
 	p.wg.Go(func() { p.members.run(p.stopCh) })

@@ -20,7 +20,7 @@ func (p *partition) Serve(kind forward.Kind, body []byte, to forward.Sink) {
 		return
 	}
 	if kind == forward.KindApply {
-		if why := p.compactor.refuses(p.machine, body); why != "" {
+		if why := p.compactor.Refuses(p.machine, body); why != "" {
 			to.Send(&forward.Reply{Outcome: forward.Refused, Text: why})
 			return
 		}

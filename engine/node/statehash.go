@@ -131,7 +131,7 @@ func (h *stateHashes) appendMarkers(ctx context.Context) {
 		}
 		var due bool
 		h.update(func(m *divergence.Monitor) {
-			due = m.Due(time.Now(), p.limits.Load().hashInterval, h.changed.Load(), len(h.cfg.Stores))
+			due = m.Due(time.Now(), p.set.HashInterval(), h.changed.Load(), len(h.cfg.Stores))
 		})
 		if v := p.view.Load(); !due || !v.self || !v.ready {
 			continue
@@ -156,7 +156,7 @@ func (h *stateHashes) hashStates(ctx context.Context) {
 				return
 			}
 			took := time.Since(start)
-			h.p.stats.hash.duration.Add(ms(took))
+			h.p.stats.hash.duration.AddDuration(took)
 			digest := divergence.NewDigest(at.index, at.salt, sums, divergence.Cost(took, size))
 			h.update(func(m *divergence.Monitor) { m.Hashed(digest) })
 			h.exchangeNow()

@@ -115,6 +115,6 @@ func (g *hashStats) set(s *api.StateHash) {
 		s = &api.StateHash{}
 	}
 	g.index.Set(float64(s.Index))
-	g.quarantined.Set(truth(s.Quarantined))
+	g.quarantined.SetBool(s.Quarantined)
 	g.mismatched.Set(float64(len(s.Differing) + len(s.Diverged)))
 }

@@ -219,3 +219,15 @@ func (s *Sink) AddSample(key []string, val float32) { s.find(sample, key, nil).A
 func (s *Sink) AddSampleWithLabels(key []string, val float32, labels []Label) {
 	s.find(sample, key, labels).Add(float64(val))
 }
+
+// SetBool sets a gauge to 1 or 0.
+func (s *Series) SetBool(b bool) {
+	if b {
+		s.Set(1)
+	} else {
+		s.Set(0)
+	}
+}
+
+// AddDuration adds a sample in milliseconds.
+func (s *Series) AddDuration(d time.Duration) { s.Add(float64(d) / float64(time.Millisecond)) }

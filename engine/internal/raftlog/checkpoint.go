@@ -1,10 +1,9 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package raftlog
 
 import (
-	"context"
 	"fmt"
 	"math"
 	"sync/atomic"
@@ -14,15 +13,15 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/verify"
 )
 
-// checkpoints is raft_logstore.verification of a partition: the layer that sums
+// Checkpoints is raft_logstore.verification of a partition: the layer that sums
 // and compares, and the leader's checkpoints. Nil while it is off; a state
 // machine passes over the checkpoints of other nodes all the same.
-type checkpoints struct {
+type Checkpoints struct {
 	log      *verify.Log
 	interval time.Duration
 	snaps    raft.SnapshotStore
@@ -35,22 +34,22 @@ type checkpoints struct {
 // step of the index in any version.
 var checkpointData = kv.AppendBatchHeader(nil)
 
-// newCheckpoints puts verification above the log store, where it is on.
-func newCheckpoints(partition string, cfg *Config, logs raft.LogStore, snaps raft.SnapshotStore) *checkpoints {
-	if !cfg.RaftLogStore.Verification.Enabled {
+// NewCheckpoints puts verification above the log store, where it is on.
+func NewCheckpoints(partition string, o options.Verification, log hclog.Logger, logs raft.LogStore, snaps raft.SnapshotStore) *Checkpoints {
+	if !o.Enabled {
 		return nil
 	}
 	// The line is the one that Consul's users look for: what it begins with must
 	// not be a field.
-	logger := cfg.Logger.Named("raft.logstore.verifier")
-	return &checkpoints{
-		log:      verify.New(logs, verify.Options{Logger: logger, Partition: partition, Metrics: stats{prefix: "raft.logstore.verifier."}}),
-		interval: cfg.RaftLogStore.Verification.Every(), snaps: snaps, logger: logger, now: make(chan struct{}, 1),
+	logger := log.Named("raft.logstore.verifier")
+	return &Checkpoints{
+		log:      verify.New(logs, verify.Options{Logger: logger, Partition: partition, Metrics: Metrics("raft.logstore.verifier.")}),
+		interval: o.Every(), snaps: snaps, logger: logger, now: make(chan struct{}, 1),
 	}
 }
 
-// above is what raft writes to: the verifying layer, or the store itself.
-func (c *checkpoints) above(logs raft.LogStore) raft.LogStore {
+// Wrap is what raft writes to: the verifying layer, or the store itself.
+func (c *Checkpoints) Wrap(logs raft.LogStore) raft.LogStore {
 	if c == nil {
 		return logs
 	}
@@ -58,23 +57,23 @@ func (c *checkpoints) above(logs raft.LogStore) raft.LogStore {
 }
 
 // Close implements io.Closer. It waits for a read that is under way.
-func (c *checkpoints) Close() error {
+func (c *Checkpoints) Close() error {
 	if c == nil {
 		return nil
 	}
 	return c.log.Close()
 }
 
-// passed is called by the state machine for a checkpoint in the log.
-func (c *checkpoints) passed() {
+// Passed is called by the state machine for a checkpoint in the log.
+func (c *Checkpoints) Passed() {
 	if c != nil {
 		c.applied.Add(1)
 	}
 }
 
-// restored is called by the state machine once it is that of a snapshot, which
+// Restored is called by the state machine once it is that of a snapshot, which
 // is the newest one there is.
-func (c *checkpoints) restored() {
+func (c *Checkpoints) Restored() {
 	if c == nil {
 		return
 	}
@@ -92,20 +91,20 @@ func (c *checkpoints) restored() {
 // while a disk hangs.
 const lostAfter = time.Minute
 
-// asked is the last checkpoint that was handed to raft.
-type asked struct {
+// pendingCheckpoint is the last checkpoint that was handed to raft.
+type pendingCheckpoint struct {
 	term    uint64
 	applied uint64 // before it
 	at      time.Time
 }
 
 // outstanding tells whether it may still be in raft's queue or waiting for the disk.
-func (r asked) outstanding(term, applied uint64, now time.Time) bool {
+func (r pendingCheckpoint) outstanding(term, applied uint64, now time.Time) bool {
 	return term == r.term && applied == r.applied && now.Sub(r.at) < lostAfter
 }
 
-// wantNow asks for a checkpoint before it is due.
-func (c *checkpoints) wantNow() {
+// Request asks for a checkpoint before it is due.
+func (c *Checkpoints) Request() {
 	if c == nil {
 		return
 	}
@@ -115,62 +114,37 @@ func (c *checkpoints) wantNow() {
 	}
 }
 
-// wantEvery is the time between two wishes for a checkpoint.
-const wantEvery = time.Second
-
-// wantCheckpoint asks the leader for checkpoints until this server has compared a range of its log, which is new: the
-// interval may be long, and no other log is converted before.
-func (p *partition) wantCheckpoint(ctx context.Context) {
-	tick := time.NewTicker(wantEvery)
-	defer tick.Stop()
-	for p.checks.log.Status().Last == nil {
-		if v := p.view.Load(); v.self {
-			p.checks.wantNow()
-		} else if v.addr != "" {
-			h := p.hello()
-			h.Check = true
-			bound, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
-			if _, err := p.ask(bound, peernet.NodeOf(v.id), v.addr, h); err != nil {
-				p.log.Debug("the leader was not asked for a checkpoint", "leader", v.id, "error", err)
-			}
-			cancel()
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// writeCheckpoints has a checkpoint written every interval while this node leads, and when a server wants one,
+// Run has a checkpoint written every interval while this node leads, and when a server wants one,
 // until stop is closed.
-func (p *partition) writeCheckpoints(stop <-chan struct{}) {
-	if p.checks == nil {
+func (c *Checkpoints) Run(stop <-chan struct{}, r *raft.Raft) {
+	if c == nil {
 		return
 	}
-	tick := time.NewTicker(p.checks.interval)
+	tick := time.NewTicker(c.interval)
 	defer tick.Stop()
-	var last asked
+	var last pendingCheckpoint
 	for {
 		select {
 		case <-tick.C:
-		case <-p.checks.now:
+		case <-c.now:
 		case <-stop:
 			return
 		}
-		view, applied, now := p.view.Load(), p.checks.applied.Load(), time.Now()
-		if !view.self || last.outstanding(view.term, applied, now) {
+		term, applied, now := r.CurrentTerm(), c.applied.Load(), time.Now()
+		if r.State() != raft.Leader || last.outstanding(term, applied, now) {
 			continue
 		}
-		last = asked{term: view.term, applied: applied, at: now}
+		last = pendingCheckpoint{term: term, applied: applied, at: now}
 		// What becomes of it, the state machine hears.
-		p.raft.ApplyLog(p.checks.log.Checkpoint(checkpointData), p.checks.interval)
+		r.ApplyLog(c.log.Checkpoint(checkpointData), c.interval)
 	}
 }
 
-// status is the verification's part of /_status/stores, nil where it is off.
-func (c *checkpoints) status() *api.Verification {
+// Verified reports whether a range of the log has been verified since the start.
+func (c *Checkpoints) Verified() bool { return c.log.Status().Last != nil }
+
+// Status is the verification's part of /_status/stores, nil where it is off.
+func (c *Checkpoints) Status() *api.Verification {
 	if c == nil {
 		return nil
 	}

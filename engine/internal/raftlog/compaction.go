@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package raftlog
 
 import (
 	"fmt"
@@ -10,7 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -37,8 +38,8 @@ const (
 	segmentBytes = 64 << 20
 )
 
-// room is what the limit of a log follows from, in bytes.
-type room struct {
+// usage is what the limit of a log follows from, in bytes.
+type usage struct {
 	total, free int64 // of the disk; 0: not known yet
 	state       int64 // the newest snapshot
 	since       int64 // of the log, after it
@@ -56,7 +57,7 @@ type compaction struct {
 // decide bounds the log. What has to stay free is one more snapshot and one more
 // segment: without them the log could be neither compacted nor written. As that
 // comes near the log gets shorter, and then what would only make it worse is refused.
-func (r room) decide() compaction {
+func (r usage) decide() compaction {
 	c := compaction{keep: smallState, need: r.state + r.since + segmentBytes}
 	if r.total > 0 {
 		c.keep = min(max(smallState, r.state), r.total/logShare)
@@ -74,8 +75,8 @@ func (r room) decide() compaction {
 	return c
 }
 
-// appended knows how many bytes of the log follow each part of it.
-type appended struct {
+// logSizes knows how many bytes of the log follow each part of it.
+type logSizes struct {
 	sync.Mutex
 	total, snapshot int64  // bytes since the start, and how many of them are in the newest snapshot
 	state           int64  // bytes of that snapshot
@@ -91,7 +92,7 @@ type mark struct {
 const markEvery = 1 << 20
 
 // add counts an entry that was applied.
-func (a *appended) add(index uint64, size int) {
+func (a *logSizes) add(index uint64, size int) {
 	a.Lock()
 	defer a.Unlock()
 	if n := len(a.marks); n == 0 || a.total-a.marks[n-1].total >= markEvery {
@@ -101,21 +102,21 @@ func (a *appended) add(index uint64, size int) {
 }
 
 // bytes are those since the start.
-func (a *appended) bytes() int64 {
+func (a *logSizes) bytes() int64 {
 	a.Lock()
 	defer a.Unlock()
 	return a.total
 }
 
 // saved notes a snapshot of the first total bytes.
-func (a *appended) saved(total, size int64) {
+func (a *logSizes) saved(total, size int64) {
 	a.Lock()
 	defer a.Unlock()
 	a.snapshot, a.state = total, size
 }
 
 // restored notes that the state is that of a snapshot, which the log begins behind.
-func (a *appended) restored(size int64) {
+func (a *logSizes) restored(size int64) {
 	a.Lock()
 	defer a.Unlock()
 	a.snapshot, a.state, a.marks = a.total, size, nil
@@ -124,7 +125,7 @@ func (a *appended) restored(size int64) {
 // trailing is how many entries up to last have about keep bytes: one at least, for
 // an empty log looks like a lost one. What was there before this process has an
 // unknown size and is not among them.
-func (a *appended) trailing(last uint64, keep int64) uint64 {
+func (a *logSizes) trailing(last uint64, keep int64) uint64 {
 	a.Lock()
 	defer a.Unlock()
 	for len(a.marks) > 1 && a.total-a.marks[0].total > keep {
@@ -136,100 +137,92 @@ func (a *appended) trailing(last uint64, keep int64) uint64 {
 	return last - a.marks[0].index
 }
 
-// compactor bounds a partition's log.
-type compactor struct {
-	log  appended
-	size func(dir string) (diskSize, error)
-	full atomic.Pointer[api.Problem] // why no new data is taken; nil while it is
-	busy atomic.Bool                 // a snapshot was asked for
-	next time.Time                   // when the next one may be on a full disk
+// Compactor bounds a partition's log.
+type Compactor struct {
+	dir    string
+	size   func() (total, free int64) // of the disk; 0 if unknown
+	logger hclog.Logger
+	log    logSizes
+	full   atomic.Pointer[api.Problem] // why no new data is taken; nil while it is
+	busy   atomic.Bool                 // a snapshot was asked for
+	next   time.Time                   // when the next one may be on a full disk
 }
 
-// sizer is what Disks may implement that have sizes of their own.
-type sizer interface {
-	// Size returns the bytes of the disk that dir lies on, and how many are free.
-	Size(dir string) (total, free int64, err error)
+// NewCompactor returns the compactor of the log in dir. size returns the disk's capacity and free space, or zeros.
+func NewCompactor(dir string, size func() (total, free int64), logger hclog.Logger) *Compactor {
+	return &Compactor{dir: dir, size: size, logger: logger}
 }
 
-func sizeOn(disks Disks) func(string) (diskSize, error) {
-	if s, ok := disks.(sizer); ok {
-		return func(dir string) (diskSize, error) {
-			total, free, err := s.Size(dir)
-			return diskSize{total, free}, err
-		}
-	}
-	return func(dir string) (diskSize, error) {
-		var fs unix.Statfs_t
-		err := unix.Statfs(dir, &fs)
-		return diskSize{total: int64(fs.Blocks) * fs.Bsize, free: int64(fs.Bavail) * fs.Bsize}, err
-	}
-}
+// Applied counts an entry that the state machine applies.
+func (c *Compactor) Applied(e *raft.Log) { c.log.add(e.Index, len(e.Data)) }
 
-// refuses says why a command is not taken, "" where it is. What frees room
+// Full returns why the disk accepts no new data, or nil.
+func (c *Compactor) Full() *api.Problem { return c.full.Load() }
+
+// Refuses says why a command is not taken, "" where it is. What frees room
 // always is.
-func (c *compactor) refuses(m *kv.StateMachine, cmd []byte) string {
+func (c *Compactor) Refuses(m *kv.StateMachine, cmd []byte) string {
 	if full := c.full.Load(); full != nil && m.AddsData(cmd) {
 		return full.String()
 	}
 	return ""
 }
 
-// compactLog looks at the log again and again, until stop is closed.
-func (p *partition) compactLog(most uint64, stop <-chan struct{}) {
+// Run checks the log periodically until stop is closed. It keeps at most the given number of entries behind a snapshot.
+// await waits for a future, or until stop is closed.
+func (c *Compactor) Run(stop <-chan struct{}, r *raft.Raft, most uint64, await func(raft.Future) error) {
+	var snapshot sync.WaitGroup
+	defer snapshot.Wait()
 	tick := time.NewTicker(compactEvery)
 	defer tick.Stop()
 	for {
 		select {
 		case now := <-tick.C:
-			p.compact(most, now)
+			if c.check(r, most, now) {
+				snapshot.Go(func() {
+					defer c.busy.Store(false)
+					_ = await(r.Snapshot()) // raft logs the result, and the next check retries
+				})
+			}
 		case <-stop:
 			return
 		}
 	}
 }
 
-// compact looks once. No more than most entries are kept.
-func (p *partition) compact(most uint64, now time.Time) {
-	c := &p.compactor
+// check adjusts the length of the log, and reports whether the caller must take a snapshot.
+func (c *Compactor) check(rf *raft.Raft, most uint64, now time.Time) bool {
 	was := c.full.Load()
-	disk, err := c.size(p.dir)
-	if err != nil {
-		disk = diskSize{} // not known, which the watch of the disks has logged
-	}
+	total, free := c.size()
 	c.log.Lock()
-	r := room{total: disk.total, free: disk.free, state: c.log.state, since: c.log.total - c.log.snapshot, full: was != nil}
+	r := usage{total: total, free: free, state: c.log.state, since: c.log.total - c.log.snapshot, full: was != nil}
 	c.log.Unlock()
 	d := r.decide()
 	switch {
 	case d.full && was == nil:
 		full := &api.Problem{
-			What: "the disk of " + p.dir + " is nearly full and takes no new data",
+			What: "the disk of " + c.dir + " is nearly full and takes no new data",
 			Why:  fmt.Sprintf("%d MB are free, and the log and its next snapshot need %d", r.free>>20, d.need>>20),
 			Next: "Delete keys or other files, or enlarge the disk", Failing: true,
 		}
 		c.full.Store(full)
-		p.log.Error(full.What, "why", full.Why, "next", full.Next)
+		c.logger.Error(full.What, "why", full.Why, "next", full.Next)
 	case !d.full && was != nil:
 		c.full.Store(nil)
-		p.log.Info("there is room on the disk again: new data is taken", "free_mb", r.free>>20)
+		c.logger.Info("there is room on the disk again: new data is taken", "free_mb", r.free>>20)
 	}
-	rc := p.raft.ReloadableConfig()
-	if keep := min(most, c.log.trailing(p.raft.LastIndex(), d.keep)); keep != rc.TrailingLogs {
+	rc := rf.ReloadableConfig()
+	if keep := min(most, c.log.trailing(rf.LastIndex(), d.keep)); keep != rc.TrailingLogs {
 		rc.TrailingLogs = keep
-		if err := p.raft.ReloadConfig(rc); err != nil {
-			p.log.Error("the length of the log could not be set", "entries", keep, "error", err)
+		if err := rf.ReloadConfig(rc); err != nil {
+			c.logger.Error("the length of the log could not be set", "entries", keep, "error", err)
 		}
 	}
 	if !d.snapshot || d.full && now.Before(c.next) || !c.busy.CompareAndSwap(false, true) {
-		return
+		return false
 	}
 	c.next = now.Add(fullRest)
-	if !p.spawn(func() {
-		defer c.busy.Store(false)
-		_ = p.answer(p.raft.Snapshot()) // raft logs what becomes of it, and the next look asks again
-	}) {
-		c.busy.Store(false)
-	}
+	return true
 }
 
 // counted counts the bytes of a snapshot that is read.

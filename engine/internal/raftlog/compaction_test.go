@@ -1,27 +1,27 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package raftlog
 
 import "testing"
 
 func TestLimitOfTheLog(t *testing.T) {
 	const mb, gb, tb = 1 << 20, 1 << 30, 1 << 40
 	for name, c := range map[string]struct {
-		room           room
+		room           usage
 		keep           int64
 		snapshot, full bool
 	}{
-		"a disk of 1 GB":                  {room{total: gb, free: 900 * mb, since: 64 * mb}, 64 * mb, false, false},
-		"it has grown by its limit":       {room{total: gb, free: 900 * mb, since: 65 * mb}, 64 * mb, true, false},
-		"1 TB and a small state":          {room{total: tb, free: tb / 2, state: 5 * mb, since: 200 * mb}, 256 * mb, false, false},
-		"1 TB and a large one":            {room{total: tb, free: tb / 2, state: 8 * gb, since: 7 * gb}, 8 * gb, false, false},
-		"the size is not known":           {room{since: 257 * mb}, 256 * mb, true, false},
-		"room for a snapshot gets scarce": {room{total: gb, free: 300 * mb, state: 90 * mb, since: 9 * mb}, 8 * mb, true, false},
-		"there is none":                   {room{total: gb, free: 160 * mb, state: 100 * mb, since: 1}, 0, true, true},
-		"nothing that could be compacted": {room{total: gb, free: 10 * mb, state: 100 * mb}, 0, false, true},
-		"a little more is not enough":     {room{total: gb, free: 170 * mb, state: 100 * mb, full: true}, 0, false, true},
-		"room again":                      {room{total: gb, free: 190 * mb, state: 100 * mb, full: true}, 8 * mb, false, false},
+		"a disk of 1 GB":                  {usage{total: gb, free: 900 * mb, since: 64 * mb}, 64 * mb, false, false},
+		"it has grown by its limit":       {usage{total: gb, free: 900 * mb, since: 65 * mb}, 64 * mb, true, false},
+		"1 TB and a small state":          {usage{total: tb, free: tb / 2, state: 5 * mb, since: 200 * mb}, 256 * mb, false, false},
+		"1 TB and a large one":            {usage{total: tb, free: tb / 2, state: 8 * gb, since: 7 * gb}, 8 * gb, false, false},
+		"the size is not known":           {usage{since: 257 * mb}, 256 * mb, true, false},
+		"room for a snapshot gets scarce": {usage{total: gb, free: 300 * mb, state: 90 * mb, since: 9 * mb}, 8 * mb, true, false},
+		"there is none":                   {usage{total: gb, free: 160 * mb, state: 100 * mb, since: 1}, 0, true, true},
+		"nothing that could be compacted": {usage{total: gb, free: 10 * mb, state: 100 * mb}, 0, false, true},
+		"a little more is not enough":     {usage{total: gb, free: 170 * mb, state: 100 * mb, full: true}, 0, false, true},
+		"room again":                      {usage{total: gb, free: 190 * mb, state: 100 * mb, full: true}, 8 * mb, false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := c.room.decide()
@@ -34,7 +34,7 @@ func TestLimitOfTheLog(t *testing.T) {
 
 func TestTrailingEntries(t *testing.T) {
 	const mb = 1 << 20
-	var log appended
+	var log logSizes
 	if got := log.trailing(500, 10*mb); got != 1 {
 		t.Errorf("nothing is known of the log: %d entries are kept, want 1", got)
 	}

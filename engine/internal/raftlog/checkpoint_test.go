@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package raftlog
 
 import (
 	"bytes"
@@ -40,7 +40,7 @@ func TestCheckpointIsNoCommand(t *testing.T) {
 // queue.
 func TestOneCheckpointAtATime(t *testing.T) {
 	at := time.Unix(1000, 0)
-	last := asked{term: 3, applied: 7, at: at}
+	last := pendingCheckpoint{term: 3, applied: 7, at: at}
 	for _, tc := range []struct {
 		name          string
 		term, applied uint64
@@ -56,7 +56,7 @@ func TestOneCheckpointAtATime(t *testing.T) {
 			t.Errorf("%s: outstanding is %v", tc.name, got)
 		}
 	}
-	if (asked{}).outstanding(3, 0, at) {
+	if (pendingCheckpoint{}).outstanding(3, 0, at) {
 		t.Error("none was asked for")
 	}
 }

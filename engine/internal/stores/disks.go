@@ -1,10 +1,12 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package stores
 
 import (
 	"context"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
@@ -39,4 +41,16 @@ func (OSDisks) OpenLog(dir string, o logstore.Options) (logstore.Store, string, 
 // ConvertLog implements Converter.
 func (OSDisks) ConvertLog(ctx context.Context, dir string, o logstore.Options) (logstore.Conversion, error) {
 	return logstore.Convert(ctx, dir, o)
+}
+
+// sizer is what Disks may implement that have sizes of their own.
+type sizer interface {
+	// Size returns the bytes of the disk that dir lies on, and how many are free.
+	Size(dir string) (total, free int64, err error)
+}
+
+func statfs(dir string) (total, free int64, err error) {
+	var fs unix.Statfs_t
+	err = unix.Statfs(dir, &fs)
+	return int64(fs.Blocks) * fs.Bsize, int64(fs.Bavail) * fs.Bsize, err
 }

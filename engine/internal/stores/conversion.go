@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package stores
 
 import (
 	"context"
@@ -17,33 +17,33 @@ import (
 // convert closes the partition's log, which leaves nothing on a side, and moves it into the
 // configured backend within the time that it may take. A log that cannot be converted stays in use,
 // and the node's status says why: the server is worth more than its backend.
-func (n *Node) convert(ctx context.Context, takes time.Duration, p *partition, log *failover.Log, opts logstore.Options) error {
+func (set *Set) convert(ctx context.Context, takes time.Duration, l *Log, log *failover.Log, opts logstore.Options) error {
 	bound, cancel := context.WithTimeout(ctx, takes)
 	defer cancel()
 	if err := log.Close(bound); err != nil {
 		return fmt.Errorf("closing the log to convert it: %w", err)
 	}
-	from := *p.backend.Load()
-	disks, ok := n.cfg.Disks.(Converter)
+	from := *l.backend.Load()
+	disks, ok := set.cfg.Disks.(Converter)
 	if !ok {
-		p.keepBackend(from, opts.Backend, errors.ErrUnsupported)
+		l.keepBackend(from, opts.Backend, errors.ErrUnsupported)
 		return nil
 	}
 	began := time.Now()
-	if did, err := disks.ConvertLog(bound, p.dir, opts); err != nil {
-		p.keepBackend(from, opts.Backend, err)
+	if did, err := disks.ConvertLog(bound, l.Dir, opts); err != nil {
+		l.keepBackend(from, opts.Backend, err)
 	} else {
-		p.converted = true
-		p.log.Info("the raft log was converted", "from", did.From, "to", did.To, "entries", did.Entries, "bytes", did.Bytes, "took", time.Since(began))
+		l.Converted = true
+		l.log.Info("the raft log was converted", "from", did.From, "to", did.To, "entries", did.Entries, "bytes", did.Bytes, "took", time.Since(began))
 	}
 	return nil
 }
 
 // keepBackend notes why a log was not converted.
-func (p *partition) keepBackend(from, to logstore.Backend, why error) {
-	p.log.Error("the raft log stays in its backend", "backend", from, "configured", to, "error", why)
-	p.unconverted = &api.Problem{
-		What: fmt.Sprintf("the log in %s is still kept in %s, not in %s", p.dir, from, to), Why: why.Error(),
+func (l *Log) keepBackend(from, to logstore.Backend, why error) {
+	l.log.Error("the raft log stays in its backend", "backend", from, "configured", to, "error", why)
+	l.unconverted = &api.Problem{
+		What: fmt.Sprintf("the log in %s is still kept in %s, not in %s", l.Dir, from, to), Why: why.Error(),
 		Next: "It is in use, and nothing was lost. Mend the cause and convert it again",
 	}
 }

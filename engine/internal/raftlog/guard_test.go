@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package raftlog
 
 import (
 	"errors"
@@ -38,7 +38,7 @@ func TestReplaceLog(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if err := replaceLog(logs, snapshotAt(t, tc.snapshot)); err != nil {
+			if err := DropIfOutdated(logs, snapshotAt(t, tc.snapshot)); err != nil {
 				t.Fatal(err)
 			}
 			first, _ := logs.FirstIndex()
@@ -71,7 +71,7 @@ func TestRefusedConfiguration(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var refused error
-			l := &raftLog{LogStore: refusing{}, leads: func() bool { return tc.leads }, refused: func(err error) { refused = err }}
+			l := &Guard{LogStore: refusing{}, Leads: func() bool { return tc.leads }, Refused: func(err error) { refused = err }}
 			if err := l.StoreLogs([]*raft.Log{{Index: 1}, {Index: 2, Type: tc.last}}); !errors.Is(err, errFull) {
 				t.Errorf("raft hears %v", err)
 			}
@@ -96,7 +96,7 @@ func TestEntryToApplyIsAwaited(t *testing.T) {
 	for index, want := range map[uint64]time.Duration{7: 0, 8: time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			disk := hanging{answers: make(chan struct{})}
-			l := &raftLog{LogStore: disk, applied: func() uint64 { return 7 }}
+			l := &Guard{LogStore: disk, Applied: func() uint64 { return 7 }}
 			go func() { _ = l.GetLog(index, new(raft.Log)) }()
 			time.Sleep(time.Second)
 			if got := l.awaited.longest(); got != want {

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package stores
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 )
 
@@ -31,8 +32,8 @@ func (l limits) off() bool { return l.threshold > l.maxSync }
 
 // defaults are the settings' values where nobody set one: the table's, with
 // what the node's environment says over it.
-func (c *Config) defaults() map[string]string {
-	d := kv.DefaultSettings(c.Failover.Mode != FailoverDisabled)
+func (c *Options) defaults() map[string]string {
+	d := kv.DefaultSettings(c.Failover.Mode != options.Disabled)
 	if c.MaxSyncDefault > 0 {
 		d[kv.SettingMaxSyncDuration] = c.MaxSyncDefault.String()
 	}
@@ -68,22 +69,22 @@ func (l limits) applyTo(log *failover.Log) {
 	log.SetHedge(l.hedge)
 }
 
-// applySettings puts the settings in force. The state machine calls it, so it
+// Apply puts the settings in force. The state machine calls it, so it
 // waits for nothing.
-func (n *Node) applySettings(s kv.Settings) {
-	l := limitsOf(s.Set, n.cfg.defaults())
-	if old := n.limits.Swap(&l); *old != l {
-		n.log.Info("limits of the disks", "unhealthy_op_threshold", l.threshold, "max_sync_duration", l.maxSync, "hedge", l.hedge)
-		if l.off() && n.cfg.Failover.Mode != FailoverDisabled {
-			n.log.Warn("the log's failover is turned off: the threshold is above max_sync_duration", "threshold", l.threshold, "max_sync_duration", l.maxSync)
+func (set *Set) Apply(s kv.Settings) {
+	l := limitsOf(s.Set, set.cfg.defaults())
+	if old := set.limits.Swap(&l); *old != l {
+		set.log.Info("limits of the disks", "unhealthy_op_threshold", l.threshold, "max_sync_duration", l.maxSync, "hedge", l.hedge)
+		if l.off() && set.cfg.Failover.Mode != options.Disabled {
+			set.log.Warn("the log's failover is turned off: the threshold is above max_sync_duration", "threshold", l.threshold, "max_sync_duration", l.maxSync)
 		}
 	}
-	n.logs.mu.Lock()
-	for _, log := range n.logs.open {
+	set.logs.mu.Lock()
+	for _, log := range set.logs.open {
 		l.applyTo(log)
 	}
-	n.logs.mu.Unlock()
-	n.cache.put(s.Set)
+	set.logs.mu.Unlock()
+	set.cache.put(s.Set)
 }
 
 // limitedLogs are the logs that the limits hold for. One that is opened while
@@ -93,12 +94,12 @@ type limitedLogs struct {
 	open []*failover.Log
 }
 
-func (n *Node) addLog(log *failover.Log) {
-	n.logs.mu.Lock()
-	defer n.logs.mu.Unlock()
-	l := n.limits.Load()
+func (set *Set) addLog(log *failover.Log) {
+	set.logs.mu.Lock()
+	defer set.logs.mu.Unlock()
+	l := set.limits.Load()
 	l.applyTo(log)
-	n.logs.open = append(n.logs.open, log)
+	set.logs.open = append(set.logs.open, log)
 }
 
 // settingsCache writes the settings beside the stores' identities, so that
@@ -172,3 +173,6 @@ func (c *settingsCache) close(ctx context.Context) error {
 		return fmt.Errorf("the cache of settings: %w", ctx.Err())
 	}
 }
+
+// HashInterval returns the active value of the setting consistency.hash_interval.
+func (set *Set) HashInterval() time.Duration { return set.limits.Load().hashInterval }

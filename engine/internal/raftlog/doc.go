@@ -1,0 +1,8 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package raftlog contains the layers between raft and its log and snapshot stores.
+//
+// Guard corrects raft where its memory and its log disagree. Checkpoints verifies the log against the leader's. Compactor
+// limits the log in bytes, writes and restores snapshots, and refuses new data before the disk is full.
+package raftlog

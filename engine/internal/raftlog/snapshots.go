@@ -1,0 +1,80 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package raftlog
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+)
+
+const snapshotsKept = 2
+
+// OpenSnapshots opens the snapshot store in dir, which the caller has locked. It removes incomplete snapshots,
+// which raft would ignore and never delete.
+func OpenSnapshots(dir string, log hclog.Logger) (raft.SnapshotStore, error) {
+	incomplete, err := filepath.Glob(filepath.Join(dir, "snapshots", "*.tmp"))
+	if err != nil {
+		return nil, err
+	}
+	for _, path := range incomplete {
+		if err := os.RemoveAll(path); err != nil {
+			return nil, err
+		}
+		log.Info("a snapshot that was never finished is removed", "path", path)
+	}
+	snaps, err := raft.NewFileSnapshotStoreWithLogger(dir, snapshotsKept, log.Named("snapshot"))
+	if err != nil {
+		return nil, err
+	}
+	return snaps, vfs.OS{}.SyncDir(dir) // raft creates its directory without a sync
+}
+
+// Snapshot returns a snapshot of the state machine. Once it is persisted, the log up to here counts as compacted.
+func (c *Compactor) Snapshot(m *kv.StateMachine) raft.FSMSnapshot {
+	return &fsmSnapshot{s: m.Snapshot(), dir: c.dir, log: &c.log, upTo: c.log.bytes()}
+}
+
+// Restore replaces the state machine's state with a snapshot.
+func (c *Compactor) Restore(m *kv.StateMachine, r io.Reader) error {
+	snapshot := &counted{Reader: r}
+	if err := m.Restore(snapshot); err != nil {
+		return err
+	}
+	c.log.restored(snapshot.n)
+	return nil
+}
+
+type fsmSnapshot struct {
+	s    *kv.Snapshot
+	dir  string // of the partition
+	log  *logSizes
+	upTo int64 // bytes of the log that it stands for
+}
+
+// Persist implements raft.FSMSnapshot.
+func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
+	to := paced(sink, s.dir)
+	defer to.done()
+	size, err := s.s.WriteTo(to)
+	if err != nil {
+		_ = sink.Cancel() // the error to tell is the write's
+		return fmt.Errorf("writing snapshot %s: %w", sink.ID(), err)
+	}
+	if err := sink.Close(); err != nil {
+		return err
+	}
+	s.log.saved(s.upTo, size)
+	return nil
+}
+
+// Release implements raft.FSMSnapshot.
+func (s *fsmSnapshot) Release() {}

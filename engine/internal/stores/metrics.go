@@ -1,0 +1,88 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package stores
+
+import (
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+)
+
+// logStats are the metrics of a store and its log.
+type logStats struct {
+	// In milliseconds, measured as they happen.
+	write      *telemetry.Series // to the first durable copy
+	primary    *telemetry.Series // one call on the primary
+	side       *telemetry.Series
+	failover   failoverGauges
+	size, free *telemetry.Series // of the disk, in bytes
+	full       *telemetry.Series
+}
+
+func newLogStats(partition, store string) *logStats {
+	m, at, of := telemetry.Process(), telemetry.Label{Name: "partition", Value: partition}, telemetry.Label{Name: "store", Value: store}
+	gauge := func(name string) *telemetry.Series { return m.Gauge("storage.wal.failover."+name, at, of) }
+	return &logStats{
+		write:   m.Sample("storage.wal.failover.write_and_sync.latency", at, of),
+		primary: m.Sample("storage.wal.fsync.latency", at, of),
+		side:    m.Sample("storage.wal.failover.side.fsync.latency", at, of),
+		size:    m.Gauge("storage.disk.size", at, of),
+		free:    m.Gauge("storage.disk.free", at, of),
+		full:    m.Gauge("storage.disk.full", at, of),
+		failover: failoverGauges{
+			secondary: gauge("secondary.duration"), primary: gauge("primary.duration"),
+			switches: gauge("switch.count"), hedges: gauge("hedge.count"),
+			active: gauge("active"), hung: gauge("primary.hung"),
+			healthy: gauge("side.healthy"), armed: gauge("side.armed"),
+			journal: gauge("journal.bytes"), budget: gauge("journal.budget.bytes"),
+		},
+	}
+}
+
+// Measure sets the gauges of the log and its disk from memory. full is whether the disk is too full for new data.
+func (l *Log) Measure(full bool) {
+	l.stats.failover.set(new(l.Status()))
+	total, free := l.Size()
+	l.stats.size.Set(float64(total))
+	l.stats.free.Set(float64(free))
+	l.stats.full.SetBool(full)
+}
+
+// failoverGauges show a store's failover log. Durations are ns, as CockroachDB
+// counts them under the same names.
+type failoverGauges struct {
+	secondary, primary *telemetry.Series // storage.wal.failover.{secondary,primary}.duration
+	switches, hedges   *telemetry.Series // storage.wal.failover.{switch,hedge}.count
+	active             *telemetry.Series // .active: 0 primary, 1 secondary
+	hung               *telemetry.Series // .primary.hung: ns that the call in progress takes
+	healthy, armed     *telemetry.Series // .side.{healthy,armed}: 1 or 0
+	journal, budget    *telemetry.Series // .journal.bytes, .journal.budget.bytes
+}
+
+// WriteAndSync implements failover.Metrics.
+func (s *logStats) WriteAndSync(d time.Duration) { s.write.AddDuration(d) }
+
+// PrimarySync implements failover.Metrics.
+func (s *logStats) PrimarySync(d time.Duration) { s.primary.AddDuration(d) }
+
+// SideSync implements failover.Metrics.
+func (s *logStats) SideSync(d time.Duration) { s.side.AddDuration(d) }
+
+func (g *failoverGauges) set(s *failover.Status) {
+	g.secondary.Set(float64(s.Secondary))
+	g.primary.Set(float64(s.Primary))
+	g.switches.Set(float64(s.Switches))
+	g.hedges.Set(float64(s.Hedges))
+	g.hung.Set(float64(s.Hung))
+	g.active.SetBool(s.Active == "secondary")
+	healthy, armed := len(s.Sides) > 0, len(s.Sides) > 0
+	for _, side := range s.Sides {
+		healthy, armed = healthy && side.Healthy, armed && side.Armed
+	}
+	g.healthy.SetBool(healthy)
+	g.armed.SetBool(armed)
+	g.journal.Set(float64(s.Budget.Used))
+	g.budget.Set(float64(s.Budget.Bytes))
+}

@@ -1,0 +1,165 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package stores
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"sync/atomic"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+)
+
+// ErrOrder means that a store holds the log of another partition than its position selects. Starting anyway would
+// bootstrap an empty log next to the old one, and lose votes and acknowledged entries.
+var ErrOrder = errors.New("the stores are given in another order than they were made in, or one is left out")
+
+// A Set is the locked stores of a node, with their side disks.
+type Set struct {
+	cfg    Options
+	log    hclog.Logger
+	stores []*openStore
+	sides  map[string]*side // by path; constant after OpenSides
+	limits atomic.Pointer[limits]
+	logs   limitedLogs
+	cache  *settingsCache
+	disks  *diskWatch // nil before Start
+}
+
+// Lock verifies that the stores belong to this node, and locks them. It writes nothing.
+func Lock(o Options) (_ *Set, err error) {
+	set := &Set{cfg: o, log: o.Logger}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, set.Unlock(context.Background()))
+		}
+	}()
+	for _, s := range o.Stores {
+		st, err := openStoreDir(s, &o)
+		if err != nil {
+			return nil, fmt.Errorf("store %s: %w", s.Path, err)
+		}
+		set.stores = append(set.stores, st)
+	}
+	set.limits.Store(new(limitsOf(set.CachedSettings(), o.defaults())))
+	set.cache = newSettingsCache(set.stores, set.log)
+	if err := set.checkOrder(); err != nil {
+		return nil, err
+	}
+	return set, nil
+}
+
+// CachedSettings returns the cluster's settings as the previous process cached them.
+func (set *Set) CachedSettings() map[string]string { return set.stores[0].id.Settings }
+
+// DefaultSettings returns the values of the settings that the cluster does not set.
+func (set *Set) DefaultSettings() map[string]string { return set.cfg.defaults() }
+
+// Start starts to cache settings and to poll the disks. Call it after all logs are open.
+func (set *Set) Start() {
+	set.cache.start()
+	set.disks = set.watchDisks()
+}
+
+// Stop reverses Start. It returns an error if a write is still in progress when ctx is done.
+func (set *Set) Stop(ctx context.Context) error {
+	if set.disks != nil {
+		set.disks.close()
+	}
+	return set.cache.close(ctx)
+}
+
+// Unlock closes the side disks and releases the stores. Nothing may write to them any more.
+func (set *Set) Unlock(ctx context.Context) error {
+	var errs []error
+	for _, s := range set.sides {
+		errs = append(errs, s.disk.Close(ctx))
+	}
+	for _, s := range set.stores {
+		errs = append(errs, s.lock.Close())
+	}
+	return errors.Join(errs...)
+}
+
+// openStore is a store that this node has locked.
+type openStore struct {
+	cfg   Store
+	id    store.Identity
+	lock  *store.Lock
+	mount mountinfo.Mount // as it was at start
+	size  atomic.Pointer[diskSize]
+}
+
+type diskSize struct{ total, free int64 }
+
+// openStoreDir checks that the directory is this node's, and takes it.
+func openStoreDir(s Store, cfg *Options) (*openStore, error) {
+	id, lock, err := store.Open(s.Path, store.Identity{
+		Cluster: cfg.Cluster, ClusterID: cfg.ClusterID, Node: cfg.Node, NodeID: cfg.NodeID, StoreID: s.ID,
+	})
+	if err != nil {
+		return nil, err
+	}
+	st := &openStore{cfg: s, id: id, lock: lock}
+	st.size.Store(&diskSize{})
+	if st.mount, err = mountinfo.MountOf(s.Path); err != nil {
+		// Only the status is poorer for it.
+		cfg.Logger.Warn("the store's device is not known", "store", s.Path, "error", err)
+	}
+	return st, nil
+}
+
+// checkOrder refuses stores whose places say that they hold other partitions
+// than they do. Nothing was written by then.
+func (set *Set) checkOrder() error {
+	for i, st := range set.stores {
+		want := store.PartitionName(i)
+		has, err := st.partitions()
+		if err != nil {
+			return fmt.Errorf("store %s: %w", st.cfg.Path, err)
+		}
+		for _, name := range has {
+			if name != want {
+				return fmt.Errorf("%w: %s holds the log of partition %q, and as store %d of %d it would get %q. Nothing was changed; give the stores in the order in which they were made",
+					ErrOrder, st.cfg.Path, name, i+1, len(set.stores), want)
+			}
+		}
+	}
+	return nil
+}
+
+// partitions are those whose log the store holds, or held: by its identity,
+// and by the directories that are there.
+func (s *openStore) partitions() ([]string, error) {
+	has := slices.Clone(s.id.Bootstrapped)
+	entries, err := os.ReadDir(filepath.Join(s.cfg.Path, "raft"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, e := range entries {
+		if e.IsDir() && partitionRE.MatchString(e.Name()) && !slices.Contains(has, e.Name()) {
+			has = append(has, e.Name())
+		}
+	}
+	return has, nil
+}
+
+// partitionRE matches the names that PartitionName gives.
+var partitionRE = regexp.MustCompile(`^(default|p[1-9][0-9]*)$`)
+
+func (s *openStore) majMin() string {
+	if s.mount.Point == "" {
+		return ""
+	}
+	return s.mount.MajMin()
+}
