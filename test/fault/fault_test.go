@@ -14,10 +14,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 var (
@@ -83,7 +83,7 @@ func TestLostSyncsAreFound(t *testing.T) {
 	}
 	for seed := uint64(1); seed <= 10; seed++ { // the first does, as a rule
 		var sum Summary
-		if found := runHistory(t, seed, shape{servers: minServers, partitions: 1, hop: localHop, liars: true}, &sum); found != "" {
+		if found := runHistory(t, seed, shape{servers: minServers, partitions: 1, hop: virtual.LocalHop, liars: true}, &sum); found != "" {
 			t.Logf("seed %d: %s", seed, found[:strings.IndexByte(found, '\n')])
 			return
 		}
@@ -95,8 +95,8 @@ func TestLostSyncsAreFound(t *testing.T) {
 func TestStallsAreFound(t *testing.T) {
 	for cutOff, want := range []bool{true, true, false} {
 		dir := t.TempDir()
-		bubble(t, func(t *testing.T) {
-			w, err := newWorld(dir, shape{servers: minServers, partitions: 1, hop: localHop})
+		virtual.Test(t, func(t *testing.T) {
+			w, err := newWorld(dir, shape{servers: minServers, partitions: 1, hop: virtual.LocalHop})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -133,7 +133,7 @@ func runHistory(t *testing.T, seed uint64, sh shape, sum *Summary) string {
 	var at atomic.Pointer[world]
 	stop := watch(&at)
 	defer stop()
-	bubble(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		w, err := newWorld(dir, sh)
 		if err != nil {
 			t.Fatal(err)
@@ -147,17 +147,6 @@ func runHistory(t *testing.T, seed uint64, sh shape, sum *Summary) string {
 		load.Check()
 	}
 	return w.found()
-}
-
-// bubble is synctest.Test for a cluster that may leave goroutines: raft does not answer
-// everybody who waits for it when it ends.
-func bubble(t *testing.T, f func(t *testing.T)) {
-	defer func() {
-		if r := recover(); r != nil && !strings.Contains(fmt.Sprint(r), "main bubble goroutine has exited") {
-			panic(r)
-		}
-	}()
-	synctest.Test(t, f)
 }
 
 const (

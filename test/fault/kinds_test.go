@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // onDisk is a condition of a server's disks.
@@ -113,21 +114,21 @@ func (w *world) kinds() []kind {
 			return w.onDisk(a, func(s *server, ds *disks) func() { return ds.fail(full(s.sideDir())...) })
 		}},
 		{"network cut", 4, func(rnd *rand.Rand, a, b string) func() func() {
-			return w.cut(rnd, way{a, b}, way{b, a})
+			return w.cut(rnd, virtual.Way{From: a, To: b}, virtual.Way{From: b, To: a})
 		}},
 		{"network cut one way", 3, func(rnd *rand.Rand, a, b string) func() func() {
-			return w.cut(rnd, way{a, b})
+			return w.cut(rnd, virtual.Way{From: a, To: b})
 		}},
 		{"server cut off", 4, func(_ *rand.Rand, a, _ string) func() func() {
 			return func() func() { return w.isolate(a) }
 		}},
 		{"network is slow", 2, func(rnd *rand.Rand, a, _ string) func() func() {
 			by := time.Duration(rnd.IntN(400)) * time.Millisecond
-			return func() func() { return w.net.slow(a, by, 0) }
+			return func() func() { return w.net.Slow(a, by, 0) }
 		}},
 		{"bandwidth is low", 2, func(rnd *rand.Rand, a, _ string) func() func() {
 			perByte := 8 * time.Microsecond / pick[time.Duration](rnd, 1, 10) // Mbit/s
-			return func() func() { return w.net.slow(a, 0, perByte) }
+			return func() func() { return w.net.Slow(a, 0, perByte) }
 		}},
 		{"process killed", 5, func(_ *rand.Rand, a, _ string) func() func() {
 			return func() func() {
@@ -249,13 +250,13 @@ func tearSnapshot(raftDir string, written float64) error {
 }
 
 // cut cuts ways; connections break at once, or hear nothing.
-func (w *world) cut(rnd *rand.Rand, ways ...way) func() func() {
+func (w *world) cut(rnd *rand.Rand, ways ...virtual.Way) func() func() {
 	reset := rnd.IntN(2) == 0
 	return func() func() {
-		w.net.cut(false, ways...)
+		w.net.Cut(false, ways...)
 		if reset {
-			w.net.reset(ways[0].from, ways[0].to)
+			w.net.Reset(ways[0].From, ways[0].To)
 		}
-		return func() { w.net.cut(true, ways...) }
+		return func() { w.net.Cut(true, ways...) }
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // probeKey is what the judge writes to see progress.
@@ -129,7 +130,7 @@ func (p *prober) isMajority(group []*server, configuration []api.RaftServer) boo
 func (w *world) connectedSince(group []*server, t time.Time) bool {
 	for _, a := range group {
 		for _, b := range group {
-			if !w.net.clearSince(way{a.name, b.name}, t) {
+			if !w.net.ClearSince(virtual.Way{From: a.name, To: b.name}, t) {
 				return false
 			}
 		}

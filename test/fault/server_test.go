@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -23,6 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // server is a machine and the process that is kept running on it: a server or a client node.
@@ -68,7 +70,7 @@ type program interface {
 type process struct {
 	server *server
 	disks  *disks
-	port   *port
+	port   *virtual.Port
 	asked  chan bool     // depth 1: stop gracefully; true to leave first
 	dead   chan struct{} // closed when it was killed, or the power cut
 	rafts  sync.Map      // partition → *raft.Raft
@@ -114,6 +116,21 @@ func (s *server) raftDir(partition string) string {
 // nodeNames has a letter for each server and client node.
 const nodeNames = "abcdexy"
 
+// host is the IP address of a machine: gossip would look up a name in the real DNS.
+func host(name string) string { return "127.0.1." + strconv.Itoa(strings.Index(nodeNames, name)+1) }
+
+// address is a server's address on the network.
+func address(name string) string { return host(name) + ":8300" }
+
+// newNetwork connects all machines.
+func newNetwork(hop time.Duration) *virtual.Network {
+	ips := map[string]string{}
+	for name := range strings.SplitSeq(nodeNames, "") {
+		ips[name] = host(name)
+	}
+	return virtual.NewNetwork(hop, ips)
+}
+
 func newServer(w *world, i int) (*server, error) {
 	name := nodeNames[i : i+1]
 	s := &server{w: w, index: i, name: name, dir: filepath.Join(w.dir, name), api: w.connect(name, w.token())}
@@ -157,7 +174,7 @@ func (s *server) emptyDisks() *vfstest.Mem {
 const clusterID = "5f1d3c52-0000-4000-8000-000000000001"
 
 func (s *server) newProcess(mem *vfstest.Mem) *process {
-	return &process{server: s, disks: newDisks(mem, s.w.liars), port: &port{f: s.w.net, name: s.name}, asked: make(chan bool, 1), dead: make(chan struct{})}
+	return &process{server: s, disks: newDisks(mem, s.w.liars), port: s.w.net.Attach(s.name), asked: make(chan bool, 1), dead: make(chan struct{})}
 }
 
 func (s *server) config(p *process) node.Config {
@@ -406,7 +423,7 @@ func (s *server) end(keep func(*vfstest.Mem) *vfstest.Mem, power bool) {
 	}
 	mem := keep(p.disks.mem)
 	close(p.dead)
-	p.port.die(power)
+	p.port.Die(power)
 	s.mu.now = s.newProcess(mem)
 	for c := range s.mu.conditions {
 		c.end() // what the process hangs in has to end

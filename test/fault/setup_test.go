@@ -101,7 +101,7 @@ func (w *world) token() string {
 
 // endpoint is how applications reach the HTTP API of a node.
 func (w *world) endpoint(name string) api.Config {
-	from := &port{f: w.net, name: people}
+	from := w.net.Attach(people)
 	return api.Config{
 		Addresses: []string{host(name) + ":8500"}, Host: "localhost",
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return from.Dial(ctx, address) },

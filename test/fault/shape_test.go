@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // shape is how the cluster of a history is configured. The zero value of a field turns its feature off.
@@ -57,7 +58,7 @@ func drawShape(rnd *rand.Rand) shape {
 	s := shape{
 		servers: pick(rnd, minServers, maxServers), clientNodes: pick(rnd, 0, 0, 1, 2), partitions: pick(rnd, 1, 1, 1, 2),
 		side: !oneIn(rnd, 4), tls: oneIn(rnd, 4), acls: oneIn(rnd, 2), backups: oneIn(rnd, 3),
-		hop:         pick(rnd, localHop, localHop, time.Millisecond, 5*time.Millisecond, 20*time.Millisecond, 60*time.Millisecond),
+		hop:         pick(rnd, virtual.LocalHop, virtual.LocalHop, time.Millisecond, 5*time.Millisecond, 20*time.Millisecond, 60*time.Millisecond),
 		demoteAfter: pick(rnd, 4*time.Second, 10*time.Minute),
 	}
 	s.gossip = s.clientNodes > 0 || oneIn(rnd, 2)

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // slowRead is disks, and their log, of which the first read takes its time.
@@ -52,7 +53,7 @@ func TestLongStart(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			bubble(t, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
 				err := startWith(t, dir, tc.size, func(cfg *node.Config, ds *disks) { cfg.Disks = &slowRead{disks: ds, takes: tc.takes} })
 				if !errors.Is(err, tc.want) {
 					t.Errorf("got %v, want %v", err, tc.want)
@@ -81,7 +82,7 @@ func (s *slowConversion) ConvertLog(ctx context.Context, _ string, _ logstore.Op
 func TestLongConversion(t *testing.T) {
 	for size, want := range map[int64]bool{5 << 30: true, 0: false} {
 		dir := t.TempDir()
-		bubble(t, func(t *testing.T) {
+		virtual.Test(t, func(t *testing.T) {
 			var slow slowConversion
 			err := startWith(t, dir, size, func(cfg *node.Config, ds *disks) {
 				slow.disks = ds
@@ -97,7 +98,7 @@ func TestLongConversion(t *testing.T) {
 // startWith starts and stops a single server whose store seems to hold so many bytes.
 func startWith(t *testing.T, dir string, size int64, change func(*node.Config, *disks)) error {
 	t.Helper()
-	w, err := newWorld(dir, shape{servers: 1, partitions: 1, side: true, hop: localHop})
+	w, err := newWorld(dir, shape{servers: 1, partitions: 1, side: true, hop: virtual.LocalHop})
 	if err != nil {
 		t.Fatal(err)
 	}

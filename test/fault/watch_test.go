@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // A follower that falls behind still receives heartbeats. A lock holder that watches its key there must not
@@ -19,12 +20,12 @@ func TestWatchAtStalledFollower(t *testing.T) {
 	for name, fault := range map[string]func(*server, *disks) func(){
 		"disk hangs":       func(s *server, ds *disks) func() { return ds.hang(s.dataDir(), vfstest.Before) },
 		"disk is full":     func(s *server, ds *disks) func() { return ds.fail(full(s.dataDir())...) },
-		"bandwidth is low": func(s *server, _ *disks) func() { return s.w.net.slow(s.name, 0, 80*time.Microsecond) },
+		"bandwidth is low": func(s *server, _ *disks) func() { return s.w.net.Slow(s.name, 0, 80*time.Microsecond) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			bubble(t, func(t *testing.T) {
-				w, err := newWorld(dir, shape{servers: 3, partitions: 1, hop: localHop})
+			virtual.Test(t, func(t *testing.T) {
+				w, err := newWorld(dir, shape{servers: 3, partitions: 1, hop: virtual.LocalHop})
 				if err != nil {
 					t.Fatal(err)
 				}

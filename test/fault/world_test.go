@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/fault/internal/workload"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // world is a cluster, its clients and what happens to both, in one synctest bubble.
@@ -20,7 +21,7 @@ type world struct {
 	*journal
 	shape
 	dir     string
-	net     *fabric
+	net     *virtual.Network
 	all     []*server // maxServers servers, in use or spare, and then the client nodes
 	byName  map[string]*server
 	load    atomic.Pointer[workload.Run] // nil during setup
@@ -45,7 +46,7 @@ type raftID struct{ partition, node, id string }
 const people = "clients"
 
 func newWorld(dir string, sh shape) (*world, error) {
-	w := &world{journal: newJournal(), shape: sh, dir: dir, net: newFabric(sh.hop), byName: map[string]*server{}, still: make(chan struct{}, 1)}
+	w := &world{journal: newJournal(), shape: sh, dir: dir, net: newNetwork(sh.hop), byName: map[string]*server{}, still: make(chan struct{}, 1)}
 	w.state.wiped, w.state.committed = map[raftID]bool{}, map[string]time.Time{}
 	for i := range maxServers + sh.clientNodes {
 		s, err := newServer(w, i)
@@ -93,16 +94,16 @@ func without(servers []*server, excluded ...*server) []*server {
 
 // separate cuts every link between two groups of machines.
 func (w *world) separate(these, those []string) (end func()) {
-	var ways []way
+	var ways []virtual.Way
 	for _, a := range these {
 		for _, b := range those {
 			if a != b {
-				ways = append(ways, way{a, b}, way{b, a})
+				ways = append(ways, virtual.Way{From: a, To: b}, virtual.Way{From: b, To: a})
 			}
 		}
 	}
-	w.net.cut(false, ways...)
-	return func() { w.net.cut(true, ways...) }
+	w.net.Cut(false, ways...)
+	return func() { w.net.Cut(true, ways...) }
 }
 
 // isolate cuts a node off from all other nodes. Applications still reach it.

@@ -1,0 +1,312 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package virtual
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+// Network is a network in memory. It promises what TCP does: a stream arrives
+// whole and in order, or ends. Where a way is cut nothing arrives, and nobody is told; what
+// was sent meanwhile arrives when the way is whole again. Nobody waits for anything but
+// channels, so virtual time passes.
+type Network struct {
+	hop time.Duration     // between two machines that have addresses
+	ips map[string]string // by machine
+
+	mu        sync.Mutex
+	listeners map[string]*listener // by address
+	cuts      map[Way]int          // how many faults cut it
+	disturbed map[Way]time.Time    // when a cut last started or ended
+	healed    chan struct{}        // closed and replaced when a cut ends
+	links     map[string]link      // by machine
+	streams   map[*stream]struct{}
+	lastPort  int // that Listen has picked
+}
+
+// Way is one direction between two machines.
+type Way struct{ From, To string }
+
+// link is how much faults slow down the connection of a machine, in each direction.
+type link struct {
+	delay, perByte time.Duration
+	changed        time.Time
+}
+
+// LocalHop is the delay within a rack.
+const LocalHop = 200 * time.Microsecond
+
+// firstPort is the lowest port that Listen picks.
+const firstPort = 32768
+
+// NewNetwork connects machines, given by name with their IP addresses, with a one-way delay of hop. A machine with
+// any other name can only dial, and is LocalHop away from all.
+func NewNetwork(hop time.Duration, ips map[string]string) *Network {
+	return &Network{
+		hop: hop, ips: ips, lastPort: firstPort - 1, listeners: map[string]*listener{}, cuts: map[Way]int{}, disturbed: map[Way]time.Time{}, healed: make(chan struct{}),
+		links: map[string]link{}, streams: map[*stream]struct{}{},
+	}
+}
+
+// Cut cuts ways, or takes a cut back.
+func (f *Network) Cut(undo bool, ways ...Way) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, w := range ways {
+		f.disturbed[w] = time.Now()
+		if undo {
+			f.cuts[w]--
+		} else {
+			f.cuts[w]++
+		}
+	}
+	if undo {
+		close(f.healed)
+		f.healed = make(chan struct{})
+	}
+	for s := range f.streams {
+		s.nudge()
+	}
+}
+
+func (f *Network) isCut(w Way) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.cuts[w] > 0
+}
+
+// blocked returns nil if neither direction between two machines is cut, or else a channel that is closed when that may have changed.
+func (f *Network) blocked(a, b string) <-chan struct{} {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.cuts[Way{a, b}]+f.cuts[Way{b, a}] > 0 {
+		return f.healed
+	}
+	return nil
+}
+
+// ClearSince reports whether no fault has affected a way since t.
+func (f *Network) ClearSince(w Way, t time.Time) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, l := range []link{f.links[w.From], f.links[w.To]} {
+		if l.delay > 0 || l.perByte > 0 || l.changed.After(t) {
+			return false
+		}
+	}
+	return f.cuts[w] == 0 && !f.disturbed[w].After(t)
+}
+
+// Slow delays the traffic of a machine, and limits the bandwidth of each of its connections.
+func (f *Network) Slow(name string, delay, perByte time.Duration) (end func()) {
+	add := func(delay, perByte time.Duration) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		l := f.links[name]
+		f.links[name] = link{l.delay + delay, l.perByte + perByte, time.Now()}
+	}
+	add(delay, perByte)
+	return func() { add(-delay, -perByte) }
+}
+
+func (f *Network) speed(w Way) (delay, perByte time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delay = f.hop
+	if f.ips[w.From] == "" || f.ips[w.To] == "" {
+		delay = LocalHop
+	}
+	from, to := f.links[w.From], f.links[w.To]
+	return delay + from.delay + to.delay, max(from.perByte, to.perByte)
+}
+
+// streamsOf are those of a server, to a peer or to all.
+func (f *Network) streamsOf(name, peer string) []*stream {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var all []*stream
+	for s := range f.streams {
+		if w := s.way; w.From == name && (peer == "" || w.To == peer) || w.To == name && (peer == "" || w.From == peer) {
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
+// Reset ends the streams between two servers, or all of one, as a firewall does that
+// forgets them, or the kernel of a machine whose process is dead.
+func (f *Network) Reset(name, peer string) {
+	for _, s := range f.streamsOf(name, peer) {
+		s.fail(syscall.ECONNRESET)
+	}
+}
+
+// silent is how long it takes until a peer notices that a machine is gone.
+const silent = 11 * time.Second
+
+// Port is the network as one process has it. It implements node.Network.
+type Port struct {
+	f    *Network
+	name string
+	dead atomic.Bool
+}
+
+// Attach gives a new process on a machine access to the network.
+func (f *Network) Attach(machine string) *Port { return &Port{f: f, name: machine} }
+
+// Die takes the network from the process. Where the machine is gone too, its
+// peers hear nothing of it.
+func (p *Port) Die(machine bool) {
+	p.dead.Store(true)
+	p.f.mu.Lock()
+	for _, l := range p.f.listeners {
+		if l.name == p.name {
+			l.closeLocked()
+		}
+	}
+	p.f.mu.Unlock()
+	if !machine {
+		p.f.Reset(p.name, "")
+		return
+	}
+	streams := p.f.streamsOf(p.name, "")
+	for _, s := range streams {
+		s.mute()
+	}
+	time.AfterFunc(silent, func() {
+		for _, s := range streams {
+			s.fail(syscall.ETIMEDOUT)
+		}
+	})
+}
+
+// machineAt is the machine with an IP address, or empty if there is none.
+func (f *Network) machineAt(ip string) string {
+	for name, its := range f.ips {
+		if its == ip {
+			return name
+		}
+	}
+	return ""
+}
+
+// endpoint is the address that connections report for a machine. They have no ports of their own.
+func (f *Network) endpoint(name string) net.Addr {
+	return addr(net.JoinHostPort(cmp.Or(f.ips[name], "127.0.0.1"), "8300"))
+}
+
+// Listen implements node.Network. Every machine binds 127.0.0.1, and is reached at its own address. Port 0 picks a port.
+func (p *Port) Listen(addr string) (net.Listener, error) {
+	p.f.mu.Lock()
+	defer p.f.mu.Unlock()
+	if p.dead.Load() {
+		return nil, syscall.ENETDOWN
+	}
+	if addr == bound("0") {
+		p.f.lastPort++
+		addr = bound(strconv.Itoa(p.f.lastPort))
+	}
+	if p.f.listeners[p.name+addr] != nil {
+		return nil, fmt.Errorf("listen %s: %w", addr, syscall.EADDRINUSE)
+	}
+	l := &listener{f: p.f, name: p.name, key: p.name + addr, accept: make(chan *conn, 128), done: make(chan struct{})}
+	p.f.listeners[l.key] = l
+	return l, nil
+}
+
+// bound is what a server binds for an address that is in its name.
+func bound(number string) string { return net.JoinHostPort("127.0.0.1", number) }
+
+// Dial implements node.Network. Packets to a machine that is cut off are lost, so
+// the caller waits for as long as it likes.
+func (p *Port) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	ip, number, err := net.SplitHostPort(addr)
+	if err != nil {
+		return nil, err
+	}
+	peer := p.f.machineAt(ip)
+	there, back := Way{p.name, peer}, Way{peer, p.name}
+	for {
+		delay, _ := p.f.speed(there)
+		select {
+		case <-time.After(2 * delay):
+		case <-ctx.Done():
+			return nil, fmt.Errorf("dial %s: %w", addr, ctx.Err())
+		}
+		healed := p.f.blocked(p.name, peer)
+		if healed == nil {
+			break
+		}
+		select {
+		case <-healed:
+		case <-ctx.Done():
+		}
+	}
+	p.f.mu.Lock()
+	defer p.f.mu.Unlock()
+	if p.dead.Load() {
+		return nil, syscall.ENETDOWN
+	}
+	l := p.f.listeners[peer+bound(number)]
+	if l == nil {
+		return nil, fmt.Errorf("dial %s: %w", addr, syscall.ECONNREFUSED)
+	}
+	out, in := newStream(p.f, there), newStream(p.f, back)
+	select {
+	case l.accept <- &conn{in: out, out: in, local: peer, remote: p.name}:
+	default:
+		return nil, fmt.Errorf("dial %s: %w", addr, syscall.ECONNREFUSED)
+	}
+	p.f.streams[out], p.f.streams[in] = struct{}{}, struct{}{}
+	return &conn{in: in, out: out, local: p.name, remote: peer}, nil
+}
+
+type listener struct {
+	f      *Network
+	name   string // of the server
+	key    string
+	accept chan *conn    // Dial → Accept; never closed
+	done   chan struct{} // closed by Close
+	closed bool          // guarded by f.mu
+}
+
+func (l *listener) Accept() (net.Conn, error) {
+	select {
+	case c := <-l.accept:
+		return c, nil
+	case <-l.done:
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *listener) Close() error {
+	l.f.mu.Lock()
+	defer l.f.mu.Unlock()
+	l.closeLocked()
+	return nil
+}
+
+func (l *listener) closeLocked() {
+	if !l.closed {
+		l.closed = true
+		delete(l.f.listeners, l.key)
+		close(l.done)
+	}
+}
+
+func (l *listener) Addr() net.Addr { return addr(strings.TrimPrefix(l.key, l.name)) }
+
+type addr string
+
+func (addr) Network() string  { return "memory" }
+func (a addr) String() string { return string(a) }
