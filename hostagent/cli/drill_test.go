@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/operator"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/stall/stalltest"
 )
 
@@ -190,7 +191,7 @@ func killThawer(ts *testscript.TestScript, _ bool, _ []string) {
 		}
 		line, _ := os.ReadFile(filepath.Join("/proc", e.Name(), "cmdline")) // gone by now: none
 		env, _ := os.ReadFile(filepath.Join("/proc", e.Name(), "environ"))
-		if bytes.Contains(line, []byte(thawerArgs[1])) && bytes.Contains(append([]byte{0}, env...), mark) {
+		if bytes.Contains(line, []byte(operator.ThawerArgs[1])) && bytes.Contains(append([]byte{0}, env...), mark) {
 			ts.Check(syscall.Kill(pid, syscall.SIGKILL))
 			return
 		}

@@ -4,7 +4,7 @@
 package cli
 
 import (
-	"errors"
+	"context"
 	"flag"
 	"io"
 	"io/fs"
@@ -17,6 +17,8 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 )
 
 // examples are the command lines of a text, those that go on in the next line whole.
@@ -34,7 +36,7 @@ func examples(text string) (lines []string) {
 func TestExamplesParse(t *testing.T) {
 	texts := map[string]string{}
 	for name, c := range commands() {
-		texts["holdfast "+name+" -help"] = c.help
+		texts["holdfast "+name+" -help"] = c.Help
 	}
 	err := filepath.WalkDir("../..", func(path string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() || filepath.Ext(path) != ".md" {
@@ -59,7 +61,7 @@ func TestExamplesParse(t *testing.T) {
 				words = words[:i]
 			}
 			seen++
-			if why := wrong(words); why != "" {
+			if why := wrong(t, words); why != "" {
 				t.Errorf("%s: $ %s: %s", where, line, why)
 			}
 		}
@@ -69,29 +71,35 @@ func TestExamplesParse(t *testing.T) {
 	}
 }
 
-// wrong says what is wrong with a command line; nothing is run.
-func wrong(words []string) string {
+// wrong returns what the parser reports about a command line. The command itself is not run.
+func wrong(t *testing.T, words []string) string {
+	t.Helper()
 	all := commands()
-	asked := parse(words, all)
-	c, known := all[asked.name]
-	switch {
-	case asked.name == "":
-		return "" // holdfast --help
-	case !known:
-		return "there is no such command"
-	case c.make == nil:
+	if all[strings.Join(words, " ")].Synopsis != "" || len(words) == 0 {
 		return ""
 	}
-	flags := c.flags(&Env{Getenv: func(string) string { return "" }}, asked.name)
-	flags.SetOutput(io.Discard)
-	_, doubtful, err := c.arguments(flags, asked.args)
-	if err != nil && !errors.Is(err, flag.ErrHelp) {
-		return err.Error()
+	for name, c := range all {
+		if define := c.Define; define != nil {
+			c.Define = func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+				define(env, flags)
+				return func(context.Context, []string) error { return nil }
+			}
+			all[name] = c
+		}
 	}
-	if doubtful != "" {
-		return doubtful + " stands behind an argument"
+	var stderr strings.Builder
+	all.Run(t.Context(), words, command.Env{Stdout: io.Discard, Stderr: &stderr, Getenv: func(string) string { return "" }})
+	return stderr.String()
+}
+
+// The parser finds a subcommand only through its parent.
+func TestEveryCommandHasAParent(t *testing.T) {
+	all := commands()
+	for name := range all {
+		if i := strings.LastIndexByte(name, ' '); i > 0 && all[name[:i]].Synopsis == "" {
+			t.Errorf("%q has no entry for %q", name, name[:i])
+		}
 	}
-	return ""
 }
 
 // runExamples is examples COMMAND: every example of the command's help is run in
@@ -107,7 +115,7 @@ func runExamples(ts *testscript.TestScript, neg bool, args []string) {
 		"127.0.0.1:8500", ts.Getenv("HOLDFAST_HTTP_ADDR"), "/data/1", "data",
 		"holdfast start", "holdfast start --http-addr=127.0.0.1:"+ts.Getenv("HTTP_PORT")+" --https-addr=127.0.0.1:"+ts.Getenv("HTTPS_PORT"),
 	)
-	lines := examples(commands()[name].help)
+	lines := examples(commands()[name].Help)
 	if len(lines) == 0 {
 		ts.Fatalf("the help of %s has no example", name)
 	}

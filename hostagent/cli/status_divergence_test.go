@@ -12,14 +12,15 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 )
 
 func TestStatusFailsIfReplicasDiffer(t *testing.T) {
 	for hash, want := range map[*api.StateHash]int{
-		nil:                        exitOK,
-		{Matching: []string{"b"}}:  exitOK,
-		{Differing: []string{"b"}}: exitFailed,
-		{Diverged: []string{"b"}}:  exitFailed,
+		nil:                        command.ExitOK,
+		{Matching: []string{"b"}}:  command.ExitOK,
+		{Differing: []string{"b"}}: command.ExitFailed,
+		{Diverged: []string{"b"}}:  command.ExitFailed,
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			_ = json.NewEncoder(w).Encode(api.NodeStores{Node: "a", Stores: []api.Store{{Partitions: []api.Partition{{Name: "p2", Leader: "a", StateHash: hash}}}}})

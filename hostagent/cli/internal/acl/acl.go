@@ -1,0 +1,236 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package acl
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
+)
+
+const aclHelp = `Say who may do what in a cluster. A client shows a token, which has policies, whose rules name keys,
+services, nodes and more. ACLs are off until they are enabled.
+
+  $ holdfast acl enable
+  $ holdfast acl bootstrap
+  $ export HOLDFAST_HTTP_TOKEN=…
+  $ holdfast acl policy create -name app -rules 'key_prefix "app/" { policy = "write" }'
+  $ holdfast acl token create -description "the app" -policy-name app
+  $ holdfast acl enable -default-policy deny`
+
+var aclEnableCommand = command.Command{
+	Synopsis: "Ask clients for a token",
+	Usage:    "[options]",
+	Help: `Has every node ask for the right to do what clients want. With the default policy "allow" that is only
+what a rule denies, and all that concerns tokens; with "deny" it is everything that no rule allows. It
+takes effect at once, without a restart. Give clients their tokens before you deny by default.
+
+  $ holdfast acl enable
+  $ holdfast acl enable -default-policy deny`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		policy := flags.String("default-policy", "", "`allow` or deny what no rule is about; as it is by default, which is allow at first")
+		return t.Change(func(ctx context.Context, c *api.Client) error {
+			settings := map[string]*string{"acl.enabled": new("true")}
+			if *policy != "" {
+				if *policy != "allow" && *policy != "deny" {
+					return command.Usage("-default-policy is %q: write allow or deny", *policy)
+				}
+				settings["acl.default_policy"] = policy
+			}
+			if err := c.SetSettings(ctx, settings); err != nil {
+				return err
+			}
+			fmt.Fprintln(env.Stdout, "ACLs are enabled. Where there is no token yet, make the first one: holdfast acl bootstrap")
+			return nil
+		})
+	},
+}
+
+var aclDisableCommand = command.Command{
+	Synopsis: "Let everybody do everything",
+	Usage:    "[options]",
+	Help: `Has the nodes ask nobody for a token any more. Tokens, policies and roles stay, for when ACLs are enabled again.
+
+  $ holdfast acl disable`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		return t.Change(func(ctx context.Context, c *api.Client) error {
+			if err := c.SetSettings(ctx, map[string]*string{"acl.enabled": new("false")}); err != nil {
+				return err
+			}
+			fmt.Fprintln(env.Stdout, "ACLs are disabled: everybody who reaches a node may do everything.")
+			return nil
+		})
+	},
+}
+
+var aclBootstrapCommand = command.Command{
+	Synopsis: "Make the first token, which may do everything",
+	Usage:    "[options] [FILE]",
+	Help: `Makes the first token and prints it. A cluster does that once. FILE has the secret that the token shall
+have, a UUID; "-" is standard input.
+
+Who has lost the token asks again, and writes the number of the refusal into the file acl-bootstrap-reset
+in the first store's directory of the node that is asked: then it makes one more.
+
+  $ holdfast acl bootstrap`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		asJSON := flags.Bool("json", false, "print JSON")
+		return func(ctx context.Context, args []string) error {
+			if len(args) > 1 {
+				return command.Usage("give one file at most")
+			}
+			secret := ""
+			if len(args) == 1 {
+				text, err := readText(env, args[0], command.MaxTokenSize)
+				if err != nil {
+					return err
+				}
+				secret = strings.TrimSpace(text)
+			}
+			c, ctx, done, err := t.Client(ctx)
+			if err != nil {
+				return err
+			}
+			defer done()
+			token, err := c.BootstrapACLs(ctx, secret)
+			if err != nil {
+				return err
+			}
+			return printToken(env, *asJSON, &token)
+		}
+	},
+}
+
+// readText reads a file, or standard input for "-".
+func readText(env *command.Env, file string, limit int64) (string, error) {
+	var b []byte
+	var err error
+	if file == "-" {
+		b, err = textfile.ReadFrom(env.Stdin, "standard input", limit)
+	} else {
+		b, err = textfile.Read(file, limit)
+	}
+	return string(b), err
+}
+
+// maxRules is the engine's limit for the rules of a policy.
+const maxRules = 128 << 10
+
+// rulesOf are rules as they are given: themselves, @FILE, or "-" for standard input.
+func rulesOf(env *command.Env, given string) (string, error) {
+	if file, ok := strings.CutPrefix(given, "@"); ok {
+		return readText(env, file, maxRules)
+	}
+	if given == "-" {
+		return readText(env, given, maxRules)
+	}
+	return given, nil
+}
+
+// wanted is what a command is about: by its ID, or by its name.
+type wanted struct {
+	kind     string
+	id, name string
+}
+
+func (w *wanted) define(flags *flag.FlagSet) {
+	flags.StringVar(&w.id, "id", "", "`ID` of the "+w.kind)
+	flags.StringVar(&w.name, "name", "", "`name` of the "+w.kind+", in place of its ID")
+}
+
+// find reads it.
+func find[T any](ctx context.Context, w *wanted, byID, byName func(context.Context, string) (T, error)) (one T, err error) {
+	switch {
+	case (w.id == "") == (w.name == ""):
+		return one, command.Usage("give either -id or -name")
+	case w.id != "":
+		one, err = byID(ctx, w.id)
+	default:
+		one, err = byName(ctx, w.name)
+	}
+	if errors.Is(err, api.ErrNoACL) {
+		return one, fmt.Errorf("there is no %s %q", w.kind, w.id+w.name)
+	}
+	return one, err
+}
+
+// links are options that name policies or roles.
+type links []api.ACLLink
+
+func (l *links) byID() flag.Value {
+	return &linkFlag{l, func(s string) api.ACLLink { return api.ACLLink{ID: s} }}
+}
+func (l *links) byName() flag.Value {
+	return &linkFlag{l, func(s string) api.ACLLink { return api.ACLLink{Name: s} }}
+}
+
+type linkFlag struct {
+	all *links
+	of  func(string) api.ACLLink
+}
+
+func (f *linkFlag) String() string     { return "" }
+func (f *linkFlag) Set(s string) error { *f.all = append(*f.all, f.of(s)); return nil }
+
+// identities are options that stand for the rules of services and nodes.
+type identities struct {
+	services []api.ACLServiceIdentity
+	nodes    []api.ACLNodeIdentity
+}
+
+func (i *identities) define(flags *flag.FlagSet) {
+	flags.Func("service-identity", "`name` of a service that registers itself and finds others; may be repeated", func(s string) error {
+		name, datacenters, _ := strings.Cut(s, ":")
+		one := api.ACLServiceIdentity{ServiceName: name}
+		if datacenters != "" {
+			one.Datacenters = strings.Split(datacenters, ",")
+		}
+		i.services = append(i.services, one)
+		return nil
+	})
+	flags.Func("node-identity", "`name` of a node that registers itself, or NAME:DATACENTER; may be repeated", func(s string) error {
+		name, datacenter, _ := strings.Cut(s, ":")
+		i.nodes = append(i.nodes, api.ACLNodeIdentity{NodeName: name, Datacenter: datacenter})
+		return nil
+	})
+}
+
+// field prints a line of what is shown of one thing; nothing for an empty value.
+func field(w io.Writer, name, value string) {
+	if value != "" {
+		fmt.Fprintf(w, "%-18s %s\n", name+":", value)
+	}
+}
+
+func namesOf(all []api.ACLLink) string {
+	names := make([]string, 0, len(all))
+	for _, l := range all {
+		names = append(names, l.Name)
+	}
+	return strings.Join(names, ", ")
+}
+
+func namesOfIdentities(services []api.ACLServiceIdentity, nodes []api.ACLNodeIdentity) (string, string) {
+	var s, n []string
+	for _, one := range services {
+		s = append(s, one.ServiceName)
+	}
+	for _, one := range nodes {
+		n = append(n, one.NodeName)
+	}
+	return strings.Join(s, ", "), strings.Join(n, ", ")
+}

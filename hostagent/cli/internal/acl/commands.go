@@ -1,0 +1,36 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package acl implements `holdfast acl`: enabling and bootstrapping ACLs, and managing tokens, policies and roles.
+package acl
+
+import "github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+
+// Commands returns the commands of this package.
+func Commands() command.Set {
+	return command.Set{
+		"acl":               {Synopsis: "Say who may do what", Help: aclHelp},
+		"acl bootstrap":     aclBootstrapCommand,
+		"acl disable":       aclDisableCommand,
+		"acl enable":        aclEnableCommand,
+		"acl policy":        {Synopsis: "See, make and change policies", Help: aclPolicyHelp},
+		"acl policy create": aclPolicyCreateCommand,
+		"acl policy delete": aclPolicyDeleteCommand,
+		"acl policy list":   aclPolicyListCommand,
+		"acl policy read":   aclPolicyReadCommand,
+		"acl policy update": aclPolicyUpdateCommand,
+		"acl role":          {Synopsis: "See, make and change roles", Help: aclRoleHelp},
+		"acl role create":   aclRoleCreateCommand,
+		"acl role delete":   aclRoleDeleteCommand,
+		"acl role list":     aclRoleListCommand,
+		"acl role read":     aclRoleReadCommand,
+		"acl role update":   aclRoleUpdateCommand,
+		"acl token":         {Synopsis: "See, make and change tokens", Help: aclTokenHelp},
+		"acl token clone":   aclTokenCloneCommand,
+		"acl token create":  aclTokenCreateCommand,
+		"acl token delete":  aclTokenDeleteCommand,
+		"acl token list":    aclTokenListCommand,
+		"acl token read":    aclTokenReadCommand,
+		"acl token update":  aclTokenUpdateCommand,
+	}
+}

@@ -1,0 +1,135 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package catalog
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+)
+
+const catalogHelp = `See which nodes and services the cluster's catalog has.
+
+  $ holdfast catalog nodes
+  $ holdfast catalog services -tags`
+
+var catalogDatacentersCommand = command.Command{
+	Synopsis: "Show the name of the datacenter",
+	Usage:    "[options]",
+	Help: `Shows the name of the datacenter, of which there is one.
+
+  $ holdfast catalog datacenters`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) ([]string, error) { return c.Datacenters(ctx) }, func(all []string) error {
+			fmt.Fprintln(env.Stdout, strings.Join(all, "\n"))
+			return nil
+		})
+	},
+}
+
+var catalogNodesCommand = command.Command{
+	Synopsis: "Show the nodes of the catalog",
+	Usage:    "[options]",
+	Help: `Shows the nodes of the catalog: the cluster's own, and those that were registered. How the cluster's own
+are is in holdfast status.
+
+  $ holdfast catalog nodes
+  $ holdfast catalog nodes -service consul
+  $ holdfast catalog nodes -node-meta rack=r1
+  $ holdfast catalog nodes -detailed`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		t.DefinePartition(flags)
+		service := flags.String("service", "", "show those with this `service` only")
+		near := flags.String("near", "", "show those first that are nearest to this `node`; _agent is the one that is asked")
+		var only api.Choice
+		flags.Func("node-meta", "show those with this `key=value` in their meta data only; may be repeated", pairInto(&only.NodeMeta))
+		detailed := flags.Bool("detailed", false, "show whole IDs, other addresses and meta data")
+		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) ([]api.Node, error) {
+			if *service == "" {
+				all, _, err := c.Nodes(ctx, api.Read{Partition: t.Partition, Near: *near, Only: &only})
+				return append([]api.Node{}, all...), err
+			}
+			entries, _, err := c.Service(ctx, *service, false, api.Read{Partition: t.Partition, Near: *near, Only: &only})
+			nodes := []api.Node{}
+			for i := range entries {
+				if i == 0 || entries[i].Node.Node != entries[i-1].Node.Node {
+					nodes = append(nodes, entries[i].Node)
+				}
+			}
+			return nodes, err
+		}, func(all []api.Node) error {
+			w := command.NewTable(env.Stdout)
+			heading := "NODE\tID\tADDRESS\tDC"
+			if *detailed {
+				heading += "\tTAGGED ADDRESSES\tMETA"
+			}
+			fmt.Fprintln(w, heading)
+			for _, n := range all {
+				if !*detailed {
+					fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", n.Node, command.OrDash(n.ID[:min(8, len(n.ID))]), command.OrDash(n.Address), n.Datacenter)
+					continue
+				}
+				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", n.Node, command.OrDash(n.ID), command.OrDash(n.Address), n.Datacenter, command.OrDash(pairsOf(n.TaggedAddresses)), command.OrDash(pairsOf(n.Meta)))
+			}
+			return w.Flush()
+		})
+	},
+}
+
+// pairsOf are the entries of a map, in order.
+func pairsOf(m map[string]string) string {
+	pairs := make([]string, 0, len(m))
+	for _, name := range slices.Sorted(maps.Keys(m)) {
+		pairs = append(pairs, name+"="+m[name])
+	}
+	return strings.Join(pairs, ", ")
+}
+
+var catalogServicesCommand = command.Command{
+	Synopsis: "Show the names of the services in the catalog",
+	Usage:    "[options]",
+	Help: `Shows the names of the services in the catalog.
+
+  $ holdfast catalog services
+  $ holdfast catalog services -tags`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		t.DefinePartition(flags)
+		node := flags.String("node", "", "show those of this `node` only")
+		tags := flags.Bool("tags", false, "show their tags")
+		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) (map[string][]string, error) {
+			if *node == "" {
+				all, _, err := c.ServiceNames(ctx, api.Read{Partition: t.Partition})
+				return all, err
+			}
+			services, _, err := c.NodeServices(ctx, *node, api.Read{Partition: t.Partition})
+			all := map[string][]string{}
+			for _, s := range services {
+				all[s.Service] = append(all[s.Service], s.Tags...)
+			}
+			return all, err
+		}, func(all map[string][]string) error {
+			w := command.NewTable(env.Stdout)
+			for _, name := range slices.Sorted(maps.Keys(all)) {
+				if *tags {
+					fmt.Fprintf(w, "%s\t%s\n", name, strings.Join(all[name], ","))
+				} else {
+					fmt.Fprintln(w, name)
+				}
+			}
+			return w.Flush()
+		})
+	},
+}

@@ -1,0 +1,72 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package catalog
+
+import (
+	"context"
+	"flag"
+	"fmt"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+)
+
+var maintCommand = command.Command{
+	Synopsis: "Have clients leave out a node or a service that somebody works on",
+	Usage:    "[-enable | -disable] [options]",
+	Help: `Has a node of the catalog, or one service of it, count as critical until it is switched off again, also after
+a restart. DNS and whoever asks for passing services leave it out. A server goes on to vote, lead and serve
+keys. Ask the node itself. Without -enable and -disable it shows what is in maintenance there.
+
+  $ holdfast maint -enable -reason "new disk"
+  $ holdfast maint
+  $ holdfast maint -disable
+  $ holdfast maint -enable -service web`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		enable := flags.Bool("enable", false, "begin maintenance")
+		disable := flags.Bool("disable", false, "end it")
+		reason := flags.String("reason", "", "with -enable: `why`, for people")
+		service := flags.String("service", "", "`ID` of a service of the node; without it the whole node is meant")
+		show := command.Show(&t, flags, func(ctx context.Context, c *api.Client) ([]api.HealthCheck, error) { return c.Maintenance(ctx) }, func(all []api.HealthCheck) error {
+			for _, check := range all {
+				if check.ServiceID == "" {
+					fmt.Fprintf(env.Stdout, "Node:\n  Name:   %s\n  Reason: %s\n\n", check.Node, check.Notes)
+				} else {
+					fmt.Fprintf(env.Stdout, "Service:\n  ID:     %s\n  Reason: %s\n\n", check.ServiceID, check.Notes)
+				}
+			}
+			return nil
+		})
+		return func(ctx context.Context, args []string) error {
+			switch {
+			case *enable && *disable:
+				return command.Usage("-enable and -disable exclude each other")
+			case *reason != "" && !*enable:
+				return command.Usage("-reason needs -enable")
+			case *service != "" && !*enable && !*disable:
+				return command.Usage("-service needs -enable or -disable")
+			case len(t.Addrs()) > 1:
+				return command.Usage("name one node with -http-addr: the one that is worked on")
+			case !*enable && !*disable:
+				return show(ctx, args)
+			}
+			maintain := t.Change(func(ctx context.Context, c *api.Client) error { return c.Maintain(ctx, *service, *enable, *reason) })
+			if err := maintain(ctx, args); err != nil {
+				return err
+			}
+			state := "disabled"
+			if *enable {
+				state = "enabled"
+			}
+			if *service == "" {
+				fmt.Fprintf(env.Stdout, "Node maintenance is now %s\n", state)
+			} else {
+				fmt.Fprintf(env.Stdout, "Service maintenance is now %s for %q\n", state, *service)
+			}
+			return nil
+		}
+	},
+}

@@ -1,0 +1,262 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+)
+
+const queryHelp = `Keep questions for the healthy instances of a service in the cluster, so that clients ask them by a
+name: prepared queries, as in Consul. They can prefer what is near, and look into other datacenters.
+
+  $ holdfast query create orders.json
+  $ holdfast query execute orders
+  $ dig @127.0.0.1 -p 8600 orders.query.consul`
+
+const queryFileHelp = `
+
+A file has the JSON of Consul's /v1/query; - is standard input:
+
+  {
+    "Name": "orders",
+    "Service": {
+      "Service": "orders", "Tags": ["v2", "!canary"], "Near": "_agent",
+      "Failover": {"Datacenters": ["west"]}
+    },
+    "DNS": {"TTL": "10s"}
+  }`
+
+var queryListCommand = command.Command{
+	Synopsis: "Show all prepared queries",
+	Usage:    "[options]",
+	Help: `Shows all prepared queries.
+
+  $ holdfast query list`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		t.DefinePartition(flags)
+		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) ([]api.PreparedQuery, error) {
+			all, _, err := c.Queries(ctx, api.Read{Partition: t.Partition})
+			return all, err
+		}, func(all []api.PreparedQuery) error {
+			w := command.NewTable(env.Stdout)
+			fmt.Fprintln(w, "NAME\tID\tSERVICE\tENDS WITH SESSION")
+			for i := range all {
+				q := &all[i]
+				name := q.Name
+				if q.Template.Type != "" {
+					name += "*"
+				}
+				fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", command.OrDash(name), q.ID, q.Service.Service, command.OrDash(q.Session))
+			}
+			return w.Flush()
+		})
+	},
+}
+
+// aboutQuery is a command about the one query that an argument names, whose result it prints.
+func aboutQuery[T any](env *command.Env, flags *flag.FlagSet, what string, ask func(context.Context, *api.Client, *command.Target, string) (T, error), person func(io.Writer, T) error) func(context.Context, []string) error {
+	var t command.Target
+	t.Define(env, flags)
+	t.DefinePartition(flags)
+	asJSON := flags.Bool("json", false, "print JSON")
+	return func(ctx context.Context, args []string) error {
+		if len(args) != 1 || args[0] == "" {
+			return command.Usage("one %s is needed; %d given", what, len(args))
+		}
+		c, ctx, done, err := t.Client(ctx)
+		if err != nil {
+			return err
+		}
+		defer done()
+		v, err := ask(ctx, c, &t, args[0])
+		if err != nil {
+			return err
+		}
+		if *asJSON {
+			return command.PrintJSON(env.Stdout, v)
+		}
+		return person(env.Stdout, v)
+	}
+}
+
+const queryOrID = "NAME or ID of a query"
+
+// queryOf reads the query of a name or ID, its template as it is written.
+func queryOf(ctx context.Context, c *api.Client, t *command.Target, name string) (api.PreparedQuery, error) {
+	all, _, err := c.Queries(ctx, api.Read{Partition: t.Partition})
+	if err != nil {
+		return api.PreparedQuery{}, err
+	}
+	for i := range all {
+		if all[i].ID == name {
+			return all[i], nil
+		}
+	}
+	for i := range all {
+		if all[i].Name != "" && strings.EqualFold(all[i].Name, name) {
+			return all[i], nil
+		}
+	}
+	return api.PreparedQuery{}, fmt.Errorf("%w: %s", api.ErrNoQuery, name)
+}
+
+func printQuery(w io.Writer, q api.PreparedQuery) error { return command.PrintJSON(w, q) }
+
+var queryReadCommand = command.Command{
+	Synopsis: "Show the definition of a prepared query",
+	Usage:    "[options] NAME | ID",
+	Help: `Shows the definition of a prepared query, as a file for holdfast query update has it.
+
+  $ holdfast query read orders > orders.json`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		return aboutQuery(env, flags, queryOrID, queryOf, printQuery)
+	},
+}
+
+var queryExplainCommand = command.Command{
+	Synopsis: "Show which prepared query answers to a name",
+	Usage:    "[options] NAME",
+	Help: `Shows the prepared query that answers to a name, with its template filled in.
+
+  $ holdfast query explain geo-db-orders-eu`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		return aboutQuery(env, flags, "NAME", func(ctx context.Context, c *api.Client, t *command.Target, name string) (api.PreparedQuery, error) {
+			return c.ExplainQuery(ctx, name, api.Read{Partition: t.Partition})
+		}, printQuery)
+	},
+}
+
+var queryExecuteCommand = command.Command{
+	Synopsis: "Show what a prepared query finds",
+	Usage:    "[options] NAME | ID",
+	Help: `Shows the instances that a prepared query finds. If it finds none, the exit status is 1.
+
+  $ holdfast query execute orders
+  $ holdfast query execute -near _agent -limit 1 orders`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		near := flags.String("near", "", "show those first that are nearest to this `node`; _agent is the one that is asked")
+		limit := flags.Int("limit", 0, "show `N` instances at most")
+		return aboutQuery(env, flags, queryOrID, func(ctx context.Context, c *api.Client, t *command.Target, name string) (api.QueryResult, error) {
+			return c.ExecuteQuery(ctx, name, api.ExecuteOptions{Limit: *limit, Read: api.Read{Partition: t.Partition, Near: *near}})
+		}, printInstances)
+	},
+}
+
+func printInstances(out io.Writer, r api.QueryResult) error {
+	if len(r.Nodes) == 0 {
+		return fmt.Errorf("no instance of %q is as the query wants it; other datacenters that were asked: %d", r.Service, r.Failovers)
+	}
+	w := command.NewTable(out)
+	fmt.Fprintln(w, "NODE\tADDRESS\tSERVICE\tTAGS\tDC")
+	for i := range r.Nodes {
+		e := &r.Nodes[i]
+		address := cmp.Or(e.Service.Address, e.Node.Address)
+		if e.Service.Port > 0 {
+			address = net.JoinHostPort(address, strconv.Itoa(e.Service.Port))
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", e.Node.Node, address, e.Service.ID, command.OrDash(strings.Join(e.Service.Tags, ",")), r.Datacenter)
+	}
+	return w.Flush()
+}
+
+var queryCreateCommand = command.Command{
+	Synopsis: "Keep a prepared query in the cluster",
+	Usage:    "[options] FILE | -",
+	Help: `Keeps the query of a file in the cluster, and prints its ID.
+
+  $ holdfast query create orders.json` + queryFileHelp,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		return writeQuery(env, flags, func(ctx context.Context, c *api.Client, t *command.Target, q *api.PreparedQuery) (err error) {
+			if q.ID != "" {
+				return errors.New("the file has an ID, which the cluster gives: take it out, or use holdfast query update")
+			}
+			q.ID, err = c.CreateQuery(ctx, *q, t.Partition)
+			return err
+		})
+	},
+}
+
+var queryUpdateCommand = command.Command{
+	Synopsis: "Replace the definition of a prepared query",
+	Usage:    "[options] FILE | -",
+	Help: `Replaces the definition of the prepared query that has the file's ID or, where the file has none, its name.
+
+  $ holdfast query read orders > orders.json
+  $ holdfast query update orders.json` + queryFileHelp,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		return writeQuery(env, flags, func(ctx context.Context, c *api.Client, t *command.Target, q *api.PreparedQuery) error {
+			if q.ID == "" {
+				was, err := queryOf(ctx, c, t, q.Name)
+				if err != nil {
+					return err
+				}
+				q.ID = was.ID
+			}
+			return c.UpdateQuery(ctx, *q, t.Partition)
+		})
+	},
+}
+
+// writeQuery is a command that writes the query of a file, and prints its ID.
+func writeQuery(env *command.Env, flags *flag.FlagSet, write func(context.Context, *api.Client, *command.Target, *api.PreparedQuery) error) func(context.Context, []string) error {
+	var t command.Target
+	t.Define(env, flags)
+	t.DefinePartition(flags)
+	asJSON := flags.Bool("json", false, "print JSON")
+	return func(ctx context.Context, args []string) error {
+		if len(args) != 1 {
+			return command.Usage("one FILE is needed, or - for standard input; %d given", len(args))
+		}
+		var q api.PreparedQuery
+		if _, err := command.ReadDocument(env, args[0], &q, "the query cannot be read", "Nothing was done. See holdfast query create -help for an example."); err != nil {
+			return err
+		}
+		c, ctx, done, err := t.Client(ctx)
+		if err != nil {
+			return err
+		}
+		defer done()
+		if err := write(ctx, c, &t, &q); err != nil {
+			return err
+		}
+		if *asJSON {
+			return command.PrintJSON(env.Stdout, map[string]string{"ID": q.ID})
+		}
+		fmt.Fprintln(env.Stdout, q.ID)
+		return nil
+	}
+}
+
+var queryDeleteCommand = command.Command{
+	Synopsis: "Delete a prepared query",
+	Usage:    "[options] NAME | ID",
+	Help: `Deletes a prepared query.
+
+  $ holdfast query delete orders`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		return aboutQuery(env, flags, queryOrID, func(ctx context.Context, c *api.Client, t *command.Target, name string) (api.PreparedQuery, error) {
+			q, err := queryOf(ctx, c, t, name)
+			if err == nil {
+				err = c.DeleteQuery(ctx, q.ID, t.Partition)
+			}
+			return q, err
+		}, func(w io.Writer, q api.PreparedQuery) error {
+			fmt.Fprintf(w, "Deleted query: %s\n", cmp.Or(q.Name, q.ID))
+			return nil
+		})
+	},
+}

@@ -1,0 +1,240 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package catalog
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/hashicorp/hcl"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile/hcltext"
+)
+
+const servicesHelp = `Register services with a node, which runs their checks and keeps them in the cluster's catalog. Ask the
+node on the machine that the service runs on.
+
+  $ holdfast services register web.json
+  $ holdfast services deregister web.json`
+
+const serviceFileHelp = `
+
+A file is HCL or JSON, as for consul: a service, or several as services.
+
+  service {
+    name = "web"
+    port = 80
+    check {
+      http     = "http://127.0.0.1:80/health"
+      interval = "10s"
+    }
+  }`
+
+// pairInto takes key=value into a map, which is made for the first.
+func pairInto(all *map[string]string) func(string) error {
+	return func(pair string) error {
+		key, value, ok := strings.Cut(pair, "=")
+		if !ok || key == "" {
+			return errors.New("write key=value")
+		}
+		if *all == nil {
+			*all = map[string]string{}
+		}
+		(*all)[key] = value
+		return nil
+	}
+}
+
+var servicesRegisterCommand = command.Command{
+	Synopsis: "Register services with a node",
+	Usage:    "[options] [FILE...]",
+	Help: `Registers the services of files, or the one that the options tell of. One that is there already is changed.
+
+  $ holdfast services register -name web -port 80 -tag v1
+  $ holdfast services register web.json` + serviceFileHelp,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		var s api.ServiceRegistration
+		flags.StringVar(&s.Name, "name", "", "`name` of the service, in place of a file")
+		flags.StringVar(&s.ID, "id", "", "`ID` of the service; its name by default")
+		flags.StringVar(&s.Address, "address", "", "`address` of the service; the node's by default")
+		flags.IntVar(&s.Port, "port", 0, "`port` of the service")
+		flags.Var((*command.Strings)(&s.Tags), "tag", "a `tag` of the service; give the option again for more")
+		flags.Func("meta", "`key=value` that is kept with the service; may be repeated", pairInto(&s.Meta))
+		return func(ctx context.Context, args []string) error {
+			if (s.Name == "") == (len(args) == 0) {
+				return command.Usage("give either -name or files")
+			}
+			all, err := readServices(env, args)
+			if err != nil {
+				return err
+			}
+			if len(args) == 0 {
+				b, err := json.Marshal(s)
+				if err != nil {
+					return err
+				}
+				all = []serviceFile{{name: s.Name, text: b}}
+			}
+			c, ctx, done, err := t.Client(ctx)
+			if err != nil {
+				return err
+			}
+			defer done()
+			for _, one := range all {
+				if err := c.RegisterServiceJSON(ctx, one.text); err != nil {
+					return err
+				}
+				fmt.Fprintf(env.Stdout, "Registered service: %s\n", one.name)
+			}
+			return nil
+		}
+	},
+}
+
+var servicesDeregisterCommand = command.Command{
+	Synopsis: "Take services out of a node",
+	Usage:    "[options] [FILE...]",
+	Help: `Takes the services of files out of the node that is asked, or the one of an ID.
+
+  $ holdfast services deregister -id web
+  $ holdfast services deregister web.json`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		id := flags.String("id", "", "`ID` of the service, in place of a file")
+		return func(ctx context.Context, args []string) error {
+			if (*id == "") == (len(args) == 0) {
+				return command.Usage("give either -id or files")
+			}
+			all, err := readServices(env, args)
+			if err != nil {
+				return err
+			}
+			if *id != "" {
+				all = []serviceFile{{id: *id}}
+			}
+			c, ctx, done, err := t.Client(ctx)
+			if err != nil {
+				return err
+			}
+			defer done()
+			for _, one := range all {
+				id := cmp.Or(one.id, one.name)
+				if err := c.DeregisterService(ctx, id); err != nil {
+					return err
+				}
+				fmt.Fprintf(env.Stdout, "Deregistered service: %s\n", id)
+			}
+			return nil
+		}
+	},
+}
+
+// serviceFile is a service that a file defines.
+type serviceFile struct {
+	name, id string
+	text     json.RawMessage // for the node, which says what is wrong with it
+}
+
+func readServices(env *command.Env, files []string) (all []serviceFile, err error) {
+	for _, file := range files {
+		some, err := readServiceFile(env, file)
+		if _, ok := errors.AsType[*textfile.Error](err); ok {
+			err = textfile.In(file, err)
+		} else if _, named := errors.AsType[*os.PathError](err); err != nil && !named {
+			err = fmt.Errorf("%s: %w", file, err)
+		}
+		if err != nil {
+			return nil, &agentapi.Error{What: "no service was registered or taken out", Why: err.Error(), Next: "Repair the file."}
+		}
+		all = append(all, some...)
+	}
+	return all, nil
+}
+
+func readServiceFile(env *command.Env, file string) (all []serviceFile, err error) {
+	var text []byte
+	if file == "-" {
+		text, err = textfile.ReadFrom(env.Stdin, "standard input", agentapi.MaxBody)
+	} else {
+		text, err = textfile.Read(file, agentapi.MaxBody)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var tree map[string]any
+	if textfile.IsJSON(text) {
+		dec := json.NewDecoder(bytes.NewReader(text))
+		dec.UseNumber()
+		err = dec.Decode(&tree)
+	} else if list, parseErr := hcltext.Parse(text); parseErr != nil {
+		err = parseErr
+	} else {
+		err = hcl.DecodeObject(&tree, list)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range []string{"service", "services"} {
+		for _, one := range blocks(tree[key]) {
+			plain := map[string]any{}
+			for name, v := range one {
+				if name = strings.ToLower(name); name != "checks" {
+					v = single(v)
+				}
+				plain[name] = v
+			}
+			b, err := json.Marshal(plain)
+			if err != nil {
+				return nil, err
+			}
+			s := serviceFile{text: b}
+			s.name, _ = plain["name"].(string)
+			s.id, _ = plain["id"].(string)
+			all = append(all, s)
+		}
+	}
+	if len(all) == 0 {
+		return nil, errors.New("it has neither service nor services")
+	}
+	return all, nil
+}
+
+// blocks are the objects of a value, which is one or a list.
+func blocks(v any) (all []map[string]any) {
+	switch v := v.(type) {
+	case map[string]any:
+		return []map[string]any{v}
+	case []map[string]any:
+		return v
+	case []any:
+		for _, one := range v {
+			if o, ok := one.(map[string]any); ok {
+				all = append(all, o)
+			}
+		}
+	}
+	return all
+}
+
+// single is the block that HCL has as a list of one.
+func single(v any) any {
+	if list, ok := v.([]map[string]any); ok && len(list) == 1 {
+		return list[0]
+	}
+	return v
+}

@@ -1,0 +1,123 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package certs
+
+import (
+	"context"
+	"crypto/x509"
+	"flag"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+)
+
+var certListCommand = command.Command{
+	Synopsis: "Show the certificates of a directory",
+	Usage:    "--certs-dir=DIR [options]",
+	Help: `Shows every *.crt: whose it is, which CA signed it (the number of a row of ca.crt), how
+long it is valid, and what would keep it from being used.
+
+  $ holdfast cert list --certs-dir=certs
+  $ holdfast cert list --certs-dir=certs -json`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var f certFiles
+		f.define(env, flags)
+		asJSON := flags.Bool("json", false, "print JSON")
+		return func(_ context.Context, args []string) error {
+			if err := command.NoArgs(args); err != nil {
+				return err
+			}
+			d, err := f.open()
+			if err != nil {
+				return err
+			}
+			list, err := listCerts(d, time.Now())
+			if err != nil {
+				return err
+			}
+			if *asJSON {
+				return command.PrintJSON(env.Stdout, list)
+			}
+			w := command.NewTable(env.Stdout)
+			fmt.Fprintln(w, "FILE\tROLE\tNAME\tCA\tADDRESSES\tVALID UNTIL\tPROBLEM")
+			for _, c := range list {
+				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", c.File, c.Role, command.OrDash(c.Name), command.OrDash(c.CA),
+					command.OrDash(strings.Join(c.Addresses, ",")), date(c.NotAfter), command.OrDash(c.Problem))
+			}
+			return w.Flush()
+		}
+	},
+}
+
+// listedCert is one certificate as -json prints it.
+type listedCert struct {
+	File      string    `json:"file"`
+	Role      string    `json:"role"`
+	Name      string    `json:"name,omitempty"`
+	Cluster   string    `json:"cluster_id"`
+	CA        string    `json:"ca,omitempty"` // of those in ca.crt
+	Addresses []string  `json:"addresses,omitempty"`
+	NotBefore time.Time `json:"not_before"`
+	NotAfter  time.Time `json:"not_after"`
+	Problem   string    `json:"problem,omitempty"`
+}
+
+func listCerts(d pki.Dir, now time.Time) ([]listedCert, error) {
+	cas, err := pki.ReadCerts(d.CA())
+	if err != nil {
+		return nil, err
+	}
+	var list []listedCert
+	for i, ca := range cas {
+		c := describeCert(fmt.Sprintf("ca.crt #%d", i+1), ca)
+		if now.After(ca.NotAfter) {
+			c.Problem = "expired"
+		}
+		list = append(list, c)
+	}
+	files, err := filepath.Glob(filepath.Join(string(d), "*.crt")) // sorted
+	if err != nil {
+		return nil, err
+	}
+	for _, path := range files {
+		if path == d.CA() {
+			continue
+		}
+		certs, err := pki.ReadCerts(path)
+		if err != nil {
+			return nil, err
+		}
+		c := describeCert(filepath.Base(path), certs[0])
+		for i, ca := range cas {
+			if certs[0].CheckSignatureFrom(ca) == nil {
+				c.CA = fmt.Sprintf("#%d", i+1)
+			}
+		}
+		key := strings.TrimSuffix(path, ".crt") + ".key"
+		if _, err := pki.Load(pki.Paths{CA: d.CA(), Cert: path, Key: key}, pki.Identity{}, now); err != nil {
+			c.Problem = err.Error()
+		}
+		list = append(list, c)
+	}
+	return list, nil
+}
+
+func describeCert(file string, cert *x509.Certificate) listedCert {
+	c := listedCert{File: file, Role: "?", NotBefore: cert.NotBefore, NotAfter: cert.NotAfter}
+	id, err := pki.IdentityOf(cert)
+	if err != nil {
+		c.Problem = err.Error()
+	} else {
+		c.Role, c.Name, c.Cluster = string(id.Role), id.Name, id.Cluster
+	}
+	for _, ip := range cert.IPAddresses {
+		c.Addresses = append(c.Addresses, ip.String())
+	}
+	c.Addresses = append(c.Addresses, cert.DNSNames...)
+	return c
+}

@@ -1,0 +1,96 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"os/signal"
+	"slices"
+	"syscall"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/manage"
+)
+
+var clusterApplyCommand = command.Command{
+	Synopsis: "Make a cluster what a file says",
+	Usage:    "[options] FILE",
+	Help: `Shows the plan, asks, and makes the cluster what the file says: machines, disks, agents, engines
+and settings. Engines restart one at a time, each only while the others serve. Progress goes to
+standard error; at the end stand the addresses of the HTTP API.
+
+An apply that was interrupted is continued by the next one.
+
+  $ holdfast cluster apply cluster.hcl
+  $ holdfast cluster apply -auto-approve cluster.hcl`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var o onFile
+		o.define(env, flags)
+		approved := flags.Bool("auto-approve", false, "do not ask; needed where standard input is no terminal")
+		return func(ctx context.Context, args []string) error {
+			if o.asJSON && !*approved {
+				return command.Usage("-json needs -auto-approve: it does not show the plan before the apply")
+			}
+			c, p, err := o.planOf(ctx, args)
+			if err != nil {
+				return err
+			}
+			if !o.asJSON || len(p.Errors) > 0 {
+				if err := o.show(c, p); err != nil {
+					return err
+				}
+			}
+			if len(p.Errors) > 0 {
+				return command.ExitCode(command.ExitFailed)
+			}
+			if p.Action != manage.None && !*approved {
+				if err := env.Confirm("Make these changes?", "yes"); err != nil {
+					return err
+				}
+				shown := p.Changes
+				if p = c.Plan(ctx); len(p.Errors) > 0 || !slices.Equal(shown, p.Changes) {
+					return &agentapi.Error{What: "nothing was changed", Why: "the cluster is not any more what it was when the plan was shown", Next: "Apply again, and look at the new plan."}
+				}
+			}
+			ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+			defer stop()
+			return o.apply(ctx, c, p)
+		}
+	},
+}
+
+// appliedCluster is what -json prints after an apply.
+type appliedCluster struct {
+	plannedCluster
+
+	Endpoints map[string]string `json:"endpoints"`
+}
+
+func (o *onFile) apply(ctx context.Context, c *manage.Cluster, p *manage.Plan) error {
+	endpoints := c.Endpoints(p)
+	if p.Action != manage.None {
+		var err error
+		if endpoints, err = c.Apply(ctx, p, o.env.Progress()); err != nil {
+			return err
+		}
+	}
+	if o.asJSON {
+		return command.PrintJSON(o.env.Stdout, appliedCluster{plannedCluster{c.Want.Name, c.Want.Location.String(), p}, endpoints})
+	}
+	if p.Action != manage.None {
+		fmt.Fprintf(o.env.Stdout, "\nApplied. The cluster %s is what the file says.\n", c.Want.Name)
+	}
+	fmt.Fprintln(o.env.Stdout)
+	w := command.NewTable(o.env.Stdout)
+	fmt.Fprintln(w, "NODE\tHTTP")
+	for _, name := range slices.Sorted(maps.Keys(endpoints)) {
+		fmt.Fprintf(w, "%s\t%s\n", name, endpoints[name])
+	}
+	return w.Flush()
+}

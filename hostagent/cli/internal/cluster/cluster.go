@@ -1,0 +1,90 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config/file"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/manage"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+)
+
+const clusterHelp = `Makes a whole cluster from a file, and changes it by plan: what holdfast_cluster does in Terraform,
+without Terraform. The file has the attributes of that resource, with the same names, nesting and
+defaults, as HCL or as JSON:
+
+    name  = "orders"
+    local = { directory = "orders" }        # or ssh = { user = "ops" }, and an address per node
+    nodes = { a = {}, b = {}, c = {} }
+
+There are no variables and expressions in it. A relative directory is taken from where the file is.
+Clusters on Compute Engine need Terraform.
+
+Nothing is kept beside the file: what a cluster is, its machines tell. One that Terraform made can be
+taken over, and given back.
+
+  $ holdfast cluster plan cluster.hcl
+  $ holdfast cluster apply cluster.hcl`
+
+// onFile is what commands about a file's cluster have in common.
+type onFile struct {
+	env    *command.Env
+	access machineAccess
+	asJSON bool
+}
+
+func (o *onFile) define(env *command.Env, flags *flag.FlagSet) {
+	o.env = env
+	o.access.define(flags)
+	flags.BoolVar(&o.asJSON, "json", false, "print JSON")
+}
+
+// read reads the one file that the arguments name. What is wrong with it is told, all of it.
+func (o *onFile) read(args []string) (*manage.Cluster, []problem.Error, error) {
+	if len(args) != 1 {
+		return nil, nil, command.Usage("one FILE is needed, %d given", len(args))
+	}
+	f, err := file.Read(args[0])
+	if problems, ok := errors.AsType[file.Problems](err); ok {
+		for _, p := range problems {
+			tell(o.env, "Error", problem.Error{What: args[0] + ": " + p.What, Why: p.Why, Next: p.Next})
+		}
+		return nil, nil, command.ExitCode(command.ExitFailed)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	if f.Spec.Cloud != nil {
+		return nil, nil, &agentapi.Error{What: args[0] + ": gce is given", Why: "this command makes no machines on Compute Engine", Next: "Use Terraform for that, or ssh for machines that are there."}
+	}
+	c := &manage.Cluster{Want: f.Spec, Binary: f.Spec.Binary, Secrets: f.Secrets, Open: o.access.open(), Create: f.Create, Update: f.Update, Delete: f.Delete}
+	if c.Binary == "" {
+		if c.Binary, err = os.Executable(); err != nil {
+			return nil, nil, fmt.Errorf("find the path of this program: %w", err)
+		}
+	}
+	return c, f.Cautions, nil
+}
+
+// tell writes a problem for a person.
+func tell(env *command.Env, kind string, p problem.Error) { fmt.Fprint(env.Stderr, textOf(kind, p)) }
+
+// planOf reads the file and plans. What the file itself warns of comes first.
+func (o *onFile) planOf(ctx context.Context, args []string) (*manage.Cluster, *manage.Plan, error) {
+	c, cautions, err := o.read(args)
+	if err != nil {
+		return nil, nil, err
+	}
+	p := c.Plan(ctx)
+	p.Warnings = slices.Concat([]problem.Error{}, cautions, p.Warnings)
+	return c, p, nil
+}

@@ -1,0 +1,68 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"context"
+	"flag"
+	"fmt"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/manage"
+)
+
+var clusterStatusCommand = command.Command{
+	Synopsis: "Show the nodes of a file's cluster",
+	Usage:    "[options] FILE",
+	Help: `Asks the agent of every node, and shows what it says of its engine. It needs no engine that runs;
+holdfast status shows more of those that do.
+
+  $ holdfast cluster status cluster.hcl`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var o onFile
+		o.define(env, flags)
+		return func(ctx context.Context, args []string) error {
+			c, _, err := o.read(args)
+			if err != nil {
+				return err
+			}
+			s, err := c.Look(ctx)
+			if err != nil {
+				return err
+			}
+			if s.ID == "" {
+				return &agentapi.Error{What: "there is no cluster", Why: "nothing is in " + c.Want.Location.String(), Next: "Make one: holdfast cluster apply " + args[0]}
+			}
+			nodes := c.Status(s)
+			if o.asJSON {
+				return command.PrintJSON(env.Stdout, struct {
+					Cluster string              `json:"cluster"`
+					ID      string              `json:"id"`
+					Nodes   []manage.NodeStatus `json:"nodes"`
+				}{c.Want.Name, s.ID, nodes})
+			}
+			return printAgents(env, nodes)
+		}
+	},
+}
+
+func printAgents(env *command.Env, nodes []manage.NodeStatus) error {
+	w := command.NewTable(env.Stdout)
+	fmt.Fprintln(w, "NODE\tAGENT\tENGINE\tROLE\tLOG\tHTTP")
+	for _, n := range nodes {
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", n.Name, n.Agent, command.OrDash(n.Engine), command.OrDash(n.Role), command.OrDash(n.Backend), command.OrDash(n.HTTP))
+	}
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	for _, n := range nodes {
+		for _, p := range n.Problems {
+			if _, err := fmt.Fprintf(env.Stdout, "\n%s\n", p); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,135 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package command is the framework of the command line: parsing, help, completion, the flags that select a node,
+// tables and error reporting. The packages next to it each define a Set of commands and import none of the others.
+package command
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Command is one command, or a group of subcommands if Define is nil.
+type Command struct {
+	Synopsis string
+	// Usage is what follows the command's name, "[options] KEY".
+	Usage string
+	// Help is the text below the usage, examples in it.
+	Help string
+	// Literal is the number of the argument that is a value, which may read like an option; 0 for none.
+	Literal int
+	// Verbatim is the number of the argument from which on all are taken as they are, the words of another command; 0 for
+	// none.
+	Verbatim int
+	// Define declares the flags and returns the function that runs after they are parsed.
+	Define func(env *Env, flags *flag.FlagSet) func(ctx context.Context, args []string) error
+}
+
+// Set maps full names, such as "kv get", to commands. Every prefix of a name needs its own entry.
+type Set map[string]Command
+
+// NewSet merges groups of commands and adds the built-in ones.
+func NewSet(groups ...Set) Set {
+	all := Set{"completion": completionCommand(), "manual": manualCommand(), "version": versionCommand}
+	for _, group := range groups {
+		maps.Copy(all, group)
+	}
+	return all
+}
+
+// Run runs one command line and returns its exit code.
+func (s Set) Run(ctx context.Context, args []string, env Env) int {
+	env.commands = s
+	if env.Name == ConsulName {
+		env.likeConsul()
+	}
+	out := &output{Writer: env.Stdout}
+	env.Stdout = out
+	return out.complete(env.Stderr, env.run(ctx, args))
+}
+
+func (env *Env) run(ctx context.Context, args []string) int {
+	all := env.commands
+	if len(args) > 0 && args[0] == "help" { // as with git and go
+		args = append(slices.Clone(args[1:]), "-help")
+	}
+	asked := parse(args, all)
+	c, known := all[asked.name]
+	switch {
+	case asked.version:
+		fmt.Fprintln(env.Stdout, versionLine(env.Version))
+		return ExitOK
+	case asked.help && asked.name == "":
+		fmt.Fprintln(env.Stdout, overview(all))
+		return ExitOK
+	case !known:
+		if asked.name != "" {
+			fmt.Fprintln(env.Stderr, unknown(asked.name, "", all))
+		}
+		fmt.Fprintln(env.Stderr, overview(all))
+		return exitUsage
+	case asked.help:
+		fmt.Fprintln(env.Stdout, helpOf(env, asked.name, all))
+		return ExitOK
+	case asked.early:
+		fmt.Fprintf(env.Stderr, "Invalid flags before the subcommand. If these flags are for\nthe subcommand, please put them after the subcommand.\n\n%s\n",
+			helpOf(env, asked.name, all))
+		return ExitFailed
+	case c.Define == nil:
+		if len(asked.args) > 0 {
+			fmt.Fprintln(env.Stderr, unknown(asked.args[0], asked.name, all))
+		}
+		fmt.Fprintln(env.Stderr, helpOf(env, asked.name, all))
+		return ExitFailed
+	}
+	code := env.report(asked.name, c.run(ctx, env, asked))
+	if env.FlushLogs != nil {
+		env.FlushLogs()
+	}
+	return code
+}
+
+// run parses the command's flags and runs it.
+func (c Command) run(ctx context.Context, env *Env, asked call) error {
+	flags := flag.NewFlagSet(asked.name, flag.ContinueOnError)
+	flags.SetOutput(io.Discard) // the error is reported, and the help is asked for by its own flag
+	run := c.Define(env, flags)
+	consulFormat(env, flags)
+	args, doubtful, err := c.arguments(flags, asked.args)
+	if errors.Is(err, flag.ErrHelp) { // --h, which the flag package knows
+		fmt.Fprintln(env.Stdout, helpOf(env, asked.name, env.commands))
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	err = run(ctx, args)
+	switch {
+	case doubtful != "" && errors.Is(err, errUsage):
+		err = fmt.Errorf("%w; %s was taken for the value: there is no other", err, doubtful)
+	case doubtful != "" && err == nil:
+		fmt.Fprintf(env.Stderr, "Note: %s was taken for the value: there is no other.\n", doubtful)
+	}
+	return err
+}
+
+// Strings is a flag that may be given several times.
+type Strings []string
+
+func (w *Strings) String() string     { return strings.Join(*w, ",") }
+func (w *Strings) Set(v string) error { *w = append(*w, v); return nil }
+
+// NoArgs refuses arguments where a command takes none.
+func NoArgs(args []string) error {
+	if len(args) > 0 {
+		return Usage("unexpected argument %q: this command takes none", args[0])
+	}
+	return nil
+}

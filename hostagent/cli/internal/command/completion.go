@@ -1,0 +1,92 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package command
+
+import (
+	"context"
+	"embed"
+	"flag"
+	"fmt"
+	"strings"
+)
+
+// completions are the scripts for shells. They ask the program itself what may follow, so that
+// one script fits every version.
+//
+//go:embed completion
+var completions embed.FS
+
+func completionCommand() Command {
+	return Command{
+		Synopsis: "Print the completion script of a shell",
+		Usage:    "bash | zsh | fish",
+		Help: `Prints the script with which a shell completes commands and options. Packages install it.
+
+  $ source <(holdfast completion bash)                                    (this shell)
+  $ holdfast completion bash > ~/.local/share/bash-completion/completions/holdfast
+  $ holdfast completion zsh > "${fpath[1]}/_holdfast"
+  $ holdfast completion fish > ~/.config/fish/completions/holdfast.fish`,
+		Define: func(env *Env, flags *flag.FlagSet) func(context.Context, []string) error {
+			words := flags.Bool("words", false, "for the scripts: print what may stand in the place of the last argument; the others are the words before it")
+			return func(_ context.Context, args []string) error {
+				if *words {
+					for _, c := range candidates(env, args, env.commands) {
+						fmt.Fprintf(env.Stdout, "%s\t%s\n", c.word, c.about)
+					}
+					return nil
+				}
+				if len(args) != 1 {
+					return Usage("the name of one shell is needed: bash, zsh or fish")
+				}
+				script, err := completions.ReadFile("completion/holdfast." + args[0])
+				if err != nil {
+					return Usage("%q: there are scripts for bash, zsh and fish", args[0])
+				}
+				_, err = env.Stdout.Write(script)
+				return err
+			}
+		},
+	}
+}
+
+// candidate is a word that may come next, and a few words about it.
+type candidate struct{ word, about string }
+
+// candidates returns what the last of the words may become: a command or an option. There is
+// nothing where a value or an argument stands, which is mostly a file.
+func candidates(env *Env, words []string, all Set) []candidate {
+	if len(words) == 0 {
+		words = []string{""}
+	}
+	before, last := words[:len(words)-1], words[len(words)-1]
+	asked := parse(before, all)
+	c, known := all[asked.name]
+	var found []candidate
+	add := func(word, about string) {
+		if strings.HasPrefix(word, last) {
+			about, _, _ = strings.Cut(about, "\n")
+			found = append(found, candidate{word, about})
+		}
+	}
+	switch {
+	case strings.HasPrefix(last, "-") && known && c.Define != nil:
+		dash := "-"
+		if strings.HasPrefix(last, "--") {
+			dash = "--"
+		}
+		c.flags(env, asked.name).VisitAll(func(f *flag.Flag) {
+			_, about := flag.UnquoteUsage(f)
+			add(dash+f.Name, about)
+		})
+		add(dash+"help", "show what the command does")
+	case strings.HasPrefix(last, "-") && asked.name == "":
+		add("--help", "list the commands")
+		add("--version", "print the version")
+	case len(asked.args) == 0:
+		for _, name := range below(asked.name, all) {
+			add(lastWord(name), all[name].Synopsis)
+		}
+	}
+	return found
+}

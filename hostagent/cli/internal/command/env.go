@@ -1,0 +1,82 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package command
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+)
+
+// Env is the environment in which a command runs.
+type Env struct {
+	Stdin          io.Reader
+	Stdout, Stderr io.Writer
+	Getenv         func(string) string
+	Version        string
+	// Name is what the program was called by. As consul, it reads the environment variables of Consul's client.
+	Name string
+
+	// FlushLogs may be set by a command that logs asynchronously. It is called after the error is printed.
+	FlushLogs func()
+
+	commands Set
+}
+
+// Progress writes a line for each step, with the time.
+func (env *Env) Progress() func(format string, args ...any) {
+	var mu sync.Mutex // one line at a time
+	return func(format string, args ...any) {
+		mu.Lock()
+		defer mu.Unlock()
+		fmt.Fprintf(env.Stderr, "%s %s\n", time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
+	}
+}
+
+// Confirm has a person type the answer; any other one is an error.
+func (env *Env) Confirm(question, answer string) error {
+	if !env.Interactive() {
+		return &agentapi.Error{What: "nothing was changed", Why: "nobody can be asked: standard input is no terminal", Next: "Look at the plan, and give -auto-approve."}
+	}
+	fmt.Fprintf(env.Stderr, "\n%s Only %q is taken for a yes: ", question, answer)
+	line, err := bufio.NewReader(env.Stdin).ReadString('\n')
+	if strings.TrimSpace(line) != answer {
+		return &agentapi.Error{What: "nothing was changed", Why: "the answer was another one", Next: "Run it again to be asked again.", Err: err}
+	}
+	return nil
+}
+
+// Interactive tells whether a person is at standard input.
+func (env *Env) Interactive() bool {
+	f, ok := env.Stdin.(*os.File)
+	if !ok {
+		return false
+	}
+	_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
+	return err == nil
+}
+
+// Interruptible returns a reader that fails once ctx is cancelled.
+func Interruptible(ctx context.Context, r io.ReadSeeker) io.ReadSeeker { return &contextReader{ctx, r} }
+
+type contextReader struct {
+	ctx context.Context //nolint:containedctx // the command's: the reader is gone before it
+	io.ReadSeeker
+}
+
+func (r *contextReader) Read(b []byte) (int, error) {
+	if err := r.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return r.ReadSeeker.Read(b)
+}

@@ -1,0 +1,77 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package command
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// overview is the help of the program.
+func overview(all Set) string {
+	return "Usage: holdfast [--version] [--help] <command> [<args>]\n\nAvailable commands are:" + list(below("", all), all) + "\n"
+}
+
+// helpOf is the help of a command, with those below it.
+func helpOf(env *Env, name string, all Set) string {
+	text := all[name].describe(env, name)
+	if names := below(name, all); len(names) > 0 {
+		text += "\n\nSubcommands:" + list(names, all)
+	}
+	return text
+}
+
+// describe is the help of the command itself.
+func (c Command) describe(env *Env, name string) string {
+	if c.Define == nil {
+		return fmt.Sprintf("Usage: holdfast %s <subcommand> [options]\n\n%s", name, strings.TrimSpace(c.Help))
+	}
+	text := fmt.Sprintf("%s\n\n%s\n", strings.TrimRight("Usage: holdfast "+name+" "+c.Usage, " "), strings.TrimSpace(c.Help))
+	var options strings.Builder
+	flags := c.flags(env, name)
+	flags.SetOutput(&options)
+	flags.PrintDefaults()
+	if options.Len() > 0 {
+		text += "\nOptions:\n\n" + options.String()
+	}
+	return strings.TrimRight(text, "\n")
+}
+
+// flags are those of the command, which must have some way to run.
+func (c Command) flags(env *Env, name string) *flag.FlagSet {
+	flags := flag.NewFlagSet(name, flag.ContinueOnError)
+	c.Define(env, flags)
+	consulFormat(env, flags)
+	return flags
+}
+
+// below are the names that have one word more than name, sorted.
+func below(name string, all Set) []string {
+	prefix := ""
+	if name != "" {
+		prefix = name + " "
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(n string) bool {
+		rest, ok := strings.CutPrefix(n, prefix)
+		return !ok || strings.Contains(rest, " ")
+	})
+}
+
+// list has a line for each command: its last word and what it is for.
+func list(names []string, all Set) string {
+	width := 0
+	for _, n := range names {
+		width = max(width, len(lastWord(n)))
+	}
+	var b strings.Builder
+	for _, n := range names {
+		fmt.Fprintf(&b, "\n    %-*s    %s", width, lastWord(n), all[n].Synopsis)
+	}
+	return b.String()
+}
+
+func lastWord(name string) string { return name[strings.LastIndexByte(name, ' ')+1:] }

@@ -1,0 +1,84 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package command
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+)
+
+func manualCommand() Command {
+	return Command{
+		Synopsis: "Print the manual page",
+		Help: `Prints the manual page holdfast(1), which has the help of every command. Packages install it.
+
+  $ holdfast manual | man -l -`,
+		Define: func(env *Env, _ *flag.FlagSet) func(context.Context, []string) error {
+			return func(_ context.Context, args []string) error {
+				if err := NoArgs(args); err != nil {
+					return err
+				}
+				return manual(env, env.Stdout, env.commands)
+			}
+		},
+	}
+}
+
+// manual writes the page in the language of man(7).
+func manual(env *Env, w io.Writer, all Set) error {
+	plain := *env // an option's default may come from the environment, and the page is for everybody
+	plain.Getenv = func(string) string { return "" }
+	var b strings.Builder
+	fmt.Fprintf(&b, ".TH HOLDFAST 1 \"\" \"holdfast %s\" \"User Commands\"\n", roff(env.Version))
+	b.WriteString(`.SH NAME
+holdfast \- replicated key-value store that keeps accepting writes while a disk hangs
+.SH SYNOPSIS
+.B holdfast
+.I command
+[options] [arguments]
+.SH DESCRIPTION
+One program is the engine, which stores keys, the host agent, which keeps a machine what its
+specification says, and the command line of both.
+.PP
+Options stand before arguments; \-name and \-\-name are the same.
+.SH COMMANDS
+`)
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		fmt.Fprintf(&b, ".SS %s\n%s.\n.PP\n.nf\n%s\n.fi\n", roff(name), roff(all[name].Synopsis), roff(all[name].describe(&plain, name)))
+	}
+	fmt.Fprintf(&b, `.SH EXIT STATUS
+.TP
+%d
+Success.
+.TP
+%d
+The command failed; the error says why, and what to do next.
+.TP
+%d
+It was called in a wrong way.
+.TP
+%d
+The configuration of an engine was refused. The next start would refuse it too.
+`, ExitOK, ExitFailed, exitUsage, exitConfig)
+	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+// roff escapes text: no character of it is a request or an escape, and a dash stays one that
+// can be copied.
+func roff(text string) string {
+	text = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "^", `\(ha`, "~", `\(ti`).Replace(text)
+	lines := strings.Split(text, "\n")
+	for i, l := range lines {
+		if strings.HasPrefix(l, ".") {
+			lines[i] = `\&` + l
+		}
+	}
+	return strings.Join(lines, "\n")
+}

@@ -1,0 +1,118 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package command
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"io"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+// DefaultHTTPAddr is where an engine listens that was told nothing.
+const DefaultHTTPAddr = "127.0.0.1:8500"
+
+// CallTimeout is above the time that a node itself retries a request without a leader.
+const CallTimeout = 30 * time.Second
+
+// Target is the flags that say which nodes to talk to.
+type Target struct {
+	Env       *Env
+	AddrFlags Strings
+	Partition string
+	certs     clientCerts
+	consul    consulToken
+
+	datacenter string
+}
+
+func (t *Target) Define(env *Env, flags *flag.FlagSet) {
+	t.Env = env
+	flags.Var(&t.AddrFlags, "http-addr", "`address` of a node's HTTP API, host[:port] or URL; may be repeated, or a list with commas.\nAny node serves any request. HOLDFAST_HTTP_ADDR, or "+DefaultHTTPAddr+",\nor, with -ca-file, "+defaultHTTPSAddr)
+	flags.StringVar(&t.datacenter, "datacenter", "", "`name` of the datacenter that is asked, where the node knows others")
+	t.certs.define(env, flags)
+	t.consul.define(env, flags)
+}
+
+func (t *Target) DefinePartition(flags *flag.FlagSet) {
+	flags.StringVar(&t.Partition, "partition", "", "`name` of the partition (default \"default\")")
+}
+
+// Addrs returns the addresses in the order of the flags.
+func (t *Target) Addrs() []string {
+	given := t.AddrFlags
+	if len(given) == 0 {
+		given = Strings{t.Env.Getenv("HOLDFAST_HTTP_ADDR")}
+	}
+	var list []string
+	for _, g := range given {
+		for a := range strings.SplitSeq(g, ",") {
+			if a = strings.TrimSpace(a); a == "" {
+				continue
+			}
+			list = append(list, t.complete(a))
+		}
+	}
+	if len(list) == 0 {
+		list = []string{DefaultHTTPAddr}
+		if t.certs.given() {
+			list[0] = defaultHTTPSAddr
+		}
+	}
+	return list
+}
+
+// complete adds scheme and port to an address that has none: those of a node. A URL without a port means that of its
+// scheme, as everywhere, and is that of a proxy.
+func (t *Target) complete(address string) string {
+	if strings.Contains(address, "://") {
+		return address
+	}
+	scheme, port := "", DefaultHTTPAddr
+	if t.certs.given() {
+		scheme, port = "https://", strings.TrimPrefix(defaultHTTPSAddr, "https://")
+	}
+	if _, _, err := net.SplitHostPort(address); err != nil {
+		_, port, _ := net.SplitHostPort(port)
+		address = net.JoinHostPort(strings.Trim(address, "[]"), port)
+	}
+	return scheme + address
+}
+
+// Config is how every node is asked: with the certificates and the token that are given.
+func (t *Target) Config() (api.Config, error) {
+	secure, err := t.certs.config()
+	if err != nil {
+		return api.Config{}, err
+	}
+	header, err := t.consul.header(t.Env)
+	return api.Config{TLS: secure, Header: header}, err
+}
+
+// Client returns a client of the addresses and a context that bounds a call.
+func (t *Target) Client(ctx context.Context) (*api.Client, context.Context, context.CancelFunc, error) {
+	cfg, err := t.Config()
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	cfg.Addresses, cfg.Datacenter = t.Addrs(), t.datacenter
+	c, err := api.New(cfg)
+	if err != nil {
+		return nil, nil, nil, Usage("%w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
+	return c, ctx, func() { cancel(); c.Close() }, nil
+}
+
+func PrintJSON(w io.Writer, v any) error {
+	enc := json.NewEncoder(w)
+	enc.SetIndent("", "  ")
+	enc.SetEscapeHTML(false)
+	return enc.Encode(v)
+}

@@ -1,0 +1,59 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package command
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"flag"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+)
+
+// defaultHTTPSAddr is where an engine with certificates listens that was told
+// nothing.
+const defaultHTTPSAddr = "https://127.0.0.1:8501"
+
+// clientCerts are the flags of TLS that say whom to trust and who one is.
+type clientCerts struct{ ca, cert, key, serverName string }
+
+func (c *clientCerts) define(env *Env, flags *flag.FlagSet) {
+	flags.StringVar(&c.ca, "ca-file", env.Getenv("HOLDFAST_CACERT"), "the cluster's `ca.crt`; addresses are then of https. HOLDFAST_CACERT")
+	flags.StringVar(&c.cert, "client-cert", env.Getenv("HOLDFAST_CLIENT_CERT"), "`client.NAME.crt`. HOLDFAST_CLIENT_CERT")
+	flags.StringVar(&c.key, "client-key", env.Getenv("HOLDFAST_CLIENT_KEY"), "`client.NAME.key`. HOLDFAST_CLIENT_KEY")
+	flags.StringVar(&c.serverName, "tls-server-name", env.Getenv("HOLDFAST_TLS_SERVER_NAME"), "`name` that the node's certificate must have, where it is not the address. HOLDFAST_TLS_SERVER_NAME")
+}
+
+func (c *clientCerts) given() bool { return c.ca != "" || c.cert != "" || c.key != "" }
+
+// config is nil where nothing was given.
+func (c *clientCerts) config() (*tls.Config, error) {
+	if !c.given() && c.serverName == "" {
+		return nil, nil
+	}
+	cfg := &tls.Config{MinVersion: tls.VersionTLS13, ServerName: c.serverName}
+	switch {
+	case (c.cert == "") != (c.key == ""):
+		return nil, Usage("-client-cert and -client-key belong together: give both")
+	case c.cert != "" && c.ca == "":
+		return nil, Usage("-client-cert needs -ca-file, the cluster's ca.crt")
+	case c.cert != "":
+		b, err := pki.Load(pki.Paths{CA: c.ca, Cert: c.cert, Key: c.key}, pki.Identity{}, time.Now())
+		if err != nil {
+			return nil, err
+		}
+		cfg.RootCAs, cfg.Certificates = b.Pool(), []tls.Certificate{b.Certificate()}
+	case c.ca != "":
+		cas, err := pki.LoadCAs(c.ca, "", time.Now())
+		if err != nil {
+			return nil, err
+		}
+		cfg.RootCAs = x509.NewCertPool()
+		for _, ca := range cas {
+			cfg.RootCAs.AddCert(ca)
+		}
+	}
+	return cfg, nil
+}

@@ -1,0 +1,63 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package command
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"runtime/debug"
+	"strings"
+)
+
+var versionCommand = Command{
+	Synopsis: "Print the version",
+	Usage:    "[options]",
+	Help: `Prints the version of this binary and the revision that it was built from.
+
+  $ holdfast version
+  $ holdfast version -format json`,
+	Define: func(env *Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		asJSON := flags.Bool("json", false, "print JSON")
+		formatFlag(flags)
+		return func(_ context.Context, args []string) error {
+			if err := NoArgs(args); err != nil {
+				return err
+			}
+			if *asJSON {
+				return PrintJSON(env.Stdout, versionOf(env.Version))
+			}
+			fmt.Fprintln(env.Stdout, "holdfast "+versionLine(env.Version))
+			return nil
+		}
+	},
+}
+
+// build is a version with Consul's names. What is not known is empty.
+type build struct{ Version, Revision, Prerelease, BuildDate string }
+
+func versionOf(version string) (b build) {
+	b.Version, b.Prerelease, _ = strings.Cut(version, "-")
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return b
+	}
+	for _, s := range info.Settings {
+		switch s.Key {
+		case "vcs.revision":
+			b.Revision = s.Value[:min(12, len(s.Value))]
+		case "vcs.time":
+			b.BuildDate = s.Value
+		}
+	}
+	return b
+}
+
+// versionLine is the version and, where it is known, the revision.
+func versionLine(version string) string {
+	if b := versionOf(version); b.Revision != "" {
+		return version + " (" + b.Revision + ")"
+	}
+	return version
+}

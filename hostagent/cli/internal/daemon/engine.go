@@ -1,0 +1,520 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"net"
+	"os"
+	"os/signal"
+	"reflect"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+)
+
+// shutdownBound is how long an engine takes to stop by itself. The host agent
+// waits longer before it kills.
+const shutdownBound = 8 * time.Second
+
+var engineCommand = command.Command{
+	Synopsis: "Run an engine from configuration files",
+	Usage:    "-config-file FILE | -config-dir DIR [options]",
+	Help: `Runs one engine in the foreground until SIGINT or SIGTERM. Configuration is HCL or
+JSON; later files win over earlier ones, and files of a directory are read by name.
+A Consul server's own configuration works too: keys that are known are honoured, the
+others are named in one warning.
+
+  $ holdfast engine -config-file /etc/holdfast/engine.hcl
+  $ holdfast engine -config-dir /etc/consul.d
+  $ holdfast engine -server -node a -data-dir /data/1 -bootstrap-expect 1
+
+Flags of "consul agent" stand for the keys that they have there, and win over files. Keys:
+
+  node_name, cluster { name, id }, datacenter, bind_addr, advertise_addr, client_addr,
+  http_hosts = ["name" …]            names that clients may call the plain HTTP API by
+  addresses { http, https }, ports { server, http, https }, server, bootstrap_expect,
+  retry_join = ["host:port" …]       every server, or some of them with bootstrap_expect
+  servers [{ name, address, voter }]  the same with names
+  stores [{ path, attrs }] or data_dir
+  raft_logstore { backend = "wal"|"boltdb", disable_log_cache,
+    verification { enabled, interval }, boltdb { no_freelist_sync }, wal { segment_size_mb } }
+  convert_log = true                 see below
+  wal_failover = "among-stores" | "path=P" | "disabled", each with any number of ",prev_path=Q"
+  certs_dir, or ca_file, cert_file and key_file; verify_incoming, verify_incoming_https
+  backup { destination = "file:///DIR"|"gs://BUCKET/PREFIX"|"s3://BUCKET/PREFIX", interval, retain_count,
+    retain_age, credentials_file }   the leader saves all keys there at intervals
+  log_level, log_config_file
+  raft_snapshot_threshold, raft_snapshot_interval, raft_trailing_logs
+  performance { raft_multiplier, rpc_hold_timeout }
+  session_ttl_min, default_query_time, max_query_time
+  leave_on_terminate, skip_leave_on_interrupt = false, rejoin_after_leave      see below
+  encrypt, retry_interval, reconnect_timeout                                   of the gossip
+  bootstrap                                                                    (without effect)
+
+A log stays in the backend that it was begun in, whatever raft_logstore.backend says. With
+-convert-log, or convert_log = true, the engine moves it before it serves, which takes about a
+second: stop one server, start it so, and go on with the next when it has caught up.
+
+SIGHUP and PUT /v1/agent/reload read the files again and take over the log's keys, backup and
+certificates; everything else needs a restart, and the log says so. SIGINT and SIGTERM stop the
+engine, which stays a member of its cluster. Where skip_leave_on_interrupt = false is
+written SIGINT has it leave, and with leave_on_terminate = true SIGTERM: it gives up its
+vote if three others keep theirs, and gets it back when it is back.
+
+` + logsHelp,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var files, dirs command.Strings
+		flags.Var(&files, "config-file", "configuration `file`; may be repeated")
+		flags.Var(&dirs, "config-dir", "`directory` of which every *.hcl and *.json is read; may be repeated")
+		logFile := flags.String("log-config-file", "", "logs.yaml, a `file`; it wins over log_config_file")
+		asConsul := consulFlags(flags)
+		convert := flags.Bool("convert-log", false, "move logs that are kept in another backend into the configured one first")
+		return func(ctx context.Context, args []string) error {
+			if err := command.NoArgs(args); err != nil {
+				return err
+			}
+			return runEngine(ctx, env, ownerTokenBeside(files), func() (*config.Config, error) {
+				said, err := config.Load(files, dirs, asConsul.keys())
+				if err != nil {
+					return nil, err
+				}
+				file := said.File
+				if file.WALFailover == "" {
+					file.WALFailover = env.Getenv("HOLDFAST_WAL_FAILOVER")
+				}
+				file.ConvertLog = file.ConvertLog || *convert
+				file.LogConfigFile = cmp.Or(*logFile, file.LogConfigFile)
+				c, err := complete(file)
+				if err != nil {
+					return nil, said.Placed(err)
+				}
+				c.Warnings = append(c.Warnings, said.Warnings...)
+				if len(said.Unknown) > 0 {
+					c.Warnings = append(c.Warnings, "these keys are not known here and are ignored: "+strings.Join(said.Unknown, ", "))
+				}
+				return c, nil
+			})
+		}
+	},
+}
+
+// runEngine runs an engine with what load returns, which is asked again on SIGHUP. owner knows the secret of the machine's owner, nil for none.
+func runEngine(ctx context.Context, env *command.Env, owner func(secret string) bool, load func() (*config.Config, error)) error {
+	c, err := load()
+	if _, refused := errors.AsType[*agentapi.Error](err); refused {
+		return command.ConfigError{Err: err}
+	}
+	if err != nil {
+		return err
+	}
+	sinks, stalled, err := openLogs(env, c)
+	if err != nil {
+		return err
+	}
+	log := sinks.Logger()
+	for _, w := range c.Warnings {
+		log.Warn(w)
+	}
+	pacing, endPacing := context.WithCancel(ctx)
+	defer endPacing()
+	go paceCollector(pacing, env)
+	// From here on a signal is an orderly end, also while stores are opened.
+	signals := make(chan os.Signal, 4) // from the runtime; more than that in a moment are the same wish
+	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
+	defer signal.Stop(signals)
+
+	certs, err := openCerts(c, log)
+	if err != nil {
+		return err
+	}
+	keepID(c)
+	if c.Finds == nil {
+		if err := identify(c, log); err != nil {
+			return cannotStart(err)
+		}
+	}
+	cfg := nodeConfig(c, env.Version, log)
+	cfg.OwnerToken = owner
+	if cfg.MaxSyncDefault, err = maxSyncDefault(env); err != nil {
+		return err
+	}
+	if certs != nil {
+		cfg.Security = certs
+		watch, stop := context.WithCancel(ctx)
+		defer stop()
+		go certs.Watch(watch, pki.PollInterval) // not waited for: a disk may hold it
+	}
+	if cfg.Datacenters, err = datacenters(c.Datacenters); err != nil {
+		return command.ConfigError{Err: err}
+	}
+	if c.Finds != nil {
+		if err := findServers(ctx, c, &cfg, signals, log); errors.Is(err, errStopped) {
+			return nil
+		} else if err != nil {
+			return cannotStart(err)
+		}
+	}
+	asked := make(chan chan error) // by clients; never closed
+	cfg.Reload = func(ctx context.Context) error { return askToReload(ctx, asked) }
+	stop := make(chan struct{}, 1) // by a client who had the node leave; never closed
+	cfg.Stop = func() {
+		select {
+		case stop <- struct{}{}:
+		default:
+		}
+	}
+	n, err := startNode(ctx, c, cfg)
+	if err != nil {
+		return cannotStart(err)
+	}
+	takeOver := func() error {
+		if certs != nil {
+			defer certs.Wake()
+		}
+		return reload(c, n, sinks, load)
+	}
+	for {
+		select {
+		case answer := <-asked:
+			answer <- takeOver()
+		case <-n.Done():
+			if err := n.Wait(); err != nil {
+				return &agentapi.Error{What: "the engine failed", Why: err.Error(), Next: "See the log above. It is safe to start it again once the cause is mended."}
+			}
+			return nil
+		case sig := <-signals:
+			if sig == syscall.SIGHUP {
+				_ = takeOver() // the log has it
+				continue
+			}
+			log.Info("stopping", "signal", sig.String())
+			if c.Leaves(sig == syscall.SIGINT) {
+				if err := leave(ctx, n, log, signals); err != nil {
+					return err
+				}
+			}
+			return shutdown(n, signals, asked)
+		case <-stop:
+			log.Info("stopping", "because", "a client had this node leave")
+			return shutdown(n, signals, asked)
+		case err := <-stalled:
+			// Also in order: a thread that a disk holds would keep the sockets open.
+			e := &agentapi.Error{What: "the engine ended itself", Why: err.Error(), Next: "Look at the disk of the log, or set HOLDFAST_LOG_MAX_SYNC_DURATION=0s to go on without it."}
+			if err := shutdown(n, signals, asked); err != nil {
+				e.Why += "; " + err.Error()
+			}
+			return e
+		case <-ctx.Done():
+			return shutdown(n, signals, asked)
+		}
+	}
+}
+
+// running is a server or a client.
+type running interface {
+	Done() <-chan struct{}
+	Wait() error
+	Leave(ctx context.Context) error
+	Shutdown(ctx context.Context) error
+}
+
+// defaultServerPort is that of a server whose address has none.
+const defaultServerPort = 8300
+
+func startNode(ctx context.Context, c *config.Config, cfg node.Config) (running, error) {
+	if c.Client == nil {
+		return node.Start(ctx, cfg)
+	}
+	cfg.AdvertiseAddress, cfg.Gossip.Lookup = c.Client.Advertise, lookup(c.Client.Join, defaultServerPort, cfg.Logger)
+	if cfg.Security != nil {
+		cfg.ClusterID = "" // the certificates prove the cluster, and its servers tell the ID
+	}
+	return node.StartClient(cfg, c.Client.Dir)
+}
+
+// shutdown stops the engine within its bound; a second signal does not wait.
+func shutdown(n running, signals <-chan os.Signal, asked <-chan chan error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), shutdownBound)
+	defer cancel()
+	done := make(chan error, 1) // one result, whether somebody waits or not
+	go func() { done <- n.Shutdown(ctx) }()
+	for {
+		select {
+		case err := <-done:
+			if err != nil {
+				return fmt.Errorf("the engine did not stop cleanly: %w", err)
+			}
+			return nil
+		case sig := <-signals:
+			if sig != syscall.SIGHUP {
+				return fmt.Errorf("ended by a second signal (%v) before the engine had stopped", sig)
+			}
+		case answer := <-asked:
+			answer <- errors.New("the engine is stopping, and reads its configuration when it starts again")
+		case <-time.After(shutdownBound + time.Second):
+			return fmt.Errorf("the engine did not stop within %v: a disk may hang", shutdownBound)
+		}
+	}
+}
+
+// askToReload has the loop that waits for signals do what it does on SIGHUP.
+func askToReload(ctx context.Context, asked chan<- chan error) error {
+	answer := make(chan error, 1) // one answer, whether somebody waits or not
+	select {
+	case asked <- answer:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select {
+	case err := <-answer:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// reload takes over what a running engine can. The error is also in the log.
+func reload(c *config.Config, n running, sinks *logs.Logs, load func() (*config.Config, error)) error {
+	log := sinks.Logger()
+	next, err := load()
+	var to *logs.Config
+	if err == nil {
+		to, err = readLogs(next)
+	}
+	if err != nil {
+		log.Error("reload: the configuration is refused and nothing is changed", "error", err)
+		return err
+	}
+	sinks.Reload(to) // which opens every file anew
+	log.SetLevel(hclog.LevelFromString(next.Log.Level))
+	var refused []error
+	if server, ok := n.(*node.Node); ok && next.Client == nil {
+		refused = reloadServer(server, next, log)
+	}
+	if (c.Client == nil) != (next.Client == nil) {
+		log.Warn("reload: a server does not become a client, nor the other way round, before it starts again")
+	}
+	c.Log, c.LogConfigFile, c.ServerRules, c.Backup = next.Log, next.LogConfigFile, next.ServerRules, next.Backup
+	if c.Client != nil && next.Client != nil {
+		c.Client.Stay = next.Client.Stay
+	}
+	log.Info("reloaded", "log_level", c.Log.Level)
+	var names []string
+	for _, ch := range agentapi.RestartRequired(c.Spec, next.Spec) {
+		names = append(names, fmt.Sprintf("%s %q → %q", ch.Attribute, ch.From, ch.To))
+	}
+	if !reflect.DeepEqual(c.TLS, next.TLS) {
+		names = append(names, "tls")
+	}
+	if c.Datacenter != next.Datacenter {
+		names = append(names, fmt.Sprintf("datacenter %q → %q", c.Datacenter, next.Datacenter))
+	}
+	if len(names) > 0 {
+		log.Warn("reload: these take effect after a restart only", "changes", strings.Join(names, ", "))
+	}
+	return errors.Join(refused...)
+}
+
+// reloadServer takes over what concerns servers alone.
+func reloadServer(n *node.Node, next *config.Config, log hclog.Logger) (refused []error) {
+	if next.Finds != nil {
+		log.Debug("reload: the servers are found, and not listed")
+	} else if err := n.SetServers(serversOf(next)); err != nil {
+		log.Error("reload: the list of servers stays as it was", "error", err)
+		refused = append(refused, fmt.Errorf("the list of servers stays as it was: %w", err))
+	}
+	if err := n.SetBackup(backupOf(next)); err != nil {
+		log.Error("reload: backups go on as they were", "error", err)
+		refused = append(refused, fmt.Errorf("backups go on as they were: %w", err))
+	}
+	return refused
+}
+
+// leaveBound is how long a node may take to leave, as in Consul.
+const leaveBound = 15 * time.Second
+
+// leave has the node leave its cluster before it stops; a second signal does not wait.
+func leave(ctx context.Context, n running, log hclog.Logger, signals <-chan os.Signal) error {
+	ctx, cancel := context.WithTimeout(ctx, leaveBound)
+	defer cancel()
+	done := make(chan error, 1) // one result, whether somebody waits or not
+	go func() { done <- n.Leave(ctx) }()
+	for {
+		select {
+		case err := <-done:
+			if err != nil {
+				log.Warn("this node did not leave altogether: it comes back as what it is", "because", err)
+			}
+			return nil
+		case sig := <-signals:
+			if sig != syscall.SIGHUP {
+				return fmt.Errorf("ended by a second signal (%v) before the node had left", sig)
+			}
+		}
+	}
+}
+
+// keepID has a cluster whose ID was made from the addresses of its servers keep the
+// one that its stores have: a server may have moved since they were made.
+func keepID(c *config.Config) {
+	if !c.DerivedID {
+		return
+	}
+	for _, s := range c.Stores {
+		id, err := store.Read(s.Path)
+		if err != nil || id.Cluster != c.Cluster.Name || id.Node != c.Node {
+			continue // node.Start says what is wrong with it
+		}
+		if c.NodeID == config.NodeID(c.Cluster.ID, c.Node) {
+			c.NodeID = config.NodeID(id.ClusterID, c.Node)
+		}
+		c.Cluster.ID = id.ClusterID
+		return
+	}
+}
+
+// identify makes the stores that are empty and that nobody gave an id, and their
+// side. The agent gives ids: below it, an empty directory is a disk that is not
+// mounted.
+func identify(c *config.Config, log hclog.Logger) error {
+	if c.SideDisk != nil && len(c.StoreIDs) == 0 {
+		if err := os.MkdirAll(c.SideDisk.Path, 0o700); err != nil {
+			return err
+		}
+	}
+	for _, s := range c.Stores {
+		if c.StoreIDs[s.Path] != "" {
+			continue
+		}
+		_, err := store.Read(s.Path)
+		if !errors.Is(err, store.ErrNoIdentity) {
+			continue // node.Start checks what is there
+		}
+		id := store.Identity{Cluster: c.Cluster.Name, ClusterID: c.Cluster.ID, Node: c.Node, NodeID: c.NodeID, StoreID: uuid.NewString()}
+		if err := store.Create(s.Path, id); err != nil {
+			return err
+		}
+		log.Info("made a store", "path", s.Path, "id", id.StoreID)
+	}
+	return nil
+}
+
+// maxSyncVariable is CockroachDB's variable under our name: the default of the
+// setting storage.max_sync_duration.
+const maxSyncVariable = "HOLDFAST_ENGINE_MAX_SYNC_DURATION_DEFAULT"
+
+func maxSyncDefault(env *command.Env) (time.Duration, error) {
+	v := env.Getenv(maxSyncVariable)
+	if v == "" {
+		return 0, nil
+	}
+	d, err := kv.ParseSetting(kv.SettingMaxSyncDuration, v)
+	if err != nil {
+		return 0, &agentapi.Error{What: "the environment is refused", Why: fmt.Sprintf("%s = %q: %v", maxSyncVariable, v, err),
+			Next: "Set it to a duration such as 40s, or unset it.", Field: maxSyncVariable}
+	}
+	return d, nil
+}
+
+func nodeConfig(c *config.Config, version string, log hclog.Logger) node.Config {
+	n := node.Config{
+		Cluster: c.Cluster.Name, ClusterID: c.Cluster.ID, Node: c.Node, NodeID: c.NodeID, Datacenter: c.Datacenter,
+		BindAddress: c.BindAddress, ServerPort: c.Ports.Server, HTTPPort: c.Ports.HTTP,
+		HTTPAddress: c.HTTPAddress, HTTPHosts: c.HTTPHosts, AdvertiseAddress: c.ServerAddress(),
+		RaftLogStore: c.RaftLogStore,
+		Failover:     node.Failover{Mode: c.WALFailover.Mode, PrevPaths: c.WALFailover.PrevPaths},
+		ConvertLog:   c.ConvertLog,
+		Backup:       backupOf(c),
+		ConfigHash:   c.Hash(), Version: version, Logger: log,
+	}
+	n.Timing.SnapshotThreshold, n.Timing.SnapshotInterval, n.Timing.TrailingLogs = c.Snapshots.Threshold, c.Snapshots.Interval, c.Snapshots.Trailing
+	n.RetryWindow, n.Times = c.Times.Hold, httpapi.Times{SessionTTLMin: c.Times.SessionTTLMin, Wait: c.Times.Wait, MaxWait: c.Times.MaxWait}
+	n.Locality, n.DNSAddress, n.Domain = c.Locality, c.DNSAddress, c.Domain
+	n.Gossip = &node.Gossip{
+		Key: c.Gossip.Key, JoinEvery: c.Gossip.JoinEvery, ReconnectTimeout: c.Gossip.ReconnectTimeout, RejoinAfterLeave: c.ServerRules.RejoinAfterLeave,
+	}
+	if c.Times.Raft > 1 { // elections and the lease follow
+		n.Timing.HeartbeatTimeout = time.Duration(c.Times.Raft) * time.Second
+	}
+	if c.TLS != nil {
+		n.HTTPSAddress = c.TLS.HTTPSAddress
+	}
+	if c.SideDisk != nil && c.WALFailover.Mode == node.FailoverSideDisk {
+		n.Failover.Path = c.SideDisk.Path
+	}
+	for _, s := range c.Stores {
+		n.Stores = append(n.Stores, node.Store{Path: s.Path, ID: c.StoreIDs[s.Path], Attrs: s.Attrs})
+	}
+	n.Servers = serversOf(c)
+	return n
+}
+
+func backupOf(c *config.Config) options.Backup {
+	if c.Backup == nil {
+		return options.Backup{}
+	}
+	return *c.Backup
+}
+
+func serversOf(c *config.Config) (all []node.Server) {
+	for _, s := range c.Servers {
+		all = append(all, node.Server{Name: s.Name, Address: s.Address, Voter: s.Voter})
+	}
+	return all
+}
+
+// cannotStart says what to do about an engine that does not start.
+func cannotStart(err error) error {
+	e := &agentapi.Error{What: "the engine cannot start", Why: err.Error(), Next: "Mend the cause and start it again; nothing was lost."}
+	addr := "the address"
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Addr != nil {
+		addr = op.Addr.String()
+	}
+	switch {
+	case errors.Is(err, syscall.EADDRINUSE):
+		_, port, _ := net.SplitHostPort(addr)
+		e.Next = fmt.Sprintf("Another program listens on %s: find it with `ss -ltnp 'sport = :%s'` and stop it, or change ports or bind_addr.", addr, port)
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		e.Next = addr + " is no address of this machine: change bind_addr or addresses."
+	case errors.Is(err, syscall.EACCES):
+		e.Next = "Give this user the right to it, or use another path or port."
+	case errors.Is(err, store.ErrLocked):
+		e.Next = "Stop the engine that has the store open; two on one store would destroy it."
+	case errors.Is(err, node.ErrOrder):
+		e.Next = "Give every store that the node has, in the order in which they were made. A server that forgets its log could lose acknowledged writes."
+	case errors.Is(err, store.ErrForeign):
+		e.Next = "Give an empty directory, or the one that is this node's. Nothing was changed."
+	case errors.Is(err, failover.ErrFull):
+		e.Next = "Make room on the disk that is named. Nothing was lost."
+	case errors.Is(err, failover.ErrHung):
+		e.Next = "Look at the disk that is named. Nothing was lost: start the engine again when the disk answers."
+	case errors.Is(err, failover.ErrSideUnknown), errors.Is(err, failover.ErrSideMissing):
+		e.Next = "Do what the message says: acknowledged writes may be on the side and nowhere else."
+	case errors.Is(err, node.ErrLogDamaged), errors.Is(err, failover.ErrDamaged), errors.Is(err, store.ErrCorrupt):
+		e.Next = "The other servers have the data. Begin this one anew: name its store in replace_store of the cluster's configuration and apply, or run holdfast operator reset-server here. If there is no other server, begin anew with a snapshot."
+	case errors.Is(err, store.ErrNoIdentity):
+		e.Next = "Mount the disk of the store. If it is lost, apply the cluster again: the store is made anew, and the server joins as a new one."
+	}
+	return e
+}

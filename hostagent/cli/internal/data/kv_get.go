@@ -1,0 +1,135 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package data
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+)
+
+var kvGetCommand = command.Command{
+	Synopsis: "Read a key, or all keys with a prefix",
+	Usage:    "[options] KEY",
+	Help: `Prints the value of a key, and a line feed after it unless -raw is given.
+
+  $ holdfast kv get config/greeting
+  $ holdfast kv get -raw certificate > cert.pem
+  $ holdfast kv get -recurse config/        (lines of key:value)
+  $ holdfast kv get -keys -separator / ""   (names only)
+  $ holdfast kv get -json config/greeting   (with indexes and flags, value in base64)
+  $ holdfast kv get -consistent config/greeting`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var o kvGet
+		o.Define(env, flags)
+		o.DefinePartition(flags)
+		flags.BoolVar(&o.consistent, "consistent", false, "have the leader ask a majority first whether it still leads")
+		flags.BoolVar(&o.stale, "stale", false, "take the answer of the node that was asked, leader or not")
+		flags.BoolVar(&o.raw, "raw", false, "print the bytes of the value and nothing else")
+		flags.BoolVar(&o.detailed, "detailed", false, "print indexes and flags too")
+		flags.BoolVar(&o.recurse, "recurse", false, "print every key with the prefix KEY")
+		flags.BoolVar(&o.keys, "keys", false, "print the names of the keys with the prefix KEY")
+		flags.StringVar(&o.separator, "separator", "", "with -keys: cut names after this `text`")
+		flags.BoolVar(&o.base64, "base64", false, "print values in base64")
+		flags.BoolVar(&o.json, "json", false, "print JSON")
+		return o.run
+	},
+}
+
+type kvGet struct {
+	command.Target
+	consistent, stale, raw, detailed, recurse, keys, base64, json bool
+	separator                                                     string
+}
+
+func (o *kvGet) run(ctx context.Context, args []string) error {
+	if len(args) != 1 && (len(args) != 0 || !o.recurse && !o.keys) {
+		return command.Usage("one KEY is needed, %d given", len(args))
+	}
+	key := strings.Join(args, "")
+	if o.consistent && o.stale {
+		return command.Usage("-consistent and -stale exclude each other")
+	}
+	read := api.Read{Partition: o.Partition}
+	switch {
+	case o.consistent:
+		read.Consistency = api.Consistent
+	case o.stale:
+		read.Consistency = api.Stale
+	}
+	c, ctx, done, err := o.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	out := o.Env.Stdout
+	switch {
+	case o.keys:
+		names, _, err := c.Keys(ctx, key, o.separator, read)
+		if err != nil {
+			return err
+		}
+		if o.json {
+			return command.PrintJSON(out, append([]string{}, names...))
+		}
+		for _, n := range names {
+			fmt.Fprintln(out, n)
+		}
+		return nil
+	case o.recurse:
+		pairs, _, err := c.List(ctx, key, read)
+		if err != nil {
+			return err
+		}
+		if o.json {
+			return command.PrintJSON(out, append([]api.KVPair{}, pairs...))
+		}
+		for i, p := range pairs {
+			if o.detailed && i > 0 {
+				fmt.Fprintln(out)
+			}
+			o.print(out, p, p.Key+":")
+		}
+		return nil
+	}
+	p, _, err := c.Get(ctx, key, read)
+	if errors.Is(err, api.ErrNotFound) && slashed(key) != "" {
+		fmt.Fprintln(o.Env.Stderr, slashed(key))
+	}
+	if err != nil {
+		return err
+	}
+	switch {
+	case o.json:
+		return command.PrintJSON(out, p)
+	case o.raw:
+		_, err := out.Write(p.Value)
+		return err
+	}
+	o.print(out, p, "")
+	return nil
+}
+
+func (o *kvGet) print(out io.Writer, p api.KVPair, prefix string) {
+	value := string(p.Value)
+	if o.base64 {
+		value = base64.StdEncoding.EncodeToString(p.Value)
+	}
+	if !o.detailed {
+		fmt.Fprintf(out, "%s%s\n", prefix, value)
+		return
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 6, ' ', 0)
+	fmt.Fprintf(w, "CreateIndex\t%d\nFlags\t%d\nKey\t%s\nLockIndex\t%d\nModifyIndex\t%d\nSession\t%s\nValue\t%s\n",
+		p.CreateIndex, p.Flags, p.Key, p.LockIndex, p.ModifyIndex, command.OrDash(p.Session), value)
+	_ = w.Flush() // standard output; nobody is left to tell
+}

@@ -1,0 +1,204 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package data
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+)
+
+var lockCommand = command.Command{
+	Synopsis: "Run a command while holding a lock",
+	Usage:    "[options] KEY COMMAND [ARGUMENTS]",
+	Help: `Waits until nobody else in the cluster has the lock KEY, runs COMMAND, and frees the lock when it
+ends. The exit status is that of COMMAND, or 1 where it did not get the lock.
+
+The lock survives elections, nodes that go, and every other trouble that ends within 15 seconds.
+If it is lost, COMMAND gets SIGTERM, and SIGKILL 5 seconds later. That is before others can have the
+lock, unless somebody deleted its key. A COMMAND of one word is a line for the shell. It finds
+HOLDFAST_LOCK_KEY and HOLDFAST_LOCK_SESSION in its environment. The lock is the key KEY/.lock, which
+is that of consul lock too.
+
+With -n, so many can have the lock at a time. All have to give the same number. Whoever waits may get the
+place of one that was lost while that one's COMMAND still ends.
+
+  $ holdfast lock jobs/cleanup rm -rf old
+  $ holdfast lock jobs/report 'date > report && echo done'
+  $ holdfast lock -n 3 jobs/update 'date >> updates'   (three at a time)
+  $ holdfast lock -timeout 10s jobs/cleanup true   (give up after 10 seconds)
+  $ holdfast lock -no-wait jobs/cleanup true       (or at once)`,
+	Verbatim: 2,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var o lock
+		o.Define(env, flags)
+		o.DefinePartition(flags)
+		flags.IntVar(&o.limit, "n", 1, "how `many` can have the lock at a time")
+		flags.DurationVar(&o.timeout, "timeout", 0, "how long to wait for the lock, such as 10s or 1h; without it there is no limit")
+		flags.DurationVar(&o.timeout, "try", 0, "the same as -timeout, as it was once called in Consul")
+		flags.BoolVar(&o.noWait, "no-wait", false, "give up at once if somebody has the lock")
+		flags.StringVar(&o.name, "name", "", "`name` of the lock's session, for people")
+		flags.BoolVar(&o.stdin, "pass-stdin", false, "COMMAND reads standard input; else it has none")
+		flags.BoolVar(&o.shell, "shell", true, "give a COMMAND of one word to the shell")
+		flags.BoolVar(&o.two, "child-exit-code", false, "as in Consul: the exit status is 2 whenever COMMAND fails")
+		flags.Int("monitor-retry", 0, "for scripts that give it to Consul: the lock survives errors for 15 seconds in any case")
+		flags.BoolVar(&o.verbose, "verbose", false, "say what is waited for and done")
+		return o.run
+	},
+}
+
+type lock struct {
+	command.Target
+	timeout                            time.Duration
+	limit                              int
+	name                               string
+	noWait, stdin, shell, two, verbose bool
+}
+
+func (o *lock) run(ctx context.Context, args []string) error {
+	switch {
+	case len(args) < 2 || args[0] == "" || args[1] == "":
+		return command.Usage("KEY and COMMAND are needed")
+	case o.limit < 1:
+		return command.Usage("-n %d: one at least has to get the lock", o.limit)
+	case o.timeout < 0:
+		return command.Usage("-timeout %v is below 0", o.timeout)
+	}
+	key, words := strings.TrimSuffix(args[0], "/")+"/.lock", args[1:]
+	if _, _, err := commandLine(words, o.shell); err != nil { // before anybody waits
+		return err
+	}
+	c, _, done, err := o.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	signals, release := catchSignals()
+	defer release()
+
+	l, err := o.acquire(ctx, c, key, signals)
+	if err != nil {
+		return err
+	}
+	o.tell("got the lock %s", args[0])
+	variables := []string{"HOLDFAST_LOCK_KEY=" + key, "HOLDFAST_LOCK_SESSION=" + l.Session(), "CONSUL_LOCK_HELD=true"}
+	code, err := o.hold(l, words, variables, signals)
+	if uerr := l.Unlock(ctx); err == nil && uerr != nil {
+		if errors.Is(uerr, api.ErrLockLost) {
+			err = lostLock(uerr)
+		} else {
+			fmt.Fprintf(o.Env.Stderr, "Note: the lock could not be freed, and ends by itself within a minute: %v\n", uerr)
+		}
+	}
+	switch {
+	case err != nil:
+		return err
+	case code != 0 && o.two:
+		return command.ExitCode(2)
+	case code != 0:
+		return code
+	}
+	return nil
+}
+
+func (o *lock) tell(format string, args ...any) {
+	if o.verbose {
+		fmt.Fprintf(o.Env.Stderr, format+"\n", args...)
+	}
+}
+
+// acquire waits for the lock. A signal ends that.
+func (o *lock) acquire(ctx context.Context, c *api.Client, key string, signals <-chan os.Signal) (*api.Lock, error) {
+	host, _ := os.Hostname() // it is for people only
+	me := fmt.Sprintf("%s, pid %d", host, os.Getpid())
+	options := api.LockOptions{Value: []byte(me), DeleteKey: true, Name: o.name, Partition: o.Partition, Limit: o.limit}
+	if options.Name == "" {
+		options.Name = "holdfast lock by " + me
+	}
+	lock := c.Lock
+	if o.noWait {
+		lock = c.TryLock
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if o.timeout > 0 {
+		ctx, cancel = context.WithTimeout(ctx, o.timeout)
+		defer cancel()
+	}
+	type result struct {
+		*api.Lock
+		err error
+	}
+	got := make(chan result, 1)
+	go func() {
+		l, err := lock(ctx, key, options)
+		got <- result{l, err}
+	}()
+	o.tell("waiting for the lock %s", key)
+	select {
+	case r := <-got:
+		if errors.Is(r.err, api.ErrLocked) || errors.Is(r.err, context.DeadlineExceeded) {
+			return nil, o.taken(c, key, r.err)
+		}
+		if errors.Is(r.err, api.ErrLockLimit) {
+			return nil, &agentapi.Error{What: "did not get the lock " + strings.TrimSuffix(key, "/.lock"), Why: r.err.Error(),
+				Next: "COMMAND was not run. Give the same -n as the others, or wait until nobody uses the lock.", Err: r.err}
+		}
+		return r.Lock, r.err
+	case s := <-signals:
+		cancel()
+		if r := <-got; r.err == nil {
+			_ = r.Unlock(context.WithoutCancel(ctx)) // it ends by itself too
+		}
+		return nil, signalled(s)
+	}
+}
+
+// taken says who has the lock.
+func (o *lock) taken(c *api.Client, key string, err error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), killAfter)
+	defer cancel()
+	why := "nobody has it now: whoever had it was lost a moment ago, or no node answered"
+	if p, _, rerr := c.Get(ctx, key, api.Read{Partition: o.Partition}); rerr == nil && p.Session != "" {
+		why = fmt.Sprintf("%s has it, in session %s", p.Value, p.Session)
+	} else if rerr == nil && o.limit > 1 {
+		why = fmt.Sprintf("%d have it: holdfast kv get -recurse %s shows them, and who waits", o.limit, strings.TrimSuffix(key, ".lock"))
+	}
+	return &agentapi.Error{What: "did not get the lock " + strings.TrimSuffix(key, "/.lock"), Why: why, Next: "COMMAND was not run. Try again, or wait longer with -timeout.", Err: err}
+}
+
+// hold runs the command, and ends it where the lock is lost.
+func (o *lock) hold(l *api.Lock, words, variables []string, signals <-chan os.Signal) (command.ExitCode, error) {
+	in := o.Env.Stdin
+	if !o.stdin {
+		in = nil
+	}
+	child, err := startChild(o.Env, words, o.shell, in, variables...)
+	if err != nil {
+		return 0, err
+	}
+	for {
+		select {
+		case <-child.ended:
+			return child.code(), nil
+		case s := <-signals:
+			child.signal(s)
+		case <-l.Lost():
+			child.end()
+			return 0, lostLock(l.Err())
+		}
+	}
+}
+
+func lostLock(err error) error {
+	return &agentapi.Error{What: "the lock was lost while COMMAND ran", Why: err.Error(), Next: "COMMAND was ended. See what it has done before you run it again.", Err: err}
+}

@@ -1,0 +1,102 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package data
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+)
+
+var txnCommand = command.Command{
+	Synopsis: "Do several operations on keys, or none of them",
+	Usage:    "[options] FILE | -",
+	Help: `Does all operations of a file, or none of them: then it says why, and the exit status is 1. FILE has
+the JSON of Consul's /v1/txn, with values in base64, and up to 128 operations. What they read is printed
+as by kv get -recurse.
+
+Verbs that write are set, cas, delete, delete-cas, delete-tree, lock and unlock; get, get-or-empty and
+get-tree read; check-index, check-session and check-not-exists go on only if that holds.
+
+  $ echo '[{"KV": {"Verb": "set", "Key": "a", "Value": "b25l"}}, {"KV": {"Verb": "get", "Key": "a"}}]' > change.json
+  $ holdfast txn change.json
+  $ holdfast txn -json - < change.json`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		t.DefinePartition(flags)
+		asJSON := flags.Bool("json", false, "print the answer as JSON, also if nothing was done")
+		return func(ctx context.Context, args []string) error {
+			if len(args) != 1 {
+				return command.Usage("one FILE is needed, or - for standard input; %d given", len(args))
+			}
+			return txn(ctx, &t, args[0], *asJSON)
+		}
+	},
+}
+
+// txnAnswer is what Consul answers to a transaction.
+type txnAnswer struct {
+	Results []txnResult
+	Errors  []api.TxnOpError
+}
+
+type txnResult struct{ KV api.KVPair }
+
+func txn(ctx context.Context, t *command.Target, file string, asJSON bool) error {
+	var written []struct{ KV *api.TxnOp }
+	d, err := command.ReadDocument(t.Env, file, &written, "the transaction cannot be read", "Nothing was done. See holdfast txn -help for an example.")
+	if err != nil {
+		return err
+	}
+	ops := make([]api.TxnOp, len(written))
+	for i, w := range written {
+		if w.KV == nil {
+			return &agentapi.Error{What: "the transaction cannot be read", Why: fmt.Sprintf("%s: operation %d has no KV", d.Name, i), Next: "Nothing was done."}
+		}
+		ops[i] = *w.KV
+	}
+	c, ctx, done, err := t.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	pairs, err := c.Txn(ctx, ops, t.Partition)
+	refused, ok := errors.AsType[*api.TxnError](err)
+	if err != nil && !ok {
+		return err
+	}
+	if asJSON {
+		var answer txnAnswer
+		for _, p := range pairs {
+			answer.Results = append(answer.Results, txnResult{p})
+		}
+		if ok {
+			answer.Errors = refused.Errors
+		}
+		if err := command.PrintJSON(t.Env.Stdout, answer); err != nil || !ok {
+			return err
+		}
+		return command.ExitCode(command.ExitFailed)
+	}
+	if ok {
+		for _, e := range refused.Errors {
+			fmt.Fprintf(t.Env.Stderr, "Error: operation %d: %s\n", e.OpIndex, e.What)
+		}
+		fmt.Fprintln(t.Env.Stderr, "Nothing was done.")
+		return command.ExitCode(command.ExitFailed)
+	}
+	for _, p := range pairs {
+		if p.Value != nil {
+			fmt.Fprintf(t.Env.Stdout, "%s:%s\n", p.Key, p.Value)
+		}
+	}
+	fmt.Fprintf(t.Env.Stderr, "Success! Operations done: %d\n", len(ops))
+	return nil
+}

@@ -1,0 +1,63 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package operator
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+)
+
+const autopilotHelp = `Show what a cluster does by itself with its servers, and how its leader sees them.
+
+  $ holdfast operator autopilot state
+  $ holdfast operator autopilot get-config`
+
+var autopilotStateCommand = command.Command{
+	Synopsis: "Show how the leader sees the servers",
+	Usage:    "[options]",
+	Help: `Shows the servers of a partition as its leader sees them, and how many more may be lost.
+
+  $ holdfast operator autopilot state`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		t.DefinePartition(flags)
+		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) (api.AutopilotState, error) {
+			return c.AutopilotState(ctx, t.Partition)
+		}, func(s api.AutopilotState) error {
+			fmt.Fprintf(env.Stdout, "Healthy: %t\nMore voters that may be lost: %d\n\n", s.Healthy, s.FailureTolerance)
+			w := command.NewTable(env.Stdout)
+			fmt.Fprintln(w, "SERVER\tSTATUS\tNODE\tHEALTHY\tLAST CONTACT\tADDRESS")
+			for _, id := range slices.Sorted(maps.Keys(s.Servers)) {
+				m := s.Servers[id]
+				fmt.Fprintf(w, "%s\t%s\t%s\t%t\t%s\t%s\n", id, m.Status, m.NodeStatus, m.Healthy, m.LastContact, m.Address)
+			}
+			return w.Flush()
+		})
+	},
+}
+
+var autopilotConfigCommand = command.Command{
+	Synopsis: "Show by which rules a cluster cares for its servers",
+	Usage:    "[options]",
+	Help: `Shows the rules with Consul's names. They are built in. With CleanupDeadServers a server that is silent
+for long loses its vote until it is back; it is never removed.
+
+  $ holdfast operator autopilot get-config`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) (api.Autopilot, error) { return c.Autopilot(ctx) }, func(a api.Autopilot) error {
+			fmt.Fprintf(env.Stdout, "CleanupDeadServers = %t\nLastContactThreshold = %s\nMaxTrailingLogs = %d\nMinQuorum = %d\nServerStabilizationTime = %s\n",
+				a.CleanupDeadServers, a.LastContactThreshold, a.MaxTrailingLogs, a.MinQuorum, a.ServerStabilizationTime)
+			return nil
+		})
+	},
+}

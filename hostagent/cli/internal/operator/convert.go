@@ -1,0 +1,101 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package operator
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+)
+
+// nearBehind is how many entries a server may lack and still stand in for another one.
+const nearBehind = 256
+
+var convertLogCommand = command.Command{
+	Synopsis: "Move the log of this machine's node to the backend of its spec",
+	Usage:    "[options]",
+	Help: `Has the agent of this machine restart its engine, which copies its log to the backend that the node's
+spec names, compares both, and exchanges them before it serves: about a second. Terraform and
+holdfast cluster do it for all nodes, one after the other.
+
+It is refused while another voter is not live, or far behind. The nodes are asked as holdfast node
+status does it.
+
+  $ sudo holdfast operator convert-log
+  $ sudo holdfast operator convert-log -http-addr https://10.0.0.1:8501 -ca-file ca.crt`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		socket := flags.String("agent-socket", units.DefaultSocket, "`path` of the agent's socket")
+		force := flags.Bool("force", false, "do it whatever the other servers are: writes may stop meanwhile")
+		asJSON := flags.Bool("json", false, "print JSON")
+		return func(ctx context.Context, args []string) error {
+			if err := command.NoArgs(args); err != nil {
+				return err
+			}
+			agent := agentapi.NewClient(*socket)
+			st, err := agent.Status(ctx)
+			if err != nil {
+				return err
+			}
+			if st.Spec == nil {
+				return &agentapi.Error{What: "there is no log to convert", Why: "the agent has no spec", Next: "Give it one: holdfast provision -help."}
+			}
+			from, to := plan.BackendOnDisk(st), st.Spec.RaftLogStore.Backend
+			if from != to && !*force {
+				if err := othersServe(ctx, &t, st.Node); err != nil {
+					return err
+				}
+			}
+			if from != to {
+				if st, err = agent.ConvertLog(ctx); err != nil {
+					return err
+				}
+			}
+			if is := plan.BackendOnDisk(st); is != to {
+				return &agentapi.Error{What: "the log was not converted", Why: fmt.Sprintf("it is still kept in %s", is), Next: "The engine's log says why; `holdfast status` shows its problems."}
+			}
+			if *asJSON {
+				return command.PrintJSON(env.Stdout, map[string]string{"node": st.Node, "from": from, "to": to})
+			}
+			if from == to {
+				fmt.Fprintf(env.Stdout, "Nothing to do: the log of %s is kept in %s.\n", st.Node, to)
+				return nil
+			}
+			fmt.Fprintf(env.Stdout, "Success! The log of %s was moved from %s to %s\n", st.Node, from, to)
+			return nil
+		}
+	},
+}
+
+// othersServe refuses to stop a node while another voter is not live, or far behind.
+func othersServe(ctx context.Context, t *command.Target, node string) error {
+	cfg, err := t.Config()
+	if err != nil {
+		return err
+	}
+	nodes := judge(t.Addrs(), lookAround(ctx, t.Addrs(), cfg))
+	refuse := func(why string) error {
+		return &agentapi.Error{What: "nothing was changed", Why: why, Next: "Wait until `holdfast node status` shows all others live and 0 behind. Where nodes have certificates, give their https addresses and a client's certificate. With -force it is done all the same."}
+	}
+	if !slices.ContainsFunc(nodes, func(n nodeLive) bool { return n.Name == node }) {
+		return refuse("whether the others serve is not known: no node of the cluster answers at " + fmt.Sprint(t.Addrs()))
+	}
+	for _, n := range nodes {
+		switch {
+		case n.Name == node || n.Raft != nil && !n.Raft.Voter:
+		case !n.Live:
+			return refuse(fmt.Sprintf("%s is not live: %s", n.called(), n.Reason))
+		case n.Raft != nil && n.Raft.Behind > nearBehind:
+			return refuse(fmt.Sprintf("%s is %d entries behind", n.called(), n.Raft.Behind))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,66 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package operator
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+)
+
+var infoCommand = command.Command{
+	Synopsis: "Show numbers of a node, as consul info does",
+	Usage:    "[options]",
+	Help: `Shows numbers of the node that is asked, with Consul's names: lines that are easy to search. For the
+state of the whole cluster, see holdfast status.
+
+  $ holdfast info
+  $ holdfast info | grep leader`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) (map[string]map[string]string, error) { return c.Stats(ctx) }, func(stats map[string]map[string]string) error {
+			for _, group := range slices.Sorted(maps.Keys(stats)) {
+				fmt.Fprintf(env.Stdout, "%s:\n", group)
+				for _, name := range slices.Sorted(maps.Keys(stats[group])) {
+					fmt.Fprintf(env.Stdout, "\t%s = %s\n", name, stats[group][name])
+				}
+			}
+			return nil
+		})
+	},
+}
+
+var reloadCommand = command.Command{
+	Synopsis: "Have a node read its configuration again",
+	Usage:    "[options]",
+	Help: `Has the node that is asked read its configuration files again, as SIGHUP does, and says what it could not
+take over. Name each node in its turn. Where an agent keeps a node what its spec says, that does it.
+
+  $ holdfast reload -http-addr 127.0.0.1:8500`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		return func(ctx context.Context, args []string) error {
+			if err := command.NoArgs(args); err != nil {
+				return err
+			}
+			c, ctx, done, err := t.Client(ctx)
+			if err != nil {
+				return err
+			}
+			defer done()
+			if err := c.Reload(ctx); err != nil {
+				return err
+			}
+			fmt.Fprintln(env.Stdout, "Configuration reload triggered")
+			return nil
+		}
+	},
+}

@@ -1,0 +1,84 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package operator
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+)
+
+var levelCommand = command.Command{
+	Synopsis: "Show or raise the version level of a cluster",
+	Usage:    "[options]",
+	Help: `Shows which formats the cluster writes (its level), and which its servers know. While
+a cluster is upgraded, nothing is written that the previous version cannot read, so that
+a server can go back to it. Once all servers are upgraded, -raise allows what is new;
+from then on no older version opens the data. An apply with Terraform does it as its last
+step, and a new cluster begins with the newest level.
+
+  $ holdfast operator level
+  $ holdfast operator level -raise`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		raise := flags.Bool("raise", false, "raise it to the newest level that all servers know")
+		asJSON := flags.Bool("json", false, "print JSON")
+		return func(ctx context.Context, args []string) error {
+			if err := command.NoArgs(args); err != nil {
+				return err
+			}
+			return level(ctx, &t, *raise, *asJSON)
+		}
+	},
+}
+
+func level(ctx context.Context, t *command.Target, raise, asJSON bool) error {
+	c, ctx, done, err := t.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	stores, err := c.Stores(ctx)
+	if err != nil {
+		return err
+	}
+	all := map[string]api.Level{}
+	for _, s := range stores.Stores {
+		for _, p := range s.Partitions {
+			if raise {
+				if err := c.RaiseLevel(ctx, p.Name); err != nil {
+					return fmt.Errorf("raising the level of the partition %s: %w", p.Name, err)
+				}
+			}
+			if all[p.Name], err = c.Level(ctx, p.Name); err != nil {
+				return err
+			}
+		}
+	}
+	if asJSON {
+		return command.PrintJSON(t.Env.Stdout, all)
+	}
+	w := command.NewTable(t.Env.Stdout)
+	fmt.Fprintln(w, "PARTITION\tLEVEL\tSERVER\tKNOWS")
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		level := "unknown"
+		if l := all[name].Level; l > 0 {
+			level = fmt.Sprint(l)
+		}
+		for _, id := range slices.Sorted(maps.Keys(all[name].Servers)) {
+			knows := "does not answer"
+			if k := all[name].Servers[id]; k > 0 {
+				knows = fmt.Sprint(k)
+			}
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", name, level, id, knows)
+		}
+	}
+	return w.Flush()
+}

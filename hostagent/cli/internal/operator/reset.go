@@ -1,0 +1,149 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package operator
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agent"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+)
+
+var operatorResetCommand = command.Command{
+	Synopsis: "Begin one server anew whose log is damaged",
+	Usage:    "-http-addr OTHER [options] PATH",
+	Help: `For one server whose engine does not start any more, since its log or its identity is damaged, while the others
+go on. Run it as root on its machine, with the directory of its store and the address of another server. It puts
+the directory aside and has the server join the cluster as a new one: it gets the data from the others, and
+votes once it has it.
+
+  $ sudo holdfast operator reset-server -http-addr 10.0.0.2:8500 /srv/holdfast/data1/store
+
+It also repairs a server that is quarantined because its data differs from the majority. Stop its engine first.
+
+It is refused while an engine has the store open, and where the others have no leader: then see holdfast operator
+recover. What was put aside is yours to remove when the server votes again.`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		r := reset{}
+		r.Define(env, flags)
+		flags.StringVar(&r.dir, "dir", units.DefaultDir, "the agent's `directory`, where the node has one")
+		flags.BoolVar(&r.approved, "auto-approve", false, "do not ask")
+		return func(ctx context.Context, args []string) error {
+			if len(args) != 1 || !filepath.IsAbs(args[0]) {
+				return command.Usage("one PATH is needed, from / on: the directory of the store")
+			}
+			return r.run(ctx, filepath.Clean(args[0]))
+		}
+	},
+}
+
+type reset struct {
+	command.Target
+	dir      string
+	approved bool
+}
+
+func refuseReset(why, next string) error {
+	return &agentapi.Error{What: "nothing was changed", Why: why, Next: next}
+}
+
+func (r *reset) run(ctx context.Context, path string) error {
+	id, err := store.Read(path)
+	var lock *store.Lock
+	if err == nil {
+		_, lock, err = store.Open(path, id)
+	}
+	if errors.Is(err, store.ErrLocked) {
+		return refuseReset(err.Error(), "Stop the engine, if it cannot be used: sudo systemctl stop holdfast-engine.")
+	}
+	if err != nil && !errors.Is(err, store.ErrCorrupt) {
+		return refuseReset(err.Error(), "Give the directory that has "+store.FileName+" in it.")
+	}
+	if lock != nil {
+		defer func() { _ = lock.Close() }() // it goes with its directory
+	}
+	others, err := r.others(ctx, id.Node)
+	if err != nil {
+		return err
+	}
+	aside := path + ".reset-" + time.Now().UTC().Format("20060102T150405Z")
+	fmt.Fprintf(r.Env.Stdout, "The cluster %s goes on without this server: %s leads.\n%s becomes %s, and the server joins as a new one.\n", others.Cluster, others.leader, path, aside)
+	if !r.approved {
+		if err := r.Env.Confirm("Begin this server anew? Type the cluster's name.", others.Cluster); err != nil {
+			return err
+		}
+	}
+	if err := os.Rename(path, aside); err != nil {
+		return refuseReset(err.Error(), "Is it where a disk is mounted? Then give the server a blank disk, and apply the cluster or run `holdfast agent replace-store`.")
+	}
+	if _, err := os.Stat(r.dir); err != nil { // no agent keeps the node
+		fmt.Fprintln(r.Env.Stdout, "Start the engine now, as before: it makes the store anew. holdfast status shows when the server votes.")
+		return nil
+	}
+	made, err := agent.ReplaceStore(agent.Options{Dir: r.dir, Systemd: r.dir == units.DefaultDir, Logger: hclog.NewNullLogger()}, path)
+	if err != nil {
+		return errors.Join(err, os.Rename(aside, path))
+	}
+	fmt.Fprintf(r.Env.Stdout, "Made the store %s.\n", made)
+	socket := filepath.Join(r.dir, "agent.sock")
+	if r.dir == units.DefaultDir {
+		socket = units.DefaultSocket
+	}
+	if _, err := agentapi.NewClient(socket).Start(ctx); err != nil { // it was stopped for this, and would stay so
+		return &agentapi.Error{What: "the engine was not started yet", Why: err.Error(), Next: "Start it, by hand or with the next apply: the rest is done."}
+	}
+	fmt.Fprintln(r.Env.Stdout, "The agent starts the engine with it; holdfast status shows when the server votes.")
+	return nil
+}
+
+// standing is a cluster that goes on.
+type standing struct {
+	api.NodeStores
+
+	leader string
+}
+
+// others makes sure that a majority does without the server: then it has all that was acknowledged.
+func (r *reset) others(ctx context.Context, node string) (standing, error) {
+	c, ctx, done, err := r.Client(ctx)
+	if err != nil {
+		return standing{}, err
+	}
+	defer done()
+	s, err := c.Stores(ctx)
+	if err != nil {
+		return standing{}, refuseReset("no other server answers: "+err.Error(), "Name one with -http-addr. If a majority is gone, see `holdfast operator recover`.")
+	}
+	var leaderless []string
+	leader := ""
+	for _, st := range s.Stores {
+		for _, p := range st.Partitions {
+			if leader = p.Leader; p.Leader == "" || p.Leader == node {
+				leaderless = append(leaderless, p.Name)
+			}
+		}
+	}
+	switch {
+	case s.Node == node:
+		return standing{}, refuseReset("node "+node+" answers at the address: its engine runs", "Name another server with -http-addr.")
+	case len(leaderless) > 0 || leader == "":
+		slices.Sort(leaderless)
+		return standing{}, refuseReset("the others have no leader for "+strings.Join(leaderless, ", "), "Bring another server back first, or see `holdfast operator recover`.")
+	}
+	return standing{s, leader}, nil
+}

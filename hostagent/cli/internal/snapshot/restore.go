@@ -1,0 +1,96 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+)
+
+var snapshotRestoreCommand = command.Command{
+	Synopsis: "Replace keys, sessions, catalog and ACLs from a file",
+	Usage:    "[options] FILE",
+	Help: `Replaces the cluster's keys, sessions, locks, catalog, prepared queries, and ACL tokens, policies
+and roles with those in FILE. EVERYTHING WRITTEN SINCE THE FILE WAS SAVED IS LOST, so save the cluster
+first. The effects on tokens and locks are printed before the restore starts; -dry-run stops there.
+
+Tokens that are not in FILE stop working, possibly including yours, and deleted tokens that are in
+FILE work again. -keep-acls prevents both. A restore never reopens ACL bootstrap. A lock that its
+holder loses cannot be acquired until its lock delay has expired.
+
+The cluster keeps serving, and each partition changes atomically. Indexes only rise. Servers and cluster
+settings, including acl.enabled, do not change. The file is verified before anything changes.
+
+  $ holdfast snapshot restore backup.snap
+  $ holdfast snapshot restore -partition p2 backup.snap
+  $ holdfast snapshot restore -other-cluster -keep-acls production.snap`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var o snapshotRestore
+		o.Define(env, flags)
+		flags.StringVar(&o.Partition, "partition", "", "`name` of the one partition to restore; without it all that are in FILE")
+		flags.BoolVar(&o.otherCluster, "other-cluster", false, "FILE may be of another cluster")
+		flags.BoolVar(&o.onlyEmpty, "only-empty", false, "refuse it if the cluster holds keys")
+		flags.BoolVar(&o.keepACLs, "keep-acls", false, "keep the cluster's ACL tokens, policies and roles, and ignore those in FILE")
+		flags.BoolVar(&o.dryRun, "dry-run", false, "verify FILE and print the effects on tokens and locks, without restoring")
+		flags.BoolVar(&o.json, "json", false, "print JSON")
+		return o.run
+	},
+}
+
+type snapshotRestore struct {
+	command.Target
+	otherCluster, onlyEmpty, keepACLs, dryRun, json bool
+}
+
+func (o *snapshotRestore) run(ctx context.Context, args []string) error {
+	if len(args) != 1 {
+		return command.Usage("one FILE is needed, %d given", len(args))
+	}
+	c, _, done, err := o.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	f, err := os.Open(args[0])
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }() // it was only read
+	m, err := checkSnapshot(ctx, f, nil)
+	if err != nil {
+		return err
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	effects := o.inspect(ctx, c, m).describe()
+	if o.dryRun && o.json {
+		return command.PrintJSON(o.Env.Stdout, struct{ Effects []string }{effects})
+	}
+	if o.dryRun {
+		fmt.Fprintln(o.Env.Stdout, strings.Join(effects, "\n"))
+		return nil
+	}
+	fmt.Fprintln(o.Env.Stderr, strings.Join(effects, "\n"))
+	err = c.RestoreSnapshot(ctx, f, info.Size(), api.Restore{Partition: o.Partition, OtherCluster: o.otherCluster, OnlyEmpty: o.onlyEmpty, KeepACLs: o.keepACLs})
+	if errors.Is(err, api.ErrOutcomeUnknown) {
+		return fmt.Errorf("the connection to the node broke, and the keys may be the old ones or those of %s: %w", args[0], err)
+	}
+	if err != nil {
+		return err
+	}
+	if o.json {
+		return command.PrintJSON(o.Env.Stdout, m)
+	}
+	fmt.Fprintln(o.Env.Stdout, "Restored snapshot")
+	return nil
+}

@@ -1,0 +1,104 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+)
+
+var snapshotSaveCommand = command.Command{
+	Synopsis: "Save all keys in a file",
+	Usage:    "[options] FILE",
+	Help: `Saves all keys of the cluster, with every write that was acknowledged before. The file is made
+by the node that is asked, from its memory: ask one that does not lead, and the leader has
+nothing to do for it. Writes go on meanwhile, and a disk that hangs does not matter.
+
+The file is written beside FILE, read back and checked, and only then put in its place. It can be
+read by its owner alone, and has all values as they are: keep it like the data itself.
+
+  $ holdfast snapshot save backup.snap
+  $ holdfast snapshot save -stale backup.snap   (what the node has, also without a leader)
+  $ holdfast snapshot save -partition p2 backup-p2.snap`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var o snapshotSave
+		o.Define(env, flags)
+		flags.StringVar(&o.Partition, "partition", "", "`name` of the one partition to save; without it all are")
+		flags.BoolVar(&o.stale, "stale", false, "save what the node that is asked has, leader or not, and say how old that is")
+		flags.BoolVar(&o.json, "json", false, "print JSON")
+		return o.run
+	},
+}
+
+type snapshotSave struct {
+	command.Target
+	stale, json bool
+}
+
+func (o *snapshotSave) run(ctx context.Context, args []string) error {
+	if len(args) != 1 {
+		return command.Usage("one FILE is needed, %d given", len(args))
+	}
+	c, _, done, err := o.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	read := api.Read{Partition: o.Partition}
+	if o.stale {
+		read.Consistency = api.Stale
+	}
+	m, err := untilInterrupted(ctx, func(ctx context.Context) (*node.ArchiveMeta, error) {
+		return node.SaveArchive(ctx, args[0], func(w io.Writer) error { return c.SaveSnapshot(ctx, w, read) })
+	})
+	if err != nil {
+		return err
+	}
+	if m.Stale {
+		fmt.Fprintln(o.Env.Stderr, ageOf(m))
+	}
+	if o.json {
+		return command.PrintJSON(o.Env.Stdout, m)
+	}
+	fmt.Fprintf(o.Env.Stdout, "Saved and verified snapshot to index %d\n", m.Index)
+	return nil
+}
+
+// untilInterrupted makes an archive. A signal ends that in order, so that no unfinished file is left.
+func untilInterrupted(ctx context.Context, archive func(context.Context) (*node.ArchiveMeta, error)) (*node.ArchiveMeta, error) {
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	m, err := archive(ctx)
+	if err != nil && ctx.Err() != nil {
+		return nil, errors.New("it was interrupted, and no file was written")
+	}
+	return m, err
+}
+
+// ageOf says how old a stale snapshot is.
+func ageOf(m *node.ArchiveMeta) string {
+	heard := time.Duration(m.LastContact) * time.Millisecond
+	switch {
+	case m.Replayed > 0:
+		return fmt.Sprintf("Node %s had no leader since it started, and replayed %d entries of its log. "+
+			"The last of them may never have been acknowledged, and later writes may be missing.", m.Node, m.Replayed)
+	case heard == 0 && m.Unapplied == 0:
+		return fmt.Sprintf("Node %s led, or had just heard from the leader. The newest writes may be missing.", m.Node)
+	case m.Unapplied == 0:
+		return fmt.Sprintf("Node %s had heard from the leader %v before. Later writes may be missing.", m.Node, heard)
+	}
+	return fmt.Sprintf("Node %s knew of no leader, and had heard of none for %v. Later writes may be missing, "+
+		"and so are the last %d entries of its log: without a leader nobody knows whether they count.", m.Node, heard, m.Unapplied)
+}

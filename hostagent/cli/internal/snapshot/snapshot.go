@@ -1,0 +1,88 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package snapshot
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/consuldata"
+)
+
+const snapshotHelp = `Save all keys of a cluster in a file, look at such files, and restore them.
+
+  $ holdfast snapshot save backup.snap
+  $ holdfast snapshot inspect backup.snap
+  $ holdfast snapshot verify backup.snap
+  $ holdfast snapshot restore backup.snap
+  $ holdfast snapshot list                  (backups that the cluster makes by itself)
+  $ holdfast snapshot fetch backup.snap     (the newest of them)`
+
+var snapshotVerifyCommand = command.Command{
+	Synopsis: "Check the file of a snapshot",
+	Usage:    "[options] FILE",
+	Help: `Reads the file from end to end and compares all checksums. No node is asked. The exit code is
+1 where a single bit is not as it was saved, and where the file is not whole.
+
+  $ holdfast snapshot verify backup.snap`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		asJSON := flags.Bool("json", false, "print JSON")
+		return func(ctx context.Context, args []string) error {
+			m, err := readSnapshot(ctx, args, nil)
+			if err != nil {
+				return err
+			}
+			if *asJSON {
+				return command.PrintJSON(env.Stdout, m)
+			}
+			keys := int64(0)
+			for _, p := range m.Partitions {
+				keys += p.Keys
+			}
+			fmt.Fprintf(env.Stdout, "Verified snapshot to index %d: %d keys of cluster %s, saved %s\n",
+				m.Index, keys, m.Cluster, m.Created.Format("2006-01-02 15:04:05 MST"))
+			return nil
+		}
+	},
+}
+
+// readSnapshot reads the one FILE of a command to its end and checks it. key, where
+// it is not nil, gets each key and its size.
+func readSnapshot(ctx context.Context, args []string, key func(name string, size int)) (*node.ArchiveMeta, error) {
+	if len(args) != 1 {
+		return nil, command.Usage("one FILE is needed, %d given", len(args))
+	}
+	f, err := os.Open(args[0])
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }() // it was only read
+	return checkSnapshot(ctx, f, key)
+}
+
+func checkSnapshot(ctx context.Context, f *os.File, key func(name string, size int)) (*node.ArchiveMeta, error) {
+	file := command.Interruptible(ctx, f)
+	m, err := node.ReadArchive(file, key)
+	if err != nil && ofConsul(file) {
+		return nil, &agentapi.Error{What: f.Name() + " cannot be read", Why: "it is a snapshot of Consul", Next: "`holdfast import` takes over its keys.", Err: err}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", f.Name(), err)
+	}
+	return m, nil
+}
+
+// ofConsul tells whether a file is a snapshot of Consul.
+func ofConsul(f io.ReadSeeker) bool {
+	if _, err := f.Seek(0, io.SeekStart); err != nil {
+		return false
+	}
+	return consuldata.Read(f, func(consuldata.Entry) error { return nil }) == nil
+}
