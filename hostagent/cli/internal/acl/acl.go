@@ -27,7 +27,7 @@ services, nodes and more. ACLs are off until they are enabled.
   $ holdfast acl enable -default-policy deny`
 
 var aclEnableCommand = command.Command{
-	Synopsis: "Ask clients for a token",
+	Synopsis: "Enable ACLs",
 	Usage:    "[options]",
 	Help: `Has every node ask for the right to do what clients want. With the default policy "allow" that is only
 what a rule denies, and all that concerns tokens; with "deny" it is everything that no rule allows. It
@@ -57,7 +57,7 @@ takes effect at once, without a restart. Give clients their tokens before you de
 }
 
 var aclDisableCommand = command.Command{
-	Synopsis: "Let everybody do everything",
+	Synopsis: "Disable ACLs",
 	Usage:    "[options]",
 	Help: `Has the nodes ask nobody for a token any more. Tokens, policies and roles stay, for when ACLs are enabled again.
 
@@ -76,7 +76,7 @@ var aclDisableCommand = command.Command{
 }
 
 var aclBootstrapCommand = command.Command{
-	Synopsis: "Make the first token, which may do everything",
+	Synopsis: "Create the initial management token",
 	Usage:    "[options] [FILE]",
 	Help: `Makes the first token and prints it. A cluster does that once. FILE has the secret that the token shall
 have, a UUID; "-" is standard input.

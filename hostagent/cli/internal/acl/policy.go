@@ -41,7 +41,7 @@ func printPolicy(env *command.Env, asJSON bool, p *api.ACLPolicy) error {
 }
 
 var aclPolicyCreateCommand = command.Command{
-	Synopsis: "Make a policy",
+	Synopsis: "Create a policy",
 	Usage:    "-name NAME [options]",
 	Help: `Makes a policy and prints it.
 
@@ -95,7 +95,7 @@ var aclPolicyReadCommand = command.Command{
 }
 
 var aclPolicyUpdateCommand = command.Command{
-	Synopsis: "Change a policy",
+	Synopsis: "Update a policy",
 	Usage:    "-id ID | -name NAME [options]",
 	Help: `Changes what is given of a policy, for all tokens that have it, at once.
 
@@ -161,7 +161,7 @@ var aclPolicyDeleteCommand = command.Command{
 }
 
 var aclPolicyListCommand = command.Command{
-	Synopsis: "Show all policies",
+	Synopsis: "List policies",
 	Usage:    "[options]",
 	Help: `Shows all policies, without their rules.
 

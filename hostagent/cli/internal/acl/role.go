@@ -63,7 +63,7 @@ func (r *aclFlags) applyToRole(flags *flag.FlagSet, to *api.ACLRole) {
 }
 
 var aclRoleCreateCommand = command.Command{
-	Synopsis: "Make a role",
+	Synopsis: "Create a role",
 	Usage:    "-name NAME [options]",
 	Help: `Makes a role and prints it.
 
@@ -113,7 +113,7 @@ var aclRoleReadCommand = command.Command{
 }
 
 var aclRoleUpdateCommand = command.Command{
-	Synopsis: "Change a role",
+	Synopsis: "Update a role",
 	Usage:    "-id ID | -name NAME [options]",
 	Help: `Changes what is given of a role. Policies that are given are all that it has afterwards.
 
@@ -169,7 +169,7 @@ var aclRoleDeleteCommand = command.Command{
 }
 
 var aclRoleListCommand = command.Command{
-	Synopsis: "Show all roles",
+	Synopsis: "List roles",
 	Usage:    "[options]",
 	Help: `Shows all roles with their policies.
 

@@ -60,7 +60,7 @@ func (t *tokenFlags) apply(flags *flag.FlagSet, to *api.ACLToken) {
 }
 
 var aclTokenCreateCommand = command.Command{
-	Synopsis: "Make a token",
+	Synopsis: "Create a token",
 	Usage:    "[options]",
 	Help: `Makes a token and prints it with its secret. Keep that: the cluster does not.
 
@@ -137,7 +137,7 @@ var aclTokenReadCommand = command.Command{
 }
 
 var aclTokenUpdateCommand = command.Command{
-	Synopsis: "Change a token",
+	Synopsis: "Update a token",
 	Usage:    "-accessor-id ID [options]",
 	Help: `Changes what is given of a token, at once. Policies and roles that are given are all that it has afterwards.
 
@@ -164,7 +164,7 @@ var aclTokenUpdateCommand = command.Command{
 }
 
 var aclTokenCloneCommand = command.Command{
-	Synopsis: "Make another token with the rights of one",
+	Synopsis: "Create a token with the permissions of another",
 	Usage:    "-accessor-id ID [options]",
 	Help: `Makes another token with the same policies, roles and identities, and prints it with its secret. Keep that:
 the cluster does not. What is changed of one later does not change the other.
@@ -214,7 +214,7 @@ var aclTokenDeleteCommand = command.Command{
 }
 
 var aclTokenListCommand = command.Command{
-	Synopsis: "Show all tokens",
+	Synopsis: "List tokens",
 	Usage:    "[options]",
 	Help: `Shows all tokens, without their secrets.
 

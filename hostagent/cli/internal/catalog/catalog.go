@@ -21,7 +21,7 @@ const catalogHelp = `See which nodes and services the cluster's catalog has.
   $ holdfast catalog services -tags`
 
 var catalogDatacentersCommand = command.Command{
-	Synopsis: "Show the name of the datacenter",
+	Synopsis: "List datacenters",
 	Usage:    "[options]",
 	Help: `Shows the name of the datacenter, of which there is one.
 
@@ -37,7 +37,7 @@ var catalogDatacentersCommand = command.Command{
 }
 
 var catalogNodesCommand = command.Command{
-	Synopsis: "Show the nodes of the catalog",
+	Synopsis: "List the nodes in the catalog",
 	Usage:    "[options]",
 	Help: `Shows the nodes of the catalog: the cluster's own, and those that were registered. How the cluster's own
 are is in holdfast status.
@@ -97,7 +97,7 @@ func pairsOf(m map[string]string) string {
 }
 
 var catalogServicesCommand = command.Command{
-	Synopsis: "Show the names of the services in the catalog",
+	Synopsis: "List the services in the catalog",
 	Usage:    "[options]",
 	Help: `Shows the names of the services in the catalog.
 

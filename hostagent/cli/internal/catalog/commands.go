@@ -9,12 +9,12 @@ import "github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal
 // Commands returns the commands of this package.
 func Commands() command.Set {
 	return command.Set{
-		"catalog":             {Synopsis: "See the nodes and services of the catalog", Help: catalogHelp},
+		"catalog":             {Synopsis: "List datacenters, nodes and services in the catalog", Help: catalogHelp},
 		"catalog datacenters": catalogDatacentersCommand,
 		"catalog nodes":       catalogNodesCommand,
 		"catalog services":    catalogServicesCommand,
 		"maint":               maintCommand,
-		"query":               {Synopsis: "Ask for the instances of a service by a name", Help: queryHelp},
+		"query":               {Synopsis: "Manage and run prepared queries", Help: queryHelp},
 		"query create":        queryCreateCommand,
 		"query delete":        queryDeleteCommand,
 		"query execute":       queryExecuteCommand,

@@ -13,7 +13,7 @@ import (
 )
 
 var maintCommand = command.Command{
-	Synopsis: "Have clients leave out a node or a service that somebody works on",
+	Synopsis: "Put a node or service into maintenance mode",
 	Usage:    "[-enable | -disable] [options]",
 	Help: `Has a node of the catalog, or one service of it, count as critical until it is switched off again, also after
 a restart. DNS and whoever asks for passing services leave it out. A server goes on to vote, lead and serve

@@ -39,7 +39,7 @@ A file has the JSON of Consul's /v1/query; - is standard input:
   }`
 
 var queryListCommand = command.Command{
-	Synopsis: "Show all prepared queries",
+	Synopsis: "List prepared queries",
 	Usage:    "[options]",
 	Help: `Shows all prepared queries.
 
@@ -128,7 +128,7 @@ var queryReadCommand = command.Command{
 }
 
 var queryExplainCommand = command.Command{
-	Synopsis: "Show which prepared query answers to a name",
+	Synopsis: "Show which prepared query matches a name",
 	Usage:    "[options] NAME",
 	Help: `Shows the prepared query that answers to a name, with its template filled in.
 
@@ -141,7 +141,7 @@ var queryExplainCommand = command.Command{
 }
 
 var queryExecuteCommand = command.Command{
-	Synopsis: "Show what a prepared query finds",
+	Synopsis: "Run a prepared query",
 	Usage:    "[options] NAME | ID",
 	Help: `Shows the instances that a prepared query finds. If it finds none, the exit status is 1.
 
@@ -174,7 +174,7 @@ func printInstances(out io.Writer, r api.QueryResult) error {
 }
 
 var queryCreateCommand = command.Command{
-	Synopsis: "Keep a prepared query in the cluster",
+	Synopsis: "Create a prepared query",
 	Usage:    "[options] FILE | -",
 	Help: `Keeps the query of a file in the cluster, and prints its ID.
 

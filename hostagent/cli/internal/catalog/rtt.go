@@ -17,7 +17,7 @@ import (
 )
 
 var rttCommand = command.Command{
-	Synopsis: "Estimate the round trip between two nodes",
+	Synopsis: "Estimate the round-trip time between two nodes",
 	Usage:    "[options] NODE [NODE]",
 	Help: `Tells how long a message from one node to another and back takes, by what gossip has measured. The second
 node is the one that is asked by default.

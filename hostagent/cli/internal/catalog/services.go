@@ -106,7 +106,7 @@ var servicesRegisterCommand = command.Command{
 }
 
 var servicesDeregisterCommand = command.Command{
-	Synopsis: "Take services out of a node",
+	Synopsis: "Deregister services from a node",
 	Usage:    "[options] [FILE...]",
 	Help: `Takes the services of files out of the node that is asked, or the one of an ID.
 

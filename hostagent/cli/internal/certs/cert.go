@@ -109,7 +109,7 @@ func (f *certFiles) refuseOverwriting(paths ...string) error {
 }
 
 var certCreateCACommand = command.Command{
-	Synopsis: "Make a cluster's CA, or a new one beside the old",
+	Synopsis: "Create a cluster's CA, or add a new one for rotation",
 	Usage:    "--certs-dir=DIR [options]",
 	Help: `Makes ca.crt and ca.key. The CA is that of one cluster, whose id it carries: a new one, or
 --cluster-id for a cluster that is there (the status of a node says its id).
@@ -197,7 +197,7 @@ func trustedCAs(path, cluster string, now time.Time) (string, []*x509.Certificat
 }
 
 var certRetireCACommand = command.Command{
-	Synopsis: "Trust the newest CA alone",
+	Synopsis: "Stop trusting all but the newest CA",
 	Usage:    "--certs-dir=DIR",
 	Help: `Takes all CAs but the newest out of ca.crt, once no node and no client has a certificate
 of an older one: holdfast cert list, in each directory, says which.
@@ -228,7 +228,7 @@ of an older one: holdfast cert list, in each directory, says which.
 }
 
 var certCreateNodeCommand = command.Command{
-	Synopsis: "Make a node's certificate",
+	Synopsis: "Issue a node certificate",
 	Usage:    "NAME [ADDRESS…] --certs-dir=DIR [options]",
 	Help: `Makes node.crt and node.key for the node of a name, and the IP addresses and DNS names
 that clients reach it by. With -csr the key stays on the node: holdfast cert request made
@@ -260,7 +260,7 @@ it there, and the certificate is written beside the request.
 }
 
 var certCreateClientCommand = command.Command{
-	Synopsis: "Make a client's certificate",
+	Synopsis: "Issue a client certificate",
 	Usage:    "NAME --certs-dir=DIR [options]",
 	Help: `Makes client.NAME.crt and client.NAME.key. Whoever has them may do everything: there are
 no ACLs yet. On a server with an agent, --certs-dir=/var/lib/holdfast/pki makes it with the
@@ -328,7 +328,7 @@ func (f *certFiles) sign(env *command.Env, ca *pki.CA, id pki.Identity, hosts []
 }
 
 var certRequestCommand = command.Command{
-	Synopsis: "Make a node's key, and ask for its certificate",
+	Synopsis: "Generate a node key and a certificate request",
 	Usage:    "--certs-dir=DIR",
 	Help: `Makes node.key, which stays here, and node.csr. Bring the request to where the CA's key
 is, run holdfast cert create-node --csr there, and bring node.crt and ca.crt back.
@@ -436,7 +436,7 @@ it: holdfast cert host-key prints it there, and import-ca-key takes what this pr
 }
 
 var certImportCAKeyCommand = command.Command{
-	Synopsis: "Take the CA's key from another server",
+	Synopsis: "Import the CA's key from another server",
 	Usage:    "--certs-dir=DIR [options] < FILE",
 	Help: `Reads on standard input what holdfast cert export-ca-key printed for this host, and keeps
 it as ca.key. ca.crt has to be here already.

@@ -17,7 +17,7 @@ import (
 )
 
 var certListCommand = command.Command{
-	Synopsis: "Show the certificates of a directory",
+	Synopsis: "List the certificates in a directory",
 	Usage:    "--certs-dir=DIR [options]",
 	Help: `Shows every *.crt: whose it is, which CA signed it (the number of a row of ca.crt), how
 long it is valid, and what would keep it from being used.

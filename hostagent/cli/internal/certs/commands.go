@@ -10,7 +10,7 @@ import "github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal
 // Commands returns the commands of this package.
 func Commands() command.Set {
 	return command.Set{
-		"cert":               {Synopsis: "Make certificates", Help: certHelp},
+		"cert":               {Synopsis: "Create and inspect certificate files", Help: certHelp},
 		"cert create-ca":     certCreateCACommand,
 		"cert create-client": certCreateClientCommand,
 		"cert create-node":   certCreateNodeCommand,
@@ -20,7 +20,7 @@ func Commands() command.Set {
 		"cert list":          certListCommand,
 		"cert request":       certRequestCommand,
 		"cert retire-ca":     certRetireCACommand,
-		"tls":                {Synopsis: "Look at and replace the certificates of a cluster", Help: tlsHelp},
+		"tls":                {Synopsis: "Inspect and rotate the certificates of a cluster", Help: tlsHelp},
 		"tls rotate":         tlsRotateCommand,
 		"tls status":         tlsStatusCommand,
 	}

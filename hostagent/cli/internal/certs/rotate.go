@@ -22,7 +22,7 @@ without agents, it is holdfast cert.
 ` + agentsHelp
 
 var tlsRotateCommand = command.Command{
-	Synopsis: "Replace the certificates of a cluster, or its CA",
+	Synopsis: "Rotate the certificates or the CA of a cluster",
 	Usage:    "[-ca] [options]",
 	Help: `Makes key and certificate of every node anew, one node after the other, or with -ca the CA
 and then those. Nothing pauses: engines take them over while they run. A CA is first trusted

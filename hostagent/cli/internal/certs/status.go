@@ -18,7 +18,7 @@ import (
 )
 
 var tlsStatusCommand = command.Command{
-	Synopsis: "Show which certificates the nodes of a cluster have",
+	Synopsis: "Show the certificates of each node",
 	Usage:    "[options]",
 	Help: `Shows for every node which CAs it trusts, the newest first, whether it has the newest
 one's key, which CA its certificate is of, and how long that is valid. Certificates are

@@ -19,7 +19,7 @@ import (
 )
 
 var clusterApplyCommand = command.Command{
-	Synopsis: "Make a cluster what a file says",
+	Synopsis: "Create or update a cluster",
 	Usage:    "[options] FILE",
 	Help: `Shows the plan, asks, and makes the cluster what the file says: machines, disks, agents, engines
 and settings. Engines restart one at a time, each only while the others serve. Progress goes to

@@ -10,7 +10,7 @@ import "github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal
 // Commands returns the commands of this package.
 func Commands() command.Set {
 	return command.Set{
-		"cluster":         {Synopsis: "Make, change and destroy a cluster by a file", Help: clusterHelp},
+		"cluster":         {Synopsis: "Create, update and destroy a cluster from a configuration file", Help: clusterHelp},
 		"cluster apply":   clusterApplyCommand,
 		"cluster destroy": clusterDestroyCommand,
 		"cluster plan":    clusterPlanCommand,

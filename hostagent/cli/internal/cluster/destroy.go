@@ -16,7 +16,7 @@ import (
 )
 
 var clusterDestroyCommand = command.Command{
-	Synopsis: "Destroy the cluster of a file with all its data",
+	Synopsis: "Destroy a cluster and all its data",
 	Usage:    "[options] FILE",
 	Help: `Stops the cluster and removes its disks and all that was made for it. ALL DATA IS LOST. It asks for
 the name of the cluster first.

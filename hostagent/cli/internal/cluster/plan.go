@@ -16,7 +16,7 @@ import (
 )
 
 var clusterPlanCommand = command.Command{
-	Synopsis: "Show what an apply of a file would do",
+	Synopsis: "Show the changes that apply would make",
 	Usage:    "[options] FILE",
 	Help: `Compares the cluster with the file, and changes nothing. It shows what differs, each step that
 needs care with what the cluster survives meanwhile, and what is refused, with what is safe now.

@@ -14,7 +14,7 @@ import (
 )
 
 var clusterStatusCommand = command.Command{
-	Synopsis: "Show the nodes of a file's cluster",
+	Synopsis: "Show the status of a cluster's nodes",
 	Usage:    "[options] FILE",
 	Help: `Asks the agent of every node, and shows what it says of its engine. It needs no engine that runs;
 holdfast status shows more of those that do.

@@ -19,7 +19,7 @@ var completions embed.FS
 
 func completionCommand() Command {
 	return Command{
-		Synopsis: "Print the completion script of a shell",
+		Synopsis: "Print a shell completion script",
 		Usage:    "bash | zsh | fish",
 		Help: `Prints the script with which a shell completes commands and options. Packages install it.
 

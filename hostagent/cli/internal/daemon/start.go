@@ -18,7 +18,7 @@ import (
 )
 
 var startCommand = command.Command{
-	Synopsis: "Run an engine with CockroachDB's flags",
+	Synopsis: "Run an engine configured by CockroachDB-style flags",
 	Usage:    "--store=path=PATH [--join=HOST:PORT,…] [options]",
 	Help: `Runs one engine in the foreground, as holdfast engine does, with the flags that users
 of CockroachDB know. Without --join it is a cluster of one server.

@@ -17,7 +17,7 @@ func Commands() command.Set {
 		"kv import":       kvImportCommand,
 		"kv put":          kvPutCommand,
 		"lock":            lockCommand,
-		"session":         {Synopsis: "Look at sessions, make and end them", Help: sessionHelp},
+		"session":         {Synopsis: "Manage sessions", Help: sessionHelp},
 		"session create":  sessionCreateCommand,
 		"session destroy": sessionDestroyCommand,
 		"session info":    sessionInfoCommand,

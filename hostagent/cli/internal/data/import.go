@@ -17,7 +17,7 @@ import (
 )
 
 var importCommand = command.Command{
-	Synopsis: "Take over the keys of a Consul cluster",
+	Synopsis: "Import the keys of a Consul cluster",
 	Usage:    "[options] FILE",
 	Help: `Writes the keys of a file of Consul, with values and flags: a snapshot, as consul snapshot save makes it,
 or the JSON of consul kv export. All else in a snapshot is left out: services, sessions and locks, ACLs.

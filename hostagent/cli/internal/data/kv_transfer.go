@@ -19,7 +19,7 @@ import (
 )
 
 var kvExportCommand = command.Command{
-	Synopsis: "Print keys as JSON that kv import reads",
+	Synopsis: "Export keys as JSON",
 	Usage:    "[options] [PREFIX]",
 	Help: `Prints all keys, or those with a prefix, as consul kv export does: a list with key, flags, and value in
 base64. holdfast kv import and Consul read it. To save a whole cluster, use holdfast snapshot save.
@@ -81,7 +81,7 @@ func firstOf(args []string) string {
 }
 
 var kvImportCommand = command.Command{
-	Synopsis: "Write the keys that kv export printed",
+	Synopsis: "Import keys from the output of kv export",
 	Usage:    "[options] @FILE | - | JSON",
 	Help: `Writes the keys of the JSON that kv export prints, here or in Consul. Keys that are there are overwritten,
 and others stay. To take over a whole Consul cluster, use holdfast import, which overwrites nothing.

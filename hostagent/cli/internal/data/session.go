@@ -25,7 +25,7 @@ under a lock, holdfast lock does all of it.
   $ holdfast session destroy "$(cat id)"`
 
 var sessionCreateCommand = command.Command{
-	Synopsis: "Begin a session and print its ID",
+	Synopsis: "Create a session and print its ID",
 	Usage:    "[options]",
 	Help: `Begins a session and prints its ID. It lives until it is destroyed, or is not renewed for its TTL.
 Then its keys are freed.
@@ -88,7 +88,7 @@ func (o *sessionCreate) run(ctx context.Context, args []string) error {
 }
 
 var sessionListCommand = command.Command{
-	Synopsis: "Show all sessions",
+	Synopsis: "List sessions",
 	Usage:    "[options]",
 	Help: `Shows all sessions. With -keys it also reads all keys of the partition, to find those that each
 session holds.
@@ -190,7 +190,7 @@ var sessionInfoCommand = sessionCommand("Show a session", `Shows a session.
 		return printSessions(ctx, t, c, []api.Session{s}, false)
 	})
 
-var sessionRenewCommand = sessionCommand("Give a session its full TTL again", `Gives a session its full TTL again.
+var sessionRenewCommand = sessionCommand("Renew a session", `Gives a session its full TTL again.
 
   $ holdfast session create > id
   $ holdfast session renew "$(cat id)"`,
@@ -206,7 +206,7 @@ var sessionRenewCommand = sessionCommand("Give a session its full TTL again", `G
 		return nil
 	})
 
-var sessionDestroyCommand = sessionCommand("End a session", `Ends a session and frees its keys, or deletes them if it was made so. Whoever works under its locks
+var sessionDestroyCommand = sessionCommand("Destroy a session", `Ends a session and frees its keys, or deletes them if it was made so. Whoever works under its locks
 loses them, and nobody else gets them before its lock delay is over. One that has ended is no error.
 
   $ holdfast session create > id

@@ -15,7 +15,7 @@ import (
 )
 
 var txnCommand = command.Command{
-	Synopsis: "Do several operations on keys, or none of them",
+	Synopsis: "Apply several key operations atomically",
 	Usage:    "[options] FILE | -",
 	Help: `Does all operations of a file, or none of them: then it says why, and the exit status is 1. FILE has
 the JSON of Consul's /v1/txn, with values in base64, and up to 128 operations. What they read is printed

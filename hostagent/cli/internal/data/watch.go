@@ -18,7 +18,7 @@ import (
 )
 
 var watchCommand = command.Command{
-	Synopsis: "Print keys, services, nodes, checks or events, or run a command, whenever they change",
+	Synopsis: "Watch keys, services, nodes, checks or events for changes",
 	Usage:    "[options] -key KEY | -prefix PREFIX | -type TYPE [COMMAND [ARGUMENTS]]",
 	Help: `Prints what is there now, and again whenever it has changed: a line of JSON each time, as Consul's HTTP
 API has it. With COMMAND, that is run each time instead and reads the JSON from its standard input, one

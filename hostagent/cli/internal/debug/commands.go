@@ -9,8 +9,8 @@ import "github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal
 // Commands returns the commands of this package.
 func Commands() command.Set {
 	return command.Set{
-		"debug":            {Synopsis: "Look into the files of a stopped engine", Help: "Look into the files of a stopped engine. Nothing is changed."},
-		"debug log":        {Synopsis: "Look at a raft log", Help: debugLogHelp},
+		"debug":            {Synopsis: "Inspect the files of a stopped engine", Help: "Inspect the files of a stopped engine without modifying them."},
+		"debug log":        {Synopsis: "Inspect a raft log", Help: debugLogHelp},
 		"debug log dump":   debugLogDumpCommand,
 		"debug log verify": debugLogVerifyCommand,
 	}

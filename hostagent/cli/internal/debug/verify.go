@@ -23,7 +23,7 @@ import (
 )
 
 var debugLogVerifyCommand = command.Command{
-	Synopsis: "Check the raft log of a stopped engine",
+	Synopsis: "Verify the raft log of a stopped engine",
 	Usage:    "[options] PATH",
 	Help: `Reads a log from end to end: indexes follow each other, terms never go back, every entry
 decodes, the backend's own checksums hold (wal), and every range is what the leader's

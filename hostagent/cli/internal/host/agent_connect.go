@@ -17,7 +17,7 @@ import (
 )
 
 var agentConnectCommand = command.Command{
-	Synopsis: "Join standard input and output with the agent's socket",
+	Synopsis: "Connect standard input and output to the agent's socket",
 	Usage:    "[SOCKET]",
 	Help: `Joins standard input and output with the unix socket of an agent, ` + units.DefaultSocket + `
 unless another one is named, until the agent ends the connection. The end of the input is

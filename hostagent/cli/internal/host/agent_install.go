@@ -23,7 +23,7 @@ import (
 const installWait = time.Minute
 
 var agentInstallCommand = command.Command{
-	Synopsis: "Make this machine a node: its agent as a service",
+	Synopsis: "Install the agent as a systemd service",
 	Usage:    "-node NAME [-log-file FILE]",
 	Help: `Writes the unit of the host agent, which runs this binary from where it is, enables and
 starts it, and waits until it answers. An agent that runs from an older unit or binary is

@@ -14,7 +14,7 @@ import (
 )
 
 var agentRemoveCommand = command.Command{
-	Synopsis: "Take a node from its cluster: the opposite of install and provision",
+	Synopsis: "Undo install and provision on this node",
 	Usage:    "-cluster-id ID [-keep-data]",
 	Help: `Stops and disables agent and engine, unmounts the disks of the node, takes the signature
 from those file systems that are proven to be this node's, so that the disks are blank, and

@@ -17,7 +17,7 @@ import (
 )
 
 var agentReplaceStoreCommand = command.Command{
-	Synopsis: "Make a lost store anew in its directory",
+	Synopsis: "Recreate a lost store in its directory",
 	Usage:    "[-dir DIR] PATH",
 	Help: `Makes an empty store in the directory PATH, in the place of the one that was there. The
 server joins its cluster as a new one, gets the data from the others, and votes once it has it.

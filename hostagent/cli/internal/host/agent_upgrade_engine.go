@@ -14,7 +14,7 @@ import (
 )
 
 var agentUpgradeEngineCommand = command.Command{
-	Synopsis: "Have the engine's next start use this program",
+	Synopsis: "Use this binary when the engine next starts",
 	Usage:    "",
 	Help: `An engine goes on with its own program after an upgrade, also after a crash, until somebody
 restarts it. holdfast-engine.service runs this command when the engine has stopped, so that

@@ -16,7 +16,7 @@ func Commands() command.Set {
 		"agent replace-store":  agentReplaceStoreCommand,
 		"agent upgrade-engine": agentUpgradeEngineCommand,
 		"devices":              devicesCommand,
-		"image":                {Synopsis: "Prepare a machine that becomes an image", Help: imageHelp},
+		"image":                {Synopsis: "Prepare this machine to be captured as an image", Help: imageHelp},
 		"image prepare":        imagePrepareCommand,
 		"image seal":           imageSealCommand,
 		"provision":            provisionCommand,

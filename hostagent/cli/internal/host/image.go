@@ -38,7 +38,7 @@ type recipe struct {
 }
 
 var imagePrepareCommand = command.Command{
-	Synopsis: "Run provisioning steps on a machine that becomes an image",
+	Synopsis: "Run the provisioning steps of an image",
 	Usage:    "[-json] STEPS.json",
 	Help: `Runs the steps as root, in their order, and ends at the first one that fails. Again, it goes on
 from there: what was done is on record until the machine's next start. With - the steps are read
@@ -134,7 +134,7 @@ func eventLine(e provision.Event) string {
 }
 
 var imageSealCommand = command.Command{
-	Synopsis: "Take from this machine what is its alone, for an image of its disk",
+	Synopsis: "Remove machine-specific data before capturing an image",
 	Usage:    "-yes [-user NAME]",
 	Help: `Removes the host keys, the machine's id, the seed of its random numbers, its journal, the record
 of image prepare, and the authorized_keys of root and of the user who logged in. All of it is made

@@ -22,7 +22,7 @@ import (
 )
 
 var provisionCommand = command.Command{
-	Synopsis: "Make this machine what a node spec says",
+	Synopsis: "Provision this machine from a node spec",
 	Usage:    "[options] SPEC.json",
 	Help: `Installs the host agent where it is not there, sends it the spec, tells what it does, and
 waits until the engine runs. Again, it does what is left: nothing, where the machine is what

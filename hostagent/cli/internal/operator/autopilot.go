@@ -20,7 +20,7 @@ const autopilotHelp = `Show what a cluster does by itself with its servers, and 
   $ holdfast operator autopilot get-config`
 
 var autopilotStateCommand = command.Command{
-	Synopsis: "Show how the leader sees the servers",
+	Synopsis: "Show server health as reported by the leader",
 	Usage:    "[options]",
 	Help: `Shows the servers of a partition as its leader sees them, and how many more may be lost.
 
@@ -45,7 +45,7 @@ var autopilotStateCommand = command.Command{
 }
 
 var autopilotConfigCommand = command.Command{
-	Synopsis: "Show by which rules a cluster cares for its servers",
+	Synopsis: "Show the autopilot configuration",
 	Usage:    "[options]",
 	Help: `Shows the rules with Consul's names. They are built in. With CleanupDeadServers a server that is silent
 for long loses its vote until it is back; it is never removed.

@@ -10,7 +10,7 @@ import "github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal
 // Commands returns the commands of this package.
 func Commands() command.Set {
 	return command.Set{
-		"drill":                         {Synopsis: "Make a fault on purpose", Help: drillHelp},
+		"drill":                         {Synopsis: "Inject faults into a local cluster", Help: drillHelp},
 		"drill stall":                   drillStallCommand,
 		"event":                         eventCommand,
 		"force-leave":                   forceLeaveCommand,
@@ -20,15 +20,15 @@ func Commands() command.Set {
 		"leave":                         leaveCommand,
 		"members":                       membersCommand,
 		"monitor":                       monitorCommand,
-		"node":                          {Synopsis: "Look at nodes", Help: "Look at the nodes of a cluster."},
+		"node":                          {Synopsis: "Inspect nodes", Help: "Inspect the nodes of a cluster."},
 		"node status":                   nodeStatusCommand,
-		"operator":                      {Synopsis: "Tools for operators", Help: "Tools for operators of a cluster."},
-		"operator autopilot":            {Synopsis: "See how a cluster cares for its servers", Help: autopilotHelp},
+		"operator":                      {Synopsis: "Administer raft, autopilot and recovery", Help: "Tools for operators of a cluster."},
+		"operator autopilot":            {Synopsis: "Inspect autopilot state and configuration", Help: autopilotHelp},
 		"operator autopilot get-config": autopilotConfigCommand,
 		"operator autopilot state":      autopilotStateCommand,
 		"operator convert-log":          convertLogCommand,
 		"operator level":                levelCommand,
-		"operator raft":                 {Synopsis: "Look at raft, and change who leads", Help: "Look at the raft group of a partition, and change it."},
+		"operator raft":                 {Synopsis: "Manage raft peers and leadership", Help: "Inspect and change the raft group of a partition."},
 		"operator raft list-peers":      listPeersCommand,
 		"operator raft remove-peer":     removePeerCommand,
 		"operator raft transfer-leader": transferLeaderCommand,

@@ -19,7 +19,7 @@ import (
 const nearBehind = 256
 
 var convertLogCommand = command.Command{
-	Synopsis: "Move the log of this machine's node to the backend of its spec",
+	Synopsis: "Convert this node's raft log to the configured backend",
 	Usage:    "[options]",
 	Help: `Has the agent of this machine restart its engine, which copies its log to the backend that the node's
 spec names, compares both, and exchanges them before it serves: about a second. Terraform and

@@ -42,7 +42,7 @@ made on clusters of the local platform only.`
 var localDirectories = []string{".holdfast", "examples/local/.holdfast"}
 
 var drillStallCommand = command.Command{
-	Synopsis: "Hang a disk of a local cluster for a while, under load",
+	Synopsis: "Stall a disk of a local cluster under load",
 	Usage:    "[options]",
 	Help: `Freezes the file system of one disk of one node, as a disk that does not answer, while
 clients write at a steady rate, and shows every second what they saw: writes, errors, the

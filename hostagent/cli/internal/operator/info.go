@@ -15,7 +15,7 @@ import (
 )
 
 var infoCommand = command.Command{
-	Synopsis: "Show numbers of a node, as consul info does",
+	Synopsis: "Show runtime statistics of a node",
 	Usage:    "[options]",
 	Help: `Shows numbers of the node that is asked, with Consul's names: lines that are easy to search. For the
 state of the whole cluster, see holdfast status.
@@ -38,7 +38,7 @@ state of the whole cluster, see holdfast status.
 }
 
 var reloadCommand = command.Command{
-	Synopsis: "Have a node read its configuration again",
+	Synopsis: "Reload the configuration of a node",
 	Usage:    "[options]",
 	Help: `Has the node that is asked read its configuration files again, as SIGHUP does, and says what it could not
 take over. Name each node in its turn. Where an agent keeps a node what its spec says, that does it.

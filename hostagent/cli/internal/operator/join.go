@@ -34,7 +34,7 @@ func asks(t *command.Target, words int, missing string, ask func(context.Context
 }
 
 var joinNodeCommand = command.Command{
-	Synopsis: "Have a node look for its cluster at an address",
+	Synopsis: "Join a node to a cluster",
 	Usage:    "[options] ADDRESS…",
 	Help: `Has the node that is asked look for the other nodes at one address or several, host or host:port of their
 server port. Nodes find those that their configuration names by themselves; this is for one that
@@ -57,7 +57,7 @@ does not know where the others are now.
 }
 
 var leaveCommand = command.Command{
-	Synopsis: "Have a node leave its cluster, and stop",
+	Synopsis: "Gracefully leave the cluster and shut down",
 	Usage:    "[options]",
 	Help: `Has the node that is asked leave its cluster, and end its engine: the others hear that it goes on purpose. A server
 gives up its vote where three others keep theirs, keeps its data, and gets the vote back when it is back.
@@ -82,7 +82,7 @@ Where the cluster could not do without its vote it keeps it, and the command say
 }
 
 var forceLeaveCommand = command.Command{
-	Synopsis: "Have a failed node count as one that left",
+	Synopsis: "Mark a failed node as having left the cluster",
 	Usage:    "[options] NODE",
 	Help: `Has all nodes take one that failed for one that left on purpose, so that nobody looks for it any more. One that
 lives says so, and stays. It changes no vote: holdfast operator raft remove-peer does.
@@ -103,7 +103,7 @@ lives says so, and stays. It changes no vote: holdfast operator raft remove-peer
 }
 
 var eventCommand = command.Command{
-	Synopsis: "Tell all nodes that something happened",
+	Synopsis: "Send a custom event to all nodes",
 	Usage:    "[options] -name NAME [PAYLOAD]",
 	Help: `Tells all nodes an event, of 512 bytes at most with its payload. Who follows /v1/event/list of a node hears it
 there. Nothing promises that all nodes hear it, nor in which order: what has to arrive is a key.
@@ -164,7 +164,7 @@ func listEvents(ctx context.Context, env *command.Env, c *api.Client, name strin
 }
 
 var keygenCommand = command.Command{
-	Synopsis: "Make a key for the gossip",
+	Synopsis: "Generate a gossip encryption key",
 	Usage:    "",
 	Help: `Prints a new key of 32 bytes in base64, for encrypt in the configuration of all nodes. It is not needed where
 there are certificates: what nodes say to each other is encrypted then.

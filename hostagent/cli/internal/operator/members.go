@@ -17,7 +17,7 @@ import (
 )
 
 var membersCommand = command.Command{
-	Synopsis: "List the nodes of a cluster, and what differs from raft's list",
+	Synopsis: "List the members of a cluster",
 	Usage:    "[options]",
 	Help: `Lists the nodes that the node which is asked has heard of by gossip, servers and clients, beside what raft's
 list of servers says of them. Gossip changes nobody's vote, so the two may differ: each difference is named,

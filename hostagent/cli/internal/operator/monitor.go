@@ -13,7 +13,7 @@ import (
 )
 
 var monitorCommand = command.Command{
-	Synopsis: "Follow the log of a node",
+	Synopsis: "Stream the log of a node",
 	Usage:    "[options]",
 	Help: `Prints what the node that is asked logs, until it is interrupted, or the node stops.
 

@@ -17,7 +17,7 @@ import (
 )
 
 var nodeStatusCommand = command.Command{
-	Synopsis: "Show which nodes are live, since when, and why not",
+	Synopsis: "Show the liveness of each node",
 	Usage:    "[options] [NODE …]",
 	Help: `Asks the nodes as holdfast status does: those that are named with -http-addr, and those
 that their raft configurations name, which are expected on the same HTTP port. A node is

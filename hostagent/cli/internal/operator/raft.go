@@ -44,7 +44,7 @@ or a file of holdfast cluster names are removed there, with their machines and d
 }
 
 var transferLeaderCommand = command.Command{
-	Synopsis: "Have another server lead a partition",
+	Synopsis: "Transfer leadership of a partition",
 	Usage:    "[options] [-id ID]",
 	Help: `Hands leadership over, before maintenance for one. Without -id it goes to the voter that has most of
 the log. It is refused where that one does not answer, or lacks what was acknowledged. Clients
@@ -235,7 +235,7 @@ func (s *serverCall) groups(ctx context.Context, partition string) ([]raftGroup,
 }
 
 var listPeersCommand = command.Command{
-	Synopsis: "Show the servers of a partition's raft group",
+	Synopsis: "List the raft peers of a partition",
 	Usage:    "[options]",
 	Help: `Shows the servers as the node that answers knows them, leader or not.
 

@@ -25,7 +25,7 @@ import (
 )
 
 var operatorResetCommand = command.Command{
-	Synopsis: "Begin one server anew whose log is damaged",
+	Synopsis: "Reset a server with a corrupt log and rejoin the cluster",
 	Usage:    "-http-addr OTHER [options] PATH",
 	Help: `For one server whose engine does not start any more, since its log or its identity is damaged, while the others
 go on. Run it as root on its machine, with the directory of its store and the address of another server. It puts

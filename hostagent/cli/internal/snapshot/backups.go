@@ -43,7 +43,7 @@ var snapshotListCommand = command.Command{
 }
 
 var snapshotFetchCommand = command.Command{
-	Synopsis: "Fetch a backup of a cluster",
+	Synopsis: "Download a backup of a cluster",
 	Usage:    "[options] [NAME] FILE",
 	Help: `Puts the backup NAME into FILE, or without NAME the newest. As with holdfast snapshot save, FILE is there only
 once all of it was written and checked.

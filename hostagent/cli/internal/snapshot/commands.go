@@ -10,7 +10,7 @@ import "github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal
 // Commands returns the commands of this package.
 func Commands() command.Set {
 	return command.Set{
-		"snapshot":         {Synopsis: "Save, check and restore all keys of a cluster", Help: snapshotHelp},
+		"snapshot":         {Synopsis: "Save, inspect and restore snapshots", Help: snapshotHelp},
 		"snapshot fetch":   snapshotFetchCommand,
 		"snapshot inspect": snapshotInspectCommand,
 		"snapshot list":    snapshotListCommand,

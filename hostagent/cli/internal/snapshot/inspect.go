@@ -20,7 +20,7 @@ import (
 )
 
 var snapshotInspectCommand = command.Command{
-	Synopsis: "Show what is in the file of a snapshot",
+	Synopsis: "Show the contents of a snapshot file",
 	Usage:    "[options] FILE",
 	Help: `Checks the file as holdfast snapshot verify does, and shows what it is of and how much is in it.
 

@@ -20,7 +20,7 @@ import (
 )
 
 var snapshotSaveCommand = command.Command{
-	Synopsis: "Save all keys in a file",
+	Synopsis: "Save a snapshot to a file",
 	Usage:    "[options] FILE",
 	Help: `Saves all keys of the cluster, with every write that was acknowledged before. The file is made
 by the node that is asked, from its memory: ask one that does not lead, and the leader has

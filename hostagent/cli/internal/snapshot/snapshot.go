@@ -26,7 +26,7 @@ const snapshotHelp = `Save all keys of a cluster in a file, look at such files, 
   $ holdfast snapshot fetch backup.snap     (the newest of them)`
 
 var snapshotVerifyCommand = command.Command{
-	Synopsis: "Check the file of a snapshot",
+	Synopsis: "Verify a snapshot file",
 	Usage:    "[options] FILE",
 	Help: `Reads the file from end to end and compares all checksums. No node is asked. The exit code is
 1 where a single bit is not as it was saved, and where the file is not whole.
