@@ -9,7 +9,6 @@
 //	config    a cluster as a person writes it, and what that means
 //	observe   one look at all nodes
 //	plan      what is observed and what is wanted, to steps, refusals and warnings; pure
-//	step      one step after the other, each planned anew, behind gates
 //	run       an apply: makes the cluster what its spec says
 //	manage    plan, apply and destroy by a configuration alone, without Terraform's state
 //

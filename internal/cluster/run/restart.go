@@ -9,7 +9,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/step"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/step"
 )
 
 // engines are those of a cluster that runs.

@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/step"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/step"
 )
 
 // simulated is a cluster whose engines take a while to come back. A leader that goes
