@@ -7,8 +7,6 @@ import (
 	"context"
 	"net"
 	"sync"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/socket"
 )
 
 // ConnSet holds listeners and open connections, so that all can be closed.
@@ -32,7 +30,7 @@ func (s *ConnSet) Add(conn net.Conn) (net.Conn, bool) {
 	if s.mu.conns == nil {
 		s.mu.conns = make(map[*trackedConn]struct{})
 	}
-	t := &trackedConn{Conn: socket.Quiet(conn), set: s}
+	t := &trackedConn{Conn: conn, set: s}
 	s.mu.conns[t] = struct{}{}
 	return t, true
 }
