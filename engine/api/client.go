@@ -48,6 +48,10 @@ type Config struct {
 	TLS *tls.Config
 	// HTTPClient replaces the whole client, transport included.
 	HTTPClient *http.Client
+	// Multiplex sends concurrent requests for single keys over one connection, to servers that have
+	// performance.http_multiplexing enabled. Other nodes get a connection per request in flight. Do not set it behind a
+	// proxy that has to see each request. It has no effect with DialContext or HTTPClient.
+	Multiplex bool
 }
 
 // Client talks to the nodes of one cluster. Safe for concurrent use.
@@ -99,7 +103,11 @@ func New(cfg Config) (*Client, error) {
 		t := transport(cfg.DialContext, cfg.TLS)
 		c.http = &http.Client{Transport: t}
 		if cfg.DialContext == nil { // else a connection may be no socket, which shows whether it still stands
-			c.http.Transport = direct.New(t, isShort)
+			var shares func(*http.Request) bool
+			if cfg.Multiplex {
+				shares = isShort
+			}
+			c.http.Transport = direct.New(t, shares)
 		}
 	}
 	return c, nil

@@ -12,9 +12,8 @@
 // write that was sent; see [ErrOutcomeUnknown]. It follows no leader itself:
 // nodes forward to theirs. Over TLS it shows the certificate of Config.TLS, and
 // a node that refuses it counts as one that was not reached: nothing was sent
-// that the node has served. Requests for single keys that many goroutines send
-// through one Client at the same time share a connection to the node, so that
-// they cost less than with a Client for each.
+// that the node has served. With [Config].Multiplex, concurrent requests for
+// single keys share a connection to the node, which takes less CPU time.
 //
 // To wait for a change, give Meta.Index of one answer as [Read].Index of the next question. [Client.Lock] locks a
 // key, [Client.Txn] does several operations or none.

@@ -49,6 +49,11 @@ type Config struct {
 	// HTTPHosts are names that clients may call HTTPAddress by, beside IP addresses,
 	// localhost and the loopback names of /etc/hosts; "*" allows any.
 	HTTPHosts []string
+	// DisableHTTPFastPath has net/http serve every request, including short ones.
+	DisableHTTPFastPath bool
+	// HTTPMultiplexing accepts connections that carry concurrent requests (api.Config.Multiplex). It requires the
+	// fast path. A proxy in front of the node cannot inspect those requests.
+	HTTPMultiplexing bool
 	// HTTPSAddress is host:port of the HTTP API over TLS where it is not on
 	// BindAddress and 8501. Without Security there is none.
 	HTTPSAddress string

@@ -20,7 +20,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/console"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/brief"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
@@ -182,10 +181,10 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline, checkHTTP func
 	}
 	n.httpAddr, n.httpsAddr = addresses(web)
 	for i := range web {
-		n.http = append(n.http, brief.New(n.newHTTP(i > 0), httpapi.Brief))
+		n.http = append(n.http, withFastPath(cfg, n.newHTTP(i > 0)))
 	}
 	passed := n.acceptPassed()
-	n.http, web = append(n.http, brief.New(n.newPassedHTTP(), httpapi.Brief)), append(web, passed)
+	n.http, web = append(n.http, withFastPath(cfg, n.newPassedHTTP())), append(web, passed)
 	for i, s := range n.http {
 		n.wg.Go(func() {
 			if err := s.Serve(web[i]); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {

@@ -7,9 +7,12 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"net/http"
 	"sync"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/brief"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
@@ -44,6 +47,16 @@ type webServer interface {
 	Serve(ln net.Listener) error
 	Shutdown(ctx context.Context) error
 	Close() error
+}
+
+// withFastPath puts the fast path for short requests in front of s, unless it is disabled.
+func withFastPath(cfg *Config, s *http.Server) webServer {
+	if cfg.DisableHTTPFastPath {
+		return s
+	}
+	fast := brief.New(s, httpapi.Brief)
+	fast.Multiplexing = cfg.HTTPMultiplexing
+	return fast
 }
 
 // drainTime is how long requests under way may take to end.

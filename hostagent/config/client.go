@@ -73,6 +73,9 @@ func (f *File) client() (*Config, error) {
 		return nil, err
 	}
 	var err error
+	if c.HTTPServer, err = f.httpServer(); err != nil {
+		return nil, err
+	}
 	if c.Times, err = f.times(); err != nil {
 		return nil, err
 	}

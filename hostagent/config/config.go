@@ -42,6 +42,8 @@ type Config struct {
 	Locality string
 	// Times is what they say of how long things may take.
 	Times Times
+	// HTTPServer is how the HTTP API handles connections.
+	HTTPServer HTTPServer
 	// Datacenters are the others.
 	Datacenters []OtherDatacenter
 	// Finds is nil where the configuration names all servers.
@@ -86,8 +88,9 @@ func (c *Config) Hash() string {
 		TLS       *TLS `json:",omitempty"`
 		Snapshots `json:",omitzero"`
 		Times     `json:",omitzero"`
-		Locality  string `json:",omitempty"`
-	}{s, c.HTTPAddress, c.TLS, c.Snapshots, c.Times, c.Locality})
+		Locality  string     `json:",omitempty"`
+		Server    HTTPServer `json:",omitzero"`
+	}{s, c.HTTPAddress, c.TLS, c.Snapshots, c.Times, c.Locality, c.HTTPServer})
 	if err != nil {
 		panic(fmt.Sprintf("config: a spec does not encode: %v", err)) // strings, numbers and booleans only
 	}
@@ -156,6 +159,9 @@ func (f *File) Config() (*Config, error) {
 		return nil, err
 	}
 	if c.Snapshots, err = f.snapshots(); err != nil {
+		return nil, err
+	}
+	if c.HTTPServer, err = f.httpServer(); err != nil {
 		return nil, err
 	}
 	if c.Times, err = f.times(); err != nil {

@@ -91,6 +91,7 @@ func start(t *testing.T, h http.Handler) (*Server, *pipes) {
 	t.Helper()
 	s := New(&http.Server{Handler: h, ReadHeaderTimeout: testTimeout, IdleTimeout: 12 * testTimeout, WriteTimeout: time.Hour, ErrorLog: log.New(io.Discard, "", 0)},
 		func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/brief") })
+	s.Multiplexing = true
 	ln := newPipes()
 	var wg sync.WaitGroup
 	wg.Go(func() {

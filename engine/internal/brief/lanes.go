@@ -63,7 +63,7 @@ func asksForLanes(head []byte) bool {
 // carry serves the lanes of a client that has asked for them in a head, until the
 // connection ends; false where it has not, or there is no room for more.
 func (c *Conn) carry(head []byte, l *listener) bool {
-	if c.over != nil || !asksForLanes(head) {
+	if !c.server.Multiplexing || c.over != nil || !asksForLanes(head) {
 		return false
 	}
 	if c.server.promised.Add(lanesEach) > lanesMost {

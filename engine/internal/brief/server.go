@@ -19,6 +19,10 @@ import (
 // hooks and handler are those of both.
 type Server struct {
 	*http.Server
+	// Multiplexing accepts upgrades to package lanes. It is off by default, because a proxy that
+	// forwards the upgrade no longer sees the requests. Set it before Serve.
+	Multiplexing bool
+
 	handler     http.Handler
 	connContext func(context.Context, net.Conn) context.Context
 	brief       func(*http.Request) bool

@@ -41,7 +41,8 @@ type Transport struct {
 // New returns a transport that connects as base does, has its limits, and
 // leaves to it what is not sent here. Base has DialContext, DialTLSContext,
 // MaxIdleConnsPerHost and IdleConnTimeout. Requests that shares is true of are
-// answered at once and in few bytes: many of them may share a connection.
+// answered at once and in few bytes: many of them may share a connection. If
+// shares is nil, none do.
 func New(base *http.Transport, shares func(*http.Request) bool) *Transport {
 	t := &Transport{base: base, shares: shares}
 	t.mu.hosts = make(map[string]*host)

@@ -48,6 +48,7 @@ func (m *meeting) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func serve(t *testing.T, h http.Handler) (url string, s *brief.Server) {
 	t.Helper()
 	s = brief.New(&http.Server{Handler: h, ReadHeaderTimeout: time.Minute}, func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/v1/") })
+	s.Multiplexing = true
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
