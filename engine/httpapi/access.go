@@ -84,8 +84,7 @@ func (h *handler) identify(w http.ResponseWriter, r *http.Request) *http.Request
 	if !on && secret == "" && !own {
 		return r
 	}
-	starting, _ := h.access.(startingAccess)
-	if on && strings.HasPrefix(r.URL.Path, "/v1/") && (starting == nil || !starting.Provisional()) { // client nodes adopt the header
+	if on && strings.HasPrefix(r.URL.Path, "/v1/") && (h.starting == nil || !h.starting.Provisional()) { // client nodes adopt the header
 		w.Header()["X-Consul-Default-Acl-Policy"] = policyNames[allows]
 	}
 	c := &caller{secret: secret, answer: w.Header()}

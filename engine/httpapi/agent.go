@@ -80,14 +80,13 @@ func (h *handler) agentMembers(w http.ResponseWriter, r *http.Request, p *params
 
 // known are the servers that this node has heard of.
 func (h *handler) known(r *http.Request, p *params) ([]Member, error) {
-	lister, ok := h.backend.(MemberLister)
-	if !ok && h.relay != nil {
+	if h.memberLister == nil && h.relay != nil {
 		return nil, nil // gossip knows them
 	}
-	if !ok {
+	if h.memberLister == nil {
 		return nil, &statusError{http.StatusNotImplemented, "this node does not know the servers of its cluster"}
 	}
-	all, _, err := lister.Members(r.Context(), p.partition, Stale)
+	all, _, err := h.memberLister.Members(r.Context(), p.partition, Stale)
 	return all.Servers, err
 }
 

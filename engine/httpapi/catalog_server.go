@@ -28,16 +28,15 @@ func (m membersWaiter) Changed(ctx context.Context, partition string, _ kv.Query
 
 // members are the servers as their leader sees them, once there is something newer than the client has.
 func (h *handler) members(w http.ResponseWriter, r *http.Request, p *params) (*Members, error) {
-	lister, ok := h.backend.(MemberLister)
-	if !ok {
+	if h.memberLister == nil {
 		return nil, &statusError{http.StatusNotImplemented, "this node does not know the servers of its cluster"}
 	}
-	wait, err := h.patienceOf(w, p, membersWaiter{lister}, kv.Query{})
+	wait, err := h.patienceOf(w, p, membersWaiter{h.memberLister}, kv.Query{})
 	if err != nil {
 		return nil, err
 	}
 	for c := p.consistency(); ; {
-		all, m, err := lister.Members(r.Context(), p.partition, c)
+		all, m, err := h.memberLister.Members(r.Context(), p.partition, c)
 		switch {
 		case err != nil:
 			return nil, err

@@ -8,7 +8,7 @@
 // behaviours that were compared (testdata/consul). /_status and
 // /v1/operator/settings are Holdfast's own. What Consul has and Holdfast does
 // not have yet is refused in words, never ignored: a parameter (namespaces)
-// with 501, a path (ACLs) with 404.
+// with 501, a path with 404.
 //
 // # Where it differs from Consul on purpose
 //
@@ -21,8 +21,10 @@
 //
 // # Who may call it
 //
-// There are no ACLs yet: whoever reaches the listener may read and write. A
-// browser is kept out. A page of another site cannot write, because writes
+// The table in routes.go names the ACL permission of each endpoint, and guard.go
+// checks access to data. While ACLs are disabled, every client may read and write.
+//
+// A browser is kept out. A page of another site cannot write, because writes
 // of keys are PUT and DELETE, which need a CORS preflight that no handler grants, and
 // because [http.CrossOriginProtection] refuses what bears another site's
 // mark; and a site whose name was rebound to this machine's address is

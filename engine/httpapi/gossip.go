@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Gossiper is a Backend that gossips.
+// Gossiper is a Backend that gossips. The pool's type is internal, so implementations in other modules are not supported.
 type Gossiper interface {
 	// Gossip is the pool of the node's datacenter; nil where the node does not gossip.
 	Gossip() *gossip.Pool
@@ -32,8 +32,8 @@ type Leaver interface {
 }
 
 func (h *handler) pool() *gossip.Pool {
-	if g, ok := h.backend.(Gossiper); ok {
-		return g.Gossip()
+	if h.gossiper != nil {
+		return h.gossiper.Gossip()
 	}
 	return nil
 }
@@ -92,13 +92,12 @@ const leaveTime = 15 * time.Second
 
 // agentLeave has the node leave, and then its process end. What could not be left is the answer's text; Consul has none.
 func (h *handler) agentLeave(w http.ResponseWriter, r *http.Request, _ *params) error {
-	leaver, ok := h.backend.(Leaver)
-	if !ok || h.stop == nil {
+	if h.leaver == nil || h.stop == nil {
 		return &statusError{http.StatusNotImplemented, "this node cannot be told to leave here: stop its process"}
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), leaveTime) // also for a client that is gone
 	defer cancel()
-	err := leaver.Leave(ctx)
+	err := h.leaver.Leave(ctx)
 	w.Header()["Content-Type"], w.Header()["X-Content-Type-Options"] = textType, nosniff
 	if err != nil {
 		_, _ = w.Write([]byte(err.Error())) // a client that left is no news

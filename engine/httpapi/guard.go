@@ -21,6 +21,22 @@ type guard struct {
 	backend Backend
 	lister  Lister
 	access  Access
+
+	// Nil where the backend does not implement them.
+	cataloger Cataloger
+	replica   Replica
+	sessioner Sessioner
+}
+
+func newGuard(b Backend, access Access) *guard {
+	g := &guard{backend: b, lister: wholeLists{b}, access: access}
+	if lister, ok := b.(Lister); ok {
+		g.lister = lister
+	}
+	g.cataloger, _ = b.(Cataloger)
+	g.replica, _ = b.(Replica)
+	g.sessioner, _ = b.(Sessioner)
+	return g
 }
 
 // denials are the operations of a transaction that its sender may not do.
@@ -106,8 +122,7 @@ func (g *guard) maySession(ctx context.Context, id *acl.Identity, partition, ses
 
 // RenewSession is Sessioner's.
 func (g *guard) RenewSession(ctx context.Context, partition, session string) (kv.Session, error) {
-	keeper, ok := g.backend.(Sessioner)
-	if !ok {
+	if g.sessioner == nil {
 		return kv.Session{}, &statusError{http.StatusNotImplemented, "this node keeps no sessions"}
 	}
 	id, err := g.identity(ctx, Default)
@@ -117,7 +132,7 @@ func (g *guard) RenewSession(ctx context.Context, partition, session string) (kv
 	if err != nil {
 		return kv.Session{}, err
 	}
-	return keeper.RenewSession(ctx, partition, session)
+	return g.sessioner.RenewSession(ctx, partition, session)
 }
 
 // mayTransact checks every operation, and tells all that are refused.
@@ -169,11 +184,10 @@ func mayDo(id *acl.Identity, state kv.Catalog, op *kv.TxnOp) error {
 
 // newest is the catalog, for the names behind IDs: one that this node lacks yet is somebody's all the same.
 func (g *guard) newest(ctx context.Context, partition string) (kv.Catalog, error) {
-	c, ok := g.backend.(Cataloger)
-	if !ok {
+	if g.cataloger == nil {
 		return kv.Catalog{}, errNoCatalog
 	}
-	all, _, err := c.Catalog(ctx, partition, Default)
+	all, _, err := g.cataloger.Catalog(ctx, partition, Default)
 	return all, err
 }
 

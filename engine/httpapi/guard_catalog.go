@@ -14,15 +14,14 @@ import (
 
 // Catalog is the catalog for who asks.
 func (g *guard) Catalog(ctx context.Context, partition string, c Consistency) (acl.View, Meta, error) {
-	cataloger, ok := g.backend.(Cataloger)
-	if !ok {
+	if g.cataloger == nil {
 		return acl.View{}, Meta{}, errNoCatalog
 	}
 	id, err := g.identity(ctx, c)
 	if err != nil {
 		return acl.View{}, Meta{}, err
 	}
-	all, m, err := cataloger.Catalog(ctx, partition, c)
+	all, m, err := g.cataloger.Catalog(ctx, partition, c)
 	return acl.View{All: all, ID: id, Hidden: func() { hide(ctx) }}, m, err
 }
 

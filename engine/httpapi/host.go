@@ -51,9 +51,8 @@ type CPU struct {
 }
 
 func (h *handler) agentHost(w http.ResponseWriter, _ *http.Request, p *params) error {
-	host, ok := h.backend.(Hoster)
-	if !ok {
+	if h.hoster == nil {
 		return &statusError{http.StatusNotImplemented, "this node does not know its machine"}
 	}
-	return writeJSON(w, host.Host(), p.pretty)
+	return writeJSON(w, h.hoster.Host(), p.pretty)
 }

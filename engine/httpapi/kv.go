@@ -15,16 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-var (
-	kvMethods = []string{http.MethodGet, http.MethodPut, http.MethodDelete}
-	kvAllow   = allowValue(kvMethods...)
-)
-
 // kv answers /v1/kv/<key>.
 func (h *handler) kv(w http.ResponseWriter, r *http.Request, key string) {
-	if !allowed(w, r, kvAllow, kvMethods...) {
-		return
-	}
 	var err error
 	p := params{partition: "default"}
 	if r.URL.RawQuery != "" {

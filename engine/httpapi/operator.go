@@ -61,15 +61,14 @@ func (h *handler) raftConfiguration(w http.ResponseWriter, _ *http.Request, p *p
 
 // removePeer is Consul's: DELETE with ?id= or ?address= of the server.
 func (h *handler) removePeer(w http.ResponseWriter, r *http.Request, p *params) error {
-	remover, ok := h.backend.(Remover)
-	if !ok {
+	if h.remover == nil {
 		return &statusError{http.StatusNotImplemented, "this node removes no servers"}
 	}
 	id, err := h.serverID(r, p)
 	if err != nil {
 		return err
 	}
-	if err := remover.RemoveServer(r.Context(), p.partition, id); err != nil {
+	if err := h.remover.RemoveServer(r.Context(), p.partition, id); err != nil {
 		return err
 	}
 	return writeJSON(w, true, p.pretty)
@@ -96,8 +95,8 @@ func (h *handler) serverID(r *http.Request, p *params) (string, error) {
 	if p.address != "" {
 		return "", &statusError{http.StatusInternalServerError, fmt.Sprintf("address %q was not found in the Raft configuration", p.address)}
 	}
-	if lister, ok := h.backend.(MemberLister); ok {
-		all, _, err := lister.Members(r.Context(), p.partition, Stale)
+	if h.memberLister != nil {
+		all, _, err := h.memberLister.Members(r.Context(), p.partition, Stale)
 		if err != nil {
 			return "", err
 		}
@@ -112,8 +111,7 @@ func (h *handler) serverID(r *http.Request, p *params) (string, error) {
 
 // transferLeader is Consul's: POST, with ?id= of the server or without.
 func (h *handler) transferLeader(w http.ResponseWriter, r *http.Request, p *params) error {
-	t, ok := h.backend.(Transferrer)
-	if !ok {
+	if h.transferrer == nil {
 		return &statusError{http.StatusNotImplemented, "this node hands no leadership over"}
 	}
 	id := ""
@@ -123,7 +121,7 @@ func (h *handler) transferLeader(w http.ResponseWriter, r *http.Request, p *para
 			return err
 		}
 	}
-	if err := t.TransferLeader(r.Context(), p.partition, id); err != nil {
+	if err := h.transferrer.TransferLeader(r.Context(), p.partition, id); err != nil {
 		return err
 	}
 	return writeJSON(w, api.LeaderTransfer{Success: true}, p.pretty)
@@ -131,17 +129,16 @@ func (h *handler) transferLeader(w http.ResponseWriter, r *http.Request, p *para
 
 // level answers what the partition's level is, or raises it.
 func (h *handler) level(w http.ResponseWriter, r *http.Request, p *params) error {
-	leveler, ok := h.backend.(Leveler)
-	if !ok {
+	if h.leveler == nil {
 		return &statusError{http.StatusNotImplemented, "this node has no levels"}
 	}
 	if r.Method == http.MethodPut {
-		if err := leveler.RaiseLevel(r.Context(), p.partition); err != nil {
+		if err := h.leveler.RaiseLevel(r.Context(), p.partition); err != nil {
 			return err
 		}
 		return writeJSON(w, true, p.pretty)
 	}
-	level, err := leveler.Level(r.Context(), p.partition)
+	level, err := h.leveler.Level(r.Context(), p.partition)
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func (h *handler) query(w http.ResponseWriter, r *http.Request, p *params) error
 		name, explained = strings.CutSuffix(p.rest, "/explain")
 	}
 	if p.rest = name; executed || explained {
-		if !allowed(w, r, allowValue(http.MethodGet), http.MethodGet) {
+		if !methods(http.MethodGet).allow(w, r) {
 			return nil
 		}
 	}

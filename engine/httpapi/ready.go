@@ -33,8 +33,8 @@ type Replica interface {
 
 // readable must precede the permission check of a stale read: by catching up, a node may learn that ACLs are enabled.
 func (g *guard) readable(ctx context.Context) error {
-	if replica, ok := g.backend.(Replica); ok {
-		return replica.Readable(ctx)
+	if g.replica != nil {
+		return g.replica.Readable(ctx)
 	}
 	return nil
 }
@@ -50,7 +50,7 @@ func (h *handler) awaitACLs(r *http.Request, path string, p *params) error {
 		return h.access.Settled(r.Context())
 	case !read && (strings.HasPrefix(path, "/v1/agent/service/") || strings.HasPrefix(path, "/v1/agent/check/") || path == "/v1/agent/maintenance"):
 		// The node later writes these into the catalog without a token.
-		if starting, ok := h.access.(startingAccess); ok && starting.Uninformed() {
+		if h.starting != nil && h.starting.Uninformed() {
 			return h.access.Settled(r.Context())
 		}
 	}
@@ -65,8 +65,8 @@ func (h *handler) ready(w http.ResponseWriter, _ *http.Request, _ *params) error
 		return fmt.Errorf("%w: it is shutting down", ErrNotReady)
 	default:
 	}
-	if reporter, ok := h.backend.(ReadinessReporter); ok {
-		if err := reporter.Ready(); errors.Is(err, ErrNotReady) {
+	if h.readiness != nil {
+		if err := h.readiness.Ready(); errors.Is(err, ErrNotReady) {
 			return err
 		} else if err != nil {
 			return fmt.Errorf("%w: %w", ErrNotReady, err)

@@ -25,8 +25,7 @@ var (
 
 // restore answers PUT /v1/snapshot.
 func (h *handler) restore(w http.ResponseWriter, r *http.Request, p *params) error {
-	restorer, ok := h.backend.(Restorer)
-	if !ok {
+	if h.restorer == nil {
 		return &statusError{http.StatusNotImplemented, "this node restores no snapshots"}
 	}
 	if p.stale {
@@ -37,7 +36,7 @@ func (h *handler) restore(w http.ResponseWriter, r *http.Request, p *params) err
 		o.Partition = p.partition
 	}
 	rc := http.NewResponseController(w)
-	err := h.restoreOne(restorer, r, rc, o)
+	err := h.restoreOne(r, rc, o)
 	_ = rc.SetWriteDeadline(time.Now().Add(archiveTime)) // that of the whole answer may be over
 	if err == nil || rc.EnableFullDuplex() != nil {
 		return err
@@ -52,11 +51,11 @@ func (h *handler) restore(w http.ResponseWriter, r *http.Request, p *params) err
 }
 
 // restoreOne restores while no other restore is under way here.
-func (h *handler) restoreOne(restorer Restorer, r *http.Request, rc *http.ResponseController, o RestoreOptions) error {
+func (h *handler) restoreOne(r *http.Request, rc *http.ResponseController, o RestoreOptions) error {
 	select {
 	case h.restoring <- struct{}{}:
 		defer func() { <-h.restoring }()
-		return restorer.Restore(r.Context(), &patientBody{r.Body, rc}, o)
+		return h.restorer.Restore(r.Context(), &patientBody{r.Body, rc}, o)
 	default:
 		return errRestoring
 	}

@@ -36,6 +36,7 @@ type Config struct {
 	// Datacenter is the name that ?dc may have; dc1 where it is empty. As in Consul it has no capital letters.
 	Datacenter string
 	// Services are those that clients register with this node; 501 where it is nil.
+	// The type is internal, so setting it from another module is not supported.
 	Services *checks.Agent
 	// Autopilot is what the cluster does by itself with its servers.
 	Autopilot Autopilot
@@ -98,16 +99,14 @@ func NewHandler(cfg Config) http.Handler {
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
 	}
-	lister, ok := cfg.Backend.(Lister)
-	if !ok {
-		lister = wholeLists{cfg.Backend}
-	}
 	access := cfg.Access
 	if access == nil {
 		access = everybody{}
 	}
+	starting, _ := access.(startingAccess)
 	return &handler{
-		backend: cfg.Backend, access: access, audit: &audit{log: cfg.Logger.Named("audit")}, data: &guard{cfg.Backend, lister, access}, lists: newGate(maxLists), archives: make(chan struct{}, maxArchives), restoring: make(chan struct{}, 1), log: cfg.Logger,
+		backend: cfg.Backend, optional: optionalOf(cfg.Backend), access: access, starting: starting, data: newGuard(cfg.Backend, access),
+		audit: &audit{log: cfg.Logger.Named("audit")}, lists: newGate(maxLists), archives: make(chan struct{}, maxArchives), restoring: make(chan struct{}, 1), log: cfg.Logger,
 		metrics: cfg.Metrics, prometheus: cfg.Prometheus, console: cfg.Console,
 		times: cfg.Times.withDefaults(), hosts: slices.Clone(cfg.Hosts), anyHost: slices.Contains(cfg.Hosts, "*"),
 		services: cfg.Services, datacenter: strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")), autopilot: cfg.Autopilot, reload: cfg.Reload, stop: cfg.Stop, datacenters: cfg.Datacenters, relay: cfg.Relay, own: slices.Clone(cfg.Local),
@@ -119,8 +118,10 @@ func NewHandler(cfg Config) http.Handler {
 // handler routes by hand: http.ServeMux would clean paths, and a key may hold
 // "//" and "..".
 type handler struct {
+	optional
 	backend             about
 	access              Access
+	starting            startingAccess // access, if it implements that
 	audit               *audit
 	data                *guard // the one way to keys, sessions, services and all else that clients write
 	lists               *gate
@@ -154,6 +155,37 @@ type about interface {
 	Stores() api.NodeStores
 }
 
+// optional holds the optional interfaces of a Backend, nil where it does not implement one. Those that read or write
+// client data are in guard.
+type optional struct {
+	archiver     Archiver
+	gossiper     Gossiper
+	hoster       Hoster
+	leaver       Leaver
+	leveler      Leveler
+	memberLister MemberLister
+	readiness    ReadinessReporter
+	remover      Remover
+	restorer     Restorer
+	transferrer  Transferrer
+	waiter       Waiter
+}
+
+func optionalOf(b Backend) (o optional) {
+	o.archiver, _ = b.(Archiver)
+	o.gossiper, _ = b.(Gossiper)
+	o.hoster, _ = b.(Hoster)
+	o.leaver, _ = b.(Leaver)
+	o.leveler, _ = b.(Leveler)
+	o.memberLister, _ = b.(MemberLister)
+	o.readiness, _ = b.(ReadinessReporter)
+	o.remover, _ = b.(Remover)
+	o.restorer, _ = b.(Restorer)
+	o.transferrer, _ = b.(Transferrer)
+	o.waiter, _ = b.(Waiter)
+	return o
+}
+
 const (
 	kvPath      = "/v1/kv/"
 	consolePath = "/ui"
@@ -181,10 +213,6 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	r = h.identify(w, r)
-	if strings.HasPrefix(path, kvPath) {
-		h.kv(w, r, path[len(kvPath):])
-		return
-	}
 	if h.console != nil && (path == consolePath || strings.HasPrefix(path, consolePath+"/")) {
 		h.console.ServeHTTP(w, r)
 		return
@@ -194,7 +222,11 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.notFound(w, path)
 		return
 	}
-	if !allowed(w, r, route.allow, route.methods...) {
+	if !route.methods.allow(w, r) {
+		return
+	}
+	if route.path == kvPath {
+		h.kv(w, r, path[len(kvPath):])
 		return
 	}
 	p, err := h.params(r.URL.RawQuery)
@@ -211,129 +243,6 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		h.refuse(w, r, err)
 	}
-}
-
-// route is a path other than a key's. One that ends in a slash is for all below it, which is one name.
-type route struct {
-	path    string
-	methods []string
-	allow   []string // value of the Allow header
-	serve   func(*handler, http.ResponseWriter, *http.Request, *params) error
-}
-
-var routes = []route{
-	newRoute("/v1/status/leader", (*handler).statusLeader, http.MethodGet),
-	newRoute("/v1/status/peers", (*handler).statusPeers, http.MethodGet),
-	newRoute("/v1/operator/raft/configuration", (*handler).raftConfiguration, http.MethodGet),
-	newRoute("/v1/operator/raft/peer", (*handler).removePeer, http.MethodDelete),
-	newRoute("/v1/operator/raft/transfer-leader", (*handler).transferLeader, http.MethodPost),
-	newRoute("/v1/operator/autopilot/configuration", (*handler).autopilotConfiguration, http.MethodGet, http.MethodPut),
-	newRoute("/v1/operator/autopilot/health", (*handler).autopilotHealth, http.MethodGet),
-	newRoute("/v1/operator/autopilot/state", (*handler).autopilotState, http.MethodGet),
-	newRoute("/v1/operator/level", (*handler).level, http.MethodGet, http.MethodPut),
-	newRoute("/v1/operator/settings", (*handler).settings, http.MethodGet, http.MethodPut),
-	newRoute("/v1/session/create", (*handler).createSession, http.MethodPut),
-	newRoute("/v1/session/destroy/", (*handler).destroySession, http.MethodPut),
-	newRoute("/v1/session/renew/", (*handler).renewSession, http.MethodPut),
-	newRoute("/v1/session/info/", (*handler).sessionInfo, http.MethodGet),
-	newRoute("/v1/session/node/", (*handler).sessionsOfNode, http.MethodGet),
-	newRoute("/v1/session/list", (*handler).allSessions, http.MethodGet),
-	newRoute("/v1/txn", (*handler).txn, http.MethodPut),
-	newRoute("/v1/snapshot", (*handler).snapshot, http.MethodGet, http.MethodPut),
-	newRoute("/v1/agent/self", (*handler).agentSelf, http.MethodGet),
-	newRoute("/v1/agent/members", (*handler).agentMembers, http.MethodGet),
-	newRoute("/v1/agent/version", (*handler).agentVersion, http.MethodGet),
-	newRoute("/v1/agent/host", (*handler).agentHost, http.MethodGet),
-	newRoute("/v1/agent/metrics", (*handler).agentMetrics, http.MethodGet),
-	newRoute("/v1/agent/monitor", (*handler).agentMonitor, http.MethodGet),
-	newRoute("/v1/agent/reload", (*handler).agentReload, http.MethodPut),
-	newRoute("/v1/agent/join/", (*handler).agentJoin, http.MethodPut),
-	newRoute("/v1/agent/leave", (*handler).agentLeave, http.MethodPut),
-	newRoute("/v1/agent/force-leave/", (*handler).agentForceLeave, http.MethodPut),
-	newRoute("/v1/event/fire/", (*handler).fireEvent, http.MethodPut),
-	newRoute("/v1/event/list", (*handler).listEvents, http.MethodGet),
-	newRoute("/v1/agent/services", (*handler).agentServices, http.MethodGet),
-	newRoute("/v1/agent/service/register", (*handler).agentRegisterService, http.MethodPut),
-	newRoute("/v1/agent/service/deregister/", (*handler).agentDeregisterService, http.MethodPut),
-	newRoute("/v1/agent/service/maintenance/", (*handler).agentServiceMaintenance, http.MethodPut),
-	newRoute("/v1/agent/service/", (*handler).agentService, http.MethodGet),
-	newRoute("/v1/agent/health/service/id/", (*handler).agentServiceHealth, http.MethodGet),
-	newRoute("/v1/agent/health/service/name/", (*handler).agentServicesHealth, http.MethodGet),
-	newRoute("/v1/agent/maintenance", (*handler).agentMaintenance, http.MethodPut),
-	newRoute("/v1/agent/checks", (*handler).agentChecks, http.MethodGet),
-	newRoute("/v1/agent/check/register", (*handler).agentRegisterCheck, http.MethodPut),
-	newRoute("/v1/agent/check/deregister/", (*handler).agentDeregisterCheck, http.MethodPut),
-	newRoute("/v1/agent/check/pass/", (*handler).agentCheckPass, http.MethodPut),
-	newRoute("/v1/agent/check/warn/", (*handler).agentCheckWarn, http.MethodPut),
-	newRoute("/v1/agent/check/fail/", (*handler).agentCheckFail, http.MethodPut),
-	newRoute("/v1/agent/check/update/", (*handler).agentCheckUpdate, http.MethodPut),
-	newRoute("/v1/catalog/datacenters", (*handler).catalogDatacenters, http.MethodGet),
-	newRoute("/v1/catalog/register", (*handler).catalogRegister, http.MethodPut),
-	newRoute("/v1/catalog/deregister", (*handler).catalogDeregister, http.MethodPut),
-	newRoute("/v1/catalog/nodes", (*handler).catalogNodes, http.MethodGet),
-	newRoute("/v1/catalog/node/", (*handler).catalogNode, http.MethodGet),
-	newRoute("/v1/catalog/node-services/", (*handler).catalogNodeServices, http.MethodGet),
-	newRoute("/v1/catalog/services", (*handler).catalogServices, http.MethodGet),
-	newRoute("/v1/catalog/service/", (*handler).catalogService, http.MethodGet),
-	newRoute("/v1/health/node/", (*handler).healthNode, http.MethodGet),
-	newRoute("/v1/health/checks/", (*handler).healthChecks, http.MethodGet),
-	newRoute("/v1/health/state/", (*handler).healthState, http.MethodGet),
-	newRoute("/v1/health/service/", (*handler).healthService, http.MethodGet),
-	newRoute("/v1/coordinate/datacenters", (*handler).coordinateDatacenters, http.MethodGet),
-	newRoute("/v1/coordinate/nodes", (*handler).coordinateNodes, http.MethodGet),
-	newRoute("/v1/coordinate/node/", (*handler).coordinateNode, http.MethodGet),
-	newRoute("/v1/query", (*handler).queries, http.MethodGet, http.MethodPost),
-	newRoute("/v1/query/", (*handler).query, http.MethodGet, http.MethodPut, http.MethodDelete),
-	newRoute("/v1/acl/bootstrap", (*handler).aclBootstrap, http.MethodPut),
-	newRoute("/v1/acl/replication", (*handler).aclReplication, http.MethodGet),
-	newRoute("/v1/acl/tokens", (*handler).aclTokens, http.MethodGet),
-	newRoute("/v1/acl/token/self", (*handler).aclSelf, http.MethodGet),
-	newRoute("/v1/acl/token", (*handler).aclToken, http.MethodPut),
-	newRoute("/v1/acl/token/", (*handler).aclToken, http.MethodGet, http.MethodPut, http.MethodDelete),
-	newRoute("/v1/acl/policies", (*handler).aclPolicies, http.MethodGet),
-	newRoute("/v1/acl/policy", (*handler).aclPolicy, http.MethodPut),
-	newRoute("/v1/acl/policy/name/", (*handler).aclPolicyByName, http.MethodGet),
-	newRoute("/v1/acl/policy/", (*handler).aclPolicy, http.MethodGet, http.MethodPut, http.MethodDelete),
-	newRoute("/v1/acl/roles", (*handler).aclRoles, http.MethodGet),
-	newRoute("/v1/acl/role", (*handler).aclRole, http.MethodPut),
-	newRoute("/v1/acl/role/name/", (*handler).aclRoleByName, http.MethodGet),
-	newRoute("/v1/acl/role/", (*handler).aclRole, http.MethodGet, http.MethodPut, http.MethodDelete),
-	newRoute("/_status/ready", (*handler).ready, http.MethodGet),
-	newRoute("/_status/stores", (*handler).stores, http.MethodGet),
-}
-
-// A Route is a path that is served. Below one that ends in a slash is one name, or a key.
-type Route struct {
-	Path    string
-	Methods []string
-}
-
-// Routes are all that is served beside the console.
-func Routes() []Route {
-	all := []Route{{kvPath, slices.Clone(kvMethods)}}
-	for _, r := range routes {
-		all = append(all, Route{r.path, slices.Clone(r.methods)})
-	}
-	return all
-}
-
-func newRoute(path string, serve func(*handler, http.ResponseWriter, *http.Request, *params) error, methods ...string) route {
-	return route{path: path, methods: methods, allow: allowValue(methods...), serve: serve}
-}
-
-// allowValue is the Allow header as Consul writes it.
-func allowValue(methods ...string) []string {
-	return []string{"OPTIONS," + strings.Join(methods, ",")}
-}
-
-func findRoute(path string) *route {
-	for i := range routes {
-		r := &routes[i]
-		if r.path == path || strings.HasSuffix(r.path, "/") && strings.HasPrefix(path, r.path) {
-			return r
-		}
-	}
-	return nil
 }
 
 // notBuilt are the parts of Consul's API that Holdfast means to have.
@@ -361,18 +270,6 @@ func (h *handler) notFound(w http.ResponseWriter, path string) {
 		}
 	}
 	fail(w, http.StatusNotFound, fmt.Sprintf("there is nothing at %s; keys are under %s", path, kvPath))
-}
-
-// allowed answers OPTIONS and refuses methods that the path does not have.
-func allowed(w http.ResponseWriter, r *http.Request, allow []string, methods ...string) bool {
-	if slices.Contains(methods, r.Method) {
-		return true
-	}
-	w.Header()["Allow"] = allow
-	if r.Method != http.MethodOptions {
-		fail(w, http.StatusMethodNotAllowed, fmt.Sprintf("method %s not allowed", r.Method))
-	}
-	return false
 }
 
 // hostAllowed tells whether a request was meant for this server, and not for

@@ -108,8 +108,8 @@ func (h *handler) session(ctx context.Context, req *sessionRequest, partition st
 		return s, err
 	}
 	var known []api.HealthCheck
-	if cataloger, ok := h.backend.(Cataloger); ok {
-		all, _, err := cataloger.Catalog(ctx, partition, Default)
+	if h.data.cataloger != nil {
+		all, _, err := h.data.cataloger.Catalog(ctx, partition, Default)
 		if err != nil {
 			return kv.Session{}, err
 		}

@@ -48,8 +48,7 @@ func (h *handler) snapshot(w http.ResponseWriter, r *http.Request, p *params) er
 	if r.Method == http.MethodPut {
 		return h.restore(w, r, p)
 	}
-	archiver, ok := h.backend.(Archiver)
-	if !ok {
+	if h.archiver == nil {
 		return &statusError{http.StatusNotImplemented, "this node makes no snapshots"}
 	}
 	select {
@@ -63,11 +62,11 @@ func (h *handler) snapshot(w http.ResponseWriter, r *http.Request, p *params) er
 		partition = ""
 	}
 	c := p.consistency()
-	a, meta, err := archiver.Archive(r.Context(), partition, c)
+	a, meta, err := h.archiver.Archive(r.Context(), partition, c)
 	if err == nil && c == Stale && p.maxStale > 0 && meta.LastContact > p.maxStale {
 		_ = a.Close() // it holds memory and nothing else
 		c = Default
-		a, meta, err = archiver.Archive(r.Context(), partition, c)
+		a, meta, err = h.archiver.Archive(r.Context(), partition, c)
 	}
 	if err != nil {
 		return err

@@ -36,8 +36,7 @@ type patience struct {
 
 // waits is the patience of a request for q.
 func (h *handler) waits(w http.ResponseWriter, p *params, q kv.Query) (*patience, error) {
-	waiter, _ := h.backend.(Waiter)
-	return h.patienceOf(w, p, waiter, q)
+	return h.patienceOf(w, p, h.waiter, q)
 }
 
 // patienceOf is that of a request whose changes waiter tells; nil tells none.
@@ -67,7 +66,7 @@ func (h *handler) patienceOf(w http.ResponseWriter, p *params, waiter Waiter, q 
 	_ = http.NewResponseController(w).SetWriteDeadline(until.Add(writeTimeout)) // else not a connection, but a test
 	var replica Replica
 	if _, events := waiter.(news); !events && p.consistency() != Stale { // events arrive by gossip
-		replica, _ = h.backend.(Replica)
+		replica = h.data.replica
 	}
 	return &patience{waiter: waiter, replica: replica, partition: p.partition, q: q, after: after, seen: after, until: until}, nil
 }

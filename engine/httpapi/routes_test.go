@@ -4,9 +4,36 @@
 package httpapi
 
 import (
+	"errors"
 	"net/http/httptest"
 	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 )
+
+func TestRoutesAreReachable(t *testing.T) {
+	for i := range routes {
+		if r := &routes[i]; findRoute(r.path) != r {
+			t.Errorf("%s is shadowed by %s", r.path, findRoute(r.path).path)
+		}
+	}
+}
+
+// unrestricted has ACLs enabled, and grants every token all permissions.
+type unrestricted struct{ everybody }
+
+func (unrestricted) On() (on, allows bool) { return true, true }
+
+func TestRouteWithoutRightIsClosed(t *testing.T) {
+	h := &handler{access: unrestricted{}}
+	r := httptest.NewRequestWithContext(t.Context(), "GET", "/v1/new", nil)
+	if err := h.admit(r, &route{path: "/v1/new", right: operatorRight}, &params{}); err != nil {
+		t.Errorf("with a right: %v", err)
+	}
+	if err := h.admit(r, &route{path: "/v1/new"}, &params{}); !errors.Is(err, acl.ErrDenied) {
+		t.Errorf("without a right: %v", err)
+	}
+}
 
 func TestBrief(t *testing.T) {
 	for target, want := range map[string]bool{
