@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"regexp"
@@ -48,7 +49,7 @@ func (h *handler) changeACL(ctx context.Context, taken string, ops ...kv.TxnOp) 
 	}
 	switch err := res.Refused(); {
 	case err == nil:
-	case err.Error() == kv.AliasTaken:
+	case errors.Is(err, kv.ErrAliasTaken):
 		return failed(taken)
 	default:
 		return errChanged

@@ -309,11 +309,11 @@ func (h *handler) storeQuery(r *http.Request, p *params, q *api.PreparedQuery, w
 	switch err = res.Refused(); {
 	case err == nil:
 		return nil
-	case strings.HasSuffix(err.Error(), kv.AliasTaken) && q.Name == "":
+	case errors.Is(err, kv.ErrAliasTaken) && q.Name == "":
 		return failed("a query template with an empty name already exists")
-	case strings.HasSuffix(err.Error(), kv.AliasTaken):
+	case errors.Is(err, kv.ErrAliasTaken):
 		return failed(fmt.Sprintf("name '%s' aliases an existing query name", q.Name))
-	case strings.HasSuffix(err.Error(), kv.UnknownSession):
+	case errors.Is(err, kv.ErrUnknownSession):
 		return failed(fmt.Sprintf("invalid session %q", q.Session))
 	case was != 0:
 		return errChanged

@@ -261,7 +261,14 @@ func (r *Result) Refused() error {
 	if err != nil || len(done.Errors) == 0 {
 		return fmt.Errorf("the catalog was not changed: %q", r.Message)
 	}
-	return errors.New(done.Errors[0].What)
+	switch what := done.Errors[0].What; what {
+	case AliasTaken:
+		return ErrAliasTaken
+	case UnknownSession:
+		return ErrUnknownSession
+	default:
+		return errors.New(what)
+	}
 }
 
 // Changes tells whether an OpCatalog would change anything as things are now.

@@ -5,6 +5,7 @@ package kv
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 )
 
@@ -44,10 +45,16 @@ type Object struct {
 	ModifyIndex    uint64
 }
 
-// Texts by which an operation on an object is refused, each at the end of a TxnError.
+// Values of TxnError.What for a refused operation on an object. They are part of the protocol between servers.
 const (
 	AliasTaken     = "the name is taken"
 	UnknownSession = "invalid session"
+)
+
+// The errors that Result.Refused returns for them.
+var (
+	ErrAliasTaken     = errors.New(AliasTaken)
+	ErrUnknownSession = errors.New(UnknownSession)
 )
 
 // Set is the operation that writes an object, whatever was there. With SetIf it is written only where the object has the
