@@ -8,6 +8,8 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/http/httptest"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -103,16 +105,41 @@ func (restorer) Restore(_ context.Context, r io.Reader, _ httpapi.RestoreOptions
 func TestRestoreRefusedEarly(t *testing.T) {
 	base := serve(t, httpapi.Config{Backend: restorer{httpapitest.NewMemory()}})
 	for range 5 {
-		begun := time.Now()
 		status, text := do(t, http.MethodPut, base+"/v1/snapshot", io.LimitReader(endless{}, 1<<30))
-		if status != http.StatusBadRequest || !strings.Contains(text, "the snapshot cannot be used") || time.Since(begun) > time.Second {
-			t.Errorf("%d %s after %v", status, text, time.Since(begun))
+		if status != http.StatusBadRequest || !strings.Contains(text, "the snapshot cannot be used") {
+			t.Errorf("%d %s", status, text)
 		}
 	}
 	if status, text := do(t, http.MethodPut, base+"/v1/snapshot?stale", nil); status != http.StatusInternalServerError || text != "stale not allowed for restore" {
 		t.Errorf("%d %s", status, text)
 	}
 }
+
+// The refusal is complete and flushed before the rest of the archive is discarded.
+func TestRestoreRefusedBeforeDraining(t *testing.T) {
+	w := duplex{httptest.NewRecorder()}
+	drained := false
+	rest := readFunc(func([]byte) (int, error) {
+		drained = true
+		if length := w.Header().Get("Content-Length"); !w.Flushed || w.Code != http.StatusBadRequest || length != strconv.Itoa(w.Body.Len()) {
+			t.Errorf("flushed %t, status %d, Content-Length %q, body %q", w.Flushed, w.Code, length, w.Body)
+		}
+		return 0, io.EOF
+	})
+	r := httptest.NewRequestWithContext(t.Context(), http.MethodPut, "http://localhost/v1/snapshot", io.MultiReader(strings.NewReader("x"), rest))
+	httpapi.NewHandler(httpapi.Config{Backend: restorer{httpapitest.NewMemory()}}).ServeHTTP(w, r)
+	if !drained {
+		t.Error("the rest of the archive was not read")
+	}
+}
+
+type duplex struct{ *httptest.ResponseRecorder }
+
+func (duplex) EnableFullDuplex() error { return nil }
+
+type readFunc func([]byte) (int, error)
+
+func (f readFunc) Read(b []byte) (int, error) { return f(b) }
 
 type endless struct{}
 

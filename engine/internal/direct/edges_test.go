@@ -12,9 +12,9 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"strings"
 	"testing"
-	"time"
 )
 
 // TestClosedBody: who reads half an answer and closes it does not take the half
@@ -36,7 +36,8 @@ func TestClosedBody(t *testing.T) {
 	}
 	meanwhile := make(chan error)
 	go func() { _, err := io.Copy(io.Discard, resp.Body); meanwhile <- err }()
-	time.AfterFunc(10*time.Millisecond, func() { _ = resp.Body.Close() })
+	runtime.Gosched() // usually lets the reader block first; either order must fail the read
+	_ = resp.Body.Close()
 	if err := <-meanwhile; err == nil {
 		t.Error("a reader thinks that it has all")
 	}
@@ -87,7 +88,6 @@ func TestOddAnswers(t *testing.T) {
 		answerTo(t, c, r, ok)
 	})
 	c, dials := client(t)
-	c.Timeout = 10 * time.Second
 	if _, err := do(t, c, "GET", url, ""); err == nil || !strings.Contains(err.Error(), "headers of more than") {
 		t.Error(err)
 	}
@@ -114,7 +114,7 @@ func TestMoreThanSaid(t *testing.T) {
 		t.Fatal(got, err)
 	}
 	<-sent
-	time.Sleep(2 * freshFor) // before that nobody looks
+	age(c)
 	if got, err := do(t, c, "PUT", url, "value"); got != "200 ok" || err != nil {
 		t.Error(got, err)
 	}

@@ -34,6 +34,18 @@ func client(t *testing.T) (*http.Client, *atomic.Int32) {
 	return c, dials
 }
 
+// age makes the idle connections old enough to be checked before they are reused.
+func age(c *http.Client) {
+	t, _ := c.Transport.(*Transport)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, h := range t.mu.hosts {
+		for _, idle := range h.idle {
+			idle.used = idle.used.Add(-freshFor)
+		}
+	}
+}
+
 func do(t *testing.T, c *http.Client, method, url, body string) (string, error) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
@@ -164,7 +176,7 @@ func TestServerCloses(t *testing.T) {
 			}
 			if name == "a write after it closed" || name == "a read after it closed" {
 				<-closed
-				time.Sleep(2 * freshFor) // before that nobody looks whether it stands
+				age(c)
 			}
 			if got, err := do(t, c, test.method, url, "value"); (err != nil) != test.err || err == nil && got != "200 ok" {
 				t.Errorf("%q, %v", got, err)
@@ -180,7 +192,11 @@ func TestServerCloses(t *testing.T) {
 // middle, and the connection is not used again.
 func TestContext(t *testing.T) {
 	gone := errors.New("no longer")
+	arrived := make(chan struct{})
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/never" {
+			close(arrived)
+		}
 		if r.URL.Path == "/half" {
 			_, _ = w.Write(bytes.Repeat([]byte("x"), 2*wholeBody))
 			_ = http.NewResponseController(w).Flush()
@@ -201,7 +217,7 @@ func TestContext(t *testing.T) {
 			t.Fatal(err)
 		}
 		if path == "/never" {
-			time.AfterFunc(10*time.Millisecond, func() { cancel(gone) })
+			go func() { <-arrived; cancel(gone) }()
 		}
 		resp, err := c.Do(req)
 		if err == nil {
@@ -224,7 +240,7 @@ func TestIdle(t *testing.T) {
 	var mu sync.Mutex
 	open := 0
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	changed := make(chan struct{}, 1)
+	closed := sync.NewCond(&mu)
 	s.Config.ConnState = func(_ net.Conn, is http.ConnState) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -232,9 +248,8 @@ func TestIdle(t *testing.T) {
 		case http.StateNew:
 			open++
 		case http.StateClosed:
-			if open--; open == 0 {
-				changed <- struct{}{}
-			}
+			open--
+			closed.Signal()
 		}
 	}
 	s.Start()
@@ -249,7 +264,11 @@ func TestIdle(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	<-changed
+	mu.Lock()
+	defer mu.Unlock()
+	for open > 0 {
+		closed.Wait()
+	}
 }
 
 // TestLongHeaders: a server cannot fill the memory with them.

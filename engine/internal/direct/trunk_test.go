@@ -162,9 +162,7 @@ func TestLastAnswer(t *testing.T) {
 		t.Error("the connection that requests share is still in use")
 	}
 	tr.mu.Unlock()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	if err := s.Shutdown(ctx); err != nil {
+	if err := s.Shutdown(t.Context()); err != nil {
 		t.Error(err)
 	}
 }
@@ -174,8 +172,10 @@ func TestDeadTrunk(t *testing.T) {
 	m := &meeting{n: 10, from: map[string]int{}}
 	hangs := make(chan struct{})
 	hang := new(atomic.Bool)
+	var hanging sync.WaitGroup
 	url, _ := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if hang.Load() {
+			hanging.Done()
 			<-hangs
 			return
 		}
@@ -188,9 +188,9 @@ func TestDeadTrunk(t *testing.T) {
 		t.Fatal("there are no lanes")
 	}
 	atOnce(t, c, url, m.n)
+	hanging.Add(m.n)
 	hang.Store(true)
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
+	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	for range m.n {
 		wg.Go(func() {
@@ -199,7 +199,7 @@ func TestDeadTrunk(t *testing.T) {
 				t.Error(err)
 				return
 			}
-			if resp, err := c.Do(req); !errors.Is(err, context.DeadlineExceeded) {
+			if resp, err := c.Do(req); !errors.Is(err, context.Canceled) {
 				t.Errorf("%v", err)
 				if err == nil {
 					_ = resp.Body.Close()
@@ -207,6 +207,8 @@ func TestDeadTrunk(t *testing.T) {
 			}
 		})
 	}
+	hanging.Wait()
+	cancel()
 	wg.Wait()
 	tr.mu.Lock()
 	if tr.hostLocked(url).trunk != nil {
