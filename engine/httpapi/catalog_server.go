@@ -8,15 +8,16 @@ import (
 	"net/http"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// ClientRegistration is what the catalog has of a node that is no server: its node, and the check that it is there.
+// ClientRegistration returns the catalog entry of a client node.
+//
+// Deprecated: its parameter has an internal type, so other modules cannot use it.
 func ClientRegistration(m *gossip.Member, datacenter string) api.CatalogRegistration {
-	host, _ := contract.SplitAddress(m.Address)
-	return contract.NodeRegistration(m.Name, m.Tags["id"], host, m.Tags["build"], datacenter, m.Status == gossip.Alive)
+	return catalog.ClientRegistration(m, datacenter)
 }
 
 // membersWaiter has who waits for a change wait for one of the members.

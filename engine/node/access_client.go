@@ -194,12 +194,12 @@ func (a *clientAccess) adopt(secret string, id *acl.Identity, mode aclMode, conf
 
 // resolveToken asks a server for a token's identity, which is nil if ACLs are off.
 func resolveToken(ctx context.Context, via http.RoundTripper, server, secret string) (*acl.Identity, aclMode, error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server+"/v1/acl/token/self?expanded", http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server+"/v1/acl/token/self?expanded", http.NoBody)
 	if err != nil {
 		return nil, aclDeny, err
 	}
-	r.Header.Set("X-Consul-Token", secret)
-	resp, err := via.RoundTrip(r)
+	req.Header.Set("X-Consul-Token", secret)
+	resp, err := via.RoundTrip(req)
 	if err != nil {
 		return nil, aclDeny, err
 	}
@@ -218,7 +218,7 @@ func resolveToken(ctx context.Context, via http.RoundTripper, server, secret str
 		ExpandedPolicies      []api.ACLPolicy
 		AgentACLDefaultPolicy string
 	}
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxCarried)).Decode(&t); err != nil {
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxResponse)).Decode(&t); err != nil {
 		return nil, aclDeny, err
 	}
 	mode := aclModeOf(t.AgentACLDefaultPolicy)

@@ -22,16 +22,16 @@ import (
 type aclServers struct{ sync.Map }
 
 // RoundTrip implements http.RoundTripper.
-func (s *aclServers) RoundTrip(r *http.Request) (*http.Response, error) {
-	policy, ok := s.Load(r.URL.Host)
+func (s *aclServers) RoundTrip(req *http.Request) (*http.Response, error) {
+	policy, ok := s.Load(req.URL.Host)
 	if !ok {
 		return nil, http.ErrServerClosed
 	}
 	w := httptest.NewRecorder()
 	switch {
-	case r.URL.Path == "/v1/status/leader":
+	case req.URL.Path == "/v1/status/leader":
 		fmt.Fprint(w, `"leader"`)
-	case r.URL.Path != "/v1/acl/token/self":
+	case req.URL.Path != "/v1/acl/token/self":
 	case policy == "off":
 		w.WriteHeader(http.StatusUnauthorized)
 	default:

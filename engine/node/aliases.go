@@ -4,7 +4,9 @@
 package node
 
 import (
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/auth"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/discovery"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
 )
@@ -32,3 +34,24 @@ type (
 	// Timing holds raft's timeouts. The defaults suit a LAN.
 	Timing = contract.Timing
 )
+
+type (
+	// A Founding is the cluster that a server bootstraps or joins.
+	Founding = discovery.Founding
+	// KnownServers is the content of ServersFile.
+	KnownServers = discovery.KnownServers
+)
+
+// Files in the directory of a node's first store.
+const (
+	// ServersFile lists the servers that a node has discovered, if its configuration does not name them all.
+	ServersFile = discovery.ServersFile
+	// ResetFile holds the reset index that allows ACLs to be bootstrapped again.
+	ResetFile = auth.ResetFile
+)
+
+// SaveServers writes the ServersFile of a store.
+func SaveServers(store string, k KnownServers) error { return discovery.SaveServers(store, k) }
+
+// SavedServers reads the ServersFile of a store. It returns no servers if the file does not exist.
+func SavedServers(store string) (k KnownServers, err error) { return discovery.SavedServers(store) }

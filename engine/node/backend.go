@@ -4,15 +4,123 @@
 package node
 
 import (
-	"cmp"
-	"time"
-
-	"github.com/hashicorp/raft"
+	"context"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/console"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/replica"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
+
+// Node implements httpapi.Backend and its optional interfaces by delegating to a partition.
+var _ interface {
+	httpapi.Backend
+	httpapi.Archiver
+	httpapi.Cataloger
+	httpapi.Gossiper
+	httpapi.Hoster
+	httpapi.Leveler
+	httpapi.Lister
+	httpapi.MemberLister
+	httpapi.ReadinessReporter
+	httpapi.Remover
+	httpapi.Replica
+	httpapi.Restorer
+	httpapi.Sessioner
+	httpapi.Transferrer
+	httpapi.Waiter
+	console.Source
+} = (*Node)(nil)
+
+// Apply implements httpapi.Backend. It returns once the leader has applied the command. Across an election it waits and
+// resends the command with the same ID, so that it is applied once.
+//
+// Errors: ErrNoLeader if no leader received it within the retry window, ErrOutcomeUnknown if one did and never responded,
+// ErrBusy, ErrStopping, kv.ErrInvalid, or ctx's error, after which the command may still be applied.
+func (n *Node) Apply(ctx context.Context, partition string, cmd kv.Command) (kv.Result, error) {
+	p, err := n.partition(partition)
+	if err != nil {
+		return kv.Result{}, err
+	}
+	id, _ := httpapi.WriteNumber(ctx)
+	return p.Write(ctx, cmd, replica.Relayed{ID: id, Retried: relay.Retried(ctx)})
+}
+
+// Read implements httpapi.Backend. Use List to read a long list in pages.
+func (n *Node) Read(ctx context.Context, partition string, q kv.Query, c httpapi.Consistency) (kv.Answer, httpapi.Meta, error) {
+	p, err := n.partition(partition)
+	if err != nil {
+		return kv.Answer{}, httpapi.Meta{}, err
+	}
+	return p.Read(ctx, q, c)
+}
+
+// List implements httpapi.Lister.
+func (n *Node) List(ctx context.Context, partition string, q kv.Query, c httpapi.Consistency, page func(kv.Answer, httpapi.Meta) error) error {
+	p, err := n.partition(partition)
+	if err != nil {
+		return err
+	}
+	return p.List(ctx, q, c, page)
+}
+
+// Catalog implements httpapi.Cataloger.
+func (n *Node) Catalog(ctx context.Context, partition string, c httpapi.Consistency) (kv.Catalog, httpapi.Meta, error) {
+	p, err := n.partition(partition)
+	if err != nil {
+		return kv.Catalog{}, httpapi.Meta{}, err
+	}
+	return p.catalog.Read(ctx, c)
+}
+
+// Changed implements httpapi.Waiter. Clients wait for the state machine of the node that they contacted, so an election
+// does not interrupt them. See AfterLeaderLoss for longer outages.
+func (n *Node) Changed(ctx context.Context, partition string, q kv.Query, after uint64) (uint64, error) {
+	p, err := n.partition(partition)
+	if err != nil {
+		return after, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(n.farewell.until, cancel)()
+	defer p.AfterOutOfService(cancel)()
+	if q.Kind.Op() == kv.OpCatalog {
+		return p.catalog.Wait(ctx, q, after)
+	}
+	return p.State().Wait(ctx, q, after)
+}
+
+// RenewSession implements httpapi.Sessioner.
+func (n *Node) RenewSession(ctx context.Context, partition, id string) (kv.Session, error) {
+	p, err := n.partition(partition)
+	if err != nil {
+		return kv.Session{}, err
+	}
+	return p.sessions.Renew(ctx, id)
+}
+
+// Members implements httpapi.MemberLister.
+func (n *Node) Members(ctx context.Context, partition string, c httpapi.Consistency) (httpapi.Members, httpapi.Meta, error) {
+	p, err := n.partition(partition)
+	if err != nil {
+		return httpapi.Members{}, httpapi.Meta{}, err
+	}
+	return p.members.Members(ctx, c)
+}
+
+// MembersChanged implements httpapi.MemberLister.
+func (n *Node) MembersChanged(ctx context.Context, partition string, after uint64) (uint64, error) {
+	p, err := n.partition(partition)
+	if err != nil {
+		return after, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(n.farewell.until, cancel)()
+	return p.members.MembersChanged(ctx, after)
+}
 
 // LeaderAddress implements httpapi.Backend.
 func (n *Node) LeaderAddress(partition string) (string, error) {
@@ -20,7 +128,7 @@ func (n *Node) LeaderAddress(partition string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return p.view.Load().addr, nil
+	return p.View().Addr, nil
 }
 
 // RaftConfiguration implements httpapi.Backend.
@@ -29,95 +137,53 @@ func (n *Node) RaftConfiguration(partition string) (api.RaftConfiguration, error
 	if err != nil {
 		return api.RaftConfiguration{}, err
 	}
-	if p.running.Load() == nil {
-		return api.RaftConfiguration{}, nil // it has none yet
-	}
-	f := p.raft.GetConfiguration() // from memory
-	if err := f.Error(); err != nil {
-		return api.RaftConfiguration{}, err
-	}
-	c := api.RaftConfiguration{Index: f.Index()}
-	view := p.view.Load()
-	for _, s := range f.Configuration().Servers {
-		out := api.RaftServer{
-			ID: string(s.ID), Node: peernet.NodeOf(string(s.ID)), Address: cmp.Or(p.net.Address(string(s.ID)), string(s.Address)),
-			Leader: string(s.ID) == view.id, Voter: s.Suffrage == raft.Voter, ProtocolVersion: "3",
-		}
-		switch {
-		case string(s.ID) == p.self.Name:
-			out.Address = p.self.Address
-			out.LastIndex = p.raft.LastIndex()
-		case view.self: // a follower does not know how far the others are
-			out.LastIndex = p.trans.Ack(s.ID).Last
-		}
-		c.Servers = append(c.Servers, out)
-	}
-	return c, nil
+	return p.Configuration()
 }
 
-// PeerContact implements console.Source.
-func (n *Node) PeerContact(partition, server string) time.Time {
+// RemoveServer implements httpapi.Remover.
+func (n *Node) RemoveServer(ctx context.Context, partition, id string) error {
 	p, err := n.partition(partition)
-	if err != nil || !p.view.Load().self {
-		return time.Time{}
+	if err != nil {
+		return err
 	}
-	return p.trans.Ack(raft.ServerID(server)).Sent
+	return p.members.Remove(ctx, id)
 }
 
-// Settings implements httpapi.Backend.
-func (n *Node) Settings() api.Settings {
-	return httpapi.SettingsOf(n.partitions["default"].machine.Settings(), n.set.DefaultSettings())
+// TransferLeader implements httpapi.Transferrer.
+func (n *Node) TransferLeader(ctx context.Context, partition, id string) error {
+	p, err := n.partition(partition)
+	if err != nil {
+		return err
+	}
+	return p.TransferLeader(ctx, id)
 }
 
-// Stores implements httpapi.Backend. It takes no lock that is held during I/O.
-func (n *Node) Stores() api.NodeStores {
-	out := api.NodeStores{
-		Node: n.cfg.Node, NodeID: n.cfg.NodeID, Cluster: n.cfg.Cluster, ClusterID: n.cfg.ClusterID,
-		Version: n.cfg.Version, StartedAt: n.started, ConfigHash: n.cfg.ConfigHash,
-		Problems: n.problems(time.Now()), Backup: n.backups.status(),
+// Level implements httpapi.Leveler.
+func (n *Node) Level(ctx context.Context, partition string) (api.Level, error) {
+	p, err := n.partition(partition)
+	if err != nil {
+		return api.Level{}, err
 	}
-	for _, p := range n.ordered {
-		s := p.logs.Report()
-		s.Partitions, s.Verification = []api.Partition{p.hashes.annotate(p.status())}, p.verification()
-		out.Stores = append(out.Stores, s)
-	}
-	return out
+	return p.members.Level(ctx)
 }
 
-func (p *partition) verification() *api.Verification {
-	if p.running.Load() == nil {
-		return nil
+// RaiseLevel implements httpapi.Leveler.
+func (n *Node) RaiseLevel(ctx context.Context, partition string) error {
+	p, err := n.partition(partition)
+	if err != nil {
+		return err
 	}
-	return p.checks.Status()
+	return p.members.RaiseLevel(ctx)
 }
 
-func (p *partition) status() api.Partition {
-	view := p.view.Load()
-	waits := ""
-	if w := p.waiting.Load(); w != nil {
-		waits = *w
+// AfterLeaderLoss implements httpapi.Replica.
+func (n *Node) AfterLeaderLoss(partition string, f func()) (stop func() bool) {
+	p, err := n.partition(partition)
+	if err != nil {
+		return func() bool { return true }
 	}
-	if p.running.Load() == nil {
-		return api.Partition{Name: p.name, State: "Waiting", Waiting: cmp.Or(waits, "it asks the others whether they have a log"), LastContactMS: -1}
-	}
-	if problem := p.lineage.problem.Load(); problem != nil && problem.Failing {
-		waits = problem.Why
-	}
-	if waits == "" && !p.placed() {
-		waits = "the leader has not given it its place yet"
-	}
-	s := api.Partition{
-		Name: p.name, Waiting: waits, State: p.state(p.raft).String(), Leader: peernet.NodeOf(view.id), LeaderAddr: view.addr, Term: p.raft.CurrentTerm(),
-		CommitIndex: p.raft.CommitIndex(), AppliedIndex: p.raft.AppliedIndex(), LastIndex: p.raft.LastIndex(),
-		Index: p.machine.Index(), Keys: p.machine.Keys(), LastContactMS: p.lastContact().Milliseconds(),
-	}
-	id := p.lineage.Record().ID
-	s.Lineage, s.Recoveries = id.String(), len(id.Recoveries)
-	if !view.self && p.raft.LastContact().IsZero() {
-		s.LastContactMS = -1
-	}
-	if err := p.failure.Load(); err != nil {
-		s.Error = (*err).Error()
-	}
-	return s
+	return p.AfterLeaderLoss(f)
 }
+
+// Readable implements httpapi.Replica.
+func (n *Node) Readable(ctx context.Context) error { return n.partitions[0].Readable(ctx) }

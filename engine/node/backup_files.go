@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
@@ -67,4 +68,28 @@ func FetchBackup(ctx context.Context, b options.Backup, name, file string) (*Arc
 		}
 		return err
 	})
+}
+
+// ArchiveMeta is what an archive says of itself.
+type ArchiveMeta = backup.Meta
+
+// SaveArchive puts an archive in the place of a file once all of it is on the disk and was read back from there. Until
+// then it has another name, which a process that is killed leaves behind, for the next one to remove.
+func SaveArchive(ctx context.Context, name string, fill func(io.Writer) error) (m *ArchiveMeta, err error) {
+	return destination.SaveArchive(ctx, name, fill)
+}
+
+// ReadArchive reads the file of an archive to its end and checks every bit of it, without a node. Where key is
+// not nil it is called for each key, with the bytes that it takes, before that is certain.
+func ReadArchive(f io.ReadSeeker, key func(name string, size int)) (*ArchiveMeta, error) {
+	var v backup.Visitor
+	if key != nil {
+		v.Key = func(_ *backup.Partition, e *kv.Entry, encoded []byte) error {
+			if e.Key != "" {
+				key(e.Key, len(encoded))
+			}
+			return nil
+		}
+	}
+	return backup.ReadFile(f, v)
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
@@ -42,8 +43,8 @@ func (c *Client) openServices() error {
 type itself struct{ relay *relay.Relay }
 
 // RoundTrip implements http.RoundTripper.
-func (t itself) RoundTrip(r *http.Request) (*http.Response, error) {
-	return t.relay.RoundTrip(r.WithContext(relay.With(r.Context(), ownHeader, "1")))
+func (t itself) RoundTrip(req *http.Request) (*http.Response, error) {
+	return t.relay.RoundTrip(req.WithContext(relay.With(req.Context(), ownHeader, "1")))
 }
 
 // clientCatalog implements checks.Catalog for a node that has no catalog. One goroutine asks it.
@@ -60,7 +61,7 @@ type clientCatalog struct {
 func (c *clientCatalog) generation(ctx context.Context) (uint64, error) {
 	all, meta, err := c.servers.NodeChecks(ctx, c.node, api.Read{Consistency: api.Stale, Index: c.index})
 	c.index = meta.Index
-	check, _ := serfHealthOf(all)
+	check, _ := catalog.SerfHealth(all)
 	return check.CreateIndex, err
 }
 
@@ -103,7 +104,7 @@ func (c *clientCatalog) Known(ctx context.Context) (services, ids []string, err 
 		return nil, nil, err
 	}
 	if !slices.ContainsFunc(all, func(h api.HealthCheck) bool { return h.CheckID == contract.SerfHealth }) {
-		return nil, nil, errNodeUnregistered
+		return nil, nil, catalog.ErrNodeUnregistered
 	}
 	has, _, err := c.servers.NodeServices(ctx, c.node, api.Read{})
 	if err != nil {

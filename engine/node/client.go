@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -109,7 +110,7 @@ func (c *Client) start() error {
 	c.servers = &relay.Members{Seeds: cfg.Gossip.addresses, Gossiped: c.gossipedServers}
 	c.relay = &relay.Relay{
 		Context: c.ctx, Servers: c.servers.List, Window: cfg.RetryWindow, Number: c.number, Observe: c.access.observe, Logger: c.log.Named("relay"),
-		Transport: &lineageTransport{log: c.log, Transport: &http.Transport{DialContext: c.dial, DisableCompression: true, IdleConnTimeout: carrierIdle, MaxIdleConnsPerHost: 256}},
+		Transport: &lineageTransport{log: c.log, Transport: &http.Transport{DialContext: c.dial, DisableCompression: true, IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: 256}},
 	}
 	c.servers.Relay, c.access.relay = c.relay, c.relay
 	if err := c.openServices(); err != nil {
@@ -155,15 +156,15 @@ func (c *Client) newHTTP(secured bool) *http.Server {
 }
 
 // number numbers a write, as a server does with its own clients'.
-func (c *Client) number(r *http.Request) (done func(), ok bool) {
-	if dc := r.URL.Query().Get("dc"); dc != "" && !strings.EqualFold(dc, c.cfg.datacenter()) {
+func (c *Client) number(req *http.Request) (done func(), ok bool) {
+	if dc := req.URL.Query().Get("dc"); dc != "" && !strings.EqualFold(dc, c.cfg.datacenter()) {
 		return nil, false // the number does not reach another datacenter
 	}
 	seq, floor, ok := c.window.Begin()
 	if !ok {
 		return nil, false
 	}
-	r.Header.Set(writeHeader, writeNumber(kv.ID{Origin: c.origin, Seq: seq, Floor: floor}))
+	req.Header.Set(writeHeader, writeNumber(kv.ID{Origin: c.origin, Seq: seq, Floor: floor}))
 	return func() { c.window.End(seq) }, true
 }
 
@@ -186,7 +187,7 @@ func (c *Client) dial(ctx context.Context, _, address string) (net.Conn, error) 
 
 // find asks servers for the cluster, joins its gossip, and tracks its servers until the node stops.
 func (c *Client) find() {
-	told := ""
+	told, digits := "", regexp.MustCompile(`\d`)
 	for wait := 100 * time.Millisecond; ; wait = min(2*wait, 5*time.Second) {
 		err := c.belong()
 		if err == nil {
@@ -195,8 +196,8 @@ func (c *Client) find() {
 			c.servers.Run(c.ctx)
 			return
 		}
-		if why := err.Error(); digits.Replace(why) != told && c.ctx.Err() == nil {
-			told = digits.Replace(why)
+		if why := err.Error(); digits.ReplaceAllString(why, "") != told && c.ctx.Err() == nil {
+			told = digits.ReplaceAllString(why, "")
 			c.log.Warn("no server of the cluster has answered yet", "error", err)
 		}
 		select {
@@ -234,11 +235,11 @@ func (c *Client) belong() error {
 func (c *Client) ask(address string) (s api.NodeStores, err error) {
 	ctx, cancel := context.WithTimeout(c.ctx, peernet.HandshakeTimeout)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/_status/stores", http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/_status/stores", http.NoBody)
 	if err != nil {
 		return s, err
 	}
-	resp, err := c.relay.Transport.RoundTrip(r)
+	resp, err := c.relay.Transport.RoundTrip(req)
 	if err != nil {
 		return s, err
 	}
@@ -246,7 +247,7 @@ func (c *Client) ask(address string) (s api.NodeStores, err error) {
 	if resp.StatusCode != http.StatusOK {
 		return s, fmt.Errorf("it answers %s", resp.Status)
 	}
-	return s, json.NewDecoder(io.LimitReader(resp.Body, maxCarried)).Decode(&s)
+	return s, json.NewDecoder(io.LimitReader(resp.Body, maxResponse)).Decode(&s)
 }
 
 func (c *Client) gossip() {
@@ -312,3 +313,9 @@ func (c *Client) Shutdown(ctx context.Context) error {
 	c.stop.Do(func() { close(c.done) })
 	return nil
 }
+
+// Limits of the connections to servers.
+const (
+	idleTimeout = time.Minute
+	maxResponse = 1 << 20 // of responses that the node itself decodes
+)

@@ -33,12 +33,12 @@ type lineageTransport struct {
 }
 
 // RoundTrip implements http.RoundTripper.
-func (t *lineageTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	resp, err := t.Transport.RoundTrip(r)
+func (t *lineageTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := t.Transport.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
-	if err := t.admit(r.URL.Host, resp.Header.Get(lineageHeader)); err != nil {
+	if err := t.admit(req.URL.Host, resp.Header.Get(lineageHeader)); err != nil {
 		_ = resp.Body.Close() // it is discarded
 		return nil, err
 	}

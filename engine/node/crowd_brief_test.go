@@ -24,8 +24,8 @@ func TestRoomAmongBriefRequests(t *testing.T) {
 	c := newCrowd(hclog.NewNullLogger())
 	c.most = 1
 	busy, release := make(chan struct{}), make(chan struct{})
-	server := brief.New(&http.Server{ReadHeaderTimeout: time.Minute, ConnState: c.state, Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/long" {
+	server := brief.New(&http.Server{ReadHeaderTimeout: time.Minute, ConnState: c.state, Handler: http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
+		if req.URL.Path == "/long" {
 			busy <- struct{}{}
 			<-release
 		}

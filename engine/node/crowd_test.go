@@ -29,8 +29,8 @@ func TestNewClientsFindRoom(t *testing.T) {
 			idle <- struct{}{}
 		}
 	}
-	server := &http.Server{ReadHeaderTimeout: time.Minute, ConnState: state, Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/long" {
+	server := &http.Server{ReadHeaderTimeout: time.Minute, ConnState: state, Handler: http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
+		if req.URL.Path == "/long" {
 			busy <- struct{}{}
 			<-release
 		}

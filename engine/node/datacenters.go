@@ -66,7 +66,7 @@ func elsewhere(all []Datacenter, window time.Duration, log hclog.Logger) map[str
 			Servers: func() []string { return d.Addresses }, Window: window, Logger: log.Named("relay").With("datacenter", d.Name), Scheme: "http",
 			Transport: &http.Transport{
 				DialContext:     (&net.Dialer{Timeout: peernet.HandshakeTimeout, KeepAliveConfig: peernet.KeepAlive}).DialContext,
-				TLSClientConfig: d.TLS, TLSHandshakeTimeout: peernet.HandshakeTimeout, DisableCompression: true, IdleConnTimeout: carrierIdle, MaxIdleConnsPerHost: 64,
+				TLSClientConfig: d.TLS, TLSHandshakeTimeout: peernet.HandshakeTimeout, DisableCompression: true, IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: 64,
 			},
 		}
 		if d.TLS != nil {

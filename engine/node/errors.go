@@ -7,21 +7,25 @@ import (
 	"errors"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/membership"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
 )
 
 var (
 	// ErrBusy is returned by Apply and Read if a queue is full. The request had no effect.
 	ErrBusy = contract.ErrBusy
+	// ErrStopping is returned for requests that a shutdown interrupts.
+	ErrStopping = contract.ErrStopping
 	// ErrLogDamaged is returned by Start if an entry of the log cannot be read.
 	ErrLogDamaged = contract.ErrLogDamaged
-	// ErrStopping is returned to requests that meet a node on its way down.
-	ErrStopping = contract.ErrStopping
-	// ErrLogLost is returned by Start where the log of a bootstrapped
-	// partition is gone: votes and acknowledged entries went with it.
-	ErrLogLost = errors.New("the raft log is gone")
+	// ErrLogLost is returned by Start if the log of a bootstrapped partition is gone, and with it votes and acknowledged entries.
+	ErrLogLost = membership.ErrLogLost
 	// ErrOrder is returned by Start if a store holds the log of another partition than its position in Config.Stores selects.
 	ErrOrder = stores.ErrOrder
-	// ErrFailed wraps what ended an engine by itself; Wait returns it.
+	// ErrPeers is returned by Start if peers.json cannot be used. Nothing was changed.
+	ErrPeers = membership.ErrPeers
+	// ErrStays is returned by Leave if the cluster needs the server's vote.
+	ErrStays = membership.ErrStays
+	// ErrFailed wraps the background failure that stopped an engine. Wait returns it.
 	ErrFailed = errors.New("the engine failed")
 )

@@ -10,7 +10,13 @@ import (
 )
 
 // Raft is a partition's raft, for tests that do what nobody else may.
-func (n *Node) Raft(partition string) *raft.Raft { return n.partitions[partition].raft }
+func (n *Node) Raft(partition string) *raft.Raft {
+	p, _ := n.partition(partition)
+	return p.Raft().Load()
+}
 
 // Stalled is for how long no disk has taken what was handed to a partition's log.
-func (n *Node) Stalled(partition string) time.Duration { return n.partitions[partition].logs.Stalled() }
+func (n *Node) Stalled(partition string) time.Duration {
+	p, _ := n.partition(partition)
+	return p.Log().Stalled()
+}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
@@ -99,8 +98,7 @@ func (n *Node) startGossip() {
 		"role": "consul", "dc": n.cfg.Datacenter, "id": n.cfg.NodeID, "build": n.cfg.Version, "port": port, "raft_vsn": "3", "vsn": "2",
 	}
 	pool := g.pool(&n.cfg, n.mux, tags, n.services, n.cfg.Stores[0].Path, func() (seeds []gossip.Seed) {
-		p := n.partitions["default"]
-		for _, s := range p.others.all() {
+		for _, s := range n.partitions[0].members.Others() {
 			seeds = append(seeds, gossip.Seed{Name: s.Name, Address: s.Address})
 		}
 		return seeds
@@ -108,8 +106,6 @@ func (n *Node) startGossip() {
 	n.mux.Handle(peernet.Route{Kind: peernet.KindGossip, Partition: ""}, n.cfg.Node, func(conn net.Conn, _ string) { pool.Take(conn) })
 	n.gossip.Store(pool)
 }
-
-var _ httpapi.Gossiper = (*Node)(nil)
 
 // Gossip implements httpapi.Gossiper.
 func (n *Node) Gossip() *gossip.Pool { return n.gossip.Load() }

@@ -14,11 +14,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 )
 
-var _ httpapi.Hoster = (*Node)(nil)
-
 // Host implements httpapi.Hoster. It comes from the kernel's memory, so that it can be had while every disk hangs.
 func (n *Node) Host() httpapi.Host {
-	total, free := n.ordered[0].logs.Size()
+	total, free := n.partitions[0].Log().Size()
 	return hostOf(n.cfg.Stores[0].Path, total, free)
 }
 

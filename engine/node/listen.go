@@ -75,13 +75,12 @@ func (n *Node) listenServer() error {
 func (n *Node) awaitReady(ctx context.Context) {
 	leaderTimeout := min(2*n.cfg.Timing.HeartbeatTimeout, startLeaderTimeout)
 	start := time.Now()
-	unlikely := func(s *partition) bool {
-		p := s
-		return p.running.Load() == nil || p.inService() != nil || p.view.Load().addr == "" && time.Since(start) > leaderTimeout
+	unlikely := func(p *partition) bool {
+		return !p.Running() || p.Status().Err != nil || p.View().Addr == "" && time.Since(start) > leaderTimeout
 	}
-	tick := time.NewTicker(catchUpInterval)
+	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
-	for n.Ready() != nil && !slices.ContainsFunc(n.ordered, unlikely) && time.Since(start) < startCatchUpTimeout {
+	for n.Ready() != nil && !slices.ContainsFunc(n.partitions, unlikely) && time.Since(start) < startCatchUpTimeout {
 		select {
 		case <-tick.C:
 		case <-n.done:

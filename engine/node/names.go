@@ -11,7 +11,6 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/distance"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/names"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/prepared"
@@ -43,10 +42,10 @@ func (n *Node) namesHere() nodeNames {
 
 // seen is what somebody without a token may see: DNS has none.
 func (s nodeNames) seen(ctx context.Context) (acl.View, error) {
-	if _, err := s.n.serving(ctx, "default", contract.Stale); err != nil {
+	if err := s.n.Readable(ctx); err != nil {
 		return acl.View{}, err
 	}
-	v := acl.View{All: s.n.access.state()}
+	v := acl.View{All: s.n.partitions[0].State().Catalog()}
 	on, _ := s.n.access.On()
 	if !on {
 		return v, nil

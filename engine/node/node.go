@@ -10,7 +10,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
-	"strings"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,13 +20,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/console"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/auth"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/live"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/discovery"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/names"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
@@ -37,29 +39,27 @@ type Node struct {
 	started time.Time
 	origin  uint64 // of the ids of this process's writes
 
-	set        *stores.Set // nil until the stores are locked
-	ordered    []*partition
-	partitions map[string]*partition // never changed after Start
-	sockets    peernet.ConnSet       // all that it has, of peers and of clients
-	crowd      *crowd                // the clients among them
-	mux        *peernet.Mux
-	http       []webServer // plain, and over TLS where there are certificates
-	farewell   farewell    // to their clients
-	httpAddr   string
-	httpsAddr  string // empty without TLS
-	console    *console.Console
-	writes     console.Latency // of this node's clients
-	backups    backups
-	gossip     atomic.Pointer[gossip.Pool] // nil without, and before it began
-	differs    differences
-	names      *names.Server  // nil without
-	services   *checks.Agent  // that clients registered here
-	wg         sync.WaitGroup // the HTTP servers, measure
+	stores      *stores.Set     // nil until the stores are locked
+	partitions  []*partition    // in the order of the stores; constant after Start
+	sockets     peernet.ConnSet // all that it has, of peers and of clients
+	crowd       *crowd          // the clients among them
+	mux         *peernet.Mux
+	http        []webServer // plain, and over TLS where there are certificates
+	farewell    farewell    // to their clients
+	httpAddr    string
+	httpsAddr   string // empty without TLS
+	console     *console.Console
+	writes      console.Latency // of this node's clients
+	backups     *live.Backups
+	gossip      atomic.Pointer[gossip.Pool] // nil without, and before it began
+	differences discovery.Differences
+	names       *names.Server  // nil without
+	services    *checks.Agent  // that clients registered here
+	wg          sync.WaitGroup // the HTTP servers, measure
 
 	stopMeasure chan struct{} // closed by shutdown; nil where measure does not run
 
-	access    *access            // who may do what
-	endAccess context.CancelFunc // ends its goroutine; nil before that runs
+	access *auth.Resolver // who may do what
 
 	leaving atomic.Bool // Leave was called
 
@@ -75,11 +75,6 @@ type Node struct {
 		err error // why the node failed
 	}
 }
-
-var (
-	_ httpapi.Backend = (*Node)(nil)
-	_ console.Source  = (*Node)(nil)
-)
 
 // Start opens the stores, joins or begins the raft groups and serves. It
 // returns when all listeners are open. Those of the API open when the node is
@@ -97,10 +92,11 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	n := &Node{
 		cfg: cfg, log: cfg.Logger, started: time.Now(),
-		origin:     rand.Uint64() | 1, // random, and never 0
-		partitions: make(map[string]*partition), done: make(chan struct{}),
-		crowd: newCrowd(cfg.Logger),
+		origin: rand.Uint64() | 1, // random, and never 0
+		done:   make(chan struct{}),
+		crowd:  newCrowd(cfg.Logger),
 	}
+	n.backups = n.newBackups()
 	n.farewell.until, n.farewell.end = context.WithCancel(context.Background())
 	clock := stores.NewDeadline(cfg.OpenTimeout)
 	started := make(chan error, 1) // one result, whether somebody waits or not
@@ -140,7 +136,7 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline, checkHTTP func
 	// What fails for reasons outside comes first: until all stores are ours
 	// and the ports are free, nothing is written.
 	var err error
-	if n.set, err = stores.Lock(stores.Options{
+	if n.stores, err = stores.Lock(stores.Options{
 		Cluster: cfg.Cluster, ClusterID: cfg.ClusterID, Node: cfg.Node, NodeID: cfg.NodeID, Stores: cfg.Stores, Failover: cfg.Failover, LogStore: cfg.RaftLogStore,
 		ConvertLog: cfg.ConvertLog, MaxSyncDefault: cfg.MaxSyncDefault, OpenTimeout: cfg.OpenTimeout, Disks: cfg.Disks, Fatal: n.giveUp, Logger: n.log,
 	}); err != nil {
@@ -165,7 +161,7 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline, checkHTTP func
 	if cfg.FindServers {
 		n.wg.Go(func() { n.find(n.stopMeasure) })
 	}
-	n.answerGatherings()
+	discovery.Announce(n.mux, cfg.discovery(), n.partitions[0].members.Servers)
 	n.startGossip()
 	n.mux.Serve()
 	if err := n.SetBackup(cfg.Backup); err != nil {
@@ -193,7 +189,7 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline, checkHTTP func
 		})
 	}
 	n.names = startNames(cfg, n.namesHere())
-	n.log.Info("the engine runs", "node", cfg.Node, "cluster", cfg.Cluster, "server", cfg.serverAddress(), "http", n.httpAddr, "https", n.httpsAddr, "stores", len(n.ordered))
+	n.log.Info("the engine runs", "node", cfg.Node, "cluster", cfg.Cluster, "server", cfg.serverAddress(), "http", n.httpAddr, "https", n.httpsAddr, "stores", len(n.partitions))
 	return nil
 }
 
@@ -212,27 +208,6 @@ func (n *Node) newHTTP(secured bool) *http.Server {
 	s.ConnState = n.crowd.state
 	return s
 }
-
-// openPartitions opens the sides and every store's partition.
-func (n *Node) openPartitions(ctx context.Context, clock *stores.Deadline) error {
-	n.access = newAccess(n, n.set.CachedSettings())
-	n.set.OpenSides(ctx, clock)
-	for i := range n.cfg.Stores {
-		p, err := n.openPartition(ctx, clock, i)
-		if err != nil {
-			return err
-		}
-		n.partitions[p.name], n.ordered = p, append(n.ordered, p)
-	}
-	n.set.Start()
-	settling, end := context.WithCancel(context.Background())
-	n.endAccess = end
-	n.wg.Go(func() { n.access.settle(settling) })
-	return nil
-}
-
-// PartitionName is the name of the partition that the i-th store holds.
-func PartitionName(i int) string { return store.PartitionName(i) }
 
 func listenError(what, addr, field string, err error) error {
 	return fmt.Errorf("listening for %s on %s: %w: is another engine running? Stop it, or choose another %s", what, addr, err, field)
@@ -292,17 +267,14 @@ func (n *Node) shutdown(ctx context.Context) error {
 	if n.http != nil {
 		stopHTTP(ctx, n.http, &n.farewell, n.crowd)
 	}
-	if n.endAccess != nil {
-		n.endAccess() // not before: the last requests may wait for what it finds out
-		n.wg.Wait()
-	}
+	n.wg.Wait()
 	if n.console != nil {
 		n.console.Close()
 	}
 	if n.names != nil {
 		errs = append(errs, n.names.Close())
 	}
-	n.backups.close()
+	n.backups.Close()
 	if pool := n.gossip.Load(); pool != nil {
 		pool.Close()
 	}
@@ -313,7 +285,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 	var mu sync.Mutex
 	for _, p := range n.partitions {
 		wg.Go(func() {
-			if err := p.shutdown(ctx); err != nil {
+			if err := p.Shutdown(ctx); err != nil {
 				mu.Lock()
 				errs = append(errs, err)
 				mu.Unlock()
@@ -325,35 +297,19 @@ func (n *Node) shutdown(ctx context.Context) error {
 		n.mux.Close()
 	}
 	n.sockets.Close() // those of a request that outlasts its time
-	if n.set != nil {
-		errs = append(errs, n.set.Stop(ctx))
+	if n.stores != nil {
+		errs = append(errs, n.stores.Stop(ctx))
 		if errors.Join(errs...) == nil && !n.held.Load() { // else a lock must outlast what still writes
-			return n.set.Unlock(ctx)
+			return n.stores.Unlock(ctx)
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// partition finds a partition by its name; empty is "default".
-func (n *Node) partition(name string) (*partition, error) {
-	if name == "" {
-		name = "default"
-	}
-	p := n.partitions[name]
-	if p == nil {
-		names := make([]string, len(n.ordered))
-		for i := range names {
-			names[i] = PartitionName(i)
-		}
-		return nil, fmt.Errorf("%w %q: this cluster has %s", contract.ErrNoPartition, name, strings.Join(names, ", "))
-	}
-	return p, nil
-}
-
 // giveUpTime is how long a node that ends for its disk takes to hand leadership over.
 const giveUpTime = 500 * time.Millisecond
 
-// giveUp ends the node although a call hangs in the kernel, which keeps the
+// cancelAttempt ends the node although a call hangs in the kernel, which keeps the
 // process, and with it every socket, for as long as the disk hangs: so every
 // socket is closed before anybody hears that the node failed, for who hears it
 // ends the process, and peers and clients turn to others. Where the log is on
@@ -371,12 +327,21 @@ func (n *Node) giveUp(err error) {
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, p := range n.partitions {
-		wg.Go(func() { p.handOver(ctx) })
+		wg.Go(func() { p.Resign(ctx) })
 	}
 	wg.Wait()
 	n.sockets.Close()
 	for _, p := range n.partitions {
-		p.sever()
+		p.Sever()
 	}
 	n.fail(err)
+}
+
+// openServices starts what clients registered with this node.
+func (n *Node) openServices() (err error) {
+	local := catalog.Local{Replica: n.partitions[0], Node: n.cfg.Node, Datacenter: n.cfg.datacenter()}
+	n.services, err = checks.Open(checks.Config{
+		Node: n.cfg.Node, Dir: filepath.Join(n.cfg.Stores[0].Path, checks.DirName), Catalog: local, Generation: local.Generation, Logger: n.log.Named("services"),
+	})
+	return err
 }

@@ -48,11 +48,11 @@ func (n *Node) newPassedHTTP() *http.Server {
 	api := s.Handler
 	s.ConnState = nil // nobody's client is turned away here
 	s.ConnContext = peernet.ConnContext
-	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		from := peernet.Caller(r.Context())
-		id, _ := json.Marshal(n.partitions["default"].lineage.Record().ID) // strings only
+	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		from := peernet.Caller(req.Context())
+		id, _ := json.Marshal(n.partitions[0].members.Lineage()) // strings only
 		w.Header().Set(lineageHeader, string(id))
-		api.ServeHTTP(w, httpapi.From(relay.Accept(w, r), &httpapi.Origin{Node: from, Own: r.Header.Get(ownHeader) != "", Write: parseWriteNumber(r.Header.Get(writeHeader))}))
+		api.ServeHTTP(w, httpapi.From(relay.Accept(w, req), &httpapi.Origin{Node: from, Own: req.Header.Get(ownHeader) != "", Write: parseWriteNumber(req.Header.Get(writeHeader))}))
 	})
 	return s
 }

@@ -42,6 +42,7 @@ func TestCertificatesAreSaidToEnd(t *testing.T) {
 			var log bytes.Buffer
 			end := now.Add(c.left)
 			n := &Node{log: hclog.New(&hclog.LoggerOptions{Output: &log, DisableTime: true})}
+			n.crowd, n.backups = newCrowd(n.log), n.newBackups()
 			n.cfg.Security = ends{certs: map[string]*x509.Certificate{
 				"node": {NotBefore: end.Add(-c.life), NotAfter: end}, "ca": {NotBefore: now, NotAfter: now.Add(3650 * day)},
 			}}

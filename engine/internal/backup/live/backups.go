@@ -1,0 +1,116 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package live
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/agent"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/feature"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+)
+
+// Options configure backups.
+type Options struct {
+	Cluster, ClusterID, Node string
+	// Partitions are the names of all partitions, starting with the default one. Replica returns the replica of one,
+	// or contract.ErrNoPartition.
+	Partitions []string
+	Replica    func(partition string) (feature.Replica, error)
+	// Prefix returns the prefix of the names of scheduled backups.
+	Prefix func() string
+	Logger hclog.Logger
+}
+
+// Backups saves and restores the partitions of a server, and runs scheduled backups.
+type Backups struct {
+	opts Options
+	mu   sync.Mutex // held while is changes
+	now  atomic.Pointer[schedule]
+	// shown: there are metrics of them. It is measure's.
+	shown bool
+}
+
+// schedule is an agent that runs, and what it was told.
+type schedule struct {
+	options options.Backup
+	agent   *agent.Agent
+	stop    func()
+}
+
+// New returns a Backups without a schedule. The caller must close it.
+func New(o Options) *Backups { return &Backups{opts: o} }
+
+// Schedule replaces the schedule with b, which must be valid. An empty destination disables it. If b differs, a backup
+// in progress is canceled. Only the leader of the default partition takes backups.
+func (bs *Backups) Schedule(b options.Backup) {
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
+	if is := bs.now.Load(); is != nil && is.options == b {
+		return
+	}
+	bs.endLocked()
+	if b.Destination == "" {
+		return
+	}
+	a := agent.New(agent.Config{
+		Options: b, Open: func(ctx context.Context) (destination.Store, error) { return destination.Open(ctx, b) }, Prefix: bs.opts.Prefix, Leads: bs.leads, Save: bs.saveTo,
+		Logger: bs.opts.Logger.Named("backup"),
+	})
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan struct{}) // closed when the agent has ended
+	go func() {
+		defer close(ended)
+		a.Run(ctx)
+	}()
+	bs.now.Store(&schedule{b, a, func() {
+		cancel()
+		select {
+		case <-ended:
+		case <-time.After(backupEnd): // the kernel holds a call: nobody waits for a destination's disk
+		}
+	}})
+}
+
+// backupEnd is how long an agent may take to end.
+const backupEnd = time.Second
+
+func (bs *Backups) endLocked() {
+	if is := bs.now.Swap(nil); is != nil {
+		is.stop()
+	}
+}
+
+// Close stops scheduled backups.
+func (bs *Backups) Close() {
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
+	bs.endLocked()
+}
+
+// leads reports whether this node takes the cluster's backups.
+func (bs *Backups) leads() (leads bool, changed <-chan struct{}) {
+	r, _ := bs.opts.Replica(bs.opts.Partitions[0]) // it exists
+	status := r.Status()
+	return status.Leader != nil, status.Changed
+}
+
+// saveTo writes an archive of all partitions.
+func (bs *Backups) saveTo(ctx context.Context, w io.Writer) error {
+	a, _, err := bs.Archive(ctx, "", contract.Consistent)
+	if err != nil {
+		return err
+	}
+	_, err = a.WriteTo(w)
+	return errors.Join(err, a.Close())
+}

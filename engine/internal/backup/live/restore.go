@@ -1,0 +1,296 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package live
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"math/rand/v2"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/feature"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+const (
+	// loadStep is how many bytes of keys share a command. Each waits for the disks once, and
+	// writes of clients wait behind it. With twice as many a restore is some 5 % faster, and they wait twice as long.
+	loadStep = kv.MaxValueBytes / 2
+	// loadPause is between two attempts while the leader takes no load.
+	loadPause = 200 * time.Millisecond
+	// loadSilence is how long a load waits for the keys of other partitions before its servers are reminded of it.
+	loadSilence = time.Second
+	// visibleTime is how long a restore waits until this node has applied it, so that the client can read it here.
+	visibleTime = 2 * time.Second
+	// dropTime is how long a node tries to have a load forgotten that failed.
+	dropTime = 5 * time.Second
+)
+
+// Restore replaces the data of partitions with an archive. The keys go through the log like any write (kv.OpLoad), from whichever
+// node was asked. raft's own Restore would cut a hole into the log, send every follower a
+// snapshot, and take the index back.
+func (bs *Backups) Restore(ctx context.Context, r io.Reader, o contract.RestoreOptions) error {
+	restore := &restore{opts: &bs.opts, options: o, id: fmt.Sprintf("%x", rand.Uint64())}
+	m, err := backup.Read(r, backup.Visitor{Meta: func(m *backup.Meta) error { return restore.begin(ctx, m) }, Key: func(p *backup.Partition, e *kv.Entry, encoded []byte) error {
+		l := restore.loads[p.Name]
+		switch {
+		case l == nil:
+			return nil
+		case e.Key == "": // older servers would take it for a key, or not know the table
+			if err := contract.CheckLevel(l.p.State(), kv.OpOfRow(e)); err != nil {
+				return err
+			}
+			if kv.IsBootstrap(e) {
+				l.hasBootstrap = true
+			}
+		default:
+			if err := l.endRows(ctx); err != nil {
+				return err
+			}
+		}
+		return l.add(ctx, encoded)
+	}})
+	if errors.Is(err, backup.ErrDamaged) || errors.Is(err, backup.ErrForeign) || errors.Is(err, backup.ErrVersion) {
+		err = fmt.Errorf("%w: %w", contract.ErrBadArchive, err)
+	}
+	for _, l := range restore.loads {
+		if err == nil {
+			err = l.endRows(ctx)
+		}
+		if err == nil {
+			err = l.flush(ctx, true)
+		}
+	}
+	if err != nil {
+		restore.drop(context.WithoutCancel(ctx))
+		return fmt.Errorf("nothing was restored: %w", err)
+	}
+	// All of it is there, on a majority, and was checked.
+	done := 0
+	for _, p := range m.Partitions {
+		l := restore.loads[p.Name]
+		if l == nil {
+			continue
+		}
+		if err := l.activate(ctx); err != nil {
+			restore.drop(context.WithoutCancel(ctx))
+			what := "was not restored"
+			if errors.Is(err, contract.ErrOutcomeUnknown) {
+				what = "may be restored or not"
+			}
+			err = fmt.Errorf("the partition %q %s (restored before it: %d): %w", p.Name, what, done, err)
+			if done > 0 { // or a client would hear of the class of the error alone
+				err = errors.New(err.Error())
+			}
+			return err
+		}
+		done++
+	}
+	return nil
+}
+
+// restore is one restore: a load for each partition that is in it.
+type restore struct {
+	opts    *Options
+	options contract.RestoreOptions
+	id      string
+	loads   map[string]*load
+}
+
+// begin looks at what the archive says of itself, before anything is sent.
+func (r *restore) begin(ctx context.Context, m *backup.Meta) error {
+	if m.ClusterID != r.opts.ClusterID && !r.options.OtherCluster {
+		return fmt.Errorf("%w: the snapshot is of the cluster %.80q (%.80s), and this is %q (%s): to restore it here all the same, say -other-cluster, or ?other-cluster in HTTP",
+			contract.ErrRefused, m.Cluster, m.ClusterID, r.opts.Cluster, r.opts.ClusterID)
+	}
+	loads := map[string]*load{}
+	need := uint64(0)
+	for _, part := range m.Partitions {
+		if r.options.Partition != "" && r.options.Partition != part.Name {
+			continue
+		}
+		p, err := r.opts.Replica(part.Name)
+		if err != nil {
+			return fmt.Errorf("%w: name one of them to restore it alone", err)
+		}
+		// The level comes by the log, too: who has applied the barrier has the newest.
+		res, err := p.Apply(ctx, kv.Command{Op: kv.OpBarrier})
+		if err != nil {
+			return err
+		}
+		if err := p.Await(ctx, func() bool { return p.State().Index() >= res.Index }); err != nil {
+			return err
+		}
+		if err := contract.CheckLevel(p.State(), kv.OpLoad); err != nil {
+			return err
+		}
+		if r.options.KeepACLs && part.Name == r.opts.Partitions[0] {
+			if err := contract.CheckLevel(p.State(), kv.OpExpireDelay); err != nil { // kv.KeepACLs has the same level
+				return fmt.Errorf("keeping the ACLs: %w", err)
+			}
+		}
+		if keys := p.State().Keys(); keys > 0 && r.options.OnlyEmpty {
+			return fmt.Errorf("%w: the partition %q holds %d keys, and the restore was to replace none", contract.ErrRefused, part.Name, keys)
+		}
+		loads[part.Name] = &load{restore: r, name: part.Name, p: p, id: r.id}
+		need += uint64(part.Size) //nolint:gosec // checked: not negative
+	}
+	if len(loads) == 0 {
+		return fmt.Errorf("%w: the snapshot has no partition %q", contract.ErrRefused, r.options.Partition)
+	}
+	if has := machineMemory(); need > has {
+		return fmt.Errorf("%w: the snapshot has %d MB of keys, and this machine %d MB of memory", contract.ErrRefused, need>>20, has>>20)
+	}
+	r.loads = loads
+	return nil
+}
+
+// drop has the servers forget what was brought, which they would do by themselves later.
+func (r *restore) drop(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, dropTime)
+	defer cancel()
+	for _, l := range r.loads {
+		if l.keys == 0 && l.sum == 0 {
+			continue
+		}
+		// No load has that many keys: it is given up.
+		if _, err := l.p.Apply(ctx, kv.Command{Op: kv.OpSwitch, Key: r.id, Index: math.MaxUint64}); err != nil {
+			l.restore.opts.Logger.Warn("what a failed restore brought stays in memory for a while", "partition", l.name, "error", err)
+		}
+	}
+}
+
+// machineMemory is that of the machine.
+func machineMemory() uint64 {
+	var s unix.Sysinfo_t
+	if unix.Sysinfo(&s) != nil {
+		return math.MaxUint64 // not known
+	}
+	return s.Totalram * uint64(s.Unit)
+}
+
+// load brings the keys of one partition.
+type load struct {
+	name string
+	p    feature.Replica
+	id   string
+
+	keys, more uint64 // that were sent, and that are in buf
+	sum        uint32
+	buf        []byte
+	begun      bool
+	heard      time.Time // when the newest command was applied
+	restore    *restore
+
+	hasBootstrap bool // the archive has the ACL bootstrap record
+	rowsEnded    bool
+}
+
+// endRows is called after the archive's rows, which precede its keys. It adds the cluster's ACL
+// bootstrap record if the archive has none: below level 6 the state machine would drop it.
+func (l *load) endRows(ctx context.Context) error {
+	if l.rowsEnded || l.hasBootstrap {
+		return nil
+	}
+	l.rowsEnded = true
+	if record := l.p.State().ExportBootstrap(); record != nil {
+		return l.add(ctx, record)
+	}
+	return nil
+}
+
+func (l *load) add(ctx context.Context, encoded []byte) error {
+	if len(l.buf) > 0 && len(l.buf)+len(encoded) > loadStep {
+		if err := l.flush(ctx, false); err != nil {
+			return err
+		}
+	}
+	l.buf = append(l.buf, encoded...)
+	l.more++
+	return nil
+}
+
+// flush sends what was gathered; last says that nothing follows, and that there is a load even
+// where there are no keys.
+func (l *load) flush(ctx context.Context, last bool) error {
+	if len(l.buf) == 0 && (!last || l.begun) {
+		return nil
+	}
+	err := l.send(ctx, kv.Command{Op: kv.OpLoad, Key: l.id, Index: l.keys, Value: l.buf})
+	if err != nil {
+		return err
+	}
+	l.begun, l.heard = true, time.Now()
+	for _, other := range l.restore.loads {
+		if other.begun && time.Since(other.heard) > loadSilence {
+			other.keepAlive(ctx)
+		}
+	}
+	l.sum = kv.LoadSum(l.sum, l.buf)
+	l.keys, l.more, l.buf = l.keys+l.more, 0, l.buf[:0]
+	return nil
+}
+
+// send applies a command of the load. While the leader takes none, since its log is on its
+// side, it waits; a command whose outcome is not known is sent again, which changes nothing if it was applied.
+func (l *load) send(ctx context.Context, cmd kv.Command) error {
+	for unknown := 0; ; {
+		res, err := l.p.Apply(ctx, cmd)
+		switch {
+		case err == nil && res.OK:
+			return nil
+		case err == nil:
+			return fmt.Errorf("%w: %s", contract.ErrRefused, res.Message)
+		case errors.Is(err, contract.ErrOutcomeUnknown) && unknown < 3:
+			unknown++
+		case !errors.Is(err, contract.ErrBusy):
+			return err
+		}
+		select {
+		case <-time.After(loadPause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		l.keepAlive(ctx)
+	}
+}
+
+// keepAlive keeps a load from being forgotten while nothing is brought.
+func (l *load) keepAlive(ctx context.Context) {
+	if l.keys > 0 {
+		_, _ = l.p.Apply(ctx, kv.Command{Op: kv.OpLoad, Key: l.id, Index: l.keys}) // what follows says what is wrong
+		l.heard = time.Now()
+	}
+}
+
+// activate replaces the partition's keys.
+func (l *load) activate(ctx context.Context) error {
+	value := kv.AppendLoadSum(nil, l.sum)
+	if l.restore.options.OnlyEmpty {
+		value = kv.AppendOnlyEmpty(value)
+	}
+	cmd := kv.Command{Op: kv.OpSwitch, Key: l.id, Index: l.keys, Value: value}
+	if l.restore.options.KeepACLs {
+		cmd.Flags = kv.KeepACLs
+	}
+	res, err := l.p.Apply(ctx, cmd)
+	switch {
+	case err != nil:
+		return err
+	case !res.OK:
+		return fmt.Errorf("%w: %s", contract.ErrRefused, res.Message)
+	}
+	l.restore.opts.Logger.Info("the keys of the partition were replaced by those of a snapshot", "partition", l.name, "keys", l.keys, "index", res.Index, "keep_acls", l.restore.options.KeepACLs)
+	ctx, cancel := context.WithTimeout(ctx, visibleTime)
+	defer cancel()
+	_ = l.p.Await(ctx, func() bool { return l.p.State().Index() >= res.Index }) // the restore has succeeded either way
+	return nil
+}

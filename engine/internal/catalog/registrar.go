@@ -1,0 +1,237 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package catalog
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/feature"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// Servers is the membership of the partition.
+type Servers interface {
+	// Members returns the servers as the leader sees them or, for a stale read, as this server last saw them.
+	Members(context.Context, contract.Consistency) (contract.Members, contract.Meta, error)
+	// LastKnown returns the latter, and a channel that is closed when they change. Their index is 0 until a leader has reported them.
+	LastKnown() (contract.Members, <-chan struct{})
+}
+
+// Options configure a registrar.
+type Options struct {
+	Datacenter string
+	Servers    Servers
+	// Gossip returns the node's gossip pool, or nil.
+	Gossip func() *gossip.Pool
+	Logger hclog.Logger
+}
+
+// A Registrar serves the catalog of a partition and, on the leader, registers the cluster's nodes in it.
+type Registrar struct {
+	replica feature.Replica
+	opts    Options
+
+	missing map[string]time.Time // since when a node of the catalog has no server; for run alone
+	reaper  reaper               // for run alone
+
+	mu     sync.Mutex       // held while early changes
+	legacy *kv.StateMachine // stands in for the catalog while the format level has none
+}
+
+// registrarTick is how often it looks, at the latest. It writes nothing where nothing changed.
+const registrarTick = time.Second
+
+// NewRegistrar returns the catalog of a replica. The caller must install its Hooks.
+func NewRegistrar(r feature.Replica, o Options) *Registrar {
+	return &Registrar{replica: r, opts: o, legacy: kv.New()}
+}
+
+// Hooks returns the hooks to install in the replica.
+func (r *Registrar) Hooks() feature.Hooks { return feature.Hooks{Lead: r.run} }
+
+// supported reports whether the local format level has a catalog.
+func (r *Registrar) supported() bool { return r.replica.State().Level() >= kv.OpCatalog.Level() }
+
+// Read returns the catalog. While the format level has none, it contains only the servers.
+func (r *Registrar) Read(ctx context.Context, c contract.Consistency) (kv.Catalog, contract.Meta, error) {
+	catalog, meta, err := r.replica.Catalog(ctx, c)
+	if !errors.Is(err, contract.ErrLevel) {
+		return catalog, meta, err
+	}
+	all, meta, err := r.opts.Servers.Members(ctx, c)
+	if err != nil {
+		return kv.New().Catalog(), meta, err
+	}
+	return r.standIn(all.Servers).Catalog(), meta, nil
+}
+
+// run reconciles the catalog for one term.
+func (r *Registrar) run(ctx context.Context, l feature.Leader) {
+	tick := time.NewTicker(registrarTick)
+	defer tick.Stop()
+	for {
+		members, changed := r.opts.Servers.LastKnown()
+		if members.Index > 0 && members.Term == l.Term() && r.supported() {
+			if cmds := r.reconcile(l, time.Now(), members.Servers); len(cmds) > 0 {
+				if err := l.Propose(ctx, cmds...); err != nil { // the next round retries
+					r.opts.Logger.Debug("the catalog does not have all servers yet", "error", err)
+				}
+			}
+		}
+		select {
+		case <-changed:
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// reconcile returns the commands that bring the catalog up to date with raft and gossip.
+func (r *Registrar) reconcile(l feature.Leader, now time.Time, servers []contract.Member) []kv.Command {
+	catalog := r.replica.State().Catalog()
+	servers = confirmedServers(catalog, servers, func(node string) bool {
+		at, _ := l.LastContact(node)
+		return now.Sub(at) <= contract.FailAfter
+	})
+	pool := r.opts.Gossip()
+	if pool == nil {
+		return r.due(r.replica.State(), servers, nil, r.waits(now))
+	}
+	return append(r.due(r.replica.State(), servers, pool.Members(), r.waits(now)), r.reaper.due(now, catalog, servers, pool)...)
+}
+
+// confirmedServers corrects a new leader's assumption that every server is alive: until it hears from one, a server that has left
+// stays out of the catalog, and a failed one stays critical.
+func confirmedServers(catalog kv.Catalog, servers []contract.Member, heard func(node string) bool) []contract.Member {
+	if len(catalog.Service(contract.ServersName)) == 0 {
+		return servers // a new cluster
+	}
+	var confirmed []contract.Member
+	for _, s := range servers {
+		if !heard(s.Node) {
+			check, registered := SerfHealth(catalog.ChecksOf(s.Node))
+			if !registered {
+				continue
+			}
+			s.Alive = s.Alive && check.Status == api.HealthPassing
+		}
+		confirmed = append(confirmed, s)
+	}
+	return confirmed
+}
+
+// SerfHealth returns the check that reports whether the node is alive.
+func SerfHealth(checks []api.HealthCheck) (api.HealthCheck, bool) {
+	for _, c := range checks {
+		if c.CheckID == contract.SerfHealth {
+			return c, true
+		}
+	}
+	return api.HealthCheck{}, false
+}
+
+// due is what the catalog of a state machine lacks of the servers and of the other nodes that gossip, and has of those that
+// have left. A server that leaves on purpose goes from the catalog, with its services and checks, while it keeps its place; one that
+// failed stays there, and its check says so.
+//
+// waits tells whether a node that is gone for no such reason stays for now; nil for none.
+func (r *Registrar) due(m *kv.StateMachine, servers []contract.Member, members []gossip.Member, waits func(node string) bool) []kv.Command {
+	left := func(node string) bool {
+		return slices.ContainsFunc(members, func(m gossip.Member) bool { return m.Name == node && m.Status == gossip.Left })
+	}
+	servers = slices.DeleteFunc(slices.Clone(servers), func(s contract.Member) bool { return !s.Alive && left(s.Node) })
+	var cmds []kv.Command
+	add := func(cmd kv.Command, err error) {
+		if err == nil && m.Changes(&cmd) {
+			cmds = append(cmds, cmd)
+		}
+	}
+	for i := range servers {
+		reg := servers[i].Registration(r.opts.Datacenter)
+		add(kv.Register(&reg))
+	}
+	for i := range members {
+		if members[i].Tags["role"] == "consul" {
+			continue
+		}
+		switch reg := ClientRegistration(&members[i], r.opts.Datacenter); members[i].Status {
+		case gossip.Alive:
+			add(kv.Register(&reg))
+		case gossip.Failed:
+			if _, ok := m.Catalog().Node(reg.Node); ok { // another leader may have reaped it
+				add(kv.Register(&reg))
+			}
+		case gossip.Left:
+			add(kv.Deregister(&api.CatalogDeregistration{Node: members[i].Name}))
+		}
+	}
+	for _, e := range m.Catalog().Service(contract.ServersName) {
+		node := e.Node.Node
+		if e.Service.ID == contract.ServersName && !slices.ContainsFunc(servers, func(s contract.Member) bool { return s.Node == node }) && (waits == nil || left(node) || !waits(node)) {
+			add(kv.Deregister(&api.CatalogDeregistration{Node: e.Node.Node}))
+		}
+	}
+	return cmds
+}
+
+// removeAfter is for how long a node has no server when it goes from the catalog, with the sessions that were made there. A lost store is
+// replaced by removing its server and adding the next: the node is the same.
+const removeAfter = time.Minute
+
+// waits is due's, for one look.
+func (r *Registrar) waits(now time.Time) func(node string) bool {
+	before := r.missing
+	r.missing = map[string]time.Time{}
+	return func(node string) bool {
+		since, ok := before[node]
+		if !ok {
+			since = now
+		}
+		r.missing[node] = since
+		return now.Sub(since) < removeAfter
+	}
+}
+
+// standIn is the catalog of a partition whose level knows none: it has the servers and nothing else.
+func (r *Registrar) standIn(servers []contract.Member) *kv.StateMachine {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if cmds := r.due(r.legacy, servers, nil, nil); len(cmds) > 0 {
+		_, _ = r.legacy.Apply(kv.AppendBatch(nil, cmds...)) // they were made by this program
+	}
+	return r.legacy
+}
+
+// Wait is kv.StateMachine.Wait for a query of the catalog that Read returns.
+func (r *Registrar) Wait(ctx context.Context, q kv.Query, after uint64) (uint64, error) {
+	if r.supported() {
+		return r.replica.State().Wait(ctx, q, after)
+	}
+	for {
+		members, _ := r.opts.Servers.LastKnown()
+		m := r.standIn(members.Servers)
+		look, cancel := context.WithTimeout(ctx, registrarTick)
+		seen, err := m.Wait(look, q, after)
+		cancel()
+		if err == nil || ctx.Err() != nil || r.supported() {
+			return seen, ctx.Err()
+		}
+	}
+}
+
+// ClientRegistration is what the catalog has of a node that is no server: its node, and the check that it is there.
+func ClientRegistration(m *gossip.Member, datacenter string) api.CatalogRegistration {
+	host, _ := contract.SplitAddress(m.Address)
+	return contract.NodeRegistration(m.Name, m.Tags["id"], host, m.Tags["build"], datacenter, m.Status == gossip.Alive)
+}

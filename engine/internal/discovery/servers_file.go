@@ -1,0 +1,56 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package discovery
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+)
+
+// ServersFile is the name of the file, beside the identity of a node's first store, in which a server whose configuration does not name all
+// others keeps them: {"version": 1, "servers": [{"Name": "a", "Address": "10.0.0.1:8300", "Voter": true}]}. It is JSON, replaced whole.
+const ServersFile = "servers.json"
+
+// KnownServers is what it has.
+type KnownServers struct {
+	Version int               `json:"version"` // set by SaveServers
+	Servers []contract.Server `json:"servers"`
+	// Joins: the server is no founder of the cluster, and begins no log.
+	Joins bool `json:"joins,omitempty"`
+}
+
+// SaveServers keeps them for the next start.
+func SaveServers(store string, k KnownServers) error {
+	k.Version = 1
+	b, err := json.Marshal(k)
+	if err != nil {
+		return err
+	}
+	return vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(store, ServersFile), append(b, '\n'))
+}
+
+// SavedServers are those that SaveServers kept; none where it never did.
+func SavedServers(store string) (k KnownServers, err error) {
+	b, err := os.ReadFile(filepath.Join(store, ServersFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return k, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(b, &k)
+	}
+	if err == nil && k.Version != 1 {
+		err = fmt.Errorf("version %d, this program knows 1", k.Version)
+	}
+	if err != nil {
+		return k, fmt.Errorf("%s: %w: list all servers in the configuration, or take the file away to have them found again", filepath.Join(store, ServersFile), err)
+	}
+	return k, nil
+}

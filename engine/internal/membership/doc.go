@@ -1,0 +1,17 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package membership decides which servers belong to a raft group. Packages quorum and lineage make the decisions as
+// pure functions; this package gathers their input and acts on them.
+//
+//	hello.go      the request that servers exchange outside of raft
+//	bootstrap.go  a server without a log bootstraps or joins
+//	votefloor.go  a restarted server asks what it may have acknowledged
+//	autopilot.go  the leader adds, promotes, demotes and removes servers
+//	health.go     the leader's view of the servers, which the others follow
+//	level.go      the format level rises when all servers support it
+//	lineage.go    logs of different bootstraps and recoveries are kept apart
+//	recover.go    peers.json recovers from the loss of a majority
+//
+// In the partition's directory it keeps the lineage record, and reads peers.json.
+package membership

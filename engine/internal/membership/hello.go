@@ -1,0 +1,195 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package membership
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/divergence"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// Servers of a partition say hello to each other, beside raft: one that has no
+// log yet finds out whether the others have one, one that starts again hears
+// what it had acknowledged, and one that has no place in the configuration asks the
+// leader for it. A connection of the kind KindHello carries one question and
+// one answer.
+//
+// A program that does not know this kind of connection
+// refuses it (ErrRejected).
+
+// A hello is what a server says of itself.
+type hello struct {
+	Level   uint64       `json:"level"` // the newest that its program knows, see kv.LatestLevel
+	Node    string       `json:"node"`
+	ID      string       `json:"id"` // its server ID; that which it would have while it has no log
+	Address string       `json:"address"`
+	State   quorum.State `json:"state"`
+	// Lineage is nil from versions without lineages.
+	Lineage *lineage.Peer `json:"lineage,omitempty"`
+	// Asks: the configuration does not have it as its node's list of servers does.
+	Asks  bool `json:"asks,omitempty"`
+	Voter bool `json:"voter,omitempty"`
+	// Leaves: it asks for no vote since it is about to stop.
+	Leaves bool `json:"leaves,omitempty"`
+	// Raise asks the leader to raise the partition's level.
+	Raise bool `json:"raise,omitempty"`
+	// Check asks the leader for a checkpoint of the log, where it is verified.
+	Check bool `json:"check,omitempty"`
+	// Hash is the sender's state hash. The response to a request that has one has the receiver's.
+	Hash *divergence.Report `json:"hash,omitempty"`
+}
+
+// A helloResponse is the answer.
+type helloResponse struct {
+	hello
+	// Acked is the newest entry that the caller acknowledged to this server, as
+	// far as it remembers.
+	Acked     uint64 `json:"acked,omitempty"`
+	AckedTerm uint64 `json:"acked_term,omitempty"`
+	Term      uint64 `json:"term,omitempty"` // the newest that it knows
+	Leads     bool   `json:"leads,omitempty"`
+	// Voters are the nodes that vote according to its log.
+	Voters []string `json:"voters,omitempty"`
+	// Index is the partition's index, of a leader, and ACL the default policy by then, empty where nobody needs a right.
+	Index uint64 `json:"index,omitempty"`
+	ACL   string `json:"acl,omitempty"`
+	// ActiveLevel is the level of the partition, from a leader. Older versions omit it.
+	ActiveLevel uint64 `json:"active_level,omitempty"`
+	// Why the caller has not got what it asks for, from the leader.
+	Why string `json:"why,omitempty"`
+	// Replaced names the server that is in the caller's place for good, from the leader.
+	Replaced string `json:"replaced,omitempty"`
+}
+
+// greet says hello to the node at an address, whichever store it has by now.
+func (m *Manager) greet(ctx context.Context, node, addr string) (helloResponse, error) {
+	return m.ask(ctx, node, addr, m.hello())
+}
+
+// ask says hello with a question in it.
+func (m *Manager) ask(ctx context.Context, node, addr string, h hello) (helloResponse, error) {
+	var w helloResponse
+	if err := m.opts.Endpoint.Exchange(ctx, peernet.Peer{ID: node, Addr: addr}, h, &w); err != nil {
+		return helloResponse{}, err
+	}
+	if peernet.NodeOf(w.ID) == node { // it proved to be no other
+		m.opts.Endpoint.Remember(peernet.Peer{ID: w.ID, Addr: addr})
+	}
+	if err := m.checkLineage(&w.hello); err != nil {
+		return helloResponse{hello: w.hello}, err
+	}
+	return w, nil
+}
+
+// A greeting is what came of one.
+type greeting struct {
+	server contract.Server
+	helloResponse
+	err error
+}
+
+// greetAll says hello to all others at once.
+func (m *Manager) greetAll(ctx context.Context) []greeting { return m.greetEach(ctx, m.others.all()) }
+
+// greetEach greets the given servers concurrently.
+func (m *Manager) greetEach(ctx context.Context, others []contract.Server) []greeting {
+	gs := make([]greeting, len(others))
+	var wg sync.WaitGroup
+	for i, s := range others {
+		wg.Go(func() {
+			w, err := m.greet(ctx, s.Name, s.Address)
+			gs[i] = greeting{s, w, err}
+		})
+	}
+	wg.Wait()
+	return gs
+}
+
+// hello is what this server says of itself.
+func (m *Manager) hello() hello {
+	h := hello{Level: kv.LatestLevel(), Node: m.node, ID: m.node, Address: m.address, State: *m.logState.Load(), Voter: m.votes.Load(), Leaves: m.leaving.Load()}
+	if m.r.Running() {
+		h.ID, h.Asks = m.r.ID(), !m.isConfigured()
+		if slices.ContainsFunc(m.r.Raft().Servers(), func(s raft.Server) bool { return string(s.ID) == h.ID }) {
+			h.State = quorum.Begun // of one that joined: it was taken in
+			m.setState(h.State)    // and stays one that was, should it be removed
+		}
+	}
+	h.Lineage = new(m.lineageReport())
+	return h
+}
+
+// acceptHello answers a question. The connection is the partition's from here on.
+func (m *Manager) acceptHello(conn net.Conn, from string) {
+	if !m.r.Spawn(func() {
+		defer func() { _ = conn.Close() }()
+		if err := m.respond(conn, from); err != nil {
+			m.log.Debug("a hello was not answered", "from", from, "error", err)
+		}
+	}) {
+		_ = conn.Close()
+	}
+}
+
+func (m *Manager) respond(conn net.Conn, from string) error {
+	if err := conn.SetDeadline(time.Now().Add(peernet.HandshakeTimeout)); err != nil {
+		return err
+	}
+	var h hello
+	if err := peernet.ReadMessage(conn, &h); err != nil {
+		return err
+	}
+	if h.Node != from {
+		return fmt.Errorf("%w: it calls itself %q", peernet.ErrImpostor, h.Node)
+	}
+	if m.opts.Endpoint.Address(h.ID) != h.Address {
+		m.r.Spawn(func() { // to see that it is there
+			ctx, cancel := context.WithTimeout(m.ctx, peernet.HandshakeTimeout)
+			defer cancel()
+			if _, err := m.greet(ctx, h.Node, h.Address); err != nil {
+				m.log.Debug("a server says hello from an address where it is not found", "server", h.ID, "address", h.Address, "error", err)
+			}
+		})
+	}
+	w := helloResponse{hello: m.hello()}
+	if err := m.checkLineage(&h); err != nil {
+		// For versions that cannot compare lineages.
+		w.Why = err.Error()
+		if own := w.Lineage.Record; own.ID.Compare(h.lineagePeer().Record.ID) == lineage.Older && !own.Recovery.Servers.Has(raft.ServerID(h.ID)) {
+			w.Replaced = nobodyYet
+		}
+		return peernet.WriteMessage(conn, &w)
+	}
+	w.Hash = m.opts.Hashes.Respond(from, h.Hash)
+	if rf := m.r.Raft().Load(); rf != nil {
+		acked := m.r.Transport().Acknowledged(raft.ServerID(h.ID))
+		w.Acked, w.AckedTerm, w.Term = acked.Index, acked.Term, rf.CurrentTerm()
+		w.Voters = m.voterNodes()
+		if v := m.r.View(); v.Ready {
+			w.Leads, w.Index, w.ActiveLevel = true, m.r.State().Index(), m.r.State().Level()
+			w.ACL = m.opts.ACLPolicy(m.r.State())
+			if h.Check {
+				m.r.Checkpoints().Request()
+			}
+			if h.Raise {
+				w.Why = m.raiseFor(conn)
+			} else {
+				w.Why, w.Replaced = m.autopilot.handleHello(h)
+			}
+		}
+	}
+	return peernet.WriteMessage(conn, &w)
+}

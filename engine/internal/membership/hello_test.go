@@ -1,0 +1,39 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package membership
+
+import (
+	"net"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/replica"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
+)
+
+// A leader of the first program knows no hello, and no rights: the server that was upgraded first serves beside it.
+// One that refuses this node altogether has said nothing of rights.
+func TestSettlesWithTheFirstProgram(t *testing.T) {
+	for cluster, want := range map[string]bool{"ours": true, "another": false} {
+		leader := peernet.NewMux(peernet.Options{ClusterID: cluster, Node: "a", Network: peernet.TCP{}, Logger: hclog.NewNullLogger()})
+		if err := leader.Listen("127.0.0.1:0"); err != nil {
+			t.Fatal(err)
+		}
+		leader.Handle(peernet.Route{Kind: peernet.KindForward, Partition: "default"}, "a", func(conn net.Conn, _ string) { _ = conn.Close() })
+		leader.Serve()
+		defer leader.Close()
+
+		endpoint := peernet.NewMux(peernet.Options{ClusterID: "ours", Node: "b", Network: peernet.TCP{}, Logger: hclog.NewNullLogger()}).Endpoint("default")
+		r := replica.New(replica.Options{Log: &stores.Log{}, Logger: hclog.NewNullLogger()}, nil)
+		m := New(r, Options{Node: "b", Servers: []contract.Server{{Name: "b"}}, Endpoint: endpoint})
+		m.setState(quorum.Begun)
+		if _, got := m.aclPolicyOf(t.Context(), peernet.Peer{ID: "a", Addr: leader.Addr().String()}); got != want {
+			t.Errorf("with a leader of the cluster %q: %v", cluster, got)
+		}
+	}
+}

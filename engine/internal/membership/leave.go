@@ -1,0 +1,75 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
+)
+
+// ErrStays: the cluster cannot do without the vote of a server that wants to leave.
+var ErrStays = errors.New("the server keeps its vote")
+
+// leaveEvery is how often a server that leaves asks for its answer.
+const leaveEvery = 50 * time.Millisecond
+
+// Resign gives up this server's vote until it restarts. A leader transfers leadership first. It returns ErrStays if
+// fewer than three voters would remain.
+func (m *Manager) Resign(ctx context.Context) error {
+	if !m.r.Running() || !m.votes.Load() {
+		return nil
+	}
+	voters := 0
+	for _, s := range m.r.Raft().Servers() {
+		if s.Suffrage == raft.Voter {
+			voters++
+		}
+	}
+	if voters <= 1 {
+		return fmt.Errorf("%w: no other one has any", ErrStays)
+	}
+	if voters <= quorum.LeastVoters { // known without asking, also where nobody leads
+		return fmt.Errorf("%w: without it %d would be left, and %d are the least that survive a loss", ErrStays, voters-1, quorum.LeastVoters)
+	}
+	m.leaving.Store(true)
+	m.votes.Store(false)
+	tick := time.NewTicker(leaveEvery)
+	defer tick.Stop()
+	for !m.isConfigured() {
+		if why := m.mayResign(ctx); why != "" {
+			m.votes.Store(true)
+			return fmt.Errorf("%w: %s", ErrStays, why)
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return fmt.Errorf("%w: no leader took it in time (%w)", ErrStays, ctx.Err())
+		case <-m.ctx.Done():
+			return contract.ErrStopping
+		}
+	}
+	m.log.Info("this server has given up its vote, and gets it back when it is back")
+	return nil
+}
+
+// mayResign asks the leader; it returns why not.
+func (m *Manager) mayResign(ctx context.Context) string {
+	v := m.r.View()
+	if v.Self || v.Addr == "" {
+		return ""
+	}
+	w, err := m.ask(ctx, peernet.NodeOf(v.ID), v.Addr, m.hello())
+	if err != nil || !w.Leads {
+		return ""
+	}
+	return w.Why
+}

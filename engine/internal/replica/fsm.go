@@ -1,0 +1,65 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package replica
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/verify"
+)
+
+// fsm is the state machine as raft sees it. Raft calls Apply, Snapshot and
+// Restore from one goroutine.
+type fsm struct {
+	r *Replica
+}
+
+var _ raft.FSM = (*fsm)(nil)
+
+// Apply implements raft.FSM. It answers the commands of an entry that this
+// node made; the value that it returns is for the reaper alone.
+func (f *fsm) Apply(log *raft.Log) any {
+	defer f.r.fresh.applied.Store(log.Index)
+	if verify.IsCheckpoint(log) {
+		f.r.checkpoints.Passed()
+		return nil
+	}
+	if o := f.r.hooks.observer; o != nil && o.Observe(log) {
+		return nil
+	}
+	f.r.compactor.Applied(log)
+	results, err := f.r.hooks.apply(log.Data)
+	if err != nil {
+		// Raft has no way to hear of this: it would go on and acknowledge
+		// entries that are not applied. The node ends instead.
+		f.r.Fail(fmt.Errorf("applying log entry %d: %w", log.Index, err))
+		return err
+	}
+	f.r.coalescer.complete(log.Data, results)
+	f.r.noticeSettings()
+	return results
+}
+
+// Snapshot implements raft.FSM.
+func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
+	if err := f.r.machine.Err(); err != nil {
+		return nil, err
+	}
+	return f.r.compactor.Snapshot(f.r.machine), nil
+}
+
+// Restore implements raft.FSM.
+func (f *fsm) Restore(in io.ReadCloser) error {
+	if err := f.r.compactor.Restore(f.r.machine, in); err != nil {
+		return err
+	}
+	f.r.checkpoints.Restored()
+	f.r.resetInspection()
+	f.r.hooks.restored()
+	f.r.noticeSettings()
+	return nil
+}

@@ -1,0 +1,49 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package replica
+
+import (
+	"fmt"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+)
+
+// maxAppendEntries limits one request to a follower that catches up, and is the depth of raft's apply queue.
+const maxAppendEntries = 32
+
+// newRaft is raft.NewRaft, which panics over an entry that it cannot read.
+func newRaft(c *raft.Config, state raft.FSM, logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore, trans raft.Transport) (rf *raft.Raft, err error) {
+	defer func() {
+		switch broken := recover().(type) {
+		case nil:
+		case error:
+			err = fmt.Errorf("%w: %w. Its disk lost what it had promised to keep: look at the disk, and give this server an empty store; it gets its data from the others",
+				contract.ErrLogDamaged, broken)
+		default:
+			panic(broken)
+		}
+	}()
+	return raft.NewRaft(c, state, logs, stable, snaps, trans)
+}
+
+func raftConfig(t *contract.Timing, id string, log hclog.Logger) *raft.Config {
+	rc := raft.DefaultConfig()
+	rc.LocalID = raft.ServerID(id)
+	rc.Logger = log.Named("raft")
+	rc.HeartbeatTimeout = t.HeartbeatTimeout
+	rc.ElectionTimeout = t.ElectionTimeout
+	rc.LeaderLeaseTimeout = t.LeaderLeaseTimeout
+	rc.CommitTimeout = t.CommitTimeout
+	rc.SnapshotInterval = t.SnapshotInterval
+	rc.SnapshotThreshold = t.SnapshotThreshold
+	rc.TrailingLogs = t.TrailingLogs
+	rc.MaxAppendEntries = maxAppendEntries
+	rc.BatchApplyCh = true // so that handing over an entry never blocks
+	rc.ShutdownOnRemove = false
+	rc.NoLegacyTelemetry = true
+	return rc
+}

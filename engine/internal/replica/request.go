@@ -1,0 +1,300 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/forward"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// Apply implements feature.Replica.
+func (r *Replica) Apply(ctx context.Context, cmd kv.Command) (kv.Result, error) {
+	return r.Write(ctx, cmd, Relayed{})
+}
+
+// Relayed describes a write that a client node has numbered. The zero value is for any other write.
+type Relayed struct {
+	ID kv.ID
+	// Retried means that an earlier attempt may have been applied.
+	Retried bool
+}
+
+// Write replicates a command. It returns once the command is applied on
+// the leader; across an election it waits and sends the command again, with
+// the ID that it had, so that it is applied once.
+//
+// Errors: ErrNoLeader where no leader took it within the retry window,
+// ErrOutcomeUnknown where one did and never answered, contract.ErrBusy, contract.ErrStopping,
+// kv.ErrInvalid, or ctx's; after ctx's the command may yet be applied.
+func (r *Replica) Write(ctx context.Context, cmd kv.Command, relayed Relayed) (kv.Result, error) {
+	if err := r.serving(ctx, contract.Default); err != nil {
+		return kv.Result{}, err
+	}
+	if err := cmd.Validate(); err != nil {
+		return kv.Result{}, err
+	}
+	if err := r.requireLevel(ctx, cmd.Op, contract.Default); err != nil {
+		return kv.Result{}, err
+	}
+	begun := time.Now()
+	if cmd.ID = relayed.ID; cmd.ID == (kv.ID{}) {
+		seq, floor, ok := r.window.Begin()
+		if !ok {
+			return kv.Result{}, contract.ErrBusy
+		}
+		defer r.window.End(seq)
+		cmd.ID = kv.ID{Origin: r.opts.Origin, Seq: seq, Floor: floor}
+	}
+	reply, err := r.deliver(ctx, r.calls.Write(&cmd, r.opts.RetryWindow), relayed.Retried)
+	switch {
+	case err != nil:
+		return kv.Result{}, err
+	case reply.Result.Code == kv.CodeExpired:
+		return kv.Result{}, fmt.Errorf("%w: %s", contract.ErrOutcomeUnknown, reply.Result.Message)
+	}
+	took := time.Since(begun)
+	r.stats.apply.AddDuration(took)
+	r.opts.OnWrite(took)
+	if cmd.Op == kv.OpSettings {
+		_ = r.awaitState(ctx, settingsTime, func() bool { return r.machine.Index() >= reply.Result.Index }) // the write has succeeded either way
+	}
+	return reply.Result, nil
+}
+
+// settingsTime is how long a change of the settings waits until this node has applied it, so that the client can read it here.
+const settingsTime = 2 * time.Second
+
+// Read runs a query. A list is better read in pieces: see List.
+func (r *Replica) Read(ctx context.Context, q kv.Query, consistency contract.Consistency) (kv.Answer, contract.Meta, error) {
+	if q.Kind.IsList() {
+		return r.readWhole(ctx, q, consistency)
+	}
+	err := r.serving(ctx, consistency)
+	if err == nil && q.Kind != kv.QueryGet {
+		err = r.requireLevel(ctx, q.Kind.Op(), consistency) // older servers know no such query
+	}
+	if err != nil {
+		return kv.Answer{}, contract.Meta{}, err
+	}
+	if meta, ok := r.localMeta(consistency); ok {
+		return r.machine.Read(q), meta, nil
+	}
+	c := r.calls.Read(&q, consistency, r.readWindow(consistency))
+	if consistency == contract.Consistent && !r.view.Load().Self {
+		term, _ := r.running.Following()
+		c.Confirm(term, r.id)
+	}
+	reply, err := r.deliver(ctx, c, false)
+	if err != nil {
+		return kv.Answer{}, contract.Meta{}, err
+	}
+	return reply.Answer, contract.LeaderMeta(max(reply.Answer.Index, r.machine.Index())), nil
+}
+
+// localMeta tells whether a read can be answered from this node's memory without
+// asking anybody, and what the answer says of itself.
+func (r *Replica) localMeta(c contract.Consistency) (contract.Meta, bool) {
+	v := r.view.Load()
+	switch {
+	case c == contract.Stale:
+		return r.Meta(), true
+	case c == contract.Default && v.Self && v.Ready && !v.confirm && r.trans.HasLease(v.Term):
+		return contract.LeaderMeta(r.machine.Index()), true
+	}
+	return contract.Meta{}, false
+}
+
+// lastContact is how long ago the leader was heard.
+func (r *Replica) lastContact() time.Duration {
+	if r.view.Load().Self {
+		return 0
+	}
+	var last time.Time
+	if rf := r.running.Load(); rf != nil {
+		last = rf.LastContact()
+	}
+	if last.IsZero() {
+		return time.Since(r.started) // never: at least as old as this process
+	}
+	return time.Since(last)
+}
+
+// attempt is one sending of a call.
+type attempt struct {
+	view *View         // whom it was sent to
+	link *forward.Link // nil where that is this node
+	id   uint64
+}
+
+// deliver brings a call to the leader, whoever that is by then, and returns its
+// answer. It takes ownership of the call. handed means that a leader may already have applied it.
+func (r *Replica) deliver(ctx context.Context, c *forward.Call, handed bool) (forward.Reply, error) {
+	for tries := 0; ; tries++ {
+		view := r.view.Load()
+		if view.Addr == "" {
+			if err := r.pause(ctx, c, view, 0, handed); err != nil {
+				return forward.Reply{}, err
+			}
+			continue
+		}
+		a, err := r.send(c, view)
+		if err != nil {
+			c.Release()
+			return forward.Reply{}, err
+		}
+		answered, err := r.await(ctx, c, &a)
+		if err != nil {
+			return forward.Reply{}, err
+		}
+		if !answered {
+			handed = true
+			r.stats.retried()
+			c = c.Clone()
+			continue
+		}
+		reply, kind := c.Reply, c.Kind
+		if (reply.Outcome == forward.Busy || reply.Outcome == forward.Refused) && kind == forward.KindApply && handed {
+			c.Release()
+			return forward.Reply{}, errWindow(kind, handed) // refused is this attempt alone: an earlier one may be in the log
+		}
+		switch reply.Outcome {
+		case forward.OK:
+			c.Release()
+			if reply.Result.Code == kv.CodeDelayed {
+				if handed { // an earlier attempt may be in the log, and its lock have ended since
+					return forward.Reply{}, errWindow(kind, handed)
+				}
+				reply.Result.Code = kv.CodeOK
+			}
+			return reply, nil
+		case forward.Busy:
+			c.Release()
+			return forward.Reply{}, contract.ErrBusy
+		case forward.Refused:
+			c.Release()
+			return forward.Reply{}, fmt.Errorf("the leader refused the request: %s", reply.Text)
+		case forward.Unknown:
+			handed = true
+		}
+		r.stats.retried()
+		if err := r.pause(ctx, c, view, tries+1, handed); err != nil {
+			return forward.Reply{}, err
+		}
+	}
+}
+
+// send starts an attempt.
+func (r *Replica) send(c *forward.Call, view *View) (attempt, error) {
+	a := attempt{view: view}
+	if view.Self {
+		c.Serve(r)
+		return a, nil
+	}
+	a.link = r.link(peernet.Peer{ID: view.ID, Addr: view.Addr})
+	if a.link == nil {
+		return a, contract.ErrStopping
+	}
+	r.stats.forwarded()
+	var err error
+	a.id, err = a.link.Send(c)
+	return a, err
+}
+
+// await waits for the answer of an attempt. It returns false if there is a
+// new leader, and so perhaps nobody left to answer. With an error the call is
+// gone.
+func (r *Replica) await(ctx context.Context, c *forward.Call, a *attempt) (bool, error) {
+	for {
+		select {
+		case <-c.Done:
+			return true, nil
+		case <-a.view.Changed:
+			next := r.view.Load()
+			if next.Addr != "" && !a.view.sameLeader(next) {
+				if answered := a.abandon(c); answered {
+					return true, nil
+				}
+				return false, nil
+			}
+			// The same leader under a new view, or none yet: the old one may
+			// still answer.
+			a.view = a.view.under(next)
+		case <-c.Deadline.C:
+			return false, r.cancelAttempt(c, a, errWindow(c.Kind, true))
+		case <-ctx.Done():
+			return false, r.cancelAttempt(c, a, ctx.Err())
+		}
+	}
+}
+
+// under is the leader of v with next's signal of change.
+func (v *View) under(next *View) *View {
+	return &View{Addr: v.Addr, ID: v.ID, Term: v.Term, Self: v.Self, Changed: next.Changed}
+}
+
+// abandon gives an attempt up; true means that its answer came just now.
+func (a *attempt) abandon(c *forward.Call) bool {
+	if a.link != nil {
+		a.link.Forget(a.id)
+	}
+	select {
+	case <-c.Done:
+		return true
+	default:
+		return false
+	}
+}
+
+// cancelAttempt ends a call that was sent. Its memory is left to the collector:
+// somebody may be about to answer.
+func (r *Replica) cancelAttempt(c *forward.Call, a *attempt, err error) error {
+	if a.link != nil {
+		a.link.Forget(a.id)
+	}
+	c.Deadline.Stop()
+	return err
+}
+
+// pause waits until another attempt may go better: the leader changed, or, if
+// that takes long, the same one may be back. With an error the call is gone.
+func (r *Replica) pause(ctx context.Context, c *forward.Call, view *View, tries int, handed bool) error {
+	var again <-chan time.Time // nil where there is no leader to try again
+	if view.Addr != "" {
+		t := time.NewTimer(forward.Backoff(tries))
+		defer t.Stop()
+		again = t.C
+	}
+	var err error
+	select {
+	case <-view.Changed:
+		return nil
+	case <-again:
+		return nil
+	case <-c.Deadline.C:
+		err = errWindow(c.Kind, handed)
+	case <-ctx.Done():
+		err = ctx.Err()
+	case <-r.stopped:
+		err = contract.ErrStopping
+	}
+	c.Release()
+	return err
+}
+
+// errWindow is the error of a call whose retry window is over.
+func errWindow(kind forward.Kind, handed bool) error {
+	if kind == forward.KindApply && handed {
+		return fmt.Errorf("%w: a leader took it and did not answer in time: read the key and decide", contract.ErrOutcomeUnknown)
+	}
+	return contract.ErrNoLeader
+}
+
+var errRaftEnded = errors.New("raft stopped by itself")

@@ -1,0 +1,98 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package replica
+
+import (
+	"errors"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/forward"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// Serve implements forward.Handler.
+func (r *Replica) Serve(kind forward.Kind, body []byte, to forward.Sink) {
+	v := r.view.Load()
+	if !v.Self {
+		to.Send(&forward.Reply{Outcome: forward.NotLeader})
+		return
+	}
+	if kind == forward.KindApply {
+		r.write(body, to)
+		return
+	}
+	q, tail, err := forward.DecodeRead(body)
+	switch {
+	case err != nil:
+		to.Send(&forward.Reply{Outcome: forward.Refused, Text: "the query does not parse"})
+	case !v.Ready:
+		to.Send(&forward.Reply{Outcome: forward.NotLeader})
+	case kind == forward.KindConsistentRead && tail.Term == v.Term && r.trans.ConfirmedBy(tail.ID, v.Term):
+		to.Send(r.read(q))
+	case kind == forward.KindConsistentRead || v.confirm:
+		r.confirmer.submit(pendingRead{q, v, to})
+	case r.trans.HasLease(v.Term):
+		to.Send(r.read(q))
+	case time.Since(r.trans.LeaseStart(v.Term)) < r.opts.Timing.LeaderLeaseTimeout: // round trips are longer than maxReadLease
+		r.confirmer.submit(pendingRead{q, v, to})
+	default:
+		to.Send(&forward.Reply{Outcome: forward.NotLeader})
+	}
+}
+
+// write admits a command and queues it for the log.
+func (r *Replica) write(cmd []byte, to forward.Sink) {
+	if why := r.compactor.Refuses(r.machine, cmd); why != "" {
+		to.Send(&forward.Reply{Outcome: forward.Refused, Text: why})
+		return
+	}
+	if r.refusesLoad(cmd) {
+		to.Send(&forward.Reply{Outcome: forward.Busy})
+		return
+	}
+	for _, admit := range r.hooks.admit {
+		admitted, refusal, err := admit(cmd)
+		switch {
+		case errors.Is(err, contract.ErrNotLeader):
+			to.Send(&forward.Reply{Outcome: forward.NotLeader})
+		case err != nil:
+			to.Send(&forward.Reply{Outcome: forward.Refused, Text: err.Error()})
+		case refusal != nil:
+			refusal.Code = kv.CodeDelayed // not from the log, so an earlier attempt may have had another result
+			to.Send(&forward.Reply{Outcome: forward.OK, Result: *refusal})
+		default:
+			cmd = admitted
+			continue
+		}
+		return
+	}
+	switch err := r.coalescer.submit(cmd, to); {
+	case errors.Is(err, contract.ErrBusy):
+		to.Send(&forward.Reply{Outcome: forward.Busy})
+	case err != nil:
+		to.Send(&forward.Reply{Outcome: forward.NotLeader})
+	}
+}
+
+// read answers a query as a leader that may. A list is only begun: who asked
+// reads it, so that nobody who has others to answer does.
+func (r *Replica) read(q kv.Query) *forward.Reply {
+	if !q.Kind.IsList() {
+		return &forward.Reply{Outcome: forward.OK, Answer: r.machine.Read(q)}
+	}
+	return &forward.Reply{Outcome: forward.OK, Scan: r.machine.Scan(q)}
+}
+
+const (
+	// smallLoad is a load command that a leader always takes: with none of them a load would be
+	// forgotten while it waits.
+	smallLoad = 1 << 10
+)
+
+// refusesLoad tells whether a leader does not take a part of a load now: on its side a log has
+// little room, and nobody waits for a restore as clients wait for their writes.
+func (r *Replica) refusesLoad(cmd []byte) bool {
+	return len(cmd) > smallLoad && kv.OpOf(cmd) == kv.OpLoad && !r.opts.Log.OnSideSince().IsZero()
+}

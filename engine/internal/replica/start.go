@@ -1,0 +1,112 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package replica
+
+import (
+	"context"
+	"errors"
+	"net"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/forward"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftlog"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftnet"
+)
+
+// logCacheEntries is small because an entry may hold a MiB. A follower that lags further is served from the log.
+const logCacheEntries = 128
+
+// Peers is what a replica needs to know from other servers outside of raft. Package membership implements it.
+type Peers interface {
+	// LeaderLevel returns the format level that a leader has applied, or 0 if its version does not report it.
+	// It returns contract.ErrNotLeader if the server does not lead or cannot be reached.
+	LeaderLevel(ctx context.Context, leader peernet.Peer) (uint64, error)
+}
+
+// Start starts raft as the server with the given ID, and then the hooks. It may be called once.
+func (r *Replica) Start(id string, peers Peers) error {
+	select {
+	case r.starting <- struct{}{}:
+		defer func() { <-r.starting }()
+	case <-r.ctx.Done():
+		return contract.ErrStopping
+	}
+	o := &r.opts
+	r.id, r.peers = id, peers
+	if err := raftlog.DropIfOutdated(o.Log, r.snapshots); err != nil {
+		return err
+	}
+	self := peernet.Peer{ID: id, Addr: o.Address}
+	ahead := raftnet.NewAheadLog(o.Log.Log, raft.ServerID(id), r.running.Load)
+	r.trans = raftnet.New(raftnet.Options{
+		Self: self, Raft: &r.running, Stream: raftnet.NewStream(o.Endpoint, self), Dial: o.Endpoint.Dial, Log: ahead, VoteFloor: &r.floor,
+		LeaseTime: o.Timing.LeaderLeaseTimeout, Stalled: r.stalled, OnLeader: r.wakeWatcher, Spawn: r.Spawn, Await: r.Wait, Logger: r.log.Named("raft-net"),
+	})
+	o.Endpoint.Handle(peernet.KindAppend, id, r.acceptAppends)
+	r.checkpoints = raftlog.NewCheckpoints(r.name, o.LogStore.Verification, o.Logger, ahead, r.snapshots)
+	r.rpc = newLeaderRPC(r)
+	entries, err := r.startRaft(r.checkpoints.Wrap(ahead))
+	if err != nil {
+		return errors.Join(err, r.trans.Close())
+	}
+	r.publishSnapshotSettings()
+	o.Endpoint.Handle(peernet.KindForward, id, r.acceptForward)
+	o.Endpoint.Handle(peernet.KindHTTP, id, r.rpc.take)
+	r.wg.Go(r.rpc.run)
+	r.wg.Go(func() { r.watchLeader(r.stopCh) })
+	r.wg.Go(func() { r.watchCatchUp(entries) })
+	r.wg.Go(r.watchContact)
+	r.wg.Go(func() { r.watchdog(r.stopCh) })
+	r.wg.Go(func() { r.coalescer.reap(r.stopCh) })
+	r.wg.Go(func() { r.compactor.Run(r.stopCh, r.raft, o.Timing.TrailingLogs, r.Wait) })
+	r.wg.Go(func() { r.checkpoints.Run(r.stopCh, r.raft) })
+	r.startHooks()
+	return nil
+}
+
+// startRaft puts the cache and the guard on top of a log and starts raft. It returns the log below the guard.
+func (r *Replica) startRaft(entries raft.LogStore) (_ raft.LogStore, err error) {
+	if !r.opts.LogStore.DisableLogCache {
+		if entries, err = raft.NewLogCache(logCacheEntries, entries); err != nil {
+			return nil, err
+		}
+	}
+	guard := &raftlog.Guard{
+		LogStore: entries, Snapshots: r.snapshots, Refused: r.failAndBlock, Applied: r.running.Applied, Inspect: r.inspectAtStart,
+		Leads: func() bool { return r.Running() && r.raft.State() == raft.Leader },
+	}
+	r.guard.Store(guard)
+	if r.raft, err = newRaft(raftConfig(&r.opts.Timing, r.id, r.log), &fsm{r}, guard, r.opts.Log, r.snapshots, r.trans); err != nil {
+		return nil, err
+	}
+	r.running.Store(r.raft)
+	return entries, nil
+}
+
+func (r *Replica) acceptForward(conn net.Conn, from string) {
+	tracked, ok := r.conns.Add(conn)
+	if !ok {
+		return
+	}
+	if !r.Spawn(func() {
+		if err := forward.Serve(tracked, r); err != nil {
+			r.log.Debug("a forwarding connection failed", "from", from, "error", err)
+		}
+	}) {
+		_ = tracked.Close()
+	}
+}
+
+func (r *Replica) acceptAppends(conn net.Conn, from string) {
+	if !r.Spawn(func() {
+		if err := r.trans.ServeAppends(conn); errors.Is(err, peernet.ErrFrame) {
+			r.log.Error("an append was damaged on its way: the leader sends it again", "from", from, "error", err)
+		}
+	}) {
+		_ = conn.Close() // the partition stops
+	}
+}

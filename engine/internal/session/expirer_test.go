@@ -1,0 +1,55 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package session
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// TestKeeper tells which sessions are due at which time.
+func TestKeeper(t *testing.T) {
+	start := time.Now()
+	heard := map[string]time.Time{"a": start.Add(time.Hour), "b": start}
+	e := &expirer{all: []kv.Session{
+		{ID: "forever", Node: "a", NodeChecks: []string{contract.SerfHealth}},
+		{ID: "free", Node: "b"},
+		{ID: "on b", Node: "b", NodeChecks: []string{contract.SerfHealth}},
+		{ID: "on nobody", Node: "x", NodeChecks: []string{contract.SerfHealth}},
+		{ID: "ttl", Node: "a", TTLValue: 15 * time.Second},
+	}}
+	for _, step := range []struct {
+		after time.Duration
+		term  uint64
+		renew string
+		want  []string
+	}{
+		{0, 1, "", nil},
+		{10 * time.Second, 1, "", nil},
+		{11 * time.Second, 1, "", []string{"on b", "on nobody"}},
+		{30 * time.Second, 1, "ttl", []string{"on b", "on nobody"}}, // and again, until the end is applied
+		{60 * time.Second, 1, "", []string{"on b", "on nobody"}},
+		{61 * time.Second, 1, "", []string{"on b", "on nobody", "ttl"}},
+		{62 * time.Second, 2, "", nil}, // another term: all have their full time again
+		{91 * time.Second, 2, "", []string{"on b", "on nobody"}},
+		{93 * time.Second, 2, "", []string{"on b", "on nobody", "ttl"}},
+	} {
+		now := start.Add(step.after)
+		e.lead(step.term, now)
+		if step.renew != "" {
+			e.renew(step.term, &kv.Session{ID: step.renew, TTLValue: 15 * time.Second}, now)
+		}
+		if got := e.due(now, func(node string) time.Time { return heard[node] }); !slices.Equal(got, step.want) {
+			t.Errorf("after %v in term %d: %q are due, want %q", step.after, step.term, got, step.want)
+		}
+	}
+	e.track(e.all[:1]) // the others have ended
+	if len(e.mu.until)+len(e.mu.expired) > 0 {
+		t.Errorf("sessions that are gone are remembered: %v, %v", e.mu.until, e.mu.expired)
+	}
+}

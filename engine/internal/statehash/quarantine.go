@@ -1,0 +1,93 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package statehash
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/divergence"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+)
+
+// A quarantined partition runs without raft. It cannot lead, vote, send or install a snapshot,
+// or compact its log, and the other servers treat it as failed. It still responds to hello.
+
+// Files in the partition's directory.
+const (
+	// quarantineFile keeps the partition quarantined for as long as it exists.
+	quarantineFile = "diverged.json"
+	// quarantineArchive holds the state that was in memory, which the log may not reproduce.
+	quarantineArchive = "diverged.snap"
+)
+
+// quarantine stops raft and records why. Requests are already being refused.
+func (c *Checker) quarantine(q *divergence.Quarantine) {
+	r := c.r
+	stopped := r.Halt()
+	c.logQuarantine(q)
+	c.exchangeNow()
+	data, err := json.MarshalIndent(q, "", "  ")
+	if err == nil {
+		err = vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(r.Log().Dir, quarantineFile), append(data, '\n'))
+	}
+	if err != nil {
+		c.log.Error("failed to record the quarantine: after a restart this server would serve until it is compared again", "error", err)
+	}
+	_ = stopped.Error() // always nil
+	if err := c.saveState(); err != nil {
+		c.log.Warn("failed to save the diverged state for inspection", "error", err)
+	}
+}
+
+// saveState writes the state in the format of `holdfast snapshot save`.
+func (c *Checker) saveState() error {
+	r, export := c.r, c.r.State().Export()
+	defer export.Close()
+	meta := backup.Meta{
+		Cluster: c.cfg.Cluster, ClusterID: c.cfg.ClusterID, Node: c.cfg.Node, Created: time.Now().UTC(), Stale: true,
+		Partitions: []backup.Partition{{Name: r.Name(), Term: r.Raft().Load().CurrentTerm()}},
+	}
+	_, err := destination.SaveArchive(r.Context(), filepath.Join(r.Log().Dir, quarantineArchive), func(w io.Writer) error {
+		return backup.Write(w, meta, []*kv.Export{export})
+	})
+	return err
+}
+
+// LoadQuarantine reports whether an earlier process quarantined the partition. A file that
+// does not parse counts as a quarantine.
+func (c *Checker) LoadQuarantine(id string) (bool, error) {
+	path := filepath.Join(c.r.Log().Dir, quarantineFile)
+	data, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("checking for a quarantine: %w", err)
+	}
+	q, err := divergence.ParseQuarantine(data)
+	if err != nil {
+		c.log.Error("failed to parse the quarantine record", "path", path, "error", err)
+		q = &divergence.Quarantine{}
+	}
+	c.Identify(id)
+	c.quarantined.Store(q)
+	c.r.Quarantine()
+	c.logQuarantine(q)
+	return true, nil
+}
+
+func (c *Checker) logQuarantine(q *divergence.Quarantine) {
+	problem := c.ownProblem(q)
+	c.log.Error(problem.What, "why", problem.Why, "next", problem.Next)
+}

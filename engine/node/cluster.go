@@ -1,0 +1,112 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/discovery"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/membership"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
+)
+
+// findEvery is how often a server looks who the others are.
+const findEvery = time.Second
+
+// find keeps the list of servers of a node whose configuration does not name all of them: those of raft's configuration, and those
+// that gossip as servers and may want a place. Where they are now is what gossip says. It ends when stop is closed.
+func (n *Node) find(stop <-chan struct{}) {
+	tick := time.NewTicker(findEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-stop:
+			return
+		}
+		p := n.partitions[0]
+		config, err := p.Configuration()
+		if err != nil || !p.Running() {
+			continue
+		}
+		found, changed := discovery.Update(p.members.Servers(), config, n.gossiped(), n.cfg.Node)
+		if !changed {
+			continue
+		}
+		if err := discovery.SaveServers(n.cfg.Stores[0].Path, discovery.KnownServers{Servers: found}); err != nil { // it is known before anybody counts on it
+			n.log.Warn("the list of servers could not be kept, and stays as it is", "error", err)
+			continue
+		}
+		if err := n.SetServers(found); err != nil {
+			n.log.Error("the list of servers stays as it is", "error", err)
+			continue
+		}
+		n.log.Info("the list of servers changed", "servers", len(found))
+	}
+}
+
+// Gather finds the cluster of a server that has none. expect is the number of servers that bootstrap one, or 0 to only
+// join. join is called in each round for addresses to contact. Gather needs the names, addresses and Security of cfg,
+// and uses the server port until it returns.
+func Gather(ctx context.Context, cfg Config, expect int, join func(context.Context) []string) (Founding, error) {
+	cfg.setDefaults()
+	mux := cfg.newMux(cfg.Network)
+	defer mux.Close()
+	if err := mux.Listen(cfg.serverAddress()); err != nil {
+		return Founding{}, listenError("server RPC", cfg.AdvertiseAddress, "ServerPort", err)
+	}
+	return discovery.Gather(ctx, mux, cfg.discovery(), expect, join)
+}
+
+func (c *Config) discovery() discovery.Options {
+	return discovery.Options{Cluster: c.Cluster, Node: c.Node, AdvertiseAddress: c.AdvertiseAddress, Logger: c.Logger}
+}
+
+// SetServers replaces the list of servers of a running node: it accepts connections from new ones and contacts them.
+// If this server is to gain or lose its vote, it asks the leader. The node keeps its own address until it restarts.
+func (n *Node) SetServers(servers []Server) error {
+	if !slices.ContainsFunc(servers, func(s Server) bool { return s.Name == n.cfg.Node }) {
+		return fmt.Errorf("%w: node %q is not among the servers %v", ErrConfig, n.cfg.Node, servers)
+	}
+	n.mux.SetServers(servers)
+	for _, p := range n.partitions {
+		p.members.SetServers(servers)
+	}
+	return nil
+}
+
+// Leave makes the node leave its cluster gracefully: its servers give up their votes, and it announces its departure
+// through gossip. Its stores are unchanged. After a restart, its servers regain their votes once they have caught up.
+//
+// If fewer than three voters would remain, a server keeps its vote and Leave returns ErrStays: a cluster whose servers
+// all left would never elect a leader again. The node leaves the gossip pool either way. Call Shutdown next.
+func (n *Node) Leave(ctx context.Context) error {
+	n.leaving.Store(true)
+	var errs []error
+	for _, p := range n.partitions {
+		if err := p.members.Resign(ctx); err != nil {
+			errs = append(errs, fmt.Errorf("partition %q: %w", p.Name(), err))
+		}
+	}
+	if pool := n.Gossip(); pool != nil {
+		if err := pool.Leave(ctx); err != nil {
+			n.log.Warn("not all nodes have heard that this one leaves: they will take it for one that failed", "error", err)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// autopilot returns the membership rules in Consul's terms.
+func (n *Node) autopilot() httpapi.Autopilot {
+	r := membership.RulesOf(&n.cfg.Timing)
+	return httpapi.Autopilot{
+		CleanupDeadServers: r.DemoteAfter > 0, MinQuorum: quorum.LeastVoters,
+		LastContactThreshold: r.Answering, MaxTrailingLogs: r.Near, ServerStabilizationTime: r.Settle,
+	}
+}

@@ -1,0 +1,126 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package node
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+)
+
+// Settings implements httpapi.Backend.
+func (n *Node) Settings() api.Settings {
+	return httpapi.SettingsOf(n.partitions[0].State().Settings(), n.stores.DefaultSettings())
+}
+
+// Stores implements httpapi.Backend. It takes no lock that is held during I/O.
+func (n *Node) Stores() api.NodeStores {
+	out := api.NodeStores{
+		Node: n.cfg.Node, NodeID: n.cfg.NodeID, Cluster: n.cfg.Cluster, ClusterID: n.cfg.ClusterID,
+		Version: n.cfg.Version, StartedAt: n.started, ConfigHash: n.cfg.ConfigHash,
+		Problems: n.problems(time.Now()), Backup: n.backups.Status(),
+	}
+	for _, p := range n.partitions {
+		s := p.Log().Report()
+		s.Partitions, s.Verification = []api.Partition{p.hashes.Annotate(p.members.Report())}, p.Verification()
+		out.Stores = append(out.Stores, s)
+	}
+	return out
+}
+
+// problems are the limits that the node comes near to, for the status. It reads
+// memory alone.
+func (n *Node) problems(now time.Time) (found []api.Problem) {
+	add := func(problems ...*api.Problem) {
+		for _, p := range problems {
+			if p != nil {
+				found = append(found, *p)
+			}
+		}
+	}
+	var placement *api.Problem // the partitions have the same servers, except briefly
+	for _, p := range n.partitions {
+		found = append(found, p.hashes.Problems()...)
+		add(p.Log().Problem(), p.members.Problem(), p.DiskFull())
+		placement = cmp.Or(placement, p.members.PlacementProblem())
+	}
+	add(n.crowd.problem(now), placement)
+	for _, c := range n.certificates() {
+		add(ending(c.name, c.cert, now))
+	}
+	found = append(found, n.differences.Problems()...)
+	add(n.backups.Problem())
+	return found
+}
+
+// measureEvery is how old a gauge of the failover log may be.
+const measureEvery = time.Second
+
+// measure sets the gauges of every store's disk and failover log, of backups, and those of
+// the certificates (seconds since 1970, as CockroachDB's), until stop is closed.
+// It reads memory alone, so it goes on while every disk hangs.
+func (n *Node) measure(stop <-chan struct{}) {
+	tick := time.NewTicker(measureEvery)
+	defer tick.Stop()
+	told := reminders{}
+	for {
+		n.remind(told, time.Now())
+		n.backups.Measure()
+		if config, err := n.partitions[0].Configuration(); err == nil && n.Gossip() != nil {
+			n.differences.Compare(config, n.Gossip(), time.Now())
+		}
+		for _, p := range n.partitions {
+			p.Log().Measure(p.DiskFull() != nil)
+			p.hashes.Measure()
+		}
+		if n.cfg.Security != nil {
+			for name, at := range n.cfg.Security.Expirations() {
+				telemetry.Process().Gauge("security.certificate.expiration." + name).Set(float64(at.Unix()))
+			}
+		}
+		select {
+		case <-tick.C:
+		case <-stop:
+			return
+		}
+	}
+}
+
+// Waiting is how many clients wait for a change at this node.
+func (n *Node) Waiting() int {
+	all := 0
+	for _, p := range n.partitions {
+		all += p.State().Waiting()
+	}
+	return all
+}
+
+// Ready implements httpapi.ReadinessReporter.
+func (n *Node) Ready() error {
+	if n.leaving.Load() {
+		return fmt.Errorf("%w: it is leaving the cluster", contract.ErrNotReady)
+	}
+	for _, p := range n.partitions {
+		if err := p.Ready(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// PeerContact implements console.Source.
+func (n *Node) PeerContact(partition, server string) time.Time {
+	p, err := n.partition(partition)
+	if err != nil || !p.View().Self {
+		return time.Time{}
+	}
+	return p.Transport().Ack(raft.ServerID(server)).Sent
+}
