@@ -4,17 +4,12 @@
 package config
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
 	"strings"
 
 	"github.com/go-viper/mapstructure/v2"
-	"github.com/hashicorp/hcl"
-	"github.com/hashicorp/hcl/hcl/ast"
-	"github.com/hashicorp/hcl/hcl/token"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
@@ -96,52 +91,10 @@ func dotted(path string) string { return strings.NewReplacer("[", ".", "]", "").
 
 // parse reads HCL or JSON. places tells where the keys are.
 func parse(b []byte) (tree map[string]any, places textfile.Value, err error) {
-	if textfile.IsJSON(b) {
-		if places, err = textfile.ParseJSON(b); err != nil {
-			return nil, places, err
-		}
-		dec := json.NewDecoder(bytes.NewReader(b))
-		dec.UseNumber()
-		return tree, places, dec.Decode(&tree)
+	if places, err = hcltext.Parse(b); err == nil {
+		tree, err = hcltext.Map(b)
 	}
-	list, err := hcltext.Parse(b)
-	if err != nil {
-		return nil, places, err
-	}
-	return tree, placesOf(list, token.Pos{Line: 1, Column: 1}), hcl.DecodeObject(&tree, list)
-}
-
-// placesOf are the places of keys in HCL. Of a block that is there several times they are a list.
-func placesOf(n ast.Node, at token.Pos) textfile.Value {
-	v := textfile.Value{Line: at.Line, Column: at.Column}
-	switch n := n.(type) {
-	case *ast.ObjectType:
-		return placesOf(n.List, at)
-	case *ast.ObjectList:
-		blocks := map[string]textfile.List{}
-		for _, item := range n.Items {
-			key := fmt.Sprint(item.Keys[0].Token.Value())
-			blocks[key] = append(blocks[key], placesOf(item.Val, item.Pos()))
-		}
-		o := textfile.Object{}
-		for key, all := range blocks {
-			one := all[0]
-			if len(all) > 1 {
-				one.Is = all
-			}
-			o = append(o, textfile.Member{Key: key, Line: one.Line, Column: one.Column, Value: one})
-		}
-		v.Is = o
-	case *ast.ListType:
-		list := textfile.List{}
-		for _, one := range n.List {
-			list = append(list, placesOf(one, one.Pos()))
-		}
-		v.Is = list
-	case *ast.LiteralType:
-		v.Is = n.Token.Value()
-	}
-	return v
+	return tree, places, err
 }
 
 // objects are the blocks of which there is one; HCL gives a list of each.

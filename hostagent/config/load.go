@@ -118,11 +118,11 @@ func meant(key string) string {
 		if t.Kind() != reflect.Struct {
 			return ""
 		}
-		names, types := textfile.Fields(t)
+		names, fields := textfile.Fields(t, "json")
 		if len(path) == 1 {
 			return nearest.Of(path[0], names)
 		}
-		t, path = types[path[0]], path[1:] // it is known: the last one alone is not
+		t, path = fields[path[0]].Type, path[1:] // it is known: the last one alone is not
 	}
 }
 

@@ -72,13 +72,15 @@ func TestPlaced(t *testing.T) {
 // TestRefusedFiles: what cannot be read is told in plain words.
 func TestRefusedFiles(t *testing.T) {
 	for text, want := range map[string]string{
-		`{"ports": {"http": "x"}}`:        ":1:20: ports.http: this has to be a whole number",
-		"{\"a\": 1,\n}":                   ":2:1: there is a comma too many before }",
-		"ports = 3":                       ":1:1: ports is a block: write ports { … }",
-		"server = \"maybe\"":              ":1:1: server: this has to be true or false",
-		"node_name = \"a\"\nports { ":     ":2:",
-		"node = \"a\"\nnode_name = \"b\"": "node and node_name are the same key",
-		"node_name = \"a\"\nx = \xe9":     ":2:5: this is no text in UTF-8",
+		`{"ports": {"http": "x"}}`:                ":1:20: ports.http: this has to be a whole number",
+		"{\"a\": 1,\n}":                           ":2:1: there is a comma too many before }",
+		"bootstrap_expect = 99999999999999999999": ":1:20: invalid number: value out of range",
+		"\nnode_name = \"\\400\"":                 ":2:13: this is not valid HCL",
+		"ports = 3":                               ":1:1: ports is a block: write ports { … }",
+		"server = \"maybe\"":                      ":1:1: server: this has to be true or false",
+		"node_name = \"a\"\nports { ":             ":2:",
+		"node = \"a\"\nnode_name = \"b\"":         "node and node_name are the same key",
+		"node_name = \"a\"\nx = \xe9":             ":2:5: this is no text in UTF-8",
 	} {
 		_, err := Load([]string{write(t, "engine", text)}, nil)
 		e, ok := errors.AsType[*agentapi.Error](err)

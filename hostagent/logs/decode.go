@@ -9,34 +9,33 @@ import (
 	"regexp"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
 )
 
 var nameRE = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_-]{0,39}$`)
 
 // decode reads the document over the defaults.
-func (c *Config) decode(root *yaml.Node, base string) error {
+func (c *Config) decode(root textfile.Value, base string) error {
 	file := defaultFile(base)
 	syslog := Syslog{Sink: defaultServer(), Net: "udp", Facility: facilities["daemon"]}
 	syslog.Format = Text
 	http := HTTP{Sink: defaultServer(), Timeout: serverTimeout}
 	fluent := Fluent{Sink: defaultServer(), Net: "tcp"}
-	var sinks *yaml.Node
+	var sinks textfile.Value
 	// The defaults come first, wherever in the file they are.
 	err := mapping("", root, keys{
-		"file-defaults":   func(at string, n *yaml.Node) error { return file.read(at, n, base) },
+		"file-defaults":   func(at string, n textfile.Value) error { return file.read(at, n, base) },
 		"syslog-defaults": syslog.read,
 		"http-defaults":   http.read,
 		"fluent-defaults": fluent.read,
-		"sinks":           func(_ string, n *yaml.Node) error { sinks = n; return nil },
+		"sinks":           func(_ string, n textfile.Value) error { sinks = n; return nil },
 	})
 	if err != nil {
 		return err
 	}
-	files := func(at string, n *yaml.Node) error {
-		return named(at, n, func(name, at string, n *yaml.Node) error {
+	files := func(at string, n textfile.Value) error {
+		return named(at, n, func(name, at string, n textfile.Value) error {
 			f := file
 			f.Name = "file-groups." + name
 			if err := f.read(at, n, base); err != nil {
@@ -47,14 +46,11 @@ func (c *Config) decode(root *yaml.Node, base string) error {
 		})
 	}
 	groups := false
-	if sinks == nil {
-		sinks = &yaml.Node{}
-	}
 	err = mapping("sinks", sinks, keys{
-		"file-groups": func(at string, n *yaml.Node) error { groups = true; return files(at, n) },
-		"stderr":      func(at string, n *yaml.Node) error { return mapping(at, n, c.Stderr.keys(fileBuffering)) },
-		"syslog-servers": func(at string, n *yaml.Node) error {
-			return named(at, n, func(name, at string, n *yaml.Node) error {
+		"file-groups": func(at string, n textfile.Value) error { groups = true; return files(at, n) },
+		"stderr":      func(at string, n textfile.Value) error { return mapping(at, n, c.Stderr.keys(fileBuffering)) },
+		"syslog-servers": func(at string, n textfile.Value) error {
+			return named(at, n, func(name, at string, n textfile.Value) error {
 				s := syslog
 				s.Name = "syslog-servers." + name
 				if err := s.read(at, n); err != nil {
@@ -64,8 +60,8 @@ func (c *Config) decode(root *yaml.Node, base string) error {
 				return s.check(at, n)
 			})
 		},
-		"http-servers": func(at string, n *yaml.Node) error {
-			return named(at, n, func(name, at string, n *yaml.Node) error {
+		"http-servers": func(at string, n textfile.Value) error {
+			return named(at, n, func(name, at string, n textfile.Value) error {
 				h := http
 				h.Name = "http-servers." + name
 				if err := h.read(at, n); err != nil {
@@ -75,8 +71,8 @@ func (c *Config) decode(root *yaml.Node, base string) error {
 				return h.check(at, n)
 			})
 		},
-		"fluent-servers": func(at string, n *yaml.Node) error {
-			return named(at, n, func(name, at string, n *yaml.Node) error {
+		"fluent-servers": func(at string, n textfile.Value) error {
+			return named(at, n, func(name, at string, n textfile.Value) error {
 				f := fluent
 				f.Name = "fluent-servers." + name
 				if err := f.read(at, n); err != nil {
@@ -126,7 +122,7 @@ func (s *Sink) keys(fallback Buffering) keys {
 	}
 }
 
-func (f *File) read(at string, n *yaml.Node, base string) error {
+func (f *File) read(at string, n textfile.Value, base string) error {
 	k := f.keys(fileBuffering)
 	k["dir"] = directory(&f.Dir, base)
 	k["max-file-size"] = size(&f.MaxFileSize, 0)
@@ -153,7 +149,7 @@ func (f File) settled() File {
 	return f
 }
 
-func (s *Syslog) read(at string, n *yaml.Node) error {
+func (s *Syslog) read(at string, n textfile.Value) error {
 	k := s.keys(serverBuffering)
 	k["net"] = oneOf(&s.Net, "udp", "udp4", "udp6", "tcp", "tcp4", "tcp6", "unix")
 	k["address"] = word(&s.Address)
@@ -161,7 +157,7 @@ func (s *Syslog) read(at string, n *yaml.Node) error {
 	return mapping(at, n, k)
 }
 
-func (s *Syslog) check(at string, n *yaml.Node) error {
+func (s *Syslog) check(at string, n textfile.Value) error {
 	if s.Net == "unix" {
 		if s.Address == "" {
 			s.Address = "/dev/log"
@@ -174,7 +170,7 @@ func (s *Syslog) check(at string, n *yaml.Node) error {
 	return hostPort(at, n, s.Address)
 }
 
-func (h *HTTP) read(at string, n *yaml.Node) error {
+func (h *HTTP) read(at string, n textfile.Value) error {
 	method := "POST"
 	k := h.keys(serverBuffering)
 	k["address"] = word(&h.Address)
@@ -184,14 +180,14 @@ func (h *HTTP) read(at string, n *yaml.Node) error {
 	return mapping(at, n, k)
 }
 
-func (h *HTTP) check(at string, n *yaml.Node) error {
+func (h *HTTP) check(at string, n textfile.Value) error {
 	if why := serverURL(h.Address); why != "" {
 		return wrong(n, at, why, "Write address: https://logs.example.com/path.")
 	}
 	return nil
 }
 
-func (f *Fluent) read(at string, n *yaml.Node) error {
+func (f *Fluent) read(at string, n textfile.Value) error {
 	k := f.keys(serverBuffering)
 	k["net"] = oneOf(&f.Net, "tcp", "tcp4", "tcp6")
 	k["address"] = word(&f.Address)
@@ -199,4 +195,4 @@ func (f *Fluent) read(at string, n *yaml.Node) error {
 	return mapping(at, n, k)
 }
 
-func (f *Fluent) check(at string, n *yaml.Node) error { return hostPort(at, n, f.Address) }
+func (f *Fluent) check(at string, n textfile.Value) error { return hostPort(at, n, f.Address) }

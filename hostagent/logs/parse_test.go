@@ -74,6 +74,25 @@ func describe(c *Config) string {
 	return b.String()
 }
 
+func TestAliases(t *testing.T) {
+	c, err := Parse([]byte("sinks: {http-servers: {a: &s {address: 'http://h', headers: {X: null}}, b: *s}}"), "/")
+	if err != nil || len(c.HTTP) != 2 || c.HTTP[1].Address != "http://h" || c.HTTP[1].Headers["X"] != "null" {
+		t.Errorf("%+v, %v", c, err)
+	}
+	doubling := "a0: &a0 [x]\n" // 2^64 values if aliases were expanded
+	for i := range 64 {
+		doubling += fmt.Sprintf("a%d: &a%[1]d [*a%d, *a%[2]d]\n", i+1, i)
+	}
+	for text, want := range map[string]string{
+		doubling:                            "line 1: a0: unknown key",
+		"file-defaults: &a {buffering: *a}": "line 1: file-defaults.buffering: not a mapping",
+	} {
+		if _, err := Parse([]byte(text), "/"); !strings.Contains(tell(err), want) {
+			t.Errorf("%.40q: %v, want %s", text, err, want)
+		}
+	}
+}
+
 // The examples of the documentation are read by the program.
 func TestExamples(t *testing.T) {
 	files, err := filepath.Glob("../../examples/logs/*.yaml")

@@ -17,18 +17,19 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
 )
 
 // scalar reads one plain value with parse, whose failure says why and what next.
 func scalar(parse func(value string) (why, next string)) read1 {
-	return func(at string, n *yaml.Node) error {
-		if n.Kind != yaml.ScalarNode || isNull(n) {
+	return func(at string, n textfile.Value) error {
+		value, ok := n.Is.(string)
+		if !ok {
 			return wrong(n, at, "not one value", "Write the value behind the colon.")
 		}
-		if why, next := parse(n.Value); why != "" {
+		if why, next := parse(value); why != "" {
 			return wrong(n, at, why, next)
 		}
 		return nil
@@ -74,11 +75,11 @@ func filter(field *hclog.Level) read1 {
 }
 
 // channels accepts what means every channel: there is one here.
-func channels(at string, n *yaml.Node) error {
-	if n.Kind == yaml.SequenceNode && len(n.Content) == 1 {
-		n = follow(n.Content[0])
+func channels(at string, n textfile.Value) error {
+	if list, _ := n.Is.(textfile.List); len(list) == 1 {
+		n = list[0]
 	}
-	if n.Kind == yaml.ScalarNode && strings.EqualFold(n.Value, "all") {
+	if strings.EqualFold(string(n.Raw), "all") {
 		return nil
 	}
 	return wrong(n, at, "there are no channels here", "Write channels: all, or leave it out; filter chooses by level.")
@@ -129,8 +130,8 @@ func duration(field *time.Duration) read1 {
 
 // buffering reads NONE, or a mapping over what is inherited.
 func buffering(field *Buffering, fallback Buffering) read1 {
-	return func(at string, n *yaml.Node) error {
-		if n.Kind == yaml.ScalarNode && strings.EqualFold(n.Value, "NONE") {
+	return func(at string, n textfile.Value) error {
+		if strings.EqualFold(string(n.Raw), "NONE") {
 			*field = atOnce
 			return nil
 		}
@@ -181,7 +182,7 @@ func permissions(field *os.FileMode) read1 {
 
 // headers reads names and values. A value is told in no error: it may be a key.
 func headers(field *map[string]string) read1 {
-	return func(at string, n *yaml.Node) error {
+	return func(at string, n textfile.Value) error {
 		all, err := pairs(at, n)
 		if err != nil {
 			return err
@@ -191,11 +192,11 @@ func headers(field *map[string]string) read1 {
 			h = map[string]string{}
 		}
 		for _, p := range all {
-			name := textproto.CanonicalMIMEHeaderKey(p.key.Value)
-			if p.value.Kind != yaml.ScalarNode || name == "" || strings.ContainsAny(name, " \t\r\n:") || strings.ContainsAny(p.value.Value, "\r\n\x00") {
-				return wrong(onLine(p.key), join(at, p.key.Value), "not a header of HTTP", "Write NAME: VALUE, each on one line.")
+			name := textproto.CanonicalMIMEHeaderKey(p.Key)
+			if p.Value.Raw == nil || name == "" || strings.ContainsAny(name, " \t\r\n:") || strings.ContainsAny(string(p.Value.Raw), "\r\n\x00") {
+				return wrongKey(p, at, "not a header of HTTP", "Write NAME: VALUE, each on one line.")
 			}
-			h[name] = p.value.Value
+			h[name] = string(p.Value.Raw)
 		}
 		*field = h
 		return nil
@@ -219,14 +220,14 @@ func facility(field *int) read1 {
 	})
 }
 
-func hostPort(at string, n *yaml.Node, address string) error {
+func hostPort(at string, n textfile.Value, address string) error {
 	host, port, err := net.SplitHostPort(address)
 	if err == nil && host != "" {
 		if p, perr := strconv.Atoi(port); perr == nil && p > 0 && p < 1<<16 {
 			return nil
 		}
 	}
-	return wrong(onLine(n), at, fmt.Sprintf("address %q is not host:port", address), "Write address: host:port.")
+	return wrong(textfile.Value{Line: n.Line}, at, fmt.Sprintf("address %q is not host:port", address), "Write address: host:port.")
 }
 
 // serverURL says what is wrong with the address of an HTTP server, "" for nothing.

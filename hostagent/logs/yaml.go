@@ -5,6 +5,7 @@ package logs
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -55,32 +56,63 @@ func Parse(text []byte, base string) (*Config, error) {
 		return nil, &agentapi.Error{What: refused, Why: why, Next: "Correct the file; `holdfast start -help` shows one."}
 	}
 	c := Default()
-	root := &doc
-	if doc.Kind == yaml.DocumentNode {
-		root = doc.Content[0]
-	}
-	if err := c.decode(root, base); err != nil {
+	if err := c.decode(tree(&doc, map[*yaml.Node]textfile.Value{}), base); err != nil {
 		return nil, err
 	}
 	return c, nil
 }
 
+// tree converts a YAML node. Every scalar but null is a string, and only scalars have Raw. Aliases share the
+// value in anchors, so they cannot multiply the size of a document.
+func tree(n *yaml.Node, anchors map[*yaml.Node]textfile.Value) textfile.Value {
+	v := textfile.Value{Line: n.Line, Column: n.Column}
+	if n.Anchor != "" {
+		anchors[n] = textfile.Value{Line: n.Line, Is: textfile.List{}} // for an alias inside its own anchor; no key accepts it
+		defer func() { anchors[n] = v }()
+	}
+	var items textfile.List
+	for _, child := range n.Content {
+		items = append(items, tree(child, anchors))
+	}
+	switch n.Kind {
+	case yaml.DocumentNode:
+		v = items[0]
+	case yaml.AliasNode:
+		v = anchors[n.Alias]
+	case yaml.SequenceNode:
+		v.Is = items
+	case yaml.MappingNode:
+		var o textfile.Object
+		for pair := range slices.Chunk(items, 2) {
+			o = append(o, textfile.Member{Key: string(pair[0].Raw), Line: pair[0].Line, Column: pair[0].Column, Value: pair[1]})
+		}
+		v.Is = o
+	case yaml.ScalarNode:
+		if v.Raw = []byte(n.Value); n.ShortTag() != "!!null" {
+			v.Is = n.Value
+		}
+	}
+	return v
+}
+
 const refused = "the log configuration is refused"
 
-// wrong is the error of one key.
-func wrong(n *yaml.Node, at, why, next string) error {
+// wrong is an error about a value. It quotes a scalar.
+func wrong(n textfile.Value, at, why, next string) error {
 	what := at
-	if n.Kind == yaml.ScalarNode {
-		what = fmt.Sprintf("%s = %q", at, n.Value)
+	if n.Raw != nil {
+		what = fmt.Sprintf("%s = %q", at, n.Raw)
 	}
 	return &agentapi.Error{What: refused, Why: fmt.Sprintf("line %d: %s: %s", n.Line, what, why), Next: next, Field: at}
 }
 
-// onLine is a node for wrong that tells no value.
-func onLine(n *yaml.Node) *yaml.Node { return &yaml.Node{Line: n.Line} }
+// wrongKey is an error about a key of the mapping at. It does not quote the value.
+func wrongKey(m textfile.Member, at, why, next string) error {
+	return wrong(textfile.Value{Line: m.Line}, textfile.Join(at, m.Key), why, next)
+}
 
 // read1 reads the value of one key; at is the key's place in the document.
-type read1 = func(at string, n *yaml.Node) error
+type read1 = func(at string, n textfile.Value) error
 
 // keys are what a mapping may hold.
 type keys map[string]read1
@@ -92,92 +124,61 @@ var foreign = []string{
 }
 
 // mapping reads a mapping with these keys and no others. Nothing is an empty one.
-func mapping(at string, n *yaml.Node, known keys) error {
+func mapping(at string, n textfile.Value, known keys) error {
 	pairs, err := pairs(at, n)
 	if err != nil {
 		return err
 	}
 	for _, p := range pairs {
-		read, ok := known[p.key.Value]
+		read, ok := known[p.Key]
 		if !ok {
 			why := "unknown key"
-			if slices.Contains(foreign, p.key.Value) {
+			if slices.Contains(foreign, p.Key) {
 				why = "CockroachDB's, and without a meaning here"
-			} else if near := nearest.Of(p.key.Value, slices.Sorted(maps.Keys(known))); near != "" {
+			} else if near := nearest.Of(p.Key, slices.Sorted(maps.Keys(known))); near != "" {
 				why += ": " + near + " may be meant"
 			}
-			return &agentapi.Error{What: refused, Why: fmt.Sprintf("line %d: %s: %s", p.key.Line, join(at, p.key.Value), why),
-				Next: "Leave it out. The keys here are " + strings.Join(slices.Sorted(maps.Keys(known)), ", ") + ".", Field: join(at, p.key.Value)}
+			return wrongKey(p, at, why, "Leave it out. The keys here are "+strings.Join(slices.Sorted(maps.Keys(known)), ", ")+".")
 		}
-		if err := read(join(at, p.key.Value), p.value); err != nil {
+		if err := read(textfile.Join(at, p.Key), p.Value); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-type pair struct{ key, value *yaml.Node }
-
-// pairs lists a mapping in the order of the file; a key comes once.
-func pairs(at string, n *yaml.Node) ([]pair, error) {
-	switch n = follow(n); {
-	case isNull(n):
-		return nil, nil
-	case n.Kind != yaml.MappingNode:
-		return nil, wrong(n, orDocument(at), "not a mapping", "Write its keys below it, indented, each with a colon.")
+// pairs returns the members of a mapping, and rejects a repeated key.
+func pairs(at string, n textfile.Value) (textfile.Object, error) {
+	all, ok := n.Is.(textfile.Object)
+	if !ok && n.Is != nil {
+		return nil, wrong(n, cmp.Or(at, "the document"), "not a mapping", "Write its keys below it, indented, each with a colon.")
 	}
-	var all []pair
 	seen := map[string]bool{}
-	for i := 0; i+1 < len(n.Content); i += 2 {
-		key := follow(n.Content[i])
-		if key.Kind != yaml.ScalarNode {
-			return nil, wrong(key, orDocument(at), "a key that is not a word", "Write plain keys.")
+	for _, p := range all {
+		switch {
+		case p.Key == "":
+			return nil, wrong(textfile.Value{Line: p.Line}, cmp.Or(at, "the document"), "a key that is not a word", "Write plain keys.")
+		case seen[p.Key]:
+			return nil, wrongKey(p, at, "given twice", "Keep one of them.")
 		}
-		if seen[key.Value] {
-			return nil, wrong(onLine(key), join(at, key.Value), "given twice", "Keep one of them.")
-		}
-		seen[key.Value] = true
-		all = append(all, pair{key, follow(n.Content[i+1])})
+		seen[p.Key] = true
 	}
 	return all, nil
 }
 
 // named reads a mapping of names to sinks, in the order of the names.
-func named(at string, n *yaml.Node, read func(name, at string, n *yaml.Node) error) error {
+func named(at string, n textfile.Value, read func(name, at string, n textfile.Value) error) error {
 	all, err := pairs(at, n)
 	if err != nil {
 		return err
 	}
-	slices.SortFunc(all, func(a, b pair) int { return strings.Compare(a.key.Value, b.key.Value) })
-	for _, p := range all {
-		if !nameRE.MatchString(p.key.Value) {
-			return wrong(onLine(p.key), join(at, p.key.Value), "not a name", "Use letters, digits, - and _, 40 at most.")
+	for _, p := range slices.SortedFunc(slices.Values(all), func(a, b textfile.Member) int { return strings.Compare(a.Key, b.Key) }) {
+		if !nameRE.MatchString(p.Key) {
+			return wrongKey(p, at, "not a name", "Use letters, digits, - and _, 40 at most.")
 		}
-		if err := read(p.key.Value, join(at, p.key.Value), p.value); err != nil {
+		if err := read(p.Key, textfile.Join(at, p.Key), p.Value); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// follow takes an alias for what it stands for. An anchor that holds its own
-// alias does no harm: the walk goes no deeper than the keys that are known.
-func follow(n *yaml.Node) *yaml.Node {
-	if n.Kind == yaml.AliasNode {
-		return n.Alias
-	}
-	return n
-}
-
-func isNull(n *yaml.Node) bool {
-	return n.Kind == 0 || n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null"
-}
-
-func join(at, key string) string { return strings.TrimPrefix(at+"."+key, ".") }
-
-func orDocument(at string) string {
-	if at == "" {
-		return "the document"
-	}
-	return at
 }

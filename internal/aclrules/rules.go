@@ -4,15 +4,11 @@
 package aclrules
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/hashicorp/hcl"
-	"github.com/hashicorp/hcl/hcl/ast"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile/hcltext"
@@ -99,33 +95,9 @@ func Parse(text string) ([]Rule, error) {
 	if len(text) > MaxRules {
 		return nil, wrong("%d bytes of rules, the limit is %d: split them over several policies", len(text), MaxRules)
 	}
-	b, err := textfile.Text([]byte(text))
+	tree, err := decode([]byte(text))
 	if err != nil {
 		return nil, wrong("%w", err)
-	}
-	var tree map[string]any
-	if textfile.IsJSON(b) {
-		v, err := textfile.ParseJSON(b)
-		if err == nil {
-			err = v.Once()
-		}
-		if err == nil {
-			err = json.Unmarshal(b, &tree)
-		}
-		if err != nil {
-			return nil, wrong("%w", err)
-		}
-	} else {
-		list, err := hcltext.Parse(b)
-		if err == nil {
-			err = once(list)
-		}
-		if err == nil {
-			err = hcl.DecodeObject(&tree, list)
-		}
-		if err != nil {
-			return nil, wrong("%w", err)
-		}
 	}
 	var rules []Rule
 	for _, key := range slices.Sorted(maps.Keys(tree)) {
@@ -138,23 +110,42 @@ func Parse(text string) ([]Rule, error) {
 	return rules, nil
 }
 
-// once refuses an attribute that is given twice: the one that does not count may be the one that is meant.
-func once(list *ast.ObjectList) error {
+// decode reads a policy. It rejects repeated attributes, because the ignored one may be the one that was meant.
+func decode(text []byte) (map[string]any, error) {
+	text, err := textfile.Text(text)
+	if err != nil {
+		return nil, err
+	}
+	once := attributesOnce
+	if textfile.IsJSON(text) {
+		once = textfile.Value.Once
+	}
+	tree, err := hcltext.Parse(text)
+	if err == nil {
+		err = once(tree)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return hcltext.Map(text)
+}
+
+// attributesOnce is Value.Once for HCL, where blocks may repeat. It must not become stricter: a stored policy that
+// no longer parses denies everything.
+func attributesOnce(block textfile.Value) error {
 	seen := map[string]bool{}
-	for _, item := range list.Items {
-		if block, ok := item.Val.(*ast.ObjectType); ok {
-			if err := once(block.List); err != nil {
+	members, _ := block.Is.(textfile.Object)
+	for _, m := range members {
+		if _, ok := m.Value.Is.(textfile.Object); ok {
+			if err := attributesOnce(m.Value); err != nil {
 				return err
 			}
 			continue
 		}
-		for _, key := range item.Keys {
-			name, at := key.Token.Text, key.Pos()
-			if seen[name] {
-				return &textfile.Error{Line: at.Line, Column: at.Column, Field: name, What: "given twice"}
-			}
-			seen[name] = true
+		if seen[m.Written] {
+			return &textfile.Error{Line: m.Line, Column: m.Column, Field: m.Written, What: "given twice"}
 		}
+		seen[m.Written] = true
 	}
 	return nil
 }

@@ -32,6 +32,7 @@ func TestParse(t *testing.T) {
 		"\ufeffkey \"a\" { policy = \"write\" }\r\nkey_prefix \"\" {\r\n policy = \"read\"\r\n}": `key "a" write; key ""… read`,
 		`key "a/b" { policy = "list" } key "A/b" { policy = "deny" }`:                            `key "a/b" list; key "A/b" deny`,
 		`service "Web" { policy = "read" intentions = "write" }`:                                 `service "web" read`,
+		`key "a" { policy = "read" "policy" = "deny" }`:                                          `key "a" deny`, // a release stored this
 		`{"key": {"a": {"policy": "read"}}, "acl": "write"}`:                                     `acl write; key "a" read`,
 		`{"key_prefix": [{"a": {"policy": "read"}}, {"b": [{"policy": "deny"}]}]}`:               `key "a"… read; key "b"… deny`,
 
@@ -48,6 +49,7 @@ func TestParse(t *testing.T) {
 		`operator { policy = "read" }`:                                    `!write operator = "read"`,
 		`key = "read"`:                                                    "!key needs a name",
 		`key { policy = "read" }`:                                         "!key needs a name",
+		`key "\400" { policy = "read" }`:                                  "!line 1, column 5: this is not valid HCL",
 		`key "a" {}`:                                                      "!has no policy",
 		`key "a" "b" { policy = "read" }`:                                 `!there is no "b" here`,
 		`key "a" { policy = "read"`:                                       "!a } is missing",

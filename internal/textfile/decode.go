@@ -4,17 +4,138 @@
 package textfile
 
 import (
+	"cmp"
 	"encoding"
 	"encoding/json"
-	"fmt"
 	"reflect"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/nearest"
 )
 
-// Decode reads JSON into what v points to. A field that v does not have is an error, and so is a value of
-// another kind. The tree tells where things are.
+// A Decoder fills Go values from a tree. A null leaves its target unchanged. New map and slice elements and
+// pointer targets are initialized by their SetDefaults method, if they have one.
+type Decoder struct {
+	// Tag is the struct tag that holds field names. With "json", encoding/json's rules apply: names ignore case,
+	// and a field without a tag has its Go name.
+	Tag string
+	// Scalar sets a target that is not a struct, map or list, or that unmarshals itself. It reports whether v fits.
+	Scalar func(v Value, to reflect.Value) bool
+	// Object, if set, is called for each object that was decoded into a struct or map.
+	Object func(field string, o Object, t reflect.Type)
+}
+
+// Mismatch is a part of a tree that does not fit its target.
+type Mismatch struct {
+	Field string
+	// Want is the type that Value does not fit. If it is nil, Key is not one of the Known field names, and Value
+	// has only the position of the key.
+	Want  reflect.Type
+	Value Value
+	Key   string
+	Known []string
+}
+
+// Fill decodes tree into what v points to, and returns all mismatches in document order.
+func (d Decoder) Fill(tree Value, v any) []Mismatch {
+	return d.fill("", tree, reflect.ValueOf(v).Elem())
+}
+
+func (d Decoder) fill(field string, v Value, to reflect.Value) (bad []Mismatch) {
+	t := to.Type()
+	object, isObject := v.Is.(Object)
+	list, isList := v.Is.(List)
+	switch shape := shape(t); {
+	case v.Is == nil:
+	case shape == reflect.Pointer:
+		if to.IsNil() {
+			to.Set(fresh(t.Elem()).Addr())
+		}
+		return d.fill(field, v, to.Elem())
+	case shape == reflect.Struct && isObject:
+		bad = d.fillStruct(field, object, to)
+	case shape == reflect.Map && isObject:
+		to.Set(reflect.MakeMap(t))
+		for _, m := range object {
+			one := fresh(t.Elem())
+			bad = append(bad, d.fill(Join(field, m.Key), m.Value, one)...)
+			to.SetMapIndex(reflect.ValueOf(m.Key).Convert(t.Key()), one)
+		}
+	case shape == reflect.Slice && isList:
+		to.Set(reflect.MakeSlice(t, len(list), len(list)))
+		for i, one := range list {
+			to.Index(i).Set(fresh(t.Elem()))
+			bad = append(bad, d.fill(Join(field, strconv.Itoa(i)), one, to.Index(i))...)
+		}
+	case shape != scalar || !d.Scalar(v, to):
+		return []Mismatch{{Field: field, Value: v, Want: t}}
+	}
+	if isObject && d.Object != nil {
+		d.Object(field, object, t)
+	}
+	return bad
+}
+
+func (d Decoder) fillStruct(field string, o Object, to reflect.Value) (bad []Mismatch) {
+	names, fields := Fields(to.Type(), d.Tag)
+	for _, m := range o {
+		i := slices.Index(names, m.Key)
+		if i < 0 && d.Tag == "json" {
+			i = slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, m.Key) })
+		}
+		if at := Join(field, m.Key); i < 0 {
+			bad = append(bad, Mismatch{Field: at, Value: Value{Line: m.Line, Column: m.Column}, Key: m.Key, Known: names})
+		} else {
+			bad = append(bad, d.fill(at, m.Value, to.FieldByIndex(fields[names[i]].Index))...)
+		}
+	}
+	return bad
+}
+
+// Fields returns the fields of a struct by their names in a tag, including those of embedded structs.
+func Fields(t reflect.Type, tag string) (names []string, fields map[string]reflect.StructField) {
+	fields = map[string]reflect.StructField{}
+	for _, f := range reflect.VisibleFields(t) {
+		name, _, _ := strings.Cut(f.Tag.Get(tag), ",")
+		if tag == "json" && !f.Anonymous {
+			name = cmp.Or(name, f.Name)
+		}
+		if f.IsExported() && name != "" && name != "-" {
+			fields[name], names = f, append(names, name)
+		}
+	}
+	return names, fields
+}
+
+// scalar is the shape of the types that Decoder.Scalar sets.
+const scalar = reflect.Invalid
+
+// shape returns Pointer, Struct, Map, Slice or scalar.
+func shape(t reflect.Type) reflect.Kind {
+	switch k := t.Kind(); {
+	case unmarshals(t), k == reflect.Slice && t.Elem().Kind() == reflect.Uint8: // JSON has bytes as a string
+	case k == reflect.Pointer, k == reflect.Struct, k == reflect.Map, k == reflect.Slice:
+		return k
+	}
+	return scalar
+}
+
+func unmarshals(t reflect.Type) bool {
+	p := reflect.PointerTo(t)
+	return p.Implements(reflect.TypeFor[json.Unmarshaler]()) || p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
+}
+
+func fresh(t reflect.Type) reflect.Value {
+	p := reflect.New(t)
+	if d, ok := p.Interface().(interface{ SetDefaults() }); ok {
+		d.SetDefaults()
+	}
+	return p.Elem()
+}
+
+// Decode is json.Unmarshal that also rejects unknown and repeated fields, and reports positions. It returns the tree.
 func Decode(text []byte, v any) (Value, error) {
 	tree, err := ParseJSON(text)
 	if err == nil {
@@ -23,133 +144,24 @@ func Decode(text []byte, v any) (Value, error) {
 	if err != nil {
 		return tree, err
 	}
-	if err := fits("", tree, reflect.TypeOf(v).Elem()); err != nil {
-		return tree, err
+	d := Decoder{Tag: "json", Scalar: func(v Value, to reflect.Value) bool { return json.Unmarshal(v.Raw, to.Addr().Interface()) == nil }}
+	bad := d.Fill(tree, reflect.New(reflect.TypeOf(v).Elem()).Interface()) // a trial: v gets encoding/json's own result
+	if len(bad) == 0 {
+		return tree, json.Unmarshal(text, v)
 	}
-	return tree, json.Unmarshal(text, v)
-}
-
-// own are the types that read their values themselves.
-func own(t reflect.Type) bool {
-	p := reflect.PointerTo(t)
-	return p.Implements(reflect.TypeFor[json.Unmarshaler]()) || p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
-}
-
-// fits says why a value cannot be that of a type.
-func fits(field string, v Value, t reflect.Type) error {
-	wrong := func(want string) error {
-		return v.refuse(field, "this is "+v.noun()+", and has to be "+want)
+	m := bad[0]
+	e := &Error{Line: m.Value.Line, Column: m.Value.Column, Field: m.Field}
+	switch near := nearest.Of(m.Key, m.Known); {
+	case near != "":
+		e.What = "this field is not known: " + near + " may be meant"
+	case m.Want == nil:
+		e.What = "this field is not known: there are " + strings.Join(m.Known, ", ")
+	case unmarshals(m.Want):
+		e.What = "this does not belong here"
+	default:
+		e.What = "this is " + m.Value.Noun() + ", and has to be " + Kind(m.Want)
 	}
-	switch {
-	case v.Is == nil:
-		return nil // as if it was left out
-	case own(t):
-		if json.Unmarshal(v.raw, reflect.New(t).Interface()) != nil {
-			return v.refuse(field, "this does not belong here")
-		}
-		return nil
-	}
-	switch t.Kind() {
-	case reflect.Pointer:
-		return fits(field, v, t.Elem())
-	case reflect.Struct:
-		o, ok := v.Is.(Object)
-		if !ok {
-			return wrong("an object: {…}")
-		}
-		return fitsStruct(field, o, t)
-	case reflect.Map:
-		o, ok := v.Is.(Object)
-		if !ok {
-			return wrong("an object: {…}")
-		}
-		for _, m := range o {
-			if err := fits(below(field, m.Key), m.Value, t.Elem()); err != nil {
-				return err
-			}
-		}
-		return nil
-	case reflect.Slice:
-		if t.Elem().Kind() == reflect.Uint8 {
-			break // bytes, which are a text in JSON
-		}
-		list, ok := v.Is.(List)
-		if !ok {
-			return wrong("a list: […]")
-		}
-		for i, one := range list {
-			if err := fits(below(field, fmt.Sprint(i)), one, t.Elem()); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	if json.Unmarshal(v.raw, reflect.New(t).Interface()) != nil {
-		return wrong(Kind(t))
-	}
-	return nil
-}
-
-// Fields are the names of a struct's fields in JSON, and their types.
-func Fields(t reflect.Type) (names []string, types map[string]reflect.Type) {
-	types = map[string]reflect.Type{}
-	for _, f := range reflect.VisibleFields(t) {
-		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if !f.IsExported() || f.Anonymous && name == "" || name == "-" {
-			continue
-		}
-		if name == "" {
-			name = f.Name
-		}
-		types[name], names = f.Type, append(names, name)
-	}
-	return names, types
-}
-
-func fitsStruct(field string, o Object, t reflect.Type) error {
-	names, types := Fields(t)
-	for _, m := range o {
-		known := types[m.Key]
-		for _, name := range names {
-			if known == nil && strings.EqualFold(name, m.Key) { // as the decoder does
-				known = types[name]
-			}
-		}
-		if known == nil {
-			what := "this field is not known"
-			if near := nearest.Of(m.Key, names); near != "" {
-				what += ": " + near + " may be meant"
-			} else {
-				what += ": there are " + strings.Join(names, ", ")
-			}
-			return &Error{Line: m.Line, Column: m.Column, Field: below(field, m.Key), What: what}
-		}
-		if err := fits(below(field, m.Key), m.Value, known); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (v Value) refuse(field, what string) error {
-	return &Error{Line: v.Line, Column: v.Column, Field: field, What: what}
-}
-
-// noun is what a person calls a value.
-func (v Value) noun() string {
-	switch v.Is.(type) {
-	case bool:
-		return "true or false"
-	case string:
-		return "a text"
-	case json.Number:
-		return "a number"
-	case List:
-		return "a list"
-	case Object:
-		return "an object"
-	}
-	return "nothing"
+	return tree, e
 }
 
 // Kind is what a person calls the values of a type.
@@ -159,19 +171,17 @@ func Kind(t reflect.Type) string {
 		return "true or false"
 	case reflect.String:
 		return "a text in double quotes"
+	case reflect.Struct, reflect.Map:
+		return "an object: {…}"
 	case reflect.Slice:
-		return "a text in base64"
+		if t.Elem().Kind() == reflect.Uint8 {
+			return "a text in base64"
+		}
+		return "a list: […]"
 	case reflect.Float32, reflect.Float64:
 		return "a number"
 	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
 		return "a whole number from 0 on, without quotes"
 	}
 	return "a whole number without quotes"
-}
-
-func below(field, name string) string {
-	if field == "" {
-		return name
-	}
-	return field + "." + name
 }

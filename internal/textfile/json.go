@@ -14,28 +14,6 @@ import (
 	"unicode/utf8"
 )
 
-// Value is a value of JSON, and where it is.
-type Value struct {
-	Line, Column int
-	// Is is nil, a bool, a string, a json.Number, a List or an Object.
-	Is any
-
-	raw []byte
-}
-
-// List and Object have their values in the order of the text.
-type (
-	List   []Value
-	Object []Member
-)
-
-// Member is a field of an object.
-type Member struct {
-	Key          string
-	Line, Column int
-	Value        Value
-}
-
 // MaxDepth is how deep values may be nested: a configuration needs eight levels.
 const MaxDepth = 50
 
@@ -52,7 +30,7 @@ func ParseJSON(text []byte) (Value, error) {
 	if s, wrong := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage))); wrong {
 		return Value{}, syntax(text, s)
 	}
-	r := reader{text: text, dec: json.NewDecoder(bytes.NewReader(text)), line: 1}
+	r := reader{text: text, dec: json.NewDecoder(bytes.NewReader(text)), line: 1, column: 1}
 	r.dec.UseNumber()
 	return r.value(0)
 }
@@ -62,7 +40,7 @@ type reader struct {
 	text []byte
 	dec  *json.Decoder
 
-	offset, line, begin int // a place, the number of its line, and where that begins
+	offset, line, column int // the position of the last token
 }
 
 // next is where the next token begins.
@@ -71,12 +49,13 @@ func (r *reader) next() (offset, line, column int) {
 	for to < len(r.text) && strings.IndexByte(" \t\r\n,:", r.text[to]) >= 0 {
 		to++
 	}
-	for ; r.offset < to; r.offset++ {
-		if r.text[r.offset] == '\n' {
-			r.line, r.begin = r.line+1, r.offset+1
+	for _, c := range string(r.text[r.offset:to]) {
+		if r.column++; c == '\n' {
+			r.line, r.column = r.line+1, 1
 		}
 	}
-	return to, r.line, 1 + utf8.RuneCount(r.text[r.begin:to])
+	r.offset = to
+	return to, r.line, r.column
 }
 
 func (r *reader) value(depth int) (v Value, err error) {
@@ -108,7 +87,7 @@ func (r *reader) value(depth int) (v Value, err error) {
 	default:
 		v.Is = t
 	}
-	v.raw = r.text[begin:r.dec.InputOffset()]
+	v.Raw = r.text[begin:r.dec.InputOffset()]
 	return v, err
 }
 
@@ -128,65 +107,6 @@ func (r *reader) object(depth int) (Object, error) {
 		o = append(o, Member{Key: key, Line: line, Column: column, Value: v})
 	}
 	return o, nil
-}
-
-// Once is an error where an object has a field twice: the one that does not count may be the one that is meant.
-func (v Value) Once() error { return v.once("") }
-
-func (v Value) once(field string) error {
-	switch is := v.Is.(type) {
-	case List:
-		for i, one := range is {
-			if err := one.once(below(field, strconv.Itoa(i))); err != nil {
-				return err
-			}
-		}
-	case Object:
-		lines := map[string]int{}
-		for _, m := range is {
-			at := below(field, m.Key)
-			if first, twice := lines[m.Key]; twice {
-				return &Error{Line: m.Line, Column: m.Column, Field: at, What: fmt.Sprintf("given twice, first on line %d", first)}
-			}
-			lines[m.Key] = m.Line
-			if err := m.Value.once(at); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// Find is the value of a field, as "stores.0.path" or, of a list whose values have names, "servers.a.address". Where
-// the whole path is not there, ok is false, and the value is the one that it would be in.
-func (v Value) Find(field string) (_ Value, ok bool) {
-	for name := range strings.SplitSeq(field, ".") {
-		if v, ok = v.below(name); !ok {
-			break
-		}
-	}
-	return v, ok
-}
-
-func (v Value) below(name string) (Value, bool) {
-	switch is := v.Is.(type) {
-	case Object:
-		for _, m := range is {
-			if m.Key == name {
-				return m.Value, true
-			}
-		}
-	case List:
-		if i, err := strconv.Atoi(name); err == nil && i >= 0 && i < len(is) {
-			return is[i], true
-		}
-		for _, one := range is {
-			if named, ok := one.below("name"); ok && named.Is == name {
-				return one, true
-			}
-		}
-	}
-	return v, false
 }
 
 // mistakes are what the decoder says of one, and what people say.

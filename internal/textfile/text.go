@@ -4,6 +4,9 @@
 // Package textfile reads the files that people write: configurations, specs, keys. They come as editors,
 // Windows and shells save them, and what is wrong with one is told by its line, column and field.
 //
+// Documents are parsed into one tree with positions, Value: JSON here, HCL in package hcltext. A Decoder fills
+// structs from it.
+//
 // What programs write for themselves, and what a user only stores, is not read here.
 package textfile
 

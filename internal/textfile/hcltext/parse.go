@@ -1,15 +1,19 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package hcltext parses HCL that people wrote, as package textfile gives it, and tells their mistakes as that does.
+// Package hcltext parses documents that may be HCL or JSON. It is separate from package textfile so that the
+// readers of JSON link no HCL library.
 package hcltext
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
-	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 
+	"github.com/hashicorp/hcl"
 	"github.com/hashicorp/hcl/hcl/ast"
 	"github.com/hashicorp/hcl/hcl/parser"
 	"github.com/hashicorp/hcl/hcl/token"
@@ -17,13 +21,47 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
 )
 
-// Parse reads attributes and blocks. Its error is a *textfile.Error.
-func Parse(text []byte) (list *ast.ObjectList, err error) {
-	defer func() { // the parser panics on some malformed input
-		if r := recover(); r != nil {
-			list, err = nil, &textfile.Error{Line: 1, Column: 1, What: fmt.Sprintf("this is not HCL: %v", r)}
-		}
-	}()
+// Parse returns the tree of a document in HCL or JSON. In HCL, the value of a key has the position of the key.
+// The error is a *textfile.Error.
+func Parse(text []byte) (tree textfile.Value, err error) {
+	if textfile.IsJSON(text) {
+		return textfile.ParseJSON(text)
+	}
+	var c converter
+	defer c.catch(&err)
+	list, err := parse(text)
+	if err != nil {
+		return tree, err
+	}
+	return c.value(&ast.ObjectType{List: list}, token.Pos{Line: 1, Column: 1}), nil
+}
+
+// Map decodes a document in HCL or JSON by the rules of Consul's configuration files: the HCL blocks of one name
+// become a []map[string]any, and repeated HCL lists are concatenated. JSON numbers are json.Number.
+func Map(text []byte) (m map[string]any, err error) {
+	if textfile.IsJSON(text) {
+		dec := json.NewDecoder(bytes.NewReader(text))
+		dec.UseNumber()
+		err = dec.Decode(&m)
+		return m, err
+	}
+	defer new(converter).catch(&err)
+	list, err := parse(text)
+	if err == nil {
+		err = hcl.DecodeObject(&m, list)
+	}
+	if e, ok := errors.AsType[*strconv.NumError](err); ok { // it has no position
+		ast.Walk(list, func(n ast.Node) (ast.Node, bool) {
+			if l, ok := n.(*ast.LiteralType); ok && l.Token.Text == e.Num {
+				err = wrong(l.Pos(), "invalid number: "+e.Err.Error())
+			}
+			return n, true
+		})
+	}
+	return m, err
+}
+
+func parse(text []byte) (*ast.ObjectList, error) {
 	file, err := parser.Parse(text)
 	if p, ok := errors.AsType[*parser.PosError](err); ok {
 		return nil, wrong(p.Pos, words(p.Err.Error()))
@@ -36,6 +74,57 @@ func Parse(text []byte) (list *ast.ObjectList, err error) {
 		return nil, wrong(token.Pos{}, "there are no attributes")
 	}
 	return list, nil
+}
+
+// converter turns HCL's syntax tree into a textfile.Value.
+type converter struct{ last token.Pos }
+
+// catch turns a panic of the HCL library into an error at the last token. The panic's text may contain a secret.
+func (c *converter) catch(err *error) {
+	if recover() != nil {
+		*err = wrong(c.last, "this is not valid HCL: check its quotes and escape sequences")
+	}
+}
+
+func (c *converter) value(n ast.Node, at token.Pos) textfile.Value {
+	v := textfile.Value{Line: at.Line, Column: at.Column}
+	switch n := n.(type) {
+	case *ast.ObjectType:
+		o := textfile.Object{}
+		for _, item := range n.List.Items {
+			o = append(o, c.member(item.Keys, item.Val))
+		}
+		v.Is = o
+	case *ast.ListType:
+		list := textfile.List{}
+		for _, one := range n.List {
+			list = append(list, c.value(one, one.Pos()))
+		}
+		v.Is = list
+	case *ast.LiteralType:
+		v.Is = c.literal(n.Token)
+	}
+	return v
+}
+
+// member converts an attribute or a block. Each label adds a level: a "b" { … } has the tree of a { b { … } }.
+func (c *converter) member(keys []*ast.ObjectKey, n ast.Node) textfile.Member {
+	key := keys[0].Token
+	m := textfile.Member{Line: key.Pos.Line, Column: key.Pos.Column, Written: key.Text, Labeled: len(keys) > 1}
+	m.Key, _ = c.literal(key).(string) // a key is a name or a string
+	if m.Labeled {
+		m.Value = textfile.Value{Line: m.Line, Column: m.Column, Is: textfile.Object{c.member(keys[1:], n)}}
+	} else {
+		m.Value = c.value(n, key.Pos)
+	}
+	return m
+}
+
+func (c *converter) literal(t token.Token) any {
+	if c.last = t.Pos; t.Type == token.NUMBER || t.Type == token.FLOAT {
+		return json.Number(t.Text)
+	}
+	return t.Value()
 }
 
 func wrong(at token.Pos, what string) error {

@@ -4,7 +4,6 @@
 package catalog
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -13,8 +12,6 @@ import (
 	"fmt"
 	"os"
 	"strings"
-
-	"github.com/hashicorp/hcl"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -176,16 +173,7 @@ func readServiceFile(env *command.Env, file string) (all []serviceFile, err erro
 	if err != nil {
 		return nil, err
 	}
-	var tree map[string]any
-	if textfile.IsJSON(text) {
-		dec := json.NewDecoder(bytes.NewReader(text))
-		dec.UseNumber()
-		err = dec.Decode(&tree)
-	} else if list, parseErr := hcltext.Parse(text); parseErr != nil {
-		err = parseErr
-	} else {
-		err = hcl.DecodeObject(&tree, list)
-	}
+	tree, err := hcltext.Map(text)
 	if err != nil {
 		return nil, err
 	}

@@ -4,123 +4,89 @@
 package file
 
 import (
+	"encoding/json"
 	"fmt"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/nearest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
 )
 
-// filler puts a tree into fields by their tag tfsdk, and gathers what does not fit. As with Terraform, null is what
-// is left out, and numbers and texts stand for each other where they can.
+// filler collects the problems of one file.
 type filler struct {
 	problems []problem.Error
 	lines    map[string]int // of every attribute that the file gives
 }
 
-// defaulter is a type whose new values are not all zero.
-type defaulter interface{ SetDefaults() }
-
 func (f *filler) refuse(at string, line int, what, why, next string) {
 	f.lines[at] = line
-	f.problems = append(f.problems, problem.Error{Field: at, What: what, Why: why, Next: next})
+	f.problems = append(f.problems, problem.Error{Field: at, What: what, Why: at + " is " + why, Next: next})
 }
 
-// fill sets to, which has its defaults, to what v says. at is the path of it, empty for the whole.
-func (f *filler) fill(at string, v value, to reflect.Value) {
-	if v.is == nil {
-		return
-	}
-	f.lines[at] = v.line
-	wrong := func(want string) {
-		f.refuse(at, v.line, "A value of another kind", fmt.Sprintf("%s is %s, and takes %s", at, v.noun(), want), "Write "+want+".")
-	}
-	switch to.Kind() {
-	case reflect.Pointer:
-		if to.IsNil() {
-			to.Set(fresh(to.Type().Elem()).Addr())
-		}
-		f.fill(at, v, to.Elem())
-	case reflect.Struct:
-		o, ok := v.is.(object)
-		if !ok {
-			wrong("an object: { … }")
-			return
-		}
-		f.object(at, v.line, o, to)
-	case reflect.Map:
-		o, ok := v.is.(object)
-		if !ok {
-			wrong("an object: { … }")
-			return
-		}
-		to.Set(reflect.MakeMap(to.Type()))
-		for _, m := range o {
-			one := fresh(to.Type().Elem())
-			if m.value.is == nil && one.Kind() == reflect.String {
-				f.refuse(below(at, m.key), m.line, "Nothing is given", below(at, m.key)+" is null", "Leave it out.")
-				continue
-			}
-			f.fill(below(at, m.key), m.value, one)
-			to.SetMapIndex(reflect.ValueOf(m.key), one)
-		}
-	case reflect.Slice:
-		all, ok := v.is.([]value)
-		if !ok {
-			wrong("a list: [ … ]")
-			return
-		}
-		to.Set(reflect.MakeSlice(to.Type(), len(all), len(all)))
-		for i, one := range all {
-			to.Index(i).Set(fresh(to.Type().Elem()))
-			f.fill(below(at, strconv.Itoa(i)), one, to.Index(i))
-		}
-	case reflect.Bool:
-		text, _ := v.text()
-		if text != "true" && text != "false" {
-			wrong("true or false")
-			return
-		}
-		to.SetBool(text == "true")
-	case reflect.Int, reflect.Int64:
-		text, _ := v.text()
-		n, err := strconv.ParseInt(text, 10, 64)
-		if err != nil {
-			wrong("a whole number")
-			return
-		}
-		to.SetInt(n)
-	case reflect.String:
-		text, ok := v.text()
-		if !ok {
-			wrong("a text")
-			return
-		}
-		to.SetString(text)
-	default:
-		panic(fmt.Sprintf("%s has no such type in a file: %s", at, to.Type())) // a test fills all of them
-	}
-}
-
-// object fills the fields of a struct.
-func (f *filler) object(at string, line int, o object, to reflect.Value) {
-	fields := map[string]reflect.Value{}
-	collect(to, fields)
-	for _, m := range o {
-		field, known := fields[m.key]
-		if !known {
-			f.refuse(below(at, m.key), m.line, "Unknown attribute", fmt.Sprintf("%s is not known", below(at, m.key)), suggest(m.key, fields))
+// fill decodes tree over the defaults in d. As in Terraform, null means omitted.
+func (f *filler) fill(tree textfile.Value, d *document) {
+	mismatches := textfile.Decoder{Tag: "tfsdk", Scalar: convert, Object: f.complete}.Fill(tree, d)
+	missing := f.problems // listed last, because a misspelled name often causes them
+	f.problems = nil
+	for _, m := range mismatches {
+		if m.Want != nil {
+			want := kinds[m.Want.Kind()]
+			f.refuse(m.Field, m.Value.Line, "A value of another kind", m.Value.Noun()+", and takes "+want, "Write "+want+".")
 			continue
 		}
-		m.value.line = m.line
-		f.fill(below(at, m.key), m.value, field)
+		known := slices.Sorted(slices.Values(m.Known))
+		next := "Known are " + strings.Join(known, ", ") + "."
+		if near := nearest.Of(m.Key, known); near != "" {
+			next = "Did you mean " + near + "?"
+		}
+		f.refuse(m.Field, m.Value.Line, "Unknown attribute", "not known", next)
 	}
-	for _, name := range required[strings.TrimPrefix(to.Type().String(), "config.")] {
-		given := func(m member) bool { return m.key == name && m.value.is != nil }
-		if !slices.ContainsFunc(o, given) {
-			f.refuse(below(at, name), line, "Something is missing", below(at, name)+" is not given", "Give it.")
+	f.problems = append(f.problems, missing...)
+}
+
+var kinds = map[reflect.Kind]string{
+	reflect.Struct: "an object: { … }", reflect.Map: "an object: { … }", reflect.Slice: "a list: [ … ]",
+	reflect.Bool: "true or false", reflect.Int: "a whole number", reflect.Int64: "a whole number", reflect.String: "a text",
+}
+
+// convert sets a scalar. As in Terraform, strings convert to and from numbers and booleans.
+func convert(v textfile.Value, to reflect.Value) bool {
+	switch v.Is.(type) {
+	case string, bool, json.Number:
+	default:
+		return false
+	}
+	switch text := fmt.Sprint(v.Is); to.Kind() {
+	case reflect.Bool:
+		to.SetBool(text == "true")
+		return text == "true" || text == "false"
+	case reflect.Int, reflect.Int64:
+		n, err := strconv.ParseInt(text, 10, 64)
+		if err == nil {
+			to.SetInt(n)
+		}
+		return err == nil
+	case reflect.String:
+		to.SetString(text)
+		return true
+	}
+	panic(fmt.Sprintf("a file has no values of type %s", to.Type())) // a test fills all attributes
+}
+
+// complete reports the required attributes that o lacks, and nulls in a map of strings.
+func (f *filler) complete(at string, o textfile.Object, t reflect.Type) {
+	for _, name := range required[strings.TrimPrefix(t.String(), "config.")] {
+		if !slices.ContainsFunc(o, func(m textfile.Member) bool { return m.Key == name && m.Value.Is != nil }) {
+			f.refuse(textfile.Join(at, name), f.lines[at], "Something is missing", "not given", "Give it.")
+		}
+	}
+	for _, m := range o {
+		if m.Value.Is == nil && t.Kind() == reflect.Map && t.Elem().Kind() == reflect.String {
+			f.refuse(textfile.Join(at, m.Key), m.Line, "Nothing is given", "null", "Leave it out.")
 		}
 	}
 }
@@ -129,44 +95,4 @@ func (f *filler) object(at string, line int, o object, to reflect.Value) {
 var required = map[string][]string{
 	"file.document": {"name", "nodes"}, "Local": {"directory"}, "GCE": {"project"}, "Wipe": {"type", "uuid"},
 	"steps.OnNode": {"name"}, "steps.File": {"path"},
-}
-
-// collect are the fields by name, those of embedded structs too.
-func collect(v reflect.Value, fields map[string]reflect.Value) {
-	for i := range v.NumField() {
-		if name := v.Type().Field(i).Tag.Get("tfsdk"); name != "" {
-			fields[name] = v.Field(i)
-		} else if v.Type().Field(i).Anonymous {
-			collect(v.Field(i), fields)
-		}
-	}
-}
-
-// fresh is a new value with its defaults.
-func fresh(t reflect.Type) reflect.Value {
-	p := reflect.New(t)
-	if d, ok := p.Interface().(defaulter); ok {
-		d.SetDefaults()
-	}
-	return p.Elem()
-}
-
-// text is a single value as it is written; ok is false for lists and objects.
-func (v value) text() (text string, ok bool) {
-	switch is := v.is.(type) {
-	case string:
-		return is, true
-	case number:
-		return string(is), true
-	case bool:
-		return strconv.FormatBool(is), true
-	}
-	return "", false
-}
-
-func below(at, key string) string {
-	if at == "" {
-		return key
-	}
-	return at + "." + key
 }

@@ -4,12 +4,9 @@
 package file
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -92,13 +89,13 @@ func read(path string) ([]byte, error) {
 
 // Parse reads the text of a file that is in the directory dir.
 func Parse(text []byte, dir string) (*Cluster, error) {
-	tree, err := parse(text)
-	if p, ok := errors.AsType[*problem.Error](err); ok {
-		return nil, Problems{*p}
-	}
 	f := filler{lines: map[string]int{}}
+	tree, unreadable := f.parse(text)
+	if unreadable != nil {
+		return nil, Problems{*unreadable}
+	}
 	d := document{Cluster: config.New(), Version: Version}
-	f.fill("", tree, reflect.ValueOf(&d).Elem())
+	f.fill(tree, &d)
 	if d.Version != Version {
 		return nil, Problems{{Field: "version", What: "The file is of another version", Why: fmt.Sprintf("version = %d, and this program knows %d", d.Version, Version),
 			Next: "Use the newest holdfast."}}
@@ -126,20 +123,6 @@ func Parse(text []byte, dir string) (*Cluster, error) {
 		c.Cautions[i] = f.placed(c.Cautions[i])
 	}
 	return c, nil
-}
-
-func parse(text []byte) (value, error) {
-	text, err := textfile.Text(text)
-	if err != nil {
-		return value{}, unread(err)
-	}
-	switch {
-	case len(bytes.TrimSpace(text)) == 0:
-		return value{}, &problem.Error{What: "The file cannot be read", Why: "it is empty", Next: "Describe a cluster in it: name, nodes, and local or ssh."}
-	case textfile.IsJSON(text):
-		return parseJSON(text)
-	}
-	return parseHCL(text)
 }
 
 // told are the problems in the order of the file, each with its line.

@@ -4,75 +4,95 @@
 package file
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile/hcltext"
 )
 
-// value is one value of a file: nil, a bool, a string, a number, a list of values or an object.
-type value struct {
-	line int
-	is   any
-}
-
-// number is a number as it is written.
-type number string
-
-// object has its keys in the order of the file.
-type object []member
-
-type member struct {
-	key   string
-	line  int
-	value value
-}
-
-// syntaxError is why a file cannot be read at all.
-func syntaxError(line int, why string) error {
-	return &problem.Error{What: "The file cannot be read", Why: fmt.Sprintf("line %d: %s", line, why), Next: "Correct it there."}
-}
-
-// unread is syntaxError for a text that does not parse.
-func unread(err error) error {
-	e, ok := errors.AsType[*textfile.Error](err)
-	if !ok {
-		return syntaxError(1, err.Error())
+// parse returns the tree of a file, and records the line of each attribute.
+func (f *filler) parse(text []byte) (tree textfile.Value, _ *problem.Error) {
+	text, err := textfile.Text(text)
+	if err == nil && len(bytes.TrimSpace(text)) == 0 {
+		return tree, &problem.Error{What: "The file cannot be read", Why: "it is empty", Next: "Describe a cluster in it: name, nodes, and local or ssh."}
 	}
-	what := e.What
-	if e.Field != "" {
-		what = e.Field + " is " + what
+	if err == nil {
+		tree, err = hcltext.Parse(text)
 	}
-	return syntaxError(e.Line, what)
-}
-
-var errDeep = "values are nested too deeply"
-
-// add appends a member; a key that is there already is an error.
-func (o *object) add(m member) error {
-	for _, other := range *o {
-		if other.key == m.key {
-			return syntaxError(m.line, fmt.Sprintf("%q is given twice, first on line %d", m.key, other.line))
+	if err == nil {
+		err = f.prepare("", &tree, !textfile.IsJSON(text), 0)
+	}
+	if err == nil {
+		err = tree.Once()
+	}
+	if err == nil {
+		return tree, nil
+	}
+	why := err.Error()
+	if e, ok := errors.AsType[*textfile.Error](err); ok {
+		if why = fmt.Sprintf("line %d: %s", e.Line, e.What); e.Field != "" {
+			why = fmt.Sprintf("line %d: %s is %s", e.Line, e.Field, e.What)
 		}
 	}
-	*o = append(*o, m)
+	return tree, &problem.Error{What: "The file cannot be read", Why: why, Next: "Correct it there."}
+}
+
+// prepare records the lines of v and everything in it. In HCL it also rejects Terraform's labeled blocks and
+// templates, and unescapes strings.
+func (f *filler) prepare(at string, v *textfile.Value, hcl bool, depth int) error {
+	if depth > textfile.MaxDepth {
+		return &textfile.Error{Line: v.Line, What: "values are nested too deeply"}
+	}
+	if v.Is != nil {
+		f.lines[at] = v.Line
+	}
+	switch is := v.Is.(type) {
+	case textfile.Object:
+		for i, m := range is {
+			if m.Labeled {
+				next := fmt.Sprintf("write %s = { … }", m.Key)
+				if m.Key == "resource" {
+					next = "write what is between its braces, and leave the block itself out"
+				}
+				return &textfile.Error{Line: m.Line, Field: m.Key, What: "a block with a label: " + next}
+			}
+			is[i].Value.Line = m.Line
+			if err := f.prepare(textfile.Join(at, m.Key), &is[i].Value, hcl, depth+1); err != nil {
+				return err
+			}
+		}
+	case textfile.List:
+		for i := range is {
+			if err := f.prepare(textfile.Join(at, strconv.Itoa(i)), &is[i], hcl, depth+1); err != nil {
+				return err
+			}
+		}
+	case string:
+		if !hcl {
+			break
+		}
+		var ok bool
+		if v.Is, ok = plain(is); !ok {
+			return &textfile.Error{Line: v.Line, What: "${…} and %{…} are Terraform's: write the value itself, or $${ and %%{ for the characters"}
+		}
+	}
 	return nil
 }
 
-// noun is what a person calls a value of that kind.
-func (v value) noun() string {
-	switch v.is.(type) {
-	case bool:
-		return "true or false"
-	case string:
-		return "a text"
-	case number:
-		return "a number"
-	case []value:
-		return "a list"
-	case object:
-		return "an object"
+// plain is a text of HCL with its escaped templates as the characters that they mean, as Terraform reads
+// it; ok is false where there is a template.
+func plain(text string) (_ string, ok bool) {
+	for _, mark := range []string{"${", "%{"} {
+		escaped := mark[:1] + mark
+		if strings.Contains(strings.ReplaceAll(text, escaped, ""), mark) {
+			return text, false
+		}
+		text = strings.ReplaceAll(text, escaped, mark)
 	}
-	return "nothing"
+	return text, true
 }
