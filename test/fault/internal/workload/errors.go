@@ -29,7 +29,8 @@ var allowedErrors = []allowedError{
 	{http.StatusInternalServerError, "the node is overloaded", rejected},
 	{http.StatusInternalServerError, "is nearly full and takes no new data", rejected},
 	{http.StatusServiceUnavailable, "this node is not ready", rejected},
-	{http.StatusServiceUnavailable, "", unknown},
+	{http.StatusServiceUnavailable, "the node is stopping", unknown},
+	{http.StatusServiceUnavailable, "context canceled", unknown},
 }
 
 // These errors are allowed only for requests that name them.
@@ -38,11 +39,15 @@ var (
 	permissionDenied = allowedError{http.StatusForbidden, "Permission denied", rejected}
 	tokenNotFound    = allowedError{http.StatusForbidden, "ACL not found", rejected}
 	notFound         = allowedError{http.StatusNotFound, "", rejected}
-	snapshotRefused  = allowedError{http.StatusConflict, "", unknown}
+	notMember        = allowedError{http.StatusConflict, "is no member of the partition", rejected}
 	snapshotBusy     = allowedError{http.StatusTooManyRequests, "", rejected}
-	partialRestore   = allowedError{http.StatusInternalServerError, "restored before it", unknown}
 	notPersisted     = allowedError{http.StatusInternalServerError, "could not be written down", unknown}
-	nodeUnhealthy    = []allowedError{
+	partialRestore   = allowedError{http.StatusInternalServerError, "restored before it", unknown}
+	restoreDisplaced = []allowedError{
+		{http.StatusConflict, "the restore cannot go on", rejected},
+		{http.StatusConflict, "the keys are as they were", rejected},
+	}
+	nodeUnhealthy = []allowedError{
 		{http.StatusInternalServerError, "Missing node registration", rejected},
 		{http.StatusInternalServerError, "Missing check", rejected},
 		{http.StatusInternalServerError, "is in critical state", rejected},

@@ -67,7 +67,7 @@ func (w *snapshots) save() (archive []byte, err error) {
 		defer body.Close()
 		archive, err = io.ReadAll(body)
 		return err
-	}, snapshotRefused, snapshotBusy)
+	}, notMember, snapshotBusy)
 	if o.err != nil {
 		return nil, o.err
 	}
@@ -92,7 +92,7 @@ func (w *snapshots) restore(archive []byte) {
 	restored := e.retry(func() error {
 		o := e.sendWithin(restoreTimeout, "snapshot restore", e.anyNode(), func(ctx context.Context, c *api.Client) error {
 			return c.RestoreSnapshot(ctx, bytes.NewReader(archive), int64(len(archive)), api.Restore{})
-		}, snapshotRefused, snapshotBusy, partialRestore)
+		}, append([]allowedError{snapshotBusy, partialRestore}, restoreDisplaced...)...)
 		e.cfg.Note("snapshot restore %v", o)
 		if partialRestore.matches(o.err) {
 			o.outcome = unknown // whatever cause the error names
