@@ -5,8 +5,10 @@ package node
 
 import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/auth"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/clientnode"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/discovery"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
 )
@@ -31,11 +33,17 @@ type (
 	Converter = stores.Converter
 	// OSDisks are the disks of the operating system.
 	OSDisks = stores.OSDisks
+	// Gossip is how a node takes part in the gossip of its cluster.
+	Gossip = frontend.Gossip
+	// Datacenter is another cluster, which serves the requests that name it with ?dc.
+	Datacenter = frontend.Datacenter
 	// Timing holds raft's timeouts. The defaults suit a LAN.
 	Timing = contract.Timing
 )
 
 type (
+	// Client is a client node: it holds no data, and relays requests to the servers.
+	Client = clientnode.Client
 	// A Founding is the cluster that a server bootstraps or joins.
 	Founding = discovery.Founding
 	// KnownServers is the content of ServersFile.

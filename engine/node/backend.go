@@ -84,7 +84,7 @@ func (n *Node) Changed(ctx context.Context, partition string, q kv.Query, after 
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(n.farewell.until, cancel)()
+	defer context.AfterFunc(n.front.Draining(), cancel)()
 	defer p.AfterOutOfService(cancel)()
 	if q.Kind.Op() == kv.OpCatalog {
 		return p.catalog.Wait(ctx, q, after)
@@ -118,7 +118,7 @@ func (n *Node) MembersChanged(ctx context.Context, partition string, after uint6
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(n.farewell.until, cancel)()
+	defer context.AfterFunc(n.front.Draining(), cancel)()
 	return p.members.MembersChanged(ctx, after)
 }
 

@@ -12,56 +12,22 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/discovery"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/membership"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 )
-
-// findEvery is how often a server looks who the others are.
-const findEvery = time.Second
-
-// find keeps the list of servers of a node whose configuration does not name all of them: those of raft's configuration, and those
-// that gossip as servers and may want a place. Where they are now is what gossip says. It ends when stop is closed.
-func (n *Node) find(stop <-chan struct{}) {
-	tick := time.NewTicker(findEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-stop:
-			return
-		}
-		p := n.partitions[0]
-		config, err := p.Configuration()
-		if err != nil || !p.Running() {
-			continue
-		}
-		found, changed := discovery.Update(p.members.Servers(), config, n.gossiped(), n.cfg.Node)
-		if !changed {
-			continue
-		}
-		if err := discovery.SaveServers(n.cfg.Stores[0].Path, discovery.KnownServers{Servers: found}); err != nil { // it is known before anybody counts on it
-			n.log.Warn("the list of servers could not be kept, and stays as it is", "error", err)
-			continue
-		}
-		if err := n.SetServers(found); err != nil {
-			n.log.Error("the list of servers stays as it is", "error", err)
-			continue
-		}
-		n.log.Info("the list of servers changed", "servers", len(found))
-	}
-}
 
 // Gather finds the cluster of a server that has none. expect is the number of servers that bootstrap one, or 0 to only
 // join. join is called in each round for addresses to contact. Gather needs the names, addresses and Security of cfg,
 // and uses the server port until it returns.
 func Gather(ctx context.Context, cfg Config, expect int, join func(context.Context) []string) (Founding, error) {
 	cfg.setDefaults()
-	mux := cfg.newMux(cfg.Network)
-	defer mux.Close()
-	if err := mux.Listen(cfg.serverAddress()); err != nil {
-		return Founding{}, listenError("server RPC", cfg.AdvertiseAddress, "ServerPort", err)
+	front := frontend.New(cfg.frontend())
+	defer front.Close()
+	if err := front.ListenPeers(); err != nil {
+		return Founding{}, err
 	}
-	return discovery.Gather(ctx, mux, cfg.discovery(), expect, join)
+	return discovery.Gather(ctx, front.Mux(), cfg.discovery(), expect, join)
 }
 
 func (c *Config) discovery() discovery.Options {
@@ -74,7 +40,7 @@ func (n *Node) SetServers(servers []Server) error {
 	if !slices.ContainsFunc(servers, func(s Server) bool { return s.Name == n.cfg.Node }) {
 		return fmt.Errorf("%w: node %q is not among the servers %v", ErrConfig, n.cfg.Node, servers)
 	}
-	n.mux.SetServers(servers)
+	n.front.Mux().SetServers(servers)
 	for _, p := range n.partitions {
 		p.members.SetServers(servers)
 	}
@@ -94,10 +60,8 @@ func (n *Node) Leave(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("partition %q: %w", p.Name(), err))
 		}
 	}
-	if pool := n.Gossip(); pool != nil {
-		if err := pool.Leave(ctx); err != nil {
-			n.log.Warn("not all nodes have heard that this one leaves: they will take it for one that failed", "error", err)
-		}
+	if err := n.front.Leave(ctx); err != nil {
+		n.log.Warn("not all nodes have heard that this one leaves: they will take it for one that failed", "error", err)
 	}
 	return errors.Join(errs...)
 }
@@ -108,5 +72,25 @@ func (n *Node) autopilot() httpapi.Autopilot {
 	return httpapi.Autopilot{
 		CleanupDeadServers: r.DemoteAfter > 0, MinQuorum: quorum.LeastVoters,
 		LastContactThreshold: r.Answering, MaxTrailingLogs: r.Near, ServerStabilizationTime: r.Settle,
+	}
+}
+
+// updateServers maintains the list of servers of a node whose configuration does not name them all.
+func (n *Node) updateServers(time.Time) {
+	p := n.partitions[0]
+	config, err := p.Configuration()
+	if err != nil || len(config.Servers) == 0 {
+		return
+	}
+	found, changed := discovery.Update(p.members.Servers(), config, n.front.GossipMembers(), n.cfg.Node)
+	if !changed {
+		return
+	}
+	if err := SaveServers(n.cfg.Stores[0].Path, KnownServers{Servers: found}); err != nil { // durable before it is used
+		n.log.Warn("the list of servers could not be kept, and stays as it is", "error", err)
+	} else if err := n.SetServers(found); err != nil {
+		n.log.Error("the list of servers stays as it is", "error", err)
+	} else {
+		n.log.Info("the list of servers changed", "servers", len(found))
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
@@ -181,9 +181,6 @@ func (c *Config) setDefaults() {
 	if c.Network == nil {
 		c.Network = TCP{}
 	}
-	if c.ListenHTTP == nil {
-		c.ListenHTTP = func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
-	}
 	if c.Disks == nil {
 		c.Disks = OSDisks{}
 	}
@@ -224,7 +221,7 @@ func (c *Config) validate() error {
 	if err := c.validateListeners(); err != nil {
 		return err
 	}
-	for _, check := range []func() error{c.validateStores, c.validateServers, c.validateLog, c.validateTiming, c.Gossip.validate, c.validateDatacenters} {
+	for _, check := range []func() error{c.validateStores, c.validateServers, c.validateLog, c.validateTiming, c.validateGossip, c.validateDatacenters} {
 		if err := check(); err != nil {
 			return err
 		}
@@ -411,6 +408,62 @@ const (
 	maxEntriesInFlight = 8
 )
 
-func (c *Config) newMux(network Network) *peernet.Mux {
-	return peernet.NewMux(peernet.Options{Node: c.Node, ClusterID: c.ClusterID, Servers: c.Servers, Network: network, Security: c.Security, Logger: c.Logger})
+func (c *Config) serverAddress() string {
+	return net.JoinHostPort(c.BindAddress, strconv.Itoa(c.ServerPort))
+}
+
+func (c *Config) validateGossip() error {
+	g := c.Gossip
+	if g == nil {
+		return nil
+	}
+	switch len(g.Key) {
+	case 0, 16, 24, 32:
+	default:
+		return refuse("Gossip.Key", "…", "use 16, 24 or 32 bytes")
+	}
+	for _, address := range g.Join {
+		if _, _, err := net.SplitHostPort(address); err != nil {
+			return refuse("Gossip.Join", address, "use host:port")
+		}
+	}
+	return nil
+}
+
+func (c *Config) validateDatacenters() error {
+	seen := map[string]bool{strings.ToLower(c.Datacenter): true}
+	for i, d := range c.Datacenters {
+		field := fmt.Sprintf("Datacenters[%d]", i)
+		name := strings.ToLower(d.Name)
+		switch {
+		case d.Name == "":
+			return refuse(field+".Name", "", "name the datacenter")
+		case seen[name]:
+			return refuse(field+".Name", d.Name, "two datacenters have this name")
+		case len(d.Addresses) == 0:
+			return refuse(field+".Addresses", "", "give the address of one of its nodes")
+		}
+		seen[name] = true
+		for _, address := range d.Addresses {
+			host, _, err := net.SplitHostPort(address)
+			if err != nil {
+				return refuse(field+".Addresses", address, "use host:port")
+			}
+			if d.TLS == nil {
+				if err := loopback(field+".Addresses", host); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (c *Config) frontend() frontend.Options {
+	return frontend.Options{
+		Node: c.Node, NodeID: c.NodeID, ClusterID: c.ClusterID, Version: c.Version, Datacenter: c.Datacenter, Servers: c.Servers,
+		ServerAddress: c.serverAddress(), AdvertiseAddress: c.AdvertiseAddress, HTTPAddress: c.HTTPAddress, HTTPSAddress: c.HTTPSAddress,
+		HTTPHosts: c.HTTPHosts, DisableFastPath: c.DisableHTTPFastPath, Multiplexing: c.HTTPMultiplexing, DNSAddress: c.DNSAddress, Domain: c.Domain,
+		Gossip: c.Gossip, Network: c.Network, ListenHTTP: c.ListenHTTP, Security: c.Security, Times: c.Times, Reload: c.Reload, Stop: c.Stop, Logger: c.Logger,
+	}
 }

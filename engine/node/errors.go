@@ -4,9 +4,8 @@
 package node
 
 import (
-	"errors"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/membership"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
 )
@@ -26,6 +25,6 @@ var (
 	ErrPeers = membership.ErrPeers
 	// ErrStays is returned by Leave if the cluster needs the server's vote.
 	ErrStays = membership.ErrStays
-	// ErrFailed wraps the background failure that stopped an engine. Wait returns it.
-	ErrFailed = errors.New("the engine failed")
+	// ErrFailed wraps the background failure that stopped a node. Wait returns it.
+	ErrFailed = frontend.ErrFailed
 )

@@ -8,9 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
-	"net/http"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,55 +24,33 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/discovery"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/names"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
-// Node is a running engine. It implements httpapi.Backend.
+// Node is a running server. It implements httpapi.Backend.
 type Node struct {
 	cfg     Config
 	log     hclog.Logger
 	started time.Time
-	origin  uint64 // of the ids of this process's writes
+	origin  uint64 // of the IDs of this process's writes
+	front   *frontend.Frontend
+	backups *live.Backups
 
-	stores      *stores.Set     // nil until the stores are locked
-	partitions  []*partition    // in the order of the stores; constant after Start
-	sockets     peernet.ConnSet // all that it has, of peers and of clients
-	crowd       *crowd          // the clients among them
-	mux         *peernet.Mux
-	http        []webServer // plain, and over TLS where there are certificates
-	farewell    farewell    // to their clients
-	httpAddr    string
-	httpsAddr   string // empty without TLS
-	console     *console.Console
+	// Set by start, in this order. Constant afterwards.
+	stores     *stores.Set
+	partitions []*partition // in the order of the stores
+	access     *auth.Resolver
+	services   *checks.Agent // registered with this node
+	console    *console.Console
+
 	writes      console.Latency // of this node's clients
-	backups     *live.Backups
-	gossip      atomic.Pointer[gossip.Pool] // nil without, and before it began
 	differences discovery.Differences
-	names       *names.Server  // nil without
-	services    *checks.Agent  // that clients registered here
-	wg          sync.WaitGroup // the HTTP servers, measure
-
-	stopMeasure chan struct{} // closed by shutdown; nil where measure does not run
-
-	access *auth.Resolver // who may do what
 
 	leaving atomic.Bool // Leave was called
-
-	up   atomic.Bool // start has ended well
-	held atomic.Bool // an opening of a log was left behind: its disk hangs
-
-	stop     sync.Once
-	stopErr  error
-	done     chan struct{} // closed when the node failed or was shut down
-	finished sync.Once     // closes done
-	mu       struct {
-		sync.Mutex
-		err error // why the node failed
-	}
+	up      atomic.Bool // Start has succeeded
+	held    atomic.Bool // a hung call still has a log's files open
 }
 
 // Start opens the stores, joins or begins the raft groups and serves. It
@@ -85,7 +62,6 @@ type Node struct {
 // failover.ErrHung. The hung call keeps the store's locks, so the caller ends
 // the process then.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
-	checkHTTP := portChecker(cfg.ListenHTTP)
 	cfg.setDefaults()
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -93,14 +69,12 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n := &Node{
 		cfg: cfg, log: cfg.Logger, started: time.Now(),
 		origin: rand.Uint64() | 1, // random, and never 0
-		done:   make(chan struct{}),
-		crowd:  newCrowd(cfg.Logger),
+		front:  frontend.New(cfg.frontend()),
 	}
 	n.backups = n.newBackups()
-	n.farewell.until, n.farewell.end = context.WithCancel(context.Background())
 	clock := stores.NewDeadline(cfg.OpenTimeout)
 	started := make(chan error, 1) // one result, whether somebody waits or not
-	go func() { started <- n.start(ctx, clock, checkHTTP) }()
+	go func() { started <- n.start(ctx, clock) }()
 	select {
 	case err := <-started:
 		if err != nil {
@@ -109,207 +83,128 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		}
 		n.up.Store(true)
 		return n, nil
-	case <-n.done: // a disk hung for too long meanwhile, or the cluster has no place for it
+	case <-n.Done(): // a disk hung for too long meanwhile, or the cluster has no place for it
 		select {
 		case <-started: //nolint:errcheck // Wait has the reason
 			n.abandonStart(ctx)
 		case <-time.After(stores.Grace): // by that disk
-			n.sockets.Close()
+			n.front.Sever()
 		}
 		return nil, n.Wait()
 	case <-clock.Expired():
-		n.sockets.Close() // the process may be held, and they with it
+		n.front.Sever() // the process may be held, and they with it
 		return nil, fmt.Errorf("%w: the node did not start within %v: one of the disks of %s does not answer", failover.ErrHung, (time.Since(n.started) - stores.Grace).Round(time.Second), n.cfg.paths())
 	}
 }
 
 // abandonStart ends what a start has begun that failed. The error to tell is the start's.
 func (n *Node) abandonStart(ctx context.Context) {
-	n.sockets.Close()
+	n.front.Sever()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	_ = n.Shutdown(ctx)
 }
 
-func (n *Node) start(ctx context.Context, clock *stores.Deadline, checkHTTP func(address string) error) error {
+func (n *Node) start(ctx context.Context, clock *stores.Deadline) (err error) {
 	cfg := &n.cfg
-	// What fails for reasons outside comes first: until all stores are ours
-	// and the ports are free, nothing is written.
-	var err error
+	// Nothing is written until all stores are locked and the ports are known to be free.
 	if n.stores, err = stores.Lock(stores.Options{
 		Cluster: cfg.Cluster, ClusterID: cfg.ClusterID, Node: cfg.Node, NodeID: cfg.NodeID, Stores: cfg.Stores, Failover: cfg.Failover, LogStore: cfg.RaftLogStore,
 		ConvertLog: cfg.ConvertLog, MaxSyncDefault: cfg.MaxSyncDefault, OpenTimeout: cfg.OpenTimeout, Disks: cfg.Disks, Fatal: n.giveUp, Logger: n.log,
 	}); err != nil {
 		return err
 	}
-	if err := checkPorts(cfg, checkHTTP); err != nil {
+	if err := n.front.CheckPorts(); err != nil {
 		return err
 	}
-	n.mux = cfg.newMux(n.sockets.Network(cfg.Network))
 	if err := n.openPartitions(ctx, clock); err != nil {
 		return err
 	}
 	if err := n.openServices(); err != nil {
 		return err
 	}
-	if err := n.listenServer(); err != nil {
+	if err := n.front.ListenPeers(); err != nil {
 		return err
 	}
+	first := n.partitions[0]
 	n.console = console.Start(console.Config{Source: n, Writes: &n.writes, Logger: n.log.Named("console")})
-	n.stopMeasure = make(chan struct{})
-	n.wg.Go(func() { n.measure(n.stopMeasure) })
+	n.front.Every(time.Second, n.measure)
 	if cfg.FindServers {
-		n.wg.Go(func() { n.find(n.stopMeasure) })
+		n.front.Every(time.Second, n.updateServers)
 	}
-	discovery.Announce(n.mux, cfg.discovery(), n.partitions[0].members.Servers)
-	n.startGossip()
-	n.mux.Serve()
+	discovery.Announce(n.front.Mux(), cfg.discovery(), first.members.Servers)
+	n.front.StartGossip(frontend.RoleServer, n.services, cfg.Stores[0].Path, first.members.Others)
+	n.front.Mux().Serve()
 	if err := n.SetBackup(cfg.Backup); err != nil {
 		return err
 	}
-	var web []net.Listener
-	if err := clock.Extend(startCatchUpTimeout, func() (err error) {
+	api := httpapi.Config{
+		Backend: n, Console: n.console, Services: n.services, Access: n.access, Autopilot: n.autopilot(), Datacenters: frontend.Relays(cfg.Datacenters, cfg.RetryWindow, n.log),
+	}
+	if err := clock.Extend(startCatchUpTimeout, func() error {
 		n.awaitReady(ctx)
-		web, err = listenHTTP(cfg, &n.sockets, n.crowd)
-		return err
+		return n.front.ServeAPI(api)
 	}); err != nil {
 		return err
 	}
-	n.httpAddr, n.httpsAddr = addresses(web)
-	for i := range web {
-		n.http = append(n.http, withFastPath(cfg, n.newHTTP(i > 0)))
-	}
-	passed := n.acceptPassed()
-	n.http, web = append(n.http, withFastPath(cfg, n.newPassedHTTP())), append(web, passed)
-	for i, s := range n.http {
-		n.wg.Go(func() {
-			if err := s.Serve(web[i]); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
-				n.fail(fmt.Errorf("the HTTP API ended: %w", err))
-			}
-		})
-	}
-	n.names = startNames(cfg, n.namesHere())
-	n.log.Info("the engine runs", "node", cfg.Node, "cluster", cfg.Cluster, "server", cfg.serverAddress(), "http", n.httpAddr, "https", n.httpsAddr, "stores", len(n.partitions))
+	n.front.ServeRelayed(api, first.members.Lineage)
+	n.front.StartDNS(n.front.LocalNames(first, n.access, api.Datacenters))
+	n.log.Info("the engine runs", "node", cfg.Node, "cluster", cfg.Cluster, "server", cfg.serverAddress(), "http", n.HTTPAddr(), "https", n.HTTPSAddr(), "stores", len(n.partitions))
 	return nil
 }
 
-func (n *Node) newHTTP(secured bool) *http.Server {
-	metrics := telemetry.Process()
-	cfg := httpapi.Config{
-		Backend: n, Logger: n.log.Named("http"), Metrics: metrics.JSON(), Prometheus: metrics.Prometheus(), Console: n.console, Times: n.cfg.Times,
-		Services: n.services, Datacenter: n.cfg.Datacenter, Autopilot: n.autopilot(), Reload: n.cfg.Reload, Stop: n.cfg.Stop, Datacenters: elsewhere(n.cfg.Datacenters, n.cfg.RetryWindow, n.log), Stopping: n.farewell.until.Done(), Access: n.access,
-	}
-	cfg.Hosts = append(httpapi.LoopbackNames(), n.cfg.HTTPHosts...)
-	if secured {
-		cfg.Hosts = []string{"*"} // TLS proves to the client that the name is this node's
-	}
-	s := httpapi.NewServer(cfg)
-	s.Handler = n.farewell.wrap(s.Handler)
-	s.ConnState = n.crowd.state
-	return s
-}
+// Done is closed when the engine was shut down, or has failed. In that case the caller shuts it down and exits.
+func (n *Node) Done() <-chan struct{} { return n.front.Done() }
 
-func listenError(what, addr, field string, err error) error {
-	return fmt.Errorf("listening for %s on %s: %w: is another engine running? Stop it, or choose another %s", what, addr, err, field)
-}
+// Wait waits for Done. It returns why the engine failed, wrapping ErrFailed, or nil after a Shutdown.
+func (n *Node) Wait() error { return n.front.Wait() }
 
-// fail ends the node with the first background failure.
-func (n *Node) fail(err error) {
-	n.mu.Lock()
-	first := n.mu.err == nil
-	if first {
-		n.mu.err = fmt.Errorf("%w: %w", ErrFailed, err)
-	}
-	n.mu.Unlock()
-	if first {
-		n.log.Error("the engine cannot go on and ends", "error", err)
-		n.finished.Do(func() { close(n.done) })
-	}
-}
+// HTTPAddr returns the host:port that the HTTP API listens on.
+func (n *Node) HTTPAddr() string { return n.front.HTTPAddr() }
 
-// Done is closed when the engine has failed, in which case the caller shuts
-// it down and exits, or was shut down.
-func (n *Node) Done() <-chan struct{} { return n.done }
+// HTTPSAddr returns the host:port that it listens on with TLS, or the empty string.
+func (n *Node) HTTPSAddr() string { return n.front.HTTPSAddr() }
 
-// Wait waits for Done. It returns why the engine failed, wrapping ErrFailed,
-// or nil after a Shutdown.
-func (n *Node) Wait() error {
-	<-n.done
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.mu.err
-}
+// Gossip implements httpapi.Gossiper.
+//
+// Its result has an internal type, so other modules cannot use it.
+func (n *Node) Gossip() *gossip.Pool { return n.front.Gossip() }
 
-// HTTPAddr is host:port that the HTTP API listens on.
-func (n *Node) HTTPAddr() string { return n.httpAddr }
-
-// HTTPSAddr is host:port that it listens on over TLS, empty without.
-func (n *Node) HTTPSAddr() string { return n.httpsAddr }
-
-// Shutdown stops the engine: first the HTTP API (requests under way have a
-// part of ctx's time to end) and the console, then each partition as
-// partition.shutdown says, then the listener, the disk watcher, the sides and
-// the stores' locks. It returns when all is closed or ctx ends, and may be
-// called again.
+// Shutdown drains the node's clients, then stops the partitions, closes the server port, and unlocks the stores.
+// It returns when that is complete or ctx is done, and may be called again.
 func (n *Node) Shutdown(ctx context.Context) error {
-	n.stop.Do(func() {
-		n.stopErr = n.shutdown(ctx)
-		n.finished.Do(func() { close(n.done) })
-	})
-	return n.stopErr
+	return n.front.Stop(func() error { return n.shutdown(ctx) })
 }
 
 func (n *Node) shutdown(ctx context.Context) error {
-	var errs []error
-	if n.stopMeasure != nil {
-		close(n.stopMeasure)
-	}
-	if n.http != nil {
-		stopHTTP(ctx, n.http, &n.farewell, n.crowd)
-	}
-	n.wg.Wait()
+	err := n.front.Drain(ctx)
 	if n.console != nil {
 		n.console.Close()
 	}
-	if n.names != nil {
-		errs = append(errs, n.names.Close())
-	}
 	n.backups.Close()
-	if pool := n.gossip.Load(); pool != nil {
-		pool.Close()
-	}
 	if n.services != nil {
-		errs = append(errs, n.services.Close(ctx))
+		err = errors.Join(err, n.services.Close(ctx))
 	}
+	errs := make([]error, len(n.partitions))
 	var wg sync.WaitGroup
-	var mu sync.Mutex
-	for _, p := range n.partitions {
-		wg.Go(func() {
-			if err := p.Shutdown(ctx); err != nil {
-				mu.Lock()
-				errs = append(errs, err)
-				mu.Unlock()
-			}
-		})
+	for i, p := range n.partitions {
+		wg.Go(func() { errs[i] = p.Shutdown(ctx) })
 	}
 	wg.Wait()
-	if n.mux != nil {
-		n.mux.Close()
+	n.front.Close()
+	if n.stores == nil {
+		return err
 	}
-	n.sockets.Close() // those of a request that outlasts its time
-	if n.stores != nil {
-		errs = append(errs, n.stores.Stop(ctx))
-		if errors.Join(errs...) == nil && !n.held.Load() { // else a lock must outlast what still writes
-			return n.stores.Unlock(ctx)
-		}
+	if err := errors.Join(err, errors.Join(errs...), n.stores.Stop(ctx)); err != nil || n.held.Load() {
+		return err // the locks must outlast whatever still writes
 	}
-	return errors.Join(errs...)
+	return n.stores.Unlock(ctx)
 }
 
 // giveUpTime is how long a node that ends for its disk takes to hand leadership over.
 const giveUpTime = 500 * time.Millisecond
 
-// cancelAttempt ends the node although a call hangs in the kernel, which keeps the
+// giveUp ends the node although a call hangs in the kernel, which keeps the
 // process, and with it every socket, for as long as the disk hangs: so every
 // socket is closed before anybody hears that the node failed, for who hears it
 // ends the process, and peers and clients turn to others. Where the log is on
@@ -318,8 +213,8 @@ const giveUpTime = 500 * time.Millisecond
 // A node that is still starting serves nobody: its start fails with the error.
 func (n *Node) giveUp(err error) {
 	if !n.up.Load() {
-		n.sockets.Close()
-		n.fail(err)
+		n.front.Sever()
+		n.front.Fail(err)
 		return
 	}
 	n.log.Error("the node ends: its disk takes no writes", "error", err)
@@ -330,11 +225,11 @@ func (n *Node) giveUp(err error) {
 		wg.Go(func() { p.Resign(ctx) })
 	}
 	wg.Wait()
-	n.sockets.Close()
+	n.front.Sever()
 	for _, p := range n.partitions {
 		p.Sever()
 	}
-	n.fail(err)
+	n.front.Fail(err)
 }
 
 // openServices starts what clients registered with this node.
@@ -344,4 +239,32 @@ func (n *Node) openServices() (err error) {
 		Node: n.cfg.Node, Dir: filepath.Join(n.cfg.Stores[0].Path, checks.DirName), Catalog: local, Generation: local.Generation, Logger: n.log.Named("services"),
 	})
 	return err
+}
+
+const (
+	// startLeaderTimeout caps how long the API stays closed without a leader: status must be available in an outage.
+	startLeaderTimeout = 5 * time.Second
+	// startCatchUpTimeout is how long it stays closed while the node catches up. It exceeds raft's longest
+	// replication backoff, which leaders of older versions do not cut short.
+	startCatchUpTimeout = 12 * time.Second
+)
+
+// awaitReady delays the opening of the API until the node is ready, or is unlikely to be ready soon.
+func (n *Node) awaitReady(ctx context.Context) {
+	leaderTimeout := min(2*n.cfg.Timing.HeartbeatTimeout, startLeaderTimeout)
+	start := time.Now()
+	unlikely := func(p *partition) bool {
+		return !p.Running() || p.Status().Err != nil || p.View().Addr == "" && time.Since(start) > leaderTimeout
+	}
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	for n.Ready() != nil && !slices.ContainsFunc(n.partitions, unlikely) && time.Since(start) < startCatchUpTimeout {
+		select {
+		case <-tick.C:
+		case <-n.Done():
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
 }

@@ -95,10 +95,10 @@ func (n *Node) openPartition(ctx context.Context, clock *stores.Deadline, i int)
 
 // connect builds the next partition on a log and installs its features.
 func (n *Node) connect(log *stores.Log, snapshots raft.SnapshotStore) *partition {
-	cfg, endpoint, isDefault := &n.cfg, n.mux.Endpoint(log.Partition), len(n.partitions) == 0
+	cfg, endpoint, isDefault := &n.cfg, n.front.Mux().Endpoint(log.Partition), len(n.partitions) == 0
 	o := replica.Options{
 		Node: cfg.Node, Address: cfg.AdvertiseAddress, Log: log, Endpoint: endpoint, Timing: cfg.Timing, LogStore: cfg.RaftLogStore,
-		RetryWindow: cfg.RetryWindow, Origin: n.origin, OnWrite: n.writes.Add, OnFail: n.fail, Logger: n.log,
+		RetryWindow: cfg.RetryWindow, Origin: n.origin, OnWrite: n.writes.Add, OnFail: n.front.Fail, Logger: n.log,
 	}
 	if isDefault {
 		o.OnSettings = n.stores.Apply

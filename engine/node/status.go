@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
 )
 
 // Settings implements httpapi.Backend.
@@ -52,46 +52,11 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 		add(p.Log().Problem(), p.members.Problem(), p.DiskFull())
 		placement = cmp.Or(placement, p.members.PlacementProblem())
 	}
-	add(n.crowd.problem(now), placement)
-	for _, c := range n.certificates() {
-		add(ending(c.name, c.cert, now))
-	}
+	add(placement)
+	found = append(found, n.front.Problems(now)...)
 	found = append(found, n.differences.Problems()...)
 	add(n.backups.Problem())
 	return found
-}
-
-// measureEvery is how old a gauge of the failover log may be.
-const measureEvery = time.Second
-
-// measure sets the gauges of every store's disk and failover log, of backups, and those of
-// the certificates (seconds since 1970, as CockroachDB's), until stop is closed.
-// It reads memory alone, so it goes on while every disk hangs.
-func (n *Node) measure(stop <-chan struct{}) {
-	tick := time.NewTicker(measureEvery)
-	defer tick.Stop()
-	told := reminders{}
-	for {
-		n.remind(told, time.Now())
-		n.backups.Measure()
-		if config, err := n.partitions[0].Configuration(); err == nil && n.Gossip() != nil {
-			n.differences.Compare(config, n.Gossip(), time.Now())
-		}
-		for _, p := range n.partitions {
-			p.Log().Measure(p.DiskFull() != nil)
-			p.hashes.Measure()
-		}
-		if n.cfg.Security != nil {
-			for name, at := range n.cfg.Security.Expirations() {
-				telemetry.Process().Gauge("security.certificate.expiration." + name).Set(float64(at.Unix()))
-			}
-		}
-		select {
-		case <-tick.C:
-		case <-stop:
-			return
-		}
-	}
 }
 
 // Waiting is how many clients wait for a change at this node.
@@ -123,4 +88,22 @@ func (n *Node) PeerContact(partition, server string) time.Time {
 		return time.Time{}
 	}
 	return p.Transport().Ack(raft.ServerID(server)).Sent
+}
+
+// Host implements httpapi.Hoster. It comes from the kernel's memory, so that it can be had while every disk hangs.
+func (n *Node) Host() httpapi.Host {
+	total, free := n.partitions[0].Log().Size()
+	return frontend.Host(n.cfg.Stores[0].Path, total, free)
+}
+
+// measure sets the gauges, and compares raft's servers with gossip's. It reads memory only, so it continues while every disk hangs.
+func (n *Node) measure(now time.Time) {
+	n.backups.Measure()
+	for _, p := range n.partitions {
+		p.Log().Measure(p.DiskFull() != nil)
+		p.hashes.Measure()
+	}
+	if config, err := n.partitions[0].Configuration(); err == nil && n.Gossip() != nil {
+		n.differences.Compare(config, n.Gossip(), now)
+	}
 }

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package frontend
 
 import (
 	"bufio"
@@ -20,8 +20,8 @@ import (
 // ones waited for ever, and the log was silent.
 func TestNewClientsFindRoom(t *testing.T) {
 	var log bytes.Buffer
-	c := newCrowd(hclog.New(&hclog.LoggerOptions{Output: &log}))
-	c.most = 3
+	c := newConnLimiter(hclog.New(&hclog.LoggerOptions{Output: &log}))
+	c.limit = 3
 	busy, release := make(chan struct{}), make(chan struct{})
 	idle := make(chan struct{}, 10)
 	state := func(conn net.Conn, s http.ConnState) {

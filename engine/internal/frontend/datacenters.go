@@ -1,12 +1,11 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package frontend
 
 import (
 	"context"
 	"crypto/tls"
-	"fmt"
 	"net"
 	"net/http"
 	"strings"
@@ -28,37 +27,8 @@ type Datacenter struct {
 	TLS *tls.Config
 }
 
-func (c *Config) validateDatacenters() error {
-	seen := map[string]bool{strings.ToLower(c.Datacenter): true}
-	for i, d := range c.Datacenters {
-		field := fmt.Sprintf("Datacenters[%d]", i)
-		name := strings.ToLower(d.Name)
-		switch {
-		case d.Name == "":
-			return refuse(field+".Name", "", "name the datacenter")
-		case seen[name]:
-			return refuse(field+".Name", d.Name, "two datacenters have this name")
-		case len(d.Addresses) == 0:
-			return refuse(field+".Addresses", "", "give the address of one of its nodes")
-		}
-		seen[name] = true
-		for _, address := range d.Addresses {
-			host, _, err := net.SplitHostPort(address)
-			if err != nil {
-				return refuse(field+".Addresses", address, "use host:port")
-			}
-			if d.TLS == nil {
-				if err := loopback(field+".Addresses", host); err != nil {
-					return err
-				}
-			}
-		}
-	}
-	return nil
-}
-
-// elsewhere is who answers for each of them.
-func elsewhere(all []Datacenter, window time.Duration, log hclog.Logger) map[string]httpapi.Elsewhere {
+// Relays is who answers for each of them.
+func Relays(all []Datacenter, window time.Duration, log hclog.Logger) map[string]httpapi.Elsewhere {
 	there := map[string]httpapi.Elsewhere{}
 	for _, d := range all {
 		r := &relay.Relay{
@@ -66,7 +36,7 @@ func elsewhere(all []Datacenter, window time.Duration, log hclog.Logger) map[str
 			Servers: func() []string { return d.Addresses }, Window: window, Logger: log.Named("relay").With("datacenter", d.Name), Scheme: "http",
 			Transport: &http.Transport{
 				DialContext:     (&net.Dialer{Timeout: peernet.HandshakeTimeout, KeepAliveConfig: peernet.KeepAlive}).DialContext,
-				TLSClientConfig: d.TLS, TLSHandshakeTimeout: peernet.HandshakeTimeout, DisableCompression: true, IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: 64,
+				TLSClientConfig: d.TLS, TLSHandshakeTimeout: peernet.HandshakeTimeout, DisableCompression: true, IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: 64,
 			},
 		}
 		if d.TLS != nil {

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package frontend
 
 import (
 	"errors"
@@ -21,14 +21,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
-// crowd bounds the connections of clients below the number of descriptors that
+// connLimiter bounds the connections of clients below the number of descriptors that
 // the process may have open, so that its logs, its peers and whoever wants to know
 // what is wrong still get theirs. For a new client the connection is closed that
 // has been idle the longest, which HTTP allows at any time; where all are busy, the
 // new one is.
-type crowd struct {
-	most int
-	log  hclog.Logger
+type connLimiter struct {
+	limit int
+	log   hclog.Logger
 
 	mu struct {
 		sync.Mutex
@@ -65,23 +65,23 @@ const (
 	fullFor = time.Minute
 )
 
-func newCrowd(log hclog.Logger) *crowd {
-	c := &crowd{most: math.MaxInt, log: log}
+func newConnLimiter(log hclog.Logger) *connLimiter {
+	c := &connLimiter{limit: math.MaxInt, log: log}
 	var files unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &files); err == nil && files.Cur < math.MaxInt32 {
-		c.most = max(1, int(files.Cur)-max(ownLeast, int(files.Cur)/ownShare))
+		c.limit = max(1, int(files.Cur)-max(ownLeast, int(files.Cur)/ownShare))
 	}
 	c.mu.open = make(map[net.Conn]client)
 	return c
 }
 
 // state is the ConnState of every HTTP server of the node.
-func (c *crowd) state(conn net.Conn, s http.ConnState) {
+func (c *connLimiter) state(conn net.Conn, s http.ConnState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch s {
 	case http.StateNew:
-		if _, known := c.mu.open[conn]; !known && len(c.mu.open) >= c.most && !c.makeRoomLocked(conn) {
+		if _, known := c.mu.open[conn]; !known && len(c.mu.open) >= c.limit && !c.evictLocked(conn) {
 			return // it is closed: nobody may take it for one that is idle
 		}
 		c.mu.open[conn] = client{s, time.Now()}
@@ -93,7 +93,7 @@ func (c *crowd) state(conn net.Conn, s http.ConnState) {
 }
 
 // quiet tells whether every connection that is open has been without a request since a time.
-func (c *crowd) quiet(since time.Time) bool {
+func (c *connLimiter) quiet(since time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for conn, is := range c.mu.open {
@@ -106,14 +106,14 @@ func (c *crowd) quiet(since time.Time) bool {
 }
 
 // count is how many connections are open.
-func (c *crowd) count() int {
+func (c *connLimiter) count() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.mu.open)
 }
 
-// makeRoomLocked closes a connection for a new one, or the new one: then it returns false.
-func (c *crowd) makeRoomLocked(conn net.Conn) bool {
+// evictLocked closes a connection for a new one, or the new one: then it returns false.
+func (c *connLimiter) evictLocked(conn net.Conn) bool {
 	idle := c.idlestLocked()
 	for idle != nil && !c.leavesLocked(idle) {
 		idle = c.idlestLocked()
@@ -121,11 +121,11 @@ func (c *crowd) makeRoomLocked(conn net.Conn) bool {
 	if idle != nil {
 		conn = idle
 		delete(c.mu.open, conn)
-		c.sayLocked(hclog.Warn, "clients keep more connections open than this process has file descriptors for: those that are idle the longest are closed", nil)
+		c.logLocked(hclog.Warn, "clients keep more connections open than this process has file descriptors for: those that are idle the longest are closed", nil)
 	} else {
 		c.mu.full = time.Now()
 		telemetry.Process().Counter("http.connections.refused").Add(1)
-		c.sayLocked(hclog.Error, "a client was turned away: all connections are busy, and the other file descriptors are for disks and peers", nil)
+		c.logLocked(hclog.Error, "a client was turned away: all connections are busy, and the other file descriptors are for disks and peers", nil)
 	}
 	if t, ok := conn.(interface{ NetConn() net.Conn }); ok {
 		conn = t.NetConn() // TLS would say goodbye first, and wait for it
@@ -135,7 +135,7 @@ func (c *crowd) makeRoomLocked(conn net.Conn) bool {
 }
 
 // idlestLocked is the connection that has been idle the longest; nil where all are busy.
-func (c *crowd) idlestLocked() (conn net.Conn) {
+func (c *connLimiter) idlestLocked() (conn net.Conn) {
 	var oldest time.Time
 	for other, is := range c.mu.open {
 		is = is.now(other)
@@ -148,19 +148,19 @@ func (c *crowd) idlestLocked() (conn net.Conn) {
 
 // leavesLocked makes sure that an idle connection has not begun a request meanwhile, which may be a write. Of those that
 // http.Server has, nobody can.
-func (c *crowd) leavesLocked(conn net.Conn) bool {
+func (c *connLimiter) leavesLocked(conn net.Conn) bool {
 	b, ok := conn.(*brief.Conn)
 	return !ok || c.mu.open[conn].state == http.StateIdle || b.Leave()
 }
 
-// sayLocked logs at most one line a minute.
-func (c *crowd) sayLocked(level hclog.Level, what string, err error) {
+// logLocked logs at most one line a minute.
+func (c *connLimiter) logLocked(level hclog.Level, what string, err error) {
 	now := time.Now()
 	if now.Sub(c.mu.said) < fullFor {
 		return
 	}
 	c.mu.said = now
-	args := []any{"connections", len(c.mu.open), "limit", c.most, "next", raiseLimit}
+	args := []any{"connections", len(c.mu.open), "limit", c.limit, "next", raiseLimit}
 	if err != nil {
 		args = append(args, "error", err)
 	}
@@ -170,7 +170,7 @@ func (c *crowd) sayLocked(level hclog.Level, what string, err error) {
 const raiseLimit = "Raise the limit of open files (ulimit -n, LimitNOFILE of systemd), or have clients share connections"
 
 // problem is what the status shows for a minute, nil where nobody was turned away.
-func (c *crowd) problem(now time.Time) *api.Problem {
+func (c *connLimiter) problem(now time.Time) *api.Problem {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.mu.full.IsZero() || now.Sub(c.mu.full) > fullFor {
@@ -178,18 +178,18 @@ func (c *crowd) problem(now time.Time) *api.Problem {
 	}
 	return &api.Problem{
 		What: "clients are turned away for want of file descriptors",
-		Why:  fmt.Sprintf("%d connections are open, and %d is the most that the limit of open files leaves for clients", len(c.mu.open), c.most),
+		Why:  fmt.Sprintf("%d connections are open, and %d is the most that the limit of open files leaves for clients", len(c.mu.open), c.limit),
 		Next: raiseLimit, Failing: true,
 	}
 }
 
 // watch has the log name it when a listener finds no descriptor left. net/http
 // only tries again.
-func (c *crowd) watch(ln net.Listener) net.Listener { return &watchedListener{ln, c} }
+func (c *connLimiter) watch(ln net.Listener) net.Listener { return &watchedListener{ln, c} }
 
 type watchedListener struct {
 	net.Listener
-	crowd *crowd
+	crowd *connLimiter
 }
 
 // Accept implements net.Listener.
@@ -198,7 +198,7 @@ func (l *watchedListener) Accept() (net.Conn, error) {
 	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
 		l.crowd.mu.Lock()
 		l.crowd.mu.full = time.Now()
-		l.crowd.sayLocked(hclog.Error, "no file descriptor is left: new clients wait", err)
+		l.crowd.logLocked(hclog.Error, "no file descriptor is left: new clients wait", err)
 		l.crowd.mu.Unlock()
 	}
 	return conn, err

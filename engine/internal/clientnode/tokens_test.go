@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package clientnode
 
 import (
 	"fmt"
@@ -43,7 +43,7 @@ func (s *aclServers) RoundTrip(req *http.Request) (*http.Response, error) {
 func TestClientACLModeNeverRegresses(t *testing.T) {
 	for _, outdated := range []string{"off", "allow"} {
 		synctest.Test(t, func(t *testing.T) {
-			servers, a := &aclServers{}, &clientAccess{}
+			servers, a := &aclServers{}, &tokenCache{}
 			a.relay = &relay.Relay{Context: t.Context(), Servers: func() []string { return []string{"follower", "leader"} }, Transport: servers, Logger: hclog.NewNullLogger()}
 			expect := func(when string, want bool) {
 				t.Helper()

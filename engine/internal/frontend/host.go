@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package frontend
 
 import (
 	"os"
@@ -14,14 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 )
 
-// Host implements httpapi.Hoster. It comes from the kernel's memory, so that it can be had while every disk hangs.
-func (n *Node) Host() httpapi.Host {
-	total, free := n.partitions[0].Log().Size()
-	return hostOf(n.cfg.Stores[0].Path, total, free)
-}
-
-// hostOf is the machine, with a directory and the size of its disk.
-func hostOf(path string, total, free int64) httpapi.Host {
+// Host is the machine, with a directory and the size of its disk.
+func Host(path string, total, free int64) httpapi.Host {
 	now := time.Now()
 	out := httpapi.Host{CollectionTime: now.UnixNano()}
 	note := func(err error) {

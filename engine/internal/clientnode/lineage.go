@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package clientnode
 
 import (
 	"encoding/json"
@@ -12,11 +12,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 )
-
-// lineageHeader has the lineage.ID of the default partition, as JSON, in every response to a client node. Older servers omit it.
-const lineageHeader = "Holdfast-Lineage"
 
 var errAbandonedServer = errors.New("the cluster was recovered without this server")
 
@@ -38,11 +36,11 @@ func (t *lineageTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 	if err != nil {
 		return nil, err
 	}
-	if err := t.admit(req.URL.Host, resp.Header.Get(lineageHeader)); err != nil {
+	if err := t.admit(req.URL.Host, resp.Header.Get(frontend.LineageHeader)); err != nil {
 		_ = resp.Body.Close() // it is discarded
 		return nil, err
 	}
-	resp.Header.Del(lineageHeader)
+	resp.Header.Del(frontend.LineageHeader)
 	return resp, nil
 }
 
@@ -50,7 +48,7 @@ func (t *lineageTransport) admit(server, header string) error {
 	var id lineage.ID
 	if header != "" {
 		if err := json.Unmarshal([]byte(header), &id); err != nil {
-			return fmt.Errorf("invalid %s header: %w", lineageHeader, err)
+			return fmt.Errorf("invalid %s header: %w", frontend.LineageHeader, err)
 		}
 	}
 	t.mu.Lock()

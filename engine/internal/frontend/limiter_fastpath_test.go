@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package frontend
 
 import (
 	"bufio"
@@ -21,8 +21,8 @@ import (
 // TestRoomAmongBriefRequests: a connection makes room between two requests, and
 // never while it has one.
 func TestRoomAmongBriefRequests(t *testing.T) {
-	c := newCrowd(hclog.NewNullLogger())
-	c.most = 1
+	c := newConnLimiter(hclog.NewNullLogger())
+	c.limit = 1
 	busy, release := make(chan struct{}), make(chan struct{})
 	server := brief.New(&http.Server{ReadHeaderTimeout: time.Minute, ConnState: c.state, Handler: http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
 		if req.URL.Path == "/long" {

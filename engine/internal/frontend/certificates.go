@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package frontend
 
 import (
 	"crypto/x509"
@@ -20,8 +20,8 @@ type certificate struct {
 }
 
 // certificates are those in use, where the node's Security shows them.
-func (n *Node) certificates() (all []certificate) {
-	s, ok := n.cfg.Security.(interface {
+func (f *Frontend) certificates() (all []certificate) {
+	s, ok := f.opts.Security.(interface {
 		InUse() map[string]*x509.Certificate
 	})
 	if !ok {
@@ -34,16 +34,16 @@ func (n *Node) certificates() (all []certificate) {
 	return all
 }
 
-// endWarning is for how long before its end a certificate is told to be at it:
+// expiryWarning is for how long before its end a certificate is told to be at it:
 // time to find who can make a new one. Of a short life it is the last quarter, for
 // what makes certificates every day has its own rhythm, and a node's agent makes the
 // next one in the last third.
-const endWarning = 30 * 24 * time.Hour
+const expiryWarning = 30 * 24 * time.Hour
 
-// ending is what is wrong with a certificate that ends soon, nil where nothing is.
-func ending(name string, c *x509.Certificate, now time.Time) *api.Problem {
+// expiryProblem is what is wrong with a certificate that ends soon, nil where nothing is.
+func expiryProblem(name string, c *x509.Certificate, now time.Time) *api.Problem {
 	left := c.NotAfter.Sub(now)
-	if left > min(endWarning, c.NotAfter.Sub(c.NotBefore)/4) {
+	if left > min(expiryWarning, c.NotAfter.Sub(c.NotBefore)/4) {
 		return nil
 	}
 	p := &api.Problem{
@@ -67,18 +67,23 @@ type reminders map[string]time.Time
 // remindEvery is how often the log repeats it.
 const remindEvery = 24 * time.Hour
 
-// remind logs which certificates end, and shows it in the metrics.
-func (n *Node) remind(told reminders, now time.Time) {
-	for _, c := range n.certificates() {
-		p := ending(c.name, c.cert, now)
+// checkCertificates logs which certificates end, and shows it in the metrics.
+func (f *Frontend) checkCertificates(told reminders, now time.Time) {
+	if f.opts.Security != nil {
+		for name, at := range f.opts.Security.Expirations() { // in seconds since 1970
+			telemetry.Process().Gauge("security.certificate.expiration." + name).Set(float64(at.Unix()))
+		}
+	}
+	for _, c := range f.certificates() {
+		p := expiryProblem(c.name, c.cert, now)
 		telemetry.Process().Gauge("security.certificate.ending", telemetry.Label{Name: "certificate", Value: c.name}).SetBool(p != nil)
 		if p == nil || now.Sub(told[p.What]) < remindEvery {
 			continue
 		}
 		told[p.What] = now
-		say := n.log.Warn
+		say := f.log.Warn
 		if p.Failing {
-			say = n.log.Error
+			say = f.log.Error
 		}
 		say(p.What, "why", p.Why, "next", p.Next)
 	}

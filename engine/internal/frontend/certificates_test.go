@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package frontend
 
 import (
 	"bytes"
@@ -21,6 +21,7 @@ type ends struct {
 	certs map[string]*x509.Certificate
 }
 
+func (ends) Expirations() map[string]time.Time     { return nil }
 func (e ends) InUse() map[string]*x509.Certificate { return e.certs }
 
 // A certificate ran out without a word, and with it every way into the node.
@@ -41,24 +42,23 @@ func TestCertificatesAreSaidToEnd(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var log bytes.Buffer
 			end := now.Add(c.left)
-			n := &Node{log: hclog.New(&hclog.LoggerOptions{Output: &log, DisableTime: true})}
-			n.crowd, n.backups = newCrowd(n.log), n.newBackups()
-			n.cfg.Security = ends{certs: map[string]*x509.Certificate{
+			n := New(Options{Logger: hclog.New(&hclog.LoggerOptions{Output: &log, DisableTime: true})})
+			n.opts.Security = ends{certs: map[string]*x509.Certificate{
 				"node": {NotBefore: end.Add(-c.life), NotAfter: end}, "ca": {NotBefore: now, NotAfter: now.Add(3650 * day)},
 			}}
 			told := reminders{}
 			for i := range 100 {
-				n.remind(told, now.Add(time.Duration(i)*time.Millisecond))
+				n.checkCertificates(told, now.Add(time.Duration(i)*time.Millisecond))
 			}
 			if got := log.String(); !strings.HasPrefix(got, c.want) || strings.Count(got, "\n") > 1 || (got == "") != (c.want == "") {
 				t.Errorf("the log has %q, want one line of %q", got, c.want)
 			}
-			problems := n.problems(now)
+			problems := n.Problems(now)
 			if (len(problems) == 1) != (c.want != "") {
 				t.Errorf("the status has %v", problems)
 			}
 			log.Reset()
-			if n.remind(told, now.Add(day)); c.want != "" && log.Len() == 0 {
+			if n.checkCertificates(told, now.Add(day)); c.want != "" && log.Len() == 0 {
 				t.Error("a day later nothing is said any more")
 			}
 		})

@@ -1,15 +1,17 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package clientnode
 
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -49,8 +51,8 @@ func (c *Client) Settings() api.Settings { return api.Settings{} }
 // Stores implements httpapi.Backend: it has none.
 func (c *Client) Stores() api.NodeStores {
 	return api.NodeStores{
-		Node: c.cfg.Node, NodeID: c.cfg.NodeID, Cluster: c.cfg.Cluster, ClusterID: c.mux.ClusterID(), Version: c.cfg.Version, StartedAt: c.started,
-		ConfigHash: c.cfg.ConfigHash, Stores: []api.Store{},
+		Node: c.cfg.Node, NodeID: c.cfg.NodeID, Cluster: c.cfg.Cluster, ClusterID: c.front.Mux().ClusterID(), Version: c.cfg.Version, StartedAt: c.started,
+		ConfigHash: c.cfg.ConfigHash, Stores: []api.Store{}, Problems: c.front.Problems(time.Now()),
 	}
 }
 
@@ -63,7 +65,7 @@ func (c *Client) Ready() error {
 }
 
 // Gossip implements httpapi.Gossiper.
-func (c *Client) Gossip() *gossip.Pool { return c.pool.Load() }
+func (c *Client) Gossip() *gossip.Pool { return c.front.Gossip() }
 
 // Host implements httpapi.Hoster.
-func (c *Client) Host() httpapi.Host { return hostOf("", 0, 0) }
+func (c *Client) Host() httpapi.Host { return frontend.Host("", 0, 0) }

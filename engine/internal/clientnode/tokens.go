@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package clientnode
 
 import (
 	"context"
@@ -20,12 +20,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 )
 
-// clientAccess implements httpapi.Access for a client node: the servers resolve tokens. Their responses are cached, and stay in use
+// tokenCache implements httpapi.Access for a client node: the servers resolve tokens. Their responses are cached, and stay in use
 // while no server is available.
 //
 // Any server can make the ACL mode stricter. Only a confirmed leader can relax it, because other servers may have outdated settings.
 // The node starts in the strictest mode, so this holds across restarts too.
-type clientAccess struct {
+type tokenCache struct {
 	relay *relay.Relay
 	owner func(secret string) bool // may be nil
 	mu    struct {
@@ -64,25 +64,25 @@ const (
 )
 
 // On implements httpapi.Access. Whether anybody is asked is only known once the servers were, by Who.
-func (a *clientAccess) On() (on, allows bool) {
+func (a *tokenCache) On() (on, allows bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return !time.Now().Before(a.mu.off), a.mu.mode != aclDeny
 }
 
 // Settled implements httpapi.Access.
-func (a *clientAccess) Settled(context.Context) error { return nil }
+func (a *tokenCache) Settled(context.Context) error { return nil }
 
 // Holder implements httpapi.Access. Servers execute queries.
-func (a *clientAccess) Holder(context.Context, string) (*acl.Identity, error) {
+func (a *tokenCache) Holder(context.Context, string) (*acl.Identity, error) {
 	return nil, acl.ErrUnknown
 }
 
 // Again implements httpapi.Access.
-func (a *clientAccess) Again() (uint64, func()) { return 0, func() {} }
+func (a *tokenCache) Again() (uint64, func()) { return 0, func() {} }
 
 // observe adopts a stricter mode from any response of a server.
-func (a *clientAccess) observe(h http.Header) {
+func (a *tokenCache) observe(h http.Header) {
 	policy := h.Get("X-Consul-Default-Acl-Policy")
 	if policy == "" {
 		return
@@ -94,14 +94,14 @@ func (a *clientAccess) observe(h http.Header) {
 	a.setModeLocked(min(mode, a.mu.mode))
 }
 
-func (a *clientAccess) setModeLocked(mode aclMode) {
+func (a *tokenCache) setModeLocked(mode aclMode) {
 	if mode != a.mu.mode {
 		a.mu.mode, a.mu.off, a.mu.known = mode, time.Time{}, nil
 	}
 }
 
 // learn confirms the mode after a start, so that the first request does not depend on a leader.
-func (a *clientAccess) learn(ctx context.Context) {
+func (a *tokenCache) learn(ctx context.Context) {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
 		_, err := a.resolve(attempt, "", false)
@@ -118,7 +118,7 @@ func (a *clientAccess) learn(ctx context.Context) {
 }
 
 // Who implements httpapi.Access.
-func (a *clientAccess) Who(ctx context.Context, secret string) (*acl.Identity, error) {
+func (a *tokenCache) Who(ctx context.Context, secret string) (*acl.Identity, error) {
 	if a.owner != nil && secret != "" && a.owner(secret) {
 		return acl.Manager(acl.OwnerName), nil
 	}
@@ -156,7 +156,7 @@ func (a *clientAccess) Who(ctx context.Context, secret string) (*acl.Identity, e
 }
 
 // resolve asks any server for a token's identity, and the leader if the response would relax the mode.
-func (a *clientAccess) resolve(ctx context.Context, secret string, cache bool) (*acl.Identity, error) {
+func (a *tokenCache) resolve(ctx context.Context, secret string, cache bool) (*acl.Identity, error) {
 	var confirmed time.Time
 	id, mode, err := resolveToken(ctx, a.relay, "cluster", secret)
 	for err == nil && !a.adopt(secret, id, mode, confirmed, cache) {
@@ -170,7 +170,7 @@ func (a *clientAccess) resolve(ctx context.Context, secret string, cache bool) (
 }
 
 // adopt records a response, unless it may be outdated. confirmed is when the leader was asked, and zero for any other server.
-func (a *clientAccess) adopt(secret string, id *acl.Identity, mode aclMode, confirmed time.Time, cache bool) bool {
+func (a *tokenCache) adopt(secret string, id *acl.Identity, mode aclMode, confirmed time.Time, cache bool) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for stricter := a.mu.mode; stricter < mode; stricter++ {

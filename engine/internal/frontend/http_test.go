@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package frontend
 
 import (
 	"net"
@@ -15,13 +15,13 @@ import (
 // Released Go clients always request multiplexing. They fall back on any status but 101.
 func TestHTTPServerOptions(t *testing.T) {
 	for name, tc := range map[string]struct {
-		cfg      Config
+		cfg      Options
 		standard bool
 		upgrade  int
 	}{
-		"default":      {Config{}, false, http.StatusOK},
-		"multiplexing": {Config{HTTPMultiplexing: true}, false, http.StatusSwitchingProtocols},
-		"no fast path": {Config{DisableHTTPFastPath: true}, true, http.StatusOK},
+		"default":      {Options{}, false, http.StatusOK},
+		"multiplexing": {Options{Multiplexing: true}, false, http.StatusSwitchingProtocols},
+		"no fast path": {Options{DisableFastPath: true}, true, http.StatusOK},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := withFastPath(&tc.cfg, &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})})

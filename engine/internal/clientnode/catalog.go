@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package clientnode
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -25,30 +26,30 @@ func (c *Client) openServices() error {
 	if err != nil {
 		return err
 	}
-	c.dns = startNames(&c.cfg, clientNames{anybody})
-	servers, err := api.New(api.Config{Addresses: cluster, HTTPClient: &http.Client{Transport: itself{c.relay}}})
+	c.front.StartDNS(remoteNames{anybody})
+	servers, err := api.New(api.Config{Addresses: cluster, HTTPClient: &http.Client{Transport: ownRequests{c.relay}}})
 	if err != nil {
 		return err
 	}
 	dir := ""
-	if c.dir != "" {
-		dir = filepath.Join(c.dir, checks.DirName)
+	if c.cfg.Dir != "" {
+		dir = filepath.Join(c.cfg.Dir, checks.DirName)
 	}
-	catalog := &clientCatalog{node: c.cfg.Node, servers: servers}
+	catalog := &remoteCatalog{node: c.cfg.Node, servers: servers}
 	c.services, err = checks.Open(checks.Config{Node: c.cfg.Node, Dir: dir, Catalog: catalog, Generation: catalog.generation, Logger: c.log.Named("services")})
 	return err
 }
 
-// itself sends what the node asks for itself.
-type itself struct{ relay *relay.Relay }
+// ownRequests sends what the node asks for itself.
+type ownRequests struct{ relay *relay.Relay }
 
 // RoundTrip implements http.RoundTripper.
-func (t itself) RoundTrip(req *http.Request) (*http.Response, error) {
-	return t.relay.RoundTrip(req.WithContext(relay.With(req.Context(), ownHeader, "1")))
+func (t ownRequests) RoundTrip(req *http.Request) (*http.Response, error) {
+	return t.relay.RoundTrip(req.WithContext(relay.With(req.Context(), frontend.OwnHeader, "1")))
 }
 
-// clientCatalog implements checks.Catalog for a node that has no catalog. One goroutine asks it.
-type clientCatalog struct {
+// remoteCatalog implements checks.Catalog for a node that has no catalog. One goroutine asks it.
+type remoteCatalog struct {
 	node    string
 	servers *api.Client
 	// has is what the servers had of this node when they were last asked, and what they were told since: so that they are told
@@ -58,7 +59,7 @@ type clientCatalog struct {
 }
 
 // generation implements checks.Config.Generation with a blocking query.
-func (c *clientCatalog) generation(ctx context.Context) (uint64, error) {
+func (c *remoteCatalog) generation(ctx context.Context) (uint64, error) {
 	all, meta, err := c.servers.NodeChecks(ctx, c.node, api.Read{Consistency: api.Stale, Index: c.index})
 	c.index = meta.Index
 	check, _ := catalog.SerfHealth(all)
@@ -66,7 +67,7 @@ func (c *clientCatalog) generation(ctx context.Context) (uint64, error) {
 }
 
 // Register tells the servers what they do not have.
-func (c *clientCatalog) Register(ctx context.Context, r api.CatalogRegistration) error {
+func (c *remoteCatalog) Register(ctx context.Context, r api.CatalogRegistration) error {
 	cmd, err := kv.Register(&r)
 	has := c.has.Load()
 	if err != nil || has != nil && !has.Changes(&cmd) {
@@ -78,7 +79,7 @@ func (c *clientCatalog) Register(ctx context.Context, r api.CatalogRegistration)
 	return note(has, cmd)
 }
 
-func (c *clientCatalog) Deregister(ctx context.Context, d api.CatalogDeregistration) error {
+func (c *remoteCatalog) Deregister(ctx context.Context, d api.CatalogDeregistration) error {
 	cmd, err := kv.Deregister(&d)
 	if err != nil {
 		return err
@@ -98,7 +99,7 @@ func note(m *kv.StateMachine, cmds ...kv.Command) error {
 }
 
 // Known asks the servers, and leaves out what their leader writes.
-func (c *clientCatalog) Known(ctx context.Context) (services, ids []string, err error) {
+func (c *remoteCatalog) Known(ctx context.Context) (services, ids []string, err error) {
 	all, _, err := c.servers.NodeChecks(ctx, c.node, api.Read{})
 	if err != nil {
 		return nil, nil, err

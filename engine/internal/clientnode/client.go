@@ -1,0 +1,234 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package clientnode
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/forward"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// Options configure a Client.
+type Options struct {
+	// Options must have Gossip, with addresses of servers. Its ClusterID may be empty: any server reports it.
+	frontend.Options
+	// Cluster is the expected name of the cluster, or empty.
+	Cluster, ConfigHash string
+	// Dir is where the node keeps its services and the members that it knows, or empty.
+	Dir         string
+	RetryWindow time.Duration
+	// OwnerToken reports whether a secret is that of the machine's owner. It may be nil.
+	OwnerToken func(secret string) bool
+}
+
+// Client is a client node. It holds no data, takes part in gossip, and serves the whole API by relaying requests to the
+// servers. If a server fails, the next one receives the request, and a write is applied once.
+//
+// It owns two goroutines, which Shutdown stops: one tracks the servers, and one learns the ACL mode.
+type Client struct {
+	cfg     Options
+	log     hclog.Logger
+	started time.Time
+	front   *frontend.Frontend
+
+	services *checks.Agent // registered with this node
+	access   *tokenCache
+	relay    *relay.Relay
+	servers  *relay.Members
+	origin   uint64 // of the IDs of this process's writes
+	window   *forward.Window
+
+	ctx    context.Context // canceled by Shutdown
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+}
+
+// Start returns when the node's listeners are open, whether or not a server has responded.
+func Start(o Options) (*Client, error) {
+	c := &Client{cfg: o, log: o.Logger, started: time.Now(), front: frontend.New(o.Options), origin: rand.Uint64() | 1, window: forward.NewWindow()}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	if err := c.start(); err != nil {
+		return nil, errors.Join(err, c.Shutdown(context.Background()))
+	}
+	return c, nil
+}
+
+func (c *Client) start() error {
+	if err := c.front.ListenPeers(); err != nil {
+		return err
+	}
+	c.access = &tokenCache{owner: c.cfg.OwnerToken}
+	c.servers = &relay.Members{Seeds: c.seeds, Gossiped: c.gossipedServers}
+	c.relay = &relay.Relay{
+		Context: c.ctx, Servers: c.servers.List, Window: c.cfg.RetryWindow, Number: c.number, Observe: c.access.observe, Logger: c.log.Named("relay"),
+		Transport: &lineageTransport{log: c.log, Transport: &http.Transport{DialContext: c.dial, DisableCompression: true, IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: 256}},
+	}
+	c.servers.Relay, c.access.relay = c.relay, c.relay
+	if err := c.openServices(); err != nil {
+		return err
+	}
+	if err := c.front.ServeAPI(httpapi.Config{Backend: c, Relay: c.relay, Local: local, Services: c.services, Access: c.access}); err != nil {
+		return err
+	}
+	c.front.Mux().Serve()
+	c.wg.Go(c.run)
+	c.log.Info("started in client mode", "node", c.cfg.Node, "address", c.cfg.ServerAddress, "http", c.front.HTTPAddr(), "https", c.front.HTTPSAddr())
+	return nil
+}
+
+func (c *Client) seeds(ctx context.Context) []string {
+	return frontend.JoinAddresses(ctx, c.cfg.Gossip)
+}
+
+// Done is closed when the node has failed or was shut down.
+func (c *Client) Done() <-chan struct{} { return c.front.Done() }
+
+// Wait waits for Done, and returns why the node failed, or nil after a Shutdown.
+func (c *Client) Wait() error { return c.front.Wait() }
+
+// HTTPAddr returns the host:port that the HTTP API listens on.
+func (c *Client) HTTPAddr() string { return c.front.HTTPAddr() }
+
+// Leave announces that the node leaves on purpose. Call Shutdown next.
+func (c *Client) Leave(ctx context.Context) error { return c.front.Leave(ctx) }
+
+// Shutdown drains the node's clients and then stops it. It may be called again.
+func (c *Client) Shutdown(ctx context.Context) error {
+	return c.front.Stop(func() error {
+		err := c.front.Drain(ctx)
+		c.cancel()
+		if c.services != nil {
+			if err := c.services.Close(ctx); err != nil {
+				c.log.Warn("the newest health of this node's services was not written down", "error", err)
+			}
+		}
+		c.front.Close()
+		c.wg.Wait()
+		return err
+	})
+}
+
+// local are the paths that a node answers for itself.
+var local = []string{"/v1/agent/", "/v1/event/", "/_status/"}
+
+// number numbers a write, as a server does with its own clients'.
+func (c *Client) number(req *http.Request) (done func(), ok bool) {
+	if dc := req.URL.Query().Get("dc"); dc != "" && !strings.EqualFold(dc, c.cfg.Datacenter) {
+		return nil, false // the number does not reach another datacenter
+	}
+	seq, floor, ok := c.window.Begin()
+	if !ok {
+		return nil, false
+	}
+	req.Header.Set(frontend.WriteHeader, frontend.WriteNumber(kv.ID{Origin: c.origin, Seq: seq, Floor: floor}))
+	return func() { c.window.End(seq) }, true
+}
+
+// gossipedServers returns the names, by address, of the live nodes that claim to be servers.
+func (c *Client) gossipedServers() map[string]string {
+	all := map[string]string{}
+	for _, m := range c.front.GossipMembers() {
+		if m.Tags["role"] == string(frontend.RoleServer) && m.Status == gossip.Alive {
+			all[m.Address] = m.Name
+		}
+	}
+	return all
+}
+
+func (c *Client) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	return c.front.Mux().Dial(ctx, peernet.Peer{ID: c.gossipedServers()[address], Addr: address}, peernet.Route{Kind: peernet.KindAPI, Partition: ""})
+}
+
+// run asks servers for the cluster, joins its gossip, and tracks its servers until the node stops.
+func (c *Client) run() {
+	told, digits := "", regexp.MustCompile(`\d`)
+	for wait := 100 * time.Millisecond; ; wait = min(2*wait, 5*time.Second) {
+		err := c.identifyCluster()
+		if err == nil {
+			c.front.StartGossip(frontend.RoleClient, c.services, c.cfg.Dir, func() []contract.Server { return nil })
+			c.wg.Go(func() { c.access.learn(c.ctx) })
+			c.servers.Run(c.ctx)
+			return
+		}
+		if why := err.Error(); digits.ReplaceAllString(why, "") != told && c.ctx.Err() == nil {
+			told = digits.ReplaceAllString(why, "")
+			c.log.Warn("no server of the cluster has answered yet", "error", err)
+		}
+		select {
+		case <-time.After(wait):
+		case <-c.ctx.Done():
+			return
+		}
+	}
+}
+
+// identifyCluster finds out which cluster the node is of.
+func (c *Client) identifyCluster() error {
+	ctx, cancel := context.WithTimeout(c.ctx, 10*time.Second)
+	defer cancel()
+	addresses := c.seeds(ctx)
+	if len(addresses) == 0 {
+		return errors.New("no address of one is known")
+	}
+	var errs []error
+	for _, address := range addresses {
+		s, err := c.queryStatus(address)
+		switch {
+		case err != nil:
+			errs = append(errs, fmt.Errorf("%s: %w", address, err))
+		case c.cfg.ClusterID != "" && s.ClusterID != c.cfg.ClusterID, c.cfg.Cluster != "" && s.Cluster != c.cfg.Cluster:
+			errs = append(errs, fmt.Errorf("%s is of the cluster %q with id %s, and this node of %q: one of the two has another cluster's address", address, s.Cluster, s.ClusterID, c.cfg.Cluster))
+		default:
+			c.front.Mux().SetClusterID(s.ClusterID)
+			return nil
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (c *Client) queryStatus(address string) (s api.NodeStores, err error) {
+	ctx, cancel := context.WithTimeout(c.ctx, peernet.HandshakeTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/_status/stores", http.NoBody)
+	if err != nil {
+		return s, err
+	}
+	resp, err := c.relay.Transport.RoundTrip(req)
+	if err != nil {
+		return s, err
+	}
+	defer func() { _ = resp.Body.Close() }() // it was only read
+	if resp.StatusCode != http.StatusOK {
+		return s, fmt.Errorf("it answers %s", resp.Status)
+	}
+	return s, json.NewDecoder(io.LimitReader(resp.Body, maxResponse)).Decode(&s)
+}
+
+// Limits of the connections to servers.
+const (
+	idleTimeout = time.Minute
+	maxResponse = 1 << 20 // of responses that the node itself decodes
+)

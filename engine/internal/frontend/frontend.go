@@ -1,0 +1,196 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package frontend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/names"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+)
+
+// ErrFailed wraps the background failure that stopped a node.
+var ErrFailed = errors.New("the engine failed")
+
+// Options configure a Frontend. Addresses are host:port.
+type Options struct {
+	Node, NodeID, ClusterID, Version, Datacenter string
+	// Servers may connect to the server port for raft and forwarding.
+	Servers []contract.Server
+
+	ServerAddress, AdvertiseAddress string
+	HTTPAddress, HTTPSAddress       string
+	// HTTPHosts are the names, other than loopback names, that clients may use for HTTPAddress.
+	HTTPHosts                     []string
+	DisableFastPath, Multiplexing bool
+	// DNSAddress is empty if the node serves no DNS.
+	DNSAddress, Domain string
+	Gossip             *Gossip // nil without gossip
+
+	Network    peernet.Network
+	ListenHTTP func(address string) (net.Listener, error) // nil for TCP
+	Security   peernet.Security                           // nil without TLS
+
+	// Times, Reload and Stop are as in httpapi.Config.
+	Times  httpapi.Times
+	Reload func(context.Context) error
+	Stop   func()
+	Logger hclog.Logger
+}
+
+// A Frontend owns every listener and connection of a node.
+type Frontend struct {
+	opts    Options
+	log     hclog.Logger
+	sockets peernet.ConnSet
+	mux     *peernet.Mux
+	limiter *connLimiter
+	gossip  atomic.Pointer[gossip.Pool]
+
+	// Set during the start.
+	http                []webServer
+	httpAddr, httpsAddr string
+	dns                 *names.Server
+
+	drainer drainer
+	wg      sync.WaitGroup // the HTTP servers, and the loops of Every
+
+	failure  atomic.Pointer[error]
+	stop     sync.Once
+	stopErr  error
+	done     chan struct{}
+	finished sync.Once // closes done
+}
+
+// New returns a Frontend that listens nowhere yet. The caller must call Drain and Close, inside Stop.
+func New(o Options) *Frontend {
+	f := &Frontend{opts: o, log: o.Logger, limiter: newConnLimiter(o.Logger), done: make(chan struct{})}
+	f.mux = peernet.NewMux(peernet.Options{
+		Node: o.Node, ClusterID: o.ClusterID, Servers: o.Servers, Network: f.sockets.Network(o.Network), Security: o.Security, Logger: o.Logger,
+	})
+	f.drainer.ctx, f.drainer.cancel = context.WithCancel(context.Background())
+	return f
+}
+
+// Mux returns the multiplexer of the server port.
+func (f *Frontend) Mux() *peernet.Mux { return f.mux }
+
+// ListenPeers opens the server port. Connections wait until Mux().Serve is called.
+func (f *Frontend) ListenPeers() error {
+	if err := f.mux.Listen(f.opts.ServerAddress); err != nil {
+		return listenError("server RPC", f.opts.ServerAddress, "ServerPort", err)
+	}
+	return nil
+}
+
+// StartDNS serves DNS from a source, if that is configured. A port that is in use is logged and does not stop the node.
+func (f *Frontend) StartDNS(source names.Source) {
+	o := &f.opts
+	if o.DNSAddress == "" {
+		return
+	}
+	log := f.log.Named("dns")
+	dns, err := names.Start(names.Config{Address: o.DNSAddress, Domain: o.Domain, Datacenter: o.Datacenter, Source: source, Logger: log})
+	if err != nil {
+		log.Error("this node answers no DNS", "error", err)
+		return
+	}
+	f.dns = dns
+}
+
+// Every calls fn now and then at an interval, in a goroutine that Drain stops. Call it during the start only.
+func (f *Frontend) Every(interval time.Duration, fn func(now time.Time)) {
+	f.wg.Go(func() {
+		tick := time.NewTicker(interval)
+		defer tick.Stop()
+		for {
+			fn(time.Now())
+			select {
+			case <-tick.C:
+			case <-f.Draining().Done():
+				return
+			}
+		}
+	})
+}
+
+// Problems returns the limits that the front end is approaching. It reads memory only.
+func (f *Frontend) Problems(now time.Time) (found []api.Problem) {
+	if p := f.limiter.problem(now); p != nil {
+		found = append(found, *p)
+	}
+	for _, c := range f.certificates() {
+		if p := expiryProblem(c.name, c.cert, now); p != nil {
+			found = append(found, *p)
+		}
+	}
+	return found
+}
+
+// Draining is canceled when Drain starts. Blocking queries must return then.
+func (f *Frontend) Draining() context.Context { return f.drainer.ctx }
+
+// Drain lets clients move to other nodes, and stops HTTP, DNS and gossip. The server port stays open.
+func (f *Frontend) Drain(ctx context.Context) (err error) {
+	f.drainer.drain(f.limiter)
+	f.stopHTTP(ctx)
+	f.wg.Wait()
+	if f.dns != nil {
+		err = f.dns.Close()
+	}
+	if pool := f.Gossip(); pool != nil {
+		pool.Close()
+	}
+	return err
+}
+
+// Sever closes every listener and connection immediately. It is safe at any time, and waits for no disk.
+func (f *Frontend) Sever() { f.sockets.Close() }
+
+// Close closes the server port and all remaining connections.
+func (f *Frontend) Close() {
+	f.mux.Close()
+	f.Sever()
+}
+
+// Stop runs the node's shutdown once, closes Done, and returns the same result on every call.
+func (f *Frontend) Stop(shutdown func() error) error {
+	f.stop.Do(func() {
+		f.stopErr = shutdown()
+		f.finished.Do(func() { close(f.done) })
+	})
+	return f.stopErr
+}
+
+// Fail records the first background failure and closes Done.
+func (f *Frontend) Fail(err error) {
+	if f.failure.CompareAndSwap(nil, new(fmt.Errorf("%w: %w", ErrFailed, err))) {
+		f.log.Error("the engine cannot go on and ends", "error", err)
+		f.finished.Do(func() { close(f.done) })
+	}
+}
+
+// Done is closed when the node has failed or was stopped.
+func (f *Frontend) Done() <-chan struct{} { return f.done }
+
+// Wait waits for Done, and returns the failure or nil.
+func (f *Frontend) Wait() error {
+	<-f.done
+	if err := f.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}

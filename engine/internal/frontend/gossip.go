@@ -1,0 +1,118 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package frontend
+
+import (
+	"context"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+)
+
+// Gossip is how a node takes part in the gossip of its cluster.
+type Gossip struct {
+	// Join are addresses, host:port, that are asked for the cluster beside those of its servers.
+	Join []string
+	// Lookup, where it is set, finds more of them: by names of DNS, by labels of a cloud. It is asked again and again, and returns with ctx.
+	Lookup func(ctx context.Context) []string
+	// JoinEvery is the longest time between two attempts: 30 s.
+	JoinEvery time.Duration
+	// Key encrypts what nodes say to each other once more: 16, 24 or 32 bytes, the same on all. Nil: the connections' TLS does.
+	Key []byte
+	// RejoinAfterLeave has a node that left go back to the members that it remembers when it starts again.
+	RejoinAfterLeave bool
+	// ReconnectTimeout is for how long a node that failed is remembered: 72 h.
+	ReconnectTimeout time.Duration
+	// Probe is how often a node looks whether another one is there: 1 s.
+	Probe time.Duration
+}
+
+// JoinAddresses returns the addresses to contact for the cluster.
+func JoinAddresses(ctx context.Context, g *Gossip) []string {
+	all := slices.Clone(g.Join)
+	if g.Lookup != nil {
+		all = append(all, g.Lookup(ctx)...)
+	}
+	return all
+}
+
+// A Role is the value of the gossip tag "role", as in Consul.
+type Role string
+
+// The roles of nodes.
+const (
+	RoleServer Role = "consul"
+	RoleClient Role = "node"
+)
+
+// StartGossip joins the gossip pool, if that is configured. The pool remembers its members in dir, if it is not empty.
+// servers returns further addresses to contact. It may be called concurrently with Drain.
+func (f *Frontend) StartGossip(role Role, services *checks.Agent, dir string, servers func() []contract.Server) {
+	o, g := &f.opts, f.opts.Gossip
+	if g == nil {
+		return
+	}
+	tags := map[string]string{"role": string(role), "dc": o.Datacenter, "id": o.NodeID, "build": o.Version, "vsn": "2"}
+	if role == RoleServer {
+		_, tags["port"], _ = net.SplitHostPort(o.AdvertiseAddress) // validated
+		tags["raft_vsn"] = "3"
+	}
+	route := peernet.Route{Kind: peernet.KindGossip}
+	pool := gossip.Start(gossip.Config{
+		Services: func(yield func(string, []string) bool) {
+			if role == RoleServer && !yield(contract.ServersName, nil) { // as the leader registers it
+				return
+			}
+			all, _ := services.Services()
+			for _, s := range all {
+				if !yield(s.Service, s.Tags) {
+					return
+				}
+			}
+		},
+		Node: o.Node, Address: o.AdvertiseAddress, Tags: tags, Key: g.Key, Dir: dir, Rejoin: g.RejoinAfterLeave,
+		JoinEvery: g.JoinEvery, ReconnectTimeout: g.ReconnectTimeout, Probe: g.Probe, Logger: f.log.Named("gossip"),
+		Dial: func(ctx context.Context, name, address string) (net.Conn, error) {
+			return f.mux.Dial(ctx, peernet.Peer{ID: name, Addr: address}, route)
+		},
+		Seeds: func(ctx context.Context) (all []gossip.Seed) {
+			for _, s := range servers() {
+				all = append(all, gossip.Seed{Name: s.Name, Address: s.Address})
+			}
+			for _, address := range JoinAddresses(ctx, g) {
+				all = append(all, gossip.Seed{Address: address})
+			}
+			return all
+		},
+	})
+	f.mux.Handle(route, o.Node, func(conn net.Conn, _ string) { pool.Take(conn) })
+	f.gossip.Store(pool)
+	if f.Draining().Err() != nil { // Drain may have missed it
+		pool.Close()
+	}
+}
+
+// Gossip returns the gossip pool, or nil before StartGossip and without gossip.
+func (f *Frontend) Gossip() *gossip.Pool { return f.gossip.Load() }
+
+// GossipMembers returns the members of the gossip pool, if there is one.
+func (f *Frontend) GossipMembers() []gossip.Member {
+	if pool := f.Gossip(); pool != nil {
+		return pool.Members()
+	}
+	return nil
+}
+
+// Leave announces that the node leaves on purpose.
+func (f *Frontend) Leave(ctx context.Context) error {
+	if pool := f.Gossip(); pool != nil {
+		return pool.Leave(ctx)
+	}
+	return nil
+}

@@ -1,0 +1,124 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package frontend
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/brief"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+)
+
+// ServeAPI opens the listeners of the HTTP API and serves it. It completes cfg with what all nodes have in common.
+// Call it only when requests can be served: a client whose connection is refused tries another node immediately.
+func (f *Frontend) ServeAPI(cfg httpapi.Config) error {
+	o := &f.opts
+	listen := func(what, address, field string) (net.Listener, error) {
+		open := o.ListenHTTP
+		if open == nil {
+			open = func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+		}
+		ln, err := open(address)
+		if err != nil {
+			return nil, listenError(what, address, field, err)
+		}
+		return f.sockets.Listen(f.limiter.watch(ln)), nil
+	}
+	serve := func(ln net.Listener, secured bool) string {
+		s := f.newHTTP(cfg, secured)
+		s.ConnState = f.limiter.state
+		if cfg.Relay != nil { // it streams responses and uses requests after the handler returns, which the fast path does not allow
+			f.serve(s, ln)
+		} else {
+			f.serve(withFastPath(o, s), ln)
+		}
+		return ln.Addr().String()
+	}
+	plain, err := listen("HTTP API", o.HTTPAddress, "HTTPPort")
+	if err != nil {
+		return err
+	}
+	if o.Security != nil {
+		secured, err := listen("HTTPS API", o.HTTPSAddress, "HTTPSAddress")
+		if err != nil {
+			return err
+		}
+		f.httpsAddr = serve(tls.NewListener(secured, o.Security.HTTPS()), true)
+	}
+	f.httpAddr = serve(plain, false)
+	told := reminders{}
+	f.Every(time.Second, func(now time.Time) { f.checkCertificates(told, now) })
+	return nil
+}
+
+// HTTPAddr returns the address of the plain listener.
+func (f *Frontend) HTTPAddr() string { return f.httpAddr }
+
+// HTTPSAddr returns the address of the TLS listener, or the empty string.
+func (f *Frontend) HTTPSAddr() string { return f.httpsAddr }
+
+func (f *Frontend) newHTTP(cfg httpapi.Config, secured bool) *http.Server {
+	o, metrics := &f.opts, telemetry.Process()
+	cfg.Logger, cfg.Metrics, cfg.Prometheus = f.log.Named("http"), metrics.JSON(), metrics.Prometheus()
+	cfg.Datacenter, cfg.Times, cfg.Reload, cfg.Stop, cfg.Stopping = o.Datacenter, o.Times, o.Reload, o.Stop, f.Draining().Done()
+	cfg.Hosts = append(httpapi.LoopbackNames(), o.HTTPHosts...)
+	if secured {
+		cfg.Hosts = []string{"*"} // TLS proves to the client that the name is this node's
+	}
+	s := httpapi.NewServer(cfg)
+	s.Handler = f.drainer.wrap(s.Handler)
+	return s
+}
+
+func (f *Frontend) serve(s webServer, ln net.Listener) {
+	f.http = append(f.http, s)
+	f.wg.Go(func() {
+		if err := s.Serve(ln); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
+			f.Fail(fmt.Errorf("the HTTP API ended: %w", err))
+		}
+	})
+}
+
+// webServer is a server of the HTTP API.
+type webServer interface {
+	Serve(ln net.Listener) error
+	Shutdown(ctx context.Context) error
+	Close() error
+}
+
+// withFastPath puts the fast path for short requests in front of s, unless it is disabled.
+func withFastPath(cfg *Options, s *http.Server) webServer {
+	if cfg.DisableFastPath {
+		return s
+	}
+	fast := brief.New(s, httpapi.Brief)
+	fast.Multiplexing = cfg.Multiplexing
+	return fast
+}
+
+// drainTime is how long requests under way may take to end.
+const drainTime = 2 * time.Second
+
+// stopHTTP stops the HTTP servers. Requests in flight have drainTime to complete.
+func (f *Frontend) stopHTTP(ctx context.Context) {
+	drain, cancel := context.WithTimeout(ctx, drainTime)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, s := range f.http {
+		wg.Go(func() {
+			if err := s.Shutdown(drain); err != nil {
+				_ = s.Close() // cuts off the remaining requests
+			}
+		})
+	}
+	wg.Wait()
+}

@@ -1,0 +1,57 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package frontend
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// Client nodes relay requests of the HTTP API over the server port, where they have authenticated as nodes.
+
+// WriteHeader has the number of a write, ORIGIN-SEQ-FLOOR in hexadecimal digits.
+const WriteHeader = "Holdfast-Write"
+
+// OwnHeader marks what a node asks for itself, and not for a client. Clients cannot send it: package relay takes it out.
+const OwnHeader = "Holdfast-Own"
+
+// WriteNumber formats the value of WriteHeader.
+func WriteNumber(id kv.ID) string { return fmt.Sprintf("%x-%x-%x", id.Origin, id.Seq, id.Floor) }
+
+// parseWriteNumber gives the zero ID for what is none.
+func parseWriteNumber(text string) kv.ID {
+	var id kv.ID
+	if n, err := fmt.Sscanf(text, "%x-%x-%x", &id.Origin, &id.Seq, &id.Floor); n != 3 || err != nil || id.Floor > id.Seq {
+		return kv.ID{}
+	}
+	return id
+}
+
+// LineageHeader has the lineage.ID of the default partition, as JSON, in every response to a client node. Older servers omit it.
+const LineageHeader = "Holdfast-Lineage"
+
+// ServeRelayed serves the HTTP API to client nodes. Their connections do not count against the limit for clients.
+// lineageOf returns the lineage of the default partition.
+func (f *Frontend) ServeRelayed(cfg httpapi.Config, lineageOf func() lineage.ID) {
+	s := f.newHTTP(cfg, true)
+	api := s.Handler
+	s.ConnContext = peernet.ConnContext
+	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		id, _ := json.Marshal(lineageOf()) // strings only
+		w.Header().Set(LineageHeader, string(id))
+		origin := &httpapi.Origin{Node: peernet.Caller(r.Context()), Own: r.Header.Get(OwnHeader) != "", Write: parseWriteNumber(r.Header.Get(WriteHeader))}
+		api.ServeHTTP(w, httpapi.From(relay.Accept(w, r), origin))
+	})
+	ln := peernet.NewListener(f.mux.Addr())
+	f.mux.Handle(peernet.Route{Kind: peernet.KindAPI}, f.opts.Node, func(conn net.Conn, from string) { go ln.Offer(conn, from) })
+	f.serve(withFastPath(&f.opts, s), ln)
+}
