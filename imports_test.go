@@ -12,69 +12,139 @@ import (
 
 const module = "github.com/holdfastdb/terraform-provider-holdfast"
 
-// anybodys may be linked by every package: they link the standard library, each other, and HCL's parser only.
-var anybodys = []string{module + "/engine/api", module + "/engine/internal/direct", module + "/engine/internal/lanes", module + "/engine/internal/seal", module + "/internal/textfile", module + "/internal/textfile/hcltext", module + "/internal/nearest", module + "/internal/aclrules"}
+// A pattern is an import path, relative for this module's packages. With the suffix "/..." it includes everything below.
+type pattern string
 
-// TestImports pins the direction of imports that ARCHITECTURE.md draws: a row
-// names a package and what must never be linked into it.
-func TestImports(t *testing.T) {
-	for _, tc := range []struct {
-		pkg    string
-		denied []string // prefixes of import paths
-		why    string
-	}{
-		{".", []string{"github.com/hashicorp/raft", "go.etcd.io/bbolt", module + "/engine/node", module + "/engine/kv", module + "/test"},
-			"the provider speaks to agents and APIs; it links no engine, and nothing that is for tests"},
-		{"./cmd/holdfast", []string{"github.com/hashicorp/terraform-plugin", "cloud.google.com/go/auth", "cloud.google.com/go/compute/apiv1", "google.golang.org/grpc", module + "/internal/provider", module + "/internal/resources", module + "/internal/env", module + "/internal/diags", module + "/test"},
-			"the host agent knows nothing of Terraform, and links nothing that is for tests"},
-		{"./engine/kv", []string{module},
-			"the state machine stands alone: no clock, no I/O, no other package of the project"},
-		{"./engine/api", []string{"github.com", "golang.org", module + "/engine/kv"},
-			"a client links the standard library only"},
-		{"./engine/internal/seal", []string{"github.com", "golang.org"},
-			"what every client may link links the standard library only"},
-		{"./internal/textfile", []string{"github.com", "golang.org"},
-			"whoever reads a file links it"},
-		{"./engine/console", []string{"github.com/hashicorp/raft", module + "/engine/node", module + "/engine/failover", module + "/engine/httpapi"},
-			"the console knows what the API says, and no raft"},
-		{"./hostagent/agentapi", []string{"github.com/hashicorp", "golang.org"},
-			"the agent's client links the standard library and engine/api only"},
-		{"./hostagent/pki", []string{"github.com/hashicorp/raft", module + "/engine/node", "github.com/hashicorp/terraform-plugin", module + "/internal"},
-			"certificates are made where no engine is"},
-		{"./hostagent/rotation", []string{"github.com/hashicorp", "filippo.io", module + "/hostagent/pki", module + "/internal/cluster/run"},
-			"the provider links it: it knows what agents say, and no key"},
-		{"./engine/node", []string{module + "/hostagent", module + "/internal"},
-			"imports point downward"},
-		{"./internal/cluster/...", []string{"github.com/hashicorp/terraform-plugin", module + "/engine/node", module + "/internal/provider", module + "/internal/resources", module + "/internal/env", module + "/internal/diags"},
-			"a cluster as a whole knows nothing of Terraform or raft"},
-		{"./internal/cluster/platform/...", []string{module + "/internal/cluster/run", module + "/internal/cluster/plan", module + "/internal/cluster/spec", module + "/internal/cluster/observe"},
-			"a platform calls nobody back"},
-		{"./internal/cluster/run", []string{"cloud.google.com", "google.golang.org"},
-			"who changes a cluster by its plan needs the library of no cloud that it is not on"},
-		{"./internal/cluster/plan", []string{module + "/internal/cluster/run"},
-			"what is decided is decided before it is done"},
-	} {
-		t.Run(tc.pkg, func(t *testing.T) {
-			self := goList(t, "-f", "{{.ImportPath}}", tc.pkg)
-			for _, dep := range goList(t, "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", tc.pkg) {
-				if slices.Contains(self, dep) || slices.Contains(anybodys, dep) {
-					continue
-				}
-				for _, prefix := range tc.denied {
-					if strings.HasPrefix(dep, prefix) {
-						t.Errorf("%s links %s: %s", tc.pkg, dep, tc.why)
-					}
-				}
+func (p pattern) matches(pkg string) bool {
+	dir, tree := strings.CutSuffix(string(p), "/...")
+	return pkg == dir || tree && strings.HasPrefix(pkg, dir+"/")
+}
+
+func patterns(list string) (all []pattern) {
+	for field := range strings.FieldsSeq(list) {
+		all = append(all, pattern(field))
+	}
+	return all
+}
+
+func matchesAny(list, pkg string) bool {
+	return slices.ContainsFunc(patterns(list), func(p pattern) bool { return p.matches(pkg) })
+}
+
+// layers is the picture in ARCHITECTURE.md, from the top. A package belongs to the layer with its longest pattern.
+var layers = []struct{ name, packages string }{
+	{"tests", "test/... docs/... examples/..."},
+	{"programs", ". cmd/... hostagent"},
+	{"provider and command line", "internal/provider internal/resources/... internal/env internal/diags internal/protocol internal/progress hostagent/cli/..."},
+	{"cluster", "internal/cluster/..."},
+	{"host agent", "hostagent/... internal/problem"},
+	{"node", "engine/node"},
+	{"client node", "engine/internal/clientnode"},
+	{"front end", "engine/internal/frontend"},
+	{"HTTP API", "engine/httpapi/... engine/console"},
+	{"features", "engine/internal/session engine/internal/catalog engine/internal/auth engine/internal/backup/live"},
+	{"membership", "engine/internal/membership engine/internal/statehash engine/internal/discovery"},
+	{"replica", "engine/internal/replica"},
+	{"replication", "engine/internal/raftnet/... engine/internal/raftlog engine/internal/forward engine/internal/stores"},
+	{"server port", "engine/internal/peernet"},
+	{"contracts", "engine/internal/feature engine/internal/contract"},
+	{"components", `engine/kv engine/failover engine/logstore/... engine/verify engine/store engine/vfs/... engine/mountinfo engine/options
+		engine/telemetry engine/internal/acl engine/internal/backup/... engine/internal/brief engine/internal/checks engine/internal/distance
+		engine/internal/divergence engine/internal/gossip engine/internal/lineage engine/internal/names engine/internal/prepared
+		engine/internal/quorum engine/internal/readiness engine/internal/relay engine/internal/socket engine/internal/stdlog`},
+	{"base", `engine/api engine/internal/direct engine/internal/lanes engine/internal/seal
+		internal/aclrules internal/build internal/nearest internal/step internal/textfile/...`},
+}
+
+// layerOf returns the index of a package's layer, or -1.
+func layerOf(pkg string) int {
+	found, longest := -1, 0
+	for i, layer := range layers {
+		for _, p := range patterns(layer.packages) {
+			length := len(strings.TrimSuffix(string(p), "..."))
+			if string(p) == pkg {
+				length = len(pkg) + 2 // more specific than the tree below it
 			}
-		})
+			if p.matches(pkg) && length > longest {
+				found, longest = i, length
+			}
+		}
+	}
+	return found
+}
+
+// TestLayers checks that every package has a layer, and imports nothing from a higher one.
+func TestLayers(t *testing.T) {
+	for pkg, imports := range listPackages(t, ".Imports") {
+		own := layerOf(pkg)
+		if own < 0 {
+			t.Errorf("%s belongs to no layer: add it here and to ARCHITECTURE.md", pkg)
+			continue
+		}
+		for _, imported := range imports {
+			if other := layerOf(imported); other >= 0 && other < own {
+				t.Errorf("%s (%s) imports %s (%s), which is above it", pkg, layers[own].name, imported, layers[other].name)
+			}
+		}
 	}
 }
 
-func goList(t *testing.T, args ...string) []string {
-	t.Helper()
-	out, err := exec.CommandContext(t.Context(), "go", append([]string{"list"}, args...)...).Output()
-	if err != nil {
-		t.Fatalf("go list %v: %v", args, err)
+const (
+	raft      = "github.com/hashicorp/raft/..."
+	terraform = `github.com/hashicorp/terraform-plugin-framework/... github.com/hashicorp/terraform-plugin-go/... github.com/hashicorp/terraform-plugin-log/...
+		internal/provider internal/resources/... internal/env internal/diags`
+	libraries = "github.com/... golang.org/... go.etcd.io/... google.golang.org/... cloud.google.com/... filippo.io/..."
+)
+
+// TestLinks checks the restrictions that the order of the layers does not imply, for direct and indirect imports.
+func TestLinks(t *testing.T) {
+	deps := listPackages(t, ".Deps")
+	for _, tc := range []struct{ packages, never, why string }{
+		{".", raft + " go.etcd.io/bbolt/... engine/node engine/kv hostagent/cli/...", "the provider only talks to agents and APIs"},
+		{"cmd/holdfast", terraform + " cloud.google.com/go/auth/... cloud.google.com/go/compute/apiv1/... google.golang.org/grpc/...", "the host agent is independent of Terraform, and stays small"},
+		{"internal/cluster/...", terraform + " engine/node " + raft, "a cluster can be managed without Terraform, and without an engine"},
+		{"internal/cluster/platform/...", "internal/cluster/run internal/cluster/plan internal/cluster/spec internal/cluster/observe", "a platform does not call back"},
+		{"internal/cluster/plan", "internal/cluster/run", "planning does not act"},
+		{"internal/cluster/run", "cloud.google.com/... google.golang.org/...", "an apply needs only the platform that it is given"},
+		{"hostagent/pki", raft + " engine/node", "certificates are issued without an engine"},
+		{"hostagent/rotation", libraries + " hostagent/pki", "the provider links it, and it handles no keys"},
+		{"hostagent/agentapi engine/api internal/textfile", libraries, "clients link the standard library only"},
+		{"engine/console", raft + " engine/httpapi", "the console knows only the API's types"},
+		{"engine/httpapi", raft, "the HTTP API reaches a server through its Backend"},
+		{"engine/internal/session engine/internal/catalog engine/internal/auth engine/internal/backup/live engine/internal/feature", raft + " engine/internal/replica",
+			"a feature reaches its replica through package feature"},
+		{"engine/internal/frontend engine/internal/clientnode", "engine/internal/replica engine/internal/stores", "a client node has no data"},
+		{"engine/kv", raft + " engine/vfs engine/store engine/options engine/telemetry", "the state machine has no clock and no I/O"},
+	} {
+		matched := false
+		for pkg, linked := range deps {
+			if !matchesAny(tc.packages, pkg) {
+				continue
+			}
+			matched = true
+			for _, dep := range linked {
+				if matchesAny(tc.never, dep) {
+					t.Errorf("%s links %s: %s", pkg, dep, tc.why)
+				}
+			}
+		}
+		if !matched {
+			t.Errorf("no package matches %q", tc.packages)
+		}
 	}
-	return strings.Fields(string(out))
+}
+
+// listPackages returns a field of go list for each package of the module.
+func listPackages(t *testing.T, field string) map[string][]string {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-f", `{{.ImportPath}} {{join `+field+` " "}}`, "./...").Output()
+	if err != nil {
+		t.Fatalf("go list: %v", err)
+	}
+	all := map[string][]string{}
+	for line := range strings.Lines(strings.NewReplacer(module+"/", "", module, ".").Replace(string(out))) {
+		fields := strings.Fields(line)
+		all[fields[0]] = fields[1:]
+	}
+	return all
 }
