@@ -87,7 +87,11 @@ func (n *Node) openPartition(ctx context.Context, clock *stores.Deadline, i int)
 	if err != nil {
 		closing, cancel := clock.Context(ctx)
 		defer cancel()
-		return errors.Join(err, closeLog(closing))
+		closeErr := closeLog(closing)
+		if closeErr != nil && closing.Err() != nil && !errors.Is(closeErr, failover.ErrHung) {
+			closeErr = fmt.Errorf("%w: %w", failover.ErrHung, closeErr) // the log may still be open, so the store must stay locked
+		}
+		return errors.Join(err, closeErr)
 	}
 	n.partitions = append(n.partitions, p)
 	return nil
