@@ -89,8 +89,9 @@ func (r *Replica) Read(ctx context.Context, q kv.Query, consistency contract.Con
 	}
 	c := r.calls.Read(&q, consistency, r.readWindow(consistency))
 	if consistency == contract.Consistent && !r.view.Load().Self {
-		term, _ := r.running.Following()
-		c.Confirm(term, r.id)
+		if term, _ := r.running.Following(); term > 0 { // until raft runs, Start may be writing r.id
+			c.Confirm(term, r.id)
+		}
 	}
 	reply, err := r.deliver(ctx, c, false)
 	if err != nil {
