@@ -132,7 +132,7 @@ func (r *restore) begin(ctx context.Context, m *backup.Meta) error {
 		if err := contract.CheckLevel(p.State(), kv.OpLoad); err != nil {
 			return err
 		}
-		if r.options.KeepACLs && part.Name == r.opts.Partitions[0] {
+		if r.options.KeepACLs && (part.Name == "" || part.Name == r.opts.Partitions[0]) {
 			if err := contract.CheckLevel(p.State(), kv.OpExpireDelay); err != nil { // kv.KeepACLs has the same level
 				return fmt.Errorf("keeping the ACLs: %w", err)
 			}
