@@ -106,7 +106,7 @@ func (c cluster) command(ctx context.Context, args ...string) ([]byte, error) {
 	}
 	out, err := cmd.Output()
 	if err != nil {
-		return nil, fmt.Errorf("%v: %w\n%s", cmd, err, &stderr)
+		return nil, fmt.Errorf("%v: %w\n%s%s", cmd, err, &stderr, out) // with -json, errors are on stdout
 	}
 	return out, nil
 }
