@@ -137,14 +137,14 @@ func (g Gate) wait(ctx context.Context, o Options) (string, error) {
 	tick := time.NewTicker(o.Every)
 	defer tick.Stop()
 	last := "nothing was observed yet"
-	for {
+	for first := true; ; first = false {
 		why, err := g(ctx)
 		switch {
 		case err != nil && ctx.Err() == nil:
 			return err.Error(), err
 		case err == nil && why == "":
 			return "", nil
-		case err == nil:
+		case err == nil && (first || ctx.Err() == nil): // an interrupted observation reports nodes as unreachable
 			last = why
 		}
 		select {

@@ -84,3 +84,21 @@ func TestAdvice(t *testing.T) {
 		})
 	}
 }
+
+// To an observation that the deadline interrupts, every node looks unreachable.
+func TestInterruptedObservation(t *testing.T) {
+	for completed, want := range []string{"a is unreachable", "b is catching up"} {
+		synctest.Test(t, func(t *testing.T) {
+			gate := Gate(func(ctx context.Context) (string, error) {
+				if completed--; completed >= 0 {
+					return "b is catching up", nil
+				}
+				<-ctx.Done()
+				return "a is unreachable", nil
+			})
+			if why, err := gate.wait(t.Context(), Options{}.withDefaults()); why != want || !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("got %q, %v; want %q", why, err, want)
+			}
+		})
+	}
+}
