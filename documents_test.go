@@ -109,16 +109,18 @@ func documents(t *testing.T) map[string]string {
 	return pages
 }
 
-// makeTargets are the targets of the makefile.
+// makeTargets are the targets of the makefiles.
 func makeTargets(t *testing.T) []string {
 	t.Helper()
-	b, err := os.ReadFile("GNUmakefile")
-	if err != nil {
-		t.Fatal(err)
-	}
 	var all []string
-	for _, m := range target.FindAllSubmatch(b, -1) {
-		all = append(all, strings.Fields(string(m[1]))...)
+	for _, name := range []string{"GNUmakefile", "release.mk"} {
+		b, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range target.FindAllSubmatch(b, -1) {
+			all = append(all, strings.Fields(string(m[1]))...)
+		}
 	}
 	return all
 }

@@ -1,10 +1,28 @@
-# Targets that build a release. GNUmakefile includes this file.
+# Targets that build, sign and check a release: docs/reference/releases.md. GNUmakefile includes this file.
+
+# Commands that print the path of a tool, and install it first if necessary.
+FIND_GORELEASER := scripts/tool.sh $(BIN)/tools goreleaser 2.11.2 github.com/goreleaser/goreleaser/v2
+FIND_ACTIONLINT := scripts/tool.sh $(BIN)/tools actionlint 1.7.12 github.com/rhysd/actionlint/cmd/actionlint
+GOVULNCHECK     := golang.org/x/vuln/cmd/govulncheck@v1.7.0
+
+ALL_PLATFORMS := linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 freebsd_amd64 freebsd_arm64 windows_amd64
+PLATFORMS      = $(if $(ALL),$(ALL_PLATFORMS),$(shell $(GO) env GOHOSTOS)_$(shell $(GO) env GOHOSTARCH))
 
 .PHONY: package
-package: $(BIN)/nfpm ## the files of a release in bin/release: archives, .deb, .rpm, checksums (VERSION=1.2.3, ALL=1: every platform)
-	@SOURCE_DATE_EPOCH=$${SOURCE_DATE_EPOCH:-$$(git log -1 --format=%ct 2>/dev/null)} CGO_ENABLED=0 \
-	  $(GO) run -trimpath ./internal/release -version $(VERSION) -nfpm $(BIN)/nfpm -out $(BIN)/release $(if $(ALL),-all)
+package: ## the files of a release in bin/release: archives, .deb, .rpm, checksums (VERSION=1.2.3, ALL=1: every platform)
+	@goreleaser=$$($(FIND_GORELEASER)); GO="$(GO)" scripts/package.sh "$$goreleaser" '$(VERSION)' '$(PLATFORMS)' $(BIN)/release
 
-$(BIN)/nfpm: tools/nfpm/go.mod tools/nfpm/go.sum
-	@mkdir -p $(BIN)
-	@cd tools/nfpm && $(GO) build -o $@ github.com/goreleaser/nfpm/v2/cmd/nfpm
+.PHONY: sign
+sign: ## sign the checksums in bin/release with a GnuPG key (KEY=fingerprint)
+	@scripts/sign.sh $(BIN)/release '$(KEY)'
+
+.PHONY: lint-release
+lint-release: ## check the GitHub workflows with actionlint, and GoReleaser's configuration
+	@actionlint=$$($(FIND_ACTIONLINT)); "$$actionlint" .github/workflows/*.yml
+	@goreleaser=$$($(FIND_GORELEASER)); "$$goreleaser" check
+
+testpackage: lint-release
+
+.PHONY: vulncheck
+vulncheck: ## report known vulnerabilities that the two binaries can reach; queries Go's vulnerability database
+	$(GO) run $(GOVULNCHECK) . ./cmd/holdfast

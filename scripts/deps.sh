@@ -4,7 +4,7 @@
 # With "browser", only Chromium, 330 MB, in which tests look at the console;
 # without it they are skipped. With "tests", what tests speak to that no user
 # needs: OpenSSH's server, which its package also starts on a machine with
-# systemd, systemd's own tools, rpm and Patroni. With "vm", only what builds and runs test
+# systemd, systemd's own tools, rpm, GnuPG and Patroni. With "vm", only what builds and runs test
 # machines, 90 MB. With "containers", what the machines of the emulated cloud are
 # made of: systemd-nspawn, which starts nothing by itself, and mmdebstrap.
 set -eu
@@ -19,6 +19,8 @@ elif [ "${1:-}" = tests ]; then
   need sshd openssh-server
   need systemd-analyze systemd # to verify units; nothing is started
   need rpm rpm # to install the .rpm into a folder
+  need gpg gpg # to sign a release with a temporary key
+  need gpg-agent gpg-agent
   need patroni patroni # whose client for Consul is used, not its service
   [ -e /usr/lib/python3/dist-packages/consul ] || missing+=(python3-consul)
 elif [ "${1:-}" = containers ]; then

@@ -54,7 +54,7 @@ func TestSums(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, e := range entries {
-		if e.Name() != filepath.Base(sums) && !strings.Contains(string(out), e.Name()+": OK\n") {
+		if !strings.HasPrefix(e.Name(), filepath.Base(sums)) && !strings.Contains(string(out), e.Name()+": OK\n") {
 			t.Errorf("%s has no checksum", e.Name())
 		}
 	}

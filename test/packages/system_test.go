@@ -35,7 +35,8 @@ var common = []string{
 func TestDeb(t *testing.T) {
 	root := t.TempDir()
 	dpkg := installDeb(t, root)
-	check(t, root, append(slices.Clone(common), "/usr/share/doc/holdfast/copyright", "/usr/share/zsh/vendor-completions/_holdfast"))
+	check(t, root, append(slices.Clone(common), "/usr/share/doc/holdfast/copyright", "/usr/share/doc/holdfast/THIRD_PARTY_LICENSES",
+		"/usr/share/zsh/vendor-completions/_holdfast"))
 
 	engine := filepath.Join(root, "etc/systemd/system", units.EngineUnit)
 	write(t, engine, "[Service]\nExecStart=\"/usr/bin/holdfast\" engine\n")
@@ -94,7 +95,8 @@ func TestRPM(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	check(t, root, append(slices.Clone(common), "/usr/share/licenses/holdfast/LICENSE", "/usr/share/zsh/site-functions/_holdfast"))
+	check(t, root, append(slices.Clone(common), "/usr/share/licenses/holdfast/LICENSE", "/usr/share/licenses/holdfast/THIRD_PARTY_LICENSES",
+		"/usr/share/zsh/site-functions/_holdfast"))
 }
 
 // check looks at what a package installed: the files, a program that runs, and the unit that
