@@ -354,6 +354,13 @@ func (v volume) unmount(ctx context.Context, say say) error {
 	if err != nil {
 		return err
 	}
+	// A mount namespace that was created while the volume was mounted, such as a container's, has a copy of
+	// the mount that keeps the device in use. Removing the mount point detaches the copies in all namespaces.
+	if len(attached) > 0 {
+		if err := remove(v.point); err != nil {
+			return stuck(err)
+		}
+	}
 	for _, d := range attached {
 		if err := detach(d); err != nil {
 			return stuck(err)
