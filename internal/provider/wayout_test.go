@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -16,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
 )
 
 // TestAccWayOut damages clusters, and has a plan for each that goes through. A row is a damage, a column is a command. A
@@ -149,9 +150,8 @@ func (d *damaged) remove(files ...string) {
 
 func (d *damaged) directoryGone() {
 	d.t.Helper()
-	out, err := exec.CommandContext(d.t.Context(), "rm", "-rf", d.site.dir).CombinedOutput()
-	if err != nil && !strings.Contains(string(out), "busy") { // mount points stay
-		d.t.Fatalf("%v: %s", err, out)
+	if err := scratch.Wipe(d.site.dir); err != nil {
+		d.t.Fatal(err)
 	}
 }
 

@@ -179,7 +179,7 @@ func (f *fixture) running(t *testing.T, node string) agentapi.Status {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), bound)
 	defer cancel()
-	for {
+	for ; ; time.Sleep(10 * time.Millisecond) {
 		st, err := f.Node(node).Agent().Status(ctx)
 		if err == nil && st.Engine.State == agentapi.EngineRunning {
 			return st

@@ -6,11 +6,11 @@
 package local
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,8 +23,12 @@ import (
 	"github.com/google/uuid"
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	scratchdir "github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // disks attaches, mounts and freezes what a cluster's disks may be found as.
@@ -328,6 +332,21 @@ func TestMountedTwice(t *testing.T) {
 	f.destroy(t)
 }
 
+// writesBelow reports whether a thread of a process is in pwrite on a file below dir. State D would not show that
+// a frozen disk holds it: every page fault has that state for a moment.
+func writesBelow(pid int, dir string) bool {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/syscall", pid)) // the pattern is valid
+	return slices.ContainsFunc(threads, func(path string) bool {
+		b, _ := os.ReadFile(path) // the thread may have ended
+		var call, fd int
+		if _, err := fmt.Sscanf(string(b), "%d 0x%x", &call, &fd); err != nil || call != unix.SYS_PWRITE64 {
+			return false
+		}
+		file, err := os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", pid, fd))
+		return err == nil && strings.HasPrefix(file, dir+"/")
+	})
+}
+
 // A frozen file system holds its engine in the kernel, and its device after an
 // unmount. A destroy thaws it.
 func TestFrozen(t *testing.T) {
@@ -336,27 +355,12 @@ func TestFrozen(t *testing.T) {
 	f := newFixture(t, true, "a")
 	st := f.start(t, f.ensure(t), "a")
 	d := f.disk(t, "data1")
+	commit(t, st)
 	d.freeze(true)
 	// It writes, and is held: it does not end when it is killed.
-	put, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+st.Engine.HTTPAddress+"/v1/kv/held", strings.NewReader("x"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	go func() { // ended by the engine's end
-		if resp, err := http.DefaultClient.Do(put); err == nil {
-			_ = resp.Body.Close()
-		}
-	}()
-	for held := false; !held; {
-		states, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", st.Engine.PID))
-		if err != nil || len(states) == 0 {
-			t.Fatal("the engine has ended: ", err)
-		}
-		for _, path := range states {
-			b, err := os.ReadFile(path)
-			held = held || err == nil && strings.Contains(string(b), ") D ")
-		}
-	}
+	client := engineClient(t, st)
+	go func() { _ = client.Delete(t.Context(), "held", api.Write{}) }() // ended by the engine's end
+	wait.Within(t, bound, "a write of the engine is held", func() bool { return writesBelow(st.Engine.PID, d.v.point) })
 	// An apply meanwhile takes its sockets for the engine's, alive or killed.
 	f.ensure(t)
 	if err := syscall.Kill(st.Engine.PID, syscall.SIGKILL); err != nil {
@@ -366,10 +370,11 @@ func TestFrozen(t *testing.T) {
 	if !alive(identityOf(t, st.Engine.PID)) {
 		t.Error("the engine was not held: this test shows nothing")
 	}
-	began := time.Now()
+	f.said.take()
 	f.destroy(t)
-	if d := time.Since(began); d > engineGentle {
-		t.Errorf("the destroy took %v", d)
+	said := strings.Join(f.said.take(), "\n")
+	if before, _, thawed := strings.Cut(said, "thawed"); !thawed || strings.Contains(before, "stopping the engine") {
+		t.Errorf("the destroy did not thaw the disk before it waited for the engine:\n%s", said)
 	}
 }
 
@@ -627,14 +632,50 @@ func TestWithoutRecord(t *testing.T) {
 	})
 }
 
+func engineClient(t *testing.T, st agentapi.Status) *api.Client {
+	t.Helper()
+	client, err := api.New(api.Config{Addresses: []string{st.Engine.HTTPAddress}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(client.Close)
+	return client
+}
+
+// commit waits until an engine has committed a write. It deletes, since disks this small take no new data.
+func commit(t *testing.T, st agentapi.Status) {
+	t.Helper()
+	client := engineClient(t, st)
+	ctx, cancel := context.WithTimeout(t.Context(), bound)
+	defer cancel()
+	for ; ; time.Sleep(10 * time.Millisecond) {
+		err := client.Delete(ctx, "k", api.Write{})
+		if err == nil {
+			return
+		}
+		if ctx.Err() != nil {
+			t.Fatalf("no write was committed: %v", err)
+		}
+	}
+}
+
+// wipe removes the cluster's directory under its running node. It first waits for a write to commit: until then the
+// engine is still creating directories, and would create its store again.
+func (f *fixture) wipe(t *testing.T, st agentapi.Status) {
+	t.Helper()
+	commit(t, st)
+	if err := scratchdir.Wipe(f.dir); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // What stays of a cluster whose directory was removed under it is no obstacle for a new one.
 func TestDirectoryRemoved(t *testing.T) {
 	t.Parallel()
 	eachMode(t, func(t *testing.T, root bool) {
 		t.Parallel()
 		f := newFixture(t, root, "a")
-		f.start(t, f.ensure(t), "a")
-		_ = exec.Command("rm", "-rf", f.dir).Run() // mount points cannot be removed
+		f.wipe(t, f.start(t, f.ensure(t), "a"))
 		if len(leftovers(f.dir)) == 0 {
 			t.Fatal("nothing is left: this test shows nothing")
 		}
@@ -643,8 +684,7 @@ func TestDirectoryRemoved(t *testing.T) {
 			t.Errorf("%q, %t, %v, want one that is half destroyed", id, ok, err)
 		}
 		f.cluster.ID = uuid.NewString()
-		f.start(t, f.ensure(t), "a")
-		_ = exec.Command("rm", "-rf", f.dir).Run()
+		f.wipe(t, f.start(t, f.ensure(t), "a"))
 		f.destroy(t)
 	})
 }
