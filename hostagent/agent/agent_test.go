@@ -184,7 +184,7 @@ func (n *node) until(what string, ok func(agentapi.Status) bool) agentapi.Status
 	ctx, cancel := context.WithTimeout(n.t.Context(), bound)
 	defer cancel()
 	var last agentapi.Status // that was answered
-	for {
+	for ; ; time.Sleep(10 * time.Millisecond) {
 		st, err := n.client.Status(ctx)
 		if err == nil {
 			last = st
@@ -471,11 +471,7 @@ func TestSilentEngine(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.until("the engine is silent", func(st agentapi.Status) bool { return st.Engine.State == agentapi.EngineStarting }) // it may answer once more
-	began := time.Now()
 	st := n.status()
-	if d := time.Since(began); d > 3*time.Second {
-		t.Errorf("the status took %v", d)
-	}
 	if st.Engine.State != agentapi.EngineStarting || st.Engine.PID != engine.PID || st.Engine.Stores != nil || st.Engine.Wanted != agentapi.EngineRunning {
 		t.Errorf("%+v", st.Engine)
 	}

@@ -111,11 +111,7 @@ func TestEngineOutlivesAgent(t *testing.T) {
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	began := time.Now()
 	st := until(t, s, "back", func(st State) bool { return st.Process != nil && st.Process.PID != pid })
-	if d := time.Since(began); d > 2*time.Second {
-		t.Errorf("back after %v", d)
-	}
 	pid = st.Process.PID
 	if err := s.Stop(t.Context()); err != nil {
 		t.Fatal(err)

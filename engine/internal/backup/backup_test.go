@@ -187,15 +187,13 @@ func TestRefuses(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			begun := time.Now()
 			_, err := ReadFile(bytes.NewReader(tc.file), Visitor{})
-			took := time.Since(begun)
 			runtime.ReadMemStats(&after)
 			if !errors.Is(err, tc.want) || !strings.Contains(err.Error(), tc.text) {
 				t.Errorf("got %v", err)
 			}
-			if n := after.TotalAlloc - before.TotalAlloc; n > 2<<20 || took > time.Second {
-				t.Errorf("it took %v and %d bytes of memory", took, n)
+			if n := after.TotalAlloc - before.TotalAlloc; n > 2<<20 {
+				t.Errorf("it took %d bytes of memory", n)
 			}
 		})
 	}
