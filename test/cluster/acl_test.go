@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // as is a client of nodes with a token, empty for none.
@@ -24,7 +25,7 @@ func (c *Cluster) as(token string, nodes ...string) *api.Client {
 	if token != "" {
 		cfg.Header.Set("X-Consul-Token", token)
 	}
-	client, err := api.New(cfg)
+	client, err := c.newAPI(cfg)
 	if err != nil {
 		c.tb.Fatal(err)
 	}
@@ -34,97 +35,100 @@ func (c *Cluster) as(token string, nodes ...string) *api.Client {
 
 // TestSwitchACLsOn: a client that gets its token in time never notices, and a server that was away lets nobody in who has none.
 func TestSwitchACLsOn(t *testing.T) {
-	c := New(t, Options{Configure: gossiping})
-	c.Put("a", "k", "v")
-	var writer atomic.Pointer[api.Client]
-	writer.Store(c.as("", c.Names()...))
-	ctx, stop := context.WithCancel(t.Context())
-	failed := make(chan error, 1)
-	go func() {
-		defer close(failed)
-		for i := 0; ctx.Err() == nil; i++ {
-			if err := writer.Load().Put(t.Context(), "k", fmt.Append(nil, i), api.Write{}); err != nil {
-				failed <- err
-				return
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Configure: gossiping})
+		c.Put("a", "k", "v")
+		var writer atomic.Pointer[api.Client]
+		writer.Store(c.as("", c.Names()...))
+		ctx, stop := context.WithCancel(t.Context())
+		failed := make(chan error, 1)
+		go func() {
+			defer close(failed)
+			for i := 0; ctx.Err() == nil; i++ {
+				if err := writer.Load().Put(t.Context(), "k", fmt.Append(nil, i), api.Write{}); err != nil {
+					failed <- err
+					return
+				}
+			}
+		}()
+		defer stop()
+
+		set := func(by *api.Client, settings map[string]*string) {
+			t.Helper()
+			if err := by.SetSettings(t.Context(), settings); err != nil {
+				t.Fatal(err)
 			}
 		}
-	}()
-	defer stop()
-
-	set := func(by *api.Client, settings map[string]*string) {
-		t.Helper()
-		if err := by.SetSettings(t.Context(), settings); err != nil {
+		set(c.as("", "a"), map[string]*string{"acl.enabled": new("true")})
+		var first api.ACLToken
+		Eventually(t, "a first token", func() (err error) { // the node that is asked may not have the setting yet
+			first, err = c.as("", "b").BootstrapACLs(t.Context(), "")
+			return err
+		})
+		owner := c.as(first.SecretID, c.Names()...)
+		if _, err := owner.SetACLPolicy(t.Context(), api.ACLPolicy{Name: "k", Rules: `key "k" { policy = "write" }`}); err != nil {
 			t.Fatal(err)
 		}
-	}
-	set(c.as("", "a"), map[string]*string{"acl.enabled": new("true")})
-	var first api.ACLToken
-	Eventually(t, "a first token", func() (err error) { // the node that is asked may not have the setting yet
-		first, err = c.as("", "b").BootstrapACLs(t.Context(), "")
-		return err
-	})
-	owner := c.as(first.SecretID, c.Names()...)
-	if _, err := owner.SetACLPolicy(t.Context(), api.ACLPolicy{Name: "k", Rules: `key "k" { policy = "write" }`}); err != nil {
-		t.Fatal(err)
-	}
-	token, err := owner.CreateACLToken(t.Context(), api.ACLToken{Policies: []api.ACLLink{{Name: "k"}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	writer.Store(c.as(token.SecretID, c.Names()...))
-	away := c.Follower("default")
-	writer.Store(c.as(token.SecretID, c.LeaderOther("default", away)))
-	c.Stop(away)
-	set(owner, map[string]*string{"acl.default_policy": new("deny")})
-	c.Start(away)
-	anybody, allowed := c.as("", away), c.as(token.SecretID, away)
-	Eventually(t, "the server that was away refuses", func() error {
-		err := anybody.Put(t.Context(), "k", []byte("anybody's"), api.Write{})
-		if err == nil {
-			t.Fatal("it let somebody in who has no token")
-		}
-		if !strings.Contains(err.Error(), "Permission denied") {
-			return err
-		}
-		return nil
-	})
-	if err := allowed.Put(t.Context(), "k", []byte("x"), api.Write{}); err != nil {
-		t.Errorf("with a token: %v", err)
-	}
-	// A client node asks for rights too, and writes into the catalog what its programs may register.
-	cl := c.client("x", "a")
-	by := func(token string) *api.Client {
-		client, err := api.New(api.Config{Addresses: []string{cl.HTTPAddr()}, Header: http.Header{"X-Consul-Token": {token}}})
+		token, err := owner.CreateACLToken(t.Context(), api.ACLToken{Policies: []api.ACLLink{{Name: "k"}}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(client.Close)
-		return client
-	}
-	Eventually(t, "a service of the client node", func() error {
-		return by(first.SecretID).RegisterService(t.Context(), api.ServiceRegistration{Name: "web"})
-	})
-	if err := by(token.SecretID).RegisterService(t.Context(), api.ServiceRegistration{Name: "other"}); err == nil || !strings.Contains(err.Error(), `'service:write' on "other"`) {
-		t.Errorf("a service without a right: %v", err)
-	}
-	Eventually(t, "the service in the catalog", func() error {
-		all, _, err := owner.Service(t.Context(), "web", false, api.Read{})
-		if err == nil && len(all) != 1 {
-			err = fmt.Errorf("%d instances", len(all))
-		}
-		return err
-	})
-
-	for _, name := range c.Names() {
-		Eventually(t, name+" refuses", func() error {
-			if _, err := c.as("", name).GetValue(t.Context(), "k", api.Read{}); err == nil || !strings.Contains(err.Error(), "Permission denied") {
-				return fmt.Errorf("got %w", err)
+		writer.Store(c.as(token.SecretID, c.Names()...))
+		away := c.Follower("default")
+		writer.Store(c.as(token.SecretID, c.LeaderOther("default", away)))
+		c.Stop(away)
+		set(owner, map[string]*string{"acl.default_policy": new("deny")})
+		c.Start(away)
+		anybody, allowed := c.as("", away), c.as(token.SecretID, away)
+		Eventually(t, "the server that was away refuses", func() error {
+			err := anybody.Put(t.Context(), "k", []byte("anybody's"), api.Write{})
+			if err == nil {
+				t.Fatal("it let somebody in who has no token")
+			}
+			if !strings.Contains(err.Error(), "Permission denied") {
+				return err
 			}
 			return nil
 		})
-	}
-	stop()
-	if err := <-failed; err != nil {
-		t.Errorf("a write failed: %v", err)
-	}
+		if err := allowed.Put(t.Context(), "k", []byte("x"), api.Write{}); err != nil {
+			t.Errorf("with a token: %v", err)
+		}
+		// A client node asks for rights too, and writes into the catalog what its programs may register.
+		cl := c.client("x", "a")
+		by := func(token string) *api.Client {
+			client, err := c.newAPI(api.Config{Addresses: []string{cl.HTTPAddr()}, Header: http.Header{"X-Consul-Token": {token}}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(client.Close)
+			return client
+		}
+		Eventually(t, "a service of the client node", func() error {
+			return by(first.SecretID).RegisterService(t.Context(), api.ServiceRegistration{Name: "web"})
+		})
+		if err := by(token.SecretID).RegisterService(t.Context(), api.ServiceRegistration{Name: "other"}); err == nil || !strings.Contains(err.Error(), `'service:write' on "other"`) {
+			t.Errorf("a service without a right: %v", err)
+		}
+		Eventually(t, "the service in the catalog", func() error {
+			all, _, err := owner.Service(t.Context(), "web", false, api.Read{})
+			if err == nil && len(all) != 1 {
+				err = fmt.Errorf("%d instances", len(all))
+			}
+			return err
+		})
+
+		for _, name := range c.Names() {
+			Eventually(t, name+" refuses", func() error {
+				if _, err := c.as("", name).GetValue(t.Context(), "k", api.Read{}); err == nil || !strings.Contains(err.Error(), "Permission denied") {
+					return fmt.Errorf("got %w", err)
+				}
+				return nil
+			})
+		}
+		stop()
+		if err := <-failed; err != nil {
+			t.Errorf("a write failed: %v", err)
+		}
+	})
 }

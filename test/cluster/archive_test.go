@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // save has a node make an archive.
@@ -39,31 +40,35 @@ func keysOf(t *testing.T, archive []byte) (*node.ArchiveMeta, map[string]bool) {
 // An archive has what was acknowledged before it was asked for, whoever makes it. Seen to fail where a
 // follower takes what it has.
 func TestArchiveHasEveryAcknowledgedWrite(t *testing.T) {
+	t.Parallel()
 	for _, backend := range []string{"wal", "boltdb"} {
 		t.Run(backend, func(t *testing.T) {
-			c := New(t, Options{Stores: 2, Configure: func(cfg *node.Config) { cfg.RaftLogStore.Backend = backend }})
-			leader := c.Leader("default")
-			c.Leader("p2")
-			if _, keys := keysOf(t, mustSave(t, c, c.Follower("default"))); len(keys) != 0 {
-				t.Errorf("an empty cluster has %v", keys)
-			}
-			for i := range 20 {
-				key := fmt.Sprint("k", i)
-				res := c.Put(leader, key, "v")
-				for _, name := range c.Names() {
-					m, keys := keysOf(t, mustSave(t, c, name))
-					if !keys[key] || m.Index < res.Index || len(m.Partitions) != 2 {
-						t.Fatalf("the archive of node %s lacks %s: %+v", name, key, m)
+			t.Parallel()
+			virtual.Test(t, func(t *testing.T) {
+				c := New(t, Options{Stores: 2, Configure: func(cfg *node.Config) { cfg.RaftLogStore.Backend = backend }})
+				leader := c.Leader("default")
+				c.Leader("p2")
+				if _, keys := keysOf(t, mustSave(t, c, c.Follower("default"))); len(keys) != 0 {
+					t.Errorf("an empty cluster has %v", keys)
+				}
+				for i := range 20 {
+					key := fmt.Sprint("k", i)
+					res := c.Put(leader, key, "v")
+					for _, name := range c.Names() {
+						m, keys := keysOf(t, mustSave(t, c, name))
+						if !keys[key] || m.Index < res.Index || len(m.Partitions) != 2 {
+							t.Fatalf("the archive of node %s lacks %s: %+v", name, key, m)
+						}
 					}
 				}
-			}
-			b, _, err := save(t.Context(), c.Node(leader), "p2", httpapi.Default)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if m, keys := keysOf(t, b); len(keys) != 0 || len(m.Partitions) != 1 || m.Partitions[0].Name != "p2" {
-				t.Errorf("that of p2 has %v of %+v", keys, m)
-			}
+				b, _, err := save(t.Context(), c.Node(leader), "p2", httpapi.Default)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if m, keys := keysOf(t, b); len(keys) != 0 || len(m.Partitions) != 1 || m.Partitions[0].Name != "p2" {
+					t.Errorf("that of p2 has %v of %+v", keys, m)
+				}
+			})
 		})
 	}
 }
@@ -79,55 +84,61 @@ func mustSave(t *testing.T, c *Cluster, name string) []byte {
 
 // Data disks that hang do not matter to an archive.
 func TestArchiveWhileDisksHang(t *testing.T) {
-	c := New(t, Options{Side: true})
-	leader := c.Leader("default")
-	c.Put(leader, "k", "before")
-	for _, name := range c.Names() {
-		c.Data(name).Freeze()
-	}
-	c.Put(leader, "while", "they hang")
-	for _, name := range c.Names() {
-		if _, keys := keysOf(t, mustSave(t, c, name)); !keys["while"] {
-			t.Errorf("the archive of node %s has %v", name, keys)
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Side: true})
+		leader := c.Leader("default")
+		c.Put(leader, "k", "before")
+		for _, name := range c.Names() {
+			c.Data(name).Freeze()
 		}
-	}
+		c.Put(leader, "while", "they hang")
+		for _, name := range c.Names() {
+			if _, keys := keysOf(t, mustSave(t, c, name)); !keys["while"] {
+				t.Errorf("the archive of node %s has %v", name, keys)
+			}
+		}
+	})
 }
 
 // Without a leader there is no archive, but for who asks for what a node has; and that says how old it is, and
 // after a restart that it was rebuilt from the node's log.
 func TestArchiveWithoutLeader(t *testing.T) {
-	c := New(t, Options{Configure: func(cfg *node.Config) { cfg.RetryWindow = 300e6 }})
-	alone := c.Follower("default")
-	for i := range 5 {
-		c.Put(alone, fmt.Sprint("k", i), "v")
-	}
-	c.settle()
-	for _, name := range c.Names() {
-		if name != alone {
-			c.Stop(name)
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Configure: func(cfg *node.Config) { cfg.RetryWindow = 300e6 }})
+		alone := c.Follower("default")
+		for i := range 5 {
+			c.Put(alone, fmt.Sprint("k", i), "v")
 		}
-	}
-	if _, _, err := save(t.Context(), c.Node(alone), "", httpapi.Default); !errors.Is(err, httpapi.ErrNoLeader) {
-		t.Errorf("got %v", err)
-	}
-	stale := func() *node.ArchiveMeta {
-		t.Helper()
-		b, meta, err := save(t.Context(), c.Node(alone), "", httpapi.Stale)
-		if err != nil {
-			t.Fatal(err)
+		c.settle()
+		for _, name := range c.Names() {
+			if name != alone {
+				c.Stop(name)
+			}
 		}
-		m, _ := keysOf(t, b)
-		if meta.KnownLeader || !m.Stale || m.LastContact == 0 {
-			t.Errorf("it says %+v, and its headers %+v", m, meta)
+		if _, _, err := save(t.Context(), c.Node(alone), "", httpapi.Default); !errors.Is(err, httpapi.ErrNoLeader) {
+			t.Errorf("got %v", err)
 		}
-		return m
-	}
-	if m := stale(); m.Partitions[0].Keys < 4 {
-		t.Errorf("it has %d keys", m.Partitions[0].Keys)
-	}
-	c.Stop(alone)
-	c.Start(alone)
-	if m := stale(); m.Replayed < 5 || m.Partitions[0].Keys < 4 {
-		t.Errorf("after a restart: %+v", m)
-	}
+		stale := func() *node.ArchiveMeta {
+			t.Helper()
+			b, meta, err := save(t.Context(), c.Node(alone), "", httpapi.Stale)
+			if err != nil {
+				t.Fatal(err)
+			}
+			m, _ := keysOf(t, b)
+			if meta.KnownLeader || !m.Stale || m.LastContact == 0 {
+				t.Errorf("it says %+v, and its headers %+v", m, meta)
+			}
+			return m
+		}
+		if m := stale(); m.Partitions[0].Keys < 4 {
+			t.Errorf("it has %d keys", m.Partitions[0].Keys)
+		}
+		c.Stop(alone)
+		c.Start(alone)
+		if m := stale(); m.Replayed < 5 || m.Partitions[0].Keys < 4 {
+			t.Errorf("after a restart: %+v", m)
+		}
+	})
 }

@@ -15,110 +15,119 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // The leader backs the cluster up, all nodes say so, and its successor knows of it. Seen to fail where every node makes
 // backups, and where a new leader does not look at the destination.
 func TestBackups(t *testing.T) {
-	dir := t.TempDir()
-	c := New(t, Options{Stores: 2})
-	first := c.Leader("default")
-	c.Leader("p2")
-	c.Put(first, "k", "v")
-	on := func(to string) {
-		t.Helper()
-		for _, name := range c.Names() {
-			if n := c.nodes[name].node; n != nil {
-				if err := n.SetBackup(options.Backup{Destination: to}); err != nil {
-					t.Fatal(err)
-				}
-			}
-		}
-	}
-	all := func(what string, is func(*api.Backup) bool) {
-		t.Helper()
-		Eventually(t, what, func() error {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		c := New(t, Options{Stores: 2})
+		first := c.Leader("default")
+		c.Leader("p2")
+		c.Put(first, "k", "v")
+		on := func(to string) {
+			t.Helper()
 			for _, name := range c.Names() {
 				if n := c.nodes[name].node; n != nil {
-					if b := n.Stores().Backup; b == nil || !is(b) {
-						return fmt.Errorf("node %s says %+v", name, b)
+					if err := n.SetBackup(options.Backup{Destination: to}); err != nil {
+						t.Fatal(err)
 					}
 				}
 			}
+		}
+		all := func(what string, is func(*api.Backup) bool) {
+			t.Helper()
+			Eventually(t, what, func() error {
+				for _, name := range c.Names() {
+					if n := c.nodes[name].node; n != nil {
+						if b := n.Stores().Backup; b == nil || !is(b) {
+							return fmt.Errorf("node %s says %+v", name, b)
+						}
+					}
+				}
+				return nil
+			})
+		}
+		on("file://" + dir)
+		backups := func() []string {
+			found, err := filepath.Glob(filepath.Join(dir, "test-5f1d3c52-*.snap"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return found
+		}
+		Eventually(t, "the first backup", func() error {
+			if len(backups()) == 0 {
+				return errors.New("there is none")
+			}
 			return nil
 		})
-	}
-	on("file://" + dir)
-	backups := func() []string {
-		found, err := filepath.Glob(filepath.Join(dir, "test-5f1d3c52-*.snap"))
+		b, err := os.ReadFile(backups()[0])
 		if err != nil {
 			t.Fatal(err)
 		}
-		return found
-	}
-	Eventually(t, "the first backup", func() error {
-		if len(backups()) == 0 {
-			return errors.New("there is none")
+		if m, keys := keysOf(t, b); !keys["k"] || len(m.Partitions) != 2 || m.Node != first {
+			t.Errorf("%+v has %v", m, keys)
 		}
-		return nil
-	})
-	b, err := os.ReadFile(backups()[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	if m, keys := keysOf(t, b); !keys["k"] || len(m.Partitions) != 2 || m.Node != first {
-		t.Errorf("%+v has %v", m, keys)
-	}
 
-	c.Stop(first)
-	c.LeaderOther("default", first)
-	on("file:///none") // they look anew
-	all("a directory that is not there to be told", func(b *api.Backup) bool { return strings.Contains(b.Error, "no such file or directory") })
-	for _, name := range c.Names() {
-		if n := c.nodes[name].node; n != nil && !strings.Contains(fmt.Sprint(n.Stores().Problems), "the cluster is not backed up") {
-			t.Errorf("node %s has no problem with it: %v", name, n.Stores().Problems)
+		c.Stop(first)
+		c.LeaderOther("default", first)
+		on("file:///none") // they look anew
+		all("a directory that is not there to be told", func(b *api.Backup) bool { return strings.Contains(b.Error, "no such file or directory") })
+		for _, name := range c.Names() {
+			if n := c.nodes[name].node; n != nil && !strings.Contains(fmt.Sprint(n.Stores().Problems), "the cluster is not backed up") {
+				t.Errorf("node %s has no problem with it: %v", name, n.Stores().Problems)
+			}
 		}
-	}
-	on("file://" + dir)
-	all("the backup of the leader before to be known", func(b *api.Backup) bool {
-		return b.Last != nil && b.Last.SizeBytes > 0 && b.Count == 1 && b.Error == "" && !b.NextAt.IsZero()
+		on("file://" + dir)
+		all("the backup of the leader before to be known", func(b *api.Backup) bool {
+			return b.Last != nil && b.Last.SizeBytes > 0 && b.Count == 1 && b.Error == "" && !b.NextAt.IsZero()
+		})
+		if len(backups()) != 1 {
+			t.Errorf("the new leader made another one: %v", backups())
+		}
+		on("")
 	})
-	if len(backups()) != 1 {
-		t.Errorf("the new leader made another one: %v", backups())
-	}
-	on("")
 }
 
 // An engine does not start with a destination that it would never reach.
 func TestBackupRefused(t *testing.T) {
-	c := New(t, Options{Servers: 1})
-	c.Stop("a")
-	c.Config("a").Backup.Destination = "s3://key:secret@bucket"
-	if _, err := c.TryStart("a"); !errors.Is(err, node.ErrConfig) || strings.Contains(err.Error(), "secret") {
-		t.Errorf("it starts: %v", err)
-	}
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 1})
+		c.Stop("a")
+		c.Config("a").Backup.Destination = "s3://key:secret@bucket"
+		if _, err := c.TryStart("a"); !errors.Is(err, node.ErrConfig) || strings.Contains(err.Error(), "secret") {
+			t.Errorf("it starts: %v", err)
+		}
+	})
 }
 
 // Retention never removes a backup from before a recovery or a total loss, and listing still finds it.
 func TestBackupsOutliveTheirLineage(t *testing.T) {
 	t.Parallel()
-	to := options.Backup{Destination: "file://" + t.TempDir(), RetainCount: 1}
-	c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) { cfg.Backup = to }})
-	for i, lose := range []func(){
-		func() {},
-		func() { c.putPeers("a", c.peers("a")) },
-		func() { c.blank("a") },
-	} {
-		c.Stop("a")
-		lose()
-		c.Start("a")
-		Eventually(t, "one backup of each lineage", func() error {
-			status := c.Node("a").Stores().Backup
-			all, err := node.Backups(t.Context(), to, "test", c.id)
-			if err == nil && (len(all) != i+1 || status.Count != 1 || !status.NextAt.After(time.Now())) {
-				err = fmt.Errorf("backups %v, status %+v", all, status)
-			}
-			return err
-		})
-	}
+	virtual.Test(t, func(t *testing.T) {
+		to := options.Backup{Destination: "file://" + t.TempDir(), RetainCount: 1}
+		c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) { cfg.Backup = to }})
+		for i, lose := range []func(){
+			func() {},
+			func() { c.putPeers("a", c.peers("a")) },
+			func() { c.blank("a") },
+		} {
+			c.Stop("a")
+			lose()
+			c.Start("a")
+			Eventually(t, "one backup of each lineage", func() error {
+				status := c.Node("a").Stores().Backup
+				all, err := node.Backups(t.Context(), to, "test", c.id)
+				if err == nil && (len(all) != i+1 || status.Count != 1 || !status.NextAt.After(time.Now())) {
+					err = fmt.Errorf("backups %v, status %+v", all, status)
+				}
+				return err
+			})
+		}
+	})
 }

@@ -7,26 +7,24 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"net"
-	"net/http"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // lossyNetwork loses the response to the first attempt of every write that a client node forwards.
 type lossyNetwork struct {
-	node.TCP
+	node.Network
 	older atomic.Bool // servers do not get the header with the secret, as from an older client node
 }
 
 // Dial implements node.Network.
 func (n *lossyNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
-	conn, err := n.TCP.Dial(ctx, address)
+	conn, err := n.Network.Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
@@ -60,77 +58,58 @@ func (c *lossyConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// awaitResponse polls until the response to a GET has status 200 and contains want.
-func awaitResponse(t *testing.T, at interface{ HTTPAddr() string }, path, want string) {
-	t.Helper()
-	Eventually(t, path+" to contain "+want, func() error {
-		if status, text := ask(t, at, http.MethodGet, path, ""); status != http.StatusOK || !strings.Contains(text, want) {
-			return fmt.Errorf("%d %s", status, text)
-		}
-		return nil
-	})
-}
-
-func expectResponse(t *testing.T, at interface{ HTTPAddr() string }, request, body string, status int, want string) string {
-	t.Helper()
-	method, path, _ := strings.Cut(request, " ")
-	got, text := ask(t, at, method, path, body)
-	if got != status || !strings.Contains(text, want) {
-		t.Fatalf("%s: got %d %s, want %d with %q", request, got, text, status, want)
-	}
-	return text
-}
-
 const outcomeUnknown = "the outcome of the write is unknown"
 
 func TestClientRetryGetsFirstResult(t *testing.T) {
 	t.Parallel()
-	c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) { cfg.Gossip = &node.Gossip{} }})
-	network := &lossyNetwork{}
-	cl := c.clientOn(network, "web", "a")
-	awaitResponse(t, cl, "/v1/health/node/web", "passing")
-	create := func(request, body string) (o struct{ ID, AccessorID, SecretID, CreateTime string }) {
-		t.Helper()
-		if err := json.Unmarshal([]byte(expectResponse(t, cl, request, body, 200, "")), &o); err != nil {
-			t.Fatal(err)
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) { cfg.Gossip = &node.Gossip{} }})
+		network := &lossyNetwork{Network: c.net.base}
+		cl := c.clientOn(network, "web", "a")
+		c.awaitResponse(cl, "/v1/health/node/web", "passing")
+		create := func(request, body string) (o struct{ ID, AccessorID, SecretID, CreateTime string }) {
+			t.Helper()
+			if err := json.Unmarshal([]byte(c.expectResponse(cl, request, body, 200, "")), &o); err != nil {
+				t.Fatal(err)
+			}
+			if o.SecretID != "" {
+				c.expectResponse(cl, "GET /v1/acl/token/self?token="+o.SecretID, "", 200, o.CreateTime)
+			}
+			return o
 		}
-		if o.SecretID != "" {
-			expectResponse(t, cl, "GET /v1/acl/token/self?token="+o.SecretID, "", 200, o.CreateTime)
-		}
-		return o
-	}
-	expectResponse(t, cl, "PUT /v1/operator/settings", `{"settings": {"acl.enabled": "true", "acl.default_policy": "deny"}}`, 500, outcomeUnknown) // the retry needs a token
-	root := "?token=" + create("PUT /v1/acl/bootstrap", "").SecretID
-	expectResponse(t, c.Node("a"), "PUT /v1/acl/bootstrap", "", 403, "no longer allowed")
+		c.expectResponse(cl, "PUT /v1/operator/settings", `{"settings": {"acl.enabled": "true", "acl.default_policy": "deny"}}`, 500, outcomeUnknown) // the retry needs a token
+		root := "?token=" + create("PUT /v1/acl/bootstrap", "").SecretID
+		c.expectResponse(c.Node("a"), "PUT /v1/acl/bootstrap", "", 403, "no longer allowed")
 
-	policy := create("PUT /v1/acl/policy"+root, `{"Name": "p"}`)
-	create("PUT /v1/acl/policy/"+policy.ID+root, `{"Name": "p", "Rules": "acl = \"write\""}`)
-	expectResponse(t, cl, "PUT /v1/acl/policy"+root, `{"Name": "p"}`, 500, `Invalid Policy`)
-	role := create("PUT /v1/acl/role"+root, `{"Name": "r", "Policies": [{"Name": "p"}]}`)
-	token := create("PUT /v1/acl/token"+root, `{"ExpirationTTL": "1h", "Roles": [{"ID": "`+role.ID+`"}]}`)
-	create("PUT /v1/acl/token/"+token.AccessorID+"/clone"+root, "")
-	expectResponse(t, cl, "DELETE /v1/acl/token/"+token.AccessorID+"?token="+token.SecretID, "", 500, outcomeUnknown)
+		policy := create("PUT /v1/acl/policy"+root, `{"Name": "p"}`)
+		create("PUT /v1/acl/policy/"+policy.ID+root, `{"Name": "p", "Rules": "acl = \"write\""}`)
+		c.expectResponse(cl, "PUT /v1/acl/policy"+root, `{"Name": "p"}`, 500, `Invalid Policy`)
+		role := create("PUT /v1/acl/role"+root, `{"Name": "r", "Policies": [{"Name": "p"}]}`)
+		token := create("PUT /v1/acl/token"+root, `{"ExpirationTTL": "1h", "Roles": [{"ID": "`+role.ID+`"}]}`)
+		create("PUT /v1/acl/token/"+token.AccessorID+"/clone"+root, "")
+		c.expectResponse(cl, "DELETE /v1/acl/token/"+token.AccessorID+"?token="+token.SecretID, "", 500, outcomeUnknown)
 
-	session := create("PUT /v1/session/create"+root, `{"NodeChecks": []}`)
-	expectResponse(t, cl, "PUT /v1/kv/lock"+root+"&acquire="+session.ID, "", 200, "true")
-	expectResponse(t, cl, "PUT /v1/kv/lock"+root+"&release="+session.ID, "", 200, "true")
-	expectResponse(t, cl, "PUT /v1/kv/k"+root+"&cas=0", "", 200, "true")
-	expectResponse(t, cl, "PUT /v1/txn"+root, `[{"KV": {"Verb": "cas", "Key": "k", "Index": 0}}]`, 409, "Errors")
-	expectResponse(t, cl, "PUT /v1/txn"+root, `[{"KV": {"Verb": "get", "Key": "missing"}}]`, 409, "Errors")
+		session := create("PUT /v1/session/create"+root, `{"NodeChecks": []}`)
+		c.expectResponse(cl, "PUT /v1/kv/lock"+root+"&acquire="+session.ID, "", 200, "true")
+		c.expectResponse(cl, "PUT /v1/kv/lock"+root+"&release="+session.ID, "", 200, "true")
+		c.expectResponse(cl, "PUT /v1/kv/k"+root+"&cas=0", "", 200, "true")
+		c.expectResponse(cl, "PUT /v1/txn"+root, `[{"KV": {"Verb": "cas", "Key": "k", "Index": 0}}]`, 409, "Errors")
+		c.expectResponse(cl, "PUT /v1/txn"+root, `[{"KV": {"Verb": "get", "Key": "missing"}}]`, 409, "Errors")
 
-	query := create("POST /v1/query"+root, `{"Name": "q", "Service": {"Service": "web"}}`)
-	expectResponse(t, cl, "PUT /v1/query/"+query.ID+root, `{"Name": "q", "Service": {"Service": "db"}}`, 200, "")
-	expectResponse(t, cl, "DELETE /v1/query/"+query.ID+root, "", 200, "")
-	expectResponse(t, cl, "GET /v1/query"+root, "", 200, "[]")
+		query := create("POST /v1/query"+root, `{"Name": "q", "Service": {"Service": "web"}}`)
+		c.expectResponse(cl, "PUT /v1/query/"+query.ID+root, `{"Name": "q", "Service": {"Service": "db"}}`, 200, "")
+		c.expectResponse(cl, "DELETE /v1/query/"+query.ID+root, "", 200, "")
+		c.expectResponse(cl, "GET /v1/query"+root, "", 200, "[]")
 
-	network.older.Store(true)
-	impatient := c.clientOn(network, "old", "a", func(cfg *node.Config) { cfg.RetryWindow = time.Second })
-	awaitResponse(t, impatient, "/_status/ready", "ready")
-	expectResponse(t, impatient, "PUT /v1/acl/token"+root, "", 500, outcomeUnknown)
+		network.older.Store(true)
+		impatient := c.clientOn(network, "old", "a", func(cfg *node.Config) { cfg.RetryWindow = time.Second })
+		c.awaitResponse(impatient, "/_status/ready", "ready")
+		c.expectResponse(impatient, "PUT /v1/acl/token"+root, "", 500, outcomeUnknown)
+	})
 }
 
 func TestClientToOtherDatacenter(t *testing.T) {
-	t.Parallel()
+	t.Parallel() // in real time: other datacenters are always dialed by TCP
 	west := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) {
 		gossiping(cfg)
 		cfg.Datacenter = "west"
@@ -140,28 +119,30 @@ func TestClientToOtherDatacenter(t *testing.T) {
 		cfg.Datacenters = []node.Datacenter{{Name: "west", Addresses: []string{west.Node("a").HTTPAddr()}}}
 	}})
 	west.Leader("default")
-	expectResponse(t, c.client("web", "a"), "PUT /v1/event/fire/deploy?dc=west", "", 200, "deploy")
-	awaitResponse(t, west.Node("a"), "/v1/event/list", "deploy")
+	c.expectResponse(c.client("web", "a"), "PUT /v1/event/fire/deploy?dc=west", "", 200, "deploy")
+	west.awaitResponse(west.Node("a"), "/v1/event/list", "deploy")
 
 	// The other cluster would not recognize a retry, and would report this successful write as a conflict.
-	expectResponse(t, c.clientOn(&lossyNetwork{}, "lossy", "a"), "PUT /v1/kv/k?cas=0&dc=west", "", 500, outcomeUnknown)
+	c.expectResponse(c.clientOn(&lossyNetwork{Network: c.net.base}, "lossy", "a"), "PUT /v1/kv/k?cas=0&dc=west", "", 500, outcomeUnknown)
 }
 
 func TestClientIgnoresAbandonedServers(t *testing.T) {
 	t.Parallel()
-	c := New(t, Options{Configure: tolerant})
-	c.replicate("old", "a", "b", "c")
-	c.killAll("a", "b", "c")
-	c.putPeers("a", c.peers("a"))
-	c.Start("a")
-	c.Put("a", "k", "recovered")
-	cl := c.clientOn(node.TCP{}, "web", "a", func(cfg *node.Config) {
-		cfg.Gossip.Join, cfg.RetryWindow = append(cfg.Gossip.Join, c.address("b")), 3*time.Second
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Configure: patient})
+		c.replicate("old", "a", "b", "c")
+		c.killAll("a", "b", "c")
+		c.putPeers("a", c.peers("a"))
+		c.Start("a")
+		c.Put("a", "k", "recovered")
+		cl := c.clientOn(c.net.base, "web", "a", func(cfg *node.Config) {
+			cfg.Gossip.Join, cfg.RetryWindow = append(cfg.Gossip.Join, c.address("b")), 3*time.Second
+		})
+		c.awaitResponse(cl, "/v1/kv/k?raw", "recovered")
+		c.Kill("a")
+		c.Start("b")
+		c.Start("c")
+		c.wantValue("b", "old")
+		c.expectResponse(cl, "GET /v1/kv/k?raw", "", 500, "No cluster leader")
 	})
-	awaitResponse(t, cl, "/v1/kv/k?raw", "recovered")
-	c.Kill("a")
-	c.Start("b")
-	c.Start("c")
-	c.wantValue("b", "old")
-	expectResponse(t, cl, "GET /v1/kv/k?raw", "", 500, "No cluster leader")
 }

@@ -9,31 +9,35 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // A program registers itself with a node that is no server, and is found through any other.
 func TestClientServices(t *testing.T) {
 	t.Parallel()
-	c := New(t, Options{Configure: gossiping})
-	c.Leader("default")
-	cl := c.client("web", "a")
-	if status, text := ask(t, cl, http.MethodPut, "/v1/agent/service/register", `{"Name": "shop", "Port": 80, "Check": {"TTL": "10m", "Status": "passing"}}`); status != http.StatusOK {
-		t.Fatal(status, text)
-	}
-	Eventually(t, "the service in the catalog", func() error {
-		status, text := ask(t, cl, http.MethodGet, "/v1/health/service/shop?passing", "")
-		if status != http.StatusOK || !strings.Contains(text, `"Node":"web"`) {
-			return fmt.Errorf("%d %s", status, text)
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Configure: gossiping})
+		c.Leader("default")
+		cl := c.client("web", "a")
+		if status, text := c.ask(cl, http.MethodPut, "/v1/agent/service/register", `{"Name": "shop", "Port": 80, "Check": {"TTL": "10m", "Status": "passing"}}`); status != http.StatusOK {
+			t.Fatal(status, text)
 		}
-		return nil
-	})
-	if status, text := ask(t, cl, http.MethodPut, "/v1/agent/service/deregister/shop", ""); status != http.StatusOK {
-		t.Fatal(status, text)
-	}
-	Eventually(t, "the service out of it", func() error {
-		if _, text := ask(t, cl, http.MethodGet, "/v1/health/service/shop", ""); text != "[]" {
-			return errors.New(text)
+		Eventually(t, "the service in the catalog", func() error {
+			status, text := c.ask(cl, http.MethodGet, "/v1/health/service/shop?passing", "")
+			if status != http.StatusOK || !strings.Contains(text, `"Node":"web"`) {
+				return fmt.Errorf("%d %s", status, text)
+			}
+			return nil
+		})
+		if status, text := c.ask(cl, http.MethodPut, "/v1/agent/service/deregister/shop", ""); status != http.StatusOK {
+			t.Fatal(status, text)
 		}
-		return nil
+		Eventually(t, "the service out of it", func() error {
+			if _, text := c.ask(cl, http.MethodGet, "/v1/health/service/shop", ""); text != "[]" {
+				return errors.New(text)
+			}
+			return nil
+		})
 	})
 }

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"strconv"
@@ -16,9 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/consul/sdk/freeport"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // client starts a node that is no server, and knows the address of one.
@@ -29,13 +27,13 @@ func (c *Cluster) client(name, knows string) *node.Client {
 
 func (c *Cluster) clientOn(network node.Network, name, knows string, configure ...func(*node.Config)) *node.Client {
 	c.tb.Helper()
-	port := freeport.GetOne(c.tb)
+	port := c.net.freePorts(c.tb, 1)[0]
 	c.net.mu.Lock()
 	c.net.names[net.JoinHostPort("127.0.0.1", strconv.Itoa(port))] = name
 	c.net.mu.Unlock()
 	cfg := node.Config{
 		Node: name, NodeID: "node-" + name, BindAddress: "127.0.0.1", ServerPort: port, HTTPAddress: "127.0.0.1:0", Version: "test",
-		Network: network, Logger: c.logger(name), Gossip: &node.Gossip{Probe: c.probe(), Join: []string{c.address(knows)}},
+		Network: network, ListenHTTP: c.net.listenHTTP, Logger: c.logger(name), Gossip: &node.Gossip{Probe: c.probe(), Join: []string{c.address(knows)}},
 	}
 	for _, change := range configure {
 		change(&cfg)
@@ -66,31 +64,10 @@ func (c *Cluster) address(name string) string {
 	return ""
 }
 
-// ask sends a request to the API of a node, and returns the answer.
-func ask(tb testing.TB, cl interface{ HTTPAddr() string }, method, path, body string) (int, string) {
-	tb.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, method, "http://"+cl.HTTPAddr()+path, strings.NewReader(body))
-	if err != nil {
-		tb.Fatal(err)
-	}
-	resp, err := http.DefaultClient.Do(r)
-	if err != nil {
-		tb.Fatal(err)
-	}
-	defer func() { _ = resp.Body.Close() }()
-	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		tb.Fatal(err)
-	}
-	return resp.StatusCode, string(text)
-}
-
 // health is what the catalog says of a node's check serfHealth; empty where it has no such node.
-func health(tb testing.TB, cl *node.Client, name string) string {
-	tb.Helper()
-	_, text := ask(tb, cl, http.MethodGet, "/v1/health/node/"+name, "")
+func (c *Cluster) health(cl *node.Client, name string) string {
+	c.tb.Helper()
+	_, text := c.ask(cl, http.MethodGet, "/v1/health/node/"+name, "")
 	var checks []struct{ Status string }
 	if err := json.Unmarshal([]byte(text), &checks); err != nil || len(checks) == 0 {
 		return ""
@@ -101,108 +78,114 @@ func health(tb testing.TB, cl *node.Client, name string) string {
 // A client is a node whose API is that of the cluster, while its servers go and come.
 func TestClientNode(t *testing.T) {
 	t.Parallel()
-	c := New(t, Options{Configure: gossiping})
-	cl := c.client("web", "a")
-	if status, text := ask(t, cl, http.MethodPut, "/v1/kv/k", "v"); status != http.StatusOK || text != "true" {
-		t.Fatalf("%d %s", status, text)
-	}
-	c.sees("b", "a:alive b:alive c:alive web:alive")
-
-	// Every increment is done once, though servers go in the midst of it.
-	writes := 300
-	index := "0"
-	for i := range writes {
-		if i%100 == 50 {
-			leader := c.Leader("default")
-			killed := make(chan struct{})
-			go func() { defer close(killed); c.Kill(leader) }()
-			status, text := ask(t, cl, http.MethodPut, "/v1/kv/n?cas="+index, strconv.Itoa(i))
-			if status != http.StatusOK || text != "true" {
-				t.Errorf("write %d while %s is killed: %d %s", i, leader, status, text)
-			}
-			<-killed
-			c.Start(leader)
-		} else if status, text := ask(t, cl, http.MethodPut, "/v1/kv/n?cas="+index, strconv.Itoa(i)); status != http.StatusOK || text != "true" {
-			t.Fatalf("write %d: %d %s", i, status, text)
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Configure: gossiping})
+		cl := c.client("web", "a")
+		if status, text := c.ask(cl, http.MethodPut, "/v1/kv/k", "v"); status != http.StatusOK || text != "true" {
+			t.Fatalf("%d %s", status, text)
 		}
-		_, text := ask(t, cl, http.MethodGet, "/v1/kv/n", "")
-		var entries []struct{ ModifyIndex uint64 }
-		if err := json.Unmarshal([]byte(text), &entries); err != nil || len(entries) != 1 {
+		c.sees("b", "a:alive b:alive c:alive web:alive")
+
+		// Every increment is done once, though servers go in the midst of it.
+		writes := 300
+		index := "0"
+		for i := range writes {
+			if i%100 == 50 {
+				leader := c.Leader("default")
+				killed := make(chan struct{})
+				go func() { defer close(killed); c.Kill(leader) }()
+				status, text := c.ask(cl, http.MethodPut, "/v1/kv/n?cas="+index, strconv.Itoa(i))
+				if status != http.StatusOK || text != "true" {
+					t.Errorf("write %d while %s is killed: %d %s", i, leader, status, text)
+				}
+				<-killed
+				c.Start(leader)
+			} else if status, text := c.ask(cl, http.MethodPut, "/v1/kv/n?cas="+index, strconv.Itoa(i)); status != http.StatusOK || text != "true" {
+				t.Fatalf("write %d: %d %s", i, status, text)
+			}
+			_, text := c.ask(cl, http.MethodGet, "/v1/kv/n", "")
+			var entries []struct{ ModifyIndex uint64 }
+			if err := json.Unmarshal([]byte(text), &entries); err != nil || len(entries) != 1 {
+				t.Fatalf("%s: %v", text, err)
+			}
+			index = strconv.FormatUint(entries[0].ModifyIndex, 10)
+		}
+
+		// The catalog has it, and its sessions are its own.
+		Eventually(t, "the client in the catalog", func() error {
+			if got := c.health(cl, "web"); got != "passing" {
+				return fmt.Errorf("serfHealth is %q", got)
+			}
+			return nil
+		})
+		_, text := c.ask(cl, http.MethodPut, "/v1/session/create", `{"Name": "s"}`)
+		var session struct{ ID string }
+		if err := json.Unmarshal([]byte(text), &session); err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
-		index = strconv.FormatUint(entries[0].ModifyIndex, 10)
-	}
-
-	// The catalog has it, and its sessions are its own.
-	Eventually(t, "the client in the catalog", func() error {
-		if got := health(t, cl, "web"); got != "passing" {
-			return fmt.Errorf("serfHealth is %q", got)
+		if _, text := c.ask(cl, http.MethodGet, "/v1/session/info/"+session.ID, ""); !strings.Contains(text, `"Node":"web"`) {
+			t.Errorf("the session is %s", text)
 		}
-		return nil
+		if _, text := c.ask(cl, http.MethodGet, "/v1/agent/self", ""); !strings.Contains(text, `"NodeName":"web"`) || !strings.Contains(text, `"Server":false`) {
+			t.Errorf("it says of itself %s", text)
+		}
 	})
-	_, text := ask(t, cl, http.MethodPut, "/v1/session/create", `{"Name": "s"}`)
-	var session struct{ ID string }
-	if err := json.Unmarshal([]byte(text), &session); err != nil {
-		t.Fatalf("%s: %v", text, err)
-	}
-	if _, text := ask(t, cl, http.MethodGet, "/v1/session/info/"+session.ID, ""); !strings.Contains(text, `"Node":"web"`) {
-		t.Errorf("the session is %s", text)
-	}
-	if _, text := ask(t, cl, http.MethodGet, "/v1/agent/self", ""); !strings.Contains(text, `"NodeName":"web"`) || !strings.Contains(text, `"Server":false`) {
-		t.Errorf("it says of itself %s", text)
-	}
 }
 
 // A client that fails stays in the catalog, and its check says so. One that leaves is gone from it.
 func TestClientsThatGo(t *testing.T) {
 	t.Parallel()
-	c := New(t, Options{Configure: gossiping})
-	fails, leaves, stays := c.client("fails", "a"), c.client("leaves", "b"), c.client("stays", "c")
-	c.sees("a", "a:alive b:alive c:alive fails:alive leaves:alive stays:alive")
-	await := func(name, wanted string) {
-		t.Helper()
-		Eventually(t, fmt.Sprintf("serfHealth of %s to be %q", name, wanted), func() error {
-			if got := health(t, stays, name); got != wanted {
-				return fmt.Errorf("it is %q", got)
-			}
-			return nil
-		})
-	}
-	await("fails", "passing")
-	await("leaves", "passing")
-	c.shut(fails)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	if err := leaves.Leave(ctx); err != nil {
-		t.Error(err)
-	}
-	c.shut(leaves)
-	await("fails", "critical")
-	await("leaves", "")
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Configure: gossiping})
+		fails, leaves, stays := c.client("fails", "a"), c.client("leaves", "b"), c.client("stays", "c")
+		c.sees("a", "a:alive b:alive c:alive fails:alive leaves:alive stays:alive")
+		await := func(name, wanted string) {
+			t.Helper()
+			Eventually(t, fmt.Sprintf("serfHealth of %s to be %q", name, wanted), func() error {
+				if got := c.health(stays, name); got != wanted {
+					return fmt.Errorf("it is %q", got)
+				}
+				return nil
+			})
+		}
+		await("fails", "passing")
+		await("leaves", "passing")
+		c.shut(fails)
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		if err := leaves.Leave(ctx); err != nil {
+			t.Error(err)
+		}
+		c.shut(leaves)
+		await("fails", "critical")
+		await("leaves", "")
+	})
 }
 
 // Somebody gave a client the address of another cluster.
 func TestClientOfAnotherCluster(t *testing.T) {
 	t.Parallel()
-	c := New(t, Options{Configure: gossiping, Servers: 1})
-	port := freeport.GetOne(t)
-	cl, err := node.StartClient(node.Config{
-		Node: "web", Cluster: "other", BindAddress: "127.0.0.1", ServerPort: port, HTTPAddress: "127.0.0.1:0", RetryWindow: 100 * time.Millisecond,
-		Gossip: &node.Gossip{Join: []string{c.address("a")}},
-	}, "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.shut(cl)
-	if _, err := node.StartClient(node.Config{Node: "web"}, ""); !errors.Is(err, node.ErrConfig) {
-		t.Errorf("a client without a server to ask: %v", err)
-	}
-	if status, text := ask(t, cl, http.MethodGet, "/v1/kv/k", ""); status == http.StatusOK {
-		t.Errorf("it answers with another cluster's keys: %d %s", status, text)
-	}
-	if got := cl.Gossip(); got != nil {
-		t.Errorf("it gossips with another cluster: %v", got.Members())
-	}
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Configure: gossiping, Servers: 1})
+		port := c.net.freePorts(t, 1)[0]
+		cl, err := node.StartClient(node.Config{
+			Node: "web", Cluster: "other", BindAddress: "127.0.0.1", ServerPort: port, HTTPAddress: "127.0.0.1:0", RetryWindow: 100 * time.Millisecond,
+			Network: c.net.base, ListenHTTP: c.net.listenHTTP, Gossip: &node.Gossip{Join: []string{c.address("a")}},
+		}, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.shut(cl)
+		if _, err := node.StartClient(node.Config{Node: "web"}, ""); !errors.Is(err, node.ErrConfig) {
+			t.Errorf("a client without a server to ask: %v", err)
+		}
+		if status, text := c.ask(cl, http.MethodGet, "/v1/kv/k", ""); status == http.StatusOK {
+			t.Errorf("it answers with another cluster's keys: %d %s", status, text)
+		}
+		if got := cl.Gossip(); got != nil {
+			t.Errorf("it gossips with another cluster: %v", got.Members())
+		}
+	})
 }
 
 // probe is how often the servers look for each other.

@@ -14,17 +14,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/consul/sdk/freeport"
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // Options shape a cluster. The zero value is three servers that elect a
-// leader within some 100 ms.
+// leader within a second.
 type Options struct {
 	Servers int
 	Stores  int // per node
@@ -70,8 +70,8 @@ func New(tb testing.TB, opts Options) *Cluster {
 	if opts.ID == "" {
 		opts.ID = "5f1d3c52-0000-4000-8000-000000000001"
 	}
-	c := &Cluster{tb: tb, dir: tb.TempDir(), id: opts.ID, net: newNetwork(), opts: opts, nodes: make(map[string]*member)}
-	ports := freeport.GetN(tb, opts.Servers) // a node that starts again finds its own
+	c := &Cluster{tb: tb, dir: tb.TempDir(), id: opts.ID, net: newNetwork(tb), opts: opts, nodes: make(map[string]*member)}
+	ports := c.net.freePorts(tb, opts.Servers) // a node that starts again finds its own
 	for i, port := range ports {
 		name, addr := string(rune('a'+i)), net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 		c.names = append(c.names, name)
@@ -91,6 +91,18 @@ func New(tb testing.TB, opts Options) *Cluster {
 	return c
 }
 
+var (
+	virtualTiming = node.Timing{HeartbeatTimeout: 150 * time.Millisecond, ElectionTimeout: 150 * time.Millisecond,
+		LeaderLeaseTimeout: 75 * time.Millisecond, CommitTimeout: 10 * time.Millisecond}
+	// realTiming keeps a leader in place on a busy machine.
+	realTiming = node.Timing{HeartbeatTimeout: 500 * time.Millisecond, ElectionTimeout: 500 * time.Millisecond,
+		LeaderLeaseTimeout: 500 * time.Millisecond, CommitTimeout: 10 * time.Millisecond}
+)
+
+// virtualSyncTime is what a write to the log takes in virtual time. Without it, a client that writes in a loop
+// would keep the clock from advancing.
+const virtualSyncTime = 2 * time.Millisecond
+
 // prepare makes a node's stores and configuration.
 func (c *Cluster) prepare(name string, port int) {
 	c.tb.Helper()
@@ -100,9 +112,11 @@ func (c *Cluster) prepare(name string, port int) {
 		Cluster: "test", ClusterID: c.id, Node: name, NodeID: "node-" + name,
 		BindAddress: "127.0.0.1", ServerPort: port, HTTPAddress: "127.0.0.1:0",
 		Servers: c.servers, Network: m.view, Version: "test",
-		Timing: node.Timing{HeartbeatTimeout: 150 * time.Millisecond, ElectionTimeout: 150 * time.Millisecond,
-			LeaderLeaseTimeout: 75 * time.Millisecond, CommitTimeout: 10 * time.Millisecond},
-		Disks: m.disks, Logger: c.logger(name),
+		Timing: realTiming, Disks: m.disks, Logger: c.logger(name), ListenHTTP: c.net.listenHTTP,
+	}
+	if virtual.Active(c.tb) {
+		m.cfg.RaftLogStore.WAL.SegmentSizeMB = 1 // opening a log reads its last segment to the end
+		m.cfg.Timing, m.disks.syncTime = virtualTiming, virtualSyncTime
 	}
 	for i := range c.opts.Stores {
 		s := node.Store{Path: filepath.Join(c.dir, fmt.Sprintf("%s%d", name, i+1)), ID: fmt.Sprintf("store-%s%d", name, i+1)}

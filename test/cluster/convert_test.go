@@ -16,123 +16,136 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // TestConversion takes every server to the other backend and back, one at a time, while clients write. The
 // server votes all the time: it is the same one, with all that it had acknowledged.
 func TestConversion(t *testing.T) {
-	c := New(t, Options{Side: true})
-	c.Leader("default")
-	written := 0
-	write := func() {
-		for range 20 {
-			c.Put(c.Leader("default"), fmt.Sprint("k", written), fmt.Sprint(written))
-			written++
-		}
-	}
-	write()
-	for _, backend := range []string{"boltdb", "wal"} {
-		for _, name := range c.Names() {
-			before := c.Node(name).Stores().Stores[0]
-			c.Stop(name)
-			c.Config(name).RaftLogStore.Backend = backend
-			write() // the others go on
-			c.Start(name)
-			if is := c.Node(name).Stores().Stores[0]; is.EffectiveBackend != before.EffectiveBackend {
-				t.Fatalf("%s: %s became %s, and nobody asked for it", name, before.EffectiveBackend, is.EffectiveBackend)
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Side: true})
+		c.Leader("default")
+		written := 0
+		write := func() {
+			for range 20 {
+				c.Put(c.Leader("default"), fmt.Sprint("k", written), fmt.Sprint(written))
+				written++
 			}
-			c.Stop(name)
-			c.Config(name).ConvertLog = true
-			c.Start(name)
-			c.Config(name).ConvertLog = false
-			is := c.Node(name).Stores()
-			if is.Stores[0].EffectiveBackend != backend || len(is.Problems) > 0 {
-				t.Fatalf("%s: %s → %s: it is kept in %s, %v", name, before.EffectiveBackend, backend, is.Stores[0].EffectiveBackend, is.Problems)
+		}
+		write()
+		for _, backend := range []string{"boltdb", "wal"} {
+			for _, name := range c.Names() {
+				before := c.Node(name).Stores().Stores[0]
+				c.Stop(name)
+				c.Config(name).RaftLogStore.Backend = backend
+				write() // the others go on
+				c.Start(name)
+				if is := c.Node(name).Stores().Stores[0]; is.EffectiveBackend != before.EffectiveBackend {
+					t.Fatalf("%s: %s became %s, and nobody asked for it", name, before.EffectiveBackend, is.EffectiveBackend)
+				}
+				c.Stop(name)
+				c.Config(name).ConvertLog = true
+				c.Start(name)
+				c.Config(name).ConvertLog = false
+				is := c.Node(name).Stores()
+				if is.Stores[0].EffectiveBackend != backend || len(is.Problems) > 0 {
+					t.Fatalf("%s: %s → %s: it is kept in %s, %v", name, before.EffectiveBackend, backend, is.Stores[0].EffectiveBackend, is.Problems)
+				}
+				write()
 			}
-			write()
 		}
-	}
-	for i := range written {
-		if got := c.Get(c.Leader("default"), fmt.Sprint("k", i), httpapi.Consistent); got != fmt.Sprint(i) {
-			t.Fatalf("k%d is %q", i, got)
+		for i := range written {
+			if got := c.Get(c.Leader("default"), fmt.Sprint("k", i), httpapi.Consistent); got != fmt.Sprint(i) {
+				t.Fatalf("k%d is %q", i, got)
+			}
 		}
-	}
+	})
 }
 
 // TestConversionVerified: a converted log is compared with the leader's at once, however long the interval is.
 func TestConversionVerified(t *testing.T) {
-	c := New(t, Options{Configure: func(c *node.Config) {
-		c.RaftLogStore.Verification = options.Verification{Enabled: true, Interval: "1h"}
-	}})
-	c.Leader("default")
-	for _, name := range []string{c.Follower("default"), c.Leader("default")} {
-		c.Put(name, "k", name)
-		c.Stop(name)
-		c.Config(name).RaftLogStore.Backend, c.Config(name).ConvertLog = "boltdb", true
-		c.Start(name)
-		Eventually(t, "a report of "+name, func() error {
-			if v := c.Node(name).Stores().Stores[0].Verification; v == nil || v.LastReport == nil {
-				return errors.New("none yet")
-			} else if v.LastReport.Result != "ok" {
-				t.Fatalf("%+v", *v.LastReport)
-			}
-			return nil
-		})
-	}
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Configure: func(c *node.Config) {
+			c.RaftLogStore.Verification = options.Verification{Enabled: true, Interval: "1h"}
+		}})
+		c.Leader("default")
+		for _, name := range []string{c.Follower("default"), c.Leader("default")} {
+			c.Put(name, "k", name)
+			c.Stop(name)
+			c.Config(name).RaftLogStore.Backend, c.Config(name).ConvertLog = "boltdb", true
+			c.Start(name)
+			Eventually(t, "a report of "+name, func() error {
+				if v := c.Node(name).Stores().Stores[0].Verification; v == nil || v.LastReport == nil {
+					return errors.New("none yet")
+				} else if v.LastReport.Result != "ok" {
+					t.Fatalf("%+v", *v.LastReport)
+				}
+				return nil
+			})
+		}
+	})
 }
 
 // TestConversionAfterAStall: what only the side has is in the converted log.
 func TestConversionAfterAStall(t *testing.T) {
-	c := New(t, Options{Servers: 1, Side: true})
-	c.Leader("default")
-	c.Put("a", "before", "1")
-	c.Data("a").Freeze()
-	c.Put("a", "meanwhile", "2")
-	// What the disks have now is what a process leaves that is killed now.
-	killed := t.TempDir()
-	for _, dir := range []string{"a1", "a-side"} {
-		if err := os.CopyFS(filepath.Join(killed, dir), os.DirFS(filepath.Join(c.dir, dir))); err != nil {
-			t.Fatal(err)
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 1, Side: true})
+		c.Leader("default")
+		c.Put("a", "before", "1")
+		c.Data("a").Freeze()
+		c.Put("a", "meanwhile", "2")
+		// What the disks have now is what a process leaves that is killed now.
+		killed := t.TempDir()
+		for _, dir := range []string{"a1", "a-side"} {
+			if err := os.CopyFS(filepath.Join(killed, dir), os.DirFS(filepath.Join(c.dir, dir))); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	c.Data("a").Thaw()
-	c.Stop("a")
-	for _, dir := range []string{"a1", "a-side"} {
-		if err := errors.Join(os.RemoveAll(filepath.Join(c.dir, dir)), os.Rename(filepath.Join(killed, dir), filepath.Join(c.dir, dir))); err != nil {
-			t.Fatal(err)
+		c.Data("a").Thaw()
+		c.Stop("a")
+		for _, dir := range []string{"a1", "a-side"} {
+			if err := errors.Join(os.RemoveAll(filepath.Join(c.dir, dir)), os.Rename(filepath.Join(killed, dir), filepath.Join(c.dir, dir))); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	cfg := c.Config("a")
-	cfg.RaftLogStore.Backend, cfg.ConvertLog = "boltdb", true
-	c.Start("a")
-	c.Leader("default")
-	if is := c.Node("a").Stores().Stores[0].EffectiveBackend; is != "boltdb" {
-		t.Errorf("it is kept in %s", is)
-	}
-	for key, want := range map[string]string{"before": "1", "meanwhile": "2"} {
-		if got := c.Get("a", key, httpapi.Consistent); got != want {
-			t.Errorf("%s is %q", key, got)
+		cfg := c.Config("a")
+		cfg.RaftLogStore.Backend, cfg.ConvertLog = "boltdb", true
+		c.Start("a")
+		c.Leader("default")
+		if is := c.Node("a").Stores().Stores[0].EffectiveBackend; is != "boltdb" {
+			t.Errorf("it is kept in %s", is)
 		}
-	}
+		for key, want := range map[string]string{"before": "1", "meanwhile": "2"} {
+			if got := c.Get("a", key, httpapi.Consistent); got != want {
+				t.Errorf("%s is %q", key, got)
+			}
+		}
+	})
 }
 
 // TestConversionFails: a log that cannot be converted stays in use, and the status says why.
 func TestConversionFails(t *testing.T) {
-	c := New(t, Options{Servers: 1})
-	c.Leader("default")
-	c.Put("a", "k", "v")
-	c.Stop("a")
-	cfg := c.Config("a")
-	cfg.RaftLogStore.Backend, cfg.ConvertLog, cfg.Disks = "boltdb", true, fullDisks{cfg.Disks}
-	c.Start("a")
-	c.Leader("default")
-	is := c.Node("a").Stores()
-	if is.Stores[0].EffectiveBackend != "wal" || len(is.Problems) != 1 || !strings.Contains(is.Problems[0].String(), "still kept in wal, not in boltdb") {
-		t.Errorf("%s, %v", is.Stores[0].EffectiveBackend, is.Problems)
-	}
-	if got := c.Get("a", "k", httpapi.Consistent); got != "v" {
-		t.Errorf("k is %q", got)
-	}
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 1})
+		c.Leader("default")
+		c.Put("a", "k", "v")
+		c.Stop("a")
+		cfg := c.Config("a")
+		cfg.RaftLogStore.Backend, cfg.ConvertLog, cfg.Disks = "boltdb", true, fullDisks{cfg.Disks}
+		c.Start("a")
+		c.Leader("default")
+		is := c.Node("a").Stores()
+		if is.Stores[0].EffectiveBackend != "wal" || len(is.Problems) != 1 || !strings.Contains(is.Problems[0].String(), "still kept in wal, not in boltdb") {
+			t.Errorf("%s, %v", is.Stores[0].EffectiveBackend, is.Problems)
+		}
+		if got := c.Get("a", "k", httpapi.Consistent); got != "v" {
+			t.Errorf("k is %q", got)
+		}
+	})
 }
 
 // fullDisks have no room for a second log.

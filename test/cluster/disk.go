@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -87,8 +88,9 @@ func (d *Disk) pass() error {
 
 // disks are those of one node. It implements node.Disks.
 type disks struct {
-	stall *vfstest.Stall
-	all   []*Disk
+	stall    *vfstest.Stall
+	all      []*Disk
+	syncTime time.Duration // added to every write to a log
 }
 
 func newDisks() *disks { return &disks{stall: vfstest.NewStall(vfs.OS{})} }
@@ -109,7 +111,7 @@ func (ds *disks) OpenLog(dir string, o logstore.Options) (logstore.Store, string
 		return nil, warning, err
 	}
 	i := slices.IndexFunc(ds.all, func(d *Disk) bool { return strings.HasPrefix(dir, d.dir+"/") })
-	return &heldLog{Store: s, disk: ds.all[i]}, warning, nil
+	return &heldLog{Store: s, disk: ds.all[i], syncTime: ds.syncTime}, warning, nil
 }
 
 // ConvertLog implements node.Converter.
@@ -120,10 +122,12 @@ func (ds *disks) ConvertLog(ctx context.Context, dir string, o logstore.Options)
 // heldLog is a log on a Disk.
 type heldLog struct {
 	logstore.Store
-	disk *Disk
+	disk     *Disk
+	syncTime time.Duration
 }
 
 func (l *heldLog) do(f func() error) error {
+	time.Sleep(l.syncTime)
 	if err := l.disk.pass(); err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // hashEvery sets the interval of the comparison.
@@ -73,25 +74,17 @@ func (c *Cluster) awaitEqualHashes() {
 	}
 }
 
-// stableLeader keeps the leader in place on a busy machine.
-func stableLeader(cfg *node.Config) {
-	const timeout = 400 * time.Millisecond
-	cfg.Timing.HeartbeatTimeout, cfg.Timing.ElectionTimeout, cfg.Timing.LeaderLeaseTimeout = timeout, timeout, timeout
-}
-
 func frequentSnapshots(cfg *node.Config) {
-	stableLeader(cfg)
 	cfg.Timing.SnapshotInterval, cfg.Timing.SnapshotThreshold, cfg.Timing.TrailingLogs = 200*time.Millisecond, 1, 1
 }
 
 func TestDivergedServer(t *testing.T) {
-	t.Parallel()
+	t.Parallel() // in real time: DNS needs a real socket
 	for role, pick := range map[string]func(*Cluster, string) string{"leader": (*Cluster).Leader, "follower": (*Cluster).Follower} {
 		t.Run(role, func(t *testing.T) {
 			t.Parallel()
 			dnsAddress := map[string]string{}
 			c := New(t, Options{Configure: func(cfg *node.Config) {
-				stableLeader(cfg)
 				soon(cfg)
 				gossiping(cfg)
 				cfg.DNSAddress = fmt.Sprintf("127.0.0.1:%d", freeport.GetOne(t))
@@ -110,12 +103,12 @@ func TestDivergedServer(t *testing.T) {
 			if got := c.Get(good, "k", httpapi.Consistent); got != "good" {
 				t.Errorf("the cluster serves %q", got)
 			}
-			if status, body := ask(t, client, "GET", "/v1/kv/k?stale&raw", ""); body != "good" {
+			if status, body := c.ask(client, "GET", "/v1/kv/k?stale&raw", ""); body != "good" {
 				t.Errorf("the client node serves %d %s", status, body)
 			}
 			reportsBad := func(h *api.StateHash) bool { return h.Current && slices.Equal(h.Diverged, []string{bad}) }
 			c.awaitHash(good, 0, "the diverged server", reportsBad)
-			if status, body := ask(t, c.Node(good), "GET", "/v1/operator/autopilot/health", ""); status != http.StatusTooManyRequests {
+			if status, body := c.ask(c.Node(good), "GET", "/v1/operator/autopilot/health", ""); status != http.StatusTooManyRequests {
 				t.Errorf("autopilot health: %d %s", status, body)
 			}
 			var saved []byte
@@ -142,7 +135,7 @@ func TestDivergedServer(t *testing.T) {
 			c.Start(bad)
 			c.awaitEqualHashes()
 			Eventually(t, "the repaired server to serve", func() error {
-				if _, body := ask(t, c.Node(bad), "GET", "/v1/kv/k?stale&raw", ""); body != "good" {
+				if _, body := c.ask(c.Node(bad), "GET", "/v1/kv/k?stale&raw", ""); body != "good" {
 					return errors.New(body)
 				}
 				return nil
@@ -159,12 +152,12 @@ func checkQuarantined(t *testing.T, c *Cluster, name, dnsAddress string) {
 		"GET /v1/catalog/nodes?stale", "GET /v1/health/service/consul?stale", "GET /v1/session/list?stale", "GET /v1/query?stale", "GET /_status/ready",
 	} {
 		method, path, _ := strings.Cut(request, " ")
-		if status, body := ask(t, c.Node(name), method, path, ""); status != http.StatusServiceUnavailable || !strings.Contains(body, "quarantined") {
+		if status, body := c.ask(c.Node(name), method, path, ""); status != http.StatusServiceUnavailable || !strings.Contains(body, "quarantined") {
 			t.Errorf("%s: %d %s", request, status, body)
 		}
 	}
 	for path, want := range map[string]string{"/_status/stores": `these tables differ: keys"`, "/v1/agent/metrics": "Gauges", "/ui/": "quarantined"} {
-		if status, body := ask(t, c.Node(name), "GET", path, ""); status != http.StatusOK || !strings.Contains(body, want) {
+		if status, body := c.ask(c.Node(name), "GET", path, ""); status != http.StatusOK || !strings.Contains(body, want) {
 			t.Errorf("%s: %d %s", path, status, body)
 		}
 	}
@@ -182,97 +175,103 @@ func checkQuarantined(t *testing.T, c *Cluster, name, dnsAddress string) {
 // Only the diverged partition stops. Removing the record releases a server whose log is intact.
 func TestDivergedPartition(t *testing.T) {
 	t.Parallel()
-	c, _, _ := secure(t, Options{Servers: 3, Stores: 2}, stableLeader)
-	c.corruptMemory("b", "p2")
-	c.hashEvery("10ms")
-	c.awaitHash("b", 1, "its quarantine", isQuarantined)
-	c.Put("b", "other", "v")
-	c.awaitEqualHashes()
+	virtual.Test(t, func(t *testing.T) {
+		c, _, _ := secure(t, Options{Servers: 3, Stores: 2})
+		c.corruptMemory("b", "p2")
+		c.hashEvery("10ms")
+		c.awaitHash("b", 1, "its quarantine", isQuarantined)
+		c.Put("b", "other", "v")
+		c.awaitEqualHashes()
 
-	c.Stop("b")
-	record := filepath.Join(c.Config("b").Stores[1].Path, "raft", "p2", "diverged.json")
-	if err := os.Truncate(record, 10); err != nil {
-		t.Fatal(err)
-	}
-	c.Start("b")
-	c.awaitHash("b", 1, "its quarantine although the record is damaged", isQuarantined)
+		c.Stop("b")
+		record := filepath.Join(c.Config("b").Stores[1].Path, "raft", "p2", "diverged.json")
+		if err := os.Truncate(record, 10); err != nil {
+			t.Fatal(err)
+		}
+		c.Start("b")
+		c.awaitHash("b", 1, "its quarantine although the record is damaged", isQuarantined)
 
-	c.Stop("b")
-	if err := os.Remove(record); err != nil {
-		t.Fatal(err)
-	}
-	c.Start("b")
-	for _, name := range c.Names() {
-		c.awaitHash(name, 1, "equal replicas", func(h *api.StateHash) bool { return len(h.Matching) == 2 })
-	}
+		c.Stop("b")
+		if err := os.Remove(record); err != nil {
+			t.Fatal(err)
+		}
+		c.Start("b")
+		for _, name := range c.Names() {
+			c.awaitHash(name, 1, "equal replicas", func(h *api.StateHash) bool { return len(h.Matching) == 2 })
+		}
 
-	// The default partition holds the ACLs of all partitions.
-	c.corruptMemory("c", "default")
-	c.hashEvery("10ms")
-	c.awaitHash("c", 0, "its quarantine", isQuarantined)
-	if _, _, err := c.Node("c").Read(t.Context(), "p2", kv.Query{Kind: kv.QueryGet, Key: "k"}, httpapi.Stale); !errors.Is(err, httpapi.ErrNotReady) {
-		t.Errorf("reading p2 while the default partition is quarantined: %v", err)
-	}
+		// The default partition holds the ACLs of all partitions.
+		c.corruptMemory("c", "default")
+		c.hashEvery("10ms")
+		c.awaitHash("c", 0, "its quarantine", isQuarantined)
+		if _, _, err := c.Node("c").Read(t.Context(), "p2", kv.Query{Kind: kv.QueryGet, Key: "k"}, httpapi.Stale); !errors.Is(err, httpapi.ErrNotReady) {
+			t.Errorf("reading p2 while the default partition is quarantined: %v", err)
+		}
+	})
 }
 
 func TestDivergedWithoutMajority(t *testing.T) {
 	t.Parallel()
-	c := New(t, Options{Servers: 2, Configure: stableLeader})
-	c.corruptMemory("b", "default")
-	c.hashEvery("10ms")
-	for name, want := range map[string]string{"a": "good", "b": "food"} {
-		c.awaitHash(name, 0, "the difference", func(h *api.StateHash) bool { return len(h.Differing) == 1 })
-		if got := c.Get(name, "k", httpapi.Stale); got != want {
-			t.Errorf("%s serves %q, want %q", name, got, want)
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 2})
+		c.corruptMemory("b", "default")
+		c.hashEvery("10ms")
+		for name, want := range map[string]string{"a": "good", "b": "food"} {
+			c.awaitHash(name, 0, "the difference", func(h *api.StateHash) bool { return len(h.Differing) == 1 })
+			if got := c.Get(name, "k", httpapi.Stale); got != want {
+				t.Errorf("%s serves %q, want %q", name, got, want)
+			}
+			if problems := fmt.Sprint(c.Node(name).Stores().Problems); !strings.Contains(problems, "no majority agrees") {
+				t.Errorf("problems of %s: %s", name, problems)
+			}
 		}
-		if problems := fmt.Sprint(c.Node(name).Stores().Problems); !strings.Contains(problems, "no majority agrees") {
-			t.Errorf("problems of %s: %s", name, problems)
+		if status, body := c.ask(c.Node("a"), "GET", "/v1/operator/autopilot/health", ""); status != http.StatusTooManyRequests {
+			t.Errorf("autopilot health: %d %s", status, body)
 		}
-	}
-	if status, body := ask(t, c.Node("a"), "GET", "/v1/operator/autopilot/health", ""); status != http.StatusTooManyRequests {
-		t.Errorf("autopilot health: %d %s", status, body)
-	}
-	c.restore("a", mustSave(t, c, "a"))
-	c.awaitEqualHashes()
+		c.restore("a", mustSave(t, c, "a"))
+		c.awaitEqualHashes()
+	})
 }
 
 // Equal replicas have equal hashes through a level raise, snapshots, restarts and a restore.
 // A false alarm would be permanent.
 func TestNoFalseDivergence(t *testing.T) {
 	t.Parallel()
-	c := New(t, Options{Unused: true, Absent: "c", Configure: frequentSnapshots})
-	write := func(value string) {
-		for i := range 20 {
-			c.Put("a", fmt.Sprint("state/", i), value)
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Unused: true, Absent: "c", Configure: frequentSnapshots})
+		write := func(value string) {
+			for i := range 20 {
+				c.Put("a", fmt.Sprint("state/", i), value)
+			}
 		}
-	}
-	write("first")
-	c.apply("a", kv.Command{Op: kv.OpDeleteTree, Key: "state/1"})
-	c.atLevel("a", kv.FirstLevel)
-	c.Start("c")
-	c.awaitEqualHashes() // with the default settings
+		write("first")
+		c.apply("a", kv.Command{Op: kv.OpDeleteTree, Key: "state/1"})
+		c.atLevel("a", kv.FirstLevel)
+		c.Start("c")
+		c.awaitEqualHashes() // with the default settings
 
-	Eventually(t, "the level raise", func() error { return c.Node("a").RaiseLevel(t.Context(), "default") })
-	c.atLevel("a", kv.LatestLevel())
-	c.hashEvery("1ms")
-	archive := mustSave(t, c, "a")
-	c.Stop("b")
-	write("second")
-	c.Start("b")
-	c.awaitEqualHashes()
-	c.restore("a", archive)
-	c.awaitEqualHashes()
+		Eventually(t, "the level raise", func() error { return c.Node("a").RaiseLevel(t.Context(), "default") })
+		c.atLevel("a", kv.LatestLevel())
+		c.hashEvery("1ms")
+		archive := mustSave(t, c, "a")
+		c.Stop("b")
+		write("second")
+		c.Start("b")
+		c.awaitEqualHashes()
+		c.restore("a", archive)
+		c.awaitEqualHashes()
 
-	// The cluster is idle, and the restarted server has no marker to replay.
-	follower := c.Follower("default")
-	Eventually(t, "a snapshot that includes the last marker", func() error {
-		dir := filepath.Join(c.Config(follower).Stores[0].Path, "raft", "default", "snapshots")
-		if found, err := filepath.Glob(fmt.Sprintf("%s/*-%d-*[0-9]", dir, c.partition(follower).StateHash.Index)); len(found) == 0 {
-			return errors.Join(errors.New("none"), err)
-		}
-		return nil
+		// The cluster is idle, and the restarted server has no marker to replay.
+		follower := c.Follower("default")
+		Eventually(t, "a snapshot that includes the last marker", func() error {
+			dir := filepath.Join(c.Config(follower).Stores[0].Path, "raft", "default", "snapshots")
+			if found, err := filepath.Glob(fmt.Sprintf("%s/*-%d-*[0-9]", dir, c.partition(follower).StateHash.Index)); len(found) == 0 {
+				return errors.Join(errors.New("none"), err)
+			}
+			return nil
+		})
+		c.Stop(follower)
+		c.Start(follower)
+		c.awaitEqualHashes()
 	})
-	c.Stop(follower)
-	c.Start(follower)
-	c.awaitEqualHashes()
 }

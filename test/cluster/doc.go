@@ -1,13 +1,13 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package cluster runs engines that form a cluster over TCP, in one process,
-// on directories that a test owns: start, stop, crash, cut the network
-// between nodes, heal it, start again on the same directories.
+// Package cluster runs engines that form a cluster in one process, on real directories that a test owns. A test can
+// start, stop and kill nodes, cut the network between them, and hang their disks.
 //
-// Nothing of the engine is replaced but the way to open sockets, so that
-// connections between two nodes can be refused and broken. A crash is a
-// process that loses its network and is then stopped: its peers see what they
-// would see of a killed one, but what it had not synced is not lost; tests of
-// that belong to a crashable file system.
+// Inside virtual.Test the cluster runs in virtual time on a network in memory. Elsewhere it runs in real time over
+// TCP, which tests need that use real sockets or other programs. Tests of this package use virtual time unless they
+// say why not.
+//
+// A killed node loses its network and is then stopped: its peers see a crash, but it keeps what it had not synced.
+// Package fault tests power cuts.
 package cluster

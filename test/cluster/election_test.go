@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // awaitVoters waits until a node's raft configuration has exactly these voters.
@@ -45,6 +46,7 @@ func withVoters(servers []node.Server, voters string) []node.Server {
 
 // Server c is down while the voters change. Afterwards c and one other server are the only live majority.
 func TestMajorityWithStaleMembership(t *testing.T) {
+	t.Parallel()
 	for name, tc := range map[string]struct {
 		before   string
 		steps    []string
@@ -55,33 +57,35 @@ func TestMajorityWithStaleMembership(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := New(t, Options{Servers: 5, Configure: func(cfg *node.Config) {
-				tolerant(cfg)
-				cfg.Servers = withVoters(cfg.Servers, tc.before)
-			}})
-			c.Put("c", "k", "old")
-			c.Kill("c")
-			rest := []string{"a", "b", "d", "e"}
-			for _, voters := range tc.steps {
+			virtual.Test(t, func(t *testing.T) {
+				c := New(t, Options{Servers: 5, Configure: func(cfg *node.Config) {
+					patient(cfg)
+					cfg.Servers = withVoters(cfg.Servers, tc.before)
+				}})
+				c.Put("c", "k", "old")
+				c.Kill("c")
+				rest := []string{"a", "b", "d", "e"}
+				for _, voters := range tc.steps {
+					for _, name := range rest {
+						if err := c.Node(name).SetServers(withVoters(c.servers, voters)); err != nil {
+							t.Fatal(err)
+						}
+					}
+					c.awaitVoters(tc.survivor, voters)
+				}
+				c.Put(tc.survivor, "k", "new") // needs the survivor's vote, since c is down
 				for _, name := range rest {
-					if err := c.Node(name).SetServers(withVoters(c.servers, voters)); err != nil {
-						t.Fatal(err)
+					if name != tc.survivor {
+						c.Kill(name)
 					}
 				}
-				c.awaitVoters(tc.survivor, voters)
-			}
-			c.Put(tc.survivor, "k", "new") // needs the survivor's vote, since c is down
-			for _, name := range rest {
-				if name != tc.survivor {
-					c.Kill(name)
+				c.awaitNoLeader(tc.survivor)
+				c.Start("c")
+				c.Leader("default")
+				if got := c.Get("c", "k", httpapi.Consistent); got != "new" {
+					t.Errorf("k = %q, want new", got)
 				}
-			}
-			c.awaitNoLeader(tc.survivor)
-			c.Start("c")
-			c.Leader("default")
-			if got := c.Get("c", "k", httpapi.Consistent); got != "new" {
-				t.Errorf("k = %q, want new", got)
-			}
+			})
 		})
 	}
 }
@@ -89,17 +93,19 @@ func TestMajorityWithStaleMembership(t *testing.T) {
 // Two servers that are to lose their votes must not pass leadership back and forth.
 func TestLeadershipSkipsFutureNonVoters(t *testing.T) {
 	t.Parallel()
-	c := New(t, Options{Servers: 5, Configure: tolerant})
-	Eventually(t, "e to lead", func() error {
-		if leader := c.Leader("default"); leader != "e" {
-			return errors.Join(errors.New(leader+" leads"), c.Node(leader).TransferLeader(t.Context(), "default", "e"))
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 5, Configure: patient})
+		Eventually(t, "e to lead", func() error {
+			if leader := c.Leader("default"); leader != "e" {
+				return errors.Join(errors.New(leader+" leads"), c.Node(leader).TransferLeader(t.Context(), "default", "e"))
+			}
+			return nil
+		})
+		for _, name := range c.Names() {
+			if err := c.Node(name).SetServers(withVoters(c.servers, "a b c")); err != nil {
+				t.Fatal(err)
+			}
 		}
-		return nil
+		c.awaitVoters("a", "a b c")
 	})
-	for _, name := range c.Names() {
-		if err := c.Node(name).SetServers(withVoters(c.servers, "a b c")); err != nil {
-			t.Fatal(err)
-		}
-	}
-	c.awaitVoters("a", "a b c")
 }

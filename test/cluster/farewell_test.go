@@ -17,6 +17,7 @@ import (
 // though each of their connections is idle every other moment. Seen to fail with the connections closed at
 // once ("the outcome of the write is unknown: EOF").
 func TestFarewell(t *testing.T) {
+	t.Parallel() // in real time: it depends on how the kernel closes connections
 	c := New(t, Options{})
 	c.Leader("default")
 	for round := range 6 {
@@ -31,7 +32,7 @@ func TestFarewell(t *testing.T) {
 		at.Add(40)
 		stop := make(chan struct{})
 		for i := range 40 {
-			client, err := api.New(api.Config{Addresses: slices.Clone(addresses)})
+			client, err := c.newAPI(api.Config{Addresses: slices.Clone(addresses)})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"net/url"
@@ -19,16 +18,11 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // gossiping has every node take part in the gossip, in a fifth of the time.
 func gossiping(cfg *node.Config) { cfg.Gossip = &node.Gossip{Probe: 200 * time.Millisecond} }
-
-// patient is gossiping for clusters of five, which find no leader in 150 ms on a machine that has much to do.
-func patient(cfg *node.Config) {
-	gossiping(cfg)
-	cfg.Timing.HeartbeatTimeout, cfg.Timing.ElectionTimeout, cfg.Timing.LeaderLeaseTimeout = 600*time.Millisecond, 600*time.Millisecond, 300*time.Millisecond
-}
 
 // sees waits until a node has heard that the members are as wanted: "a:alive b:failed".
 func (c *Cluster) sees(name, wanted string) {
@@ -47,99 +41,86 @@ func (c *Cluster) sees(name, wanted string) {
 
 func TestGossip(t *testing.T) {
 	t.Parallel()
-	c := New(t, Options{Configure: gossiping})
-	for _, name := range c.Names() {
-		c.sees(name, "a:alive b:alive c:alive")
-	}
-	if tags := c.Node("a").Gossip().Members()[1].Tags; tags["role"] != "consul" || tags["id"] != "node-b" {
-		t.Errorf("node b says of itself %v", tags)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Configure: gossiping})
+		for _, name := range c.Names() {
+			c.sees(name, "a:alive b:alive c:alive")
+		}
+		if tags := c.Node("a").Gossip().Members()[1].Tags; tags["role"] != "consul" || tags["id"] != "node-b" {
+			t.Errorf("node b says of itself %v", tags)
+		}
 
-	c.Kill("b")
-	c.sees("a", "a:alive b:failed c:alive")
-	if err := c.Node("a").Gossip().ForceLeave("b", false); err != nil {
-		t.Error(err)
-	}
-	c.sees("c", "a:alive b:left c:alive")
-	if err := c.Node("a").Gossip().ForceLeave("b", true); err != nil {
-		t.Error(err)
-	}
-	c.sees("c", "a:alive c:alive")
-	if status, text := c.call("a", http.MethodPut, "/v1/agent/force-leave/x", ""); status != http.StatusInternalServerError || text != "agent: No node found with name 'x'" {
-		t.Errorf("a stranger left: %d %s", status, text)
-	}
-	c.Start("b") // it refutes what was said of it
-	for _, name := range c.Names() {
-		c.sees(name, "a:alive b:alive c:alive")
-	}
+		c.Kill("b")
+		c.sees("a", "a:alive b:failed c:alive")
+		if err := c.Node("a").Gossip().ForceLeave("b", false); err != nil {
+			t.Error(err)
+		}
+		c.sees("c", "a:alive b:left c:alive")
+		if err := c.Node("a").Gossip().ForceLeave("b", true); err != nil {
+			t.Error(err)
+		}
+		c.sees("c", "a:alive c:alive")
+		if status, text := c.ask(c.Node("a"), http.MethodPut, "/v1/agent/force-leave/x", ""); status != http.StatusInternalServerError || text != "agent: No node found with name 'x'" {
+			t.Errorf("a stranger left: %d %s", status, text)
+		}
+		c.Start("b") // it refutes what was said of it
+		for _, name := range c.Names() {
+			c.sees(name, "a:alive b:alive c:alive")
+		}
+	})
 }
 
 // A link that is cut one way or for a moment makes nobody fail whom others reach.
 func TestGossipAroundACutLink(t *testing.T) {
 	t.Parallel()
-	c := New(t, Options{Configure: func(cfg *node.Config) { cfg.Gossip = &node.Gossip{Probe: 500 * time.Millisecond} }}) // a busy machine answers late
-	c.sees("a", "a:alive b:alive c:alive")
-	c.Cut("a", "b", true)
-	for range 30 { // three seconds of probes
-		<-time.After(100 * time.Millisecond)
-		for _, m := range c.Node("c").Gossip().Members() {
-			if m.Status.String() != "alive" {
-				t.Fatalf("c sees %s as %v, and reaches it", m.Name, m.Status)
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Configure: func(cfg *node.Config) { cfg.Gossip = &node.Gossip{Probe: 500 * time.Millisecond} }})
+		c.sees("a", "a:alive b:alive c:alive")
+		c.Cut("a", "b", true)
+		for range 30 { // three seconds of probes
+			time.Sleep(100 * time.Millisecond)
+			for _, m := range c.Node("c").Gossip().Members() {
+				if m.Status.String() != "alive" {
+					t.Fatalf("c sees %s as %v, and reaches it", m.Name, m.Status)
+				}
 			}
 		}
-	}
-	c.Cut("a", "b", false)
-	c.sees("a", "a:alive b:alive c:alive")
+		c.Cut("a", "b", false)
+		c.sees("a", "a:alive b:alive c:alive")
+	})
 }
 
 func TestEvents(t *testing.T) {
 	t.Parallel()
-	c := New(t, Options{Configure: gossiping})
-	c.sees("a", "a:alive b:alive c:alive")
-	status, fired := c.call("a", http.MethodPut, "/v1/event/fire/deploy?node="+url.QueryEscape("^[ab]$"), "v2")
-	if status != http.StatusOK {
-		t.Fatalf("%d %s", status, fired)
-	}
-	heard := func(name, wanted string) {
-		t.Helper()
-		Eventually(t, "node "+name+" to hear "+wanted, func() error {
-			_, text := c.call(name, http.MethodGet, "/v1/event/list", "")
-			var events []struct{ Name, Payload string }
-			if err := json.Unmarshal([]byte(text), &events); err != nil {
-				return err
-			}
-			if got := fmt.Sprint(events); got != wanted {
-				return errors.New(got)
-			}
-			return nil
-		})
-	}
-	heard("a", "[{deploy djI=}]")
-	heard("b", "[{deploy djI=}]")
-	if status, text := c.call("a", http.MethodPut, "/v1/event/fire/big", strings.Repeat("x", 512)); status != http.StatusInternalServerError || !strings.Contains(text, "exceeds configured limit") {
-		t.Errorf("a large event: %d %s", status, text)
-	}
-	c.call("b", http.MethodPut, "/v1/event/fire/all", "")
-	heard("c", "[{all }]")
-}
-
-// call sends a request to a node's API.
-func (c *Cluster) call(name, method, path, body string) (int, string) {
-	c.tb.Helper()
-	r, err := http.NewRequestWithContext(context.Background(), method, "http://"+c.Node(name).HTTPAddr()+path, strings.NewReader(body))
-	if err != nil {
-		c.tb.Fatal(err)
-	}
-	resp, err := http.DefaultClient.Do(r)
-	if err != nil {
-		c.tb.Fatal(err)
-	}
-	defer func() { _ = resp.Body.Close() }()
-	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		c.tb.Fatal(err)
-	}
-	return resp.StatusCode, string(text)
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Configure: gossiping})
+		c.sees("a", "a:alive b:alive c:alive")
+		status, fired := c.ask(c.Node("a"), http.MethodPut, "/v1/event/fire/deploy?node="+url.QueryEscape("^[ab]$"), "v2")
+		if status != http.StatusOK {
+			t.Fatalf("%d %s", status, fired)
+		}
+		heard := func(name, wanted string) {
+			t.Helper()
+			Eventually(t, "node "+name+" to hear "+wanted, func() error {
+				_, text := c.ask(c.Node(name), http.MethodGet, "/v1/event/list", "")
+				var events []struct{ Name, Payload string }
+				if err := json.Unmarshal([]byte(text), &events); err != nil {
+					return err
+				}
+				if got := fmt.Sprint(events); got != wanted {
+					return errors.New(got)
+				}
+				return nil
+			})
+		}
+		heard("a", "[{deploy djI=}]")
+		heard("b", "[{deploy djI=}]")
+		if status, text := c.ask(c.Node("a"), http.MethodPut, "/v1/event/fire/big", strings.Repeat("x", 512)); status != http.StatusInternalServerError || !strings.Contains(text, "exceeds configured limit") {
+			t.Errorf("a large event: %d %s", status, text)
+		}
+		c.ask(c.Node("b"), http.MethodPut, "/v1/event/fire/all", "")
+		heard("c", "[{all }]")
+	})
 }
 
 func voters(c *Cluster, name string) []string {
@@ -160,64 +141,68 @@ func voters(c *Cluster, name string) []string {
 // cluster finds a leader when they are back, and nothing is lost.
 func TestAllLeaveAtOnce(t *testing.T) {
 	t.Parallel()
-	c := New(t, Options{Servers: 5, Configure: func(cfg *node.Config) {
-		patient(cfg)
-		cfg.Timing.SettleFor = 200 * time.Millisecond
-	}})
-	c.Leader("default")
-	c.Put("a", "k", "v")
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
-	left := make(chan error, 5)
-	for _, name := range c.Names() {
-		n := c.Node(name)
-		go func() { left <- n.Leave(ctx) }()
-	}
-	stayed := 0
-	for range c.Names() {
-		if err := <-left; errors.Is(err, node.ErrStays) {
-			stayed++
-		} else if err != nil {
-			t.Error(err)
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 5, Configure: func(cfg *node.Config) {
+			gossiping(cfg)
+			cfg.Timing.SettleFor = 200 * time.Millisecond
+		}})
+		c.Leader("default")
+		c.Put("a", "k", "v")
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		left := make(chan error, 5)
+		for _, name := range c.Names() {
+			n := c.Node(name)
+			go func() { left <- n.Leave(ctx) }()
 		}
-	}
-	if stayed < 3 {
-		t.Errorf("%d servers have kept their votes", stayed)
-	}
-	for _, name := range c.Names() {
-		c.Stop(name)
-	}
-	for _, name := range c.Names() {
-		c.Start(name)
-	}
-	leader := c.Leader("default")
-	if got := c.Get(leader, "k", httpapi.Consistent); got != "v" {
-		t.Errorf("the key has %q", got)
-	}
-	Eventually(t, "all to have their votes again", func() error {
-		if v := voters(c, leader); len(v) != 5 {
-			return fmt.Errorf("%v vote", v)
+		stayed := 0
+		for range c.Names() {
+			if err := <-left; errors.Is(err, node.ErrStays) {
+				stayed++
+			} else if err != nil {
+				t.Error(err)
+			}
 		}
-		return nil
+		if stayed < 3 {
+			t.Errorf("%d servers have kept their votes", stayed)
+		}
+		for _, name := range c.Names() {
+			c.Stop(name)
+		}
+		for _, name := range c.Names() {
+			c.Start(name)
+		}
+		leader := c.Leader("default")
+		if got := c.Get(leader, "k", httpapi.Consistent); got != "v" {
+			t.Errorf("the key has %q", got)
+		}
+		Eventually(t, "all to have their votes again", func() error {
+			if v := voters(c, leader); len(v) != 5 {
+				return fmt.Errorf("%v vote", v)
+			}
+			return nil
+		})
+		c.sees("a", "a:alive b:alive c:alive d:alive e:alive")
 	})
-	c.sees("a", "a:alive b:alive c:alive d:alive e:alive")
 }
 
 // One of five leaves: the others hear so, and survive two losses of four.
 func TestLeave(t *testing.T) {
 	t.Parallel()
-	c := New(t, Options{Servers: 5, Configure: patient})
-	leader := c.Leader("default")
-	c.sees(leader, "a:alive b:alive c:alive d:alive e:alive")
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	if err := c.Node(leader).Leave(ctx); err != nil {
-		t.Fatal(err)
-	}
-	c.Stop(leader)
-	next := c.Leader("default")
-	if v := voters(c, next); len(v) != 4 || slices.Contains(v, leader) {
-		t.Errorf("%v vote after %s left", v, leader)
-	}
-	c.sees(next, strings.Replace("a:alive b:alive c:alive d:alive e:alive", leader+":alive", leader+":left", 1))
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 5, Configure: gossiping})
+		leader := c.Leader("default")
+		c.sees(leader, "a:alive b:alive c:alive d:alive e:alive")
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		if err := c.Node(leader).Leave(ctx); err != nil {
+			t.Fatal(err)
+		}
+		c.Stop(leader)
+		next := c.Leader("default")
+		if v := voters(c, next); len(v) != 4 || slices.Contains(v, leader) {
+			t.Errorf("%v vote after %s left", v, leader)
+		}
+		c.sees(next, strings.Replace("a:alive b:alive c:alive d:alive e:alive", leader+":alive", leader+":left", 1))
+	})
 }

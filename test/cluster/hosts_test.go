@@ -8,28 +8,32 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // A client that came by the name of a proxy was told to have the name allowed, and
 // there was no way to.
 func TestNamesOfTheHTTPAPI(t *testing.T) {
-	c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) { cfg.HTTPHosts = []string{"kv.example.com"} }})
-	c.Leader("default")
-	for host, want := range map[string]int{
-		"kv.example.com": http.StatusOK, "KV.example.com.:80": http.StatusOK, "localhost": http.StatusOK, "other.example.com": http.StatusForbidden,
-	} {
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+c.Node("a").HTTPAddr()+"/v1/status/leader", nil)
-		if err != nil {
-			t.Fatal(err)
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) { cfg.HTTPHosts = []string{"kv.example.com"} }})
+		c.Leader("default")
+		for host, want := range map[string]int{
+			"kv.example.com": http.StatusOK, "KV.example.com.:80": http.StatusOK, "localhost": http.StatusOK, "other.example.com": http.StatusForbidden,
+		} {
+			r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+c.Node("a").HTTPAddr()+"/v1/status/leader", nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			r.Host = host
+			resp, err := c.http().Do(r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = resp.Body.Close()
+			if resp.StatusCode != want {
+				t.Errorf("Host %s: status %d, want %d", host, resp.StatusCode, want)
+			}
 		}
-		r.Host = host
-		resp, err := http.DefaultClient.Do(r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_ = resp.Body.Close()
-		if resp.StatusCode != want {
-			t.Errorf("Host %s: status %d, want %d", host, resp.StatusCode, want)
-		}
-	}
+	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // atLevel waits until a node has applied the level.
@@ -27,37 +28,43 @@ func (c *Cluster) atLevel(name string, want uint64) {
 
 // A new cluster writes the newest formats that all know, and 1 stays free for those who wait for its first key.
 func TestNewLevel(t *testing.T) {
-	c := New(t, Options{})
-	if got := c.Put("b", "k", "v").Index; got != 2 {
-		t.Errorf("the first write has index %d", got)
-	}
-	for _, name := range c.Names() {
-		c.atLevel(name, kv.LatestLevel())
-	}
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{})
+		if got := c.Put("b", "k", "v").Index; got != 2 {
+			t.Errorf("the first write has index %d", got)
+		}
+		for _, name := range c.Names() {
+			c.atLevel(name, kv.LatestLevel())
+		}
+	})
 }
 
 // While one server is silent, and may run an older program, nothing is written that it could not read.
 func TestRaiseLevel(t *testing.T) {
-	c := New(t, Options{Unused: true, Absent: "c"}) // so the other two begin without it
-	c.Put("a", "k", "v")
-	c.atLevel("a", kv.FirstLevel)
-	follower := c.Follower("default")
-	err := c.Node(follower).RaiseLevel(t.Context(), "default")
-	if !errors.Is(err, httpapi.ErrRefused) || !strings.Contains(err.Error(), "c does not answer") {
-		t.Errorf("with a silent server: %v", err)
-	}
-	if l, err := c.Node(follower).Level(t.Context(), "default"); err != nil || l.Level != kv.FirstLevel || l.Known != 0 || l.Servers["a"] != kv.LatestLevel() {
-		t.Errorf("%+v, %v", l, err)
-	}
-	c.Start("c")
-	Eventually(t, "raised by a follower", func() error { return c.Node(follower).RaiseLevel(t.Context(), "default") })
-	for _, name := range c.Names() {
-		c.atLevel(name, kv.LatestLevel())
-	}
-	if err := c.Node("a").RaiseLevel(t.Context(), "default"); err != nil {
-		t.Errorf("once more: %v", err)
-	}
-	c.Stop("b") // the level is in its log
-	c.Start("b")
-	c.atLevel("b", kv.LatestLevel())
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Unused: true, Absent: "c"}) // so the other two begin without it
+		c.Put("a", "k", "v")
+		c.atLevel("a", kv.FirstLevel)
+		follower := c.Follower("default")
+		err := c.Node(follower).RaiseLevel(t.Context(), "default")
+		if !errors.Is(err, httpapi.ErrRefused) || !strings.Contains(err.Error(), "c does not answer") {
+			t.Errorf("with a silent server: %v", err)
+		}
+		if l, err := c.Node(follower).Level(t.Context(), "default"); err != nil || l.Level != kv.FirstLevel || l.Known != 0 || l.Servers["a"] != kv.LatestLevel() {
+			t.Errorf("%+v, %v", l, err)
+		}
+		c.Start("c")
+		Eventually(t, "raised by a follower", func() error { return c.Node(follower).RaiseLevel(t.Context(), "default") })
+		for _, name := range c.Names() {
+			c.atLevel(name, kv.LatestLevel())
+		}
+		if err := c.Node("a").RaiseLevel(t.Context(), "default"); err != nil {
+			t.Errorf("once more: %v", err)
+		}
+		c.Stop("b") // the level is in its log
+		c.Start("b")
+		c.atLevel("b", kv.LatestLevel())
+	})
 }

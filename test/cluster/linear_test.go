@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // register is one key: a write's input is its value, a read's is -1.
@@ -55,30 +56,34 @@ var registers = porcupine.Model{
 // fail. The lease alone can be taken out unseen: raft's own makes the leader
 // step down as soon, unless its loop hangs with a disk.
 func TestLinearizable(t *testing.T) {
+	t.Parallel()
 	for name, how := range map[string]httpapi.Consistency{"consistent": httpapi.Consistent, "default": httpapi.Default} {
 		t.Run(name, func(t *testing.T) {
-			c := New(t, Options{Configure: func(c *node.Config) { c.RetryWindow = 2 * time.Second }})
-			c.Leader("default")
-			h := &history{begun: time.Now()}
-			stop := make(chan struct{})
-			var wg sync.WaitGroup
-			for i := range 6 {
-				n := c.Node(c.Names()[i%3])
-				wg.Go(func() { h.client(n, i, how, stop) })
-			}
-			for range 3 {
-				leader := c.Leader("default")
-				c.Isolate(leader, true)
-				c.LeaderOther("default", leader)
-				c.Isolate(leader, false)
-			}
-			close(stop)
-			wg.Wait()
-			result, info := porcupine.CheckOperationsVerbose(registers, h.ops, 30*time.Second)
-			if result != porcupine.Ok {
-				t.Errorf("the history of %d operations: %v\n%v", len(h.ops), result, info)
-			}
-			t.Logf("%d operations", len(h.ops))
+			t.Parallel()
+			virtual.Test(t, func(t *testing.T) {
+				c := New(t, Options{Configure: func(c *node.Config) { c.RetryWindow = 2 * time.Second }})
+				c.Leader("default")
+				h := &history{begun: time.Now()}
+				stop := make(chan struct{})
+				var wg sync.WaitGroup
+				for i := range 6 {
+					n := c.Node(c.Names()[i%3])
+					wg.Go(func() { h.client(n, i, how, stop) })
+				}
+				for range 3 {
+					leader := c.Leader("default")
+					c.Isolate(leader, true)
+					c.LeaderOther("default", leader)
+					c.Isolate(leader, false)
+				}
+				close(stop)
+				wg.Wait()
+				result, info := porcupine.CheckOperationsVerbose(registers, h.ops, 30*time.Second)
+				if result != porcupine.Ok {
+					t.Errorf("the history of %d operations: %v\n%v", len(h.ops), result, info)
+				}
+				t.Logf("%d operations", len(h.ops))
+			})
 		})
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // listed is how many values a list has that begin with a word. between is
@@ -49,77 +50,83 @@ func putList(c *Cluster, name, word string) {
 // TestListWhileASnapshotIsInstalled: a follower serves a stale list, and all
 // of its state is replaced before the list has ended.
 func TestListWhileASnapshotIsInstalled(t *testing.T) {
-	const trailing = 5
-	c := New(t, Options{Configure: func(c *node.Config) {
-		c.Timing.SnapshotThreshold, c.Timing.TrailingLogs, c.Timing.SnapshotInterval = 20, trailing, 20*time.Millisecond
-	}})
-	leader := c.Leader("default")
-	behind := c.Follower("default")
-	putList(c, leader, "old")
-	Eventually(t, "the follower to have the list", func() error {
-		if got := c.Get(behind, fmt.Sprint("list/", listKeys-1), httpapi.Stale); got == "" {
-			return errors.New("not yet")
-		}
-		return nil
-	})
-	has := c.Node(behind).Stores().Stores[0].Partitions[0].LastIndex
-	c.Isolate(behind, true)
-	leader = c.LeaderOther("default", behind)
-	for range 3 {
-		putList(c, leader, "new")
-	}
-	Eventually(t, "the log that the follower misses to be compacted away", func() error {
-		found, err := filepath.Glob(filepath.Join(c.Config(leader).Stores[0].Path, "raft/default/snapshots/*-*-*"))
-		if err != nil {
-			return err
-		}
-		for _, dir := range found {
-			var term, index uint64
-			if _, err := fmt.Sscanf(filepath.Base(dir), "%d-%d-", &term, &index); err == nil && index > has+2*trailing {
-				return nil
-			}
-		}
-		return fmt.Errorf("snapshots %q, the follower has entry %d", found, has)
-	})
-	n, err := listed(t, c.Node(behind), httpapi.Stale, "old", func() {
-		c.Isolate(behind, false)
-		Eventually(t, "the follower to catch up", func() error {
-			if got := c.Get(behind, fmt.Sprint("list/", listKeys-1), httpapi.Stale); got[:3] != "new" {
-				return fmt.Errorf("it has %q", got[:3])
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		const trailing = 5
+		c := New(t, Options{Configure: func(c *node.Config) {
+			c.Timing.SnapshotThreshold, c.Timing.TrailingLogs, c.Timing.SnapshotInterval = 20, trailing, 20*time.Millisecond
+		}})
+		leader := c.Leader("default")
+		behind := c.Follower("default")
+		putList(c, leader, "old")
+		Eventually(t, "the follower to have the list", func() error {
+			if got := c.Get(behind, fmt.Sprint("list/", listKeys-1), httpapi.Stale); got == "" {
+				return errors.New("not yet")
 			}
 			return nil
 		})
+		has := c.Node(behind).Stores().Stores[0].Partitions[0].LastIndex
+		c.Isolate(behind, true)
+		leader = c.LeaderOther("default", behind)
+		for range 3 {
+			putList(c, leader, "new")
+		}
+		Eventually(t, "the log that the follower misses to be compacted away", func() error {
+			found, err := filepath.Glob(filepath.Join(c.Config(leader).Stores[0].Path, "raft/default/snapshots/*-*-*"))
+			if err != nil {
+				return err
+			}
+			for _, dir := range found {
+				var term, index uint64
+				if _, err := fmt.Sscanf(filepath.Base(dir), "%d-%d-", &term, &index); err == nil && index > has+2*trailing {
+					return nil
+				}
+			}
+			return fmt.Errorf("snapshots %q, the follower has entry %d", found, has)
+		})
+		n, err := listed(t, c.Node(behind), httpapi.Stale, "old", func() {
+			c.Isolate(behind, false)
+			Eventually(t, "the follower to catch up", func() error {
+				if got := c.Get(behind, fmt.Sprint("list/", listKeys-1), httpapi.Stale); got[:3] != "new" {
+					return fmt.Errorf("it has %q", got[:3])
+				}
+				return nil
+			})
+		})
+		if err != nil || n != listKeys {
+			t.Errorf("the list that was under way has %d of %d values of its time: %v", n, listKeys, err)
+		}
+		if n, err := listed(t, c.Node(behind), httpapi.Stale, "new", nil); err != nil || n != listKeys {
+			t.Errorf("the next list has %d of %d new values: %v", n, listKeys, err)
+		}
 	})
-	if err != nil || n != listKeys {
-		t.Errorf("the list that was under way has %d of %d values of its time: %v", n, listKeys, err)
-	}
-	if n, err := listed(t, c.Node(behind), httpapi.Stale, "new", nil); err != nil || n != listKeys {
-		t.Errorf("the next list has %d of %d new values: %v", n, listKeys, err)
-	}
 }
 
 // TestListWhileTheLeaderChanges: a list through a follower, whose leader ends
 // before the list does. It is not taken for whole, and the next one is.
 func TestListWhileTheLeaderChanges(t *testing.T) {
-	c := New(t, Options{})
-	putList(c, c.Leader("default"), "v")
-	var through string
-	for stopped := false; !stopped; {
-		leader := c.Leader("default")
-		through = c.Follower("default")
-		_, err := listed(t, c.Node(through), httpapi.Default, "v", func() {
-			if State(c.Node(leader), "default") == "Leader" { // on a busy machine another node may lead by now
-				c.Stop(leader)
-				stopped = true
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{})
+		putList(c, c.Leader("default"), "v")
+		var through string
+		for stopped := false; !stopped; {
+			leader := c.Leader("default")
+			through = c.Follower("default")
+			_, err := listed(t, c.Node(through), httpapi.Default, "v", func() {
+				if State(c.Node(leader), "default") == "Leader" { // on a busy machine another node may lead by now
+					c.Stop(leader)
+					stopped = true
+				}
+			})
+			if stopped && !errors.Is(err, httpapi.ErrCutOff) {
+				t.Errorf("the rest of the list: %v", err)
 			}
-		})
-		if stopped && !errors.Is(err, httpapi.ErrCutOff) {
-			t.Errorf("the rest of the list: %v", err)
 		}
-	}
-	for _, how := range []httpapi.Consistency{httpapi.Default, httpapi.Consistent} {
-		if n, err := listed(t, c.Node(through), how, "v", nil); err != nil || n != listKeys {
-			t.Errorf("consistency %d: %d of %d values: %v", how, n, listKeys, err)
+		for _, how := range []httpapi.Consistency{httpapi.Default, httpapi.Consistent} {
+			if n, err := listed(t, c.Node(through), how, "v", nil); err != nil || n != listKeys {
+				t.Errorf("consistency %d: %d of %d values: %v", how, n, listKeys, err)
+			}
 		}
-	}
+	})
 }

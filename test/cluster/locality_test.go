@@ -11,21 +11,25 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // TestLocality: every node tells that two of three servers stand in one place.
 func TestLocality(t *testing.T) {
-	c := New(t, Options{Configure: func(c *node.Config) {
-		if c.Locality = "zone=1"; c.Node == "c" {
-			c.Locality = "zone=2"
-		}
-	}})
-	for _, name := range c.Names() {
-		Eventually(t, name+" tells it", func() error {
-			if !slices.ContainsFunc(c.Node(name).Stores().Problems, func(p api.Problem) bool { return strings.Contains(p.Why, "2 of 3 voters are in zone=1") }) {
-				return errors.New("it does not")
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Configure: func(c *node.Config) {
+			if c.Locality = "zone=1"; c.Node == "c" {
+				c.Locality = "zone=2"
 			}
-			return nil
-		})
-	}
+		}})
+		for _, name := range c.Names() {
+			Eventually(t, name+" tells it", func() error {
+				if !slices.ContainsFunc(c.Node(name).Stores().Problems, func(p api.Problem) bool { return strings.Contains(p.Why, "2 of 3 voters are in zone=1") }) {
+					return errors.New("it does not")
+				}
+				return nil
+			})
+		}
+	})
 }

@@ -9,52 +9,56 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // TestLockSurvivesElection: who has a lock keeps it while the node that it asked goes, which leads too, and who waits gets
 // it after that.
 func TestLockSurvivesElection(t *testing.T) {
-	c := New(t, Options{})
-	leader := c.Leader("default")
-	c.atLevel(leader, kv.LatestLevel())
-	addresses := []string{c.Node(leader).HTTPAddr()}
-	for _, name := range c.Names() {
-		if name != leader {
-			addresses = append(addresses, c.Node(name).HTTPAddr())
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{})
+		leader := c.Leader("default")
+		c.atLevel(leader, kv.LatestLevel())
+		addresses := []string{c.Node(leader).HTTPAddr()}
+		for _, name := range c.Names() {
+			if name != leader {
+				addresses = append(addresses, c.Node(name).HTTPAddr())
+			}
 		}
-	}
-	client, err := api.New(api.Config{Addresses: addresses})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	first, err := client.Lock(t.Context(), "k", api.LockOptions{TTL: 10 * time.Second})
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := make(chan error, 1)
-	go func() {
-		second, err := client.Lock(t.Context(), "k", api.LockOptions{})
-		if err == nil {
-			err = second.Unlock(t.Context())
+		client, err := c.newAPI(api.Config{Addresses: addresses})
+		if err != nil {
+			t.Fatal(err)
 		}
-		got <- err
-	}()
-	c.Kill(leader)
-	c.LeaderOther("default", leader)
-	_, err = client.Txn(t.Context(), []api.TxnOp{first.Held(), {Verb: api.VerbSet, Key: "guarded"}}, "")
-	if err != nil || first.Err() != nil {
-		t.Errorf("after an election: %v, %v", err, first.Err())
-	}
-	select {
-	case err := <-got:
-		t.Fatalf("two have the lock: %v", err)
-	default:
-	}
-	if err := first.Unlock(t.Context()); err != nil {
-		t.Error(err)
-	}
-	if err := <-got; err != nil {
-		t.Error(err)
-	}
+		defer client.Close()
+		first, err := client.Lock(t.Context(), "k", api.LockOptions{TTL: 10 * time.Second})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := make(chan error, 1)
+		go func() {
+			second, err := client.Lock(t.Context(), "k", api.LockOptions{})
+			if err == nil {
+				err = second.Unlock(t.Context())
+			}
+			got <- err
+		}()
+		c.Kill(leader)
+		c.LeaderOther("default", leader)
+		_, err = client.Txn(t.Context(), []api.TxnOp{first.Held(), {Verb: api.VerbSet, Key: "guarded"}}, "")
+		if err != nil || first.Err() != nil {
+			t.Errorf("after an election: %v, %v", err, first.Err())
+		}
+		select {
+		case err := <-got:
+			t.Fatalf("two have the lock: %v", err)
+		default:
+		}
+		if err := first.Unlock(t.Context()); err != nil {
+			t.Error(err)
+		}
+		if err := <-got; err != nil {
+			t.Error(err)
+		}
+	})
 }

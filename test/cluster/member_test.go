@@ -16,14 +16,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/consul/sdk/freeport"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // soon has lost servers replaced within moments.
@@ -79,147 +78,160 @@ func (c *Cluster) noMajority(name string) {
 // Two of five servers are gone for long: the others take their votes, and survive the loss of a third.
 // Who is back votes again, and nobody did anything. Seen to fail without demotions: two of five serve nobody.
 func TestDemotedWhileAway(t *testing.T) {
-	c := New(t, Options{Servers: 5, Configure: func(cfg *node.Config) {
-		soon(cfg)
-		cfg.Timing.DemoteAfter = 300 * time.Millisecond
-	}})
-	c.Put(c.Leader("default"), "k", "v1")
-	away := []string{c.Follower("default")}
-	c.Stop(away[0])
-	away = append(away, c.Follower("default"))
-	c.Stop(away[1])
-	votes := func(want int) {
-		t.Helper()
-		Eventually(t, fmt.Sprintf("%d voters", want), func() error {
-			if voters := c.voters(c.Leader("default")); strings.Count(voters, " ")+1 != want {
-				return errors.New("they are " + voters)
-			}
-			return nil
-		})
-	}
-	votes(3)
-	third := c.Follower("default")
-	c.Stop(third)
-	c.Put(c.Leader("default"), "k", "v2")
-	for _, name := range append(away, third) {
-		c.Start(name)
-	}
-	votes(5)
-	if got := c.Get(away[0], "k", httpapi.Consistent); got != "v2" {
-		t.Errorf("k is %q", got)
-	}
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 5, Configure: func(cfg *node.Config) {
+			soon(cfg)
+			cfg.Timing.DemoteAfter = 300 * time.Millisecond
+		}})
+		c.Put(c.Leader("default"), "k", "v1")
+		away := []string{c.Follower("default")}
+		c.Stop(away[0])
+		away = append(away, c.Follower("default"))
+		c.Stop(away[1])
+		votes := func(want int) {
+			t.Helper()
+			Eventually(t, fmt.Sprintf("%d voters", want), func() error {
+				if voters := c.voters(c.Leader("default")); strings.Count(voters, " ")+1 != want {
+					return errors.New("they are " + voters)
+				}
+				return nil
+			})
+		}
+		votes(3)
+		third := c.Follower("default")
+		c.Stop(third)
+		c.Put(c.Leader("default"), "k", "v2")
+		for _, name := range append(away, third) {
+			c.Start(name)
+		}
+		votes(5)
+		if got := c.Get(away[0], "k", httpapi.Consistent); got != "v2" {
+			t.Errorf("k is %q", got)
+		}
+	})
 }
 
 // A node that is new joins a cluster that runs, once the others have it in their list: they prove who they
 // are, and refuse whoever is not in it. Seen to fail without SetServers: "node \"d\" is not in the list of servers".
 func TestNewNode(t *testing.T) {
-	c, _, _ := secure(t, Options{Servers: 4, Absent: "d"}, func(cfg *node.Config) {
-		soon(cfg)
-		if cfg.Node != "d" {
-			cfg.Servers = cfg.Servers[:3]
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c, _, _ := secure(t, Options{Servers: 4, Absent: "d"}, func(cfg *node.Config) {
+			soon(cfg)
+			if cfg.Node != "d" {
+				cfg.Servers = cfg.Servers[:3]
+			}
+		})
+		leader := c.Leader("default")
+		c.Put(leader, "k", "v")
+		c.Start("d")
+		c.noMajority("d")
+		if voters := c.voters(leader); voters != "a b c" {
+			t.Fatalf("before it is in the list: %s", voters)
+		}
+		for _, name := range c.Names() {
+			if err := c.Node(name).SetServers(c.Config("d").Servers); err != nil {
+				t.Fatal(err)
+			}
+		}
+		Eventually(t, "the new node to vote", func() error {
+			if voters := c.voters(c.Leader("default")); strings.Count(voters, " ") != 3 {
+				return errors.New("they are " + voters)
+			}
+			return nil
+		})
+		if got := c.Get("d", "k", httpapi.Consistent); got != "v" {
+			t.Errorf("k is %q", got)
+		}
+		if err := c.Node("a").SetServers(c.Config("d").Servers[1:]); !errors.Is(err, node.ErrConfig) {
+			t.Errorf("a list without the node itself: %v", err)
 		}
 	})
-	leader := c.Leader("default")
-	c.Put(leader, "k", "v")
-	c.Start("d")
-	c.noMajority("d")
-	if voters := c.voters(leader); voters != "a b c" {
-		t.Fatalf("before it is in the list: %s", voters)
-	}
-	for _, name := range c.Names() {
-		if err := c.Node(name).SetServers(c.Config("d").Servers); err != nil {
-			t.Fatal(err)
-		}
-	}
-	Eventually(t, "the new node to vote", func() error {
-		if voters := c.voters(c.Leader("default")); strings.Count(voters, " ") != 3 {
-			return errors.New("they are " + voters)
-		}
-		return nil
-	})
-	if got := c.Get("d", "k", httpapi.Consistent); got != "v" {
-		t.Errorf("k is %q", got)
-	}
-	if err := c.Node("a").SetServers(c.Config("d").Servers[1:]); !errors.Is(err, node.ErrConfig) {
-		t.Errorf("a list without the node itself: %v", err)
-	}
 }
 
 // A server that is to have no vote asks for it while it runs, the leader too, and gets its vote again the same way.
 func TestVotesChange(t *testing.T) {
-	c := New(t, Options{Servers: 4, Configure: soon})
-	for range 2 {
-		leader := c.Leader("default")
-		c.Put(leader, "k", "v")
-		for _, vote := range []bool{false, true} {
-			list := slices.Clone(c.servers)
-			i := slices.IndexFunc(list, func(s node.Server) bool { return s.Name == leader })
-			list[i].Voter = vote
-			for _, name := range c.Names() {
-				if err := c.Node(name).SetServers(list); err != nil {
-					t.Fatal(err)
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 4, Configure: soon})
+		for range 2 {
+			leader := c.Leader("default")
+			c.Put(leader, "k", "v")
+			for _, vote := range []bool{false, true} {
+				list := slices.Clone(c.servers)
+				i := slices.IndexFunc(list, func(s node.Server) bool { return s.Name == leader })
+				list[i].Voter = vote
+				for _, name := range c.Names() {
+					if err := c.Node(name).SetServers(list); err != nil {
+						t.Fatal(err)
+					}
 				}
+				Eventually(t, fmt.Sprintf("%s to vote: %t", leader, vote), func() error {
+					if voters := c.voters(c.Leader("default")); strings.Contains(voters, leader) != vote {
+						return errors.New("these vote: " + voters)
+					}
+					if waits := c.partition(leader).Waiting; waits != "" {
+						return errors.New(waits)
+					}
+					return nil
+				})
 			}
-			Eventually(t, fmt.Sprintf("%s to vote: %t", leader, vote), func() error {
-				if voters := c.voters(c.Leader("default")); strings.Contains(voters, leader) != vote {
-					return errors.New("these vote: " + voters)
-				}
-				if waits := c.partition(leader).Waiting; waits != "" {
-					return errors.New(waits)
-				}
-				return nil
-			})
 		}
-	}
+	})
 }
 
 // Somebody has a server removed: by the leader alone, never the leader, and never one that the others need. Its
 // engine ends when it hears of it.
 func TestRemoveServer(t *testing.T) {
-	c := New(t, Options{Servers: 4, Configure: soon})
-	leader := c.Leader("default")
-	c.Put(leader, "k", "v")
-	gone := c.Follower("default")
-	remove := func(at, id string) error {
-		client, err := api.New(api.Config{Addresses: []string{c.Node(at).HTTPAddr()}})
-		if err != nil {
-			t.Fatal(err)
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 4, Configure: soon})
+		leader := c.Leader("default")
+		c.Put(leader, "k", "v")
+		gone := c.Follower("default")
+		remove := func(at, id string) error {
+			client, err := c.newAPI(api.Config{Addresses: []string{c.Node(at).HTTPAddr()}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer client.Close()
+			return client.RemoveServer(t.Context(), "", id)
 		}
-		defer client.Close()
-		return client.RemoveServer(t.Context(), "", id)
-	}
-	for at, id := range map[string]string{leader: leader, gone: leader} {
-		if err := remove(at, id); err == nil || !strings.Contains(err.Error(), "409") && !strings.Contains(err.Error(), "refused") {
-			t.Errorf("%s removes %s: %v", at, id, err)
+		for at, id := range map[string]string{leader: leader, gone: leader} {
+			if err := remove(at, id); err == nil || !strings.Contains(err.Error(), "409") && !strings.Contains(err.Error(), "refused") {
+				t.Errorf("%s removes %s: %v", at, id, err)
+			}
 		}
-	}
-	Eventually(t, "the server to be removed", func() error { return remove(leader, gone) }) // all have to be seen first
-	if err := remove(leader, gone); err != nil {
-		t.Errorf("once more: %v", err)
-	}
-	select {
-	case <-c.Node(gone).Done():
-	case <-time.After(patience):
-		t.Error("its engine does not end")
-	}
-	if voters := c.voters(leader); strings.Contains(voters, gone) || strings.Count(voters, " ") != 2 {
-		t.Errorf("these vote: %s", voters)
-	}
-	var rest []string
-	for _, name := range c.Names() {
-		if name != gone && name != leader {
-			rest = append(rest, name)
+		Eventually(t, "the server to be removed", func() error { return remove(leader, gone) }) // all have to be seen first
+		if err := remove(leader, gone); err != nil {
+			t.Errorf("once more: %v", err)
 		}
-	}
-	c.Stop(rest[0])
-	if err := remove(leader, rest[1]); err == nil {
-		t.Error("the last one that answers was removed")
-	}
+		select {
+		case <-c.Node(gone).Done():
+		case <-time.After(patience):
+			t.Error("its engine does not end")
+		}
+		if voters := c.voters(leader); strings.Contains(voters, gone) || strings.Count(voters, " ") != 2 {
+			t.Errorf("these vote: %s", voters)
+		}
+		var rest []string
+		for _, name := range c.Names() {
+			if name != gone && name != leader {
+				rest = append(rest, name)
+			}
+		}
+		c.Stop(rest[0])
+		if err := remove(leader, rest[1]); err == nil {
+			t.Error("the last one that answers was removed")
+		}
+	})
 }
 
 // A server whose disk is lost joins as another one, without a vote at first, and
 // then counts: another server may go. Nobody does anything but start it again.
 func TestLostDisk(t *testing.T) {
+	t.Parallel()
 	for what, lose := range map[string]func(c *Cluster, name string){
 		"the disk": (*Cluster).blank,
 		"the log beside its snapshots": func(c *Cluster, name string) {
@@ -232,7 +244,7 @@ func TestLostDisk(t *testing.T) {
 			}
 		},
 	} {
-		t.Run(what, func(t *testing.T) { lostDisk(t, lose) })
+		t.Run(what, func(t *testing.T) { virtual.Test(t, func(t *testing.T) { lostDisk(t, lose) }) })
 	}
 }
 
@@ -288,249 +300,272 @@ func lostDisk(t *testing.T, lose func(c *Cluster, name string)) {
 // A disk that was lost is found after its server was replaced: that one has no place
 // any more, and says so.
 func TestFoundDisk(t *testing.T) {
-	c := New(t, Options{Configure: soon})
-	leader := c.Leader("default")
-	lost := c.Follower("default")
-	c.Stop(lost)
-	c.blank(lost)
-	c.Start(lost)
-	Eventually(t, "the new server to vote", func() error {
-		if voters := c.voters(leader); strings.Count(voters, " ") != 2 || !strings.Contains(voters, lost+".") {
-			return fmt.Errorf("voters are %s", voters)
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Configure: soon})
+		leader := c.Leader("default")
+		lost := c.Follower("default")
+		c.Stop(lost)
+		c.blank(lost)
+		c.Start(lost)
+		Eventually(t, "the new server to vote", func() error {
+			if voters := c.voters(leader); strings.Count(voters, " ") != 2 || !strings.Contains(voters, lost+".") {
+				return fmt.Errorf("voters are %s", voters)
+			}
+			return nil
+		})
+		c.Stop(lost)
+		s := &c.Config(lost).Stores[0]
+		s.Path, s.ID = s.Path+".lost", strings.TrimSuffix(s.ID, "x")
+		c.nodes[lost].disks.add(s.Path)
+		n, err := c.TryStart(lost)
+		if err == nil { // it had started by then
+			select {
+			case <-n.Done():
+				err = n.Wait()
+			case <-time.After(patience):
+			}
 		}
-		return nil
+		if err == nil || !strings.Contains(err.Error(), "was replaced by server "+lost+".") {
+			t.Errorf("the old store's engine ended with %v", err)
+		}
 	})
-	c.Stop(lost)
-	s := &c.Config(lost).Stores[0]
-	s.Path, s.ID = s.Path+".lost", strings.TrimSuffix(s.ID, "x")
-	c.nodes[lost].disks.add(s.Path)
-	n, err := c.TryStart(lost)
-	if err == nil { // it had started by then
-		select {
-		case <-n.Done():
-			err = n.Wait()
-		case <-time.After(patience):
-		}
-	}
-	if err == nil || !strings.Contains(err.Error(), "was replaced by server "+lost+".") {
-		t.Errorf("the old store's engine ended with %v", err)
-	}
 }
 
 // One server of a new cluster does not come up: the others begin without it, where their stores know
 // that the cluster is new. It has its place when it comes, and votes at once: nobody waits until it counts as
 // lost, which would take a minute here.
 func TestNewClusterWithoutOne(t *testing.T) {
-	c := New(t, Options{Unused: true, Absent: "c"})
-	c.Put("a", "k", "v")
-	c.Start("c")
-	c.Stop("b")
-	c.Put("c", "k", "w") // by a and c alone
-	if got := c.voters("a"); got != "a b c" {
-		t.Errorf("voters are %s", got)
-	}
-	id, err := store.Read(c.Config("c").Stores[0].Path)
-	if err != nil || id.New || id.ServerID != "" {
-		t.Errorf("%+v %v", id, err)
-	}
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Unused: true, Absent: "c"})
+		c.Put("a", "k", "v")
+		c.Start("c")
+		c.Stop("b")
+		c.Put("c", "k", "w") // by a and c alone
+		if got := c.voters("a"); got != "a b c" {
+			t.Errorf("voters are %s", got)
+		}
+		id, err := store.Read(c.Config("c").Stores[0].Path)
+		if err != nil || id.New || id.ServerID != "" {
+			t.Errorf("%+v %v", id, err)
+		}
+	})
 }
 
 // A disk is not mounted, so that its server comes up blank, while the one other
 // that has the newest writes is away. The blank one has forgotten that it took
 // them: nothing may be decided without the one that has them.
 func TestBlankServerDoesNotVote(t *testing.T) {
-	c := New(t, Options{Configure: soon})
-	leader := c.Leader("default")
-	forgets := c.Follower("default")
-	behind := ""
-	for _, name := range c.Names() {
-		if name != leader && name != forgets {
-			behind = name
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Configure: soon})
+		leader := c.Leader("default")
+		forgets := c.Follower("default")
+		behind := ""
+		for _, name := range c.Names() {
+			if name != leader && name != forgets {
+				behind = name
+			}
 		}
-	}
-	c.Stop(behind)
-	c.Put(leader, "k", "acknowledged")
-	c.Stop(leader)
-	c.Stop(forgets)
-	c.blank(forgets)
-	c.Start(forgets)
-	c.Start(behind)
-	Eventually(t, "the blank server to find out that it has forgotten something", func() error {
-		if id, err := store.Read(c.Config(forgets).Stores[0].Path); err != nil || id.ServerID == "" {
-			return fmt.Errorf("its identity is %+v, %w", id, err)
+		c.Stop(behind)
+		c.Put(leader, "k", "acknowledged")
+		c.Stop(leader)
+		c.Stop(forgets)
+		c.blank(forgets)
+		c.Start(forgets)
+		c.Start(behind)
+		Eventually(t, "the blank server to find out that it has forgotten something", func() error {
+			if id, err := store.Read(c.Config(forgets).Stores[0].Path); err != nil || id.ServerID == "" {
+				return fmt.Errorf("its identity is %+v, %w", id, err)
+			}
+			return nil
+		})
+		c.noMajority(behind)
+		c.Start(leader)
+		if got := c.Get(behind, "k", httpapi.Consistent); got != "acknowledged" {
+			t.Errorf("k is %q", got)
 		}
-		return nil
 	})
-	c.noMajority(behind)
-	c.Start(leader)
-	if got := c.Get(behind, "k", httpapi.Consistent); got != "acknowledged" {
-		t.Errorf("k is %q", got)
-	}
 }
 
 // A store is put back from an older copy, and the leader, which remembers what it had, goes.
 // It votes for nobody who has less than it once acknowledged.
 func TestOlderCopy(t *testing.T) {
-	c := New(t, Options{})
-	leader := c.Leader("default")
-	older := c.Follower("default")
-	behind := ""
-	for _, name := range c.Names() {
-		if name != leader && name != older {
-			behind = name
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{})
+		leader := c.Leader("default")
+		older := c.Follower("default")
+		behind := ""
+		for _, name := range c.Names() {
+			if name != leader && name != older {
+				behind = name
+			}
 		}
-	}
-	c.Put(leader, "k", "old")
-	path := c.Config(older).Stores[0].Path
-	c.Stop(older)
-	copied := filepath.Join(t.TempDir(), "copy")
-	if err := os.CopyFS(copied, os.DirFS(path)); err != nil {
-		t.Fatal(err)
-	}
-	c.Start(older)
-	c.Stop(behind)
-	c.Put(leader, "k", "acknowledged")
-	c.Stop(older)
-	if err := os.RemoveAll(path); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.CopyFS(path, os.DirFS(copied)); err != nil {
-		t.Fatal(err)
-	}
-	c.HelloOnly(leader, older, true) // it hears what it had, and does not get it
-	c.Start(older)
-	Eventually(t, "the older copy to show", func() error {
-		if w := c.partition(older).Waiting; !strings.Contains(w, "older copy") {
-			return fmt.Errorf("it waits for %q", w)
+		c.Put(leader, "k", "old")
+		path := c.Config(older).Stores[0].Path
+		c.Stop(older)
+		copied := filepath.Join(t.TempDir(), "copy")
+		if err := os.CopyFS(copied, os.DirFS(path)); err != nil {
+			t.Fatal(err)
 		}
-		return nil
-	})
-	c.Stop(leader)
-	c.HelloOnly(leader, older, false)
-	c.Start(behind)
-	c.noMajority(behind)
-	c.Start(leader)
-	if got := c.Get(behind, "k", httpapi.Consistent); got != "acknowledged" {
-		t.Errorf("k is %q", got)
-	}
-	Eventually(t, "the older copy to catch up", func() error {
-		if w := c.partition(older).Waiting; w != "" {
-			return fmt.Errorf("it waits for %q", w)
+		c.Start(older)
+		c.Stop(behind)
+		c.Put(leader, "k", "acknowledged")
+		c.Stop(older)
+		if err := os.RemoveAll(path); err != nil {
+			t.Fatal(err)
 		}
-		return nil
+		if err := os.CopyFS(path, os.DirFS(copied)); err != nil {
+			t.Fatal(err)
+		}
+		c.HelloOnly(leader, older, true) // it hears what it had, and does not get it
+		c.Start(older)
+		Eventually(t, "the older copy to show", func() error {
+			if w := c.partition(older).Waiting; !strings.Contains(w, "older copy") {
+				return fmt.Errorf("it waits for %q", w)
+			}
+			return nil
+		})
+		c.Stop(leader)
+		c.HelloOnly(leader, older, false)
+		c.Start(behind)
+		c.noMajority(behind)
+		c.Start(leader)
+		if got := c.Get(behind, "k", httpapi.Consistent); got != "acknowledged" {
+			t.Errorf("k is %q", got)
+		}
+		Eventually(t, "the older copy to catch up", func() error {
+			if w := c.partition(older).Waiting; w != "" {
+				return fmt.Errorf("it waits for %q", w)
+			}
+			return nil
+		})
 	})
 }
 
 // A server was interrupted when it began its log for the first time, with raft's term written and
 // no entry. Seen to be without a leader for good when the term was taken for a log.
 func TestInterruptedBeginning(t *testing.T) {
-	first := true
-	c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) {
-		if !first {
-			return
-		}
-		first = false
-		dir := filepath.Join(cfg.Stores[0].Path, "raft", "default")
-		if err := os.MkdirAll(dir, 0o700); err != nil {
-			t.Fatal(err)
-		}
-		s, _, err := logstore.Open(dir, logstore.Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := errors.Join(s.SetUint64([]byte("CurrentTerm"), 1), s.Close()); err != nil {
-			t.Fatal(err)
-		}
-	}})
-	c.Leader("default")
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		first := true
+		c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) {
+			if !first {
+				return
+			}
+			first = false
+			dir := filepath.Join(cfg.Stores[0].Path, "raft", "default")
+			if err := os.MkdirAll(dir, 0o700); err != nil {
+				t.Fatal(err)
+			}
+			s, _, err := logstore.Open(dir, logstore.Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := errors.Join(s.SetUint64([]byte("CurrentTerm"), 1), s.Close()); err != nil {
+				t.Fatal(err)
+			}
+		}})
+		c.Leader("default")
+	})
 }
 
 // All servers get other addresses at once, so that nobody who leads could tell
 // the others: they find each other by their new lists, and the configuration follows.
 func TestEverybodyMoves(t *testing.T) {
-	c := New(t, Options{})
-	c.Put(c.Leader("default"), "k", "v")
-	for _, name := range c.Names() {
-		c.Stop(name)
-	}
-	ports := freeport.GetN(t, len(c.servers))
-	moved := slices.Clone(c.servers)
-	for i := range moved {
-		moved[i].Address = net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[i]))
-		c.net.names[moved[i].Address] = moved[i].Name
-	}
-	for i, name := range c.Names() {
-		cfg := c.Config(name)
-		cfg.Servers, cfg.ServerPort, cfg.AdvertiseAddress = moved, ports[i], moved[i].Address
-		c.Start(name)
-	}
-	leader := c.Leader("default")
-	if got := c.Get(leader, "k", httpapi.Consistent); got != "v" {
-		t.Errorf("k is %q", got)
-	}
-	Eventually(t, "the configuration to have the new addresses", func() error {
-		conf, err := c.Node(leader).RaftConfiguration("default")
-		if err != nil {
-			return err
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{})
+		c.Put(c.Leader("default"), "k", "v")
+		for _, name := range c.Names() {
+			c.Stop(name)
 		}
-		for i, s := range conf.Servers {
-			if s.Address != moved[i].Address {
-				return fmt.Errorf("%s is at %s", s.ID, s.Address)
+		ports := c.net.freePorts(t, len(c.servers))
+		moved := slices.Clone(c.servers)
+		for i := range moved {
+			moved[i].Address = net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[i]))
+			c.net.names[moved[i].Address] = moved[i].Name
+		}
+		for i, name := range c.Names() {
+			cfg := c.Config(name)
+			cfg.Servers, cfg.ServerPort, cfg.AdvertiseAddress = moved, ports[i], moved[i].Address
+			c.Start(name)
+		}
+		leader := c.Leader("default")
+		if got := c.Get(leader, "k", httpapi.Consistent); got != "v" {
+			t.Errorf("k is %q", got)
+		}
+		Eventually(t, "the configuration to have the new addresses", func() error {
+			conf, err := c.Node(leader).RaftConfiguration("default")
+			if err != nil {
+				return err
 			}
-		}
-		return nil
+			for i, s := range conf.Servers {
+				if s.Address != moved[i].Address {
+					return fmt.Errorf("%s is at %s", s.ID, s.Address)
+				}
+			}
+			return nil
+		})
 	})
 }
 
 // A log is begun by all servers together, or by a majority where somebody says that
 // the cluster is new. One that comes late is taken in.
 func TestBeginning(t *testing.T) {
-	late := true
-	c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) {
-		soon(cfg)
-		if late {
-			port := freeport.GetOne(t)
-			cfg.Servers = append(slices.Clone(cfg.Servers), node.Server{Name: "b", Address: net.JoinHostPort("127.0.0.1", strconv.Itoa(port)), Voter: true})
-		}
-	}})
-	Eventually(t, "the server to wait for the other", func() error {
-		if p := c.partition("a"); p.State != "Waiting" || !strings.Contains(p.Waiting, "Silent: b at") {
-			return fmt.Errorf("%s: %s", p.State, p.Waiting)
-		}
-		return nil
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		late := true
+		c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) {
+			soon(cfg)
+			if late {
+				cfg.Servers = append(slices.Clone(cfg.Servers), node.Server{Name: "b", Address: "127.0.0.1:1", Voter: true})
+			}
+		}})
+		Eventually(t, "the server to wait for the other", func() error {
+			if p := c.partition("a"); p.State != "Waiting" || !strings.Contains(p.Waiting, "Silent: b at") {
+				return fmt.Errorf("%s: %s", p.State, p.Waiting)
+			}
+			return nil
+		})
+		c.Stop("a") // while it waits
+		late = false
+		c.Start("a")
+		c.Leader("default")
 	})
-	c.Stop("a") // while it waits
-	late = false
-	c.Start("a")
-	c.Leader("default")
 }
 
 // Somebody has another server lead: the one that is named, or any. The leader does it, and refuses what is no voter.
 func TestTransferLeader(t *testing.T) {
-	c := New(t, Options{Servers: 3, Configure: soon})
-	leader := c.Leader("default")
-	c.Put(leader, "k", "v")
-	to := c.Follower("default")
-	ask := func(at, id string) error {
-		client, err := api.New(api.Config{Addresses: []string{c.Node(at).HTTPAddr()}})
-		if err != nil {
-			t.Fatal(err)
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 3, Configure: soon})
+		leader := c.Leader("default")
+		c.Put(leader, "k", "v")
+		to := c.Follower("default")
+		ask := func(at, id string) error {
+			client, err := c.newAPI(api.Config{Addresses: []string{c.Node(at).HTTPAddr()}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer client.Close()
+			return client.TransferLeader(t.Context(), "", id)
 		}
-		defer client.Close()
-		return client.TransferLeader(t.Context(), "", id)
-	}
-	for at, id := range map[string]string{leader: "nobody", to: leader} {
-		if err := ask(at, id); err == nil || !strings.Contains(err.Error(), "refused") {
-			t.Errorf("%s hands over to %s: %v", at, id, err)
+		for at, id := range map[string]string{leader: "nobody", to: leader} {
+			if err := ask(at, id); err == nil || !strings.Contains(err.Error(), "refused") {
+				t.Errorf("%s hands over to %s: %v", at, id, err)
+			}
 		}
-	}
-	Eventually(t, "the other one to take over", func() error { return ask(leader, to) }) // it has to have all
-	if now := c.Leader("default"); now != to {
-		t.Errorf("%s leads, not %s", now, to)
-	}
-	Eventually(t, "anybody to take over", func() error { return ask(to, "") })
-	if now := c.Leader("default"); now == to {
-		t.Errorf("%s leads still", now)
-	}
-	c.Put(to, "k", "v2")
+		Eventually(t, "the other one to take over", func() error { return ask(leader, to) }) // it has to have all
+		if now := c.Leader("default"); now != to {
+			t.Errorf("%s leads, not %s", now, to)
+		}
+		Eventually(t, "anybody to take over", func() error { return ask(to, "") })
+		if now := c.Leader("default"); now == to {
+			t.Errorf("%s leads still", now)
+		}
+		c.Put(to, "k", "v2")
+	})
 }

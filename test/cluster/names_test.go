@@ -15,7 +15,7 @@ import (
 
 // The servers are in the catalog, and so in DNS.
 func TestNames(t *testing.T) {
-	t.Parallel()
+	t.Parallel() // in real time: DNS needs a real socket
 	address := fmt.Sprintf("127.0.0.1:%d", freeport.GetOne(t))
 	c := New(t, Options{Configure: func(cfg *node.Config) {
 		if cfg.Node == "b" {

@@ -10,12 +10,23 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/consul/sdk/freeport"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 var errCut = errors.New("the network between the nodes is cut")
 
-// network joins the nodes of a cluster by TCP and can be cut between any two.
+// network joins the nodes of a cluster and can be cut between any two. All nodes are on 127.0.0.1.
 type network struct {
+	base       node.Network                       // TCP, or memory in virtual time
+	listenHTTP func(string) (net.Listener, error) // nil for TCP
+	lastPort   int                                // handed out in memory
+
 	mu    sync.Mutex
 	names map[string]string // address → node
 	cut   map[[2]string]bool
@@ -26,8 +37,30 @@ type network struct {
 	deaf map[string]bool
 }
 
-func newNetwork() *network {
-	return &network{names: make(map[string]string), cut: make(map[[2]string]bool), hello: make(map[[2]string]bool), conns: make(map[*conn]struct{}), deaf: make(map[string]bool)}
+// hop is the one-way delay of the network in memory.
+const hop = 500 * time.Microsecond
+
+func newNetwork(tb testing.TB) *network {
+	n := &network{base: node.TCP{}, lastPort: 10000, names: make(map[string]string), cut: make(map[[2]string]bool),
+		hello: make(map[[2]string]bool), conns: make(map[*conn]struct{}), deaf: make(map[string]bool)}
+	if virtual.Active(tb) {
+		n.base = virtual.NewNetwork(hop, map[string]string{"localhost": "127.0.0.1"}).Attach("localhost")
+		n.listenHTTP = n.base.Listen
+	}
+	return n
+}
+
+// freePorts returns ports that stay reserved until the test ends.
+func (n *network) freePorts(tb testing.TB, count int) []int {
+	if !virtual.Active(tb) {
+		return freeport.GetN(tb, count)
+	}
+	ports := make([]int, count)
+	for i := range ports {
+		n.lastPort++
+		ports[i] = n.lastPort
+	}
+	return ports
 }
 
 // pair is an unordered pair of nodes.
@@ -83,7 +116,7 @@ type view struct {
 }
 
 // Listen implements node.Network.
-func (v *view) Listen(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+func (v *view) Listen(address string) (net.Listener, error) { return v.net.base.Listen(address) }
 
 // Dial implements node.Network.
 func (v *view) Dial(ctx context.Context, address string) (net.Conn, error) {
@@ -94,8 +127,7 @@ func (v *view) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if cut {
 		return nil, fmt.Errorf("%w: %s to %s", errCut, v.node, peer)
 	}
-	var d net.Dialer
-	raw, err := d.DialContext(ctx, "tcp", address)
+	raw, err := v.net.base.Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}

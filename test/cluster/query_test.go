@@ -5,7 +5,6 @@ package cluster
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -17,42 +16,34 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // A program beside a client of the cluster finds what is nearest to that client, whichever server answers.
 func TestQueryOfClientNode(t *testing.T) {
-	t.Parallel()
+	t.Parallel() // in real time: DNS needs a real socket
 	c := New(t, Options{Configure: gossiping})
 	address := fmt.Sprintf("127.0.0.1:%d", freeport.GetOne(t))
 	cl := c.clientOn(&view{net: c.net, node: "web"}, "web", "a", func(cfg *node.Config) { cfg.DNSAddress = address })
 	for _, name := range c.Names() {
 		c.atLevel(name, kv.LatestLevel())
 	}
-	for i, on := range []string{"a", "b", "c", "web"} {
-		Eventually(t, on+" to be registered", func() error {
-			if health(t, cl, on) == "" {
-				return errors.New("it is not")
-			}
-			return nil
-		})
-		// As somebody else's, which the node does not take out within the time of this test.
-		body := fmt.Sprintf(`{"Node": %q, "SkipNodeUpdate": true, "Address": "127.0.0.1", "Service": {"Service": "db", "Address": "10.0.0.%d"}}`, on, i+1)
-		if status, text := ask(t, cl, http.MethodPut, "/v1/catalog/register", body); status != http.StatusOK {
-			t.Fatal(text)
-		}
+	for i, on := range []interface{ HTTPAddr() string }{c.Node("a"), c.Node("b"), c.Node("c"), cl} {
+		c.expectResponse(on, "PUT /v1/agent/service/register", fmt.Sprintf(`{"Name": "db", "Address": "10.0.0.%d"}`, i+1), http.StatusOK, "")
+		c.awaitResponse(cl, "/v1/health/service/db?passing", fmt.Sprintf(`"10.0.0.%d"`, i+1))
 	}
-	if status, text := ask(t, cl, http.MethodPost, "/v1/query", `{"Name": "db", "Service": {"Service": "db", "Near": "_agent"}, "DNS": {"TTL": "7s"}}`); status != http.StatusOK {
+	if status, text := c.ask(cl, http.MethodPost, "/v1/query", `{"Name": "db", "Service": {"Service": "db", "Near": "_agent"}, "DNS": {"TTL": "7s"}}`); status != http.StatusOK {
 		t.Fatal(text)
 	}
 	for _, near := range []string{"", "?near=_ip"} {
 		var found api.QueryResult
-		_, text := ask(t, cl, http.MethodGet, "/v1/query/db/execute"+near, "")
+		_, text := c.ask(cl, http.MethodGet, "/v1/query/db/execute"+near, "")
 		if err := json.Unmarshal([]byte(text), &found); err != nil || len(found.Nodes) != 4 || near == "" && found.Nodes[0].Node.Node != "web" {
 			t.Errorf("%s: %s", near, text)
 		}
 	}
 	Eventually(t, "a server to know where the client is", func() error {
-		if status, text := ask(t, cl, http.MethodGet, "/v1/coordinate/node/WEB", ""); status != http.StatusOK || !strings.Contains(text, `"Vec":[`) {
+		if status, text := c.ask(cl, http.MethodGet, "/v1/coordinate/node/WEB", ""); status != http.StatusOK || !strings.Contains(text, `"Vec":[`) {
 			return fmt.Errorf("%d %s", status, text)
 		}
 		return nil
@@ -75,12 +66,14 @@ func TestQueryOfClientNode(t *testing.T) {
 // Before all servers know queries, whoever asks for them is told what to do.
 func TestQueryBelowItsLevel(t *testing.T) {
 	t.Parallel()
-	c := New(t, Options{Unused: true, Absent: "c"})
-	c.Leader("default")
-	for _, r := range []struct{ method, path string }{{http.MethodGet, ""}, {http.MethodPost, ""}, {http.MethodGet, "/q/execute"}, {http.MethodPut, "/q"}, {http.MethodDelete, "/q"}} {
-		status, text := ask(t, c.Node("a"), r.method, "/v1/query"+r.path, `{"Name": "q", "Service": {"Service": "db"}}`)
-		if status != http.StatusConflict || !strings.Contains(text, "needs level 5: once all servers are upgraded, run `holdfast operator level -raise`") {
-			t.Errorf("%s %s: %d %s", r.method, r.path, status, text)
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Unused: true, Absent: "c"})
+		c.Leader("default")
+		for _, r := range []struct{ method, path string }{{http.MethodGet, ""}, {http.MethodPost, ""}, {http.MethodGet, "/q/execute"}, {http.MethodPut, "/q"}, {http.MethodDelete, "/q"}} {
+			status, text := c.ask(c.Node("a"), r.method, "/v1/query"+r.path, `{"Name": "q", "Service": {"Service": "db"}}`)
+			if status != http.StatusConflict || !strings.Contains(text, "needs level 5: once all servers are upgraded, run `holdfast operator level -raise`") {
+				t.Errorf("%s %s: %d %s", r.method, r.path, status, text)
+			}
 		}
-	}
+	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // putPeers puts peers.json beside the log of a node that does not run.
@@ -29,40 +30,44 @@ func (c *Cluster) putPeers(name, text string) string {
 // TestMajorityGone: two of three servers never come back. The third goes on alone by the word of a person, with all that
 // it had, also after another restart. One of the two does come back: it learns that it has no place.
 func TestMajorityGone(t *testing.T) {
+	t.Parallel()
 	for name, form := range map[string]string{"by ID": `[{"id": %q, "address": %q}]`, "by address": `[%[2]q]`} {
 		t.Run(name, func(t *testing.T) {
-			c := New(t, Options{})
-			c.Leader("default")
-			for i := range 20 {
-				c.Put("a", fmt.Sprint("k", i), "v")
-			}
-			Eventually(t, "the server that is left has all of it", func() error {
-				if c.Get("a", "k19", httpapi.Stale) == "" {
-					return errors.New("the last key is missing")
+			t.Parallel()
+			virtual.Test(t, func(t *testing.T) {
+				c := New(t, Options{})
+				c.Leader("default")
+				for i := range 20 {
+					c.Put("a", fmt.Sprint("k", i), "v")
 				}
-				return nil
+				Eventually(t, "the server that is left has all of it", func() error {
+					if c.Get("a", "k19", httpapi.Stale) == "" {
+						return errors.New("the last key is missing")
+					}
+					return nil
+				})
+				for _, name := range c.Names() {
+					c.Kill(name)
+				}
+				path := c.putPeers("a", fmt.Sprintf(form, "a", c.servers[0].Address))
+				c.Start("a")
+				c.Put("a", "after", "v")
+				if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
+					t.Errorf("the file is still there: %v", err)
+				}
+				c.Stop("a")
+				c.Start("a")
+				for i := range 20 {
+					if got := c.Get("a", fmt.Sprint("k", i), httpapi.Consistent); got != "v" {
+						t.Errorf("k%d is %q", i, got)
+					}
+				}
+				for range 2 { // the first one leaves nothing running, which would hold the store
+					if err := c.startGivenUp("b"); err == nil || !strings.Contains(err.Error(), "the cluster was recovered without this server") {
+						t.Errorf("a server that was given up comes back: %v", err)
+					}
+				}
 			})
-			for _, name := range c.Names() {
-				c.Kill(name)
-			}
-			path := c.putPeers("a", fmt.Sprintf(form, "a", c.servers[0].Address))
-			c.Start("a")
-			c.Put("a", "after", "v")
-			if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
-				t.Errorf("the file is still there: %v", err)
-			}
-			c.Stop("a")
-			c.Start("a")
-			for i := range 20 {
-				if got := c.Get("a", fmt.Sprint("k", i), httpapi.Consistent); got != "v" {
-					t.Errorf("k%d is %q", i, got)
-				}
-			}
-			for range 2 { // the first one leaves nothing running, which would hold the store
-				if err := c.startGivenUp("b"); err == nil || !strings.Contains(err.Error(), "the cluster was recovered without this server") {
-					t.Errorf("a server that was given up comes back: %v", err)
-				}
-			}
 		})
 	}
 }
@@ -83,27 +88,30 @@ func (c *Cluster) startGivenUp(name string) error {
 
 // TestPeersAreRefused: nothing is changed by a file that cannot be right.
 func TestPeersAreRefused(t *testing.T) {
-	c := New(t, Options{})
-	c.Leader("default")
-	c.Put("a", "k", "v")
-	c.Stop("c")
-	for text, want := range map[string]string{
-		`[{"id": "c", "address": "127.0.0.1:1"`: "unexpected",
-		`[]`:                                    "at least one voter",
-		`[{"id": "x", "address": "127.0.0.1:1"}]`:                                                        "no server of this partition",
-		`[{"id": "a", "address": "127.0.0.1:1"}]`:                                                        "this server, c, is not in it",
-		`[{"id": "c", "address": "127.0.0.1:1", "non_voter": true}]`:                                     "at least one voter",
-		fmt.Sprintf(`[{"id": "c", "address": %q}, {"id": "c", "address": "x:1"}]`, c.servers[2].Address): "duplicate",
-		fmt.Sprintf(`[{"id": "c", "address": %q}]`, c.servers[2].Address):                                "it omits servers that are running: a, b",
-	} {
-		path := c.putPeers("c", text)
-		if _, err := c.TryStart("c"); !errors.Is(err, node.ErrPeers) || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", text, err)
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{})
+		c.Leader("default")
+		c.Put("a", "k", "v")
+		c.Stop("c")
+		for text, want := range map[string]string{
+			`[{"id": "c", "address": "127.0.0.1:1"`: "unexpected",
+			`[]`:                                    "at least one voter",
+			`[{"id": "x", "address": "127.0.0.1:1"}]`:                                                        "no server of this partition",
+			`[{"id": "a", "address": "127.0.0.1:1"}]`:                                                        "this server, c, is not in it",
+			`[{"id": "c", "address": "127.0.0.1:1", "non_voter": true}]`:                                     "at least one voter",
+			fmt.Sprintf(`[{"id": "c", "address": %q}, {"id": "c", "address": "x:1"}]`, c.servers[2].Address): "duplicate",
+			fmt.Sprintf(`[{"id": "c", "address": %q}]`, c.servers[2].Address):                                "it omits servers that are running: a, b",
+		} {
+			path := c.putPeers("c", text)
+			if _, err := c.TryStart("c"); !errors.Is(err, node.ErrPeers) || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: %v", text, err)
+			}
+			if err := os.Remove(path); err != nil {
+				t.Error(err)
+			}
 		}
-		if err := os.Remove(path); err != nil {
-			t.Error(err)
-		}
-	}
-	c.Start("c")
-	c.Put("c", "k", "w")
+		c.Start("c")
+		c.Put("c", "k", "w")
+	})
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 const restoredKeys = 60 // of some 10 KB: a load has several parts
@@ -77,6 +78,7 @@ func (c *Cluster) restore(name string, archive []byte) {
 func onBothBackends(t *testing.T, o Options, test func(*testing.T, *Cluster)) {
 	for _, backend := range []string{"wal", "boltdb"} {
 		t.Run(backend, func(t *testing.T) {
+			t.Parallel()
 			with := o
 			with.Configure = func(cfg *node.Config) {
 				cfg.RaftLogStore.Backend = backend
@@ -84,7 +86,7 @@ func onBothBackends(t *testing.T, o Options, test func(*testing.T, *Cluster)) {
 					o.Configure(cfg)
 				}
 			}
-			test(t, New(t, with))
+			virtual.Test(t, func(t *testing.T) { test(t, New(t, with)) })
 		})
 	}
 }
@@ -92,6 +94,7 @@ func onBothBackends(t *testing.T, o Options, test func(*testing.T, *Cluster)) {
 // Whoever reads while a restore goes on, from whichever node, sees the old keys or the new ones, and an index
 // that never falls. Settings stay. Seen to fail where the parts go into the keys themselves.
 func TestRestoreIsSeenWhole(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, Options{}, func(t *testing.T, c *Cluster) {
 		leader, follower := c.Leader("default"), c.Follower("default")
 		c.set(kv.SettingMaxSyncDuration, "33s")
@@ -135,6 +138,7 @@ func TestRestoreIsSeenWhole(t *testing.T) {
 // ends, and a leader that panics. A follower is away while keys are restored, and needs a snapshot of
 // raft afterwards, which is taken in the middle of a load too.
 func TestClusterGoesOnAfterRestore(t *testing.T) {
+	t.Parallel()
 	o := Options{Configure: func(c *node.Config) {
 		c.Timing.SnapshotThreshold, c.Timing.TrailingLogs, c.Timing.SnapshotInterval = 4, 2, 5*time.Millisecond
 	}}
@@ -189,6 +193,7 @@ func (s *stepper) Read(b []byte) (int, error) {
 
 // A leader that is lost in the middle of a restore does not end it.
 func TestRestoreAcrossElection(t *testing.T) {
+	t.Parallel()
 	onBothBackends(t, Options{}, func(t *testing.T, c *Cluster) {
 		leader, through := c.Leader("default"), c.Follower("default")
 		c.putState(leader, "saved")
@@ -205,76 +210,82 @@ func TestRestoreAcrossElection(t *testing.T) {
 
 // While logs write to their side disks, which are small, a load waits, and writes do not.
 func TestRestoreWaitsForDisks(t *testing.T) {
-	c := New(t, Options{Side: true})
-	leader := c.Leader("default")
-	c.putState(leader, "saved")
-	archive := mustSave(t, c, leader)
-	c.putState(leader, "newer")
-	for _, name := range c.Names() {
-		c.Data(name).Freeze()
-	}
-	Eventually(t, "every log to fail over", func() error {
-		c.Put(leader, "k", "v")
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Side: true})
+		leader := c.Leader("default")
+		c.putState(leader, "saved")
+		archive := mustSave(t, c, leader)
+		c.putState(leader, "newer")
 		for _, name := range c.Names() {
-			if f := c.failoverOf(name); f.Active != "secondary" {
-				return fmt.Errorf("node %s writes to its %s", name, f.Active)
-			}
+			c.Data(name).Freeze()
 		}
-		return nil
+		Eventually(t, "every log to fail over", func() error {
+			c.Put(leader, "k", "v")
+			for _, name := range c.Names() {
+				if f := c.failoverOf(name); f.Active != "secondary" {
+					return fmt.Errorf("node %s writes to its %s", name, f.Active)
+				}
+			}
+			return nil
+		})
+		done := make(chan error, 1)
+		go func() {
+			done <- c.Node(leader).Restore(context.Background(), bytes.NewReader(archive), httpapi.RestoreOptions{})
+		}()
+		select {
+		case err := <-done:
+			t.Fatalf("it did not wait: %v", err)
+		case <-time.After(2 * time.Second): // several attempts
+		}
+		c.Put(leader, "k", "v")
+		c.Thaw()
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+		c.awaitState("saved")
 	})
-	done := make(chan error, 1)
-	go func() {
-		done <- c.Node(leader).Restore(context.Background(), bytes.NewReader(archive), httpapi.RestoreOptions{})
-	}()
-	select {
-	case err := <-done:
-		t.Fatalf("it did not wait: %v", err)
-	case <-time.After(300 * time.Millisecond): // some attempts
-	}
-	c.Put(leader, "k", "v")
-	c.Thaw()
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
-	c.awaitState("saved")
 }
 
 // What is not as it was saved, or of another cluster, changes nothing and leaves nothing behind.
 func TestRestoreRefuses(t *testing.T) {
-	c := New(t, Options{})
-	leader := c.Leader("default")
-	c.putState(leader, "saved")
-	archive := mustSave(t, c, leader)
-	c.putState(leader, "newer")
-	turned := bytes.Clone(archive)
-	turned[len(turned)-100] ^= 1
-	for name, tc := range map[string]struct {
-		r    io.Reader
-		o    httpapi.RestoreOptions
-		want error
-	}{
-		"a bit is turned":      {bytes.NewReader(turned), httpapi.RestoreOptions{}, httpapi.ErrBadArchive},
-		"cut off":              {bytes.NewReader(archive[:len(archive)-1]), httpapi.RestoreOptions{}, httpapi.ErrBadArchive},
-		"no archive":           {strings.NewReader("text"), httpapi.RestoreOptions{}, httpapi.ErrBadArchive},
-		"the connection broke": {io.MultiReader(bytes.NewReader(archive[:len(archive)/2]), broken{}), httpapi.RestoreOptions{}, errBroken},
-		"no such partition":    {bytes.NewReader(archive), httpapi.RestoreOptions{Partition: "p2"}, httpapi.ErrRefused},
-	} {
-		if err := c.Node(leader).Restore(t.Context(), tc.r, tc.o); !errors.Is(err, tc.want) {
-			t.Errorf("%s: %v", name, err)
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{})
+		leader := c.Leader("default")
+		c.putState(leader, "saved")
+		archive := mustSave(t, c, leader)
+		c.putState(leader, "newer")
+		turned := bytes.Clone(archive)
+		turned[len(turned)-100] ^= 1
+		for name, tc := range map[string]struct {
+			r    io.Reader
+			o    httpapi.RestoreOptions
+			want error
+		}{
+			"a bit is turned":      {bytes.NewReader(turned), httpapi.RestoreOptions{}, httpapi.ErrBadArchive},
+			"cut off":              {bytes.NewReader(archive[:len(archive)-1]), httpapi.RestoreOptions{}, httpapi.ErrBadArchive},
+			"no archive":           {strings.NewReader("text"), httpapi.RestoreOptions{}, httpapi.ErrBadArchive},
+			"the connection broke": {io.MultiReader(bytes.NewReader(archive[:len(archive)/2]), broken{}), httpapi.RestoreOptions{}, errBroken},
+			"no such partition":    {bytes.NewReader(archive), httpapi.RestoreOptions{Partition: "p2"}, httpapi.ErrRefused},
+		} {
+			if err := c.Node(leader).Restore(t.Context(), tc.r, tc.o); !errors.Is(err, tc.want) {
+				t.Errorf("%s: %v", name, err)
+			}
 		}
-	}
-	c.awaitState("newer")
+		c.awaitState("newer")
 
-	// A cluster of another size, and not the one that the archive is of.
-	other := New(t, Options{Servers: 1, ID: "5f1d3c52-0000-4000-8000-000000000002"})
-	n := other.Node(other.Leader("default"))
-	if err := n.Restore(t.Context(), bytes.NewReader(archive), httpapi.RestoreOptions{}); !errors.Is(err, httpapi.ErrRefused) {
-		t.Errorf("of another cluster: %v", err)
-	}
-	if err := n.Restore(t.Context(), bytes.NewReader(archive), httpapi.RestoreOptions{OtherCluster: true}); err != nil {
-		t.Error(err)
-	}
-	other.awaitState("saved")
+		// A cluster of another size, and not the one that the archive is of.
+		other := New(t, Options{Servers: 1, ID: "5f1d3c52-0000-4000-8000-000000000002"})
+		n := other.Node(other.Leader("default"))
+		if err := n.Restore(t.Context(), bytes.NewReader(archive), httpapi.RestoreOptions{}); !errors.Is(err, httpapi.ErrRefused) {
+			t.Errorf("of another cluster: %v", err)
+		}
+		if err := n.Restore(t.Context(), bytes.NewReader(archive), httpapi.RestoreOptions{OtherCluster: true}); err != nil {
+			t.Error(err)
+		}
+		other.awaitState("saved")
+	})
 }
 
 var errBroken = errors.New("broken")
@@ -286,66 +297,72 @@ func (broken) Read([]byte) (int, error) { return 0, errBroken }
 // To each key a restore is a write among others, also while the leader is cut off: nothing that was
 // acknowledged after it is undone, and no write that is sent again is applied on both sides of it.
 func TestRestoreIsLinearizable(t *testing.T) {
-	c := New(t, Options{})
-	leader := c.Leader("default")
-	saved := map[string]int{"k0": 70, "k1": 71}
-	for k, v := range saved {
-		c.Put(leader, k, strconv.Itoa(v))
-	}
-	archive := mustSave(t, c, leader)
-	h := &history{begun: time.Now()}
-	for k, v := range saved {
-		h.ops = append(h.ops, porcupine.Operation{ClientId: 1 + v, Input: register{k, v}, Output: 0, Return: 0})
-	}
-	stop := make(chan struct{})
-	var clients sync.WaitGroup
-	for i := range 6 {
-		n := c.Node(c.Names()[i%3])
-		clients.Go(func() { h.client(n, i, httpapi.Consistent, stop) })
-	}
-	for i := range 8 {
-		through := c.Node(c.Names()[i%3])
-		if i%4 == 3 {
-			leader := c.Leader("default")
-			c.Isolate(leader, true)
-			time.AfterFunc(100*time.Millisecond, func() { c.Isolate(leader, false) })
-		}
-		call := h.now()
-		err := through.Restore(t.Context(), bytes.NewReader(archive), httpapi.RestoreOptions{})
-		end := h.now()
-		if errors.Is(err, httpapi.ErrOutcomeUnknown) {
-			end = int64(time.Hour)
-		} else if err != nil {
-			t.Errorf("restore %d: %v", i, err)
-			continue
-		}
-		h.mu.Lock()
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{})
+		leader := c.Leader("default")
+		saved := map[string]int{"k0": 70, "k1": 71}
 		for k, v := range saved {
-			h.ops = append(h.ops, porcupine.Operation{ClientId: 1000 + 100*i + v, Input: register{k, v}, Call: call, Output: 0, Return: end})
+			c.Put(leader, k, strconv.Itoa(v))
 		}
-		h.mu.Unlock()
-	}
-	close(stop)
-	clients.Wait()
-	if result, info := porcupine.CheckOperationsVerbose(registers, h.ops, 30*time.Second); result != porcupine.Ok {
-		t.Errorf("the history of %d operations: %v\n%v", len(h.ops), result, info)
-	}
+		archive := mustSave(t, c, leader)
+		h := &history{begun: time.Now()}
+		for k, v := range saved {
+			h.ops = append(h.ops, porcupine.Operation{ClientId: 1 + v, Input: register{k, v}, Output: 0, Return: 0})
+		}
+		stop := make(chan struct{})
+		var clients sync.WaitGroup
+		for i := range 6 {
+			n := c.Node(c.Names()[i%3])
+			clients.Go(func() { h.client(n, i, httpapi.Consistent, stop) })
+		}
+		for i := range 8 {
+			through := c.Node(c.Names()[i%3])
+			if i%4 == 3 {
+				leader := c.Leader("default")
+				c.Isolate(leader, true)
+				time.AfterFunc(100*time.Millisecond, func() { c.Isolate(leader, false) })
+			}
+			call := h.now()
+			err := through.Restore(t.Context(), bytes.NewReader(archive), httpapi.RestoreOptions{})
+			end := h.now()
+			if errors.Is(err, httpapi.ErrOutcomeUnknown) {
+				end = int64(time.Hour)
+			} else if err != nil {
+				t.Errorf("restore %d: %v", i, err)
+				continue
+			}
+			h.mu.Lock()
+			for k, v := range saved {
+				h.ops = append(h.ops, porcupine.Operation{ClientId: 1000 + 100*i + v, Input: register{k, v}, Call: call, Output: 0, Return: end})
+			}
+			h.mu.Unlock()
+		}
+		close(stop)
+		clients.Wait()
+		if result, info := porcupine.CheckOperationsVerbose(registers, h.ops, 30*time.Second); result != porcupine.Ok {
+			t.Errorf("the history of %d operations: %v\n%v", len(h.ops), result, info)
+		}
+	})
 }
 
 // A server that may not know what a load is never meets one.
 func TestRestoreNeedsTheLevel(t *testing.T) {
-	c := New(t, Options{Unused: true, Absent: "c"}) // so the other two begin without it, at the first level
-	c.Put("a", "k", "saved")
-	archive := mustSave(t, c, "a")
-	c.Put("a", "k", "newer")
-	err := c.Node("b").Restore(t.Context(), bytes.NewReader(archive), httpapi.RestoreOptions{})
-	if !errors.Is(err, httpapi.ErrRefused) || !strings.Contains(err.Error(), "operator level -raise") {
-		t.Errorf("got %v", err)
-	}
-	c.Start("c")
-	Eventually(t, "the level to rise", func() error { return c.Node("a").RaiseLevel(t.Context(), "default") })
-	c.restore("b", archive)
-	if got := c.Get("a", "k", httpapi.Consistent); got != "saved" {
-		t.Errorf("k is %q", got)
-	}
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Unused: true, Absent: "c"}) // so the other two begin without it, at the first level
+		c.Put("a", "k", "saved")
+		archive := mustSave(t, c, "a")
+		c.Put("a", "k", "newer")
+		err := c.Node("b").Restore(t.Context(), bytes.NewReader(archive), httpapi.RestoreOptions{})
+		if !errors.Is(err, httpapi.ErrRefused) || !strings.Contains(err.Error(), "operator level -raise") {
+			t.Errorf("got %v", err)
+		}
+		c.Start("c")
+		Eventually(t, "the level to rise", func() error { return c.Node("a").RaiseLevel(t.Context(), "default") })
+		c.restore("b", archive)
+		if got := c.Get("a", "k", httpapi.Consistent); got != "saved" {
+			t.Errorf("k is %q", got)
+		}
+	})
 }

@@ -26,6 +26,7 @@ import (
 // TestRollingRestarts: every server is restarted, one after the other, while clients write and read. No request fails, and the history is that
 // of one register per key. HOLDFAST_ROLLS=10 has it done ten times.
 func TestRollingRestarts(t *testing.T) {
+	t.Parallel() // in real time: it uses the default transport of the Go client
 	rolls, _ := strconv.Atoi(os.Getenv("HOLDFAST_ROLLS"))
 	addresses := map[string]string{}
 	for i, port := range freeport.GetN(t, 3) {
@@ -42,7 +43,7 @@ func TestRollingRestarts(t *testing.T) {
 	for i := range 6 {
 		all := []string{addresses["a"], addresses["b"], addresses["c"]}
 		all = slices.Concat(all[i%3:], all[:i%3])
-		client, err := api.New(api.Config{Addresses: all})
+		client, err := c.newAPI(api.Config{Addresses: all})
 		if err != nil {
 			t.Fatal(err)
 		}

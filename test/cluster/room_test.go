@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // smallDisks are disks of 16 MiB, as far as a node can tell, so that its log may
@@ -87,78 +88,87 @@ func (w *weighed) bytes() (n int) {
 // A few large values that are written again and again are few entries: the log
 // grew with every one, on all servers alike, until the disks were full.
 func TestLogIsBoundedInBytes(t *testing.T) {
-	opts, _ := small(Options{Servers: 1})
-	log, disks := &weighed{size: make(map[uint64]int)}, opts.Configure
-	opts.Configure = func(cfg *node.Config) {
-		disks(cfg)
-		cfg.Disks = weighing{cfg.Disks.(smallDisks), log} //nolint:forcetypeassert // small made it
-	}
-	c := New(t, opts)
-	c.Leader("default")
-	value := strings.Repeat("v", 100<<10)
-	for i := range 50 { // 5 MB
-		c.Put("a", fmt.Sprint("k", i%3), value)
-	}
-	Eventually(t, "the log to be compacted", func() error {
-		if n := log.bytes(); n > 3<<20 { // 1 MiB behind a snapshot, as much since then, and a part of one
-			return fmt.Errorf("it has %d bytes", n)
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		opts, _ := small(Options{Servers: 1})
+		log, disks := &weighed{size: make(map[uint64]int)}, opts.Configure
+		opts.Configure = func(cfg *node.Config) {
+			disks(cfg)
+			cfg.Disks = weighing{cfg.Disks.(smallDisks), log} //nolint:forcetypeassert // small made it
 		}
-		return nil
+		c := New(t, opts)
+		c.Leader("default")
+		value := strings.Repeat("v", 100<<10)
+		for i := range 50 { // 5 MB
+			c.Put("a", fmt.Sprint("k", i%3), value)
+		}
+		Eventually(t, "the log to be compacted", func() error {
+			if n := log.bytes(); n > 3<<20 { // 1 MiB behind a snapshot, as much since then, and a part of one
+				return fmt.Errorf("it has %d bytes", n)
+			}
+			return nil
+		})
 	})
 }
 
 // A disk that has no room for the next snapshot takes no more data. What frees room
 // is taken, and with room everything is, by itself.
 func TestNearlyFullDisk(t *testing.T) {
-	opts, free := small(Options{})
-	c := New(t, opts)
-	leader, other := c.Leader("default"), c.Follower("default")
-	c.Put(leader, "k", "v")
-	free.Store(20 << 20)
-	put := func(on string) error {
-		_, err := c.Node(on).Apply(t.Context(), "", kv.Command{Op: kv.OpPut, Key: "more", Value: []byte("v")})
-		return err
-	}
-	Eventually(t, "new data to be refused", func() error {
-		if put(other) == nil {
-			return errors.New("it is taken")
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		opts, free := small(Options{})
+		c := New(t, opts)
+		leader, other := c.Leader("default"), c.Follower("default")
+		c.Put(leader, "k", "v")
+		free.Store(20 << 20)
+		put := func(on string) error {
+			_, err := c.Node(on).Apply(t.Context(), "", kv.Command{Op: kv.OpPut, Key: "more", Value: []byte("v")})
+			return err
 		}
-		return nil
+		Eventually(t, "new data to be refused", func() error {
+			if put(other) == nil {
+				return errors.New("it is taken")
+			}
+			return nil
+		})
+		for _, on := range []string{leader, other} {
+			if err := put(on); err == nil || !strings.Contains(err.Error(), "takes no new data: 20 MB are free") {
+				t.Errorf("a write on %s: %v", on, err)
+			}
+		}
+		c.atLevel(other, kv.LatestLevel())
+		txn := kv.Command{Op: kv.OpTxn, Value: kv.AppendTxn(nil, []kv.TxnOp{{Verb: kv.VerbSet, Key: "more"}})}
+		if _, err := c.Node(other).Apply(t.Context(), "", txn); err == nil || !strings.Contains(err.Error(), "takes no new data") {
+			t.Errorf("a transaction: %v", err)
+		}
+		if _, err := c.Node(other).Apply(t.Context(), "", kv.Command{Op: kv.OpDelete, Key: "k"}); err != nil {
+			t.Errorf("a key cannot be deleted: %v", err)
+		}
+		if got := c.Get(leader, "k", httpapi.Consistent); got != "" {
+			t.Errorf("k is %q", got)
+		}
+		free.Store(1 << 30)
+		Eventually(t, "new data to be taken again", func() error { return put(other) })
 	})
-	for _, on := range []string{leader, other} {
-		if err := put(on); err == nil || !strings.Contains(err.Error(), "takes no new data: 20 MB are free") {
-			t.Errorf("a write on %s: %v", on, err)
-		}
-	}
-	c.atLevel(other, kv.LatestLevel())
-	txn := kv.Command{Op: kv.OpTxn, Value: kv.AppendTxn(nil, []kv.TxnOp{{Verb: kv.VerbSet, Key: "more"}})}
-	if _, err := c.Node(other).Apply(t.Context(), "", txn); err == nil || !strings.Contains(err.Error(), "takes no new data") {
-		t.Errorf("a transaction: %v", err)
-	}
-	if _, err := c.Node(other).Apply(t.Context(), "", kv.Command{Op: kv.OpDelete, Key: "k"}); err != nil {
-		t.Errorf("a key cannot be deleted: %v", err)
-	}
-	if got := c.Get(leader, "k", httpapi.Consistent); got != "" {
-		t.Errorf("k is %q", got)
-	}
-	free.Store(1 << 30)
-	Eventually(t, "new data to be taken again", func() error { return put(other) })
 }
 
 // A server that is killed while it writes a snapshot leaves the half of it.
 func TestHalfSnapshotsAreRemoved(t *testing.T) {
-	c := New(t, Options{Servers: 1})
-	c.Leader("default")
-	c.Stop("a")
-	half := filepath.Join(c.Config("a").Stores[0].Path, "raft/default/snapshots/2-9001-1700000000001.tmp")
-	if err := os.MkdirAll(half, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(half, "state.bin"), []byte("half"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	c.Start("a")
-	if _, err := os.Stat(half); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("%s: %v, want it gone", half, err)
-	}
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 1})
+		c.Leader("default")
+		c.Stop("a")
+		half := filepath.Join(c.Config("a").Stores[0].Path, "raft/default/snapshots/2-9001-1700000000001.tmp")
+		if err := os.MkdirAll(half, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(half, "state.bin"), []byte("half"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c.Start("a")
+		if _, err := os.Stat(half); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("%s: %v, want it gone", half, err)
+		}
+	})
 }

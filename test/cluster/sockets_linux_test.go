@@ -5,7 +5,6 @@ package cluster
 
 import (
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"slices"
@@ -22,13 +21,14 @@ import (
 // time that it says so. Seen to fail with the servers of HTTP closed beside the
 // end, as they were: 52, 87 and 159 connections were open still.
 func TestEndsWithSocketsClosed(t *testing.T) {
+	t.Parallel() // in real time: it counts the sockets of the kernel
 	c, _, _ := secureCluster(t, func(cfg *node.Config) { cfg.MaxSyncDefault = time.Second })
 	sick := c.Leader("default")
 	c.Put(sick, "k0", "v0")
 	n := c.Node(sick)
 	for range 200 {
-		connect(t, n.HTTPAddr())
-		connect(t, n.HTTPSAddr())
+		c.connect(n.HTTPAddr())
+		c.connect(n.HTTPSAddr())
 	}
 	addresses := []string{n.HTTPAddr(), n.HTTPSAddr(), fmt.Sprintf("127.0.0.1:%d", c.Config(sick).ServerPort)}
 	for _, a := range addresses {
@@ -51,16 +51,6 @@ func TestEndsWithSocketsClosed(t *testing.T) {
 		}
 	}
 	c.Thaw()
-}
-
-// connect leaves a connection that says nothing until the test ends.
-func connect(t *testing.T, address string) {
-	t.Helper()
-	conn, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = conn.Close() })
 }
 
 // sockets counts those that listen or are connected at an address of this

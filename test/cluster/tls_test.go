@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -25,6 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 const clusterID = "5f1d3c52-0000-4000-8000-0000000000aa"
@@ -94,7 +94,7 @@ func (a *authority) client(name string, c *Cluster) *api.Client {
 	for _, n := range c.Names() {
 		urls = append(urls, "https://"+c.Node(n).HTTPSAddr())
 	}
-	client, err := api.New(api.Config{Addresses: urls, TLS: &tls.Config{
+	client, err := c.newAPI(api.Config{Addresses: urls, TLS: &tls.Config{
 		MinVersion: tls.VersionTLS13, RootCAs: b.Pool(), Certificates: []tls.Certificate{b.Certificate()},
 	}})
 	a.fatal(err)
@@ -134,153 +134,161 @@ func secure(tb testing.TB, opts Options, configure ...func(*node.Config)) (*Clus
 // Without the steps in which both CAs are trusted it fails: seen with the first
 // "both" left out.
 func TestTLSRotation(t *testing.T) {
-	c, a, certs := secureCluster(t)
-	c.Leader("default")
-	old := a.ca.Cert
-	var clients sync.RWMutex // the client's files change as a whole
-	var stop atomic.Bool
-	var writes atomic.Int64
-	var wg sync.WaitGroup
-	for i := range 4 {
-		wg.Go(func() {
-			for n := 0; !stop.Load(); n++ {
-				clients.RLock()
-				client := a.client("root", c)
-				clients.RUnlock()
-				ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-				err := client.Put(ctx, fmt.Sprintf("k/%d/%d", i, n), []byte("v"), api.Write{})
-				cancel()
-				client.Close()
-				if err != nil {
-					t.Errorf("write %d of %d: %v", n, i, err)
-					return
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c, a, certs := secureCluster(t)
+		c.Leader("default")
+		old := a.ca.Cert
+		var clients sync.RWMutex // the client's files change as a whole
+		var stop atomic.Bool
+		var writes atomic.Int64
+		var wg sync.WaitGroup
+		for i := range 4 {
+			wg.Go(func() {
+				for n := 0; !stop.Load(); n++ {
+					clients.RLock()
+					client := a.client("root", c)
+					clients.RUnlock()
+					ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+					err := client.Put(ctx, fmt.Sprintf("k/%d/%d", i, n), []byte("v"), api.Write{})
+					cancel()
+					client.Close()
+					if err != nil {
+						t.Errorf("write %d of %d: %v", n, i, err)
+						return
+					}
+					writes.Add(1)
 				}
-				writes.Add(1)
+			})
+		}
+		finish := func() { stop.Store(true); wg.Wait() }
+		defer finish()
+		settle := func(step string) {
+			t.Helper()
+			from := writes.Load()
+			for leader, names := c.Leader("default"), c.Names(); len(names) > 0; names = names[1:] {
+				if names[0] != leader {
+					c.Isolate(names[0], true)
+					c.Isolate(names[0], false)
+				}
 			}
-		})
-	}
-	finish := func() { stop.Store(true); wg.Wait() }
-	defer finish()
-	settle := func(step string) {
-		t.Helper()
-		from := writes.Load()
-		for leader, names := c.Leader("default"), c.Names(); len(names) > 0; names = names[1:] {
-			if names[0] != leader {
-				c.Isolate(names[0], true)
-				c.Isolate(names[0], false)
+			Eventually(t, "writes to go on after "+step, func() error {
+				if done := writes.Load() - from; done < 20 {
+					return fmt.Errorf("%d writes", done)
+				}
+				return nil
+			})
+		}
+		each := func(step string, do func(name string, role pki.Role)) {
+			for _, name := range c.Names() {
+				do(name, pki.Node)
+				if err := certs[name].Reload(); err != nil {
+					t.Fatalf("%s: %s: %v", step, name, err)
+				}
+				settle(step + " at " + name)
 			}
+			clients.Lock()
+			do("root", pki.Client)
+			clients.Unlock()
+			settle(step)
 		}
-		for end := time.Now().Add(20 * time.Second); writes.Load() < from+20 && time.Now().Before(end) && !t.Failed(); time.Sleep(time.Millisecond) {
-		}
-		if writes.Load() < from+20 {
-			t.Fatalf("%s: writes stopped", step)
-		}
-	}
-	each := func(step string, do func(name string, role pki.Role)) {
+		settle("before")
+		fresh := a.newCA()
+		each("both", func(name string, _ pki.Role) { a.trust(name, fresh, old) })
+		each("certificates", a.issue)
+		each("the new one", func(name string, _ pki.Role) { a.trust(name, fresh) })
+		finish()
 		for _, name := range c.Names() {
-			do(name, pki.Node)
-			if err := certs[name].Reload(); err != nil {
-				t.Fatalf("%s: %s: %v", step, name, err)
+			if got := certs[name].Current(); len(got.CAs) != 1 || !got.CAs[0].Equal(fresh) {
+				t.Errorf("node %s trusts %d CAs", name, len(got.CAs))
 			}
-			settle(step + " at " + name)
 		}
-		clients.Lock()
-		do("root", pki.Client)
-		clients.Unlock()
-		settle(step)
-	}
-	settle("before")
-	fresh := a.newCA()
-	each("both", func(name string, _ pki.Role) { a.trust(name, fresh, old) })
-	each("certificates", a.issue)
-	each("the new one", func(name string, _ pki.Role) { a.trust(name, fresh) })
-	finish()
-	for _, name := range c.Names() {
-		if got := certs[name].Current(); len(got.CAs) != 1 || !got.CAs[0].Equal(fresh) {
-			t.Errorf("node %s trusts %d CAs", name, len(got.CAs))
+		c.Stop("a")
+		c.Start("a")
+		client := a.client("root", c)
+		defer client.Close()
+		if err := client.Put(t.Context(), "end", []byte("v"), api.Write{}); err != nil {
+			t.Error(err)
 		}
-	}
-	c.Stop("a")
-	c.Start("a")
-	client := a.client("root", c)
-	defer client.Close()
-	if err := client.Put(t.Context(), "end", []byte("v"), api.Write{}); err != nil {
-		t.Error(err)
-	}
+	})
 }
 
 // TestTLSImpostor: a node of the cluster that says it is another one is
 // refused, with words, and so is one that the list of servers does not have.
 // Seen to be let in with recognize taken out of the handshake.
 func TestTLSImpostor(t *testing.T) {
-	c, a, _ := secureCluster(t)
-	c.Leader("default")
-	a.trust("z", a.ca.Cert)
-	a.issue("z", pki.Node)
-	for _, tc := range []struct{ as, from, says string }{
-		{"b", "b", ""},
-		{"b", "c", `that of node "b", the caller says it is "c"`},
-		{"z", "z", `"z" is not in the list of servers`},
-	} {
-		address := net.JoinHostPort("127.0.0.1", fmt.Sprint(c.Config("a").ServerPort))
-		conn, err := tls.Dial("tcp", address, a.open(tc.as, pki.Node).Dial("a"))
-		if err != nil {
-			t.Fatal(err)
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c, a, _ := secureCluster(t)
+		c.Leader("default")
+		a.trust("z", a.ca.Cert)
+		a.issue("z", pki.Node)
+		for _, tc := range []struct{ as, from, says string }{
+			{"b", "b", ""},
+			{"b", "c", `that of node "b", the caller says it is "c"`},
+			{"z", "z", `"z" is not in the list of servers`},
+		} {
+			address := net.JoinHostPort("127.0.0.1", fmt.Sprint(c.Config("a").ServerPort))
+			conn := tls.Client(c.connect(address), a.open(tc.as, pki.Node).Dial("a"))
+			body := []byte{}
+			for _, s := range []string{clusterID, "default", tc.from, "a"} {
+				body = append(append(body, byte(len(s))), s...)
+			}
+			preamble := binary.LittleEndian.AppendUint16([]byte("HFRP\x01\x03"), uint16(len(body)))
+			if _, err := conn.Write(append(preamble, body...)); err != nil {
+				t.Fatal(err)
+			}
+			head := make([]byte, 3)
+			if _, err := io.ReadFull(conn, head); err != nil {
+				t.Fatal(err)
+			}
+			text := make([]byte, binary.LittleEndian.Uint16(head[1:]))
+			if _, err := io.ReadFull(conn, text); err != nil {
+				t.Fatal(err)
+			}
+			if (head[0] == 0) != (tc.says == "") || !strings.Contains(string(text), tc.says) {
+				t.Errorf("%s as %s: %d %q", tc.as, tc.from, head[0], text)
+			}
+			_ = conn.Close()
 		}
-		body := []byte{}
-		for _, s := range []string{clusterID, "default", tc.from, "a"} {
-			body = append(append(body, byte(len(s))), s...)
-		}
-		preamble := binary.LittleEndian.AppendUint16([]byte("HFRP\x01\x03"), uint16(len(body)))
-		if _, err := conn.Write(append(preamble, body...)); err != nil {
-			t.Fatal(err)
-		}
-		head := make([]byte, 3)
-		if _, err := io.ReadFull(conn, head); err != nil {
-			t.Fatal(err)
-		}
-		text := make([]byte, binary.LittleEndian.Uint16(head[1:]))
-		if _, err := io.ReadFull(conn, text); err != nil {
-			t.Fatal(err)
-		}
-		if (head[0] == 0) != (tc.says == "") || !strings.Contains(string(text), tc.says) {
-			t.Errorf("%s as %s: %d %q", tc.as, tc.from, head[0], text)
-		}
-		_ = conn.Close()
-	}
+	})
 }
 
 // TestTLSMetrics: when certificates end is among the metrics.
 func TestTLSMetrics(t *testing.T) {
-	c, _, certs := secureCluster(t)
-	want := certs["a"].Current().Leaf.NotAfter.Unix()
-	Eventually(t, "the gauges", func() error {
-		resp, err := http.Get("http://" + c.Node("a").HTTPAddr() + "/v1/agent/metrics?format=prometheus")
-		if err != nil {
-			return err
-		}
-		defer func() { _ = resp.Body.Close() }() // read only
-		b, err := io.ReadAll(resp.Body)
-		if err != nil {
-			return err
-		}
-		var got float64
-		for line := range strings.Lines(string(b)) {
-			name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
-			if strings.HasSuffix(name, "security_certificate_expiration_node") {
-				got, _ = strconv.ParseFloat(value, 64)
+	// Not parallel: all nodes of a process share their metrics.
+	virtual.Test(t, func(t *testing.T) {
+		c, _, certs := secureCluster(t)
+		want := certs["a"].Current().Leaf.NotAfter.Unix()
+		Eventually(t, "the gauges", func() error {
+			resp, err := c.http().Get("http://" + c.Node("a").HTTPAddr() + "/v1/agent/metrics?format=prometheus")
+			if err != nil {
+				return err
 			}
-		}
-		if d := int64(got) - want; d < -60 || d > 60 { // all nodes of this process share the gauge
-			return fmt.Errorf("the gauge is %v, wanted %d", got, want)
-		}
-		return nil
+			defer func() { _ = resp.Body.Close() }() // read only
+			b, err := io.ReadAll(resp.Body)
+			if err != nil {
+				return err
+			}
+			var got float64
+			for line := range strings.Lines(string(b)) {
+				name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+				if strings.HasSuffix(name, "security_certificate_expiration_node") {
+					got, _ = strconv.ParseFloat(value, 64)
+				}
+			}
+			if d := int64(got) - want; d < -60 || d > 60 { // all nodes of this process share the gauge
+				return fmt.Errorf("the gauge is %v, wanted %d", got, want)
+			}
+			return nil
+		})
 	})
 }
 
 // TestTLSClients: who gets an answer of the HTTP API over TLS, and that a
 // client that was refused knows that nothing was written.
 func TestTLSClients(t *testing.T) {
+	t.Parallel() // in real time: it depends on how the kernel closes connections
 	c, a, _ := secureCluster(t)
 	c.Leader("default")
 	client := a.client("root", c)
@@ -294,7 +302,7 @@ func TestTLSClients(t *testing.T) {
 		"no trust":       {MinVersion: tls.VersionTLS13, RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{b.Certificate()}},
 		"wrong name":     {MinVersion: tls.VersionTLS13, RootCAs: b.Pool(), Certificates: []tls.Certificate{b.Certificate()}, ServerName: "z." + clusterID + ".holdfast"},
 	} {
-		refused, err := api.New(api.Config{Addresses: []string{"https://" + c.Node("a").HTTPSAddr()}, TLS: cfg})
+		refused, err := c.newAPI(api.Config{Addresses: []string{"https://" + c.Node("a").HTTPSAddr()}, TLS: cfg})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -321,7 +329,7 @@ func BenchmarkPutTLS(b *testing.B) {
 				} else {
 					c = New(b, Options{Configure: production})
 					var err error
-					if client, err = api.New(api.Config{Addresses: []string{c.Node("a").HTTPAddr()}}); err != nil {
+					if client, err = c.newAPI(api.Config{Addresses: []string{c.Node("a").HTTPAddr()}}); err != nil {
 						b.Fatal(err)
 					}
 				}
