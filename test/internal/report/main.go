@@ -1,0 +1,108 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Command report reads the output of `go test -json`. It prints one line per package and the output of tests that
+// failed, and appends the skipped tests to a file, one per line: the reason, a tab, and the test.
+//
+// Usage:
+//
+//	go test -json ./... | report FILE
+package main
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+func main() {
+	if err := run(os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, "report:", err)
+		os.Exit(1)
+	}
+}
+
+func run(args []string) error {
+	if len(args) != 1 {
+		return errors.New("usage: go test -json | report FILE")
+	}
+	skipped, err := os.OpenFile(args[0], os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		return err
+	}
+	return errors.Join(report(os.Stdin, os.Stdout, skipped), skipped.Close())
+}
+
+// event is a line of input; see `go doc test2json`.
+type event struct {
+	Action, Package, Test, Output string
+}
+
+func report(in io.Reader, out, skipped io.Writer) error {
+	// Output of tests that have not finished, by package and test. The package's own is that of test "".
+	running := map[string]map[string][]string{}
+	lines := bufio.NewScanner(in)
+	lines.Buffer(nil, 16<<20)
+	for lines.Scan() {
+		var e event
+		if json.Unmarshal(lines.Bytes(), &e) != nil {
+			fmt.Fprintln(out, lines.Text())
+			continue
+		}
+		if running[e.Package] == nil {
+			running[e.Package] = map[string][]string{}
+		}
+		tests := running[e.Package]
+		output := tests[e.Test]
+		switch e.Action {
+		case "build-output":
+			fmt.Fprint(out, e.Output)
+		case "output":
+			if !noise.MatchString(e.Output) {
+				tests[e.Test] = append(output, e.Output)
+			}
+		case "pass":
+			if e.Test == "" && len(output) > 0 {
+				fmt.Fprint(out, output[len(output)-1])
+			}
+			delete(tests, e.Test)
+		case "skip":
+			if e.Test != "" { // otherwise a package without tests
+				fmt.Fprintf(skipped, "%s\t%s.%s\n", skipReason(output), path.Base(e.Package), e.Test)
+			}
+			delete(tests, e.Test)
+		case "fail":
+			delete(tests, e.Test)
+			if e.Test == "" { // a panic or timeout leaves tests unfinished
+				for _, name := range slices.Sorted(maps.Keys(tests)) {
+					fmt.Fprint(out, strings.Join(tests[name], ""))
+				}
+			}
+			fmt.Fprint(out, strings.Join(output, ""))
+		}
+	}
+	return lines.Err()
+}
+
+var (
+	noise  = regexp.MustCompile(`^(=== (RUN|PAUSE|CONT|NAME) |\[(DEBUG|INFO)\] freeport: )`)
+	logged = regexp.MustCompile(`^\s+\S+\.go:\d+: (.+)`)
+)
+
+// skipReason is the last message that a test logged.
+func skipReason(output []string) string {
+	for _, line := range slices.Backward(output) {
+		if m := logged.FindStringSubmatch(line); m != nil {
+			return m[1]
+		}
+	}
+	return "no reason given"
+}

@@ -1,0 +1,58 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package main
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+)
+
+func TestReport(t *testing.T) {
+	output := func(test, text string) event { return event{"output", "example/p", test, text} }
+	end := func(test, action string) event { return event{action, "example/p", test, ""} }
+	for name, tc := range map[string]struct {
+		events       []event
+		out, skipped string
+	}{
+		"a package that passes is one line": {
+			events: []event{output("TestA", "log\n"), end("TestA", "pass"), output("", "PASS\n"), output("", "ok p\n"), end("", "pass")},
+			out:    "ok p\n",
+		},
+		"only the failed test's output is shown": {
+			events: []event{output("TestA", "=== RUN   TestA\n"), output("TestA", "wrong\n"), output("TestB", "fine\n"), end("TestB", "pass"),
+				end("TestA", "fail"), output("", "FAIL p\n"), end("", "fail")},
+			out: "wrong\nFAIL p\n",
+		},
+		"a test that never finishes is shown": {
+			events: []event{output("TestA", "panic: test timed out\n"), output("", "FAIL p\n"), end("", "fail")},
+			out:    "panic: test timed out\nFAIL p\n",
+		},
+		"a compiler error is shown": {
+			events: []event{{Action: "build-output", Output: "undefined: x\n"}},
+			out:    "undefined: x\n",
+		},
+		"skipped tests have reasons": {
+			events: []event{output("TestA", "    a_test.go:3: setup\n"), output("TestA", "    a_test.go:7: needs root\n"), output("TestA", "--- SKIP: TestA\n"),
+				end("TestA", "skip"), end("TestB", "skip")},
+			skipped: "needs root\tp.TestA\nno reason given\tp.TestB\n",
+		},
+		"a package without tests is not skipped": {events: []event{output("", "? p [no test files]\n"), end("", "skip")}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var in, out, skipped strings.Builder
+			for _, e := range tc.events {
+				if err := json.NewEncoder(&in).Encode(e); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if err := report(strings.NewReader(in.String()), &out, &skipped); err != nil {
+				t.Fatal(err)
+			}
+			if out.String() != tc.out || skipped.String() != tc.skipped {
+				t.Errorf("printed %q and skipped %q, want %q and %q", &out, &skipped, tc.out, tc.skipped)
+			}
+		})
+	}
+}
