@@ -11,6 +11,10 @@ VERSION ?= 0.1.0-dev
 LDFLAGS := -s -w -X main.version=$(VERSION)
 EXAMPLE := examples/local
 
+# Builds, tests and the linter use the same settings, and so share the build cache.
+export CGO_ENABLED := 0
+export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
+
 # $TERRAFORM, or one on PATH, or OpenTofu built from tools/go.mod.
 TERRAFORM ?= $(firstword $(shell command -v terraform) $(shell command -v tofu) $(BIN)/tofu)
 # Quiet dev_overrides: the provider that was just built, for either registry host.
@@ -39,8 +43,8 @@ help: ## this list
 
 .PHONY: build
 build: ## bin/holdfast (agent, engine, command line) and the provider
-	@CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN)/holdfast ./cmd/holdfast
-	@CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN)/terraform-provider-holdfast .
+	@$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/holdfast ./cmd/holdfast
+	@$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/terraform-provider-holdfast .
 
 $(BIN)/dev.tfrc: GNUmakefile
 	@mkdir -p $(BIN)
@@ -67,13 +71,16 @@ deps-tests:
 deps-containers:
 	@scripts/deps.sh containers
 
+.PHONY: deps-all
+deps-all: deps deps-browser deps-tests deps-containers
+
 .PHONY: deps-vm
 deps-vm:
 	@scripts/deps.sh vm
 
 .PHONY: install
 install: ## install both binaries into GOBIN
-	CGO_ENABLED=0 $(GO) install -trimpath -ldflags '$(LDFLAGS)' . ./cmd/holdfast
+	$(GO) install -ldflags '$(LDFLAGS)' . ./cmd/holdfast
 
 include release.mk
 
@@ -139,32 +146,60 @@ bench-conversion: build deps ## errors and latency of a plain HTTP client while 
 
 # ---- checks ------------------------------------------------------------------
 
-.PHONY: test
-test: deps deps-browser deps-tests deps-containers sidebyside unit compat race testacc testclients testpackage ## everything that must pass before a change lands
-# Of these packages the race detector sees every test, so that they need not run twice.
-test: ONCE := /(test/cluster|engine/node|hostagent/supervise)$$
+# Tests run without go vet, which the linter includes. Their output goes through REPORT, which prints
+# results and failures, and adds skipped tests to SKIPPED.
+SKIPPED := $(BIN)/skipped.txt
+TEST     = $(GO) test -vet=off -json
+REPORT   = $(BIN)/testreport $(SKIPPED)
+# Most tests wait more than they compute, so more of them run at once than there are processors.
+JOBS    ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
+SUBMAKE  = --no-print-directory -o build -o deps -o terraform
 
-.PHONY: sidebyside
-# The one computes for minutes and the other one waits.
-sidebyside:
-	@$(MAKE) --no-print-directory -j2 --output-sync lint testgce
+$(BIN)/testreport: test/internal/report/main.go
+	@$(GO) build -o $@ ./test/internal/report
+
+.PHONY: skipped
+skipped:
+	@echo "Skipped tests, by reason ($(SKIPPED) has their names):"
+	@cut -f1 $(SKIPPED) | sort | uniq -c | sort -rn
+
+.PHONY: test
+test: build deps terraform $(BIN)/testreport ## lint, unit, compat and a short acceptance test; needs no root
+	@: > $(SKIPPED)
+	@$(MAKE) $(SUBMAKE) -j2 lint unit ELSEWHERE='./docs/reference $(if $(filter test-all,$(MAKECMDGOALS)),$(RACE_WHOLE))'
+	@$(MAKE) $(SUBMAKE) compat testacc-short
+	@$(MAKE) $(SUBMAKE) skipped
+	@echo "make test passed. make test-all adds the race detector, and all acceptance, client, package and Compute Engine tests."
+
+.PHONY: test-all
+test-all: deps-all test ## make test, then race, testgce, testacc, testclients and testpackage; as root for all of it
+	@: > $(SKIPPED)
+	@$(MAKE) $(SUBMAKE) -j2 race-engine testgce
+	@$(MAKE) $(SUBMAKE) race-disks testacc testclients testpackage ACC_SKIP='$(ACC_SHORT)'
+	@$(MAKE) $(SUBMAKE) skipped
+
+.PHONY: nightly
+nightly: ## the long runs: testupgrade, testkilled, testvault, monitoring, fuzz, fault and testvm-short; continues after a failure
+	@$(MAKE) --no-print-directory --keep-going testupgrade testkilled testvault monitoring fuzz fault testvm-short
 
 .PHONY: check
 check: ## a first look: the tests of engine and agent that need neither root nor Terraform, without the long ones
 	$(GO) test -short -timeout 15m ./engine/... ./hostagent/...
 
 .PHONY: unit
-unit: ## unit, story, model and real-cluster tests
-	$(GO) test -timeout 10m $(if $(ONCE),$$($(GO) list ./... | grep -vE '$(ONCE)'),./...)
-	cd test/bench && $(GO) vet ./... && $(GO) test -timeout 5m ./...
-	cd engine/internal/backup/destination/buckets && $(GO) vet ./... && $(GO) test -timeout 5m ./...
+# ELSEWHERE lists packages that another target of the same run tests. The containers are part of testgce.
+unit: $(BIN)/testreport ## unit, story, model and cluster tests
+	@$(TEST) -p $(JOBS) -parallel $(JOBS) -timeout 15m \
+	  $$($(GO) list ./... | grep -vxF "$$($(GO) list ./test/gcefake/containers $(ELSEWHERE))") | $(REPORT)
+	@for module in test/bench engine/internal/backup/destination/buckets; do \
+	  (cd $$module && $(GO) vet ./... && $(TEST) -timeout 5m ./... | $(REPORT)); done
 
 .PHONY: compat
 # Oldest first.
 RELEASES := 38dbf5e 73de1d1
 compat: build terraform ## what was released is still there, and what it wrote is read (test/released/README.md)
 	@cd tools/compat && $(GO) test ./... && for r in $(RELEASES); do $(GO) run . -dir ../.. ../../test/released/$$r/api.txt; done
-	@$(GO) test -c -o $(BIN)/released.test ./test/released
+	@$(GO) test -vet=off -c -o $(BIN)/released.test ./test/released
 	cd test/released && printf '%s\n' $(RELEASES) | HOLDFAST_TEST_COMPAT=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) xargs -P0 -n1 $(BIN)/released.test -test.timeout 10m -release
 
 .PHONY: testupgrade
@@ -175,17 +210,27 @@ testupgrade: build $(addprefix $(BIN)/released/,$(RELEASES)) ## a cluster of eac
 # The holdfast binary of a commit.
 $(BIN)/released/%:
 	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && git archive $* | tar -x -C "$$dir" && cd "$$dir" && \
-	CGO_ENABLED=0 $(GO) build -trimpath -o $@ $$([ -d cmd/holdfast ] && echo ./cmd/holdfast || echo ./hostagent)
+	$(GO) build -o $@ $$([ -d cmd/holdfast ] && echo ./cmd/holdfast || echo ./hostagent)
 
 .PHONY: testkilled
 testkilled: build ## applies that change a cluster under writes are killed at each of their steps
 	HOLDFAST_TEST_KILLED=1 TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) HOLDFAST_BINARY=$(BIN)/holdfast CHECKPOINT_DISABLE=1 $(GO) test -count=1 -v -run '^TestAccKilledSteps$$' ./internal/provider
 
-# The packages where goroutines meet.
-RACE := ./engine/console/... ./engine/failover/... $(addprefix ./engine/internal/,brief checks direct lanes) ./engine/kv/... ./engine/logstore/... ./engine/node/... ./engine/verify/... ./test/cluster/... ./hostagent/drill/... ./hostagent/supervise/... ./internal/cluster/platform/gce/... ./test/gcefake/metadata/...
-.PHONY: race
-race: ## the same under the race detector, where goroutines meet
-	$(GO) test -race -short -timeout 15m $(RACE)
+# Packages with concurrency. The race detector runs all tests of RACE_WHOLE, and the short form of RACE_SHORT.
+RACE_SHORT  := ./engine/console/... ./engine/failover/... ./engine/verify/... ./internal/cluster/platform/gce/...
+RACE_ENGINE := ./test/cluster/... ./engine/node/... ./engine/kv/... ./engine/logstore/... ./hostagent/supervise/... ./test/gcefake/metadata/... \
+  $(addsuffix ...,$(filter-out %/backup/,$(wildcard ./engine/internal/*/)))
+# These mount disks, which the containers of testgce would keep busy, so the two never run at once.
+RACE_DISKS  := ./hostagent/drill/...
+RACE_WHOLE  := $(RACE_ENGINE) $(RACE_DISKS)
+RACE         = CGO_ENABLED=1 $(TEST) -race -short -timeout 15m
+
+.PHONY: race race-engine race-disks
+race: race-engine race-disks ## the tests of concurrent packages under the race detector
+race-engine: $(BIN)/testreport
+	@$(RACE) $(RACE_ENGINE) $(RACE_SHORT) | $(REPORT)
+race-disks: $(BIN)/testreport
+	@$(RACE) $(RACE_DISKS) | $(REPORT)
 
 .PHONY: script
 script: ## the command line, feature by feature, as a user runs it (make unit has it, too)
@@ -213,26 +258,31 @@ else
 	HOLDFAST_FAULT_SEED=$(FAULT_SEED) HOLDFAST_FAULT_TIME=$(FAULT_TIME) HOLDFAST_FAULT_VIRTUAL=$(FAULT_VIRTUAL) HOLDFAST_FAULT_LOGS=$(BIN) $(GO) test -count=1 -timeout 0 -v -run '^Test(ForLong|Processes)$$' ./test/fault
 endif
 
-.PHONY: testacc
+.PHONY: testacc testacc-short
+ACC       = TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -timeout 20m -count=1
+ACC_SHORT := ^TestAccLifePlain
 # One test more than there are processors: half of the time they wait.
-testacc: build deps terraform ## acceptance tests with a real terraform
-	TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test -timeout 15m -parallel $$(($$(nproc) + 1)) -count=1 ./internal/provider/... ./internal/resources/...
+testacc: build deps terraform $(BIN)/testreport ## acceptance tests with a real terraform
+	@$(ACC) -parallel $$(($$(nproc) + 1)) -run '^TestAcc[A-Z]' -skip '$(ACC_SKIP)' ./internal/provider | $(REPORT)
+
+testacc-short: build terraform $(BIN)/testreport ## one of them: a cluster is created, used, changed and destroyed
+	@$(ACC) -run '$(ACC_SHORT)' ./internal/provider | $(REPORT)
 
 .PHONY: testclients
-testclients: deps-tests terraform ## clients that people have for Consul: its own for Go, Terraform's backend, consul-template, Patroni
-	cd test/clients && $(GO) vet ./... && TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test -timeout 5m ./...
+testclients: deps-tests terraform $(BIN)/testreport ## clients that people have for Consul: its own for Go, Terraform's backend, consul-template, Patroni
+	@cd test/clients && $(GO) vet ./... && TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -timeout 5m ./... | $(REPORT)
 
 .PHONY: testvault
 testvault: ## Vault's storage for Consul, with a token; builds some minutes the first time
 	cd test/clients && HOLDFAST_TEST_VAULT=1 $(GO) test -count=1 -timeout 15m -run TestVault .
 
 .PHONY: testpackage
-testpackage: package deps-tests deps-containers terraform ## install a release: .deb and .rpm, and the life of a cluster by its files alone, far from the source
-	HOLDFAST_RELEASE=$(BIN)/release TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test -count=1 -timeout 5m ./test/packages/
+testpackage: package deps-tests deps-containers terraform $(BIN)/testreport ## install a release: .deb and .rpm, and the life of a cluster by its files alone, far from the source
+	@HOLDFAST_RELEASE=$(BIN)/release TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -count=1 -timeout 5m ./test/packages/ | $(REPORT)
 
 .PHONY: testgce
-testgce: build deps-containers terraform ## as root: the whole life of a cluster on an emulated Compute Engine, whose machines are containers
-	TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test -timeout 20m -count=1 ./test/gce/
+testgce: build deps-containers terraform $(BIN)/testreport ## as root: the whole life of a cluster on an emulated Compute Engine, whose machines are containers
+	@$(ACC) -p 1 ./test/gcefake/containers ./test/gce | $(REPORT)
 
 .PHONY: capture
 capture: ## as root: record this machine's block devices as a test case; look at it before you share it (OUT=FILE.txtar)
@@ -247,7 +297,7 @@ ifeq ($(VM_ARGS),)
 endif
 
 .PHONY: testvm-short
-testvm-short: build deps-vm ## as root: the part of testvm that a change has to pass, one machine at a time
+testvm-short: build deps-vm ## as root: the part of testvm that runs every night, one machine at a time
 	HOLDFAST_TEST_VM=1 $(GO) test -count=1 -timeout 20m -v -run '^Test(Failover|MachineAgent)$$/^(short|long|refused|provision|kill_-9|reboot)$$' ./test/vm/
 
 .PHONY: testvm-gce
@@ -276,7 +326,7 @@ fmt: ## gofmt
 .PHONY: lint
 lint: $(BIN)/golangci-lint docs-check ## gofmt, vet, golangci-lint, docs up to date
 	@test -z "$$(gofmt -s -l $$(git ls-files '*.go') | tee /dev/stderr)" || { echo "not gofmt'ed: run make fmt" >&2; exit 1; }
-	$(BIN)/golangci-lint run --timeout 10m ./...
+	nice $(BIN)/golangci-lint run --timeout 10m ./...
 
 $(BIN)/golangci-lint: tools/go.mod tools/go.sum
 	@mkdir -p $(BIN)
@@ -293,7 +343,7 @@ generate: build terraform $(BIN)/tfplugindocs ## docs/ from schema, templates an
 
 .PHONY: docs-check
 docs-check: build $(BIN)/dev.tfrc $(BIN)/tfplugindocs ## docs/ is what make generate would write
-	@$(GO) test ./docs/reference
+	@$(GO) test -vet=off ./docs/reference
 	@if command -v "$(TERRAFORM)" >/dev/null; then scripts/docs.sh --check "$(TERRAFORM)" $(BIN)/tfplugindocs; \
 	else echo "docs/ is not checked: no terraform or tofu on PATH (make terraform builds one)" >&2; fi
 
