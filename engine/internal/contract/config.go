@@ -8,7 +8,7 @@ import "time"
 // Server is one server of the cluster.
 type Server struct {
 	Name    string // its raft ID
-	Address string // host:port of its server RPC
+	Address string // host:port of its server port
 	Voter   bool
 }
 
@@ -22,20 +22,17 @@ type Timing struct {
 	SnapshotInterval   time.Duration // 2 min
 	SnapshotThreshold  uint64        // 8192 entries
 	TrailingLogs       uint64        // 4096 entries
-	// HandOverAfter is how long a leader whose log is on its side stays: 5 s.
+	// HandOverAfter is how long a leader keeps leading while its log is on the side disk: 5 s.
 	HandOverAfter time.Duration
-	// ReplaceAfter is for how long a voter has been silent when a blank store of its
-	// node may take its place: 1 min.
+	// ReplaceAfter is how long a voter must be unresponsive before an empty store on its node may replace it: 1 min.
 	ReplaceAfter time.Duration
-	// DemoteAfter is for how long a voter has been silent when it loses its vote until it is back, where
-	// three others keep theirs: 10 min.
+	// DemoteAfter is how long a voter must be unresponsive before it loses its vote until it returns: 10 min. Three other
+	// voters must remain.
 	DemoteAfter time.Duration
-	// SettleFor is for how long a server that joined has been caught up when it
-	// gets its vote: 10 s.
+	// SettleFor is how long a new server must stay caught up before it becomes a voter: 10 s.
 	SettleFor time.Duration
-	// EntriesInFlight is how many log entries a leader has under way at once;
-	// commands that come meanwhile wait and share the next one. 1 by default:
-	// with more, entries get smaller and the disk is no busier (measured with
-	// 16 to 256 clients: 2 costs 5 to 15 % of the throughput, 4 up to 25 %).
+	// EntriesInFlight is how many log entries a leader replicates concurrently. Commands that arrive meanwhile share the
+	// next entry. The default is 1: with more, entries get smaller and the disk is no busier. With 16 to 256 clients, 2
+	// costs 5 to 15 % of the throughput, and 4 up to 25 %.
 	EntriesInFlight int
 }

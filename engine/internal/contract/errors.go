@@ -43,8 +43,8 @@ var ErrLogDamaged = errors.New("the raft log is damaged")
 
 // CheckLevel returns ErrLevel if the format level of a state does not allow op.
 func CheckLevel(state *kv.StateMachine, op kv.Op) error {
-	if is := state.Level(); op != kv.OpLevel && op.Level() > is {
-		return fmt.Errorf("%w (level %d), and this needs level %d: once all servers are upgraded, run `holdfast operator level -raise`", ErrLevel, is, op.Level())
+	if level := state.Level(); op != kv.OpLevel && op.Level() > level {
+		return fmt.Errorf("%w (level %d), and this needs level %d: once all servers are upgraded, run `holdfast operator level -raise`", ErrLevel, level, op.Level())
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import "time"
 // Consistency is the consistency mode of a read.
 type Consistency int
 
+// The consistency modes, as in Consul.
 const (
 	// Default reads are served by the leader under its lease.
 	Default Consistency = iota

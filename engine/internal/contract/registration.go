@@ -14,11 +14,10 @@ import (
 // SerfHealth is the ID of the health check that reports whether a node is alive.
 const SerfHealth = "serfHealth"
 
-// ServersName is the name of the service that the cluster's servers are, and its ID on every node.
+// ServersName is the name of the service that all servers provide, and its ID on every node.
 const ServersName = "consul"
 
-// Registration is what the catalog has of a server of the cluster: its node, the check that the node is there, and
-// the service.
+// Registration returns the catalog entry of a server: its node, its serfHealth check and its service.
 func (m *Member) Registration(datacenter string) api.CatalogRegistration {
 	host, port := SplitAddress(m.Address)
 	r := NodeRegistration(m.Node, m.NodeID, host, m.Version, datacenter, m.Alive)
@@ -50,13 +49,13 @@ func NodeRegistration(node, id, host, version, datacenter string, alive bool) ap
 	return r
 }
 
-// SplitAddress takes host:port apart.
+// SplitAddress splits host:port. The port is 0 if it is missing.
 func SplitAddress(address string) (host string, port int) {
 	host, text, err := net.SplitHostPort(address)
 	if err != nil {
 		return address, 0
 	}
-	port, _ = strconv.Atoi(text) // 0 for the name of a port
+	port, _ = strconv.Atoi(text) // 0 for a named port
 	return host, port
 }
 

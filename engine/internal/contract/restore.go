@@ -3,12 +3,12 @@
 
 package contract
 
-// RestoreOptions say what to restore.
+// RestoreOptions select what to restore.
 type RestoreOptions struct {
-	Partition string // alone; empty: all that the archive has
-	// OtherCluster allows the archive of another cluster.
+	Partition string // the only one to restore; empty for all in the archive
+	// OtherCluster allows an archive from another cluster.
 	OtherCluster bool
-	// OnlyEmpty refuses it where the cluster holds keys.
+	// OnlyEmpty refuses the restore if the cluster holds keys.
 	OnlyEmpty bool
 	// KeepACLs keeps the cluster's tokens, policies and roles instead of restoring the archive's.
 	KeepACLs bool

@@ -9,7 +9,7 @@ import (
 	"sync"
 )
 
-// ConnSet holds listeners and open connections, so that all can be closed.
+// A ConnSet tracks listeners and open connections, so that all can be closed together. The zero value is ready to use.
 type ConnSet struct {
 	mu struct {
 		sync.Mutex
@@ -19,7 +19,7 @@ type ConnSet struct {
 	}
 }
 
-// Add takes a connection in; it closes it and returns false after close.
+// Add tracks a connection. After Close, it closes the connection and returns false.
 func (s *ConnSet) Add(conn net.Conn) (net.Conn, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -35,19 +35,18 @@ func (s *ConnSet) Add(conn net.Conn) (net.Conn, bool) {
 	return t, true
 }
 
-// Listen takes in a listener and whatever it will accept.
+// Listen tracks a listener and every connection that it accepts.
 func (s *ConnSet) Listen(ln net.Listener) net.Listener {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.closed {
-		_ = ln.Close() // the first Accept tells
+		_ = ln.Close() // the first Accept reports it
 	}
 	s.mu.listeners = append(s.mu.listeners, ln)
 	return &trackedListener{ln, s}
 }
 
-// Close closes all of them, and returns when the kernel has; it returns false if
-// it was called before.
+// Close closes all listeners and connections synchronously. It returns false if the set was already closed.
 func (s *ConnSet) Close() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,13 +55,16 @@ func (s *ConnSet) Close() bool {
 	}
 	s.mu.closed = true
 	for _, ln := range s.mu.listeners {
-		_ = ln.Close() // nothing is lost with a listener
+		_ = ln.Close()
 	}
 	for c := range s.mu.conns {
-		_ = c.Conn.Close() // whoever uses it sees the error
+		_ = c.Conn.Close() // its user sees the error
 	}
 	return true
 }
+
+// Network returns a network whose listeners and connections all belong to the set.
+func (s *ConnSet) Network(n Network) Network { return &trackedNetwork{n, s} }
 
 // trackedConn leaves its set when it is closed.
 type trackedConn struct {
@@ -78,8 +80,8 @@ func (c *trackedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// CloseWrite is asked for by net/http: without it a client that still sends
-// what was refused gets a reset instead of the answer.
+// CloseWrite is used by net/http. Without it, a client that is still sending a rejected request gets a reset instead of the
+// response.
 func (c *trackedConn) CloseWrite() error {
 	if w, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return w.CloseWrite()
@@ -87,7 +89,7 @@ func (c *trackedConn) CloseWrite() error {
 	return nil
 }
 
-// trackedListener has a set know what it accepts.
+// trackedListener adds the connections that it accepts to a set.
 type trackedListener struct {
 	net.Listener
 	set *ConnSet
@@ -106,11 +108,7 @@ func (l *trackedListener) Accept() (net.Conn, error) {
 	return tracked, nil
 }
 
-// Network returns a network whose listeners and connections all belong to the set.
-func (s *ConnSet) Network(n Network) Network { return &trackedNetwork{n, s} }
-
-// trackedNetwork has a set know every socket of a network. It is below TLS,
-// whose goodbye waits for who is to take it.
+// trackedNetwork adds every socket of a network to a set. It is below TLS, whose Close may block on the peer.
 type trackedNetwork struct {
 	Network
 	set *ConnSet

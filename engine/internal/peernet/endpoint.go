@@ -10,7 +10,7 @@ import (
 	"sync"
 )
 
-// An Endpoint makes and accepts the connections of one partition.
+// An Endpoint dials and accepts the connections of one partition.
 type Endpoint struct {
 	mux       *Mux
 	partition string

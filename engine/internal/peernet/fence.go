@@ -13,6 +13,7 @@ import (
 )
 
 var (
+	// ErrOtherLineage means that two servers' logs have different histories.
 	ErrOtherLineage = errors.New("the logs belong to different bootstraps or recoveries")
 	errSuspended    = errors.New("raft traffic is suspended for a recovery")
 )
@@ -113,7 +114,7 @@ func (f *Fence) Open() {
 	}
 }
 
-// Close closes all connections and refuses new ones until open.
+// Close closes all connections and refuses new ones until Open.
 func (f *Fence) Close() {
 	f.mu.Lock()
 	conns := f.mu.conns

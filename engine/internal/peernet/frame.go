@@ -19,11 +19,11 @@ import (
 //	        │ length │ CRC32C │ item │ item │ …    both numbers 4 bytes, little-endian, of the items
 //	        └────────┴────────┴──────┴──────┴───
 const (
-	// FrameHeader is the size of length and checksum.
+	// FrameHeader is the size of the length and the checksum.
 	FrameHeader = 8
-	// SoftFrameBytes is when a frame is closed and the next one begun.
+	// SoftFrameBytes is the size at which a sender starts a new frame.
 	SoftFrameBytes = 1 << 20
-	// MaxFrameBytes bounds a frame that is read: one answer may be a large list.
+	// MaxFrameBytes limits a received frame. A single reply may be a large list.
 	MaxFrameBytes = 512 << 20
 )
 
@@ -32,20 +32,19 @@ var ErrFrame = errors.New("a damaged frame")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// BeginFrame leaves room for the header.
+// BeginFrame appends space for the header.
 func BeginFrame(b []byte) []byte {
 	var head [FrameHeader]byte
 	return append(b, head[:]...)
 }
 
-// SealFrame fills the header in.
+// SealFrame fills in the header.
 func SealFrame(b []byte) {
 	binary.LittleEndian.PutUint32(b, uint32(len(b)-FrameHeader))
 	binary.LittleEndian.PutUint32(b[4:], crc32.Checksum(b[FrameHeader:], castagnoli))
 }
 
-// ReadFrame reads a frame's items into buf, which it grows as bytes come in
-// and not as the length claims.
+// ReadFrame reads a frame's items into buf. It grows buf as bytes arrive, and does not trust the length in the header.
 func ReadFrame(r *bufio.Reader, buf []byte) ([]byte, error) {
 	var head [FrameHeader]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {

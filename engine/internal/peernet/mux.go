@@ -21,12 +21,26 @@ import (
 )
 
 const (
+	// HandshakeTimeout limits dialing, TLS and the preamble.
 	HandshakeTimeout = 3 * time.Second
-	// maxHandshakes bounds what strangers can make us hold.
+	// maxHandshakes limits the resources that unauthenticated callers can hold.
 	maxHandshakes = 256
 )
 
-// Mux shares one listener among raft and forwarding of all partitions.
+// A refused peer retries constantly, so each reason is logged once per logRefusalEvery. maxLogged limits the memory that
+// unauthenticated callers can fill with reasons.
+const (
+	logRefusalEvery = 10 * time.Minute
+	maxLogged       = 64
+)
+
+var (
+	// ErrRejected means that the peer refused the handshake.
+	ErrRejected  = errors.New("the peer refused the connection")
+	errHandshake = errors.New("the peer does not speak Holdfast's protocol")
+)
+
+// A Mux shares the server port among all protocols and partitions.
 type Mux struct {
 	ln       net.Listener
 	network  Network
@@ -34,17 +48,17 @@ type Mux struct {
 	node     string
 	log      hclog.Logger
 
-	slots chan struct{} // one per handshake under way; depth maxHandshakes; never closed
+	slots chan struct{} // one per handshake in progress; depth maxHandshakes; never closed
 	wg    sync.WaitGroup
 
 	mu struct {
 		sync.Mutex
-		clusterID string // empty while a client does not know it
+		clusterID string // empty until the node has found its cluster
 		routes    map[Route]handler
 		fences    map[string]*Fence     // by partition
 		conns     map[net.Conn]struct{} // in their handshake
 		logged    map[string]time.Time  // when a refusal was last logged, by its reason
-		nodes     map[string]bool       // names of the servers that the cluster is to have
+		nodes     map[string]bool       // names of the expected servers
 		closed    bool
 	}
 }
@@ -55,10 +69,10 @@ type Route struct {
 	Partition string
 }
 
-// A handler takes the connections of a route, for the server of an ID.
+// A handler receives the connections of a route that are addressed to id.
 type handler struct {
-	id   string
-	take func(conn net.Conn, from string)
+	id    string
+	serve func(conn net.Conn, from string)
 }
 
 // Options configure a Mux.
@@ -85,21 +99,21 @@ func NewMux(o Options) *Mux {
 	return m
 }
 
-// ClusterID is the ID of the cluster that the node belongs to.
+// ClusterID returns the ID of the node's cluster, or the empty string if it is not known yet.
 func (m *Mux) ClusterID() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.mu.clusterID
 }
 
-// SetClusterID has the node belong to a cluster, once it has found one.
+// SetClusterID records the cluster that the node has found.
 func (m *Mux) SetClusterID(clusterID string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mu.clusterID = clusterID
 }
 
-// SetServers has the mux take calls from these servers, and from no others, where callers prove who they are.
+// SetServers sets the only nodes that may connect as servers. It has no effect without TLS.
 func (m *Mux) SetServers(servers []contract.Server) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -109,8 +123,7 @@ func (m *Mux) SetServers(servers []contract.Server) {
 	}
 }
 
-// Handle sends connections of a kind that look for the server id to fn, which owns
-// them and must not block.
+// Handle passes the connections of a route that are addressed to id to fn, which owns them and must not block.
 func (m *Mux) Handle(r Route, id string, fn func(conn net.Conn, from string)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -133,7 +146,7 @@ func (m *Mux) Listen(address string) error {
 // Addr returns the address that Listen has bound.
 func (m *Mux) Addr() net.Addr { return m.ln.Addr() }
 
-// Serve accepts until close.
+// Serve accepts connections in the background until Close.
 func (m *Mux) Serve() {
 	m.wg.Go(func() {
 		for delay := time.Duration(0); ; {
@@ -153,7 +166,7 @@ func (m *Mux) Serve() {
 			case m.slots <- struct{}{}:
 				m.wg.Go(func() { m.accept(conn); <-m.slots })
 			default:
-				_ = conn.Close() // too many strangers at the door
+				_ = conn.Close() // too many handshakes in progress
 			}
 		}
 	})
@@ -165,7 +178,7 @@ func (m *Mux) isClosed() bool {
 	return m.mu.closed
 }
 
-// accept reads the preamble, answers, and hands the connection on.
+// accept performs the handshake and passes the connection to its handler.
 func (m *Mux) accept(conn net.Conn) {
 	m.mu.Lock()
 	if m.mu.closed {
@@ -181,10 +194,10 @@ func (m *Mux) accept(conn net.Conn) {
 	m.mu.Lock()
 	delete(m.mu.conns, conn)
 	closed := m.mu.closed
-	tell := err != nil && !errors.Is(err, io.EOF) && !closed && m.shouldLogLocked(err.Error())
+	shouldLog := err != nil && !errors.Is(err, io.EOF) && !closed && m.shouldLogLocked(err.Error())
 	m.mu.Unlock()
 	if err != nil || closed {
-		if tell {
+		if shouldLog {
 			m.log.Warn("a connection was refused", "from", conn.RemoteAddr(), "error", err)
 		}
 		_ = conn.Close()
@@ -193,14 +206,7 @@ func (m *Mux) accept(conn net.Conn) {
 	fn(conn, from)
 }
 
-// A peer that is refused tries again all the time: the same reason is logged once in
-// logRefusalEvery. maxLogged bounds what strangers can make us remember.
-const (
-	logRefusalEvery = 10 * time.Minute
-	maxLogged       = 64
-)
-
-// shouldLogLocked tells whether the reason of a refusal was not logged lately. The caller holds m.mu.
+// shouldLogLocked reports whether a refusal has not been logged recently, and records it.
 func (m *Mux) shouldLogLocked(reason string) bool {
 	if time.Since(m.mu.logged[reason]) < logRefusalEvery {
 		return false
@@ -225,14 +231,14 @@ func (m *Mux) handshake(conn net.Conn) (fn func(net.Conn, string), from string, 
 	} else if !errors.Is(err, errHandshake) && !errors.Is(err, ErrImpostor) {
 		return nil, "", err
 	}
-	answer := []byte{0, 0, 0}
+	response := []byte{0, 0, 0}
 	if err != nil {
 		text := err.Error()
-		answer[0] = 1
-		binary.LittleEndian.PutUint16(answer[1:], uint16(len(text)))
-		answer = append(answer, text...)
+		response[0] = 1
+		binary.LittleEndian.PutUint16(response[1:], uint16(len(text)))
+		response = append(response, text...)
 	}
-	if _, werr := conn.Write(answer); err == nil && werr != nil {
+	if _, werr := conn.Write(response); err == nil && werr != nil {
 		err = werr
 	}
 	if err != nil {
@@ -241,8 +247,8 @@ func (m *Mux) handshake(conn net.Conn) (fn func(net.Conn, string), from string, 
 	return fn, p.from, conn.SetDeadline(time.Time{})
 }
 
-// authenticate refuses a caller that says it is another node than it proved to be.
-// It says nothing where callers prove nothing.
+// authenticate checks that the caller is the node in its certificate, and a server if the kind requires one. Without TLS it
+// accepts every caller.
 func (m *Mux) authenticate(conn net.Conn, p *preamble) error {
 	c, ok := conn.(authenticated)
 	if !ok {
@@ -280,12 +286,12 @@ func (m *Mux) admit(p *preamble) (func(net.Conn, string), error) {
 	}
 	f := m.mu.fences[p.partition]
 	if f == nil || !p.kind.fenced() {
-		return h.take, nil
+		return h.serve, nil
 	}
 	allowed, err := f.incoming(p.lineage)
 	return func(conn net.Conn, from string) {
 		if conn, err := allowed.track(conn); err == nil {
-			h.take(conn, from)
+			h.serve(conn, from)
 		}
 	}, err
 }
@@ -300,7 +306,7 @@ func (m *Mux) permitFor(r Route) (permit, error) {
 	return permit{}, nil
 }
 
-// Dial connects to another server and agrees with it on what for.
+// Dial connects to another node and performs the handshake for a route.
 func (m *Mux) Dial(ctx context.Context, to Peer, r Route) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, HandshakeTimeout)
 	defer cancel()
@@ -318,7 +324,7 @@ func (m *Mux) Dial(ctx context.Context, to Peer, r Route) (net.Conn, error) {
 		}
 	}
 	if err := m.introduce(conn, to, r, allowed.id); err != nil {
-		_ = conn.Close() // the error to tell is the handshake's
+		_ = conn.Close() // the handshake's error is returned
 		return nil, fmt.Errorf("connecting to %s: %w", to.Addr, err)
 	}
 	return allowed.track(conn)
@@ -336,26 +342,25 @@ func (m *Mux) introduce(conn net.Conn, to Peer, r Route, id lineage.ID) error {
 	if _, err := conn.Write(b); err != nil {
 		return err
 	}
-	var answer [3]byte
-	if _, err := io.ReadFull(conn, answer[:]); err != nil {
+	var response [3]byte
+	if _, err := io.ReadFull(conn, response[:]); err != nil {
 		return err
 	}
-	switch n := binary.LittleEndian.Uint16(answer[1:]); {
-	case answer[0] == 0 && n == 0:
-	case answer[0] == 1:
+	switch n := binary.LittleEndian.Uint16(response[1:]); {
+	case response[0] == 0 && n == 0:
+	case response[0] == 1:
 		text := make([]byte, n)
 		if _, err := io.ReadFull(bufio.NewReader(conn), text); err != nil {
 			return err
 		}
 		return fmt.Errorf("%w: %s", ErrRejected, text)
 	default:
-		return fmt.Errorf("%w: it answered %x", errHandshake, answer)
+		return fmt.Errorf("%w: it answered %x", errHandshake, response)
 	}
 	return conn.SetDeadline(time.Time{})
 }
 
-// Close stops accepting, ends handshakes and waits for them. Connections that
-// were handed on are their owners'.
+// Close stops accepting, aborts handshakes and waits for them. Connections that were passed to handlers stay open.
 func (m *Mux) Close() {
 	m.mu.Lock()
 	m.mu.closed = true
@@ -364,13 +369,7 @@ func (m *Mux) Close() {
 	}
 	m.mu.Unlock()
 	if m.ln != nil { // nil if the start failed early
-		_ = m.ln.Close() // nothing is lost with a listener
+		_ = m.ln.Close()
 	}
 	m.wg.Wait()
 }
-
-var (
-	// ErrRejected and errHandshake are a dialer's view of a refused connection.
-	ErrRejected  = errors.New("the peer refused the connection")
-	errHandshake = errors.New("the peer does not speak Holdfast's protocol")
-)

@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// Network is how servers reach each other. Implementations are safe for
-// concurrent use.
+// A Network connects nodes. Implementations are safe for concurrent use.
 type Network interface {
 	// Listen announces on host:port.
 	Listen(address string) (net.Listener, error)
@@ -21,8 +20,8 @@ type Network interface {
 // TCP is the network of the operating system.
 type TCP struct{}
 
-// KeepAlive finds a peer that vanished without closing, in some 10 s. Raft's
-// heartbeats find it sooner; this is for connections that nobody waits on.
+// KeepAlive detects a peer that vanished without closing in about 10 s. Raft's heartbeats are faster, so this matters for
+// idle connections.
 var KeepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 2 * time.Second, Count: 3}
 
 // Listen implements Network.

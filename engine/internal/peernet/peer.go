@@ -5,19 +5,17 @@ package peernet
 
 import "strings"
 
-// A Peer is a server of a partition as others call it.
+// A Peer is the ID and address of a server of a partition.
 //
-// Its ID is what the cluster's configuration counts: the store that remembers
-// what the server promised. A store that began its log with the cluster has
-// the node's name as ID; one that joined later has the name and a word of its
-// own, "b.7c1e90d2". No node name has a dot. A call names the ID that it is for, and
-// whoever else is at the address refuses it: a blank store in an old one's place would
-// vote, and have forgotten what the old one acknowledged.
+// The ID identifies a store, because the store remembers the server's votes and acknowledgements. A store that bootstrapped
+// the cluster has the node's name as its ID. One that joined later adds a suffix, as in "b.7c1e90d2"; node names contain no
+// dot. Every connection names the ID that it expects, and any other server at the address refuses it. Otherwise an empty
+// store could vote in place of an old one, without the entries that the old one acknowledged.
 type Peer struct {
 	ID, Addr string
 }
 
-// NodeOf is the name of the node that a server ID belongs to.
+// NodeOf returns the name of the node that a server ID belongs to.
 func NodeOf(id string) string {
 	name, _, _ := strings.Cut(id, ".")
 	return name

@@ -12,9 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 )
 
-// A connection between servers begins with a preamble, which says what it is
-// for; the acceptor answers before anything else is sent, so that a foreign
-// cluster is refused with words, and refused before raft sees a byte of it.
+// Every connection starts with a preamble that states its purpose. The acceptor responds before anything else is sent, so a
+// node of another cluster is refused with an explanation, before raft sees any of its bytes.
 //
 //	preamble  0        4         5      6
 //	         ┌────────┬─────────┬──────┬────────┬────────────┬───────────┬──────┬────┐
@@ -22,15 +21,14 @@ import (
 //	         │        │ 1       │ 1    │ 2, LE  │ str        │ str       │ str  │ str│
 //	         └────────┴─────────┴──────┴────────┴────────────┴───────────┴──────┴────┘
 //
-//	answer    0         1
-//	         ┌─────────┬────────┬──────┐
-//	         │ 0 taken │ length │ text │   text is empty when taken
-//	         │ 1 refused│ 2, LE │      │
-//	         └─────────┴────────┴──────┘
+//	response  0            1
+//	         ┌────────────┬────────┬──────┐
+//	         │ 0 accepted │ length │ text │   text is empty if accepted
+//	         │ 1 refused  │ 2, LE  │      │
+//	         └────────────┴────────┴──────┘
 //
-// str is one length byte and that many bytes; length counts all four. from is the
-// caller's node, to the ID of the server that it looks for; a hello is for a node, and gossip
-// for a node or, where to is empty, for whoever is there.
+// str is a length byte and that many bytes; length covers all four. from is the caller's node, and to is the server ID that
+// it expects. Hellos and gossip are addressed to a node instead. For gossip, an empty to accepts any node.
 //
 // In version 2 the caller's lineage.ID follows, as JSON, and length includes it. Version 1 means the zero ID, so servers
 // that know only version 1 connect to clusters that they bootstrapped and that were never recovered, and to no others.
@@ -41,9 +39,10 @@ const (
 	preambleHeader  = len(preambleMagic) + 4
 )
 
-// Kind is what a connection is for. The values cross the wire.
+// Kind is the purpose of a connection. The values are part of the wire format.
 type Kind byte
 
+// The kinds of connections.
 const (
 	KindRaft      Kind = 1
 	KindForward   Kind = 2
@@ -55,17 +54,17 @@ const (
 	KindAppend    Kind = 8
 )
 
-// open tells whether any node of the cluster may ask for a connection of the kind, and of whoever has the address: a
-// node that is no server, and one that is known by its address alone.
+// open reports whether any node of the cluster may use the kind, including client nodes, and may address the peer without
+// knowing its ID.
 func (k Kind) open() bool { return k == KindGossip || k.anonymous() }
 
-// anonymous tells whether somebody who does not know the cluster's ID may ask for a connection of the kind, to find out.
+// anonymous reports whether a node may use the kind before it knows the cluster's ID, in order to learn it.
 func (k Kind) anonymous() bool { return k == KindAPI || k == KindDiscovery }
 
 // fenced reports whether a connection of the kind requires the same lineage on both sides.
 func (k Kind) fenced() bool { return !k.open() && k != KindHello }
 
-// preamble is the meaning of the first bytes.
+// preamble is the decoded start of a connection.
 type preamble struct {
 	kind                           Kind
 	clusterID, partition, from, to string
@@ -94,8 +93,7 @@ func (p *preamble) append(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// readPreamble reads exactly the preamble, so that what follows it is still
-// in the connection.
+// readPreamble reads exactly the preamble, and leaves the following bytes in the connection.
 func readPreamble(r io.Reader) (preamble, error) {
 	var head [preambleHeader]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {

@@ -11,49 +11,43 @@ import (
 	"time"
 )
 
-// Security proves the nodes of a cluster, and its clients, to each other by
-// certificates. What it returns may be another thing for each connection, so
-// certificates change while the node runs. Safe for concurrent use; no method
-// waits for a disk.
+// Security authenticates nodes and clients with certificates. Its results may differ for each connection, so certificates
+// can be rotated while the node runs. It is safe for concurrent use, and no method waits for a disk.
 type Security interface {
-	// Server is for the listener of the server RPC. It lets nodes of this
-	// cluster in, and nobody else.
+	// Server configures the listener of the server port. It admits only nodes of this cluster.
 	Server() *tls.Config
-	// Dial is for one connection to the node of a name, and to nobody else; without a name to any node of the cluster.
+	// Dial configures one connection to the named node, or to any node of the cluster if the name is empty.
 	Dial(node string) *tls.Config
-	// Node is the name of the node at the other end of either.
+	// Node returns the name of the node at the other end of either kind of connection.
 	Node(state tls.ConnectionState) (string, error)
-	// HTTPS is for the listener of the HTTP API. It does not offer HTTP/2.
+	// HTTPS configures the listener of the HTTP API. It does not offer HTTP/2.
 	HTTPS() *tls.Config
-	// Expirations are the ends of the certificates in use, by name.
+	// Expirations returns when the certificates in use expire, by name.
 	Expirations() map[string]time.Time
 }
 
-// ErrImpostor is a caller that is not the node it says.
+// ErrImpostor means that a caller is not the node that it claims to be, or is not an expected server.
 var ErrImpostor = errors.New("the caller is refused")
 
-// What it costs, in one process with three nodes and the clients, two cores
-// (BenchmarkPutTLS in test/cluster): 98 → 104 µs of CPU per write with 64
-// clients, 469 → 477 with one; a handshake, both ends of it, 1.4 ms on a busy
-// machine (BenchmarkHandshake in hostagent/pki). Peers keep their connections.
+// The cost of TLS, with three nodes and their clients in one process on two cores (BenchmarkPutTLS in test/cluster): CPU
+// time per write rises from 98 to 104 µs with 64 clients, and from 469 to 477 µs with one. Both ends of a handshake take
+// 1.4 ms on a busy machine (BenchmarkHandshake in hostagent/pki). Peers reuse their connections.
 
-// authenticated is a connection whose other end has proved which node it is, once
-// something was read from it.
+// authenticated is a connection that knows its peer's node after the first read.
 type authenticated interface{ Node() (string, error) }
 
-// secure puts TLS over a connection that was dialed, and returns it when the other
-// end has proven to be the node; it closes any other. ctx bounds it.
+// secure performs the TLS handshake on a dialed connection. It closes the connection unless the peer proves to be node
+// before ctx is done.
 func secure(ctx context.Context, raw net.Conn, s Security, node string) (net.Conn, error) {
 	conn := tls.Client(raw, s.Dial(node))
 	if err := conn.HandshakeContext(ctx); err != nil {
-		_ = raw.Close() // the error to tell is the handshake's
+		_ = raw.Close() // the handshake's error is returned
 		return nil, err
 	}
 	return &securedConn{conn, s}, nil
 }
 
-// securedListener puts TLS over what it accepts. A connection is proven at its
-// first read, which the reader bounds.
+// securedListener adds TLS to accepted connections. The handshake happens in the first read, under the reader's deadline.
 type securedListener struct {
 	net.Listener
 	cfg      *tls.Config
@@ -74,11 +68,10 @@ type securedConn struct {
 	security Security
 }
 
-// Node implements proven.
+// Node implements authenticated.
 func (c *securedConn) Node() (string, error) { return c.security.Node(c.ConnectionState()) }
 
-// Close implements net.Conn. It does not say goodbye first, as tls.Conn does
-// for up to 5 s where the peer takes nothing: a node that ends because a disk
-// hangs has to be gone at once, and every protocol above says itself where a
-// message ends.
+// Close implements net.Conn. It skips the close_notify alert, on which tls.Conn blocks for up to 5 s if the peer does not
+// read. A node that exits because of a hung disk must disappear immediately, and every protocol above delimits its own
+// messages.
 func (c *securedConn) Close() error { return c.NetConn().Close() }
