@@ -13,26 +13,25 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Call is one request on the node that a client sent it to: the bytes to hand
-// to a leader, and a place for the answer.
+// A Call is one request on the node that received it from a client: the bytes for the leader, and space for the reply.
 type Call struct {
 	pool *Calls
 	Kind Kind
 	body []byte // command or query, encoded once
-	// Done gets one value per attempt, from whoever answers it; depth 1, so
-	// that nobody waits for a caller who gave up; never closed.
+	// Done receives one value per attempt. It has depth 1, so the sender never waits for a caller that has left. It is
+	// never closed.
 	Done     chan struct{}
-	Reply    Reply       // written before done is sent to
+	Reply    Reply       // written before the send to Done
 	Deadline *time.Timer // the end of the retry window
 
-	list bool        // the answer may come in pieces
-	rest *listCursor // whose next piece is asked for
-	tail int         // how many bytes stand behind the query of a read, see frame.go
+	list bool        // the reply may come in pages
+	rest *listCursor // the list whose next page is requested
+	tail int         // bytes that follow the query of a read; see frame.go
 
-	// The link's, guarded by its mu until there is an answer.
+	// Owned by the link, and guarded by its mutex until the reply.
 	id        uint64
-	plain     bool // the peer knows no tails: it was asked without
-	abandoned bool // the caller gave up: the leader is to hear so
+	noTail    bool // sent without the tail, which the peer does not support
+	abandoned bool // the caller has left, and the leader must close the list
 }
 
 // Calls creates calls and reuses those that were released. The zero value is ready to use.
@@ -77,7 +76,7 @@ func (c *Call) Confirm(term uint64, id string) {
 // Serve passes the call to a handler on this node.
 func (c *Call) Serve(h Handler) { h.Serve(c.Kind, c.body, Sink{call: c, kind: c.Kind}) }
 
-// Release gives the call back. Nobody may be about to answer it.
+// Release returns the call to its pool. No attempt may be in flight.
 func (c *Call) Release() {
 	c.Deadline.Stop()
 	if cap(c.body) > 64<<10 {
@@ -86,31 +85,30 @@ func (c *Call) Release() {
 	c.pool.free.Put(c)
 }
 
-// Clone is the same request for another attempt, while somebody may still
-// answer the first: that answer goes to memory which nobody looks at.
+// Clone returns the same request for another attempt while the first is still in flight. A late reply to the first goes to
+// memory that is no longer read.
 func (c *Call) Clone() *Call {
 	// The body is copied: the first attempt may still be parked at a link.
 	return &Call{pool: c.pool, Kind: c.Kind, body: bytes.Clone(c.body), list: c.list, tail: c.tail, Done: make(chan struct{}, 1), Deadline: c.Deadline}
 }
 
-// wire is the body as the peer knows it.
+// wire returns the body in the form that the peer supports.
 func (c *Call) wire() []byte {
-	if c.plain {
+	if c.noTail {
 		return c.body[:len(c.body)-c.tail]
 	}
 	return c.body
 }
 
-// deliver ends an attempt.
+// deliver completes an attempt.
 func (c *Call) deliver(r *Reply) {
 	c.Reply = *r
 	c.Done <- struct{}{}
 }
 
-// Sink is where an answer goes: to a call of this node, or to the node that
-// forwarded it.
+// A Sink is the destination of a reply: a call on this node, or the node that forwarded it.
 type Sink struct {
-	call *Call       // nil for a forwarded one
+	call *Call       // nil for a forwarded call
 	conn *serverConn // with id and kind
 	id   uint64
 	kind Kind
@@ -122,5 +120,5 @@ func (s *Sink) Send(r *Reply) {
 		s.call.deliver(r)
 		return
 	}
-	s.conn.answer(s.id, s.kind, r)
+	s.conn.reply(s.id, s.kind, r)
 }

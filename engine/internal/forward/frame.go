@@ -11,47 +11,43 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// A forwarding connection carries frames both ways: requests to the leader,
-// answers back. A frame holds whatever waited while the one before it was
-// being written.
+// A forwarding connection carries frames of requests to the leader, and frames of replies back. A frame holds whatever
+// accumulated while the previous one was being written.
 //
 //	request ┌───────┬────────┬─────────────────────────────┐
 //	        │ id uv │ kind 1 │ command, or uv length, body │   body: query and perhaps a tail, or
-//	        └───────┴────────┴─────────────────────────────┘         uv id of the request that began a list
+//	        └───────┴────────┴─────────────────────────────┘         uv id of the request that opened a list
 //
-//	tail    1: the answer may come in pieces; or 2, uv term, ID of the server that vouches for the leader
+//	tail    1: the reply may come in pages; or 2, uv term, ID of the server that confirms the leader
 //
-//	answer  ┌───────┬───────────┬───────────┬──────┐
-//	        │ id uv │ outcome 1 │ length uv │ body │   body: result; or answer, and 1 if it is a piece and
-//	        └───────┴───────────┴───────────┴──────┘         others follow; or text
+//	reply   ┌───────┬───────────┬───────────┬──────┐
+//	        │ id uv │ outcome 1 │ length uv │ body │   body: result; or answer, and 1 if more pages
+//	        └───────┴───────────┴───────────┴──────┘         follow; or text
 //
-// Ids are the caller's, one per request on a connection. Answers come in any
-// order. The checksum is there because a command goes from here into the log
-// as it is, where bytes that do not decode would stop every replica.
+// The caller chooses the IDs, which are unique on a connection. Replies come in any order. Frames have a checksum because a
+// command goes into the log unchanged, where bytes that do not decode would stop every replica.
 //
-// Servers of the first version know neither tails nor lists in pieces. They
-// refuse a query with a tail with Refused, and are then asked without
-// (link.resendWithoutTail); they never ask with one, and their lists are answered
-// whole (serverConn.list).
+// Servers of the first release support neither tails nor pages. They reply Refused to a query with a tail, which is then
+// resent without it (Link.resendWithoutTail). They never send a tail, and receive each list in one reply (serverConn.list).
 const (
-	tailPaged        = 1 // a tail; ends an answer, too, that is a piece
-	tailConfirmation = 2 // the other tail
+	tailPaged        = 1 // also ends a reply that more pages follow
+	tailConfirmation = 2
 )
 
-// Kind is what is asked of a leader. The values cross the wire.
+// Kind is the type of a request. The values are part of the wire format.
 type Kind byte
 
+// The kinds of requests.
 const (
 	KindApply          Kind = 1 // body is an encoded command
 	KindRead           Kind = 2 // body is an encoded query, served under the lease
 	KindConsistentRead Kind = 3 // the same, after a majority confirmed the leader
-	// Only to who has answered with a piece, over the same connection:
-	kindNextPage  Kind = 4 // the next piece of a list
-	kindCloseList Kind = 5 // no more of it is wanted; not answered
+	// Sent only after a page was received, on the same connection:
+	kindNextPage  Kind = 4 // requests the next page of a list
+	kindCloseList Kind = 5 // discards the rest of a list; has no reply
 )
 
-// appendRequest appends one request. body is a command, which says its own
-// length, or a query.
+// appendRequest appends one request. body is a query, or a command, which includes its own length.
 func appendRequest(b []byte, id uint64, kind Kind, body []byte) []byte {
 	b = binary.AppendUvarint(b, id)
 	b = append(b, byte(kind))
@@ -83,7 +79,7 @@ func nextRequest(b []byte) (request, []byte, error) {
 	end := n + int(size)
 	switch req.kind {
 	case KindApply:
-		req.body = b[:end] // with its length, as it lies in a log entry
+		req.body = b[:end] // with its length, as in a log entry
 	case KindRead, KindConsistentRead, kindNextPage, kindCloseList:
 		req.body = b[n:end]
 	default:
@@ -92,10 +88,25 @@ func nextRequest(b []byte) (request, []byte, error) {
 	return req, b[end:], nil
 }
 
-// Tail is what may stand behind a query.
+// Tail is the optional data after a query.
 type Tail struct {
-	paged bool // the answer may come in pieces
+	paged bool // the reply may come in pages
 	Confirmation
+}
+
+// A Confirmation is the ID and current term of the server that forwarded a consistent read. The zero value confirms no
+// leader.
+type Confirmation struct {
+	Term uint64
+	ID   []byte // aliases what it was decoded from
+}
+
+func decodeConfirmation(b []byte) (v Confirmation, ok bool) {
+	term, n := binary.Uvarint(b)
+	if n <= 0 {
+		return v, false
+	}
+	return Confirmation{Term: term, ID: b[n:]}, true
 }
 
 // DecodeRead decodes the body of a read. The tail aliases it.
@@ -115,7 +126,7 @@ func DecodeRead(body []byte) (q kv.Query, t Tail, err error) {
 	return q, t, err
 }
 
-// appendReply appends one answer to a call of kind.
+// appendReply appends the reply to a call of the given kind.
 func appendReply(b []byte, id uint64, kind Kind, r *Reply) []byte {
 	b = binary.AppendUvarint(b, id)
 	b = append(b, byte(r.Outcome))
@@ -140,7 +151,7 @@ func appendReply(b []byte, id uint64, kind Kind, r *Reply) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(r.Text))), r.Text...)
 }
 
-// nextReply splits the first answer off b; body aliases b.
+// nextReply splits the first reply off b; body aliases b.
 func nextReply(b []byte) (id uint64, out Outcome, body, rest []byte, err error) {
 	id, n := binary.Uvarint(b)
 	if n <= 0 || len(b) < n+2 {
@@ -156,8 +167,7 @@ func nextReply(b []byte) (id uint64, out Outcome, body, rest []byte, err error) 
 	return id, out, b[n:end], b[end:], nil
 }
 
-// decodeReply is the meaning of an answer's body to a call of kind. Nothing
-// of it aliases body.
+// decodeReply decodes the body of a reply to a call of the given kind. The result does not alias body.
 func decodeReply(kind Kind, out Outcome, body []byte) (Reply, error) {
 	r := Reply{Outcome: out}
 	var rest []byte
@@ -166,8 +176,7 @@ func decodeReply(kind Kind, out Outcome, body []byte) (Reply, error) {
 	case out == OK && kind == KindApply:
 		r.Result, rest, err = kv.DecodeResult(body)
 	case out == OK:
-		// The values of an answer alias what it is decoded from, and the frame
-		// is used again.
+		// An Answer's values alias their input, and the frame's buffer is reused.
 		r.Answer, rest, err = kv.DecodeAnswer(append([]byte(nil), body...))
 		if len(rest) == 1 && rest[0] == tailPaged {
 			r.more, rest = true, nil
@@ -179,18 +188,4 @@ func decodeReply(kind Kind, out Outcome, body []byte) (Reply, error) {
 		err = fmt.Errorf("%w: bytes follow an answer", peernet.ErrFrame)
 	}
 	return r, err
-}
-
-// Confirmation is what stands behind a query. Its zero value vouches for nobody.
-type Confirmation struct {
-	Term uint64
-	ID   []byte // aliases what it was decoded from
-}
-
-func decodeConfirmation(b []byte) (v Confirmation, ok bool) {
-	term, n := binary.Uvarint(b)
-	if n <= 0 {
-		return v, false
-	}
-	return Confirmation{Term: term, ID: b[n:]}, true
 }

@@ -18,25 +18,22 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
-// Link is the way to one peer's partition: one connection, made when there is
-// something to send and kept from then on.
+// A Link sends calls to one partition of one peer. It dials when there is something to send, and keeps the connection.
 //
-// Goroutines: run, owned by the link, which dials and then flushes; one
-// reader per connection, which run waits for.
+// Run dials and then flushes. It starts one reader per connection, and waits for it.
 type Link struct {
 	dial  func(context.Context) (net.Conn, error)
 	log   hclog.Logger
 	calls Calls         // for further pages of lists
-	wake  chan struct{} // send → run; depth 1; never closed
-	// pages has one element per piece of a list that is on its way, but for
-	// first ones; depth maxPagesInFlight; never closed.
+	wake  chan struct{} // Send → Run; depth 1; never closed
+	// pages has one element per page in flight, except first pages; depth maxPagesInFlight; never closed.
 	pages chan struct{}
 
 	mu struct {
 		sync.Mutex
 		out     *outbox          // nil while there is no connection
-		plain   bool             // the peer at the other end of out knows no tails of queries
-		calls   map[uint64]*Call // sent or about to be, not answered
+		noTail  bool             // the peer on out does not support tails
+		calls   map[uint64]*Call // sent or about to be sent, without a reply
 		parked  []*Call          // sent once connected
 		nextID  uint64
 		closed  bool
@@ -51,10 +48,9 @@ func NewLink(dial func(context.Context) (net.Conn, error), log hclog.Logger) *Li
 	return l
 }
 
-// Send hands a call to the peer; it will be answered, with NotLeader
-// where it could not be sent and Unknown where the connection broke.
-// The returned id is for forget. The error is contract.ErrBusy, contract.ErrStopping or, for the
-// rest of a list, errListLost, and then there is no answer.
+// Send sends a call to the peer and returns an ID for Forget. The call gets a reply: NotLeader if it could not be sent, and
+// Unknown if the connection broke. After an error it gets none. The error is contract.ErrBusy, contract.ErrStopping or, for
+// a later page of a list, errListLost.
 func (l *Link) Send(c *Call) (uint64, error) {
 	l.mu.Lock()
 	if l.mu.closed {
@@ -83,7 +79,7 @@ func (l *Link) Send(c *Call) (uint64, error) {
 		return id, nil
 	}
 	l.mu.calls[id] = c
-	c.plain = c.tail > 0 && l.mu.plain
+	c.noTail = c.tail > 0 && l.mu.noTail
 	body := c.wire()
 	l.mu.Unlock()
 	err := out.put(true, func(b []byte) []byte { return appendRequest(b, id, c.Kind, body) })
@@ -91,17 +87,17 @@ func (l *Link) Send(c *Call) (uint64, error) {
 	case err == nil:
 	case errors.Is(err, contract.ErrBusy):
 		if !l.remove(id) {
-			return id, nil // answered meanwhile: the connection broke
+			return id, nil // the connection broke, and the call has its reply
 		}
 		return 0, contract.ErrBusy
 	default:
-		// The reader ends with the connection and answers every call.
+		// Closing the connection stops the reader, which replies to every call.
 		_ = out.conn.Close()
 	}
 	return id, nil
 }
 
-// remove takes a call back; false means that it was answered or is about to be.
+// remove withdraws a call. It returns false if the call has its reply or is about to get it.
 func (l *Link) remove(id uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -110,12 +106,12 @@ func (l *Link) remove(id uint64) bool {
 	return ok
 }
 
-// Forget gives a call up.
+// Forget abandons a call.
 func (l *Link) Forget(id uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if c := l.mu.calls[id]; c != nil && c.list {
-		c.abandoned = true // its answer may begin a list at the leader
+		c.abandoned = true // the leader may open a list for it, which must be closed
 		return
 	}
 	delete(l.mu.calls, id)
@@ -129,7 +125,7 @@ func (l *Link) kick() {
 	}
 }
 
-// Run makes connections and serves them until ctx ends.
+// Run dials and serves connections until ctx is done.
 func (l *Link) Run(ctx context.Context) {
 	defer l.close()
 	for {
@@ -148,11 +144,11 @@ func (l *Link) Run(ctx context.Context) {
 	}
 }
 
-// serve owns a connection until it breaks or ctx ends.
+// serve owns a connection until it breaks or ctx is done.
 func (l *Link) serve(ctx context.Context, conn net.Conn) {
 	out := newOutbox(conn)
-	// Before there is a reader, which disconnects when a connection ends: one that
-	// is dead already would else become everybody's after that, and stay it.
+	// Connect before the reader starts. Otherwise the reader could disconnect a dead connection first, and connect would
+	// then install it permanently.
 	l.connect(out)
 	stop := make(chan struct{}) // closed by the reader
 	var wg sync.WaitGroup
@@ -160,7 +156,7 @@ func (l *Link) serve(ctx context.Context, conn net.Conn) {
 		defer close(stop)
 		err := l.read(out)
 		out.fail(err)
-		_ = conn.Close() // both directions end together
+		_ = conn.Close() // stops the writer too
 		if ctx.Err() == nil {
 			l.log.Debug("the connection to the leader broke", "error", err)
 		}
@@ -174,15 +170,15 @@ func (l *Link) serve(ctx context.Context, conn net.Conn) {
 	unhook()
 }
 
-// connect sends what was parked and makes the connection everybody's.
+// connect sends the parked calls and installs the connection for later ones.
 func (l *Link) connect(out *outbox) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.dialing, l.mu.plain = false, false
+	l.mu.dialing, l.mu.noTail = false, false
 	for _, c := range l.mu.parked {
-		l.mu.calls[c.id], c.plain = c, false
+		l.mu.calls[c.id], c.noTail = c, false
 		err := out.put(false, func(b []byte) []byte { return appendRequest(b, c.id, c.Kind, c.body) })
-		if errors.Is(err, contract.ErrBusy) { // another error is the connection's: the reader answers the call
+		if errors.Is(err, contract.ErrBusy) { // after any other error, the reader replies to the call
 			delete(l.mu.calls, c.id)
 			c.deliver(&Reply{Outcome: Busy})
 		}
@@ -191,8 +187,7 @@ func (l *Link) connect(out *outbox) {
 	l.mu.out = out
 }
 
-// disconnect answers every call on the connection. Those that never left this
-// node are answered like the others: it is not known which.
+// disconnect replies Unknown to every call on the connection, because it is not known which of them were written.
 func (l *Link) disconnect() {
 	l.mu.Lock()
 	calls := l.mu.calls
@@ -204,7 +199,7 @@ func (l *Link) disconnect() {
 	}
 }
 
-// failParked answers the calls that waited for a connection.
+// failParked replies NotLeader to the calls that waited for a connection.
 func (l *Link) failParked() {
 	l.mu.Lock()
 	parked := l.mu.parked
@@ -223,7 +218,7 @@ func (l *Link) close() {
 	l.disconnect()
 }
 
-// read takes answers off the connection until it breaks.
+// read dispatches replies until the connection breaks.
 func (l *Link) read(from *outbox) error {
 	r := bufio.NewReaderSize(from.conn, 64<<10)
 	var buf []byte
@@ -239,27 +234,27 @@ func (l *Link) read(from *outbox) error {
 			if id, out, body, rest, err = nextReply(rest); err != nil {
 				return err
 			}
-			if err = l.take(from, id, out, body); err != nil {
+			if err = l.dispatch(from, id, out, body); err != nil {
 				return err
 			}
 		}
 		if cap(buf) > 4*peernet.SoftFrameBytes {
-			buf = nil // one large list is not kept
+			buf = nil // do not retain the buffer of one large list
 		}
 	}
 }
 
-// take hands an answer to who waits for it.
-func (l *Link) take(from *outbox, id uint64, out Outcome, body []byte) error {
+// dispatch delivers a reply to its call.
+func (l *Link) dispatch(from *outbox, id uint64, out Outcome, body []byte) error {
 	l.mu.Lock()
 	c := l.mu.calls[id]
 	delete(l.mu.calls, id)
-	left := c != nil && c.abandoned
+	abandoned := c != nil && c.abandoned
 	l.mu.Unlock()
 	if c == nil {
-		return nil // given up by its caller
+		return nil // abandoned by its caller
 	}
-	if out == Refused && c.tail > 0 && !c.plain {
+	if out == Refused && c.tail > 0 && !c.noTail {
 		l.resendWithoutTail(from, c)
 		return nil
 	}
@@ -272,7 +267,7 @@ func (l *Link) take(from *outbox, id uint64, out Outcome, body []byte) error {
 		if r.rest = c.rest; r.rest == nil {
 			r.rest = &listCursor{link: l, out: from, id: id}
 		}
-		if left {
+		if abandoned {
 			r.rest.close()
 		}
 	}
@@ -280,22 +275,21 @@ func (l *Link) take(from *outbox, id uint64, out Outcome, body []byte) error {
 	return nil
 }
 
-// resendWithoutTail asks again without a tail, of a peer that is of the first version
-// and has refused the question. It gets no other one with a tail.
+// resendWithoutTail repeats a call that a peer of the first release has refused. Later calls on this connection omit the
+// tail too.
 func (l *Link) resendWithoutTail(at *outbox, c *Call) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.plain, c.plain = true, true
+	l.mu.noTail, c.noTail = true, true
 	l.mu.calls[c.id] = c
 	err := at.put(false, func(b []byte) []byte { return appendRequest(b, c.id, c.Kind, c.wire()) })
-	if errors.Is(err, contract.ErrBusy) { // another error is the connection's, whose reader this is
+	if errors.Is(err, contract.ErrBusy) { // any other error stops the reader, which is this goroutine
 		delete(l.mu.calls, c.id)
 		c.deliver(&Reply{Outcome: Busy})
 	}
 }
 
-// Backoff is how long a call waits before it tries a leader again that
-// could not be reached, while nobody else is elected.
+// Backoff returns how long a call waits before it retries an unreachable leader, unless another one is elected.
 func Backoff(attempt int) time.Duration {
 	return min(5*time.Millisecond<<min(attempt, 6), 100*time.Millisecond)
 }

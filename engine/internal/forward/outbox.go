@@ -14,28 +14,26 @@ import (
 )
 
 const (
-	// writeTimeout is how long a peer may leave writeStep bytes unread: a long
-	// frame on a slow network takes its time.
+	// writeTimeout is how long a peer may leave writeStep bytes unread. It applies per step, because a large frame on a
+	// slow network takes longer.
 	writeTimeout = 5 * time.Second
 	writeStep    = 256 << 10
 )
 
-// outbox gathers items into frames while the frame before is being written.
-// Whoever finds it idle writes, so that a lone request costs no change of
-// goroutine; what came meanwhile is left to the flusher.
+// outbox batches items into a frame while the previous frame is being written. A sender that finds it idle writes directly,
+// so a single request needs no goroutine switch. Items that arrive meanwhile are left to the flusher.
 //
-// What is long has a frame of its own, made when its turn comes. Short items do
-// not wait for more than one of those.
+// A long item gets its own frame, which is encoded when its turn comes. Short items wait for at most one such frame.
 type outbox struct {
 	conn net.Conn
 	wake chan struct{} // put → flush; depth 1; never closed
 
 	mu struct {
 		sync.Mutex
-		frames   [][]byte // begun, oldest first; only the last one grows
+		frames   [][]byte // unsealed, oldest first; only the last one grows
 		long     []appender
 		longNext bool   // a short frame went last
-		spare    []byte // a frame's memory to use again
+		spare    []byte // a frame's buffer for reuse
 		bytes    int    // of frames
 		writing  bool
 		err      error
@@ -49,9 +47,8 @@ func newOutbox(conn net.Conn) *outbox {
 	return &outbox{conn: conn, wake: make(chan struct{}, 1)}
 }
 
-// put adds a request. With direct, it writes the frame itself if nobody else is
-// writing; a goroutine that must not wait for a peer says no. The error is
-// ErrBusy where too much waits, or that of the connection, sticky.
+// put adds a request. If direct is set and no write is in progress, it writes the frame itself; a goroutine that must not
+// wait for the peer passes false. It returns contract.ErrBusy if the queue is full, or the connection's first error.
 func (o *outbox) put(direct bool, add appender) error {
 	o.mu.Lock()
 	if o.mu.err == nil && o.mu.bytes > contract.MaxQueuedBytes {
@@ -62,19 +59,17 @@ func (o *outbox) put(direct bool, add appender) error {
 	return o.sendLocked(direct)
 }
 
-// answer adds an answer. It never blocks, and no answer is refused: whoever
-// asked would wait for it in vain. There are as many as there are requests, which
-// are bounded where they are made. An error is the connection's: the peer asks
-// again on another one.
-func (o *outbox) answer(add appender) {
+// putReply adds a reply and never blocks. It refuses none, because the caller would wait in vain; the peer limits its
+// requests, and with them the replies. After a connection error, the peer retries on a new connection.
+func (o *outbox) putReply(add appender) {
 	o.mu.Lock()
 	o.addLocked(add)
 	_ = o.sendLocked(false)
 }
 
-// answerLong is answer for one that others should not wait for. It is put into
-// bytes when its turn comes, so that only one of them is in memory.
-func (o *outbox) answerLong(add appender) {
+// putLongReply is putReply for a reply that must not delay others. It is encoded when its turn comes, so only one is in
+// memory at a time.
+func (o *outbox) putLongReply(add appender) {
 	o.mu.Lock()
 	if o.mu.err == nil {
 		o.mu.long = append(o.mu.long, add)
@@ -100,11 +95,11 @@ func (o *outbox) addLocked(add appender) {
 	o.mu.bytes += len(f) - before
 }
 
-// sendLocked sees to it that somebody writes what was added. It unlocks.
+// sendLocked ensures that the added items get written. It unlocks o.mu.
 func (o *outbox) sendLocked(direct bool) error {
 	if o.mu.err != nil || o.mu.writing {
 		defer o.mu.Unlock()
-		return o.mu.err // who writes looks again, or wakes the flusher
+		return o.mu.err // the current writer checks again, or wakes the flusher
 	}
 	o.mu.writing = true
 	o.mu.Unlock()
@@ -112,8 +107,7 @@ func (o *outbox) sendLocked(direct bool) error {
 		o.kick()
 		return nil
 	}
-	// Let those who are about to put something do so first: under load one
-	// system call then carries many requests.
+	// Let other senders add their items first: under load, one system call then carries many requests.
 	runtime.Gosched()
 	return o.writeOnce()
 }
@@ -158,8 +152,7 @@ func (o *outbox) flush(stop <-chan struct{}) error {
 	}
 }
 
-// take removes the frame whose turn it is. Where there is none, nobody writes
-// any more.
+// take removes the next frame. If there is none, it clears writing.
 func (o *outbox) take() ([]byte, bool) {
 	o.mu.Lock()
 	if o.mu.err != nil || len(o.mu.frames)+len(o.mu.long) == 0 {
@@ -173,7 +166,7 @@ func (o *outbox) take() ([]byte, bool) {
 		spare := o.mu.spare
 		o.mu.spare, o.mu.longNext = nil, false
 		o.mu.Unlock()
-		return add(peernet.BeginFrame(spare[:0])), true // nobody waits for the lock meanwhile
+		return add(peernet.BeginFrame(spare[:0])), true // encoded outside the lock
 	}
 	defer o.mu.Unlock()
 	var f []byte
@@ -183,7 +176,7 @@ func (o *outbox) take() ([]byte, bool) {
 	return f, true
 }
 
-// shift takes the first element off, and the memory with the last one.
+// shift removes the first element, and releases the backing array with the last one.
 func shift[T any](s []T) (T, []T) {
 	var zero T
 	first := s[0]
@@ -217,7 +210,7 @@ func (o *outbox) write(f []byte) error {
 	return nil
 }
 
-// fail makes every later put return err. What was not written is dropped.
+// fail makes every later put return err, and drops what has not been written.
 func (o *outbox) fail(err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -14,20 +14,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// A list travels in pieces, each an answer of its own, and whoever passes it on
-// to a client asks for the next piece when the client has taken the one before.
-// So nobody has it whole, a client that is slow holds up nobody else, and there
-// is little of lists on a connection that others' answers wait for.
+// A list travels in pages, one reply each. The forwarding node requests the next page when its client has consumed the
+// previous one. So no node holds a whole list, a slow client delays no other, and other replies on the connection wait for
+// little list data.
 const (
-	// firstPageBytes comes with the answer to the question: a short list costs one
-	// round trip, like a key.
+	// firstPageBytes is the size of the page in the first reply. A short list takes one round trip, like a key.
 	firstPageBytes = 64 << 10
 	pageBytes      = 256 << 10
-	// maxPagesInFlight is how many pieces after their first the lists of a node may
-	// have on their way from one leader.
+	// maxPagesInFlight limits the pages in flight from one leader to this node, not counting first pages.
 	maxPagesInFlight = 2
-	// pageTimeout is how long a leader may take for a piece, the wait for those
-	// before it included.
+	// pageTimeout is how long a page may take, including the wait for earlier ones.
 	pageTimeout = 30 * time.Second
 )
 
@@ -36,18 +32,18 @@ var (
 	errPageTimeout = errors.New("the leader that began the list does not answer")
 )
 
-// listCursor is what the leader has of a list after a piece.
+// listCursor refers to the rest of a list on the leader.
 type listCursor struct {
 	link *Link
-	out  *outbox // the connection that the leader knows the list by
-	id   uint64  // of the request that began it
+	out  *outbox // the connection on which the list is open
+	id   uint64  // of the request that opened it
 }
 
-// next asks for the next piece. After an error there is none.
+// next requests the next page. After an error the cursor is invalid.
 func (l *listCursor) next(ctx context.Context) (Reply, error) {
 	c := l.link.calls.get(kindNextPage, pageTimeout)
 	c.body, c.list, c.rest = binary.AppendUvarint(c.body, l.id), true, l
-	id, err := l.ask(ctx, c)
+	id, err := l.send(ctx, c)
 	if err != nil {
 		c.Release()
 		l.close()
@@ -70,14 +66,13 @@ func (l *listCursor) next(ctx context.Context) (Reply, error) {
 	case <-ctx.Done():
 		err = ctx.Err()
 	}
-	l.link.Forget(id) // and the list with it
+	l.link.Forget(id) // also closes the list
 	c.Deadline.Stop()
 	return Reply{}, err
 }
 
-// ask sends the call when it is its turn: with an element in the link's pieces,
-// unless there is an error.
-func (l *listCursor) ask(ctx context.Context, c *Call) (uint64, error) {
+// send waits for a slot in Link.pages and sends the call. Unless it fails, the caller must free the slot.
+func (l *listCursor) send(ctx context.Context, c *Call) (uint64, error) {
 	select {
 	case l.link.pages <- struct{}{}:
 	case <-c.Deadline.C:
@@ -92,9 +87,9 @@ func (l *listCursor) ask(ctx context.Context, c *Call) (uint64, error) {
 	return id, err
 }
 
-// close tells the leader that nobody wants the rest.
+// close makes the leader discard the rest of the list.
 func (l *listCursor) close() {
-	_ = l.out.put(false, func(b []byte) []byte { // an error is the connection's, which ends the list too
+	_ = l.out.put(false, func(b []byte) []byte { // a connection error closes the list too
 		return appendRequest(b, 0, kindCloseList, binary.AppendUvarint(nil, l.id))
 	})
 }

@@ -276,7 +276,7 @@ func TestListOfFirstVersion(t *testing.T) {
 			}
 		}
 		l := n.link
-		if l.mu.nextID != 2 || !l.mu.plain {
+		if l.mu.nextID != 2 || !l.mu.noTail {
 			t.Errorf("%d requests for two lists", l.mu.nextID)
 		}
 	})
@@ -321,12 +321,12 @@ func TestAnswersAreNotDropped(t *testing.T) {
 		const long = contract.MaxQueuedBytes/kv.MaxValueBytes + 10
 		value := make([]byte, kv.MaxValueBytes)
 		for i := range long {
-			s.answer(uint64(i), KindRead, &Reply{Outcome: OK, Answer: kv.Answer{Found: true, Entries: []kv.Entry{{Key: "k", Value: value}}}})
+			s.reply(uint64(i), KindRead, &Reply{Outcome: OK, Answer: kv.Answer{Found: true, Entries: []kv.Entry{{Key: "k", Value: value}}}})
 			if i == 0 {
 				synctest.Wait() // it is being written
 			}
 		}
-		s.answer(long, KindApply, &Reply{Outcome: OK, Result: kv.Result{Index: 1, OK: true}})
+		s.reply(long, KindApply, &Reply{Outcome: OK, Result: kv.Result{Index: 1, OK: true}})
 		r := bufio.NewReader(ours)
 		var order []uint64
 		for len(order) <= long {
@@ -360,7 +360,7 @@ func TestVouchForFirstVersion(t *testing.T) {
 				t.Errorf("%+v, %v", got, err)
 			}
 		}
-		if l := n.link; l.mu.nextID != 2 || !l.mu.plain {
+		if l := n.link; l.mu.nextID != 2 || !l.mu.noTail {
 			t.Errorf("%d requests for two reads", l.mu.nextID)
 		}
 	})

@@ -5,45 +5,43 @@ package forward
 
 import "github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 
-// Outcome is what became of one attempt at a call. The values cross the wire.
+// Outcome is the result of one attempt at a call. The values are part of the wire format.
 type Outcome byte
 
 const (
-	// OK: the answer is there.
+	// OK means that the reply has a result or an answer.
 	OK Outcome = 1
-	// NotLeader: whoever got it is not the leader, or not yet ready to
-	// be; nothing was done. Also for what was never sent.
+	// NotLeader means that the call was never sent, or that the receiver is not a ready leader. It had no effect.
 	NotLeader Outcome = 2
-	// Unknown: a command is in a log, or may be; a retry with the same
-	// ID finds out.
+	// Unknown means that the command may be in a log. A retry with the same ID resolves that.
 	Unknown Outcome = 3
-	// Busy: a queue was full; nothing was done.
+	// Busy means that a queue was full. The call had no effect.
 	Busy Outcome = 4
-	// Refused: the leader could not make sense of it; the text says why.
+	// Refused means that the leader rejected the call. Reply.Text has the reason.
 	Refused Outcome = 5
 )
 
-// Reply is one answer: of result and answer, the one that the call is for.
+// A Reply is the response to one attempt. It has a Result for a write, and an Answer for a read.
 type Reply struct {
 	Outcome Outcome
 	Result  kv.Result
 	Answer  kv.Answer
-	Text    string // why, where out is Refused
+	Text    string // the reason, if Outcome is Refused
 
-	// A list is begun by a leader, and walked by who asked.
-	Scan *kv.Scan    // in place of answer, where the leader is this node
-	more bool        // answer is a piece, and others follow
-	rest *listCursor // what follows, where another node leads
+	// The leader opens a list, and the caller iterates over it with Pages.
+	Scan *kv.Scan    // replaces Answer if this node leads
+	more bool        // Answer is a page, and more follow
+	rest *listCursor // the following pages, if another node leads
 }
 
-// long tells whether others should not wait for the answer.
+// long reports whether the reply is so large that others should not wait for it.
 func (r *Reply) long() bool {
 	n := len(r.Text)
-	for i := 0; i < len(r.Answer.Entries) && n < longAnswer; i++ {
+	for i := 0; i < len(r.Answer.Entries) && n < longReply; i++ {
 		n += len(r.Answer.Entries[i].Key) + len(r.Answer.Entries[i].Value)
 	}
-	for i := 0; i < len(r.Answer.Keys) && n < longAnswer; i++ {
+	for i := 0; i < len(r.Answer.Keys) && n < longReply; i++ {
 		n += len(r.Answer.Keys[i])
 	}
-	return n >= longAnswer
+	return n >= longReply
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// longAnswer is from where on an answer does not share a frame with others.
-const longAnswer = 16 << 10
+// longReply is the size from which a reply gets its own frame.
+const longReply = 16 << 10
 
 // A Handler executes calls as the leader.
 type Handler interface {
@@ -29,8 +29,7 @@ func Serve(conn net.Conn, h Handler) error { return newServerConn(h, conn).run()
 
 // serverConn serves the calls that one peer forwards.
 //
-// Goroutines: the reader, which owns the connection; the flusher; and one per
-// piece of a list that is put together. The reader waits for all.
+// The reader owns the connection. It starts the flusher and one goroutine per page, and waits for all of them.
 type serverConn struct {
 	handler Handler
 	conn    net.Conn
@@ -62,7 +61,7 @@ func (s *serverConn) run() error {
 	return err
 }
 
-// read takes requests off the connection until it breaks.
+// read serves requests until the connection breaks.
 func (s *serverConn) read(wg *sync.WaitGroup) error {
 	r := bufio.NewReaderSize(s.conn, 64<<10)
 	var buf []byte
@@ -84,7 +83,7 @@ func (s *serverConn) read(wg *sync.WaitGroup) error {
 	}
 }
 
-// serve starts one request. Nothing of it is used after it returns.
+// serve starts one request. It does not retain req.
 func (s *serverConn) serve(req request, wg *sync.WaitGroup) {
 	to := Sink{conn: s, id: req.id, kind: req.kind}
 	switch {
@@ -100,22 +99,22 @@ func (s *serverConn) serve(req request, wg *sync.WaitGroup) {
 		}
 	case req.kind == kindNextPage:
 		id := listID(req.body)
-		wg.Go(func() { s.more(to, id) })
+		wg.Go(func() { s.nextPage(to, id) })
 	case len(req.body) > 0 && !kv.QueryKind(req.body[0]).IsList():
 		s.handler.Serve(req.kind, req.body, to)
 	default:
-		// A list takes its time: commands behind it on the connection do not wait.
+		// A list may be slow, and must not delay later commands on the connection.
 		body := bytes.Clone(req.body)
 		wg.Go(func() { s.list(to, body) })
 	}
 }
 
-// answer sends an answer. It never blocks: the state machine calls it.
-func (s *serverConn) answer(id uint64, kind Kind, r *Reply) {
+// reply sends a reply. It never blocks, because the state machine calls it.
+func (s *serverConn) reply(id uint64, kind Kind, r *Reply) {
 	if kind == KindApply || !r.long() {
-		s.out.answer(func(b []byte) []byte { return appendReply(b, id, kind, r) })
+		s.out.putReply(func(b []byte) []byte { return appendReply(b, id, kind, r) })
 		return
 	}
 	kept := *r
-	s.out.answerLong(func(b []byte) []byte { return appendReply(b, id, kind, &kept) })
+	s.out.putLongReply(func(b []byte) []byte { return appendReply(b, id, kind, &kept) })
 }

@@ -12,37 +12,30 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// listID is the body of kindNextPage and kindCloseList. No list has the id 0.
-func listID(body []byte) uint64 {
-	id, _ := binary.Uvarint(body)
-	return id
-}
-
 const (
-	// listWorkers is how many pieces are put together for one peer at a time.
+	// listWorkers is how many pages are built concurrently for one peer.
 	listWorkers = 4
-	// maxOpenLists is how many lists of one peer wait to be asked for more. The
-	// one that has waited longest goes: its peer forgot it, since it has fewer
-	// clients than that (httpapi's maxLists and maxWaiting).
+	// maxOpenLists limits the open lists of one peer. Beyond it the oldest is closed: the peer must have lost track of it,
+	// because it serves fewer clients (httpapi's maxLists and maxWaiting).
 	maxOpenLists = 2048
-	// maxWholeBytes is the longest list for a peer that knows no pieces: with it
-	// a frame stays below MaxFrameBytes, beyond which such a peer ends the connection.
+	// maxWholeBytes limits a list for a peer that does not support pages. Such a peer closes the connection if a frame
+	// exceeds peernet.MaxFrameBytes.
 	maxWholeBytes = peernet.MaxFrameBytes - 1<<20
 )
 
-// openLists are the lists of one connection of which not all pieces were sent.
+// openLists are the lists of one connection that have unsent pages.
 type openLists struct {
-	workers chan struct{} // one per piece that is put together; depth listWorkers; never closed
+	workers chan struct{} // one per page being built; depth listWorkers; never closed
 
 	mu struct {
 		sync.Mutex
-		waiting []openList // for the peer to ask for more; longest first
+		waiting []openList // for the peer's next request; oldest first
 		closed  bool
 	}
 }
 
 type openList struct {
-	id   uint64 // of the request that began it
+	id   uint64 // of the request that opened it
 	scan *kv.Scan
 }
 
@@ -63,7 +56,7 @@ func (o *openLists) put(id uint64, scan *kv.Scan) {
 	o.mu.waiting = append(o.mu.waiting, openList{id, scan})
 }
 
-// take returns a list and forgets it; nil where there is none.
+// take removes a list and returns it, or nil if it is not open.
 func (o *openLists) take(id uint64) *kv.Scan {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -86,8 +79,13 @@ func (o *openLists) close() {
 	o.mu.waiting = nil
 }
 
-// list begins a list for the peer: as this node's own clients do, but that the
-// pieces go over the connection.
+// listID decodes the body of kindNextPage and kindCloseList. No list has the ID 0.
+func listID(body []byte) uint64 {
+	id, _ := binary.Uvarint(body)
+	return id
+}
+
+// list opens a list as a local call would, and sends its first page to the peer.
 func (s *serverConn) list(to Sink, body []byte) {
 	c := &Call{Kind: to.kind, body: body, Done: make(chan struct{}, 1)}
 	c.Serve(s.handler)
@@ -100,11 +98,11 @@ func (s *serverConn) list(to Sink, body []byte) {
 		s.page(to, to.id, c.Reply.Scan, firstPageBytes)
 		return
 	}
-	s.whole(to, c.Reply.Scan)
+	s.sendWhole(to, c.Reply.Scan)
 }
 
-// whole answers a peer of the version before lists came in pieces.
-func (s *serverConn) whole(to Sink, scan *kv.Scan) {
+// sendWhole sends a list in one reply, to a peer that does not support pages.
+func (s *serverConn) sendWhole(to Sink, scan *kv.Scan) {
 	defer scan.Close()
 	a, more, err := s.next(scan, maxWholeBytes)
 	switch {
@@ -117,8 +115,8 @@ func (s *serverConn) whole(to Sink, scan *kv.Scan) {
 	}
 }
 
-// more answers with the next piece of a list.
-func (s *serverConn) more(to Sink, id uint64) {
+// nextPage replies with the next page of a list.
+func (s *serverConn) nextPage(to Sink, id uint64) {
 	scan := s.lists.take(id)
 	if scan == nil {
 		to.Send(&Reply{Outcome: Refused, Text: "the leader does not know the list any more"})
@@ -127,7 +125,7 @@ func (s *serverConn) more(to Sink, id uint64) {
 	s.page(to, id, scan, pageBytes)
 }
 
-// page answers with a piece of the list id, and keeps the list if others follow.
+// page replies with a page of the list id, and keeps the list open if more follow.
 func (s *serverConn) page(to Sink, id uint64, scan *kv.Scan, size int) {
 	a, more, err := s.next(scan, size)
 	if err != nil {

@@ -9,17 +9,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
-// Window numbers the writes of this node to one partition, and knows the
-// lowest number that may still be retried: the floor, below which the state
-// machine may forget results.
+// A Window numbers this node's writes to one partition. It tracks the floor: the lowest number that may still be retried.
+// The state machine may forget the results below it.
 type Window struct {
 	mu struct {
 		sync.Mutex
-		// floor ≤ every number under way < next.
+		// floor ≤ every number in flight < next.
 		floor, next uint64
-		// ended has a bit per number modulo contract.MaxOutstanding: done with, though
-		// an older one is not. Invariant: bits outside of floor … next are 0.
-		ended [contract.MaxOutstanding / 64]uint64
+		// done has one bit per number, modulo contract.MaxOutstanding. It is set if the write has completed while an
+		// older one is in flight. Bits outside floor … next are 0.
+		done [contract.MaxOutstanding / 64]uint64
 	}
 }
 
@@ -30,8 +29,7 @@ func NewWindow() *Window {
 	return w
 }
 
-// Begin returns a new number and the floor; ok is false where too many are
-// under way, or one has been for very long.
+// Begin returns a new number and the floor. ok is false if too many writes were started since the oldest one in flight.
 func (w *Window) Begin() (seq, floor uint64, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -43,16 +41,16 @@ func (w *Window) Begin() (seq, floor uint64, ok bool) {
 	return seq, w.mu.floor, true
 }
 
-// End says that seq will not be sent again.
+// End records that seq will not be sent again.
 func (w *Window) End(seq uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if seq != w.mu.floor {
-		w.mu.ended[seq%contract.MaxOutstanding/64] |= 1 << (seq % 64)
+		w.mu.done[seq%contract.MaxOutstanding/64] |= 1 << (seq % 64)
 		return
 	}
 	for w.mu.floor++; w.mu.floor < w.mu.next; w.mu.floor++ {
-		word, bit := &w.mu.ended[w.mu.floor%contract.MaxOutstanding/64], uint64(1)<<(w.mu.floor%64)
+		word, bit := &w.mu.done[w.mu.floor%contract.MaxOutstanding/64], uint64(1)<<(w.mu.floor%64)
 		if *word&bit == 0 {
 			return
 		}
