@@ -18,37 +18,34 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/verify"
 )
 
-// Checkpoints is raft_logstore.verification of a partition: the layer that sums
-// and compares, and the leader's checkpoints. Nil while it is off; a state
-// machine passes over the checkpoints of other nodes all the same.
+// Checkpoints implements raft_logstore.verification for a partition: the layer that computes and compares checksums, and
+// the leader's checkpoints. It is nil if verification is off; the state machine still skips other nodes' checkpoints.
 type Checkpoints struct {
-	log      *verify.Log
-	interval time.Duration
-	snaps    raft.SnapshotStore
-	logger   hclog.Logger
-	applied  atomic.Uint64 // checkpoints that the state machine passed over
-	now      chan struct{} // somebody wants one before it is due; depth 1; never closed
+	log       *verify.Log
+	interval  time.Duration
+	snaps     raft.SnapshotStore
+	logger    hclog.Logger
+	applied   atomic.Uint64 // checkpoints that the state machine has skipped
+	requested chan struct{} // Request → Run; depth 1; never closed
 }
 
-// checkpointData is a checkpoint's Data: a batch of no commands, which takes no
-// step of the index in any version.
+// checkpointData is a checkpoint's Data: an empty batch, which advances the index in no version.
 var checkpointData = kv.AppendBatchHeader(nil)
 
-// NewCheckpoints puts verification above the log store, where it is on.
+// NewCheckpoints adds verification to a log store. It returns nil if verification is off.
 func NewCheckpoints(partition string, o options.Verification, log hclog.Logger, logs raft.LogStore, snaps raft.SnapshotStore) *Checkpoints {
 	if !o.Enabled {
 		return nil
 	}
-	// The line is the one that Consul's users look for: what it begins with must
-	// not be a field.
+	// Consul's users search for this log line, so its prefix must be the logger's name and not a field.
 	logger := log.Named("raft.logstore.verifier")
 	return &Checkpoints{
 		log:      verify.New(logs, verify.Options{Logger: logger, Partition: partition, Metrics: Metrics("raft.logstore.verifier.")}),
-		interval: o.Every(), snaps: snaps, logger: logger, now: make(chan struct{}, 1),
+		interval: o.Every(), snaps: snaps, logger: logger, requested: make(chan struct{}, 1),
 	}
 }
 
-// Wrap is what raft writes to: the verifying layer, or the store itself.
+// Wrap returns the store that raft must write to: the verifying layer, or logs if verification is off.
 func (c *Checkpoints) Wrap(logs raft.LogStore) raft.LogStore {
 	if c == nil {
 		return logs
@@ -56,7 +53,7 @@ func (c *Checkpoints) Wrap(logs raft.LogStore) raft.LogStore {
 	return c.log
 }
 
-// Close implements io.Closer. It waits for a read that is under way.
+// Close implements io.Closer. It waits for a read in progress.
 func (c *Checkpoints) Close() error {
 	if c == nil {
 		return nil
@@ -64,20 +61,19 @@ func (c *Checkpoints) Close() error {
 	return c.log.Close()
 }
 
-// Passed is called by the state machine for a checkpoint in the log.
+// Passed records that the state machine has skipped a checkpoint.
 func (c *Checkpoints) Passed() {
 	if c != nil {
 		c.applied.Add(1)
 	}
 }
 
-// Restored is called by the state machine once it is that of a snapshot, which
-// is the newest one there is.
+// Restored records that the state machine has loaded the newest snapshot.
 func (c *Checkpoints) Restored() {
 	if c == nil {
 		return
 	}
-	index := uint64(math.MaxUint64) // unknown: no entry is called lost
+	index := uint64(math.MaxUint64) // unknown: no entry is reported as lost
 	if list, err := c.snaps.List(); err == nil && len(list) > 0 {
 		index = list[0].Index
 	} else {
@@ -86,36 +82,34 @@ func (c *Checkpoints) Restored() {
 	c.log.Restored(index)
 }
 
-// lostAfter is how long a checkpoint may be on its way through raft before
-// another one follows. Raft's queue is short, and full it would hold up writes
-// while a disk hangs.
-const lostAfter = time.Minute
+// checkpointTimeout is how long a checkpoint may be pending in raft before the next is written. Raft's queue is short, and
+// filling it while a disk hangs would block writes.
+const checkpointTimeout = time.Minute
 
-// pendingCheckpoint is the last checkpoint that was handed to raft.
+// pendingCheckpoint is the last checkpoint that was passed to raft.
 type pendingCheckpoint struct {
 	term    uint64
 	applied uint64 // before it
 	at      time.Time
 }
 
-// outstanding tells whether it may still be in raft's queue or waiting for the disk.
+// outstanding reports whether the checkpoint may still be in raft's queue or waiting for the disk.
 func (r pendingCheckpoint) outstanding(term, applied uint64, now time.Time) bool {
-	return term == r.term && applied == r.applied && now.Sub(r.at) < lostAfter
+	return term == r.term && applied == r.applied && now.Sub(r.at) < checkpointTimeout
 }
 
-// Request asks for a checkpoint before it is due.
+// Request triggers a checkpoint before it is due.
 func (c *Checkpoints) Request() {
 	if c == nil {
 		return
 	}
 	select {
-	case c.now <- struct{}{}:
+	case c.requested <- struct{}{}:
 	default:
 	}
 }
 
-// Run has a checkpoint written every interval while this node leads, and when a server wants one,
-// until stop is closed.
+// Run writes a checkpoint at every interval and on Request while this server leads, until stop is closed.
 func (c *Checkpoints) Run(stop <-chan struct{}, r *raft.Raft) {
 	if c == nil {
 		return
@@ -126,7 +120,7 @@ func (c *Checkpoints) Run(stop <-chan struct{}, r *raft.Raft) {
 	for {
 		select {
 		case <-tick.C:
-		case <-c.now:
+		case <-c.requested:
 		case <-stop:
 			return
 		}
@@ -135,15 +129,15 @@ func (c *Checkpoints) Run(stop <-chan struct{}, r *raft.Raft) {
 			continue
 		}
 		last = pendingCheckpoint{term: term, applied: applied, at: now}
-		// What becomes of it, the state machine hears.
+		// The future is not needed: the state machine calls Passed.
 		r.ApplyLog(c.log.Checkpoint(checkpointData), c.interval)
 	}
 }
 
-// Verified reports whether a range of the log has been verified since the start.
+// Verified reports whether a range of the log has been verified since the start. c must not be nil.
 func (c *Checkpoints) Verified() bool { return c.log.Status().Last != nil }
 
-// Status is the verification's part of /_status/stores, nil where it is off.
+// Status returns the verification's part of /_status/stores, or nil if verification is off.
 func (c *Checkpoints) Status() *api.Verification {
 	if c == nil {
 		return nil

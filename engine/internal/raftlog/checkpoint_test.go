@@ -50,7 +50,7 @@ func TestOneCheckpointAtATime(t *testing.T) {
 		{"on its way", 3, 7, time.Second, true},
 		{"applied", 3, 8, time.Second, false},
 		{"another term: it went with the leadership, or is in the log", 4, 7, time.Second, false},
-		{"never heard of again", 3, 7, lostAfter, false},
+		{"never heard of again", 3, 7, checkpointTimeout, false},
 	} {
 		if got := last.outstanding(tc.term, tc.applied, at.Add(tc.after)); got != tc.want {
 			t.Errorf("%s: outstanding is %v", tc.name, got)

@@ -5,7 +5,6 @@ package raftlog
 
 import (
 	"fmt"
-	"io"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,52 +16,48 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Raft compacts its log by the number of entries, and an entry may hold a MiB.
-// The compactor bounds it in bytes as well: it asks raft for a snapshot once the
-// log has grown by its limit, and has raft keep that much behind the snapshot,
-// which is what a follower that was away catches up from.
+// Raft compacts its log by the number of entries, but an entry may hold 1 MiB. The compactor also limits the log in bytes.
+// It requests a snapshot when the log has grown by its limit, and makes raft retain that much before the snapshot, from
+// which a lagging follower catches up.
 
 const (
-	// compactEvery is how often a partition looks at its log, and at the room that
-	// is left for it.
-	compactEvery = 250 * time.Millisecond
-	// fullRest is the least time between two snapshots on a full disk, where each
-	// key that is deleted asks for one.
-	fullRest = 10 * time.Second
-	// smallState is what the log may grow by although the state is smaller. A log
-	// that may grow as large as its state costs one more write of each byte.
-	smallState = 256 << 20
-	// logShare is the part of the disk that the log may grow by, whatever its state.
+	// checkInterval is how often the size of the log and the free space are checked.
+	checkInterval = 250 * time.Millisecond
+	// fullSnapshotInterval is the minimum time between snapshots on a full disk, where every deletion triggers one.
+	fullSnapshotInterval = 10 * time.Second
+	// minLogBytes is how much the log may grow even if the state is smaller. Letting it grow as large as the state costs
+	// one additional write per byte.
+	minLogBytes = 256 << 20
+	// logShare limits the log's growth to 1/logShare of the disk, regardless of the state's size.
 	logShare = 16
-	// segmentBytes is what a log wants at once to go on in the next segment.
+	// segmentBytes is the space that a log allocates for its next segment.
 	segmentBytes = 64 << 20
 )
 
-// usage is what the limit of a log follows from, in bytes.
+// usage is the input of the compaction decision, in bytes.
 type usage struct {
 	total, free int64 // of the disk; 0: not known yet
 	state       int64 // the newest snapshot
-	since       int64 // of the log, after it
-	full        bool  // what was decided last
+	since       int64 // of the log after that snapshot
+	full        bool  // the previous decision
 }
 
-// compaction is what follows from it.
+// compaction is the decision.
 type compaction struct {
-	keep     int64 // of the log, behind a snapshot
+	keep     int64 // bytes of the log to retain before a snapshot
 	snapshot bool  // one is due
-	full     bool  // no new data is taken
-	need     int64 // what has to stay free
+	full     bool  // new data is refused
+	need     int64 // bytes that must stay free
 }
 
-// decide bounds the log. What has to stay free is one more snapshot and one more
-// segment: without them the log could be neither compacted nor written. As that
-// comes near the log gets shorter, and then what would only make it worse is refused.
+// decide limits the log. One more snapshot and one more segment must fit on the disk, or the log could be neither compacted
+// nor written. As free space nears that amount the log is shortened, and below it new data is refused.
 func (r usage) decide() compaction {
-	c := compaction{keep: smallState, need: r.state + r.since + segmentBytes}
+	c := compaction{keep: minLogBytes, need: r.state + r.since + segmentBytes}
 	if r.total > 0 {
-		c.keep = min(max(smallState, r.state), r.total/logShare)
+		c.keep = min(max(minLogBytes, r.state), r.total/logShare)
 		if r.full {
-			c.need += c.need / 8 // so that it does not come and go with every write
+			c.need += c.need / 8 // hysteresis, so that the decision does not flap with every write
 		}
 		switch c.full = r.free < c.need; {
 		case c.full:
@@ -75,7 +70,7 @@ func (r usage) decide() compaction {
 	return c
 }
 
-// logSizes knows how many bytes of the log follow each part of it.
+// logSizes tracks the size of the log by index.
 type logSizes struct {
 	sync.Mutex
 	total, snapshot int64  // bytes since the start, and how many of them are in the newest snapshot
@@ -83,7 +78,7 @@ type logSizes struct {
 	marks           []mark // one per markEvery, oldest first
 }
 
-// mark says how many bytes there were before an entry.
+// A mark records the bytes that preceded an entry.
 type mark struct {
 	index uint64
 	total int64
@@ -101,30 +96,29 @@ func (a *logSizes) add(index uint64, size int) {
 	a.total += int64(size)
 }
 
-// bytes are those since the start.
+// bytes returns the bytes applied since the start.
 func (a *logSizes) bytes() int64 {
 	a.Lock()
 	defer a.Unlock()
 	return a.total
 }
 
-// saved notes a snapshot of the first total bytes.
+// saved records a snapshot that covers the first total bytes.
 func (a *logSizes) saved(total, size int64) {
 	a.Lock()
 	defer a.Unlock()
 	a.snapshot, a.state = total, size
 }
 
-// restored notes that the state is that of a snapshot, which the log begins behind.
+// restored records that a snapshot has replaced the state, and that the log starts after it.
 func (a *logSizes) restored(size int64) {
 	a.Lock()
 	defer a.Unlock()
 	a.snapshot, a.state, a.marks = a.total, size, nil
 }
 
-// trailing is how many entries up to last have about keep bytes: one at least, for
-// an empty log looks like a lost one. What was there before this process has an
-// unknown size and is not among them.
+// trailing returns how many entries up to last hold about keep bytes. It is at least 1, because an empty log looks like a
+// lost one. Entries from before this process started have an unknown size and are excluded.
 func (a *logSizes) trailing(last uint64, keep int64) uint64 {
 	a.Lock()
 	defer a.Unlock()
@@ -137,15 +131,15 @@ func (a *logSizes) trailing(last uint64, keep int64) uint64 {
 	return last - a.marks[0].index
 }
 
-// Compactor bounds a partition's log.
+// A Compactor limits the size of a partition's log.
 type Compactor struct {
 	dir    string
 	size   func() (total, free int64) // of the disk; 0 if unknown
 	logger hclog.Logger
 	log    logSizes
-	full   atomic.Pointer[api.Problem] // why no new data is taken; nil while it is
-	busy   atomic.Bool                 // a snapshot was asked for
-	next   time.Time                   // when the next one may be on a full disk
+	full   atomic.Pointer[api.Problem] // why new data is refused, or nil
+	busy   atomic.Bool                 // a snapshot is in progress
+	next   time.Time                   // the earliest next snapshot on a full disk
 }
 
 // NewCompactor returns the compactor of the log in dir. size returns the disk's capacity and free space, or zeros.
@@ -159,8 +153,7 @@ func (c *Compactor) Applied(e *raft.Log) { c.log.add(e.Index, len(e.Data)) }
 // Full returns why the disk accepts no new data, or nil.
 func (c *Compactor) Full() *api.Problem { return c.full.Load() }
 
-// Refuses says why a command is not taken, "" where it is. What frees room
-// always is.
+// Refuses returns why a command is refused, or the empty string. Commands that add no data are always accepted.
 func (c *Compactor) Refuses(m *kv.StateMachine, cmd []byte) string {
 	if full := c.full.Load(); full != nil && m.AddsData(cmd) {
 		return full.String()
@@ -168,17 +161,17 @@ func (c *Compactor) Refuses(m *kv.StateMachine, cmd []byte) string {
 	return ""
 }
 
-// Run checks the log periodically until stop is closed. It keeps at most the given number of entries behind a snapshot.
-// await waits for a future, or until stop is closed.
-func (c *Compactor) Run(stop <-chan struct{}, r *raft.Raft, most uint64, await func(raft.Future) error) {
+// Run checks the log periodically until stop is closed. It retains at most maxTrailing entries before a snapshot. await
+// waits for a future, or until stop is closed.
+func (c *Compactor) Run(stop <-chan struct{}, r *raft.Raft, maxTrailing uint64, await func(raft.Future) error) {
 	var snapshot sync.WaitGroup
 	defer snapshot.Wait()
-	tick := time.NewTicker(compactEvery)
+	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case now := <-tick.C:
-			if c.check(r, most, now) {
+			if c.check(r, maxTrailing, now) {
 				snapshot.Go(func() {
 					defer c.busy.Store(false)
 					_ = await(r.Snapshot()) // raft logs the result, and the next check retries
@@ -191,7 +184,7 @@ func (c *Compactor) Run(stop <-chan struct{}, r *raft.Raft, most uint64, await f
 }
 
 // check adjusts the length of the log, and reports whether the caller must take a snapshot.
-func (c *Compactor) check(rf *raft.Raft, most uint64, now time.Time) bool {
+func (c *Compactor) check(rf *raft.Raft, maxTrailing uint64, now time.Time) bool {
 	was := c.full.Load()
 	total, free := c.size()
 	c.log.Lock()
@@ -212,7 +205,7 @@ func (c *Compactor) check(rf *raft.Raft, most uint64, now time.Time) bool {
 		c.logger.Info("there is room on the disk again: new data is taken", "free_mb", r.free>>20)
 	}
 	rc := rf.ReloadableConfig()
-	if keep := min(most, c.log.trailing(rf.LastIndex(), d.keep)); keep != rc.TrailingLogs {
+	if keep := min(maxTrailing, c.log.trailing(rf.LastIndex(), d.keep)); keep != rc.TrailingLogs {
 		rc.TrailingLogs = keep
 		if err := rf.ReloadConfig(rc); err != nil {
 			c.logger.Error("the length of the log could not be set", "entries", keep, "error", err)
@@ -221,18 +214,6 @@ func (c *Compactor) check(rf *raft.Raft, most uint64, now time.Time) bool {
 	if !d.snapshot || d.full && now.Before(c.next) || !c.busy.CompareAndSwap(false, true) {
 		return false
 	}
-	c.next = now.Add(fullRest)
+	c.next = now.Add(fullSnapshotInterval)
 	return true
-}
-
-// counted counts the bytes of a snapshot that is read.
-type counted struct {
-	io.Reader
-	n int64
-}
-
-func (c *counted) Read(b []byte) (int, error) {
-	n, err := c.Reader.Read(b)
-	c.n += int64(n)
-	return n, err
 }

@@ -13,66 +13,26 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Guard is the log as raft takes it. It makes good what raft gets wrong
-// where its memory and its log come apart:
+// Guard is the log store that raft uses. It corrects two cases in which raft's memory and its log disagree:
 //
-//   - A configuration that the log refused stays in force on the leader, also
-//     after another one leads, and gets into its snapshots. So such an append
-//     does not return; the engine ends, and the next one reads the log.
-//   - Behind a snapshot that replaced the log, raft still believes in entries
-//     beyond it that only this server had. It refuses every append then, and
-//     the leader sends the same snapshot again and again. So an entry that an
-//     empty log does not have is said to be there, of a term that no entry
-//     has: raft replaces it, like any other that its leader does not know.
+//   - A configuration that the log refused stays active on the leader, even after another server is elected, and ends up in
+//     its snapshots. So such an append does not return: the engine exits, and the next process reads the log.
+//   - After a snapshot has replaced the log, raft still remembers later entries that only this server had. It then rejects
+//     every append, and the leader resends the same snapshot forever. So an empty log reports such an entry as present,
+//     with a term that no entry has, and raft overwrites it like any other conflicting entry.
 type Guard struct {
 	raft.LogStore
 	Snapshots raft.SnapshotStore
-	Leads     func() bool // raft is the leader; asked by its main loop
-	// Refused ends the engine, and returns once raft can do nothing any more.
+	Leads     func() bool // whether raft is the leader; called from its main loop
+	// Refused stops the engine, and returns only when raft can no longer act.
 	Refused func(error)
 	Applied func() uint64   // raft's applied index
 	Inspect func(*raft.Log) // sees every entry that is read; may be nil
-	awaited pendingReads
-}
-
-// pendingReads are the reads under way of entries that are to be applied. Raft's main loop makes
-// them, and does nothing else meanwhile: while the log's disk does not answer it leads nobody,
-// though no write is late.
-type pendingReads struct {
-	mu struct {
-		sync.Mutex
-		since map[*raft.Log]time.Time // by where the entry goes
-	}
-}
-
-func (a *pendingReads) begin(e *raft.Log) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.mu.since == nil {
-		a.mu.since = map[*raft.Log]time.Time{}
-	}
-	a.mu.since[e] = time.Now()
-}
-
-func (a *pendingReads) end(e *raft.Log) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	delete(a.mu.since, e)
-}
-
-// longest is for how long the oldest of them has been waiting.
-func (a *pendingReads) longest() time.Duration {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	var longest time.Duration
-	for _, since := range a.mu.since {
-		longest = max(longest, time.Since(since))
-	}
-	return longest
+	pending pendingReads
 }
 
 // Stalled returns how long the oldest read of an entry that is due to be applied has been waiting.
-func (l *Guard) Stalled() time.Duration { return l.awaited.longest() }
+func (l *Guard) Stalled() time.Duration { return l.pending.longest() }
 
 // IsMonotonic implements raft.MonotonicLogStore.
 func (l *Guard) IsMonotonic() bool {
@@ -92,8 +52,8 @@ func (l *Guard) StoreLogs(entries []*raft.Log) error {
 // GetLog implements raft.LogStore.
 func (l *Guard) GetLog(index uint64, e *raft.Log) error {
 	if index > l.Applied() {
-		l.awaited.begin(e)
-		defer l.awaited.end(e)
+		l.pending.begin(e)
+		defer l.pending.end(e)
 	}
 	err := l.LogStore.GetLog(index, e)
 	if err == nil && l.Inspect != nil {
@@ -116,7 +76,7 @@ func (l *Guard) GetLog(index uint64, e *raft.Log) error {
 // DeleteRange implements raft.LogStore.
 func (l *Guard) DeleteRange(first, last uint64) error {
 	if l.empty() {
-		return nil // what raft believes to be there
+		return nil // the entries exist only in raft's memory
 	}
 	return l.LogStore.DeleteRange(first, last)
 }
@@ -126,9 +86,43 @@ func (l *Guard) empty() bool {
 	return err == nil && last == 0
 }
 
-// DropIfOutdated removes a log that ends before the newest snapshot. Raft does so
-// when it has installed one that a leader sent, and was killed in between: it
-// could only append behind the old end then.
+// pendingReads are the reads in progress of entries that are due to be applied. They block raft's main loop, so while the
+// disk does not respond the server cannot lead, although no write is late.
+type pendingReads struct {
+	mu struct {
+		sync.Mutex
+		since map[*raft.Log]time.Time // by the read's destination
+	}
+}
+
+func (a *pendingReads) begin(e *raft.Log) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.mu.since == nil {
+		a.mu.since = map[*raft.Log]time.Time{}
+	}
+	a.mu.since[e] = time.Now()
+}
+
+func (a *pendingReads) end(e *raft.Log) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.mu.since, e)
+}
+
+// longest returns how long the oldest read has been waiting.
+func (a *pendingReads) longest() time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	var longest time.Duration
+	for _, since := range a.mu.since {
+		longest = max(longest, time.Since(since))
+	}
+	return longest
+}
+
+// DropIfOutdated removes a log that ends before the newest snapshot. Raft removes the log after it installs a leader's
+// snapshot, but may have been killed in between. It could then only append at the old end.
 func DropIfOutdated(logs raft.LogStore, snaps raft.SnapshotStore) error {
 	list, err := snaps.List() // newest first
 	if err != nil || len(list) == 0 {
@@ -145,7 +139,7 @@ func DropIfOutdated(logs raft.LogStore, snaps raft.SnapshotStore) error {
 	return logs.DeleteRange(first, last)
 }
 
-// LastConfiguration is the newest that the server has, committed or not.
+// LastConfiguration returns the server's newest raft configuration, committed or not.
 func LastConfiguration(logs raft.LogStore, snaps raft.SnapshotStore) (c raft.Configuration, err error) {
 	from := uint64(1)
 	list, err := snaps.List() // newest first

@@ -99,12 +99,12 @@ func TestEntryToApplyIsAwaited(t *testing.T) {
 			l := &Guard{LogStore: disk, Applied: func() uint64 { return 7 }}
 			go func() { _ = l.GetLog(index, new(raft.Log)) }()
 			time.Sleep(time.Second)
-			if got := l.awaited.longest(); got != want {
+			if got := l.pending.longest(); got != want {
 				t.Errorf("entry %d has been awaited for %v, want %v", index, got, want)
 			}
 			close(disk.answers)
 			synctest.Wait()
-			if got := l.awaited.longest(); got != 0 {
+			if got := l.pending.longest(); got != 0 {
 				t.Errorf("entry %d is there, and awaited for %v", index, got)
 			}
 		})

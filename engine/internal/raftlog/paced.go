@@ -12,14 +12,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// pacedSink has a snapshot go to the disk as it is written. Raft syncs it once, at its end.
+// pacedSink flushes a snapshot to the disk while it is written. Raft syncs it only once, at the end.
 type pacedSink struct {
 	raft.SnapshotSink
-	file  *os.File // the one that the sink writes to; nil where it is not known
+	file  *os.File // the file that the sink writes to; nil if unknown
 	pacer *vfs.Pacer
 }
 
-// paced paces a sink of the store in dir. Without that the sink works as it did.
+// paced wraps a sink of the snapshot store in dir. If the file is not found, the sink works without pacing.
 func paced(sink raft.SnapshotSink, dir string) *pacedSink {
 	s := &pacedSink{SnapshotSink: sink}
 	if dir != "" {
@@ -38,7 +38,7 @@ func (s *pacedSink) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// done lets go of the file.
+// done closes the file.
 func (s *pacedSink) done() {
 	if s.file != nil {
 		_ = s.file.Close() // nothing was written through it

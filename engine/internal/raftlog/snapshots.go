@@ -45,7 +45,7 @@ func (c *Compactor) Snapshot(m *kv.StateMachine) raft.FSMSnapshot {
 
 // Restore replaces the state machine's state with a snapshot.
 func (c *Compactor) Restore(m *kv.StateMachine, r io.Reader) error {
-	snapshot := &counted{Reader: r}
+	snapshot := &countingReader{Reader: r}
 	if err := m.Restore(snapshot); err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ type fsmSnapshot struct {
 	s    *kv.Snapshot
 	dir  string // of the partition
 	log  *logSizes
-	upTo int64 // bytes of the log that it stands for
+	upTo int64 // bytes of the log that the snapshot covers
 }
 
 // Persist implements raft.FSMSnapshot.
@@ -66,7 +66,7 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	defer to.done()
 	size, err := s.s.WriteTo(to)
 	if err != nil {
-		_ = sink.Cancel() // the error to tell is the write's
+		_ = sink.Cancel() // the write's error is returned
 		return fmt.Errorf("writing snapshot %s: %w", sink.ID(), err)
 	}
 	if err := sink.Close(); err != nil {
@@ -78,3 +78,15 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 
 // Release implements raft.FSMSnapshot.
 func (s *fsmSnapshot) Release() {}
+
+// countingReader counts the bytes that are read.
+type countingReader struct {
+	io.Reader
+	n int64
+}
+
+func (c *countingReader) Read(b []byte) (int, error) {
+	n, err := c.Reader.Read(b)
+	c.n += int64(n)
+	return n, err
+}

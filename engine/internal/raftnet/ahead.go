@@ -14,29 +14,26 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Raft's leader stores its entries, and only then sends them: a write would wait
-// for two disks, one after the other. So a leader's log answers at once, while
-// its disk works (failover.Log.StoreAhead), and raft sends the entries
-// meanwhile. Raft counts the leader among those that have them from then on. What it
-// may not do is commit them by that alone, and it commits nothing without a follower's
-// answer. Such an answer is held until the leader's log is durable up to there, or until a
-// majority without the leader has the entry: then what raft commits is on the
-// disks of a majority, and a leader whose disk hangs holds nobody up.
+// Raft's leader stores its entries before it sends them, so a write would wait for two disks in sequence. To avoid that,
+// the leader's log returns while its disk is still writing (failover.Log.StoreAhead), and raft replicates the entries
+// meanwhile. Raft then counts the leader among the servers that have them, and must not commit on that basis. It commits
+// nothing without a follower's acknowledgement, so each acknowledgement is held until the leader's log is durable up to its
+// index, or until a majority without the leader has the entry. Whatever raft commits is therefore on the disks of a
+// majority, and a leader whose disk hangs delays no commit.
 //
-// The log's own order does the rest. Whoever was the leader promises something to
-// another one only after it wrote the newer term, and that is durable after every
-// entry before it. What a restart finds missing, nobody was told of.
+// The order of the log covers the rest. A former leader acknowledges or votes for another server only after it has written
+// the newer term, which becomes durable after all earlier entries. So an entry that is missing after a restart was never
+// promised to anyone.
 //
-// An append waits for its disk, as a follower's does, where raft believes in it
-// whatever comes (a change of the servers), or commits it without an answer (there
-// is no other voter).
+// An append does wait for the disk, like a follower's, if raft acts on it unconditionally (a configuration change) or
+// commits it without an acknowledgement (there is no other voter).
 
-// AheadLog is the log below raft's.
+// AheadLog is the log store below raft. On the leader, it returns before entries are durable.
 type AheadLog struct {
 	*failover.Log
 	self    raft.ServerID
 	running func() *raft.Raft // nil before raft runs
-	held    held
+	gate    ackGate
 }
 
 // NewAheadLog wraps the log of the server self. running returns nil until raft has started.
@@ -47,23 +44,23 @@ func NewAheadLog(log *failover.Log, self raft.ServerID, running func() *raft.Raf
 // StoreLog implements raft.LogStore.
 func (a *AheadLog) StoreLog(e *raft.Log) error { return a.StoreLogs([]*raft.Log{e}) }
 
-// StoreLogs implements raft.LogStore. Raft's main loop alone calls it, and alone
-// changes raft's state and its servers: what it reads of them here is what raft will count by.
+// StoreLogs implements raft.LogStore. Only raft's main loop calls it, and only that loop changes raft's state and
+// configuration, so the voters read here are those that raft will count.
 func (a *AheadLog) StoreLogs(entries []*raft.Log) error {
 	r := a.running()
 	if len(entries) == 0 || r == nil || r.State() != raft.Leader ||
 		slices.ContainsFunc(entries, func(e *raft.Log) bool { return e.Type == raft.LogConfiguration }) {
-		a.held.forget()
+		a.gate.resetVoters()
 		return a.Log.StoreLogs(entries)
 	}
-	if !a.held.knows(entries[0].Term) {
+	if !a.gate.knows(entries[0].Term) {
 		f := r.GetConfiguration() // from memory
 		if err := f.Error(); err != nil {
 			return err
 		}
-		a.held.count(entries[0].Term, a.self, f.Configuration().Servers)
+		a.gate.setVoters(entries[0].Term, a.self, f.Configuration().Servers)
 	}
-	if a.held.alone() || slices.ContainsFunc(entries, changesACLs) {
+	if a.gate.alone() || slices.ContainsFunc(entries, changesACLs) {
 		return a.Log.StoreLogs(entries)
 	}
 	return a.StoreAhead(entries)
@@ -75,61 +72,61 @@ func changesACLs(e *raft.Log) bool {
 	return e.Type == raft.LogCommand && kv.EffectOf(e.Data).ChangesACLs
 }
 
-// answered returns when raft may hear that a server has this leader's log of a term up
-// to index, or with the reason why it never may.
-func (a *AheadLog) answered(id raft.ServerID, term, index uint64) error {
-	a.held.note(id, term, index)
+// awaitRelease records that a server has this leader's log of a term up to index, and waits until raft may learn that. It
+// returns an error if raft never may.
+func (a *AheadLog) awaitRelease(id raft.ServerID, term, index uint64) error {
+	a.gate.record(id, term, index)
 	if a.Durable(index) {
 		return nil
 	}
-	w := a.held.hold(term, index)
-	defer a.held.leave(w)
-	err := a.AwaitDurable(index, w.enough)
-	if errors.Is(err, failover.ErrNotAwaited) && !a.held.isOver() {
+	w := a.gate.hold(term, index)
+	defer a.gate.remove(w)
+	err := a.AwaitDurable(index, w.released)
+	if errors.Is(err, failover.ErrNotAwaited) && !a.gate.isClosed() {
 		return nil
 	}
 	return err
 }
 
-// held are the answers of followers that raft has not heard yet.
-type held struct {
+// ackGate holds the acknowledgements of followers that raft must not see yet.
+type ackGate struct {
 	mu struct {
 		sync.Mutex
 		term   uint64
-		known  bool                     // the voters of term are; false while raft may count by others
-		others []raft.ServerID          // voters beside the leader
+		known  bool                     // the voters of term are known; false while raft may count others
+		others []raft.ServerID          // voters other than the leader
 		quorum int                      // of all voters
-		has    map[raft.ServerID]uint64 // the newest index of the leader's log of term that each server has
-		wait   []*heldAnswer            // one per follower, as a rule
-		over   bool
+		match  map[raft.ServerID]uint64 // the highest index of the leader's log of term that each server has
+		wait   []*heldAck               // usually one per follower
+		closed bool
 	}
 }
 
-// heldAnswer waits for the leader's disk, or for a majority of others.
-type heldAnswer struct {
+// heldAck waits for the leader's disk, or for a majority of other servers.
+type heldAck struct {
 	term, index uint64
-	enough      chan struct{} // closed when a majority without the leader has the entry, or raft is to hear nothing any more
+	released    chan struct{} // closed when a majority without the leader has the entry, or the gate is closed
 }
 
-// knows tells whether the voters of term are known.
-func (h *held) knows(term uint64) bool {
+// knows reports whether the voters of term are known.
+func (h *ackGate) knows(term uint64) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.mu.known && h.mu.term == term
 }
 
-// alone tells whether there is no other voter.
-func (h *held) alone() bool {
+// alone reports whether there is no other voter.
+func (h *ackGate) alone() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return len(h.mu.others) == 0
 }
 
-// count says who votes from here on.
-func (h *held) count(term uint64, self raft.ServerID, servers []raft.Server) {
+// setVoters sets the voters that count from now on.
+func (h *ackGate) setVoters(term uint64, self raft.ServerID, servers []raft.Server) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.turnLocked(term)
+	h.advanceTermLocked(term)
 	voters := 0
 	h.mu.others = nil
 	for _, s := range servers {
@@ -144,82 +141,82 @@ func (h *held) count(term uint64, self raft.ServerID, servers []raft.Server) {
 	h.releaseLocked()
 }
 
-// forget says that raft may count by other voters from now on: only the leader's own log
-// counts until they are known.
-func (h *held) forget() {
+// resetVoters records that raft may count other voters from now on. Until they are known, only the leader's own disk
+// releases an acknowledgement.
+func (h *ackGate) resetVoters() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.mu.known, h.mu.others = false, nil
 }
 
-func (h *held) turnLocked(term uint64) {
+func (h *ackGate) advanceTermLocked(term uint64) {
 	if term > h.mu.term {
 		h.mu.term, h.mu.known, h.mu.others = term, false, nil
-		h.mu.has = map[raft.ServerID]uint64{}
+		h.mu.match = map[raft.ServerID]uint64{}
 	}
 }
 
-// note says that a server has the leader's log of term up to index.
-func (h *held) note(id raft.ServerID, term, index uint64) {
+// record notes that a server has the leader's log of term up to index.
+func (h *ackGate) record(id raft.ServerID, term, index uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.turnLocked(term)
-	if term == h.mu.term && h.mu.has[id] < index {
-		h.mu.has[id] = index
+	h.advanceTermLocked(term)
+	if term == h.mu.term && h.mu.match[id] < index {
+		h.mu.match[id] = index
 		h.releaseLocked()
 	}
 }
 
-// hold makes an answer wait, until leave.
-func (h *held) hold(term, index uint64) *heldAnswer {
+// hold registers a waiting acknowledgement. The caller must remove it.
+func (h *ackGate) hold(term, index uint64) *heldAck {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	w := &heldAnswer{term: term, index: index, enough: make(chan struct{})}
+	w := &heldAck{term: term, index: index, released: make(chan struct{})}
 	h.mu.wait = append(h.mu.wait, w)
 	h.releaseLocked()
 	return w
 }
 
-func (h *held) leave(w *heldAnswer) {
+func (h *ackGate) remove(w *heldAck) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.mu.wait = slices.DeleteFunc(h.mu.wait, func(o *heldAnswer) bool { return o == w })
+	h.mu.wait = slices.DeleteFunc(h.mu.wait, func(o *heldAck) bool { return o == w })
 }
 
-// releaseLocked lets go of the answers that a majority without the leader bears out.
-func (h *held) releaseLocked() {
-	h.mu.wait = slices.DeleteFunc(h.mu.wait, func(w *heldAnswer) bool {
-		if !h.mu.over && !h.onMajorityLocked(w) {
+// releaseLocked releases the acknowledgements of entries that a majority without the leader has.
+func (h *ackGate) releaseLocked() {
+	h.mu.wait = slices.DeleteFunc(h.mu.wait, func(w *heldAck) bool {
+		if !h.mu.closed && !h.onMajorityLocked(w) {
 			return false
 		}
-		close(w.enough)
+		close(w.released)
 		return true
 	})
 }
 
-func (h *held) onMajorityLocked(w *heldAnswer) bool {
+func (h *ackGate) onMajorityLocked(w *heldAck) bool {
 	if !h.mu.known || w.term != h.mu.term {
 		return false
 	}
 	n := 0
 	for _, id := range h.mu.others {
-		if h.mu.has[id] >= w.index {
+		if h.mu.match[id] >= w.index {
 			n++
 		}
 	}
 	return n >= h.mu.quorum
 }
 
-// end lets go of all answers: raft is to hear none any more.
-func (h *held) end() {
+// close wakes all waiters. Those whose entries are not durable locally fail, so raft never sees them.
+func (h *ackGate) close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.mu.over = true
+	h.mu.closed = true
 	h.releaseLocked()
 }
 
-func (h *held) isOver() bool {
+func (h *ackGate) isClosed() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.mu.over
+	return h.mu.closed
 }

@@ -47,7 +47,7 @@ func (l *leaderLog) vote(voters ...raft.ServerID) {
 	for _, id := range voters {
 		servers = append(servers, raft.Server{ID: id, Suffrage: raft.Voter})
 	}
-	l.held.count(term, l.self, append(servers, raft.Server{ID: "reader", Suffrage: raft.Nonvoter}))
+	l.gate.setVoters(term, l.self, append(servers, raft.Server{ID: "reader", Suffrage: raft.Nonvoter}))
 }
 
 func (l *leaderLog) close(t *testing.T) {
@@ -94,7 +94,7 @@ func TestAnswersAreHeld(t *testing.T) {
 					}
 				}
 				if tc.changes {
-					l.held.forget()
+					l.gate.resetVoters()
 				}
 				heard := make(chan error, len(tc.answers))
 				for i, id := range tc.answers {
@@ -102,7 +102,7 @@ func TestAnswersAreHeld(t *testing.T) {
 					if tc.older && i == 0 {
 						index = 1
 					}
-					go func() { heard <- l.answered(id, term, index) }()
+					go func() { heard <- l.awaitRelease(id, term, index) }()
 					synctest.Wait()
 				}
 				time.Sleep(time.Second)
@@ -121,7 +121,7 @@ func TestAnswersAreHeld(t *testing.T) {
 	}
 }
 
-// An answer that nobody may hear any more ends with the transport, whatever the disk does.
+// Closing the transport fails a held acknowledgement, even while the disk hangs.
 func TestHeldAnswersEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLeaderLog(t, "a", "b")
@@ -131,9 +131,9 @@ func TestHeldAnswersEnd(t *testing.T) {
 			t.Fatal(err)
 		}
 		heard := make(chan error, 1)
-		go func() { heard <- l.answered("b", term, 1) }()
+		go func() { heard <- l.awaitRelease("b", term, 1) }()
 		synctest.Wait()
-		l.held.end()
+		l.gate.close()
 		if err := <-heard; err == nil {
 			t.Error("raft hears that a majority has the entry")
 		}

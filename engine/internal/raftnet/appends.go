@@ -15,32 +15,29 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
-// Appends are in the way of every write, so they have connections of their own, on which
-// they cost less than on raft's: no reflection, no copy of an entry at the follower, and no
-// goroutine between the connection and raft's main loop. They have a checksum there, too.
+// Every write waits for an append, so appends have their own connections, which are cheaper than raft's: no reflection, no
+// copy of an entry on the follower, and no goroutine between the connection and raft's main loop. They also have a
+// checksum.
 //
-// Heartbeats, votes and snapshots stay with raft's protocol, and so do appends for a server
-// that knows no other.
+// Heartbeats, votes and snapshots use raft's protocol, as do appends to a server that supports no other.
 
-// legacyFor is how long a server that takes appends in raft's protocol alone is not offered
-// another: it may be upgraded.
+// legacyFor is how long a server that supports only raft's protocol is not offered ours. It may be upgraded meanwhile.
 const legacyFor = 10 * time.Second
 
 // appendConns are a transport's connections for appends.
 type appendConns struct {
-	all peernet.ConnSet // made and accepted
+	all peernet.ConnSet // dialed and accepted
 	mu  struct {
 		sync.Mutex
-		idle  map[peernet.Peer]*appendConn // raft sends a follower one append at a time
-		older map[peernet.Peer]time.Time   // when it was found to be
+		idle   map[peernet.Peer]*appendConn // raft sends a follower one append at a time
+		legacy map[peernet.Peer]time.Time   // when a server was found to support only raft's protocol
 	}
 }
 
-// appendConn is either end of one. One goroutine uses it at a time.
-type appendConn struct {
-	net.Conn
-	r   *bufio.Reader
-	out []byte // memory to use again
+func newAppendConns() *appendConns {
+	a := &appendConns{}
+	a.mu.idle, a.mu.legacy = map[peernet.Peer]*appendConn{}, map[peernet.Peer]time.Time{}
+	return a
 }
 
 func (a *appendConns) add(conn net.Conn) (*appendConn, error) {
@@ -51,38 +48,39 @@ func (a *appendConns) add(conn net.Conn) (*appendConn, error) {
 	return &appendConn{Conn: tracked, r: bufio.NewReaderSize(tracked, 64<<10)}, nil
 }
 
-// take returns the idle connection to a server, if there is one, and whether the server is an older one.
-func (a *appendConns) take(to peernet.Peer) (c *appendConn, older bool) {
+// take removes and returns the idle connection to a server, if any, and reports whether to use raft's protocol instead.
+func (a *appendConns) take(to peernet.Peer) (c *appendConn, legacy bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	c = a.mu.idle[to]
 	delete(a.mu.idle, to)
-	return c, c == nil && time.Since(a.mu.older[to]) < legacyFor
+	return c, c == nil && time.Since(a.mu.legacy[to]) < legacyFor
 }
 
 func (a *appendConns) keep(to peernet.Peer, c *appendConn) {
 	a.mu.Lock()
-	other := a.mu.idle[to] // of a request that outlasted its term
+	other := a.mu.idle[to] // from a request that outlasted its term
 	a.mu.idle[to] = c
 	a.mu.Unlock()
 	if other != nil {
-		_ = other.Close() // nobody uses it
+		_ = other.Close() // it is idle
 	}
 }
 
-func (a *appendConns) noteOlder(to peernet.Peer) {
+func (a *appendConns) markLegacy(to peernet.Peer) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.mu.older[to] = time.Now()
+	a.mu.legacy[to] = time.Now()
 }
 
-func newAppendConns() *appendConns {
-	a := &appendConns{}
-	a.mu.idle, a.mu.older = map[peernet.Peer]*appendConn{}, map[peernet.Peer]time.Time{}
-	return a
+// appendConn is either end of a connection for appends. One goroutine uses it at a time.
+type appendConn struct {
+	net.Conn
+	r   *bufio.Reader
+	out []byte // buffer for reuse
 }
 
-// write seals and writes a frame that was begun in c.out.
+// write seals and writes a frame that was started in c.out.
 func (c *appendConn) write(frame []byte) error {
 	peernet.SealFrame(frame)
 	if cap(frame) <= 2*peernet.SoftFrameBytes {
@@ -92,36 +90,36 @@ func (c *appendConn) write(frame []byte) error {
 	return err
 }
 
-func (c *appendConn) ask(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (c *appendConn) roundTrip(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if err := c.SetDeadline(time.Now().Add(raftTimeout)); err != nil {
 		return err
 	}
 	if err := c.write(encodeAppend(peernet.BeginFrame(c.out), req)); err != nil {
 		return err
 	}
-	answer, err := peernet.ReadFrame(c.r, nil)
+	response, err := peernet.ReadFrame(c.r, nil)
 	if err != nil {
 		return err
 	}
-	return decodeAppended(answer, resp)
+	return decodeAppended(response, resp)
 }
 
-// send brings a follower an append or a heartbeat, and waits for its answer.
+// send sends an append or a heartbeat to a follower, and waits for the response.
 func (t *Transport) send(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	byRaft := func() error { return t.NetworkTransport.AppendEntries(id, target(id, addr), req, resp) }
+	viaRaft := func() error { return t.NetworkTransport.AppendEntries(id, target(id, addr), req, resp) }
 	if heartbeat := req.PrevLogEntry == 0 && len(req.Entries) == 0; heartbeat || t.dial == nil {
-		return byRaft()
+		return viaRaft()
 	}
 	to := peernet.Peer{ID: string(id), Addr: string(addr)}
-	c, older := t.appends.take(to)
-	if older {
-		return byRaft()
+	c, legacy := t.appends.take(to)
+	if legacy {
+		return viaRaft()
 	}
 	if c == nil {
 		conn, err := t.dial(t.ctx, to, peernet.KindAppend)
-		if errors.Is(err, peernet.ErrRejected) { // so says one that is just starting, too
-			if err = byRaft(); err == nil {
-				t.appends.noteOlder(to)
+		if errors.Is(err, peernet.ErrRejected) { // also from a server that is still starting
+			if err = viaRaft(); err == nil {
+				t.appends.markLegacy(to)
 			}
 			return err
 		}
@@ -132,24 +130,24 @@ func (t *Transport) send(id raft.ServerID, addr raft.ServerAddress, req *raft.Ap
 			return err
 		}
 	}
-	if err := c.ask(req, resp); err != nil {
-		_ = c.Close() // a late answer would be taken for that of the next request
+	if err := c.roundTrip(req, resp); err != nil {
+		_ = c.Close() // a late response would be mistaken for that of the next request
 		return err
 	}
 	t.appends.keep(to, c)
 	return nil
 }
 
-// ServeAppends answers a leader's appends until the connection or the transport ends, and closes the former.
+// ServeAppends serves a leader's appends until the connection fails or the transport is closed. It closes the connection.
 func (t *Transport) ServeAppends(conn net.Conn) error {
 	c, err := t.appends.add(conn)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = c.Close() }()          // the leader sees it
-	answers := make(chan raft.RPCResponse, 1) // from raft, one per request; never closed
+	defer func() { _ = c.Close() }()            // the leader sees it
+	responses := make(chan raft.RPCResponse, 1) // from raft, one per request; never closed
 	for {
-		frame, err := peernet.ReadFrame(c.r, nil) // its memory becomes that of the entries
+		frame, err := peernet.ReadFrame(c.r, nil) // the entries alias it
 		if err != nil {
 			return err
 		}
@@ -157,10 +155,10 @@ func (t *Transport) ServeAppends(conn net.Conn) error {
 		if err != nil {
 			return err
 		}
-		t.deliver(raft.RPC{Command: req, RespChan: answers})
+		t.deliver(raft.RPC{Command: req, RespChan: responses})
 		select {
-		case answer := <-answers:
-			if err := c.write(encodeAppended(peernet.BeginFrame(c.out), answer)); err != nil {
+		case response := <-responses:
+			if err := c.write(encodeAppended(peernet.BeginFrame(c.out), response)); err != nil {
 				return err
 			}
 		case <-t.ctx.Done():
@@ -169,11 +167,11 @@ func (t *Transport) ServeAppends(conn net.Conn) error {
 	}
 }
 
-// deliver is admit for an append whose goroutine can wait for raft's main loop itself.
+// deliver is like admit, for an append whose goroutine can wait for raft's main loop itself.
 func (t *Transport) deliver(rpc raft.RPC) {
 	t.Observe(rpc)
 	if t.newer(rpc) {
-		_ = t.deliverExclusively(t.ctx, rpc) // the caller sees the end of ctx, too
+		_ = t.deliverExclusively(t.ctx, rpc) // the caller also watches ctx
 		return
 	}
 	select {

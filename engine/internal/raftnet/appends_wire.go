@@ -14,19 +14,22 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
-// A connection for appends carries frames (frame.go), in turn one request and its answer:
+// A connection for appends carries frames (package peernet), alternating between one request and its response:
 //
-//	request  header │ uv term │ str leader │ uv previous index │ uv previous term │ uv commit index │ entry …
-//	entry    uv index │ uv term │ uv type │ uv seconds │ uv nanoseconds │ str data │ str extensions
-//	answer   header │ uv term │ uv last index │ uv flags │ str error
-//	header   uv version of raft's protocol │ str ID │ str address
+//	request   header │ uv term │ str leader │ uv previous index │ uv previous term │ uv commit index │ entry …
+//	entry     uv index │ uv term │ uv type │ uv seconds │ uv nanoseconds │ str data │ str extensions
+//	response  header │ uv term │ uv last index │ uv flags │ str error
+//	header    uv version of raft's protocol │ str ID │ str address
 //
-// uv is a uvarint, str a uvarint and so many bytes. The time is when the leader
-// appended the entry, since 1970.
+// uv is a uvarint, and str is a uvarint and that many bytes. The time is the Unix time at which the leader appended the
+// entry.
 const (
 	flagSuccess   = 1
 	flagNoBackoff = 2
 )
+
+// maxEntries is the highest MaxAppendEntries that raft allows.
+const maxEntries = 1024
 
 func appendNumbers(b []byte, numbers ...uint64) []byte {
 	for _, n := range numbers {
@@ -57,7 +60,7 @@ func encodeAppend(b []byte, req *raft.AppendEntriesRequest) []byte {
 	return b
 }
 
-// decodeAppend reads a request, which aliases b.
+// decodeAppend decodes a request, which aliases b.
 func decodeAppend(b []byte) (*raft.AppendEntriesRequest, error) {
 	f := fields{rest: b}
 	req := &raft.AppendEntriesRequest{
@@ -73,11 +76,8 @@ func decodeAppend(b []byte) (*raft.AppendEntriesRequest, error) {
 	return req, f.end()
 }
 
-// maxEntries is the most that raft can be told to put into one request.
-const maxEntries = 1024
-
-func encodeAppended(b []byte, answer raft.RPCResponse) []byte {
-	resp, ok := answer.Response.(*raft.AppendEntriesResponse)
+func encodeAppended(b []byte, response raft.RPCResponse) []byte {
+	resp, ok := response.Response.(*raft.AppendEntriesResponse)
 	if !ok { // raft refused the request as a whole
 		resp = &raft.AppendEntriesResponse{}
 	}
@@ -89,13 +89,13 @@ func encodeAppended(b []byte, answer raft.RPCResponse) []byte {
 		flags |= flagNoBackoff
 	}
 	var refusal []byte
-	if answer.Error != nil {
-		refusal = []byte(answer.Error.Error())
+	if response.Error != nil {
+		refusal = []byte(response.Error.Error())
 	}
 	return appendStrings(appendNumbers(appendHeader(b, resp.RPCHeader), resp.Term, resp.LastLog, flags), refusal)
 }
 
-// decodeAppended reads an answer into resp, which aliases b. The error may be the follower's.
+// decodeAppended decodes a response into resp, which aliases b. The error may be the follower's.
 func decodeAppended(b []byte, resp *raft.AppendEntriesResponse) error {
 	f := fields{rest: b}
 	header, term, last, flags, refusal := f.header(), f.number(), f.number(), f.number(), f.bytes()
@@ -112,27 +112,27 @@ func decodeAppended(b []byte, resp *raft.AppendEntriesResponse) error {
 	return nil
 }
 
-// fields reads one field after the other; those behind one that is cut off are zero.
+// fields decodes consecutive fields. After a truncated one, all are zero.
 type fields struct {
-	rest []byte
-	cut  bool
+	rest      []byte
+	truncated bool
 }
 
 func (f *fields) number() uint64 {
 	v, n := binary.Uvarint(f.rest)
 	if n <= 0 {
-		*f = fields{cut: true}
+		*f = fields{truncated: true}
 		return 0
 	}
 	f.rest = f.rest[n:]
 	return v
 }
 
-// bytes are nil where there are none.
+// bytes returns nil for an empty field.
 func (f *fields) bytes() (b []byte) {
 	switch n := f.number(); {
 	case n > uint64(len(f.rest)):
-		*f = fields{cut: true}
+		*f = fields{truncated: true}
 	case n > 0:
 		b, f.rest = f.rest[:n:n], f.rest[n:]
 	}
@@ -144,7 +144,7 @@ func (f *fields) header() raft.RPCHeader {
 }
 
 func (f *fields) end() error {
-	if f.cut || len(f.rest) > 0 {
+	if f.truncated || len(f.rest) > 0 {
 		return fmt.Errorf("%w: an append or its answer does not parse", peernet.ErrFrame)
 	}
 	return nil

@@ -11,29 +11,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft answers heartbeats beside its main loop, which waits for the disk: so a
-// leader keeps hearing of a follower whose disk is slow. But raft does there
-// all that an append may do. It follows another leader and writes a newer
-// term, while the main loop may be writing one as well, for a vote: the older
-// of the two may remain, and a vote of its term be given twice. And it tells
-// the old leader that it is followed, on which that one's lease rests
-// (lease.go), when the vote for another is all but given.
+// Raft handles heartbeats outside its main loop, which waits for the disk, so a leader keeps hearing from a follower whose
+// disk is slow. But that fast path does everything that an append may do, which causes two races:
 //
-// So a heartbeat passes the main loop only where it changes nothing: it comes
-// from the leader that raft follows, in raft's own term, and raft has no
-// request that may change either. Any other waits for the main loop. While that
-// hangs, the transport has heard who leads all the same.
+//   - It follows another leader and writes a newer term while the main loop may be writing one for a vote. The older of the
+//     two may remain, and the server may then vote twice in one term.
+//   - It acknowledges the old leader, whose lease depends on that (lease.go), while the main loop is about to vote for
+//     another.
 //
-// One thing is left that no request announces: raft stands for election because
-// its patience is over, while a heartbeat is passing. Raft asks for pre-votes
-// first then, and those wait until nothing passes any more (settle).
+// So a heartbeat bypasses the main loop only if it changes nothing: it comes from the leader that raft follows, in raft's
+// current term, and raft has no request that may change either. Any other heartbeat waits for the main loop. While that
+// loop hangs, the transport still records who leads.
+//
+// One change is announced by no request: raft's timeout expires and it starts an election while a heartbeat is on the fast
+// path. Raft requests pre-votes first, and those wait until the fast path is empty (awaitHeartbeats).
 
-// exclusive is the weight in transport.calm of who must be alone; a heartbeat
-// that passes weighs 1.
+// exclusive is the weight of exclusive access to Transport.barrier. A heartbeat on the fast path has weight 1.
 const exclusive = math.MaxInt64
 
-// SetHeartbeatHandler implements raft.Transport. pass answers a heartbeat
-// beside raft's main loop.
+// SetHeartbeatHandler implements raft.Transport. pass handles a heartbeat outside raft's main loop.
 func (t *Transport) SetHeartbeatHandler(pass func(raft.RPC)) {
 	if pass == nil {
 		t.NetworkTransport.SetHeartbeatHandler(nil)
@@ -51,40 +47,40 @@ func (t *Transport) SetHeartbeatHandler(pass func(raft.RPC)) {
 				return
 			}
 		}
-		_ = t.deliverExclusively(t.ctx, rpc) // this goroutine is the connection's, which waits for the answer anyway
+		_ = t.deliverExclusively(t.ctx, rpc) // the connection's goroutine waits for the response anyway
 	})
 }
 
-// follows tells whether raft follows the sender of an append, in its term.
+// follows reports whether raft follows the sender of an append, in the append's term.
 func (t *Transport) follows(rpc raft.RPC) bool {
 	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	term, leader := t.following()
 	return ok && req.Term == term && leader != "" && leader == raft.ServerID(req.ID)
 }
 
-// deliverExclusively gives a request to raft's main loop. No heartbeat passes from before
-// raft has it until it is answered. The error is ctx's: raft did not take it.
+// deliverExclusively passes a request to raft's main loop. No heartbeat takes the fast path from before raft receives the
+// request until it responds. An error is ctx's, and means that raft did not receive it.
 func (t *Transport) deliverExclusively(ctx context.Context, rpc raft.RPC) error {
 	if err := t.barrier.Acquire(ctx, exclusive); err != nil {
 		return err
 	}
 	defer t.barrier.Release(exclusive)
-	asker, answer := rpc.RespChan, make(chan raft.RPCResponse, 1) // one answer, whether somebody waits or not
-	rpc.RespChan = answer
+	caller, response := rpc.RespChan, make(chan raft.RPCResponse, 1) // buffered: the receiver may have left
+	rpc.RespChan = response
 	select {
 	case t.requests <- rpc:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	select {
-	case a := <-answer:
-		asker <- a
+	case a := <-response:
+		caller <- a
 	case <-t.ctx.Done():
 	}
 	return nil
 }
 
-// awaitHeartbeats waits until no heartbeat passes that began to do so before.
+// awaitHeartbeats waits for the heartbeats that are on the fast path.
 func (t *Transport) awaitHeartbeats() error {
 	err := t.barrier.Acquire(t.ctx, exclusive)
 	if err == nil {
@@ -93,15 +89,14 @@ func (t *Transport) awaitHeartbeats() error {
 	return err
 }
 
-// vote hands on a request for a vote. A server that has just started does not
-// know which leader it told that it follows. That one's lease may last for
-// leaseTime yet, and no vote is given before, unless the leader itself asked for it.
+// vote passes a vote request to raft. A server that has just started does not know which leader it last acknowledged, and
+// that leader's lease may last for another leaseTime. So it does not vote before then, except in a leadership transfer.
 func (t *Transport) vote(rpc raft.RPC, req *raft.RequestVoteRequest) {
 	if !req.LeadershipTransfer {
-		over := time.NewTimer(time.Until(t.started.Add(t.leaseTime)))
-		defer over.Stop()
+		expiry := time.NewTimer(time.Until(t.started.Add(t.leaseTime)))
+		defer expiry.Stop()
 		select {
-		case <-over.C:
+		case <-expiry.C:
 		case <-t.ctx.Done():
 			return
 		}

@@ -12,17 +12,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// lease knows when a majority last confirmed this node as leader. Raft has a
-// lease too, but checks it on its main loop, and while the disk hangs that
-// loop does not run: a leader that is also cut off would then believe in
-// itself for as long as the disk hangs. So reads ask this one.
+// maxReadLease bounds the lease regardless of the leader's own timeouts. A follower may run with a lower
+// raft_multiplier than its leader, and at the lowest it refuses votes for twice this long.
+const maxReadLease = 500 * time.Millisecond
+
+// lease tracks when a majority last confirmed this server as leader. Raft has its own lease, but checks it in its main
+// loop, which does not run while the disk hangs. A leader that is also partitioned would keep serving reads for as long as
+// the disk hangs, so reads check this lease instead.
 //
-// An acknowledgement counts from the time at which its request was sent: the
-// follower heard of this leader then or later, and is patient for a heartbeat
-// timeout from there. A lease no longer than that ends before the follower can
-// vote for somebody else, as long as it acknowledges nothing while it votes
-// and waits with its vote after a start (heartbeat.go). Clocks need not agree,
-// only run at about the same speed.
+// An acknowledgement counts from when its request was sent. The follower heard from this leader then or later, and waits a
+// heartbeat timeout from there. A lease that is no longer than that expires before the follower can vote for another
+// server, provided that the follower acknowledges nothing while it votes, and delays its vote after a start (heartbeat.go).
+// Clocks need not agree, but must run at about the same rate.
 type lease struct {
 	self raft.ServerID
 
@@ -35,15 +36,11 @@ type lease struct {
 	}
 }
 
-// maxReadLease bounds the lease regardless of the leader's own timeouts. A follower may run with a lower
-// raft_multiplier than its leader, and at the lowest it refuses votes for twice this long.
-const maxReadLease = 500 * time.Millisecond
-
-// Ack is the newest acknowledgement of one server.
+// Ack is the latest acknowledgement from one server.
 type Ack struct {
 	Sent time.Time
 	Last uint64        // the last log index that the server has
-	took time.Duration // for a request without entries, of late
+	rtt  time.Duration // moving average, for requests without entries
 }
 
 func newLease(self raft.ServerID) *lease {
@@ -52,7 +49,7 @@ func newLease(self raft.ServerID) *lease {
 	return l
 }
 
-// acked records that a server took a request of term, sent at sent.
+// acked records that a server acknowledged a request of term that was sent at the given time.
 func (l *lease) acked(id raft.ServerID, term uint64, sent time.Time, last uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -71,28 +68,28 @@ func (l *lease) acked(id raft.ServerID, term uint64, sent time.Time, last uint64
 	l.mu.acks[id] = a
 }
 
-// answered records how long a server took for a request that no disk has to do with.
-func (l *lease) answered(id raft.ServerID, took time.Duration) {
+// recordRTT records the round-trip time of a request that involves no disk.
+func (l *lease) recordRTT(id raft.ServerID, rtt time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	a := l.mu.acks[id]
-	if a.took == 0 {
-		a.took = took
+	if a.rtt == 0 {
+		a.rtt = rtt
 	}
-	a.took += (took - a.took) / 8
+	a.rtt += (rtt - a.rtt) / 8
 	l.mu.acks[id] = a
 }
 
-// markSlow records that a server did not answer.
+// markSlow records that a server did not respond.
 func (l *lease) markSlow(id raft.ServerID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	a := l.mu.acks[id]
-	a.took = time.Minute
+	a.rtt = time.Minute
 	l.mu.acks[id] = a
 }
 
-// nearest are the voters that are enough for a majority with this node, those that answer fastest.
+// nearest returns the fastest voters that form a majority with this server.
 func (l *lease) nearest() []raft.ServerID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -103,25 +100,24 @@ func (l *lease) nearest() []raft.ServerID {
 		}
 	}
 	need := len(l.mu.voters) / 2
-	if len(others) == len(l.mu.voters) { // this node has no vote
+	if len(others) == len(l.mu.voters) { // this server is not a voter
 		need++
 	}
-	took := func(id raft.ServerID) time.Duration {
-		return cmp.Or(l.mu.acks[id].took, time.Hour) // nobody knows
+	rtt := func(id raft.ServerID) time.Duration {
+		return cmp.Or(l.mu.acks[id].rtt, time.Hour) // not measured yet
 	}
-	slices.SortFunc(others, func(a, b raft.ServerID) int { return cmp.Compare(took(a), took(b)) })
+	slices.SortFunc(others, func(a, b raft.ServerID) int { return cmp.Compare(rtt(a), rtt(b)) })
 	return others[:min(need, len(others))]
 }
 
-// setVoters tells who votes.
 func (l *lease) setVoters(voters []raft.ServerID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.voters = voters
 }
 
-// since is the latest time of which it is known that a majority regarded this
-// node as the leader of term; zero where there is none. now is its own vote.
+// since returns the latest time at which a majority is known to have regarded this server as the leader of term, or zero.
+// The server's own vote counts as of now.
 func (l *lease) since(term uint64, now time.Time) time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -144,14 +140,14 @@ func (l *lease) since(term uint64, now time.Time) time.Time {
 	return times[len(times)/2]
 }
 
-// ackOf is the newest acknowledgement of a server, zero where there is none.
+// ackOf returns the latest acknowledgement from a server, or zero.
 func (l *lease) ackOf(id raft.ServerID) Ack {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.acks[id]
 }
 
-// majorityWith tells whether this node and another one are a majority of those who vote.
+// majorityWith reports whether this server and one other are a majority of the voters.
 func (l *lease) majorityWith(id []byte) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -56,10 +56,10 @@ func TestNearest(t *testing.T) {
 	} {
 		l := newLease("a")
 		for range 20 {
-			l.answered("b", 2*time.Millisecond)
-			l.answered("c", time.Millisecond)
-			l.answered("d", 9*time.Millisecond)
-			l.answered("gone", time.Microsecond)
+			l.recordRTT("b", 2*time.Millisecond)
+			l.recordRTT("c", time.Millisecond)
+			l.recordRTT("d", 9*time.Millisecond)
+			l.recordRTT("gone", time.Microsecond)
 		}
 		l.markSlow("gone")
 		l.setVoters(test.voters)

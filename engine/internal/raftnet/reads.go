@@ -13,8 +13,7 @@ import (
 
 var errUnconfirmed = errors.New("no majority confirmed the leader")
 
-// confirmTimeout is how long the nearest followers have to confirm a leader before
-// all are asked.
+// confirmTimeout is how long the nearest followers have to confirm a leader before all are contacted.
 const confirmTimeout = 10 * time.Millisecond
 
 // LeaseStart returns the latest time at which a majority is known to have followed this server in term.
@@ -26,49 +25,45 @@ func (t *Transport) HasLease(term uint64) bool {
 	return now.Sub(t.lease.since(term, now)) < min(t.leaseTime, maxReadLease)
 }
 
-// Confirm returns nil if a majority took this node for the leader of term at some
-// time after the call began.
+// Confirm returns nil if a majority regarded this server as the leader of term at some time after the call started.
 //
-// Raft's VerifyLeader asks all followers, and waits for the main loop twice. So
-// the nearest ones that make a majority are asked first, with the heartbeat that
-// raft would send. Nobody leads in a newer term as long as neither they nor
-// this node know of one: each majority that could have elected him has one of
-// them in it.
+// Raft's VerifyLeader contacts all followers and waits for the main loop twice. So Confirm first sends raft's heartbeat to
+// the nearest followers that form a majority. If neither they nor this server know of a newer term, it has no leader: every
+// majority that could have elected one includes one of them.
 func (t *Transport) Confirm(term uint64) error {
-	begun := time.Now()
-	if t.ask(term) && t.confirmed(term, begun) {
+	start := time.Now()
+	if t.pingNearest(term) && t.confirmed(term, start) {
 		return nil
 	}
 	for range 10 {
 		if err := t.await(t.raft.Load().VerifyLeader()); err != nil {
 			return err
 		}
-		// VerifyLeader alone does not say it: it counts the answer to a heartbeat
-		// that was sent before it was called, and a follower may have turned away
-		// since it gave that answer.
-		if t.confirmed(term, begun) {
+		// VerifyLeader alone is not enough. It counts the response to a heartbeat that was sent before the call, and the
+		// follower may have turned to another leader since.
+		if t.confirmed(term, start) {
 			return nil
 		}
 	}
 	return errUnconfirmed
 }
 
-// confirmed tells whether a majority of those who vote now has followed this node since a time.
+// confirmed reports whether a majority of the current voters has followed this server since the given time.
 func (t *Transport) confirmed(term uint64, since time.Time) bool {
 	t.RefreshVoters()
 	return t.raft.Load().CurrentTerm() == term && !t.lease.since(term, time.Now()).Before(since)
 }
 
-// ask sends a heartbeat to the nearest followers, and returns true when all of them have answered. One that does not is asked
-// last from then on, until it has answered raft for a while.
-func (t *Transport) ask(term uint64) bool {
+// pingNearest sends a heartbeat to the nearest followers, and reports whether all responded in time. One that did not is
+// ranked last until it has responded to raft's heartbeats for a while.
+func (t *Transport) pingNearest(term uint64) bool {
 	near := t.lease.nearest()
-	answers := make(chan raft.ServerID, len(near)) // one from each that answers, whether somebody waits or not
+	responses := make(chan raft.ServerID, len(near)) // buffered: the receiver may have left
 	for _, id := range near {
 		at := t.raft.addressOf(id)
 		if at == "" || !t.spawn(func() {
 			if t.AppendEntries(id, at, &raft.AppendEntriesRequest{RPCHeader: t.header(), Term: term}, new(raft.AppendEntriesResponse)) == nil {
-				answers <- id
+				responses <- id
 			}
 		}) {
 			return false
@@ -78,7 +73,7 @@ func (t *Transport) ask(term uint64) bool {
 	defer late.Stop()
 	for len(near) > 0 {
 		select {
-		case id := <-answers:
+		case id := <-responses:
 			near = slices.DeleteFunc(near, func(n raft.ServerID) bool { return n == id })
 		case <-late.C:
 			for _, id := range near {
@@ -98,7 +93,7 @@ func (t *Transport) ConfirmedBy(id []byte, term uint64) bool {
 	return t.lease.majorityWith(id) && t.raft.Load().CurrentTerm() == term
 }
 
-// RefreshVoters tells the lease who votes.
+// RefreshVoters updates the lease's voters from raft's configuration.
 func (t *Transport) RefreshVoters() {
 	servers := t.raft.Servers() // each configuration has its own memory
 	if len(servers) == 0 {

@@ -14,9 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
-// stream is raft's StreamLayer over the mux. It keeps every connection, for
-// raft's transport, when it is closed, leaves those that it accepted open and
-// their goroutines waiting in a read.
+// stream is raft's StreamLayer over a peernet.Endpoint. It tracks every connection, because closing raft's transport leaves
+// accepted connections open, with their goroutines blocked in a read.
 type stream struct {
 	endpoint  *peernet.Endpoint
 	advertise net.Addr
@@ -47,7 +46,7 @@ func NewStream(endpoint *peernet.Endpoint, self peernet.Peer) *stream {
 	return s
 }
 
-// Dial implements raft.StreamLayer. It is given a target.
+// Dial implements raft.StreamLayer. The address is a result of target.
 func (s *stream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
@@ -80,16 +79,15 @@ func (s *stream) Close() error {
 	return nil
 }
 
-// Addr implements net.Listener: what the peers call this server.
+// Addr implements net.Listener. It returns the advertised address.
 func (s *stream) Addr() net.Addr { return s.advertise }
 
-// target is the peer as raft's transport hands it to its stream, which gets one
-// string alone: ID@address.
+// target encodes a peer as ID@address, because raft's transport passes only one string to its stream.
 func target(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(id) + "@" + addr
 }
 
-// peerOf takes a target apart.
+// peerOf reverses target.
 func peerOf(t raft.ServerAddress) peernet.Peer {
 	id, addr, _ := strings.Cut(string(t), "@")
 	return peernet.Peer{ID: id, Addr: addr}

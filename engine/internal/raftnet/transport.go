@@ -22,22 +22,24 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/readiness"
 )
 
-// errStalledNode is what a node whose disks all hang says to a request that
-// would make it the leader, and to itself where it would ask for votes.
+const (
+	raftPool    = 3 // idle connections to a peer
+	raftTimeout = 10 * time.Second
+)
+
+// errStalledNode prevents a node whose disks all hang from accepting leadership and from requesting votes.
 var errStalledNode = errors.New("every disk of this node's log hangs: it does not lead")
 
-// Transport is raft's own, with an eye on what goes through it:
+// Transport wraps raft's network transport, and intercepts:
 //
-//   - acknowledgements of followers, for the lease, which raft hears of once it may (ahead.go);
-//   - the leader of a newer term, which a node whose disks hang hears of and
-//     raft cannot take note of, since it would have to write the term first;
-//   - requests that would elect this node while its disks hang;
-//   - the ID that a call is for, which its connection has to name;
-//   - heartbeats, which pass raft's main loop (heartbeat.go);
-//   - appends, which have connections of their own (appends.go).
+//   - acknowledgements from followers, which extend the lease and reach raft only when that is safe (ahead.go);
+//   - the leader of a newer term, which raft cannot record while its disks hang, because it must write the term first;
+//   - requests that would elect this server while its disks hang;
+//   - the server ID that a request is for, which its connection must name;
+//   - heartbeats, which bypass raft's main loop (heartbeat.go);
+//   - appends, which have their own connections (appends.go).
 //
-// Goroutines: admit, and one per request that may change raft's term. They
-// end with Close.
+// It runs admit, and one goroutine per request that may change raft's term. Close stops them.
 type Transport struct {
 	*raft.NetworkTransport
 	dependencies
@@ -46,23 +48,22 @@ type Transport struct {
 	appends  *appendConns
 	votersOf atomic.Pointer[raft.Server] // the first server of the configuration that the lease knows
 
-	requests chan raft.RPC // admit, hand, deliver → raft; unbuffered; never closed
+	requests chan raft.RPC // admit, deliver, deliverExclusively → raft; unbuffered; never closed
 	ctx      context.Context
 	cancel   context.CancelFunc // called by Close
 	wg       sync.WaitGroup
-	// barrier is held by heartbeats that pass raft's main loop, and whole by a
-	// request that may change raft's term, until it is answered.
+	// barrier is shared by heartbeats that bypass raft's main loop. A request that may change raft's term holds it
+	// exclusively until raft responds.
 	barrier *semaphore.Weighted
 
 	mu struct {
 		sync.Mutex
-		heard    Claim
+		leader   Claim
 		appended time.Time // when that leader last sent a commit index; heartbeats have none
 	}
 }
 
-// dependencies are what a transport asks and tells its partition. Nothing of it
-// waits for anything, but for ahead and dial.
+// dependencies connect a transport to its replica. Only await, ahead and dial may block.
 type dependencies struct {
 	address   string // of this server
 	raft      *Handle
@@ -70,26 +71,19 @@ type dependencies struct {
 	await     func(raft.Future) error
 	lease     *lease
 	leaseTime time.Duration
-	// following is raft's term and the leader that it follows, "" for none.
+	// following returns raft's term and the leader that it follows, or "".
 	following func() (term uint64, leader raft.ServerID)
 	stalled   func() bool     // every disk of the log hangs
-	onLeader  func()          // heard changed
-	floor     *VoteFloor      // nil: it has promised nothing
+	onLeader  func()          // called when a server claims a newer term
+	floor     *VoteFloor      // nil: votes are unrestricted
 	last      func() position // where raft's log ends
-	ahead     *AheadLog       // the leader's log, which raft is ahead of; nil: it is not
+	ahead     *AheadLog       // nil: entries are durable before raft sends them
 	// servers returns raft's latest configuration; nil leaves candidates to raft's own check.
 	servers func() []raft.Server
 	// replicates reports whether raft still sends its log of a term to a server; may be nil.
 	replicates func(id raft.ServerID, term uint64) bool
-	// dial connects to another server; nil: appends go by raft's protocol.
+	// dial connects to another server; nil makes appends use raft's protocol.
 	dial func(context.Context, peernet.Peer, peernet.Kind) (net.Conn, error)
-}
-
-// Claim is the leader of the newest term that anybody claimed to lead.
-type Claim struct {
-	Term     uint64
-	ID, Addr string
-	Commit   uint64 // the highest commit index that it sent
 }
 
 // Options configure a Transport.
@@ -112,11 +106,6 @@ type Options struct {
 	Await  func(raft.Future) error
 	Logger hclog.Logger
 }
-
-const (
-	raftPool    = 3 // idle connections to a peer
-	raftTimeout = 10 * time.Second
-)
 
 // New returns a running transport. The caller must close it.
 func New(o Options) *Transport {
@@ -141,9 +130,8 @@ func newTransport(t *raft.NetworkTransport, s dependencies) *Transport {
 	return tr
 }
 
-// admit hands requests on to raft. It goes on while raft's main loop, which
-// takes them, waits for a disk; what waits is bounded by the peers' patience:
-// each sends one request at a time, and the next when that timed out.
+// admit passes requests to raft. It keeps running while raft's main loop waits for a disk. The peers' timeouts limit the
+// queue: each sends one request at a time, and the next only when that has timed out.
 func (t *Transport) admit() {
 	var waiting []raft.RPC
 	in := t.NetworkTransport.Consumer()
@@ -187,7 +175,7 @@ func (t *Transport) admit() {
 	}
 }
 
-// newer tells whether a leader's request brings raft a newer term.
+// newer reports whether a leader's request has a newer term than raft.
 func (t *Transport) newer(rpc raft.RPC) bool {
 	term, _ := t.following()
 	switch req := rpc.Command.(type) {
@@ -199,12 +187,11 @@ func (t *Transport) newer(rpc raft.RPC) bool {
 	return false
 }
 
-// timeoutNowWait is how long raft's main loop may take to hear that it shall stand.
+// timeoutNowWait is how long raft's main loop has to receive a TimeoutNow request.
 const timeoutNowWait = 100 * time.Millisecond
 
-// timeoutNow hands on a request to stand for election, or refuses it: it is not
-// kept. One that raft heard of after its disk came back would depose
-// whoever leads by then.
+// timeoutNow passes a request to start an election to raft, or refuses it. It is never queued: if raft received it after
+// its disk recovered, it would depose whichever server leads by then.
 func (t *Transport) timeoutNow(rpc raft.RPC) {
 	ctx, cancel := context.WithTimeout(t.ctx, timeoutNowWait)
 	defer cancel()
@@ -213,40 +200,47 @@ func (t *Transport) timeoutNow(rpc raft.RPC) {
 	}
 }
 
-// Observe notes who leads.
+// A Claim is the leader of the newest term that any server has claimed to lead.
+type Claim struct {
+	Term     uint64
+	ID, Addr string
+	Commit   uint64 // the highest commit index that it sent
+}
+
+// Observe records the leader and the commit index of an append.
 func (t *Transport) Observe(rpc raft.RPC) {
 	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	if !ok {
 		return
 	}
 	t.mu.Lock()
-	news := req.Term > t.mu.heard.Term
-	if news {
+	changed := req.Term > t.mu.leader.Term
+	if changed {
 		t.mu.appended = time.Time{}
-		t.mu.heard = Claim{Term: req.Term, ID: string(req.ID), Addr: string(t.DecodePeer(req.Addr))}
+		t.mu.leader = Claim{Term: req.Term, ID: string(req.ID), Addr: string(t.DecodePeer(req.Addr))}
 	}
-	if req.Term == t.mu.heard.Term && req.LeaderCommitIndex > 0 {
+	if req.Term == t.mu.leader.Term && req.LeaderCommitIndex > 0 {
 		t.mu.appended = time.Now()
-		t.mu.heard.Commit = max(t.mu.heard.Commit, req.LeaderCommitIndex)
+		t.mu.leader.Commit = max(t.mu.leader.Commit, req.LeaderCommitIndex)
 	}
 	t.mu.Unlock()
-	if news {
+	if changed {
 		t.onLeader()
 	}
 }
 
-// Leader is the leader of the newest term that this node heard of.
+// Leader returns the leader of the newest term that this server has heard of.
 func (t *Transport) Leader() Claim {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.mu.heard
+	return t.mu.leader
 }
 
 // LastCommit returns the commit index that the leader sent last.
 func (t *Transport) LastCommit() readiness.Commit {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return readiness.Commit{Index: t.mu.heard.Commit, Received: t.mu.appended}
+	return readiness.Commit{Index: t.mu.leader.Commit, Received: t.mu.appended}
 }
 
 // Ack returns a follower's latest acknowledgement in the latest term that this server led.
@@ -255,7 +249,7 @@ func (t *Transport) Ack(id raft.ServerID) Ack { return t.lease.ackOf(id) }
 // Acknowledged returns the latest entry that a server has acknowledged to this process, in any term.
 func (t *Transport) Acknowledged(id raft.ServerID) lineage.Position { return t.acks.of(id) }
 
-// header is the header of the requests that this server sends without raft.
+// header returns the header for requests that this server sends without raft.
 func (t *Transport) header() raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.lease.self), Addr: t.EncodePeer(t.lease.self, raft.ServerAddress(t.address))}
 }
@@ -268,8 +262,8 @@ func (t *Transport) ForceElection(to raft.Server) error {
 // Consumer implements raft.Transport.
 func (t *Transport) Consumer() <-chan raft.RPC { return t.requests }
 
-// AppendEntries implements raft.Transport. Pipelining is off, so every
-// request that raft sends to a follower, heartbeats included, comes this way.
+// AppendEntries implements raft.Transport. Pipelining is off, so every append and heartbeat to a follower passes through
+// it.
 func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	sent := time.Now()
 	err := sendInParts(args, resp, func(part *raft.AppendEntriesRequest) error { return t.send(id, addr, part, resp) })
@@ -280,16 +274,16 @@ func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 		last := args.PrevLogEntry + uint64(len(args.Entries))
 		t.lease.acked(id, args.Term, sent, last)
 		if len(args.Entries) == 0 {
-			t.lease.answered(id, time.Since(sent))
+			t.lease.recordRTT(id, time.Since(sent))
 		}
 		if len(args.Entries) > 0 && t.ahead != nil {
-			return t.ahead.answered(id, args.Term, last)
+			return t.ahead.awaitRelease(id, args.Term, last)
 		}
 	}
 	return err
 }
 
-// AppendEntriesPipeline implements raft.Transport. A pipeline's answers would reach
+// AppendEntriesPipeline implements raft.Transport. It is unsupported, because a pipeline's acknowledgements would reach
 // raft without being held (ahead.go).
 func (t *Transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
@@ -297,7 +291,7 @@ func (t *Transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (ra
 
 // RequestVote implements raft.Transport.
 func (t *Transport) RequestVote(id raft.ServerID, addr raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if err := t.mayStand(); err != nil {
+	if err := t.mayCampaign(); err != nil {
 		return err
 	}
 	return t.NetworkTransport.RequestVote(id, target(id, addr), args, resp)
@@ -305,7 +299,7 @@ func (t *Transport) RequestVote(id raft.ServerID, addr raft.ServerAddress, args 
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	if err := t.mayStand(); err != nil {
+	if err := t.mayCampaign(); err != nil {
 		return err
 	}
 	if err := t.awaitHeartbeats(); err != nil {
@@ -324,8 +318,8 @@ func (t *Transport) TimeoutNow(id raft.ServerID, addr raft.ServerAddress, args *
 	return t.NetworkTransport.TimeoutNow(id, target(id, addr), args, resp)
 }
 
-// mayStand returns nil where this server may ask for votes.
-func (t *Transport) mayStand() error {
+// mayCampaign returns nil if this server may request votes.
+func (t *Transport) mayCampaign() error {
 	if t.stalled() {
 		return errStalledNode
 	}
@@ -335,13 +329,13 @@ func (t *Transport) mayStand() error {
 	return t.floor.AllowsCandidate(t.last())
 }
 
-// mayVote returns nil where this server may vote for a candidate.
+// mayVote returns nil if this server may vote for a candidate.
 func (t *Transport) mayVote(term uint64, last position) error {
 	if t.floor == nil {
 		return nil
 	}
-	has, _ := t.following()
-	return t.floor.allowsVote(term, last, has)
+	current, _ := t.following()
+	return t.floor.allowsVote(term, last, current)
 }
 
 // acceptCandidate lets raft consider a candidate whose log is more complete than this server's. Raft rejects a
@@ -360,14 +354,13 @@ func (t *Transport) acceptCandidate(h *raft.RPCHeader, last position) {
 	}
 }
 
-// Close implements raft.WithClose. It closes every connection and waits for
-// nobody but admit.
+// Close implements raft.WithClose. It closes every connection and waits only for the transport's own goroutines.
 func (t *Transport) Close() error {
 	err := t.NetworkTransport.Close()
 	t.cancel()
 	t.appends.all.Close()
 	if t.ahead != nil {
-		t.ahead.held.end()
+		t.ahead.gate.close()
 	}
 	t.wg.Wait()
 	return err
@@ -376,7 +369,7 @@ func (t *Transport) Close() error {
 // AppendLocally passes raft an append that names no leader, and reports whether raft accepted it.
 func (t *Transport) AppendLocally(ctx context.Context, req *raft.AppendEntriesRequest) (bool, error) {
 	req.ProtocolVersion = raft.ProtocolVersionMax
-	responses := make(chan raft.RPCResponse, 1) // at most one, from hand
+	responses := make(chan raft.RPCResponse, 1) // at most one, from deliverExclusively
 	if err := t.deliverExclusively(ctx, raft.RPC{Command: req, RespChan: responses}); err != nil {
 		return false, err
 	}

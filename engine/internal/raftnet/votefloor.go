@@ -16,17 +16,16 @@ import (
 // position is the end of a log.
 type position = lineage.Position
 
-// A VoteFloor is what a server may have promised before it started, and has no
-// word of: a store that was put back from an older copy lacks entries that it
-// acknowledged and votes that it gave. So a server that starts with a log asks
-// the others first, and takes part in no election before a majority has answered.
-// What they remember of it then counts as if it were in its log.
+// A VoteFloor covers what a server may have promised before it started, but has no record of. A store that was restored
+// from an older copy lacks entries that it acknowledged and votes that it cast. So a server that starts with a log queries
+// the others first, and takes part in no election until a majority has responded. What they remember then counts as if it
+// were in its own log.
 //
-// What it does not cover: all those that remember are down, or restarted too.
+// It does not help if all servers that remember are down, or have restarted too.
 type VoteFloor struct {
 	mu struct {
 		sync.Mutex
-		known     bool     // a majority has answered
+		known     bool     // a majority has responded
 		acked     position // the newest entry that another server remembers from this one
 		term      uint64   // the newest term that another server knows of
 		recovered uint64   // the term of the last recovery's membership entry
@@ -35,7 +34,7 @@ type VoteFloor struct {
 
 var errVoteFloor = errors.New("this server may have forgotten what it promised")
 
-// Set notes what the others remember.
+// Set records what the other servers remember.
 func (p *VoteFloor) Set(acked position, term uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -50,29 +49,28 @@ func (p *VoteFloor) Require(term uint64) {
 	p.mu.recovered = term
 }
 
+// Known reports whether Set has been called.
 func (p *VoteFloor) Known() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.mu.known
 }
 
-// allowsVote returns nil where the server may give its vote to a candidate that stands
-// in term with a log up to last. has is the server's own term: votes up to it
-// are on its disk.
-func (p *VoteFloor) allowsVote(term uint64, last position, has uint64) error {
+// allowsVote returns nil if the server may vote for a candidate in term whose log ends at last. current is the server's own
+// term: its votes up to that term are on its disk.
+func (p *VoteFloor) allowsVote(term uint64, last position, current uint64) error {
 	if err := p.AllowsCandidate(last); err != nil {
 		return err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if term <= p.mu.term && has < term {
+	if term <= p.mu.term && current < term {
 		return fmt.Errorf("%w: it may have voted in term %d", errVoteFloor, term)
 	}
 	return nil
 }
 
-// AllowsCandidate returns nil where a server whose log ends at last may lead, as far as
-// this one is asked.
+// AllowsCandidate returns nil if the floor allows a server whose log ends at last to lead.
 func (p *VoteFloor) AllowsCandidate(last position) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -87,7 +85,7 @@ func (p *VoteFloor) AllowsCandidate(last position) error {
 	return nil
 }
 
-// A ackHistory is what other servers acknowledged to this one.
+// An ackHistory records what other servers have acknowledged to this one.
 type ackHistory struct {
 	mu struct {
 		sync.Mutex
@@ -95,7 +93,7 @@ type ackHistory struct {
 	}
 }
 
-// acked notes an answer to a request: the server has all entries up to its last.
+// acked records a successful append: the server has all entries up to the request's last.
 func (m *ackHistory) acked(id raft.ServerID, req *raft.AppendEntriesRequest) {
 	at := position{Term: req.PrevLogTerm, Index: req.PrevLogEntry}
 	if n := len(req.Entries); n > 0 {
@@ -111,7 +109,7 @@ func (m *ackHistory) acked(id raft.ServerID, req *raft.AppendEntriesRequest) {
 	}
 }
 
-// of is the newest entry that a server acknowledged.
+// of returns the latest entry that a server has acknowledged.
 func (m *ackHistory) of(id raft.ServerID) position {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -13,10 +13,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
-// Pipes is a raft.StreamLayer in memory, so that tests have their own time.
+// Pipes is a raft.StreamLayer in memory.
 type Pipes struct {
 	name     string
-	To       *Pipes        // whom Dial reaches
+	To       *Pipes        // the stream that Dial reaches
 	accepted chan net.Conn // from Dial; unbuffered; never closed
 	done     chan struct{} // closed by Close
 }
@@ -28,6 +28,7 @@ func NewPipes(name string) *Pipes {
 	return p
 }
 
+// Dial implements raft.StreamLayer.
 func (p *Pipes) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
 	near, far := net.Pipe()
 	select {
@@ -38,6 +39,7 @@ func (p *Pipes) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
 	}
 }
 
+// Accept implements net.Listener.
 func (p *Pipes) Accept() (net.Conn, error) {
 	select {
 	case c := <-p.accepted:
@@ -47,8 +49,10 @@ func (p *Pipes) Accept() (net.Conn, error) {
 	}
 }
 
+// Close implements net.Listener.
 func (p *Pipes) Close() error { close(p.done); return nil }
 
+// Addr implements net.Listener.
 func (p *Pipes) Addr() net.Addr { return peernet.Addr(p.name) }
 
 // Header returns the header of a request from a server.
