@@ -14,11 +14,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 )
 
-// convert closes the partition's log, which leaves nothing on a side, and moves it into the
-// configured backend within the time that it may take. A log that cannot be converted stays in use,
-// and the node's status says why: the server is worth more than its backend.
-func (set *Set) convert(ctx context.Context, takes time.Duration, l *Log, log *failover.Log, opts logstore.Options) error {
-	bound, cancel := context.WithTimeout(ctx, takes)
+// convert closes the log, which empties its journal on the side disk, and moves it to the configured backend within the
+// timeout. A log that cannot be converted stays in use, and the node's status reports why: availability matters more than
+// the backend.
+func (set *Set) convert(ctx context.Context, timeout time.Duration, l *Log, log *failover.Log, opts logstore.Options) error {
+	bound, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if err := log.Close(bound); err != nil {
 		return fmt.Errorf("closing the log to convert it: %w", err)
@@ -29,17 +29,17 @@ func (set *Set) convert(ctx context.Context, takes time.Duration, l *Log, log *f
 		l.keepBackend(from, opts.Backend, errors.ErrUnsupported)
 		return nil
 	}
-	began := time.Now()
-	if did, err := disks.ConvertLog(bound, l.Dir, opts); err != nil {
+	start := time.Now()
+	if result, err := disks.ConvertLog(bound, l.Dir, opts); err != nil {
 		l.keepBackend(from, opts.Backend, err)
 	} else {
 		l.Converted = true
-		l.log.Info("the raft log was converted", "from", did.From, "to", did.To, "entries", did.Entries, "bytes", did.Bytes, "took", time.Since(began))
+		l.log.Info("the raft log was converted", "from", result.From, "to", result.To, "entries", result.Entries, "bytes", result.Bytes, "took", time.Since(start))
 	}
 	return nil
 }
 
-// keepBackend notes why a log was not converted.
+// keepBackend records why a log was not converted.
 func (l *Log) keepBackend(from, to logstore.Backend, why error) {
 	l.log.Error("the raft log stays in its backend", "backend", from, "configured", to, "error", why)
 	l.unconverted = &api.Problem{

@@ -8,41 +8,41 @@ import (
 	"time"
 )
 
-// Grace is how much longer than its bound a start that does not heed the
-// bound may take: the opening of a file waits for the disk, and nothing else.
+// Grace is how long a start may exceed its deadline before it is abandoned. Opening a file waits for the disk and cannot be
+// canceled.
 const Grace = time.Second
 
-// Deadline is the clock of a start, which tells a disk that hangs from one that has much to read.
-// The goroutine that starts the node calls its methods.
+// A Deadline limits the start of a node, and distinguishes a hung disk from one with much to read. Except for Expired, its
+// methods are for the goroutine that starts the node.
 type Deadline struct {
 	until time.Time
-	over  *time.Timer // for who waits for that goroutine
+	timer *time.Timer // for Expired
 }
 
 // NewDeadline starts the clock.
 func NewDeadline(bound time.Duration) *Deadline {
-	return &Deadline{until: time.Now().Add(bound), over: time.NewTimer(bound + Grace)}
+	return &Deadline{until: time.Now().Add(bound), timer: time.NewTimer(bound + Grace)}
 }
 
 // Expired receives a value when the start has exceeded its time and the grace period.
-func (o *Deadline) Expired() <-chan time.Time { return o.over.C }
+func (o *Deadline) Expired() <-chan time.Time { return o.timer.C }
 
 func (o *Deadline) expired() bool { return !time.Now().Before(o.until) }
 
-// Context is ctx with the time that is left.
+// Context returns ctx, limited to the remaining time.
 func (o *Deadline) Context(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithDeadline(ctx, o.until)
 }
 
-// Extend stops the clock during work that grows with the data, and may take so long.
-func (o *Deadline) Extend(takes time.Duration, work func() error) error {
+// Extend pauses the clock during work whose duration grows with the data, for at most timeout.
+func (o *Deadline) Extend(timeout time.Duration, work func() error) error {
 	left := time.Until(o.until)
-	o.over.Reset(left + Grace + takes)
+	o.timer.Reset(left + Grace + timeout)
 	err := work()
-	if !o.over.Stop() { // the start was given up
+	if !o.timer.Stop() { // the start was abandoned
 		return err
 	}
 	o.until = time.Now().Add(left)
-	o.over.Reset(left + Grace)
+	o.timer.Reset(left + Grace)
 	return err
 }

@@ -12,22 +12,21 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// Disks open what a node keeps of its logs on disk. Implementations are safe
-// for concurrent use.
+// Disks opens the files of a node's logs. Implementations are safe for concurrent use.
 type Disks interface {
-	// FS is the file system that dir, a store's or a side's, lies on.
+	// FS returns the file system of dir, which is on a store or a side disk.
 	FS(dir string) vfs.FS
 	// OpenLog opens the log in dir, as logstore.Open does.
 	OpenLog(dir string, o logstore.Options) (s logstore.Store, warning string, err error)
 }
 
-// Converter is Disks that can move a log into another backend.
+// A Converter is a Disks that can move a log to another backend.
 type Converter interface {
 	// ConvertLog moves the log in dir, as logstore.Convert does.
 	ConvertLog(ctx context.Context, dir string, o logstore.Options) (logstore.Conversion, error)
 }
 
-// OSDisks are those of the operating system.
+// OSDisks are the disks of the operating system.
 type OSDisks struct{}
 
 // FS implements Disks.
@@ -43,9 +42,9 @@ func (OSDisks) ConvertLog(ctx context.Context, dir string, o logstore.Options) (
 	return logstore.Convert(ctx, dir, o)
 }
 
-// sizer is what Disks may implement that have sizes of their own.
+// sizer is implemented by Disks that report their own sizes.
 type sizer interface {
-	// Size returns the bytes of the disk that dir lies on, and how many are free.
+	// Size returns the capacity and free space of dir's disk, in bytes.
 	Size(dir string) (total, free int64, err error)
 }
 

@@ -12,13 +12,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
 )
 
-// sizeInterval is how old a store's free space in the status may be, while
-// its disk answers.
+// sizeInterval is the maximum age of the free space in a store's status, as long as its disk responds.
 const sizeInterval = 10 * time.Second
 
-// diskWatch asks the file systems of stores and sides for their size, and sides for their device, so that
-// nobody who wants an answer at once has to. One goroutine, which ends with
-// close, or, where a disk hangs, with the process.
+// diskWatch polls the sizes of stores and side disks, and the devices of side disks, so that status requests never wait for
+// a disk. Its goroutine exits on close or, if a disk hangs, with the process.
 type diskWatch struct {
 	disks []watchedDisk
 	log   hclog.Logger
@@ -28,12 +26,11 @@ type diskWatch struct {
 type watchedDisk struct {
 	path   string
 	size   *atomic.Pointer[diskSize]
-	mount  *atomic.Pointer[mountinfo.Mount] // nil: it is what it was at the start, which a store's open files hold
-	failed bool                             // the last look; said once
+	mount  *atomic.Pointer[mountinfo.Mount] // nil for a store, whose open files pin its mount
+	failed bool                             // the last poll failed, and that was logged
 }
 
-// watchDisks looks once at every store's disk, which has just been read, and
-// goes on with all.
+// watchDisks polls the stores synchronously, because their disks have just responded, and then all disks in the background.
 func (set *Set) watchDisks() *diskWatch {
 	w := &diskWatch{log: set.log, stop: make(chan struct{})}
 	for _, s := range set.stores {

@@ -4,34 +4,27 @@
 package stores
 
 import (
-	"context"
-	"fmt"
 	"sync"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 )
 
-// limits are how long the operations of a log may take. They follow from the
-// cluster's settings, which are replicated and change at run time.
+// limits are the time limits of a log's operations. They derive from the cluster's settings, which change at run time.
 type limits struct {
 	threshold time.Duration // storage.wal_failover.unhealthy_op_threshold
 	maxSync   time.Duration // storage.max_sync_duration
-	hedge     time.Duration // storage.wal_failover.hedge, as the failover log takes it
+	hedge     time.Duration // storage.wal_failover.hedge, in package failover's encoding
 
 	hashInterval time.Duration // consistency.hash_interval
 }
 
-// off tells whether failover is turned off: CockroachDB's rule.
+// off reports whether the limits disable failover, by CockroachDB's rule.
 func (l limits) off() bool { return l.threshold > l.maxSync }
 
-// defaults are the settings' values where nobody set one: the table's, with
-// what the node's environment says over it.
+// defaults returns the built-in defaults of the settings, overridden by the node's environment.
 func (c *Options) defaults() map[string]string {
 	d := kv.DefaultSettings(c.Failover.Mode != options.Disabled)
 	if c.MaxSyncDefault > 0 {
@@ -40,15 +33,15 @@ func (c *Options) defaults() map[string]string {
 	return d
 }
 
-// limitsOf are the limits that settings mean. Values that do not parse, which
-// only a cache of another version can hold, count as not set.
+// limitsOf derives the limits from settings. A value that does not parse counts as unset; only a cache from another version
+// can hold one.
 func limitsOf(set map[string]string, defaults map[string]string) limits {
 	value := func(name string) time.Duration {
 		if d, err := kv.ParseSetting(name, set[name]); err == nil {
 			return d
 		}
 		d, err := kv.ParseSetting(name, defaults[name])
-		if err != nil { // the environment's: a duration's String, within other bounds
+		if err != nil { // from the environment: a valid duration, but outside the setting's range
 			d, _ = time.ParseDuration(defaults[name])
 		}
 		return d
@@ -69,8 +62,7 @@ func (l limits) applyTo(log *failover.Log) {
 	log.SetHedge(l.hedge)
 }
 
-// Apply puts the settings in force. The state machine calls it, so it
-// waits for nothing.
+// Apply activates the settings. It does not block, because the state machine calls it.
 func (set *Set) Apply(s kv.Settings) {
 	l := limitsOf(s.Set, set.cfg.defaults())
 	if old := set.limits.Swap(&l); *old != l {
@@ -87,8 +79,11 @@ func (set *Set) Apply(s kv.Settings) {
 	set.cache.put(s.Set)
 }
 
-// limitedLogs are the logs that the limits hold for. One that is opened while
-// the limits change gets them from add, whichever comes first.
+// HashInterval returns the active value of the setting consistency.hash_interval.
+func (set *Set) HashInterval() time.Duration { return set.limits.Load().hashInterval }
+
+// limitedLogs are the logs that the limits apply to. A log that is opened while the limits change gets the new ones, from
+// Apply or from addLog.
 type limitedLogs struct {
 	mu   sync.Mutex
 	open []*failover.Log
@@ -101,78 +96,3 @@ func (set *Set) addLog(log *failover.Log) {
 	l.applyTo(log)
 	set.logs.open = append(set.logs.open, log)
 }
-
-// settingsCache writes the settings beside the stores' identities, so that
-// the next start knows them before the state machine does. One goroutine, run,
-// does all of it: a disk that hangs delays the cache and nothing else.
-type settingsCache struct {
-	stores []*openStore
-	log    hclog.Logger
-	begun  bool          // run was started
-	stop   chan struct{} // closed by close
-	done   chan struct{} // closed when run has ended
-	wake   chan struct{} // put → run; depth 1; never closed
-
-	mu struct {
-		sync.Mutex
-		set map[string]string // what the cache should hold; never written to
-	}
-}
-
-func newSettingsCache(stores []*openStore, log hclog.Logger) *settingsCache {
-	return &settingsCache{stores: stores, log: log, stop: make(chan struct{}), done: make(chan struct{}), wake: make(chan struct{}, 1)}
-}
-
-func (c *settingsCache) put(set map[string]string) {
-	c.mu.Lock()
-	c.mu.set = set
-	c.mu.Unlock()
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
-}
-
-// start begins to write. Until every store is open the identities have another
-// writer.
-func (c *settingsCache) start() {
-	c.begun = true
-	go c.run()
-}
-
-// run ends with close, or, where a disk hangs, with the process.
-func (c *settingsCache) run() {
-	defer close(c.done)
-	for {
-		select {
-		case <-c.wake:
-		case <-c.stop:
-			return
-		}
-		c.mu.Lock()
-		set := c.mu.set
-		c.mu.Unlock()
-		for _, s := range c.stores {
-			if err := store.CacheSettings(s.cfg.Path, set); err != nil {
-				c.log.Warn("the settings were not cached beside the store: the next start begins with the older ones", "store", s.cfg.Path, "error", err)
-			}
-		}
-	}
-}
-
-// close waits until nothing is written any more; ctx's error where a disk hangs.
-func (c *settingsCache) close(ctx context.Context) error {
-	close(c.stop)
-	if !c.begun {
-		return nil
-	}
-	select {
-	case <-c.done:
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("the cache of settings: %w", ctx.Err())
-	}
-}
-
-// HashInterval returns the active value of the setting consistency.hash_interval.
-func (set *Set) HashInterval() time.Duration { return set.limits.Load().hashInterval }

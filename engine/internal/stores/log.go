@@ -61,7 +61,7 @@ func (set *Set) OpenLog(ctx context.Context, clock *Deadline, i int) (*Log, erro
 		Backend: logstore.Backend(cfg.LogStore.Backend), WALSegmentSizeMB: cfg.LogStore.WAL.SegmentSizeMB, NoFreelistSync: cfg.LogStore.BoltDB.NoFreelistSync,
 		Logger: l.log, Metrics: raftlog.Metrics("raft.wal."),
 	}
-	warned := cfg.ConvertLog // it is converted, or the log says why not
+	warned := cfg.ConvertLog // a conversion logs its own result
 	limits := set.limits.Load()
 	fc := failover.Config{
 		FS: cfg.Disks.FS(l.Dir), Dir: l.Dir,
@@ -84,7 +84,7 @@ func (set *Set) OpenLog(ctx context.Context, clock *Deadline, i int) (*Log, erro
 		JournalFileSize: cfg.Failover.JournalFileSize, JournalBudget: cfg.Failover.JournalBudget,
 		Metrics: l.stats,
 		Fatal: func(err error) {
-			cfg.Fatal(fmt.Errorf("the disk of the store %s (%s): %w", st.cfg.Path, st.where(), err))
+			cfg.Fatal(fmt.Errorf("the disk of the store %s (%s): %w", st.cfg.Path, st.describeDevice(), err))
 		},
 		Logger: l.log.Named("failover"),
 	}
@@ -98,8 +98,8 @@ func (set *Set) OpenLog(ctx context.Context, clock *Deadline, i int) (*Log, erro
 	}
 	log, err := open()
 	if err == nil && cfg.ConvertLog && *l.backend.Load() != opts.Backend {
-		takes := cfg.OpenTimeout/2 + store.ReadTime(st.cfg.Path)
-		if err := clock.Extend(takes, func() error { return set.convert(ctx, takes, l, log, opts) }); err != nil {
+		timeout := cfg.OpenTimeout/2 + store.ReadTime(st.cfg.Path)
+		if err := clock.Extend(timeout, func() error { return set.convert(ctx, timeout, l, log, opts) }); err != nil {
 			return nil, err
 		}
 		log, err = open()
@@ -115,15 +115,15 @@ func (set *Set) OpenLog(ctx context.Context, clock *Deadline, i int) (*Log, erro
 	return l, nil
 }
 
-// stalledAlone is the StallLimit of a log without failover, whose only disk may be slow occasionally.
-const stalledAlone = time.Second
+// minStallLimit is the lowest StallLimit of a log without failover, whose only disk may be slow occasionally.
+const minStallLimit = time.Second
 
 // StallLimit is how long an append may hang before a leader transfers leadership. With a side disk, that is two thirds
 // of the time after which the log abandons the append.
 func (l *Log) StallLimit() time.Duration {
 	limits := l.set.limits.Load()
 	if l.side == nil || limits.off() {
-		return max(stalledAlone, 2*limits.threshold)
+		return max(minStallLimit, 2*limits.threshold)
 	}
 	return 2 * limits.threshold
 }

@@ -50,13 +50,12 @@ func (l *Log) Measure(full bool) {
 	l.stats.full.SetBool(full)
 }
 
-// failoverGauges show a store's failover log. Durations are ns, as CockroachDB
-// counts them under the same names.
+// failoverGauges describe a failover log. Durations are in nanoseconds, as in CockroachDB's metrics of the same names.
 type failoverGauges struct {
 	secondary, primary *telemetry.Series // storage.wal.failover.{secondary,primary}.duration
 	switches, hedges   *telemetry.Series // storage.wal.failover.{switch,hedge}.count
 	active             *telemetry.Series // .active: 0 primary, 1 secondary
-	hung               *telemetry.Series // .primary.hung: ns that the call in progress takes
+	hung               *telemetry.Series // .primary.hung: duration of the call in progress
 	healthy, armed     *telemetry.Series // .side.{healthy,armed}: 1 or 0
 	journal, budget    *telemetry.Series // .journal.bytes, .journal.budget.bytes
 }

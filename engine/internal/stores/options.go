@@ -14,7 +14,7 @@ import (
 // Store is one store of the node.
 type Store struct {
 	Path string
-	// ID must be that of the identity file; empty takes the file's.
+	// ID must match the identity file. If it is empty, the file's ID is used.
 	ID    string
 	Attrs []string
 }
@@ -22,12 +22,12 @@ type Store struct {
 // Failover is wal_failover: where a store's log writes while its disk hangs.
 type Failover struct {
 	Mode string // side-disk | among-stores | disabled
-	Path string // of side-disk: a directory that exists, on a disk of its own
-	// PrevPaths are directories that logs were failing over to before. What
-	// they hold is brought into the log at start, and they are forgotten.
+	Path string // for side-disk: an existing directory on a separate disk
+	// PrevPaths are directories that logs failed over to before. Their journals are replayed at the start, and not used
+	// afterwards.
 	PrevPaths []string
-	// JournalFileSize and JournalBudget bound what a log may hold on its side,
-	// in bytes; 0: package failover's defaults.
+	// JournalFileSize and JournalBudget limit a log's journal on the side disk, in bytes. 0 selects the defaults of
+	// package failover.
 	JournalFileSize, JournalBudget int64
 }
 

@@ -14,17 +14,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
-// side is a directory that logs fail over to, and what is known of its disk.
+// side is a directory that logs fail over to, and the last known state of its disk.
 type side struct {
 	path  string
 	disk  *failover.Side
 	size  atomic.Pointer[diskSize]
-	mount atomic.Pointer[mountinfo.Mount] // as the watch saw it last: another disk may come in its place
+	mount atomic.Pointer[mountinfo.Mount] // as last polled: the disk may be replaced
 }
 
-// sidePath is the directory that the i-th store's log fails over to, "" for
-// none: the side disk, or, among stores, the next store in the ring, which is
-// CockroachDB's rule.
+// sidePath returns the directory that the i-th store's log fails over to, or "". Among stores it is the next store in the
+// ring, as in CockroachDB.
 func (c *Options) sidePath(i int) string {
 	switch c.Failover.Mode {
 	case options.SideDisk:
@@ -35,9 +34,8 @@ func (c *Options) sidePath(i int) string {
 	return ""
 }
 
-// previousSides are the directories that the i-th store's log may have been
-// failing over to: what was named, and every other store, so that among-stores
-// can be left without naming them.
+// previousSides returns the directories that the i-th store's log may have failed over to: PrevPaths and every other store,
+// so that among-stores can be turned off without listing them.
 func (c *Options) previousSides(i int) []string {
 	prev := slices.Clone(c.Failover.PrevPaths)
 	for j, s := range c.Stores {
@@ -48,12 +46,11 @@ func (c *Options) previousSides(i int) []string {
 	return prev
 }
 
-// sideTime is how long a side's disk may take to answer at start.
-const sideTime = 5 * time.Second
+// sideOpenTimeout is how long a side disk may take to respond at the start.
+const sideOpenTimeout = 5 * time.Second
 
-// OpenSides opens every directory that a log fails over to, once. One that
-// cannot be opened stops nobody: its logs run without failover until it is
-// well, unless they left something there, which opening them finds out.
+// OpenSides opens each directory that a log fails over to. A failure does not stop the node: the logs run without failover
+// until the disk is healthy. If a log left entries there, OpenLog detects it.
 func (set *Set) OpenSides(ctx context.Context, clock *Deadline) {
 	ctx, cancel := clock.Context(ctx)
 	defer cancel()
@@ -78,9 +75,9 @@ func (set *Set) OpenSides(ctx context.Context, clock *Deadline) {
 func (set *Set) openSide(ctx context.Context, path string) *side {
 	s := &side{path: path}
 	s.size.Store(&diskSize{})
-	mount, _ := mountinfo.MountOf(path) // OpenSide says so of a path that is not there
+	mount, _ := mountinfo.MountOf(path) // OpenSide reports a missing path
 	s.mount.Store(&mount)
-	ctx, cancel := context.WithTimeout(ctx, sideTime)
+	ctx, cancel := context.WithTimeout(ctx, sideOpenTimeout)
 	defer cancel()
 	fs := set.cfg.Disks.FS(path)
 	disk, err := failover.OpenSide(ctx, fs, path)
@@ -90,12 +87,4 @@ func (set *Set) openSide(ctx context.Context, path string) *side {
 	}
 	s.disk = disk
 	return s
-}
-
-// where is a store's device for a message.
-func (s *openStore) where() string {
-	if s.mount.Point == "" {
-		return "device unknown"
-	}
-	return s.mount.Device() + " on " + s.mount.Point
 }

@@ -25,7 +25,7 @@ func (l *Log) Report() api.Store {
 // Problem returns why a requested conversion failed, or nil.
 func (l *Log) Problem() *api.Problem { return l.unconverted }
 
-// failoverStatus is what /_status/stores says of a store's log.
+// failoverStatus returns the log's part of /_status/stores.
 func (l *Log) failoverStatus() api.Failover {
 	s := l.Status()
 	f := api.Failover{

@@ -96,13 +96,13 @@ type openStore struct {
 	cfg   Store
 	id    store.Identity
 	lock  *store.Lock
-	mount mountinfo.Mount // as it was at start
+	mount mountinfo.Mount // as it was at the start
 	size  atomic.Pointer[diskSize]
 }
 
 type diskSize struct{ total, free int64 }
 
-// openStoreDir checks that the directory is this node's, and takes it.
+// openStoreDir verifies that the directory belongs to this node, and locks it.
 func openStoreDir(s Store, cfg *Options) (*openStore, error) {
 	id, lock, err := store.Open(s.Path, store.Identity{
 		Cluster: cfg.Cluster, ClusterID: cfg.ClusterID, Node: cfg.Node, NodeID: cfg.NodeID, StoreID: s.ID,
@@ -113,14 +113,13 @@ func openStoreDir(s Store, cfg *Options) (*openStore, error) {
 	st := &openStore{cfg: s, id: id, lock: lock}
 	st.size.Store(&diskSize{})
 	if st.mount, err = mountinfo.MountOf(s.Path); err != nil {
-		// Only the status is poorer for it.
+		// This affects only the status.
 		cfg.Logger.Warn("the store's device is not known", "store", s.Path, "error", err)
 	}
 	return st, nil
 }
 
-// checkOrder refuses stores whose places say that they hold other partitions
-// than they do. Nothing was written by then.
+// checkOrder returns ErrOrder if a store holds another partition than its position selects.
 func (set *Set) checkOrder() error {
 	for i, st := range set.stores {
 		want := store.PartitionName(i)
@@ -138,8 +137,7 @@ func (set *Set) checkOrder() error {
 	return nil
 }
 
-// partitions are those whose log the store holds, or held: by its identity,
-// and by the directories that are there.
+// partitions returns the partitions whose log the store holds or held, according to its identity and its directories.
 func (s *openStore) partitions() ([]string, error) {
 	has := slices.Clone(s.id.Bootstrapped)
 	entries, err := os.ReadDir(filepath.Join(s.cfg.Path, "raft"))
@@ -154,7 +152,7 @@ func (s *openStore) partitions() ([]string, error) {
 	return has, nil
 }
 
-// partitionRE matches the names that PartitionName gives.
+// partitionRE matches the results of store.PartitionName.
 var partitionRE = regexp.MustCompile(`^(default|p[1-9][0-9]*)$`)
 
 func (s *openStore) majMin() string {
@@ -162,4 +160,12 @@ func (s *openStore) majMin() string {
 		return ""
 	}
 	return s.mount.MajMin()
+}
+
+// describeDevice returns a store's device for use in a message.
+func (s *openStore) describeDevice() string {
+	if s.mount.Point == "" {
+		return "device unknown"
+	}
+	return s.mount.Device() + " on " + s.mount.Point
 }

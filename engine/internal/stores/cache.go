@@ -1,0 +1,84 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package stores
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+)
+
+// settingsCache writes the settings next to the stores' identities, so that the next start knows them before the state
+// machine does. Only run writes, so a hung disk delays nothing else.
+type settingsCache struct {
+	stores  []*openStore
+	log     hclog.Logger
+	started bool
+	stop    chan struct{} // closed by close
+	done    chan struct{} // closed when run has returned
+	wake    chan struct{} // put → run; depth 1; never closed
+
+	mu struct {
+		sync.Mutex
+		set map[string]string // the settings to cache; the map is never modified
+	}
+}
+
+func newSettingsCache(stores []*openStore, log hclog.Logger) *settingsCache {
+	return &settingsCache{stores: stores, log: log, stop: make(chan struct{}), done: make(chan struct{}), wake: make(chan struct{}, 1)}
+}
+
+func (c *settingsCache) put(set map[string]string) {
+	c.mu.Lock()
+	c.mu.set = set
+	c.mu.Unlock()
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+// start starts to write. Until all logs are open, the identities have another writer.
+func (c *settingsCache) start() {
+	c.started = true
+	go c.run()
+}
+
+// run returns on close or, if a disk hangs, never.
+func (c *settingsCache) run() {
+	defer close(c.done)
+	for {
+		select {
+		case <-c.wake:
+		case <-c.stop:
+			return
+		}
+		c.mu.Lock()
+		set := c.mu.set
+		c.mu.Unlock()
+		for _, s := range c.stores {
+			if err := store.CacheSettings(s.cfg.Path, set); err != nil {
+				c.log.Warn("the settings were not cached beside the store: the next start begins with the older ones", "store", s.cfg.Path, "error", err)
+			}
+		}
+	}
+}
+
+// close waits for a write in progress. It returns ctx's error if a disk hangs.
+func (c *settingsCache) close(ctx context.Context) error {
+	close(c.stop)
+	if !c.started {
+		return nil
+	}
+	select {
+	case <-c.done:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("the cache of settings: %w", ctx.Err())
+	}
+}
