@@ -16,7 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// errNoServer is what nobody sees: a request that needs a server is passed on.
+// errNoServer never reaches a client, because requests that need a server are relayed.
 var errNoServer = errors.New("this node is no server")
 
 var (
@@ -48,7 +48,7 @@ func (c *Client) RaftConfiguration(string) (api.RaftConfiguration, error) {
 // Settings implements httpapi.Backend.
 func (c *Client) Settings() api.Settings { return api.Settings{} }
 
-// Stores implements httpapi.Backend: it has none.
+// Stores implements httpapi.Backend. A client node has no stores.
 func (c *Client) Stores() api.NodeStores {
 	return api.NodeStores{
 		Node: c.cfg.Node, NodeID: c.cfg.NodeID, Cluster: c.cfg.Cluster, ClusterID: c.front.Mux().ClusterID(), Version: c.cfg.Version, StartedAt: c.started,

@@ -19,14 +19,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// openServices starts what programs registered with this node.
+// openServices starts DNS, and the health checks of the services that are registered with this node.
 func (c *Client) openServices() error {
 	cluster := []string{"cluster:8500"} // the relay chooses the server
-	anybody, err := api.New(api.Config{Addresses: cluster, HTTPClient: &http.Client{Transport: c.relay}})
+	anonymous, err := api.New(api.Config{Addresses: cluster, HTTPClient: &http.Client{Transport: c.relay}})
 	if err != nil {
 		return err
 	}
-	c.front.StartDNS(remoteNames{anybody})
+	c.front.StartDNS(remoteNames{anonymous})
 	servers, err := api.New(api.Config{Addresses: cluster, HTTPClient: &http.Client{Transport: ownRequests{c.relay}}})
 	if err != nil {
 		return err
@@ -40,7 +40,7 @@ func (c *Client) openServices() error {
 	return err
 }
 
-// ownRequests sends what the node asks for itself.
+// ownRequests marks requests that the node makes for itself.
 type ownRequests struct{ relay *relay.Relay }
 
 // RoundTrip implements http.RoundTripper.
@@ -48,14 +48,14 @@ func (t ownRequests) RoundTrip(req *http.Request) (*http.Response, error) {
 	return t.relay.RoundTrip(req.WithContext(relay.With(req.Context(), frontend.OwnHeader, "1")))
 }
 
-// remoteCatalog implements checks.Catalog for a node that has no catalog. One goroutine asks it.
+// remoteCatalog implements checks.Catalog through the servers. One goroutine calls its Catalog methods.
 type remoteCatalog struct {
 	node    string
 	servers *api.Client
-	// has is what the servers had of this node when they were last asked, and what they were told since: so that they are told
-	// nothing twice.
-	has   atomic.Pointer[kv.StateMachine]
-	index uint64 // of generation's last response; no other method uses it
+	// cached is this node's part of the catalog at the last query, plus the changes sent since. It avoids redundant
+	// writes.
+	cached atomic.Pointer[kv.StateMachine]
+	index  uint64 // of generation's last response; no other method uses it
 }
 
 // generation implements checks.Config.Generation with a blocking query.
@@ -66,19 +66,20 @@ func (c *remoteCatalog) generation(ctx context.Context) (uint64, error) {
 	return check.CreateIndex, err
 }
 
-// Register tells the servers what they do not have.
+// Register implements checks.Catalog. It skips a registration that changes nothing.
 func (c *remoteCatalog) Register(ctx context.Context, r api.CatalogRegistration) error {
 	cmd, err := kv.Register(&r)
-	has := c.has.Load()
-	if err != nil || has != nil && !has.Changes(&cmd) {
+	known := c.cached.Load()
+	if err != nil || known != nil && !known.Changes(&cmd) {
 		return err
 	}
 	if err := c.servers.Register(ctx, r, ""); err != nil {
 		return err
 	}
-	return note(has, cmd)
+	return applyTo(known, cmd)
 }
 
+// Deregister implements checks.Catalog.
 func (c *remoteCatalog) Deregister(ctx context.Context, d api.CatalogDeregistration) error {
 	cmd, err := kv.Deregister(&d)
 	if err != nil {
@@ -87,10 +88,10 @@ func (c *remoteCatalog) Deregister(ctx context.Context, d api.CatalogDeregistrat
 	if err := c.servers.Deregister(ctx, d, ""); err != nil {
 		return err
 	}
-	return note(c.has.Load(), cmd)
+	return applyTo(c.cached.Load(), cmd)
 }
 
-func note(m *kv.StateMachine, cmds ...kv.Command) error {
+func applyTo(m *kv.StateMachine, cmds ...kv.Command) error {
 	if m == nil {
 		return nil
 	}
@@ -98,7 +99,7 @@ func note(m *kv.StateMachine, cmds ...kv.Command) error {
 	return err
 }
 
-// Known asks the servers, and leaves out what their leader writes.
+// Known implements checks.Catalog. It omits the serfHealth check, which the leader maintains.
 func (c *remoteCatalog) Known(ctx context.Context) (services, ids []string, err error) {
 	all, _, err := c.servers.NodeChecks(ctx, c.node, api.Read{})
 	if err != nil {
@@ -107,20 +108,20 @@ func (c *remoteCatalog) Known(ctx context.Context) (services, ids []string, err 
 	if !slices.ContainsFunc(all, func(h api.HealthCheck) bool { return h.CheckID == contract.SerfHealth }) {
 		return nil, nil, catalog.ErrNodeUnregistered
 	}
-	has, _, err := c.servers.NodeServices(ctx, c.node, api.Read{})
+	known, _, err := c.servers.NodeServices(ctx, c.node, api.Read{})
 	if err != nil {
 		return nil, nil, err
 	}
 	m := kv.New()
 	add := func(r api.CatalogRegistration) {
 		r.Node, r.SkipNodeUpdate = c.node, true
-		if cmd, err := kv.Register(&r); err == nil { // else it is told again
-			_ = note(m, cmd)
+		if cmd, err := kv.Register(&r); err == nil { // otherwise it is registered again
+			_ = applyTo(m, cmd)
 		}
 	}
-	for i := range has {
-		add(api.CatalogRegistration{Service: &has[i]})
-		services = append(services, has[i].ID)
+	for i := range known {
+		add(api.CatalogRegistration{Service: &known[i]})
+		services = append(services, known[i].ID)
 	}
 	for i := range all {
 		add(api.CatalogRegistration{Check: &all[i]})
@@ -128,6 +129,6 @@ func (c *remoteCatalog) Known(ctx context.Context) (services, ids []string, err 
 			ids = append(ids, all[i].CheckID)
 		}
 	}
-	c.has.Store(m)
+	c.cached.Store(m)
 	return services, ids, nil
 }

@@ -31,6 +31,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
+// Limits of the connections to servers.
+const (
+	idleTimeout = time.Minute
+	maxResponse = 1 << 20 // of responses that the node itself decodes
+)
+
+// localPaths are the routes that a client node serves itself.
+var localPaths = []string{"/v1/agent/", "/v1/event/", "/_status/"}
+
 // Options configure a Client.
 type Options struct {
 	// Options must have Gossip, with addresses of servers. Its ClusterID may be empty: any server reports it.
@@ -90,7 +99,7 @@ func (c *Client) start() error {
 	if err := c.openServices(); err != nil {
 		return err
 	}
-	if err := c.front.ServeAPI(httpapi.Config{Backend: c, Relay: c.relay, Local: local, Services: c.services, Access: c.access}); err != nil {
+	if err := c.front.ServeAPI(httpapi.Config{Backend: c, Relay: c.relay, Local: localPaths, Services: c.services, Access: c.access}); err != nil {
 		return err
 	}
 	c.front.Mux().Serve()
@@ -131,13 +140,10 @@ func (c *Client) Shutdown(ctx context.Context) error {
 	})
 }
 
-// local are the paths that a node answers for itself.
-var local = []string{"/v1/agent/", "/v1/event/", "/_status/"}
-
-// number numbers a write, as a server does with its own clients'.
+// number gives a write its ID, as a server does for its own clients.
 func (c *Client) number(req *http.Request) (done func(), ok bool) {
 	if dc := req.URL.Query().Get("dc"); dc != "" && !strings.EqualFold(dc, c.cfg.Datacenter) {
-		return nil, false // the number does not reach another datacenter
+		return nil, false // the ID does not reach another datacenter
 	}
 	seq, floor, ok := c.window.Begin()
 	if !ok {
@@ -162,9 +168,9 @@ func (c *Client) dial(ctx context.Context, _, address string) (net.Conn, error) 
 	return c.front.Mux().Dial(ctx, peernet.Peer{ID: c.gossipedServers()[address], Addr: address}, peernet.Route{Kind: peernet.KindAPI, Partition: ""})
 }
 
-// run asks servers for the cluster, joins its gossip, and tracks its servers until the node stops.
+// run identifies the cluster, joins its gossip, and tracks its servers until the node stops.
 func (c *Client) run() {
-	told, digits := "", regexp.MustCompile(`\d`)
+	logged, digits := "", regexp.MustCompile(`\d`)
 	for wait := 100 * time.Millisecond; ; wait = min(2*wait, 5*time.Second) {
 		err := c.identifyCluster()
 		if err == nil {
@@ -173,8 +179,8 @@ func (c *Client) run() {
 			c.servers.Run(c.ctx)
 			return
 		}
-		if why := err.Error(); digits.ReplaceAllString(why, "") != told && c.ctx.Err() == nil {
-			told = digits.ReplaceAllString(why, "")
+		if why := err.Error(); digits.ReplaceAllString(why, "") != logged && c.ctx.Err() == nil {
+			logged = digits.ReplaceAllString(why, "")
 			c.log.Warn("no server of the cluster has answered yet", "error", err)
 		}
 		select {
@@ -185,7 +191,7 @@ func (c *Client) run() {
 	}
 }
 
-// identifyCluster finds out which cluster the node is of.
+// identifyCluster learns the cluster's ID from the first seed that responds and matches the configuration.
 func (c *Client) identifyCluster() error {
 	ctx, cancel := context.WithTimeout(c.ctx, 10*time.Second)
 	defer cancel()
@@ -226,9 +232,3 @@ func (c *Client) queryStatus(address string) (s api.NodeStores, err error) {
 	}
 	return s, json.NewDecoder(io.LimitReader(resp.Body, maxResponse)).Decode(&s)
 }
-
-// Limits of the connections to servers.
-const (
-	idleTimeout = time.Minute
-	maxResponse = 1 << 20 // of responses that the node itself decodes
-)

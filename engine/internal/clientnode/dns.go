@@ -11,7 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// remoteNames asks the servers.
+// remoteNames is the names.Source of a client node. It queries the servers.
 type remoteNames struct{ servers *api.Client }
 
 // Node implements names.Source.

@@ -63,7 +63,7 @@ const (
 	maxResolved  = 10_000
 )
 
-// On implements httpapi.Access. Whether anybody is asked is only known once the servers were, by Who.
+// On implements httpapi.Access. It reports that ACLs are on until Who has learned otherwise from the servers.
 func (a *tokenCache) On() (on, allows bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

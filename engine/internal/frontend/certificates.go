@@ -19,7 +19,7 @@ type certificate struct {
 	cert *x509.Certificate
 }
 
-// certificates are those in use, where the node's Security shows them.
+// certificates returns the certificates in use, if the node's Security exposes them.
 func (f *Frontend) certificates() (all []certificate) {
 	s, ok := f.opts.Security.(interface {
 		InUse() map[string]*x509.Certificate
@@ -34,13 +34,12 @@ func (f *Frontend) certificates() (all []certificate) {
 	return all
 }
 
-// expiryWarning is for how long before its end a certificate is told to be at it:
-// time to find who can make a new one. Of a short life it is the last quarter, for
-// what makes certificates every day has its own rhythm, and a node's agent makes the
-// next one in the last third.
+// expiryWarning is how long before its expiry a certificate is reported, which leaves time to find who can issue a new one.
+// A short-lived certificate is reported only in its last quarter: daily issuers have their own schedule, and a node's agent
+// renews in the last third.
 const expiryWarning = 30 * 24 * time.Hour
 
-// expiryProblem is what is wrong with a certificate that ends soon, nil where nothing is.
+// expiryProblem returns the problem with a certificate that has expired or expires soon, or nil.
 func expiryProblem(name string, c *x509.Certificate, now time.Time) *api.Problem {
 	left := c.NotAfter.Sub(now)
 	if left > min(expiryWarning, c.NotAfter.Sub(c.NotBefore)/4) {
@@ -61,30 +60,30 @@ func expiryProblem(name string, c *x509.Certificate, now time.Time) *api.Problem
 	return p
 }
 
-// reminders are when something was said last, by what was said.
+// reminders records when each message was last logged.
 type reminders map[string]time.Time
 
-// remindEvery is how often the log repeats it.
+// remindEvery is how often a message is repeated.
 const remindEvery = 24 * time.Hour
 
-// checkCertificates logs which certificates end, and shows it in the metrics.
-func (f *Frontend) checkCertificates(told reminders, now time.Time) {
+// checkCertificates logs expiring certificates and updates their metrics.
+func (f *Frontend) checkCertificates(logged reminders, now time.Time) {
 	if f.opts.Security != nil {
-		for name, at := range f.opts.Security.Expirations() { // in seconds since 1970
+		for name, at := range f.opts.Security.Expirations() { // as Unix time
 			telemetry.Process().Gauge("security.certificate.expiration." + name).Set(float64(at.Unix()))
 		}
 	}
 	for _, c := range f.certificates() {
 		p := expiryProblem(c.name, c.cert, now)
 		telemetry.Process().Gauge("security.certificate.ending", telemetry.Label{Name: "certificate", Value: c.name}).SetBool(p != nil)
-		if p == nil || now.Sub(told[p.What]) < remindEvery {
+		if p == nil || now.Sub(logged[p.What]) < remindEvery {
 			continue
 		}
-		told[p.What] = now
-		say := f.log.Warn
+		logged[p.What] = now
+		log := f.log.Warn
 		if p.Failing {
-			say = f.log.Error
+			log = f.log.Error
 		}
-		say(p.What, "why", p.Why, "next", p.Next)
+		log(p.What, "why", p.Why, "next", p.Next)
 	}
 }

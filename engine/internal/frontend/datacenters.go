@@ -18,18 +18,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 )
 
-// Datacenter is another one, whose cluster answers requests that name it (?dc).
+// A Datacenter is another cluster, which serves the requests that name it with ?dc.
 type Datacenter struct {
 	Name string
-	// Addresses are host:port of its nodes' HTTP API. The next one is asked where one does not answer.
+	// Addresses are the host:port of its nodes' HTTP API. If one does not respond, the next is tried.
 	Addresses []string
-	// TLS has a certificate of that cluster; nil for plain HTTP, which is on loopback alone.
+	// TLS has a certificate of that cluster. It is nil for plain HTTP, which is allowed only on loopback.
 	TLS *tls.Config
 }
 
-// Relays is who answers for each of them.
+// Relays returns a relay for each datacenter, by lowercase name.
 func Relays(all []Datacenter, window time.Duration, log hclog.Logger) map[string]httpapi.Elsewhere {
-	there := map[string]httpapi.Elsewhere{}
+	relays := map[string]httpapi.Elsewhere{}
 	for _, d := range all {
 		r := &relay.Relay{
 			Context: context.Background(), // every request and probe has a deadline
@@ -42,7 +42,7 @@ func Relays(all []Datacenter, window time.Duration, log hclog.Logger) map[string
 		if d.TLS != nil {
 			r.Scheme = "https"
 		}
-		there[strings.ToLower(d.Name)] = r
+		relays[strings.ToLower(d.Name)] = r
 	}
-	return there
+	return relays
 }

@@ -31,8 +31,8 @@ func (f *Frontend) LocalNames(r feature.Replica, access httpapi.Access, datacent
 	return localNames{f, r, access, prepared.NewOthers(datacenters)}
 }
 
-// seen is what somebody without a token may see: DNS has none.
-func (s localNames) seen(ctx context.Context) (acl.View, error) {
+// view returns the catalog as the anonymous token sees it, because DNS queries carry no token.
+func (s localNames) view(ctx context.Context) (acl.View, error) {
 	if err := s.replica.Readable(ctx); err != nil {
 		return acl.View{}, err
 	}
@@ -48,7 +48,7 @@ func (s localNames) seen(ctx context.Context) (acl.View, error) {
 
 // Node implements names.Source.
 func (s localNames) Node(ctx context.Context, name string) (api.Node, bool, error) {
-	v, err := s.seen(ctx)
+	v, err := s.view(ctx)
 	if err != nil {
 		return api.Node{}, false, err
 	}
@@ -58,7 +58,7 @@ func (s localNames) Node(ctx context.Context, name string) (api.Node, bool, erro
 
 // Service implements names.Source.
 func (s localNames) Service(ctx context.Context, name string) ([]api.ServiceEntry, error) {
-	v, err := s.seen(ctx)
+	v, err := s.view(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func (s localNames) Service(ctx context.Context, name string) ([]api.ServiceEntr
 
 // Query implements names.Source.
 func (s localNames) Query(ctx context.Context, name string) (api.QueryResult, bool, error) {
-	v, err := s.seen(ctx)
+	v, err := s.view(ctx)
 	if err != nil {
 		return api.QueryResult{}, false, err
 	}
@@ -77,7 +77,7 @@ func (s localNames) Query(ctx context.Context, name string) (api.QueryResult, bo
 		}
 		return nil
 	}}
-	host, _, _ := net.SplitHostPort(s.f.opts.AdvertiseAddress) // validate has seen it; whoever asks is on this machine
+	host, _, _ := net.SplitHostPort(s.f.opts.AdvertiseAddress) // validated; the querier is on this machine
 	found, err := run.Run(ctx, v, &prepared.Ask{Name: name, Agent: s.f.opts.Node, Address: host, Query: "stale"})
 	if errors.Is(err, prepared.ErrNotFound) {
 		return api.QueryResult{}, false, nil

@@ -111,7 +111,7 @@ func (f *Frontend) StartDNS(source names.Source) {
 	f.dns = dns
 }
 
-// Every calls fn now and then at an interval, in a goroutine that Drain stops. Call it during the start only.
+// Every calls fn immediately and then periodically, in a goroutine that Drain stops. Call it during the start only.
 func (f *Frontend) Every(interval time.Duration, fn func(now time.Time)) {
 	f.wg.Go(func() {
 		tick := time.NewTicker(interval)

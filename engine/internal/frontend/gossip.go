@@ -15,21 +15,22 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
-// Gossip is how a node takes part in the gossip of its cluster.
+// Gossip configures how a node takes part in its cluster's gossip.
 type Gossip struct {
-	// Join are addresses, host:port, that are asked for the cluster beside those of its servers.
+	// Join lists addresses, as host:port, to contact in addition to those of the servers.
 	Join []string
-	// Lookup, where it is set, finds more of them: by names of DNS, by labels of a cloud. It is asked again and again, and returns with ctx.
+	// Lookup, if set, finds more addresses, from DNS or cloud labels. It is called repeatedly, and must return when ctx is
+	// done.
 	Lookup func(ctx context.Context) []string
-	// JoinEvery is the longest time between two attempts: 30 s.
+	// JoinEvery is the longest time between two attempts to join: 30 s.
 	JoinEvery time.Duration
-	// Key encrypts what nodes say to each other once more: 16, 24 or 32 bytes, the same on all. Nil: the connections' TLS does.
+	// Key encrypts gossip in addition to TLS. It has 16, 24 or 32 bytes and is the same on all nodes, or is nil.
 	Key []byte
-	// RejoinAfterLeave has a node that left go back to the members that it remembers when it starts again.
+	// RejoinAfterLeave makes a node that has left rejoin the members that it remembers at its next start.
 	RejoinAfterLeave bool
-	// ReconnectTimeout is for how long a node that failed is remembered: 72 h.
+	// ReconnectTimeout is how long a failed node is remembered: 72 h.
 	ReconnectTimeout time.Duration
-	// Probe is how often a node looks whether another one is there: 1 s.
+	// Probe is how often a node probes another one: 1 s.
 	Probe time.Duration
 }
 

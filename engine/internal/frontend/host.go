@@ -14,20 +14,20 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 )
 
-// Host is the machine, with a directory and the size of its disk.
+// Host describes this machine, with a directory and the size of its disk.
 func Host(path string, total, free int64) httpapi.Host {
 	now := time.Now()
 	out := httpapi.Host{CollectionTime: now.UnixNano()}
-	note := func(err error) {
+	record := func(err error) {
 		if err != nil {
 			out.Errors = append(out.Errors, err.Error())
 		}
 	}
 	proc, err := procfs.NewDefaultFS()
-	note(err)
+	record(err)
 	if err == nil {
 		mem, err := proc.Meminfo()
-		note(err)
+		record(err)
 		bytes := func(b *uint64) uint64 {
 			if b == nil {
 				return 0
@@ -38,21 +38,21 @@ func Host(path string, total, free int64) httpapi.Host {
 		m.Total, m.Available, m.Free = bytes(mem.MemTotalBytes), bytes(mem.MemAvailableBytes), bytes(mem.MemFreeBytes)
 		m.Used, m.UsedPercent = used(m.Total, m.Available)
 		cpus, err := proc.CPUInfo()
-		note(err)
+		record(err)
 		for i := range cpus {
 			c := &cpus[i]
 			out.CPU = append(out.CPU, httpapi.CPU{CPU: c.Processor, VendorID: c.VendorID, ModelName: c.ModelName, Cores: c.CPUCores, MHz: c.CPUMHz})
 		}
 		stat, err := proc.Stat()
-		note(err)
+		record(err)
 		out.Host.BootTime = stat.BootTime
 		out.Host.Uptime, _ = used(uint64(now.Unix()), stat.BootTime) //nolint:gosec // after 1970
 	}
 	out.Host.Hostname, err = os.Hostname()
-	note(err)
+	record(err)
 	out.Host.OS = runtime.GOOS
 	var kernel unix.Utsname
-	note(unix.Uname(&kernel))
+	record(unix.Uname(&kernel))
 	out.Host.KernelVersion, out.Host.KernelArch = unix.ByteSliceToString(kernel.Release[:]), unix.ByteSliceToString(kernel.Machine[:])
 	d := &out.Disk
 	d.Path, d.Total, d.Free = path, uint64(max(total, 0)), uint64(max(free, 0)) //nolint:gosec // not below 0
@@ -60,7 +60,7 @@ func Host(path string, total, free int64) httpapi.Host {
 	return out
 }
 
-// used is what is left of a whole without what is free, and how many per cent.
+// used returns the used part of total, as an amount and as a percentage.
 func used(total, free uint64) (uint64, float64) {
 	if total <= free {
 		return 0, 0

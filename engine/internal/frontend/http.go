@@ -55,8 +55,8 @@ func (f *Frontend) ServeAPI(cfg httpapi.Config) error {
 		f.httpsAddr = serve(tls.NewListener(secured, o.Security.HTTPS()), true)
 	}
 	f.httpAddr = serve(plain, false)
-	told := reminders{}
-	f.Every(time.Second, func(now time.Time) { f.checkCertificates(told, now) })
+	logged := reminders{}
+	f.Every(time.Second, func(now time.Time) { f.checkCertificates(logged, now) })
 	return nil
 }
 
@@ -105,10 +105,10 @@ func withFastPath(cfg *Options, s *http.Server) webServer {
 	return fast
 }
 
-// drainTime is how long requests under way may take to end.
+// drainTime is how long requests in flight have to complete.
 const drainTime = 2 * time.Second
 
-// stopHTTP stops the HTTP servers. Requests in flight have drainTime to complete.
+// stopHTTP stops the HTTP servers, gracefully for up to drainTime.
 func (f *Frontend) stopHTTP(ctx context.Context) {
 	drain, cancel := context.WithTimeout(ctx, drainTime)
 	defer cancel()

@@ -21,101 +21,100 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
-// connLimiter bounds the connections of clients below the number of descriptors that
-// the process may have open, so that its logs, its peers and whoever wants to know
-// what is wrong still get theirs. For a new client the connection is closed that
-// has been idle the longest, which HTTP allows at any time; where all are busy, the
-// new one is.
+const (
+	// 1/reservedShare of the descriptors, and at least minReserved, are not for clients. One of three servers with one
+	// store has about 30 open.
+	reservedShare = 8
+	minReserved   = 32
+	// refusalWindow is how long the status shows a refusal, and the minimum time between log lines.
+	refusalWindow = time.Minute
+)
+
+// connLimiter keeps client connections below the process's limit of open files, so that descriptors remain for logs, peers
+// and diagnosis. At the limit, a new client replaces the connection that has been idle the longest, which HTTP allows at
+// any time. If all are busy, the new connection is closed.
 type connLimiter struct {
 	limit int
 	log   hclog.Logger
 
 	mu struct {
 		sync.Mutex
-		open map[net.Conn]client
-		full time.Time // when a client was last turned away, or a listener had no descriptor
-		said time.Time // when the log last had a line of it
+		open   map[net.Conn]clientConn
+		full   time.Time // when a client was last refused, or a listener had no descriptor
+		logged time.Time // when that was last logged
 	}
 }
 
-// client is the connection of one, and since when it has been in its state.
-type client struct {
+// clientConn is the state of a client's connection, and when it entered that state.
+type clientConn struct {
 	state http.ConnState
 	since time.Time
 }
 
-// now is the client as it is: for brief requests its server notes that, so that they do not wait for each other here.
-func (is client) now(conn net.Conn) client {
+// current returns the up-to-date state. The fast path tracks the state of its connections itself, so that its requests do
+// not contend for the limiter's mutex.
+func (cc clientConn) current(conn net.Conn) clientConn {
 	b, ok := conn.(*brief.Conn)
 	if !ok || !b.Here() {
-		return is
+		return cc
 	}
 	if since, idle := b.Idle(); idle {
-		return client{http.StateIdle, since}
+		return clientConn{http.StateIdle, since}
 	}
-	return client{http.StateActive, is.since}
+	return clientConn{http.StateActive, cc.since}
 }
-
-const (
-	// ownShare is the part of the descriptors that is not for clients, ownLeast the
-	// least of them: a server of three with one store has some 30 open.
-	ownShare = 8
-	ownLeast = 32
-	// fullFor is for how long the status shows it, and how often the log may.
-	fullFor = time.Minute
-)
 
 func newConnLimiter(log hclog.Logger) *connLimiter {
 	c := &connLimiter{limit: math.MaxInt, log: log}
 	var files unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &files); err == nil && files.Cur < math.MaxInt32 {
-		c.limit = max(1, int(files.Cur)-max(ownLeast, int(files.Cur)/ownShare))
+		c.limit = max(1, int(files.Cur)-max(minReserved, int(files.Cur)/reservedShare))
 	}
-	c.mu.open = make(map[net.Conn]client)
+	c.mu.open = make(map[net.Conn]clientConn)
 	return c
 }
 
-// state is the ConnState of every HTTP server of the node.
+// state is the http.Server.ConnState of the listeners for clients.
 func (c *connLimiter) state(conn net.Conn, s http.ConnState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch s {
 	case http.StateNew:
 		if _, known := c.mu.open[conn]; !known && len(c.mu.open) >= c.limit && !c.evictLocked(conn) {
-			return // it is closed: nobody may take it for one that is idle
+			return // it is closed, and must not be mistaken for an idle connection
 		}
-		c.mu.open[conn] = client{s, time.Now()}
+		c.mu.open[conn] = clientConn{s, time.Now()}
 	case http.StateActive, http.StateIdle:
-		c.mu.open[conn] = client{s, time.Now()}
+		c.mu.open[conn] = clientConn{s, time.Now()}
 	case http.StateClosed, http.StateHijacked:
 		delete(c.mu.open, conn)
 	}
 }
 
-// quiet tells whether every connection that is open has been without a request since a time.
+// quiet reports whether no open connection has had a request since the given time.
 func (c *connLimiter) quiet(since time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for conn, is := range c.mu.open {
-		is = is.now(conn)
-		if is.state == http.StateActive || is.since.After(since) {
+	for conn, cc := range c.mu.open {
+		cc = cc.current(conn)
+		if cc.state == http.StateActive || cc.since.After(since) {
 			return false
 		}
 	}
 	return true
 }
 
-// count is how many connections are open.
+// count returns the number of open connections.
 func (c *connLimiter) count() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.mu.open)
 }
 
-// evictLocked closes a connection for a new one, or the new one: then it returns false.
+// evictLocked closes an idle connection in favor of conn. If none is idle, it closes conn and returns false.
 func (c *connLimiter) evictLocked(conn net.Conn) bool {
 	idle := c.idlestLocked()
-	for idle != nil && !c.leavesLocked(idle) {
+	for idle != nil && !c.retireLocked(idle) {
 		idle = c.idlestLocked()
 	}
 	if idle != nil {
@@ -128,27 +127,27 @@ func (c *connLimiter) evictLocked(conn net.Conn) bool {
 		c.logLocked(hclog.Error, "a client was turned away: all connections are busy, and the other file descriptors are for disks and peers", nil)
 	}
 	if t, ok := conn.(interface{ NetConn() net.Conn }); ok {
-		conn = t.NetConn() // TLS would say goodbye first, and wait for it
+		conn = t.NetConn() // closing the TLS connection could block on close_notify
 	}
-	_ = conn.Close() // whoever uses it sees the error
+	_ = conn.Close() // its user sees the error
 	return idle != nil
 }
 
-// idlestLocked is the connection that has been idle the longest; nil where all are busy.
+// idlestLocked returns the connection that has been idle the longest, or nil if all are busy.
 func (c *connLimiter) idlestLocked() (conn net.Conn) {
 	var oldest time.Time
-	for other, is := range c.mu.open {
-		is = is.now(other)
-		if is.state == http.StateIdle && (conn == nil || is.since.Before(oldest)) {
-			conn, oldest = other, is.since
+	for other, cc := range c.mu.open {
+		cc = cc.current(other)
+		if cc.state == http.StateIdle && (conn == nil || cc.since.Before(oldest)) {
+			conn, oldest = other, cc.since
 		}
 	}
 	return conn
 }
 
-// leavesLocked makes sure that an idle connection has not begun a request meanwhile, which may be a write. Of those that
-// http.Server has, nobody can.
-func (c *connLimiter) leavesLocked(conn net.Conn) bool {
+// retireLocked reports whether an idle connection may be closed, because it has not started a request meanwhile, which
+// could be a write. Only the fast path can guarantee that; http.Server cannot.
+func (c *connLimiter) retireLocked(conn net.Conn) bool {
 	b, ok := conn.(*brief.Conn)
 	return !ok || c.mu.open[conn].state == http.StateIdle || b.Leave()
 }
@@ -156,10 +155,10 @@ func (c *connLimiter) leavesLocked(conn net.Conn) bool {
 // logLocked logs at most one line a minute.
 func (c *connLimiter) logLocked(level hclog.Level, what string, err error) {
 	now := time.Now()
-	if now.Sub(c.mu.said) < fullFor {
+	if now.Sub(c.mu.logged) < refusalWindow {
 		return
 	}
-	c.mu.said = now
+	c.mu.logged = now
 	args := []any{"connections", len(c.mu.open), "limit", c.limit, "next", raiseLimit}
 	if err != nil {
 		args = append(args, "error", err)
@@ -169,11 +168,11 @@ func (c *connLimiter) logLocked(level hclog.Level, what string, err error) {
 
 const raiseLimit = "Raise the limit of open files (ulimit -n, LimitNOFILE of systemd), or have clients share connections"
 
-// problem is what the status shows for a minute, nil where nobody was turned away.
+// problem returns the status entry if a client was refused within refusalWindow, or nil.
 func (c *connLimiter) problem(now time.Time) *api.Problem {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.mu.full.IsZero() || now.Sub(c.mu.full) > fullFor {
+	if c.mu.full.IsZero() || now.Sub(c.mu.full) > refusalWindow {
 		return nil
 	}
 	return &api.Problem{
@@ -183,23 +182,22 @@ func (c *connLimiter) problem(now time.Time) *api.Problem {
 	}
 }
 
-// watch has the log name it when a listener finds no descriptor left. net/http
-// only tries again.
+// watch makes a listener log when it runs out of descriptors. net/http only retries.
 func (c *connLimiter) watch(ln net.Listener) net.Listener { return &watchedListener{ln, c} }
 
 type watchedListener struct {
 	net.Listener
-	crowd *connLimiter
+	limiter *connLimiter
 }
 
 // Accept implements net.Listener.
 func (l *watchedListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
-		l.crowd.mu.Lock()
-		l.crowd.mu.full = time.Now()
-		l.crowd.logLocked(hclog.Error, "no file descriptor is left: new clients wait", err)
-		l.crowd.mu.Unlock()
+		l.limiter.mu.Lock()
+		l.limiter.mu.full = time.Now()
+		l.limiter.logLocked(hclog.Error, "no file descriptor is left: new clients wait", err)
+		l.limiter.mu.Unlock()
 	}
 	return conn, err
 }

@@ -61,7 +61,7 @@ func TestRoomAmongBriefRequests(t *testing.T) {
 	<-busy
 	c.mu.Lock()
 	for conn := range c.mu.open {
-		if c.leavesLocked(conn) { // as if it had been idle a moment ago
+		if c.retireLocked(conn) { // as if it had been idle a moment ago
 			t.Error("a connection with a request is to be closed")
 		}
 	}

@@ -74,7 +74,7 @@ func TestNewClientsFindRoom(t *testing.T) {
 	if p := c.problem(time.Now()); p == nil || !p.Failing {
 		t.Errorf("the status has %v", p)
 	}
-	if c.problem(time.Now().Add(2*fullFor)) != nil {
+	if c.problem(time.Now().Add(2*refusalWindow)) != nil {
 		t.Error("the status still has it, although nobody was turned away for long")
 	}
 	c.mu.Lock()

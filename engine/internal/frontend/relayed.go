@@ -18,16 +18,20 @@ import (
 
 // Client nodes relay requests of the HTTP API over the server port, where they have authenticated as nodes.
 
-// WriteHeader has the number of a write, ORIGIN-SEQ-FLOOR in hexadecimal digits.
+// WriteHeader carries the ID of a write, as ORIGIN-SEQ-FLOOR in hexadecimal.
 const WriteHeader = "Holdfast-Write"
 
-// OwnHeader marks what a node asks for itself, and not for a client. Clients cannot send it: package relay takes it out.
+// OwnHeader marks a request that a node makes for itself, and not for a client. Clients cannot send it: package relay
+// removes it.
 const OwnHeader = "Holdfast-Own"
+
+// LineageHeader has the lineage.ID of the default partition, as JSON, in every response to a client node. Older servers omit it.
+const LineageHeader = "Holdfast-Lineage"
 
 // WriteNumber formats the value of WriteHeader.
 func WriteNumber(id kv.ID) string { return fmt.Sprintf("%x-%x-%x", id.Origin, id.Seq, id.Floor) }
 
-// parseWriteNumber gives the zero ID for what is none.
+// parseWriteNumber reverses WriteNumber. It returns the zero ID for invalid text.
 func parseWriteNumber(text string) kv.ID {
 	var id kv.ID
 	if n, err := fmt.Sscanf(text, "%x-%x-%x", &id.Origin, &id.Seq, &id.Floor); n != 3 || err != nil || id.Floor > id.Seq {
@@ -35,9 +39,6 @@ func parseWriteNumber(text string) kv.ID {
 	}
 	return id
 }
-
-// LineageHeader has the lineage.ID of the default partition, as JSON, in every response to a client node. Older servers omit it.
-const LineageHeader = "Holdfast-Lineage"
 
 // ServeRelayed serves the HTTP API to client nodes. Their connections do not count against the limit for clients.
 // lineageOf returns the lineage of the default partition.
