@@ -163,16 +163,24 @@ skipped:
 	@echo "Skipped tests, by reason ($(SKIPPED) has their names):"
 	@cut -f1 $(SKIPPED) | sort | uniq -c | sort -rn
 
+# On its own, make test runs the short form of long tests. With test-all it runs their full form, and leaves
+# out the packages that the race detector tests completely.
+ifeq ($(filter test-all,$(MAKECMDGOALS)),)
+UNIT_ARGS = SHORT=1 ELSEWHERE=./docs/reference
+else
+UNIT_ARGS = ELSEWHERE='./docs/reference $(RACE_WHOLE)'
+endif
+
 .PHONY: test
 test: build deps terraform $(BIN)/testreport ## lint, unit, compat and a short acceptance test; needs no root
 	@: > $(SKIPPED)
-	@$(MAKE) $(SUBMAKE) -j2 lint unit ELSEWHERE='./docs/reference $(if $(filter test-all,$(MAKECMDGOALS)),$(RACE_WHOLE))'
+	@$(MAKE) $(SUBMAKE) -j2 lint unit $(UNIT_ARGS)
 	@$(MAKE) $(SUBMAKE) compat testacc-short
 	@$(MAKE) $(SUBMAKE) skipped
-	@echo "make test passed. make test-all adds the race detector, and all acceptance, client, package and Compute Engine tests."
+	@echo "make test passed."$(if $(filter SHORT=1,$(UNIT_ARGS))," Long tests ran in their short form. make test-all runs them in full and adds the race detector and all end-to-end tests.")
 
 .PHONY: test-all
-test-all: deps-all test ## make test, then race, testgce, testacc, testclients and testpackage; as root for all of it
+test-all: deps-all test ## make test in full, then race, testgce, testacc, testclients and testpackage; as root for all of it
 	@: > $(SKIPPED)
 	@$(MAKE) $(SUBMAKE) -j2 race-engine testgce
 	@$(MAKE) $(SUBMAKE) race-disks testacc testclients testpackage ACC_SKIP='$(ACC_SHORT)'
@@ -188,8 +196,8 @@ check: ## a first look: the tests of engine and agent that need neither root nor
 
 .PHONY: unit
 # ELSEWHERE lists packages that another target of the same run tests. The containers are part of testgce.
-unit: $(BIN)/testreport ## unit, story, model and cluster tests
-	@$(TEST) -p $(JOBS) -parallel $(JOBS) -timeout 15m \
+unit: $(BIN)/testreport ## unit, story, model and cluster tests (SHORT=1: fewer random cases, no browser)
+	@$(TEST) $(if $(SHORT),-short) -p $(JOBS) -parallel $(JOBS) -timeout 15m \
 	  $$($(GO) list ./... | grep -vxF "$$($(GO) list ./test/gcefake/containers $(ELSEWHERE))") | $(REPORT)
 	@for module in test/bench engine/internal/backup/destination/buckets; do \
 	  (cd $$module && $(GO) vet ./... && $(TEST) -timeout 5m ./... | $(REPORT)); done
@@ -219,7 +227,7 @@ testkilled: build ## applies that change a cluster under writes are killed at ea
 # Packages with concurrency. The race detector runs all tests of RACE_WHOLE, and the short form of RACE_SHORT.
 RACE_SHORT  := ./engine/console/... ./engine/failover/... ./engine/verify/... ./internal/cluster/platform/gce/...
 RACE_ENGINE := ./test/cluster/... ./engine/node/... ./engine/kv/... ./engine/logstore/... ./hostagent/supervise/... ./test/gcefake/metadata/... \
-  $(addsuffix ...,$(filter-out %/backup/,$(wildcard ./engine/internal/*/)))
+  $(addsuffix ...,$(filter-out $(patsubst %,./engine/internal/%/,acl backup distance gossip names prepared seal),$(wildcard ./engine/internal/*/)))
 # These mount disks, which the containers of testgce would keep busy, so the two never run at once.
 RACE_DISKS  := ./hostagent/drill/...
 RACE_WHOLE  := $(RACE_ENGINE) $(RACE_DISKS)

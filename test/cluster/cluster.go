@@ -7,10 +7,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
@@ -49,6 +51,7 @@ type Cluster struct {
 	opts    Options
 	nodes   map[string]*member
 	names   []string
+	log     testLog
 }
 
 type member struct {
@@ -79,6 +82,7 @@ func New(tb testing.TB, opts Options) *Cluster {
 		c.net.names[addr] = name
 		c.nodes[name] = &member{view: &view{net: c.net, node: name}}
 	}
+	c.log.set(tb.Output())
 	tb.Cleanup(c.close)
 	for i, name := range c.names {
 		c.prepare(name, ports[i])
@@ -161,7 +165,26 @@ func (c *Cluster) logger(name string) hclog.Logger {
 	if _, bench := c.tb.(*testing.B); bench || !testing.Verbose() {
 		return hclog.NewNullLogger()
 	}
-	return hclog.New(&hclog.LoggerOptions{Name: name, Level: hclog.Info, Output: c.tb.Output()})
+	return hclog.New(&hclog.LoggerOptions{Name: name, Level: hclog.Info, Output: &c.log})
+}
+
+// testLog writes to a test's log until the cluster is closed. Goroutines of a stopped node may still log, and a write to the
+// log of a finished test panics.
+type testLog struct {
+	mu  sync.Mutex
+	out io.Writer
+}
+
+func (l *testLog) set(out io.Writer) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.out = out
+}
+
+func (l *testLog) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.out.Write(b)
 }
 
 // Names are the nodes' names, in order.
@@ -246,6 +269,7 @@ func (c *Cluster) Isolate(name string, cut bool) {
 }
 
 func (c *Cluster) close() {
+	defer c.log.set(io.Discard)
 	c.Thaw()
 	for _, name := range c.names {
 		c.Stop(name)
