@@ -15,38 +15,36 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// coalescer makes log entries on the leader: commands that come while the
-// allowed number of entries is under way wait, and share the next one.
+// coalescer builds log entries on the leader. Commands that arrive while the maximum number of entries is in flight wait,
+// and share the next entry.
 //
-// It has no goroutine on the way of a write. Whoever brings a command and
-// finds room hands the entry to raft; when the state machine has applied one,
-// it hands on the next and answers. The reaper only looks after entries that
-// raft gave up.
+// It adds no goroutine to the write path: a submitter that finds a free slot passes the entry to raft, and the state
+// machine, after applying one, passes on the next and replies. The reaper only handles entries that raft has abandoned.
 type coalescer struct {
-	apply func([]byte) raft.ApplyFuture // never blocks: see maxEntriesInFlight
+	apply func([]byte) raft.ApplyFuture // never blocks: see maxEntriesInFlight in package node
 	limit int
 	stats *stats
 	wake  chan struct{} // launch → listen; depth 1; never closed
 
 	mu struct {
 		sync.Mutex
-		waiting   []*entry // oldest first; only the last one grows
-		bytes     int      // of waiting
-		flying    []*entry // handed to raft, not settled
-		futures   []flight // for listen
-		launching bool     // somebody is about to look at waiting
+		waiting   []*entry   // oldest first; only the last one grows
+		bytes     int        // of waiting
+		inFlight  []*entry   // passed to raft, not completed
+		futures   []proposal // for listen
+		launching bool       // a submitter is about to call launchLocked
 		closed    bool
 	}
 }
 
-// entry is a log entry and who waits for it.
+// entry is a log entry with the recipients of its results.
 type entry struct {
 	data      []byte
 	sinks     []forward.Sink
 	completed bool // guarded by the coalescer's mu
 }
 
-type flight struct {
+type proposal struct {
 	entry  *entry
 	future raft.ApplyFuture
 }
@@ -55,8 +53,7 @@ func newCoalescer(apply func([]byte) raft.ApplyFuture, limit int, stats *stats) 
 	return &coalescer{apply: apply, limit: limit, stats: stats, wake: make(chan struct{}, 1)}
 }
 
-// submit adds an encoded command, which it copies. The sink gets the answer,
-// unless submit returns an error.
+// submit queues a copy of an encoded command. The sink receives the reply, unless submit returns an error.
 func (c *coalescer) submit(cmd []byte, s forward.Sink) error {
 	c.mu.Lock()
 	switch {
@@ -69,8 +66,7 @@ func (c *coalescer) submit(cmd []byte, s forward.Sink) error {
 	}
 	n := len(c.mu.waiting)
 	if n == 0 || len(c.mu.waiting[n-1].data)+len(cmd) > contract.MaxEntryBytes {
-		// The memory becomes raft's, which keeps it in its log cache: it is
-		// not used again.
+		// Raft keeps this buffer in its log cache, so it is never reused.
 		c.mu.waiting = append(c.mu.waiting, &entry{data: kv.AppendBatchHeader(make([]byte, 0, max(512, len(cmd)+16)))})
 		n++
 	}
@@ -78,13 +74,13 @@ func (c *coalescer) submit(cmd []byte, s forward.Sink) error {
 	e.data = append(e.data, cmd...)
 	e.sinks = append(e.sinks, s)
 	c.mu.bytes += len(cmd)
-	if c.mu.launching || len(c.mu.flying) >= c.limit {
+	if c.mu.launching || len(c.mu.inFlight) >= c.limit {
 		c.mu.Unlock()
 		return nil
 	}
 	c.mu.launching = true
 	c.mu.Unlock()
-	// Others that are about to submit do so first, and share the entry.
+	// Let concurrent submitters add their commands to the entry first.
 	runtime.Gosched()
 	c.mu.Lock()
 	c.launchLocked()
@@ -92,10 +88,10 @@ func (c *coalescer) submit(cmd []byte, s forward.Sink) error {
 	return nil
 }
 
-// launchLocked hands waiting entries to raft while there is room.
+// launchLocked passes waiting entries to raft, up to the limit.
 func (c *coalescer) launchLocked() {
 	c.mu.launching = false
-	for len(c.mu.waiting) > 0 && len(c.mu.flying) < c.limit && !c.mu.closed {
+	for len(c.mu.waiting) > 0 && len(c.mu.inFlight) < c.limit && !c.mu.closed {
 		e := c.mu.waiting[0]
 		c.mu.waiting[0] = nil
 		if c.mu.waiting = c.mu.waiting[1:]; len(c.mu.waiting) == 0 {
@@ -105,8 +101,8 @@ func (c *coalescer) launchLocked() {
 		if len(c.mu.waiting) == 0 {
 			c.mu.bytes = 0
 		}
-		c.mu.flying = append(c.mu.flying, e)
-		c.mu.futures = append(c.mu.futures, flight{e, c.apply(e.data)})
+		c.mu.inFlight = append(c.mu.inFlight, e)
+		c.mu.futures = append(c.mu.futures, proposal{e, c.apply(e.data)})
 		c.stats.entry(len(e.sinks), len(e.data))
 	}
 	select {
@@ -115,25 +111,24 @@ func (c *coalescer) launchLocked() {
 	}
 }
 
-// complete is called by the state machine with every entry that it applied. If
-// the entry was made here, its commands are answered.
+// complete is called by the state machine for every applied entry, and replies to the commands of one that was built here.
 func (c *coalescer) complete(data []byte, results []kv.Result) {
 	c.mu.Lock()
-	e := c.landLocked(func(e *entry) bool { return &e.data[0] == &data[0] })
+	e := c.removeLocked(func(e *entry) bool { return &e.data[0] == &data[0] })
 	if e != nil {
-		c.launchLocked() // the disk first, the answers while it works
+		c.launchLocked() // first, so that the disk works while the replies are sent
 	}
 	c.mu.Unlock()
 	if e != nil {
-		e.answer(results)
+		e.reply(results)
 	}
 }
 
-// landLocked removes the entry that match finds, once.
-func (c *coalescer) landLocked(match func(*entry) bool) *entry {
-	for i, e := range c.mu.flying {
+// removeLocked removes the matching entry in flight and marks it as completed. It returns nil if there is no match.
+func (c *coalescer) removeLocked(match func(*entry) bool) *entry {
+	for i, e := range c.mu.inFlight {
 		if match(e) {
-			c.mu.flying = append(c.mu.flying[:i], c.mu.flying[i+1:]...)
+			c.mu.inFlight = append(c.mu.inFlight[:i], c.mu.inFlight[i+1:]...)
 			e.completed = true
 			return e
 		}
@@ -141,9 +136,9 @@ func (c *coalescer) landLocked(match func(*entry) bool) *entry {
 	return nil
 }
 
-func (e *entry) answer(results []kv.Result) {
+func (e *entry) reply(results []kv.Result) {
 	if len(results) != len(e.sinks) {
-		// A retry of a result that does not line up would be a lie to somebody.
+		// The results cannot be matched to the commands, so a client could receive the wrong one.
 		e.fail(forward.Unknown)
 		return
 	}
@@ -161,34 +156,33 @@ func (e *entry) fail(out forward.Outcome) {
 	}
 }
 
-// reap answers entries that raft gave up, until stop is closed: raft has ended
-// by then. What it had in its queues it leaves unanswered, and reap answers that.
+// reap fails the entries that raft abandons, until stop is closed. Raft has shut down by then without completing the
+// futures in its queues, so reap fails those too.
 func (c *coalescer) reap(stop <-chan struct{}) {
 	go c.listen(stop)
 	<-stop
 	c.mu.Lock()
-	flying := c.mu.flying
-	c.mu.flying = nil
-	for _, e := range flying {
+	inFlight := c.mu.inFlight
+	c.mu.inFlight = nil
+	for _, e := range inFlight {
 		e.completed = true
 	}
 	c.mu.Unlock()
-	for _, e := range flying {
+	for _, e := range inFlight {
 		e.fail(forward.Unknown)
 	}
 }
 
-// listen waits for raft's answers, one after the other. It ends with stop, or,
-// where raft left it without the next one, with the process.
+// listen waits for raft's futures in order. It returns when stop is closed, or never if raft abandoned the next future.
 func (c *coalescer) listen(stop <-chan struct{}) {
-	var futures []flight
+	var futures []proposal
 	for {
 		c.mu.Lock()
 		futures, c.mu.futures = c.mu.futures, futures[:0]
 		c.mu.Unlock()
 		for i, f := range futures {
 			c.reapOne(f)
-			futures[i] = flight{}
+			futures[i] = proposal{}
 		}
 		if len(futures) > 0 {
 			continue
@@ -201,29 +195,29 @@ func (c *coalescer) listen(stop <-chan struct{}) {
 	}
 }
 
-func (c *coalescer) reapOne(f flight) {
+func (c *coalescer) reapOne(f proposal) {
 	err := f.future.Error()
 	c.mu.Lock()
-	settled := f.entry.completed
-	if !settled {
-		c.landLocked(func(e *entry) bool { return e == f.entry })
+	completed := f.entry.completed
+	if !completed {
+		c.removeLocked(func(e *entry) bool { return e == f.entry })
 		c.launchLocked()
 	}
 	c.mu.Unlock()
 	switch {
-	case settled:
+	case completed:
 	case err == nil:
-		// Applied, and settle did not know it by its memory: raft made a copy.
-		results, _ := f.future.Response().([]kv.Result) // none: outcome unknown
-		f.entry.answer(results)
+		// The entry was applied, but complete did not recognize its buffer because raft copied it.
+		results, _ := f.future.Response().([]kv.Result) // without results the outcome is unknown
+		f.entry.reply(results)
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress), errors.Is(err, raft.ErrEnqueueTimeout):
-		f.entry.fail(forward.NotLeader) // it never got into the log
+		f.entry.fail(forward.NotLeader) // it never entered the log
 	default:
 		f.entry.fail(forward.Unknown)
 	}
 }
 
-// close fails what waits and refuses what comes.
+// close fails the waiting commands and refuses new ones.
 func (c *coalescer) close() {
 	c.mu.Lock()
 	c.mu.closed = true

@@ -33,8 +33,7 @@ func (s submitter) Serve(_ forward.Kind, cmd []byte, to forward.Sink) {
 	}
 }
 
-// Raft leaves unanswered what is in its queue when it ends. The reaper ends all
-// the same, and whoever waits for such an entry hears that its outcome is unknown.
+// Raft never completes futures that are queued at its shutdown. The reaper still exits, and reports an unknown outcome.
 func TestReapAfterRaft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		never := make(chan struct{})

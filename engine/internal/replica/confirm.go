@@ -11,8 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// confirmer confirms leadership for consistent reads: one question to the
-// followers for all reads that wait.
+// confirmer confirms leadership for consistent reads, with one round trip to the followers for all waiting reads.
 type confirmer struct {
 	r *Replica
 
@@ -29,7 +28,7 @@ type pendingRead struct {
 	to   forward.Sink
 }
 
-// submit answers the read once a majority has confirmed the leader, after now.
+// submit serves the read once a majority has confirmed the leader in a round that starts after this call.
 func (v *confirmer) submit(read pendingRead) {
 	v.mu.Lock()
 	if len(v.mu.waiting) >= contract.MaxOutstanding {
@@ -46,7 +45,7 @@ func (v *confirmer) submit(read pendingRead) {
 	}
 }
 
-// run works until nobody waits. One at a time.
+// run confirms batches until no read is waiting. At most one instance runs.
 func (v *confirmer) run() {
 	for {
 		v.mu.Lock()

@@ -21,9 +21,12 @@ import (
 const (
 	catchUpInterval = 10 * time.Millisecond
 	contactInterval = 100 * time.Millisecond
-	// briefWait is how long a request waits if it should fail quickly, but not just before the node could serve it.
-	briefWait = time.Second
+	// shortWait is how long a request waits if it should fail quickly, but not just before the node could serve it.
+	shortWait = time.Second
 )
+
+// QuarantineReason is the partition's error in the status and in responses.
+const QuarantineReason = "quarantined: its data differs from the majority of the servers"
 
 // freshness is what a partition knows about the age of its state. After a restart the state machine holds the last
 // snapshot, or nothing, until a leader reports which log entries are committed.
@@ -38,15 +41,15 @@ type freshness struct {
 	// What the log entries after the snapshot may do, as found at the start.
 	logChangesSettings, logChangesACLs, logEnablesACLs atomic.Bool
 
-	outOfService context.Context // canceled when inService fails
-	takeOut      context.CancelFunc
-	settingsMu   sync.Mutex // orders the calls of onSettings
+	outOfService     context.Context // canceled when inService fails
+	markOutOfService context.CancelFunc
+	settingsMu       sync.Mutex // orders the calls of Options.OnSettings
 }
 
 func (f *freshness) init(leaderLoss time.Duration) {
 	f.contact = readiness.NewContact(leaderLoss)
 	f.current = readiness.NewContact(leaderLoss)
-	f.outOfService, f.takeOut = context.WithCancel(context.Background())
+	f.outOfService, f.markOutOfService = context.WithCancel(context.Background())
 }
 
 // MarkEmpty records that the server had no log at the start.
@@ -167,7 +170,7 @@ func (r *Replica) watchContact() {
 			}
 		}
 	}
-	r.fresh.takeOut()
+	r.fresh.markOutOfService()
 }
 
 func (r *Replica) errCatchingUp() error {
@@ -207,7 +210,7 @@ func (r *Replica) readable(ctx context.Context) error {
 	if err := r.inService(); err != nil || r.fresh.caughtUp.Load() {
 		return err
 	}
-	if r.view.Load().Addr == "" || r.awaitState(ctx, briefWait, r.fresh.caughtUp.Load) != nil {
+	if r.view.Load().Addr == "" || r.awaitState(ctx, shortWait, r.fresh.caughtUp.Load) != nil {
 		return r.errCatchingUp()
 	}
 	return nil
@@ -224,6 +227,3 @@ func (r *Replica) inService() error {
 	}
 	return nil
 }
-
-// QuarantineReason is the partition's error in the status and in responses.
-const QuarantineReason = "quarantined: its data differs from the majority of the servers"

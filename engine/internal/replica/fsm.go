@@ -12,16 +12,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/verify"
 )
 
-// fsm is the state machine as raft sees it. Raft calls Apply, Snapshot and
-// Restore from one goroutine.
+// fsm adapts the state machine to raft, which calls Apply, Snapshot and Restore from one goroutine.
 type fsm struct {
 	r *Replica
 }
 
 var _ raft.FSM = (*fsm)(nil)
 
-// Apply implements raft.FSM. It answers the commands of an entry that this
-// node made; the value that it returns is for the reaper alone.
+// Apply implements raft.FSM. It replies to the commands of an entry that this node built. Only the coalescer's reaper uses
+// the return value.
 func (f *fsm) Apply(log *raft.Log) any {
 	defer f.r.fresh.applied.Store(log.Index)
 	if verify.IsCheckpoint(log) {
@@ -34,13 +33,12 @@ func (f *fsm) Apply(log *raft.Log) any {
 	f.r.compactor.Applied(log)
 	results, err := f.r.hooks.apply(log.Data)
 	if err != nil {
-		// Raft has no way to hear of this: it would go on and acknowledge
-		// entries that are not applied. The node ends instead.
+		// Raft ignores this error and would acknowledge entries that are not applied, so the node fails instead.
 		f.r.Fail(fmt.Errorf("applying log entry %d: %w", log.Index, err))
 		return err
 	}
 	f.r.coalescer.complete(log.Data, results)
-	f.r.noticeSettings()
+	f.r.checkSettings()
 	return results
 }
 
@@ -60,6 +58,6 @@ func (f *fsm) Restore(in io.ReadCloser) error {
 	f.r.checkpoints.Restored()
 	f.r.resetInspection()
 	f.r.hooks.restored()
-	f.r.noticeSettings()
+	f.r.checkSettings()
 	return nil
 }

@@ -28,9 +28,8 @@ import (
 
 const ledLease = time.Second
 
-// led is a partition that leads, with a raft of its own in memory. The other
-// voter, b, is played by the test: it agrees to everything, but for what the
-// test holds back.
+// led is a replica that leads, with an in-memory raft. The test plays the other voter, b, which accepts every request that
+// the test does not hold back.
 type led struct {
 	*Replica
 	sessions *session.Manager
@@ -146,7 +145,7 @@ func (l *led) releaseFirst(most int) int {
 	return len(held)
 }
 
-// elect waits until raft leads, and looks.
+// elect waits until raft leads, and refreshes the view.
 func (l *led) elect() {
 	for !l.leads() {
 		time.Sleep(ledLease / 10)
@@ -170,7 +169,7 @@ func (l *led) stop(t *testing.T) {
 	if err := f.Error(); err != nil {
 		t.Error(err)
 	}
-	close(l.stopCh)
+	close(l.raftStopped)
 	l.wg.Wait()
 }
 

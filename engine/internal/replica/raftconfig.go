@@ -15,7 +15,7 @@ import (
 // maxAppendEntries limits one request to a follower that catches up, and is the depth of raft's apply queue.
 const maxAppendEntries = 32
 
-// newRaft is raft.NewRaft, which panics over an entry that it cannot read.
+// newRaft calls raft.NewRaft, and converts its panic over an unreadable entry into an error.
 func newRaft(c *raft.Config, state raft.FSM, logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore, trans raft.Transport) (rf *raft.Raft, err error) {
 	defer func() {
 		switch broken := recover().(type) {
@@ -42,7 +42,7 @@ func raftConfig(t *contract.Timing, id string, log hclog.Logger) *raft.Config {
 	rc.SnapshotThreshold = t.SnapshotThreshold
 	rc.TrailingLogs = t.TrailingLogs
 	rc.MaxAppendEntries = maxAppendEntries
-	rc.BatchApplyCh = true // so that handing over an entry never blocks
+	rc.BatchApplyCh = true // so that submitting an entry never blocks
 	rc.ShutdownOnRemove = false
 	rc.NoLegacyTelemetry = true
 	return rc

@@ -99,5 +99,5 @@ func (r *Replica) readWindow(c contract.Consistency) time.Duration {
 	if last.IsZero() {
 		return r.opts.RetryWindow
 	}
-	return min(r.opts.RetryWindow, max(briefWait, max(r.opts.RetryWindow, r.leaderLossTimeout())-time.Since(last)))
+	return min(r.opts.RetryWindow, max(shortWait, max(r.opts.RetryWindow, r.leaderLossTimeout())-time.Since(last)))
 }

@@ -82,21 +82,21 @@ type Replica struct {
 	quarantined atomic.Bool
 	failure     atomic.Pointer[error]
 
-	view        atomic.Pointer[View]
-	viewMu      sync.Mutex    // serializes the writers of view
-	claimed     chan struct{} // the transport → watchLeader: a server claims a newer term; depth 1; never closed
-	handingOver bool          // no view becomes ready any more; guarded by viewMu
-	catching    atomic.Bool   // catchUp is running
+	view       atomic.Pointer[View]
+	viewMu     sync.Mutex    // serializes the writers of view
+	claimed    chan struct{} // the transport → watchLeader: a server claims a newer term; depth 1; never closed
+	resigning  bool          // no view becomes ready any more; guarded by viewMu
+	catchingUp atomic.Bool   // catchUp is running
 
 	// Shutdown signals these in the order of their declaration.
-	stopping atomic.Bool
-	stopped  chan struct{} // fails waiting requests
-	ctx      context.Context
-	cancel   context.CancelFunc
-	conns    peernet.ConnSet // accepted for forwarding and calls
-	starting chan struct{}   // held by Start, and by Shutdown from then on; depth 1; never closed
-	ending   chan struct{}   // raft was told to shut down
-	stopCh   chan struct{}   // raft has shut down
+	stopping     atomic.Bool
+	stopped      chan struct{} // fails waiting requests
+	ctx          context.Context
+	cancel       context.CancelFunc
+	conns        peernet.ConnSet // accepted for forwarding and calls
+	starting     chan struct{}   // held by Start, and by Shutdown from then on; depth 1; never closed
+	raftStopping chan struct{}   // raft was told to shut down
+	raftStopped  chan struct{}   // raft has shut down
 
 	mu struct {
 		sync.Mutex
@@ -114,7 +114,7 @@ func New(o Options, snapshots raft.SnapshotStore) *Replica {
 	r := &Replica{
 		opts: o, name: name, log: o.Logger.With("partition", name), stats: newStats(telemetry.Process(), name), started: time.Now(),
 		machine: kv.New(), snapshots: snapshots, window: forward.NewWindow(), claimed: make(chan struct{}, 1),
-		stopped: make(chan struct{}), starting: make(chan struct{}, 1), ending: make(chan struct{}), stopCh: make(chan struct{}),
+		stopped: make(chan struct{}), starting: make(chan struct{}, 1), raftStopping: make(chan struct{}), raftStopped: make(chan struct{}),
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.compactor = raftlog.NewCompactor(o.Log.Dir, o.Log.QuerySize, r.log)
@@ -163,7 +163,7 @@ func (r *Replica) Transport() *raftnet.Transport { return r.trans }
 // Checkpoints returns the log verifier, or nil if it is disabled. The replica must be running.
 func (r *Replica) Checkpoints() *raftlog.Checkpoints { return r.checkpoints }
 
-// link returns the way to a peer, nil while stopping.
+// link returns the forwarding link to a peer, or nil during shutdown.
 func (r *Replica) link(to peernet.Peer) *forward.Link {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -178,7 +178,7 @@ func (r *Replica) link(to peernet.Peer) *forward.Link {
 	return l
 }
 
-// Spawn runs fn in a goroutine of the partition; false while stopping.
+// Spawn runs fn in a goroutine that Shutdown waits for. During shutdown it returns false instead.
 func (r *Replica) Spawn(fn func()) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -189,7 +189,7 @@ func (r *Replica) Spawn(fn func()) bool {
 	return true
 }
 
-// Fail makes a background failure stick and ends the node.
+// Fail records the first background failure, which stops the node.
 func (r *Replica) Fail(err error) {
 	err = fmt.Errorf("partition %q: %w", r.name, err)
 	if r.failure.CompareAndSwap(nil, &err) {
@@ -197,14 +197,12 @@ func (r *Replica) Fail(err error) {
 	}
 }
 
-// failAndBlock is fail for raft's main loop, which goes no further: it returns
-// once raft was told to end.
+// failAndBlock is Fail for raft's main loop, which must not continue. It returns once raft was told to shut down.
 func (r *Replica) failAndBlock(err error) {
 	r.Fail(err)
-	<-r.ending
+	<-r.raftStopping
 }
 
-// wakeWatcher wakes watchLeader.
 func (r *Replica) wakeWatcher() {
 	select {
 	case r.claimed <- struct{}{}:
@@ -212,8 +210,8 @@ func (r *Replica) wakeWatcher() {
 	}
 }
 
-// noticeSettings logs a change of the cluster's settings.
-func (r *Replica) noticeSettings() {
+// checkSettings logs and publishes a change of the cluster's settings.
+func (r *Replica) checkSettings() {
 	s := r.machine.Settings()
 	if s.Index == r.settings.Load() {
 		return

@@ -5,7 +5,6 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -14,6 +13,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
+
+// settingsTimeout is how long a change of the settings waits until this node has applied it, so that the client can read it here.
+const settingsTimeout = 2 * time.Second
 
 // Apply implements feature.Replica.
 func (r *Replica) Apply(ctx context.Context, cmd kv.Command) (kv.Result, error) {
@@ -27,13 +29,11 @@ type Relayed struct {
 	Retried bool
 }
 
-// Write replicates a command. It returns once the command is applied on
-// the leader; across an election it waits and sends the command again, with
-// the ID that it had, so that it is applied once.
+// Write replicates a command, and returns once the leader has applied it. Across an election it waits and resends the
+// command with the same ID, so that it is applied once.
 //
-// Errors: ErrNoLeader where no leader took it within the retry window,
-// ErrOutcomeUnknown where one did and never answered, contract.ErrBusy, contract.ErrStopping,
-// kv.ErrInvalid, or ctx's; after ctx's the command may yet be applied.
+// Errors: contract.ErrNoLeader if no leader received it within the retry window, ErrOutcomeUnknown if one did and never
+// responded, ErrBusy, ErrStopping, kv.ErrInvalid, or ctx's error, after which the command may still be applied.
 func (r *Replica) Write(ctx context.Context, cmd kv.Command, relayed Relayed) (kv.Result, error) {
 	if err := r.serving(ctx, contract.Default); err != nil {
 		return kv.Result{}, err
@@ -44,7 +44,7 @@ func (r *Replica) Write(ctx context.Context, cmd kv.Command, relayed Relayed) (k
 	if err := r.requireLevel(ctx, cmd.Op, contract.Default); err != nil {
 		return kv.Result{}, err
 	}
-	begun := time.Now()
+	start := time.Now()
 	if cmd.ID = relayed.ID; cmd.ID == (kv.ID{}) {
 		seq, floor, ok := r.window.Begin()
 		if !ok {
@@ -60,26 +60,23 @@ func (r *Replica) Write(ctx context.Context, cmd kv.Command, relayed Relayed) (k
 	case reply.Result.Code == kv.CodeExpired:
 		return kv.Result{}, fmt.Errorf("%w: %s", contract.ErrOutcomeUnknown, reply.Result.Message)
 	}
-	took := time.Since(begun)
+	took := time.Since(start)
 	r.stats.apply.AddDuration(took)
 	r.opts.OnWrite(took)
 	if cmd.Op == kv.OpSettings {
-		_ = r.awaitState(ctx, settingsTime, func() bool { return r.machine.Index() >= reply.Result.Index }) // the write has succeeded either way
+		_ = r.awaitState(ctx, settingsTimeout, func() bool { return r.machine.Index() >= reply.Result.Index }) // the write has succeeded either way
 	}
 	return reply.Result, nil
 }
 
-// settingsTime is how long a change of the settings waits until this node has applied it, so that the client can read it here.
-const settingsTime = 2 * time.Second
-
-// Read runs a query. A list is better read in pieces: see List.
+// Read runs a query. Use List to read a long list in pages.
 func (r *Replica) Read(ctx context.Context, q kv.Query, consistency contract.Consistency) (kv.Answer, contract.Meta, error) {
 	if q.Kind.IsList() {
 		return r.readWhole(ctx, q, consistency)
 	}
 	err := r.serving(ctx, consistency)
 	if err == nil && q.Kind != kv.QueryGet {
-		err = r.requireLevel(ctx, q.Kind.Op(), consistency) // older servers know no such query
+		err = r.requireLevel(ctx, q.Kind.Op(), consistency) // older servers do not support the query
 	}
 	if err != nil {
 		return kv.Answer{}, contract.Meta{}, err
@@ -100,8 +97,7 @@ func (r *Replica) Read(ctx context.Context, q kv.Query, consistency contract.Con
 	return reply.Answer, contract.LeaderMeta(max(reply.Answer.Index, r.machine.Index())), nil
 }
 
-// localMeta tells whether a read can be answered from this node's memory without
-// asking anybody, and what the answer says of itself.
+// localMeta reports whether a read can be served locally without contacting another server, and returns its metadata.
 func (r *Replica) localMeta(c contract.Consistency) (contract.Meta, bool) {
 	v := r.view.Load()
 	switch {
@@ -113,7 +109,7 @@ func (r *Replica) localMeta(c contract.Consistency) (contract.Meta, bool) {
 	return contract.Meta{}, false
 }
 
-// lastContact is how long ago the leader was heard.
+// lastContact returns the time since the last contact with the leader.
 func (r *Replica) lastContact() time.Duration {
 	if r.view.Load().Self {
 		return 0
@@ -128,20 +124,20 @@ func (r *Replica) lastContact() time.Duration {
 	return time.Since(last)
 }
 
-// attempt is one sending of a call.
+// An attempt is one transmission of a call.
 type attempt struct {
-	view *View         // whom it was sent to
-	link *forward.Link // nil where that is this node
+	view *View         // the leader that it was sent to
+	link *forward.Link // nil if this node leads
 	id   uint64
 }
 
-// deliver brings a call to the leader, whoever that is by then, and returns its
-// answer. It takes ownership of the call. handed means that a leader may already have applied it.
-func (r *Replica) deliver(ctx context.Context, c *forward.Call, handed bool) (forward.Reply, error) {
+// deliver sends a call to the current leader, retrying across elections, and returns the reply. It takes ownership of the
+// call. maybeApplied means that a leader may already have applied it.
+func (r *Replica) deliver(ctx context.Context, c *forward.Call, maybeApplied bool) (forward.Reply, error) {
 	for tries := 0; ; tries++ {
 		view := r.view.Load()
 		if view.Addr == "" {
-			if err := r.pause(ctx, c, view, 0, handed); err != nil {
+			if err := r.pause(ctx, c, view, 0, maybeApplied); err != nil {
 				return forward.Reply{}, err
 			}
 			continue
@@ -156,22 +152,22 @@ func (r *Replica) deliver(ctx context.Context, c *forward.Call, handed bool) (fo
 			return forward.Reply{}, err
 		}
 		if !answered {
-			handed = true
+			maybeApplied = true
 			r.stats.retried()
 			c = c.Clone()
 			continue
 		}
 		reply, kind := c.Reply, c.Kind
-		if (reply.Outcome == forward.Busy || reply.Outcome == forward.Refused) && kind == forward.KindApply && handed {
+		if (reply.Outcome == forward.Busy || reply.Outcome == forward.Refused) && kind == forward.KindApply && maybeApplied {
 			c.Release()
-			return forward.Reply{}, errWindow(kind, handed) // refused is this attempt alone: an earlier one may be in the log
+			return forward.Reply{}, errWindow(kind, maybeApplied) // only this attempt was refused: an earlier one may be in the log
 		}
 		switch reply.Outcome {
 		case forward.OK:
 			c.Release()
 			if reply.Result.Code == kv.CodeDelayed {
-				if handed { // an earlier attempt may be in the log, and its lock have ended since
-					return forward.Reply{}, errWindow(kind, handed)
+				if maybeApplied { // an earlier attempt may have acquired the lock, and lost it since
+					return forward.Reply{}, errWindow(kind, maybeApplied)
 				}
 				reply.Result.Code = kv.CodeOK
 			}
@@ -183,10 +179,10 @@ func (r *Replica) deliver(ctx context.Context, c *forward.Call, handed bool) (fo
 			c.Release()
 			return forward.Reply{}, fmt.Errorf("the leader refused the request: %s", reply.Text)
 		case forward.Unknown:
-			handed = true
+			maybeApplied = true
 		}
 		r.stats.retried()
-		if err := r.pause(ctx, c, view, tries+1, handed); err != nil {
+		if err := r.pause(ctx, c, view, tries+1, maybeApplied); err != nil {
 			return forward.Reply{}, err
 		}
 	}
@@ -209,9 +205,8 @@ func (r *Replica) send(c *forward.Call, view *View) (attempt, error) {
 	return a, err
 }
 
-// await waits for the answer of an attempt. It returns false if there is a
-// new leader, and so perhaps nobody left to answer. With an error the call is
-// gone.
+// await waits for the reply to an attempt. It returns false if there is a new leader, because the old one may never reply.
+// After an error the call must not be used.
 func (r *Replica) await(ctx context.Context, c *forward.Call, a *attempt) (bool, error) {
 	for {
 		select {
@@ -225,9 +220,8 @@ func (r *Replica) await(ctx context.Context, c *forward.Call, a *attempt) (bool,
 				}
 				return false, nil
 			}
-			// The same leader under a new view, or none yet: the old one may
-			// still answer.
-			a.view = a.view.under(next)
+			// The leader is unchanged or has no successor yet, so it may still reply.
+			a.view = a.view.withSignal(next)
 		case <-c.Deadline.C:
 			return false, r.cancelAttempt(c, a, errWindow(c.Kind, true))
 		case <-ctx.Done():
@@ -236,12 +230,7 @@ func (r *Replica) await(ctx context.Context, c *forward.Call, a *attempt) (bool,
 	}
 }
 
-// under is the leader of v with next's signal of change.
-func (v *View) under(next *View) *View {
-	return &View{Addr: v.Addr, ID: v.ID, Term: v.Term, Self: v.Self, Changed: next.Changed}
-}
-
-// abandon gives an attempt up; true means that its answer came just now.
+// abandon abandons an attempt, and reports whether its reply has just arrived.
 func (a *attempt) abandon(c *forward.Call) bool {
 	if a.link != nil {
 		a.link.Forget(a.id)
@@ -254,8 +243,7 @@ func (a *attempt) abandon(c *forward.Call) bool {
 	}
 }
 
-// cancelAttempt ends a call that was sent. Its memory is left to the collector:
-// somebody may be about to answer.
+// cancelAttempt abandons a call that was sent. It is left to the garbage collector, because a reply may be about to arrive.
 func (r *Replica) cancelAttempt(c *forward.Call, a *attempt, err error) error {
 	if a.link != nil {
 		a.link.Forget(a.id)
@@ -264,23 +252,23 @@ func (r *Replica) cancelAttempt(c *forward.Call, a *attempt, err error) error {
 	return err
 }
 
-// pause waits until another attempt may go better: the leader changed, or, if
-// that takes long, the same one may be back. With an error the call is gone.
-func (r *Replica) pause(ctx context.Context, c *forward.Call, view *View, tries int, handed bool) error {
-	var again <-chan time.Time // nil where there is no leader to try again
+// pause waits until a retry may succeed: the leader has changed, or the backoff for the same one has expired. After an
+// error the call must not be used.
+func (r *Replica) pause(ctx context.Context, c *forward.Call, view *View, tries int, maybeApplied bool) error {
+	var backoff <-chan time.Time // nil without a leader to retry
 	if view.Addr != "" {
 		t := time.NewTimer(forward.Backoff(tries))
 		defer t.Stop()
-		again = t.C
+		backoff = t.C
 	}
 	var err error
 	select {
 	case <-view.Changed:
 		return nil
-	case <-again:
+	case <-backoff:
 		return nil
 	case <-c.Deadline.C:
-		err = errWindow(c.Kind, handed)
+		err = errWindow(c.Kind, maybeApplied)
 	case <-ctx.Done():
 		err = ctx.Err()
 	case <-r.stopped:
@@ -290,12 +278,10 @@ func (r *Replica) pause(ctx context.Context, c *forward.Call, view *View, tries 
 	return err
 }
 
-// errWindow is the error of a call whose retry window is over.
-func errWindow(kind forward.Kind, handed bool) error {
-	if kind == forward.KindApply && handed {
+// errWindow returns the error of a call whose retry window has expired.
+func errWindow(kind forward.Kind, maybeApplied bool) error {
+	if kind == forward.KindApply && maybeApplied {
 		return fmt.Errorf("%w: a leader took it and did not answer in time: read the key and decide", contract.ErrOutcomeUnknown)
 	}
 	return contract.ErrNoLeader
 }
-
-var errRaftEnded = errors.New("raft stopped by itself")

@@ -21,15 +21,13 @@ import (
 // Calls that only the leader can execute travel as HTTP over the server port, so only servers of the cluster can make
 // them. Features register the routes. Status 421 means that the server does not lead.
 
-// rpcIdleTimeout is how long a connection is kept that nobody uses.
+// rpcIdleTimeout is how long an idle connection stays open.
 const rpcIdleTimeout = time.Minute
 
-// maxRPCResponse bounds a question's answer, where it is no stream.
+// maxRPCResponse limits the size of a response.
 const maxRPCResponse = 1 << 20
 
-// leaderRPC asks other servers of a partition, and answers them.
-//
-// Goroutines: the server's, which end when the partition's connections are closed.
+// leaderRPC is the client and the server of those calls. The server's goroutines exit when the replica's connections close.
 type leaderRPC struct {
 	r      *Replica
 	server *http.Server
@@ -39,10 +37,10 @@ type leaderRPC struct {
 
 func newLeaderRPC(r *Replica) *leaderRPC {
 	c := &leaderRPC{r: r, ln: peernet.NewListener(peernet.Addr(r.opts.Address))}
-	questions := http.NewServeMux()
+	routes := http.NewServeMux()
 	for _, h := range r.hooks.features {
 		for pattern, route := range h.Routes {
-			questions.HandleFunc(pattern, func(w http.ResponseWriter, req *http.Request) {
+			routes.HandleFunc(pattern, func(w http.ResponseWriter, req *http.Request) {
 				leader := r.view.Load().leader
 				if leader == nil {
 					w.WriteHeader(http.StatusMisdirectedRequest)
@@ -53,7 +51,7 @@ func newLeaderRPC(r *Replica) *leaderRPC {
 			})
 		}
 	}
-	c.server = &http.Server{Handler: questions, ReadHeaderTimeout: peernet.HandshakeTimeout, IdleTimeout: 2 * rpcIdleTimeout, ConnContext: peernet.ConnContext}
+	c.server = &http.Server{Handler: routes, ReadHeaderTimeout: peernet.HandshakeTimeout, IdleTimeout: 2 * rpcIdleTimeout, ConnContext: peernet.ConnContext}
 	c.client = &http.Transport{IdleConnTimeout: rpcIdleTimeout, DisableCompression: true, DialContext: func(ctx context.Context, _, to string) (net.Conn, error) {
 		id, _, err := net.SplitHostPort(to)
 		if v := r.view.Load(); err == nil && v.ID == id {
@@ -64,7 +62,7 @@ func newLeaderRPC(r *Replica) *leaderRPC {
 	return c
 }
 
-// run answers until the partition stops.
+// run serves until the replica stops.
 func (c *leaderRPC) run() {
 	defer context.AfterFunc(c.r.ctx, func() { _ = c.ln.Close() })()
 	_ = c.server.Serve(c.ln) // returns when the listener is closed
@@ -72,8 +70,8 @@ func (c *leaderRPC) run() {
 	c.client.CloseIdleConnections()
 }
 
-// take takes a connection that a peer made.
-func (c *leaderRPC) take(conn net.Conn, from string) {
+// accept takes ownership of a connection from a peer.
+func (c *leaderRPC) accept(conn net.Conn, from string) {
 	tracked, ok := c.r.conns.Add(conn)
 	if !ok {
 		return
@@ -83,7 +81,7 @@ func (c *leaderRPC) take(conn net.Conn, from string) {
 	}
 }
 
-// respond answers a question.
+// respond writes the result of a route.
 func respond(w http.ResponseWriter, v any, err error) {
 	switch {
 	case errors.Is(err, contract.ErrNotLeader):
@@ -93,7 +91,7 @@ func respond(w http.ResponseWriter, v any, err error) {
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	default:
-		_ = json.NewEncoder(w).Encode(v) // a peer that left asks again
+		_ = json.NewEncoder(w).Encode(v) // a disconnected peer retries
 	}
 }
 
@@ -130,20 +128,20 @@ func (r *Replica) AtLeader(ctx context.Context, call feature.Call) error {
 	})
 }
 
-// OnLeader does what only the leader can do, and may be done twice: here, or there. While nobody leads it waits, as
-// writes do.
-func (r *Replica) OnLeader(ctx context.Context, here func(feature.Leader) error, there func(context.Context, peernet.Peer) error) error {
+// OnLeader executes an idempotent operation on the leader: local if this server leads, and otherwise remote. Like a write,
+// it waits for a leader for up to the retry window.
+func (r *Replica) OnLeader(ctx context.Context, local func(feature.Leader) error, remote func(context.Context, peernet.Peer) error) error {
 	bound, cancel := context.WithTimeout(ctx, r.opts.RetryWindow)
 	defer cancel()
 	for tries := 0; ; tries++ {
 		v, err := r.view.Load(), contract.ErrNotLeader
 		switch {
 		case v.Ready:
-			err = here(v.leader)
+			err = local(v.leader)
 		case v.Addr != "" && !v.Self:
 			// A paused leader never responds, so the attempt is canceled when it has a successor.
 			attempt, done := r.while(bound, func(now *View) bool { return now.Addr == "" || v.sameLeader(now) })
-			if err = there(attempt, peernet.Peer{ID: v.ID, Addr: v.Addr}); err != nil && attempt.Err() != nil {
+			if err = remote(attempt, peernet.Peer{ID: v.ID, Addr: v.Addr}); err != nil && attempt.Err() != nil {
 				err = contract.ErrNotLeader
 			}
 			done()

@@ -12,6 +12,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
+// smallLoad is the size up to which a leader accepts any load command. Without keep-alives a waiting load would expire.
+const smallLoad = 1 << 10
+
 // Serve implements forward.Handler.
 func (r *Replica) Serve(kind forward.Kind, body []byte, to forward.Sink) {
 	v := r.view.Load()
@@ -76,8 +79,8 @@ func (r *Replica) write(cmd []byte, to forward.Sink) {
 	}
 }
 
-// read answers a query as a leader that may. A list is only begun: who asked
-// reads it, so that nobody who has others to answer does.
+// read serves a query on a leader that is allowed to. For a list it only opens a scan, which the requester reads, so that a
+// goroutine with other requests to serve is not delayed.
 func (r *Replica) read(q kv.Query) *forward.Reply {
 	if !q.Kind.IsList() {
 		return &forward.Reply{Outcome: forward.OK, Answer: r.machine.Read(q)}
@@ -85,14 +88,8 @@ func (r *Replica) read(q kv.Query) *forward.Reply {
 	return &forward.Reply{Outcome: forward.OK, Scan: r.machine.Scan(q)}
 }
 
-const (
-	// smallLoad is a load command that a leader always takes: with none of them a load would be
-	// forgotten while it waits.
-	smallLoad = 1 << 10
-)
-
-// refusesLoad tells whether a leader does not take a part of a load now: on its side a log has
-// little room, and nobody waits for a restore as clients wait for their writes.
+// refusesLoad reports whether the leader defers a part of a restore. The side disk has little capacity, and client writes
+// are more urgent.
 func (r *Replica) refusesLoad(cmd []byte) bool {
 	return len(cmd) > smallLoad && kv.OpOf(cmd) == kv.OpLoad && !r.opts.Log.OnSideSince().IsZero()
 }

@@ -12,16 +12,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Resign stops serving reads and gives leadership away, where this node has
-// it and somebody else could: clients of other nodes then wait for
-// milliseconds and not for an election.
+// resignTimeout limits how long Shutdown waits for the transfer: raft does not respond while the log hangs.
+const resignTimeout = 2 * time.Second
+
+// Resign stops serving reads and, if this server leads and is not alone, transfers leadership. Clients of other nodes then
+// wait for milliseconds instead of an election.
 func (r *Replica) Resign(ctx context.Context) {
 	r.viewMu.Lock()
-	r.handingOver = true
+	r.resigning = true
 	v := r.view.Load()
 	if v.Self {
-		// The next leader may be elected while this one still believes in its
-		// lease: a transfer does not wait for it to end.
+		// A transfer does not wait for the lease to expire, so the next leader may be elected while it seems valid here.
 		r.publishLocked(&View{Addr: v.Addr, ID: v.ID, Term: v.Term, Self: true})
 	}
 	r.viewMu.Unlock()
@@ -39,22 +40,17 @@ func (r *Replica) Resign(ctx context.Context) {
 	}
 }
 
-// handOverTime is how long a shutdown waits for another server to take over:
-// while the log hangs raft does not answer.
-const handOverTime = 2 * time.Second
-
-// Shutdown stops the partition. The order:
+// Shutdown stops the replica. It may be called once. In this order:
 //
-//  1. leadership is handed over, reads and new writes end;
-//  2. waiting calls, links and forwarding connections end;
-//  3. raft stops, its connections are closed;
-//  4. goroutines end; verification ends, then the log is closed.
+//  1. It transfers leadership, and refuses reads and new writes.
+//  2. It fails waiting calls, and closes links and forwarding connections.
+//  3. It waits for a Start in progress, stops raft and closes its connections.
+//  4. It waits for the goroutines, stops log verification and closes the log.
 //
-// While a disk hangs, 3 and 4 do; after ctx they are left behind, and the
-// process's end is what ends them.
+// Steps 3 and 4 block while a disk hangs. When ctx is done they are abandoned, and last until the process exits.
 func (r *Replica) Shutdown(ctx context.Context) error {
-	handing, cancel := context.WithTimeout(ctx, handOverTime)
-	r.Resign(handing)
+	resigning, cancel := context.WithTimeout(ctx, resignTimeout)
+	r.Resign(resigning)
 	cancel()
 	r.stopping.Store(true)
 	r.mu.Lock()
@@ -70,11 +66,11 @@ func (r *Replica) Shutdown(ctx context.Context) error {
 		var err error
 		if rf := r.running.Load(); rf != nil {
 			f := rf.Shutdown()
-			close(r.ending)
+			close(r.raftStopping)
 			_ = r.trans.Close() // always nil
 			err = f.Error()
 		}
-		close(r.stopCh)
+		close(r.raftStopped)
 		r.wg.Wait()
 		done <- errors.Join(err, r.checkpoints.Close(), r.opts.Log.Close(ctx))
 	}()

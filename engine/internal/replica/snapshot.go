@@ -62,7 +62,7 @@ func (r *Replica) Snapshot(ctx context.Context, c contract.Consistency) (s featu
 		err = r.readable(ctx)
 	case r.fresh.caughtUp.Load():
 		s.Unapplied = r.raft.LastIndex() - r.raft.AppliedIndex()
-	default: // a survivor that was restarted
+	default: // a restarted server without a majority
 		s.State, s.Replayed, err = r.replay(ctx)
 	}
 	if s.Term = r.raft.CurrentTerm(); c == contract.Stale {

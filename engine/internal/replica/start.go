@@ -55,15 +55,15 @@ func (r *Replica) Start(id string, peers Peers) error {
 	}
 	r.publishSnapshotSettings()
 	o.Endpoint.Handle(peernet.KindForward, id, r.acceptForward)
-	o.Endpoint.Handle(peernet.KindHTTP, id, r.rpc.take)
+	o.Endpoint.Handle(peernet.KindHTTP, id, r.rpc.accept)
 	r.wg.Go(r.rpc.run)
-	r.wg.Go(func() { r.watchLeader(r.stopCh) })
+	r.wg.Go(func() { r.watchLeader(r.raftStopped) })
 	r.wg.Go(func() { r.watchCatchUp(entries) })
 	r.wg.Go(r.watchContact)
-	r.wg.Go(func() { r.watchdog(r.stopCh) })
-	r.wg.Go(func() { r.coalescer.reap(r.stopCh) })
-	r.wg.Go(func() { r.compactor.Run(r.stopCh, r.raft, o.Timing.TrailingLogs, r.Wait) })
-	r.wg.Go(func() { r.checkpoints.Run(r.stopCh, r.raft) })
+	r.wg.Go(func() { r.watchdog(r.raftStopped) })
+	r.wg.Go(func() { r.coalescer.reap(r.raftStopped) })
+	r.wg.Go(func() { r.compactor.Run(r.raftStopped, r.raft, o.Timing.TrailingLogs, r.Wait) })
+	r.wg.Go(func() { r.checkpoints.Run(r.raftStopped, r.raft) })
 	r.startHooks()
 	return nil
 }
@@ -107,6 +107,6 @@ func (r *Replica) acceptAppends(conn net.Conn, from string) {
 			r.log.Error("an append was damaged on its way: the leader sends it again", "from", from, "error", err)
 		}
 	}) {
-		_ = conn.Close() // the partition stops
+		_ = conn.Close() // the replica is shutting down
 	}
 }

@@ -16,7 +16,7 @@ import (
 // Configuration returns the latest raft configuration that this server knows.
 func (r *Replica) Configuration() (api.RaftConfiguration, error) {
 	if !r.Running() {
-		return api.RaftConfiguration{}, nil // it has none yet
+		return api.RaftConfiguration{}, nil
 	}
 	f := r.raft.GetConfiguration() // from memory
 	if err := f.Error(); err != nil {
@@ -33,7 +33,7 @@ func (r *Replica) Configuration() (api.RaftConfiguration, error) {
 		case string(s.ID) == r.id:
 			out.Address = r.opts.Address
 			out.LastIndex = r.raft.LastIndex()
-		case view.Self: // a follower does not know how far the others are
+		case view.Self: // a follower does not know the progress of the others
 			out.LastIndex = r.trans.Ack(s.ID).Last
 		}
 		c.Servers = append(c.Servers, out)

@@ -19,7 +19,7 @@ func (r *Replica) TransferLeader(ctx context.Context, id string) error {
 	if !r.view.Load().Ready {
 		return fmt.Errorf("%w: this node does not lead the partition %q", contract.ErrRefused, r.name)
 	}
-	var others []raft.ServerID // than the one that is meant
+	var others []raft.ServerID // all servers except the requested one
 	if id != "" {
 		servers := r.running.Servers()
 		if !slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == id && s.Suffrage == raft.Voter }) {

@@ -5,6 +5,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,22 +15,21 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
-// View is what this node knows of a partition's leader. Immutable; a
-// new one takes its place when something changes.
+var errRaftStopped = errors.New("raft stopped by itself")
+
+// A View is what this server knows about the leader. It is immutable, and replaced on every change.
 type View struct {
 	Addr string // empty while no leader is known
 	ID   string
 	Term uint64
-	// Self: this node is the leader, and takes writes.
+	// Self means that this server leads and accepts writes.
 	Self bool
-	// Ready: everything of earlier terms is applied here too, so that reads
-	// may be served.
+	// Ready means that it has also applied all entries of earlier terms, and may serve reads.
 	Ready bool
-	// confirm: another server may have been told to stand for election, and
-	// none that was waits for the end of this one's lease. Default reads are
-	// confirmed by a majority for the rest of the term, like consistent ones.
+	// confirm means that another server may have been told to start an election, which does not wait for this one's lease
+	// to expire. For the rest of the term a majority confirms default reads, like consistent ones.
 	confirm bool
-	// Changed is closed when another view takes this one's place.
+	// Changed is closed when the view is replaced.
 	Changed chan struct{}
 
 	leader feature.Leader // nil unless ready
@@ -41,15 +41,18 @@ func (r *Replica) View() *View { return r.view.Load() }
 // Peer returns the leader's ID and address.
 func (v *View) Peer() peernet.Peer { return peernet.Peer{ID: v.ID, Addr: v.Addr} }
 
-// sameLeader tells whether an attempt at v's leader may still be answered
-// under w.
+// sameLeader reports whether both views have the same leader and term, so that a request sent under v may still succeed.
 func (v *View) sameLeader(w *View) bool {
 	return v.Addr == w.Addr && v.Self == w.Self && v.Term == w.Term
 }
 
-// watchLeader keeps the view until stop is closed. Raft's observations and
-// its leader channel only say that there is something to look at; the view is
-// made from raft itself.
+// withSignal returns v's leader with the Changed channel of next.
+func (v *View) withSignal(next *View) *View {
+	return &View{Addr: v.Addr, ID: v.ID, Term: v.Term, Self: v.Self, Changed: next.Changed}
+}
+
+// watchLeader maintains the view until stop is closed. Raft's observations and leader channel only trigger a refresh: the
+// view is always built from raft's current state.
 func (r *Replica) watchLeader(stop <-chan struct{}) {
 	seen := make(chan raft.Observation, 64) // from raft, which drops what does not fit; never closed
 	observer := raft.NewObserver(seen, false, func(o *raft.Observation) bool {
@@ -77,7 +80,7 @@ func (r *Replica) watchLeader(stop <-chan struct{}) {
 	}
 }
 
-// refreshView makes the view anew where something changed.
+// refreshView publishes a new view if the leader has changed.
 func (r *Replica) refreshView() {
 	r.trans.RefreshVoters()
 	r.viewMu.Lock()
@@ -92,22 +95,21 @@ func (r *Replica) refreshView() {
 	v := &View{Addr: string(addr), ID: string(id), Term: r.raft.CurrentTerm(), Self: state == raft.Leader}
 	if state == raft.Shutdown {
 		if !r.stopping.Load() && !quarantined {
-			r.Fail(errRaftEnded)
+			r.Fail(errRaftStopped)
 		}
 		v = &View{Term: v.Term}
 	}
 	heard := r.trans.Leader()
 	if heard.Term > v.Term && heard.ID != r.id && state != raft.Shutdown {
-		// Raft has not taken note of the newer term, since it would have to write
-		// it first. While the disks hang that takes its time, and clients need not wait.
+		// Raft adopts a newer term only after persisting it. Clients need not wait for that while the disks hang.
 		v = &View{Addr: heard.Addr, ID: heard.ID, Term: heard.Term}
 	} else if v.Self {
 		v.Addr, v.ID = r.opts.Address, r.id
 	} else if v.ID == r.id {
-		v.Addr, v.ID = "", "" // it steps down and has not forgotten itself yet
+		v.Addr, v.ID = "", "" // it is stepping down, and raft still names it as leader
 	}
 	if old.sameLeader(v) {
-		if v.Self && !old.Ready && !r.handingOver {
+		if v.Self && !old.Ready && !r.resigning {
 			r.catchUpLocked(old) // an earlier attempt may have failed
 		}
 		return
@@ -122,7 +124,7 @@ func (r *Replica) refreshView() {
 	}
 }
 
-// publishLocked puts v in the view's place. The caller holds viewMu.
+// publishLocked replaces the view with v. The caller holds viewMu.
 func (r *Replica) publishLocked(v *View) {
 	v.Changed = make(chan struct{})
 	if v.Ready {
@@ -131,17 +133,16 @@ func (r *Replica) publishLocked(v *View) {
 	close(r.view.Swap(v).Changed)
 }
 
-// catchUpLocked has catchUp run for v, where it does not run already.
+// catchUpLocked starts catchUp for v, unless it is already running.
 func (r *Replica) catchUpLocked(v *View) {
-	if r.catching.CompareAndSwap(false, true) {
-		if !r.Spawn(func() { defer r.catching.Store(false); r.catchUp(v) }) {
-			r.catching.Store(false)
+	if r.catchingUp.CompareAndSwap(false, true) {
+		if !r.Spawn(func() { defer r.catchingUp.Store(false); r.catchUp(v) }) {
+			r.catchingUp.Store(false)
 		}
 	}
 }
 
-// catchUp waits until everything of earlier terms is applied, and then lets
-// the leader serve reads.
+// catchUp waits until all entries of earlier terms are applied, and then lets the leader serve reads.
 func (r *Replica) catchUp(v *View) {
 	if err := r.Wait(r.raft.Barrier(0)); err != nil {
 		r.log.Debug("the new leader did not get as far as serving reads", "term", v.Term, "error", err)
@@ -149,28 +150,27 @@ func (r *Replica) catchUp(v *View) {
 	}
 	r.viewMu.Lock()
 	defer r.viewMu.Unlock()
-	if cur := r.view.Load(); cur == v && !r.handingOver {
+	if cur := r.view.Load(); cur == v && !r.resigning {
 		r.publishLocked(&View{Addr: v.Addr, ID: v.ID, Term: v.Term, Self: true, Ready: true, confirm: v.confirm})
 	}
 }
 
-// Wait waits for raft's answer, or for the end of the partition: raft leaves
-// futures unanswered that are in its queues when it ends.
+// Wait waits for a future, or until the replica has stopped: raft never completes futures that are queued at its shutdown.
 func (r *Replica) Wait(f raft.Future) error {
-	done := make(chan error, 1) // one answer, whether somebody waits or not
+	done := make(chan error, 1) // buffered: the caller may be gone
 	go func() { done <- f.Error() }()
 	select {
 	case err := <-done:
 		return err
-	case <-r.stopCh:
+	case <-r.raftStopped:
 		return contract.ErrStopping
 	}
 }
 
-// WaitFor asks raft for something, and waits for its answer or for ctx: raft goes on then.
-func (r *Replica) WaitFor(ctx context.Context, ask func() raft.Future) error {
-	done := make(chan error, 1) // one result, whether somebody waits or not
-	if !r.Spawn(func() { done <- r.Wait(ask()) }) {
+// WaitFor starts a raft operation and waits for it. If ctx is done first, the operation continues.
+func (r *Replica) WaitFor(ctx context.Context, start func() raft.Future) error {
+	done := make(chan error, 1) // buffered: the caller may be gone
+	if !r.Spawn(func() { done <- r.Wait(start()) }) {
 		return contract.ErrStopping
 	}
 	select {

@@ -11,38 +11,33 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Leadership leaves a node whose disks are sick.
+// The watchdog moves leadership away from a server with unhealthy disks.
 //
-// Where every disk hangs, raft is told to hand over, too: it takes no more entries
-// then, which the others might have and the next leader not. But raft's main loop
-// itself may hang, as in a change of the servers. So a follower that has everything is
-// then told to stand for election through the transport. Its request for votes carries the
-// mark of a transfer, which the others heed although they hear this leader's heartbeats.
-// Clients that wait were told nothing, and try again with the new leader.
+// If every disk hangs, it requests a transfer from raft, which then accepts no more entries that other servers might
+// receive and the next leader lack. But raft's main loop may hang too, as in a membership change. So it then tells an
+// up-to-date follower, through the transport, to start an election. That vote request is marked as a transfer, so the
+// others grant it although they receive this leader's heartbeats. Waiting clients have had no response, and retry with the
+// new leader.
 //
-// Where the log writes to its side the node leads well enough, but on its
-// last disk: after a while it hands over, in raft's own way.
+// If the log is on its side disk, the server can lead but has no disk to spare. After a while it requests a normal
+// transfer.
 
 const (
 	watchdogTick = 20 * time.Millisecond
-	// handOverDoubles bounds how often Timing.HandOverAfter doubles, which it
-	// does each time this node is made leader again while its log is on the
-	// side: the others may be no better.
-	handOverDoubles = 4
-	// timeoutNowAgain is when another follower is asked, if the first did not
-	// take over.
-	timeoutNowAgain = 300 * time.Millisecond
-	// transferTime is how long raft may take to hand over before the follower is told without it.
-	transferTime = 150 * time.Millisecond
-	// askAllAgain is when those are asked again who were, and did not take over.
-	askAllAgain = 2 * time.Second
-	// heardWithin is how fresh a follower's last answer must be for it to be
-	// called healthy.
-	heardWithin = time.Second
+	// maxDoublings limits how often Timing.HandOverAfter doubles. It doubles each time this server is re-elected while its
+	// log is on the side disk, because the others may be no healthier.
+	maxDoublings = 4
+	// nextCandidateAfter is when another follower is tried, if the previous one was not elected.
+	nextCandidateAfter = 300 * time.Millisecond
+	// transferTimeout is how long raft may take to transfer before the follower is told directly.
+	transferTimeout = 150 * time.Millisecond
+	// retryAllAfter is when followers that were not elected are tried again.
+	retryAllAfter = 2 * time.Second
+	// maxSuccessorSilence is how recently a follower must have responded to count as healthy.
+	maxSuccessorSilence = time.Second
 )
 
-// stalled tells whether no disk of the log takes what was handed to it, or the one that
-// has what is to be applied does not give it.
+// stalled reports whether an append hangs on every disk of the log, or the read of an entry to be applied hangs.
 func (r *Replica) stalled() bool {
 	late := r.opts.Log.Stalled()
 	if guard := r.guard.Load(); guard != nil {
@@ -51,15 +46,15 @@ func (r *Replica) stalled() bool {
 	return late > r.opts.Log.StallLimit()
 }
 
-// watchdog runs beside raft's main loop until stop is closed.
+// watchdog runs independently of raft's main loop until stop is closed.
 func (r *Replica) watchdog(stop <-chan struct{}) {
 	tick := time.NewTicker(watchdogTick)
 	defer tick.Stop()
 	var (
-		asked   time.Time       // when somebody was last told to stand
-		refused []raft.ServerID // who was told, of this stall
-		moved   time.Time       // when leadership was last handed over for a side
-		doubles int
+		lastForced time.Time       // when a follower was last told to start an election
+		tried      []raft.ServerID // the followers tried during this stall
+		lastMoved  time.Time       // the last transfer because of the side disk
+		doublings  int
 	)
 	for {
 		select {
@@ -69,30 +64,30 @@ func (r *Replica) watchdog(stop <-chan struct{}) {
 		}
 		now := time.Now()
 		if !r.leads() {
-			refused = nil
+			tried = nil
 			continue
 		}
 		if r.stalled() {
-			if now.Sub(asked) < timeoutNowAgain {
+			if now.Sub(lastForced) < nextCandidateAfter {
 				continue
 			}
-			if to, ok := r.Successor(now, refused); ok {
-				asked, refused = now, append(refused, to.ID)
+			if to, ok := r.Successor(now, tried); ok {
+				lastForced, tried = now, append(tried, to.ID)
 				r.Spawn(func() { r.forceTransfer(to) })
-			} else if now.Sub(asked) >= askAllAgain {
-				refused = nil // whoever was asked may have been cut off for a moment
+			} else if now.Sub(lastForced) >= retryAllAfter {
+				tried = nil // they may have been unreachable only briefly
 			}
 			continue
 		}
-		refused = nil
+		tried = nil
 		since := r.opts.Log.OnSideSince()
-		after := r.opts.Timing.HandOverAfter << doubles
+		after := r.opts.Timing.HandOverAfter << doublings
 		switch {
-		case since.IsZero() && now.Sub(moved) > r.opts.Timing.HandOverAfter<<handOverDoubles:
-			doubles = 0
-		case !since.IsZero() && now.Sub(since) >= after && now.Sub(moved) >= after:
+		case since.IsZero() && now.Sub(lastMoved) > r.opts.Timing.HandOverAfter<<maxDoublings:
+			doublings = 0
+		case !since.IsZero() && now.Sub(since) >= after && now.Sub(lastMoved) >= after:
 			if to, ok := r.Successor(now, nil); ok {
-				moved, doubles = now, min(doubles+1, handOverDoubles)
+				lastMoved, doublings = now, min(doublings+1, maxDoublings)
 				r.Spawn(func() {
 					r.TransferTo(to, fmt.Sprintf("the log has been on its side since %s, and the disk of the other is well", since.Format(time.RFC3339)))
 				})
@@ -101,15 +96,14 @@ func (r *Replica) watchdog(stop <-chan struct{}) {
 	}
 }
 
-// leads tells whether raft, as of now, is the leader. It waits for nothing,
-// and is false before raft runs.
+// leads reports whether raft is the leader now. It does not block, and returns false before raft runs.
 func (r *Replica) leads() bool {
 	rf := r.running.Load()
 	return rf != nil && r.state(rf) == raft.Leader
 }
 
-// state is raft's. A leader whose main loop hangs has not taken note of another
-// one that leads a newer term; it counts as the follower that it is.
+// state returns raft's state. A leader whose main loop hangs does not notice the leader of a newer term, and counts as a
+// follower.
 func (r *Replica) state(rf *raft.Raft) raft.RaftState {
 	s := rf.State()
 	if s == raft.Leader && r.trans.Leader().Term > rf.CurrentTerm() {
@@ -118,42 +112,41 @@ func (r *Replica) state(rf *raft.Raft) raft.RaftState {
 	return s
 }
 
-// Successor is the voter that has the most of the log, was heard lately and
-// is not among tried. ok is false where none has all that may be committed.
+// Successor returns the voter with the longest log that has responded recently and is not among tried. ok is false if no
+// such voter has all entries that may be committed.
 func (r *Replica) Successor(now time.Time, tried []raft.ServerID) (best raft.Server, ok bool) {
 	f := r.raft.GetConfiguration() // from memory
 	if f.Error() != nil {
 		return raft.Server{}, false
 	}
-	// What a majority has may be committed. A voter with less would not be
-	// elected, and a disturbance for nothing.
+	// Entries on a majority may be committed. A voter that lacks some would disrupt the cluster and lose the election.
 	most := r.raft.CommitIndex()
 	for _, s := range f.Configuration().Servers {
 		a := r.trans.Ack(s.ID)
 		if s.Suffrage != raft.Voter || string(s.ID) == r.id || slices.Contains(tried, s.ID) {
 			continue
 		}
-		if a.Last >= most && now.Sub(a.Sent) < heardWithin {
+		if a.Last >= most && now.Sub(a.Sent) < maxSuccessorSilence {
 			best, most, ok = s, a.Last, true
 		}
 	}
 	return best, ok
 }
 
-// forceTransfer has a follower take over at once.
+// forceTransfer makes a follower start an election immediately.
 func (r *Replica) forceTransfer(to raft.Server) {
 	r.log.Warn("every disk of the log hangs: leadership goes to another server", "to", to.ID)
 	r.confirmReads()
-	handed := make(chan error, 1) // one answer, whether somebody waits or not
-	if !r.Spawn(func() { handed <- r.Wait(r.raft.LeadershipTransferToServer(to.ID, to.Address)) }) {
+	done := make(chan error, 1) // buffered: the caller may be gone
+	if !r.Spawn(func() { done <- r.Wait(r.raft.LeadershipTransferToServer(to.ID, to.Address)) }) {
 		return
 	}
 	select {
-	case err := <-handed:
+	case err := <-done:
 		if err != nil {
 			r.log.Warn("raft does not hand over: the server is told to stand for election", "to", to.ID, "error", err)
 		}
-	case <-time.After(transferTime): // raft has no answer either while it writes the next leader's term
+	case <-time.After(transferTimeout): // raft also blocks while it persists the next leader's term
 	}
 	if !r.leads() {
 		return
@@ -163,7 +156,7 @@ func (r *Replica) forceTransfer(to raft.Server) {
 	}
 }
 
-// TransferTo gives leadership away in raft's own way.
+// TransferTo transfers leadership through raft, and logs the reason and any failure.
 func (r *Replica) TransferTo(to raft.Server, why string) {
 	r.log.Warn("leadership goes to another server", "to", to.ID, "because", why)
 	r.confirmReads()
@@ -172,9 +165,8 @@ func (r *Replica) TransferTo(to raft.Server, why string) {
 	}
 }
 
-// confirmReads has default reads confirmed from here on, for as long as this
-// node leads: whoever is told to stand does not wait for the end of the lease,
-// and may be told late.
+// confirmReads makes a majority confirm default reads for the rest of the term. A server that is told to start an election
+// does not wait for the lease to expire, and may receive that request late.
 func (r *Replica) confirmReads() {
 	r.viewMu.Lock()
 	defer r.viewMu.Unlock()
