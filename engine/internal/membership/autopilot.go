@@ -21,62 +21,63 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/replica"
 )
 
-// errReplaced ends an engine whose store has no place in the cluster any more.
+// errReplaced stops a server that is no longer a member of the cluster.
 var errReplaced = errors.New("this store has no place in the cluster any more")
 
-// autopilot keeps a partition's configuration: the leader gives a server that asks
-// its place, one change at a time, as package quorum says. Everybody else asks.
+// noReplacement is sent instead of a server ID to a server that was removed, or abandoned in a recovery.
+const noReplacement = "one that is to come"
+
+// autopilot maintains the raft configuration. The leader grants join requests, one change at a time, as package quorum
+// decides. The other servers send their requests to it.
 type autopilot struct {
-	m     *Manager
-	rules quorum.Rules
-	every time.Duration
+	m        *Manager
+	rules    quorum.Rules
+	interval time.Duration
 
 	mu struct {
 		sync.Mutex
-		asking map[string]joinRequest // by server ID
-		why    map[string]string      // why they have not got it yet
+		requests map[string]joinRequest // by server ID
+		why      map[string]string      // why a request is not granted yet, by server ID
 	}
 
-	// changing is held while the configuration is looked at and changed; it guards what follows.
-	changing     *semaphore.Weighted
-	term         uint64               // in which this server leads
-	led          time.Time            // since when
-	healthySince map[string]time.Time // since when a server has not been far behind
-	keep         time.Time            // no vote is taken before: the last attempt failed
+	// changing is held while the configuration is inspected and changed. It guards the fields below.
+	changing      *semaphore.Weighted
+	term          uint64               // in which this server leads
+	termStart     time.Time            // the start of that term
+	healthySince  map[string]time.Time // by server ID
+	noDemoteUntil time.Time            // no demotion before this time, because the last one failed
 }
 
-// A joinRequest is the newest hello of a server that asks.
+// A joinRequest is a server's latest request to join, or to gain or lose its vote.
 type joinRequest struct {
 	server quorum.Server
 	at     time.Time
 }
 
 const (
-	// nearBehind is how many entries a server may lack and be caught up.
-	nearBehind = 256
-	// changeTime bounds how long a change may wait for a majority before the
-	// leader looks again.
-	changeTime = 10 * time.Second
+	// maxTrailingEntries is how many entries a server may lack and still count as caught up.
+	maxTrailingEntries = 256
+	// changeTimeout limits how long a change may wait for a majority before the leader reconsiders.
+	changeTimeout = 10 * time.Second
 )
 
 // RulesOf returns the rules by which a leader changes the configuration.
 func RulesOf(t *contract.Timing) quorum.Rules {
-	return quorum.Rules{ReplaceAfter: t.ReplaceAfter, DemoteAfter: t.DemoteAfter, Answering: 2 * t.HeartbeatTimeout, Near: nearBehind, Settle: t.SettleFor}
+	return quorum.Rules{ReplaceAfter: t.ReplaceAfter, DemoteAfter: t.DemoteAfter, Answering: 2 * t.HeartbeatTimeout, Near: maxTrailingEntries, Settle: t.SettleFor}
 }
 
 func newAutopilot(m *Manager, t *contract.Timing) *autopilot {
-	a := &autopilot{m: m, changing: semaphore.NewWeighted(1), every: t.HeartbeatTimeout, rules: RulesOf(t)}
-	a.mu.asking, a.mu.why = map[string]joinRequest{}, map[string]string{}
+	a := &autopilot{m: m, changing: semaphore.NewWeighted(1), interval: t.HeartbeatTimeout, rules: RulesOf(t)}
+	a.mu.requests, a.mu.why = map[string]joinRequest{}, map[string]string{}
 	return a
 }
 
-// handleHello takes in what a server says of itself to the leader. It returns why it has not
-// got the place that it asks for. A server that has had one, and has none any more,
-// never gets it back, since nobody waits for what it promised: it hears who replaced it.
+// handleHello records a server's request on the leader, and returns why it is not granted yet. A removed server is never
+// readmitted, because its votes and acknowledgments no longer count: it is told its replacement instead.
 func (a *autopilot) handleHello(h hello) (why, replaced string) {
 	servers := a.m.r.Raft().Servers()
 	if h.State == quorum.Begun && !slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == h.ID }) {
-		replaced = nobodyYet
+		replaced = noReplacement
 		for _, s := range servers {
 			if peernet.NodeOf(string(s.ID)) == h.Node {
 				replaced = string(s.ID)
@@ -87,25 +88,25 @@ func (a *autopilot) handleHello(h hello) (why, replaced string) {
 	if !h.Asks {
 		return "", ""
 	}
-	if is := a.m.r.State().Level(); h.Level < is {
-		return fmt.Sprintf("its program does not know what the cluster writes (level %d, it knows %d): upgrade it", is, h.Level), ""
+	if level := a.m.r.State().Level(); h.Level < level {
+		return fmt.Sprintf("its program does not know what the cluster writes (level %d, it knows %d): upgrade it", level, h.Level), ""
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.mu.asking[h.ID] = joinRequest{quorum.Server{ID: h.ID, Node: h.Node, Address: h.Address, Voter: h.Voter, Leaves: h.Leaves}, time.Now()}
+	a.mu.requests[h.ID] = joinRequest{quorum.Server{ID: h.ID, Node: h.Node, Address: h.Address, Voter: h.Voter, Leaves: h.Leaves}, time.Now()}
 	return a.mu.why[h.ID], ""
 }
 
 // run changes the configuration, or requests a change, until ctx is done.
 func (a *autopilot) run(ctx context.Context) {
-	tick := time.NewTicker(a.every)
+	tick := time.NewTicker(a.interval)
 	defer tick.Stop()
 	for {
 		if v := a.m.r.View(); v.Ready {
 			a.m.waiting.Store(nil)
 			a.lead(v)
 		} else if v.Addr == "" || !a.m.isConfigured() {
-			a.ask() // for a place, or whether there is still one
+			a.requestMembership() // to join, or to learn that it was removed
 		} else if a.m.waiting.Load() != nil && a.m.r.VoteFloor().AllowsCandidate(a.m.r.Raft().LastPosition()) == nil {
 			a.m.waiting.Store(nil)
 		}
@@ -117,8 +118,8 @@ func (a *autopilot) run(ctx context.Context) {
 	}
 }
 
-// ask says hello to all others, of whom one may lead.
-func (a *autopilot) ask() {
+// requestMembership sends a hello to all other servers, one of which may lead.
+func (a *autopilot) requestMembership() {
 	m := a.m
 	ctx, cancel := context.WithTimeout(m.ctx, peernet.HandshakeTimeout)
 	defer cancel()
@@ -132,12 +133,9 @@ func (a *autopilot) ask() {
 	}
 }
 
-// nobodyYet is the name of the server in the place of one that was taken out, or was given up in a recovery.
-const nobodyYet = "one that is to come"
-
-// replacedBy ends a server that has no place any more.
+// replacedBy stops this server, which is no longer a member.
 func (m *Manager) replacedBy(id string) {
-	if id == nobodyYet {
+	if id == noReplacement {
 		m.r.Fail(fmt.Errorf("%w: the server was removed from the cluster. %s", errReplaced, rejoinAdvice))
 		return
 	}
@@ -145,7 +143,7 @@ func (m *Manager) replacedBy(id string) {
 		errReplaced, id))
 }
 
-// lead makes the one change that is due, if there is one.
+// lead makes the next change, if one is due.
 func (a *autopilot) lead(v *replica.View) {
 	if a.changing.Acquire(a.m.ctx, 1) != nil {
 		return
@@ -164,9 +162,9 @@ func (a *autopilot) lead(v *replica.View) {
 	}
 	view := a.view(v, now)
 	a.mu.Lock()
-	for id, r := range a.mu.asking {
-		if now.Sub(r.at) > max(5*time.Second, 3*a.every) {
-			delete(a.mu.asking, id)
+	for id, r := range a.mu.requests {
+		if now.Sub(r.at) > max(5*time.Second, 3*a.interval) {
+			delete(a.mu.requests, id)
 			continue
 		}
 		view.Asking = append(view.Asking, r.server)
@@ -174,14 +172,14 @@ func (a *autopilot) lead(v *replica.View) {
 	a.mu.Unlock()
 	slices.SortFunc(view.Asking, func(a, b quorum.Server) int { return strings.Compare(a.ID, b.ID) })
 	rules := a.rules
-	if now.Before(a.keep) {
+	if now.Before(a.noDemoteUntil) {
 		rules.DemoteAfter = 0
 	}
 	change, why := quorum.Next(view, rules)
 	if change.Kind != quorum.None {
 		if err := a.apply(change, view.Asking); err != nil {
-			if change.Kind == quorum.Demote { // nobody waits for it
-				a.keep = now.Add(time.Minute)
+			if change.Kind == quorum.Demote { // not urgent
+				a.noDemoteUntil = now.Add(time.Minute)
 			}
 			a.m.log.Warn("the configuration stays as it is for now", "change", describe(change), "error", err)
 			for _, s := range view.Asking {
@@ -194,12 +192,12 @@ func (a *autopilot) lead(v *replica.View) {
 	a.mu.Unlock()
 }
 
-// resigning returns the servers that are to have no vote either, and would transfer leadership straight back.
+// resigning returns the servers that are also meant to lose their vote, and would transfer leadership straight back.
 func (a *autopilot) resigning() (ids []raft.ServerID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, s := range a.m.r.Raft().Servers() {
-		request, asks := a.mu.asking[string(s.ID)]
+		request, asks := a.mu.requests[string(s.ID)]
 		if asks && !request.server.Voter || slices.ContainsFunc(a.m.others.all(), func(o contract.Server) bool { return o.Name == peernet.NodeOf(string(s.ID)) && !o.Voter }) {
 			ids = append(ids, s.ID)
 		}
@@ -207,10 +205,10 @@ func (a *autopilot) resigning() (ids []raft.ServerID) {
 	return ids
 }
 
-// view is what the leader knows of the servers. The caller holds m.changing.
+// view returns what the leader knows about the servers. The caller holds a.changing.
 func (a *autopilot) view(leads *replica.View, now time.Time) *quorum.View {
 	if leads.Term != a.term {
-		a.term, a.led, a.healthySince = leads.Term, now, map[string]time.Time{}
+		a.term, a.termStart, a.healthySince = leads.Term, now, map[string]time.Time{}
 	}
 	m := a.m
 	v := &quorum.View{Self: m.r.ID(), Health: map[string]quorum.Health{}}
@@ -219,7 +217,7 @@ func (a *autopilot) view(leads *replica.View, now time.Time) *quorum.View {
 		id := string(s.ID)
 		v.Servers = append(v.Servers, quorum.Server{ID: id, Node: peernet.NodeOf(id), Address: string(s.Address), Voter: s.Suffrage == raft.Voter})
 		ack := m.r.Transport().Ack(s.ID)
-		h := quorum.Health{Unheard: ack.Sent.IsZero(), Silent: now.Sub(later(ack.Sent, a.led))}
+		h := quorum.Health{Unheard: ack.Sent.IsZero(), Silent: now.Sub(later(ack.Sent, a.termStart))}
 		if commit > ack.Last {
 			h.Behind = commit - ack.Last
 		}
@@ -243,18 +241,18 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// apply has raft make a change, and returns when it is committed.
+// apply changes the raft configuration, and returns when the change is committed.
 func (a *autopilot) apply(c quorum.Change, asking []quorum.Server) error {
 	m := a.m
 	ctx, cancel := context.WithTimeout(m.ctx, peernet.HandshakeTimeout)
 	defer cancel()
 	for _, g := range m.greetAll(ctx) {
-		// Whoever does not know server IDs would look for the node's first store.
+		// A version without server IDs would try to reach the node's original store.
 		if errors.Is(g.err, peernet.ErrRejected) {
 			return fmt.Errorf("server %s does not know how a server joins: upgrade it first (%w)", g.server.Name, g.err)
 		}
 	}
-	if c.Kind != quorum.Demote { // which nobody asks for
+	if c.Kind != quorum.Demote { // a demotion has no request
 		i := slices.IndexFunc(asking, func(s quorum.Server) bool { return s.Node == c.Server.Node })
 		w, err := m.greet(ctx, asking[i].Node, asking[i].Address)
 		if err != nil {
@@ -268,13 +266,13 @@ func (a *autopilot) apply(c quorum.Change, asking []quorum.Server) error {
 	var f raft.Future
 	switch {
 	case c.Kind == quorum.Remove:
-		f = m.r.Raft().Load().RemoveServer(id, 0, changeTime)
+		f = m.r.Raft().Load().RemoveServer(id, 0, changeTimeout)
 	case c.Kind == quorum.Demote:
-		f = m.r.Raft().Load().DemoteVoter(id, 0, changeTime)
+		f = m.r.Raft().Load().DemoteVoter(id, 0, changeTimeout)
 	case c.Server.Voter:
-		f = m.r.Raft().Load().AddVoter(id, addr, 0, changeTime)
+		f = m.r.Raft().Load().AddVoter(id, addr, 0, changeTimeout)
 	default:
-		f = m.r.Raft().Load().AddNonvoter(id, addr, 0, changeTime)
+		f = m.r.Raft().Load().AddNonvoter(id, addr, 0, changeTimeout)
 	}
 	if err := m.r.Wait(f); err != nil {
 		return err
@@ -289,8 +287,7 @@ func describe(c quorum.Change) string {
 	return c.Server.ID + " " + what[c.Kind]
 }
 
-// isConfigured tells whether the configuration, as far as this server has it, has the
-// server as it is meant to be.
+// isConfigured reports whether the local raft configuration contains this server with its intended suffrage.
 func (m *Manager) isConfigured() bool {
 	for _, s := range m.r.Raft().Servers() {
 		if string(s.ID) == m.r.ID() {

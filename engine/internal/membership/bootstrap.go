@@ -24,13 +24,18 @@ import (
 // ErrLogLost means that the log of a bootstrapped partition is gone, and with it votes and acknowledged entries.
 var ErrLogLost = errors.New("the raft log is gone")
 
-// keyCurrentTerm is raft's.
+// keyCurrentTerm is raft's key in the stable store.
 var keyCurrentTerm = []byte("CurrentTerm")
 
-// stateOfLog says whether the partition has a log. What the store's identity or
-// a snapshot remembers of one that is gone makes it a lost one: votes and
-// acknowledged entries went with it. A term alone is no log: the power was cut when the
-// first entry was to follow.
+// The backoff of a server that waits for others. It starts short, because servers start at about the same time.
+const (
+	minRetry = 20 * time.Millisecond
+	maxRetry = 500 * time.Millisecond
+)
+
+// stateOfLog determines whether the partition has a log. A missing log is lost, with its votes and acknowledged entries, if
+// the store's identity or a snapshot shows that it existed. A term alone is not a log: the power failed before the first
+// entry was written.
 func (m *Manager) stateOfLog() (quorum.State, error) {
 	st := m.r.Log()
 	last, err := st.LastIndex()
@@ -60,8 +65,7 @@ func (m *Manager) stateOfLog() (quorum.State, error) {
 	return quorum.Blank, nil
 }
 
-// optional takes a stable store's answer for a missing key for none. Raft, too,
-// tells it by its text.
+// optional converts a stable store's error for a missing key into the zero value. Raft also recognizes it by its text.
 func optional[T any](v T, err error) (T, error) {
 	if err != nil && err.Error() == "not found" {
 		var none T
@@ -70,9 +74,8 @@ func optional[T any](v T, err error) (T, error) {
 	return v, err
 }
 
-// bootstrap gives a partition without a log its place: it begins the log with the
-// other servers, or joins them, and then has raft run. Until then it answers
-// hello alone: whoever forgot a log must not vote. It returns with ctx, too.
+// bootstrap creates the log together with the other servers, or joins them, and then starts raft. Until then the server
+// responds only to hellos: one that lost its log must not vote. It also returns when ctx is done.
 func (m *Manager) bootstrap(ctx context.Context) error {
 	st := m.r.Log()
 	if *m.logState.Load() == quorum.Lost && len(m.others.all()) == 0 {
@@ -82,7 +85,7 @@ func (m *Manager) bootstrap(ctx context.Context) error {
 	for delay := minRetry; ; {
 		state := *m.logState.Load()
 		greetings := m.greetAll(ctx)
-		states, silent, level := survey(greetings)
+		states, unresponsive, level := survey(greetings)
 		founder := st.Identity.New && state != quorum.Lost
 		step, err := m.lineage.bootstrap(quorum.Begin(state, states, m.opts.New || st.Identity.New), greetings, founder)
 		if err != nil {
@@ -100,17 +103,17 @@ func (m *Manager) bootstrap(ctx context.Context) error {
 			if err := m.createLog(level); err != nil {
 				return fmt.Errorf("beginning the log: %w", err)
 			}
-			err := m.run(m.node) // as one that can have promised nothing yet
+			err := m.run(m.node) // before the state changes: a new server has no vote floor to restore
 			m.setState(quorum.Begun)
 			return err
 		case quorum.Join:
 			if founder && len(m.lineage.Record().ID.Recoveries) == 0 {
-				// It was not there when the others began. What its identity says is as old as
-				// the store, so it has forgotten nothing, and has the place that they keep for it.
+				// This server missed the bootstrap. Its identity is as old as the store, so it has lost nothing, and the
+				// initial configuration already includes it.
 				if err := m.createLog(kv.FirstLevel); err != nil { // the leader has the rest
 					return fmt.Errorf("beginning the log behind the others: %w", err)
 				}
-				m.setState(quorum.Begun) // it asks what it may have promised: the store may be a copy
+				m.setState(quorum.Begun) // it restores its vote floor, because the store may be a copy
 				return m.run(m.node)
 			}
 			id, err := m.joinAs()
@@ -119,7 +122,7 @@ func (m *Manager) bootstrap(ctx context.Context) error {
 			}
 			return m.run(id)
 		}
-		m.wait(state, silent)
+		m.reportBootstrapWait(state, unresponsive)
 		select {
 		case <-time.After(delay):
 			delay = min(2*delay, maxRetry)
@@ -129,46 +132,38 @@ func (m *Manager) bootstrap(ctx context.Context) error {
 	}
 }
 
-// How often a server that waits for others asks them: often at first, since
-// they start at about the same time.
-const (
-	minRetry = 20 * time.Millisecond
-	maxRetry = 500 * time.Millisecond
-)
-
-// survey returns the states of the other servers. silent names those that did not answer, and level is the newest that
-// all are known to know.
-func survey(greetings []greeting) (states []quorum.State, silent []string, level uint64) {
+// survey returns the states of the other servers, those that did not respond, and the latest level that all are known to
+// support.
+func survey(greetings []greeting) (states []quorum.State, unresponsive []string, level uint64) {
 	level = kv.LatestLevel()
 	for _, g := range greetings {
 		states = append(states, g.State)
 		level = max(kv.FirstLevel, min(level, g.Level))
 		if g.err != nil {
-			silent = append(silent, fmt.Sprintf("%s at %s (%v)", g.server.Name, g.server.Address, g.err))
+			unresponsive = append(unresponsive, fmt.Sprintf("%s at %s (%v)", g.server.Name, g.server.Address, g.err))
 		}
 	}
-	return states, silent, level
+	return states, unresponsive, level
 }
 
-// wait says, once, what a server without a log waits for.
-func (m *Manager) wait(state quorum.State, silent []string) {
+// reportBootstrapWait reports what a server without a log is waiting for.
+func (m *Manager) reportBootstrapWait(state quorum.State, unresponsive []string) {
 	what := "the other servers are about to begin the log"
 	switch {
 	case state == quorum.Lost:
 		what = "its log is gone, and none of the servers that answer has one: it joins when one does"
-	case len(silent) > 0:
+	case len(unresponsive) > 0:
 		what = "a log is begun by all servers together, and one that does not answer may have it"
 	}
-	if len(silent) > 0 {
-		what += ". Silent: " + strings.Join(silent, ", ")
+	if len(unresponsive) > 0 {
+		what += ". Silent: " + strings.Join(unresponsive, ", ")
 	}
 	m.reportWaiting(what)
 }
 
 var digits = strings.NewReplacer("0", "", "1", "", "2", "", "3", "", "4", "", "5", "", "6", "", "7", "", "8", "", "9", "")
 
-// reportWaiting has the status say what the server waits for, and logs it where more than a
-// number in it is new.
+// reportWaiting shows in the status what the server is waiting for, and logs it unless only a number has changed.
 func (m *Manager) reportWaiting(what string) {
 	if was := m.waiting.Swap(&what); was == nil || digits.Replace(*was) != digits.Replace(what) {
 		m.log.Warn("this server is no full member of the cluster yet", "because", what)
@@ -177,13 +172,12 @@ func (m *Manager) reportWaiting(what string) {
 
 func (m *Manager) setState(s quorum.State) { m.logState.Store(&s) }
 
-// createLog begins the log with the configuration that every server was given. All
-// write the same entry at index 1 in term 1, so it does not matter who is first. It
-// is raft.BootstrapCluster but for one that was interrupted, which it goes on with.
+// createLog creates the log with the configuration that every server was given. All write the same entry at index 1 in term
+// 1, so their order does not matter. Unlike raft.BootstrapCluster, it resumes an interrupted bootstrap.
 //
-// A new cluster has nothing that an older program could want to read, and is at once at the newest level that all
-// servers know. Who knows less of the others writes the first entry alone, and gets the second, or loses it, as any
-// server does whose log is not that of the leader.
+// A new cluster has no data for older versions to read, so it starts at the latest level that all servers support. A server
+// that knows less about the others writes only the first entry. Raft adds or removes the second, as on any server whose log
+// differs from the leader's.
 func (m *Manager) createLog(level uint64) error {
 	st := m.r.Log()
 	var c raft.Configuration
@@ -208,15 +202,14 @@ func (m *Manager) createLog(level uint64) error {
 	return store.MarkBootstrapped(st.StorePath, st.Partition)
 }
 
-// joinAs makes the store another server than the one that was here: that one's
-// votes and entries are lost, and nobody may take this one for it. The cluster
-// has its entries, so the leader takes the new server in (members.go).
+// joinAs gives the store a new server ID. The previous server's votes and entries are lost, so this one must not be
+// mistaken for it. The cluster has the entries, and the leader admits the new server (autopilot.go).
 func (m *Manager) joinAs() (string, error) {
-	var word [4]byte
-	if _, err := rand.Read(word[:]); err != nil {
+	var suffix [4]byte
+	if _, err := rand.Read(suffix[:]); err != nil {
 		return "", err
 	}
-	id := m.node + "." + hex.EncodeToString(word[:])
+	id := m.node + "." + hex.EncodeToString(suffix[:])
 	if err := store.SetServerID(m.r.Log().StorePath, id); err != nil {
 		return "", err
 	}

@@ -24,39 +24,37 @@ import (
 )
 
 const (
-	// healthInterval is how often the leader looks at its servers.
+	// healthInterval is how often the leader checks its servers.
 	healthInterval = time.Second
-	// healthMaxWait is how long the leader keeps a question whose answer has not changed.
+	// healthMaxWait is how long the leader blocks a request whose result has not changed.
 	healthMaxWait = 10 * time.Second
-	// healthBackoff is how long a leader is left alone that does not know the question.
+	// healthBackoff is the pause after a leader did not support the request.
 	healthBackoff = time.Minute
 )
 
-// A healthTracker has what the leader of a partition knows of its servers. Whoever else it is asks the leader for it, who
-// answers when something has changed: so each node has it in memory, and hands it on when it leads itself. In
-// asking, a node tells who it is.
-//
-// Nothing of it is in the log.
+// A healthTracker holds the leader's view of the servers, which is not in the log. The other servers follow it with
+// blocking requests, in which they describe themselves. Each has it in memory, and continues from it when it becomes
+// leader.
 type healthTracker struct {
 	m     *Manager
 	self  caller
 	state atomic.Pointer[healthState] // never nil
 
 	mu struct {
-		sync.Mutex                   // held while page changes
-		term       uint64            // that since is of
-		since      time.Time         // when this server began to look as the leader of term
-		callers    map[string]caller // those that asked in it, by node
+		sync.Mutex                   // held while state changes
+		term       uint64            // of since and callers
+		since      time.Time         // the first observation as the leader of term
+		callers    map[string]caller // by node
 	}
 }
 
-// A healthState is the state of a roster. Immutable.
+// A healthState is one immutable version of that view.
 type healthState struct {
 	contract.Members
-	changed chan struct{} // closed when there is one with a greater index
+	changed chan struct{} // closed when a state with a greater index is published
 }
 
-// A caller is who asks.
+// A caller is how a requesting server describes itself.
 type caller struct{ nodeID, version, locality string }
 
 func newHealthTracker(m *Manager) *healthTracker {
@@ -65,7 +63,7 @@ func newHealthTracker(m *Manager) *healthTracker {
 	return r
 }
 
-// run keeps the page until ctx is done.
+// run maintains the state until ctx is done.
 func (r *healthTracker) run(ctx context.Context) {
 	tick := time.NewTicker(healthInterval)
 	defer tick.Stop()
@@ -92,7 +90,7 @@ func (r *healthTracker) run(ctx context.Context) {
 	}
 }
 
-// observe is what the leader sees now. Somebody of a node may have asked for it.
+// observe records a node's description of itself, and publishes what the leader sees now.
 func (r *healthTracker) observe(v *replica.View, node string, who caller) *healthState {
 	m, now := r.m, time.Now()
 	r.mu.Lock()
@@ -123,26 +121,26 @@ func (r *healthTracker) observe(v *replica.View, node string, who caller) *healt
 	return r.publishLocked(assignIndexes(&r.state.Load().Members, seen, now))
 }
 
-// assignIndexes gives what a leader sees its indexes, which go on from those that it knew before.
+// assignIndexes assigns indexes to the observed members, continuing from the previous ones.
 func assignIndexes(before *contract.Members, seen contract.Members, now time.Time) contract.Members {
 	known := map[string]contract.Member{}
 	for _, member := range before.Servers {
 		known[member.ID] = member
 	}
-	// It is the time where nobody remembers an index, so that it does not begin anew after all servers have stopped.
+	// The time is a lower bound, so that the index does not restart after all servers were stopped.
 	next, changed := max(before.Index+1, uint64(now.Unix())), len(before.Servers) != len(seen.Servers) //nolint:gosec // after 1970
 	for i := range seen.Servers {
 		member := &seen.Servers[i]
-		is, there := known[member.ID]
-		member.NodeID, member.Version, member.Locality = cmp.Or(member.NodeID, is.NodeID), cmp.Or(member.Version, is.Version), cmp.Or(member.Locality, is.Locality)
-		member.CreateIndex, member.ModifyIndex, member.Since = is.CreateIndex, is.ModifyIndex, is.Since
-		if !there {
+		previous, existed := known[member.ID]
+		member.NodeID, member.Version, member.Locality = cmp.Or(member.NodeID, previous.NodeID), cmp.Or(member.Version, previous.Version), cmp.Or(member.Locality, previous.Locality)
+		member.CreateIndex, member.ModifyIndex, member.Since = previous.CreateIndex, previous.ModifyIndex, previous.Since
+		if !existed {
 			member.CreateIndex = next
 		}
-		if !there || is.Healthy != member.Healthy {
+		if !existed || previous.Healthy != member.Healthy {
 			member.Since = now
 		}
-		if member.NodeID != is.NodeID || member.Address != is.Address || member.Version != is.Version || member.Locality != is.Locality || member.Voter != is.Voter || member.Alive != is.Alive || !there {
+		if member.NodeID != previous.NodeID || member.Address != previous.Address || member.Version != previous.Version || member.Locality != previous.Locality || member.Voter != previous.Voter || member.Alive != previous.Alive || !existed {
 			member.ModifyIndex, changed = next, true
 		}
 	}
@@ -153,7 +151,7 @@ func assignIndexes(before *contract.Members, seen contract.Members, now time.Tim
 	return seen
 }
 
-// publishLocked puts members on the page.
+// publishLocked replaces the state.
 func (r *healthTracker) publishLocked(members contract.Members) *healthState {
 	old := r.state.Load()
 	next := &healthState{members, old.changed}
@@ -165,11 +163,11 @@ func (r *healthTracker) publishLocked(members contract.Members) *healthState {
 	return next
 }
 
-// follow asks the leader for what is newer than the page, and waits for it as long as the leader does.
+// follow sends one blocking request to the leader, and publishes the response.
 func (r *healthTracker) follow(v *replica.View) error {
 	ctx, cancel := context.WithTimeout(r.m.ctx, healthMaxWait+peernet.HandshakeTimeout)
 	defer cancel()
-	go func() { // another leader has to be asked
+	go func() { // cancel when the leader changes
 		select {
 		case <-v.Changed:
 			cancel()
@@ -191,7 +189,7 @@ func (r *healthTracker) follow(v *replica.View) error {
 func (r *healthTracker) ask(ctx context.Context, to peernet.Peer, after uint64) (members contract.Members, err error) {
 	q := url.Values{"after": {strconv.FormatUint(after, 10)}, "node_id": {r.self.nodeID}, "version": {r.self.version}, "locality": {r.self.locality}}
 	err = r.m.r.Ask(ctx, to, http.MethodGet, "/members?"+q.Encode(), &members)
-	if errors.Is(err, peernet.ErrRejected) || errors.Is(err, contract.ErrNoSession) { // it knows no questions, or not this one
+	if errors.Is(err, peernet.ErrRejected) || errors.Is(err, contract.ErrNoSession) { // it supports no calls, or not this one
 		err = fmt.Errorf("%w: the leader, %s, runs an older program that does not tell what it knows of the servers: upgrade it, or ask with ?stale", contract.ErrRefused, to.ID)
 	}
 	return members, err
@@ -200,11 +198,11 @@ func (r *healthTracker) ask(ctx context.Context, to peernet.Peer, after uint64) 
 // serve is the route GET /members?after=INDEX, to which the caller adds its node_id, version and locality.
 func (r *healthTracker) serve(_ feature.Leader, req *http.Request) (any, error) {
 	after, _ := strconv.ParseUint(req.FormValue("after"), 10, 64) // 0 does not wait
-	return r.answer(req.Context(), peernet.Caller(req.Context()), caller{req.FormValue("node_id"), req.FormValue("version"), req.FormValue("locality")}, after)
+	return r.respond(req.Context(), peernet.Caller(req.Context()), caller{req.FormValue("node_id"), req.FormValue("version"), req.FormValue("locality")}, after)
 }
 
-// answer is the leader's, to a server of a node. It waits until there is something newer than after.
-func (r *healthTracker) answer(ctx context.Context, node string, who caller, after uint64) (contract.Members, error) {
+// respond serves a node's request on the leader. It blocks while the index equals after, for up to healthMaxWait.
+func (r *healthTracker) respond(ctx context.Context, node string, who caller, after uint64) (contract.Members, error) {
 	ctx, cancel := context.WithTimeout(ctx, healthMaxWait)
 	defer cancel()
 	for {
@@ -226,8 +224,8 @@ func (r *healthTracker) answer(ctx context.Context, node string, who caller, aft
 	}
 }
 
-// lastKnown are the members as this node heard last. Before it has heard of any, they are those of raft's configuration, and
-// regarded as alive if some server leads them.
+// lastKnown returns the members as this server last saw them. Until a leader has reported them, they come from the raft
+// configuration, and count as alive if there is a leader.
 func (r *healthTracker) lastKnown() contract.Members {
 	if now := r.state.Load(); now.Index > 0 {
 		return now.Members
@@ -264,7 +262,7 @@ func (m *Manager) Members(ctx context.Context, c contract.Consistency) (all cont
 		return m.health.lastKnown(), m.r.Meta(), nil
 	}
 	err = m.r.OnLeader(ctx, func(feature.Leader) (err error) {
-		all, err = m.health.answer(ctx, m.node, m.health.self, 0)
+		all, err = m.health.respond(ctx, m.node, m.health.self, 0)
 		return err
 	}, func(ctx context.Context, to peernet.Peer) (err error) {
 		all, err = m.health.ask(ctx, to, 0)

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
-// TestRosterIndexes: who waits for a change is woken by what counts, and by nothing else.
+// The index changes, and wakes blocking queries, only for relevant changes.
 func TestRosterIndexes(t *testing.T) {
 	start := time.Unix(1000, 0)
 	a := contract.Member{ID: "a", NodeID: "id-a", Version: "1", Alive: true, Healthy: true}

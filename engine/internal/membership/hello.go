@@ -21,71 +21,67 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Servers of a partition say hello to each other, beside raft: one that has no
-// log yet finds out whether the others have one, one that starts again hears
-// what it had acknowledged, and one that has no place in the configuration asks the
-// leader for it. A connection of the kind KindHello carries one question and
-// one answer.
+// Servers exchange hellos outside of raft. A server without a log learns whether the others have one, a restarted server
+// learns what it had acknowledged, and one that is not in the configuration asks the leader to add it.
 //
-// A program that does not know this kind of connection
-// refuses it (ErrRejected).
+// A connection of kind peernet.KindHello carries one request and one response. Versions that do not know this kind reject
+// it (peernet.ErrRejected).
 
-// A hello is what a server says of itself.
+// A hello is a server's description of itself, with optional requests.
 type hello struct {
-	Level   uint64       `json:"level"` // the newest that its program knows, see kv.LatestLevel
+	Level   uint64       `json:"level"` // the latest that its version supports: kv.LatestLevel
 	Node    string       `json:"node"`
-	ID      string       `json:"id"` // its server ID; that which it would have while it has no log
+	ID      string       `json:"id"` // its server ID, or the node name until raft runs
 	Address string       `json:"address"`
 	State   quorum.State `json:"state"`
 	// Lineage is nil from versions without lineages.
 	Lineage *lineage.Peer `json:"lineage,omitempty"`
-	// Asks: the configuration does not have it as its node's list of servers does.
+	// Asks means that the raft configuration differs from the sender's list of servers about the sender.
 	Asks  bool `json:"asks,omitempty"`
 	Voter bool `json:"voter,omitempty"`
-	// Leaves: it asks for no vote since it is about to stop.
+	// Leaves means that it gives up its vote because it is about to stop.
 	Leaves bool `json:"leaves,omitempty"`
 	// Raise asks the leader to raise the partition's level.
 	Raise bool `json:"raise,omitempty"`
-	// Check asks the leader for a checkpoint of the log, where it is verified.
+	// Check asks the leader for a checkpoint, if log verification is enabled.
 	Check bool `json:"check,omitempty"`
 	// Hash is the sender's state hash. The response to a request that has one has the receiver's.
 	Hash *divergence.Report `json:"hash,omitempty"`
 }
 
-// A helloResponse is the answer.
+// A helloResponse is the receiver's hello, with what it knows about the sender and the cluster.
 type helloResponse struct {
 	hello
-	// Acked is the newest entry that the caller acknowledged to this server, as
-	// far as it remembers.
+	// Acked is the latest entry that this server remembers the sender acknowledging.
 	Acked     uint64 `json:"acked,omitempty"`
 	AckedTerm uint64 `json:"acked_term,omitempty"`
-	Term      uint64 `json:"term,omitempty"` // the newest that it knows
+	Term      uint64 `json:"term,omitempty"` // the latest that it knows
 	Leads     bool   `json:"leads,omitempty"`
 	// Voters are the nodes that vote according to its log.
 	Voters []string `json:"voters,omitempty"`
-	// Index is the partition's index, of a leader, and ACL the default policy by then, empty where nobody needs a right.
+	// Index and ACL are a leader's index and its default policy at that index. ACL is empty if ACLs are disabled.
 	Index uint64 `json:"index,omitempty"`
 	ACL   string `json:"acl,omitempty"`
 	// ActiveLevel is the level of the partition, from a leader. Older versions omit it.
 	ActiveLevel uint64 `json:"active_level,omitempty"`
-	// Why the caller has not got what it asks for, from the leader.
+	// Why is the leader's reason for not granting the request yet.
 	Why string `json:"why,omitempty"`
-	// Replaced names the server that is in the caller's place for good, from the leader.
+	// Replaced names the server that has permanently replaced the sender, or is noReplacement.
 	Replaced string `json:"replaced,omitempty"`
 }
 
-// greet says hello to the node at an address, whichever store it has by now.
+// greet sends a hello to the node at an address, whatever its current server ID.
 func (m *Manager) greet(ctx context.Context, node, addr string) (helloResponse, error) {
 	return m.ask(ctx, node, addr, m.hello())
 }
 
-// ask says hello with a question in it.
+// ask is like greet, for a hello with requests.
 func (m *Manager) ask(ctx context.Context, node, addr string, h hello) (helloResponse, error) {
 	var w helloResponse
 	if err := m.opts.Endpoint.Exchange(ctx, peernet.Peer{ID: node, Addr: addr}, h, &w); err != nil {
 		return helloResponse{}, err
 	}
-	if peernet.NodeOf(w.ID) == node { // it proved to be no other
+	if peernet.NodeOf(w.ID) == node { // only the node's name is authenticated
 		m.opts.Endpoint.Remember(peernet.Peer{ID: w.ID, Addr: addr})
 	}
 	if err := m.checkLineage(&w.hello); err != nil {
@@ -94,14 +90,14 @@ func (m *Manager) ask(ctx context.Context, node, addr string, h hello) (helloRes
 	return w, nil
 }
 
-// A greeting is what came of one.
+// A greeting is the result of one hello.
 type greeting struct {
 	server contract.Server
 	helloResponse
 	err error
 }
 
-// greetAll says hello to all others at once.
+// greetAll greets all other servers concurrently.
 func (m *Manager) greetAll(ctx context.Context) []greeting { return m.greetEach(ctx, m.others.all()) }
 
 // greetEach greets the given servers concurrently.
@@ -118,21 +114,21 @@ func (m *Manager) greetEach(ctx context.Context, others []contract.Server) []gre
 	return gs
 }
 
-// hello is what this server says of itself.
+// hello describes this server.
 func (m *Manager) hello() hello {
 	h := hello{Level: kv.LatestLevel(), Node: m.node, ID: m.node, Address: m.address, State: *m.logState.Load(), Voter: m.votes.Load(), Leaves: m.leaving.Load()}
 	if m.r.Running() {
 		h.ID, h.Asks = m.r.ID(), !m.isConfigured()
 		if slices.ContainsFunc(m.r.Raft().Servers(), func(s raft.Server) bool { return string(s.ID) == h.ID }) {
-			h.State = quorum.Begun // of one that joined: it was taken in
-			m.setState(h.State)    // and stays one that was, should it be removed
+			h.State = quorum.Begun // a joining server has been admitted
+			m.setState(h.State)    // and remembers that, in case it is removed
 		}
 	}
 	h.Lineage = new(m.lineageReport())
 	return h
 }
 
-// acceptHello answers a question. The connection is the partition's from here on.
+// acceptHello takes ownership of a connection and responds to its hello.
 func (m *Manager) acceptHello(conn net.Conn, from string) {
 	if !m.r.Spawn(func() {
 		defer func() { _ = conn.Close() }()
@@ -156,7 +152,7 @@ func (m *Manager) respond(conn net.Conn, from string) error {
 		return fmt.Errorf("%w: it calls itself %q", peernet.ErrImpostor, h.Node)
 	}
 	if m.opts.Endpoint.Address(h.ID) != h.Address {
-		m.r.Spawn(func() { // to see that it is there
+		m.r.Spawn(func() { // verify the new address
 			ctx, cancel := context.WithTimeout(m.ctx, peernet.HandshakeTimeout)
 			defer cancel()
 			if _, err := m.greet(ctx, h.Node, h.Address); err != nil {
@@ -169,7 +165,7 @@ func (m *Manager) respond(conn net.Conn, from string) error {
 		// For versions that cannot compare lineages.
 		w.Why = err.Error()
 		if own := w.Lineage.Record; own.ID.Compare(h.lineagePeer().Record.ID) == lineage.Older && !own.Recovery.Servers.Has(raft.ServerID(h.ID)) {
-			w.Replaced = nobodyYet
+			w.Replaced = noReplacement
 		}
 		return peernet.WriteMessage(conn, &w)
 	}

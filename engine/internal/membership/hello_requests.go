@@ -16,11 +16,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
-// checkpointRetry is the time between two wishes for a checkpoint.
+// checkpointRetry is the interval between requests for a checkpoint.
 const checkpointRetry = time.Second
 
-// requestCheckpoints asks the leader for checkpoints until this server has compared a range of its log, which is new: the
-// interval may be long, and no other log is converted before.
+// requestCheckpoints asks the leader for checkpoints until this server has verified a range of its newly converted log. The
+// regular interval may be long, and no other log is converted until then.
 func (m *Manager) requestCheckpoints(ctx context.Context) {
 	tick := time.NewTicker(checkpointRetry)
 	defer tick.Stop()

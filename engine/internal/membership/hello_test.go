@@ -16,8 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
 )
 
-// A leader of the first program knows no hello, and no rights: the server that was upgraded first serves beside it.
-// One that refuses this node altogether has said nothing of rights.
+// A leader of the first release supports neither hellos nor ACLs, and the first upgraded server must serve alongside it. A
+// leader that rejects this node entirely has reported nothing about ACLs.
 func TestSettlesWithTheFirstProgram(t *testing.T) {
 	for cluster, want := range map[string]bool{"ours": true, "another": false} {
 		leader := peernet.NewMux(peernet.Options{ClusterID: cluster, Node: "a", Network: peernet.TCP{}, Logger: hclog.NewNullLogger()})

@@ -16,11 +16,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 )
 
-// ErrStays: the cluster cannot do without the vote of a server that wants to leave.
+// ErrStays means that the cluster needs the vote of a server that wants to leave.
 var ErrStays = errors.New("the server keeps its vote")
 
-// leaveEvery is how often a server that leaves asks for its answer.
-const leaveEvery = 50 * time.Millisecond
+// leaveInterval is how often a leaving server repeats its request.
+const leaveInterval = 50 * time.Millisecond
 
 // Resign gives up this server's vote until it restarts. A leader transfers leadership first. It returns ErrStays if
 // fewer than three voters would remain.
@@ -37,15 +37,15 @@ func (m *Manager) Resign(ctx context.Context) error {
 	if voters <= 1 {
 		return fmt.Errorf("%w: no other one has any", ErrStays)
 	}
-	if voters <= quorum.LeastVoters { // known without asking, also where nobody leads
+	if voters <= quorum.LeastVoters { // decided locally, so that it also works without a leader
 		return fmt.Errorf("%w: without it %d would be left, and %d are the least that survive a loss", ErrStays, voters-1, quorum.LeastVoters)
 	}
 	m.leaving.Store(true)
 	m.votes.Store(false)
-	tick := time.NewTicker(leaveEvery)
+	tick := time.NewTicker(leaveInterval)
 	defer tick.Stop()
 	for !m.isConfigured() {
-		if why := m.mayResign(ctx); why != "" {
+		if why := m.requestDemotion(ctx); why != "" {
 			m.votes.Store(true)
 			return fmt.Errorf("%w: %s", ErrStays, why)
 		}
@@ -61,8 +61,8 @@ func (m *Manager) Resign(ctx context.Context) error {
 	return nil
 }
 
-// mayResign asks the leader; it returns why not.
-func (m *Manager) mayResign(ctx context.Context) string {
+// requestDemotion asks the leader to demote this server, and returns its reason if it refuses.
+func (m *Manager) requestDemotion(ctx context.Context) string {
 	v := m.r.View()
 	if v.Self || v.Addr == "" {
 		return ""

@@ -35,7 +35,8 @@ func (m *Manager) Level(ctx context.Context) (api.Level, error) {
 	return all, nil
 }
 
-// RaiseLevel raises the format level to the latest that all servers support. The leader does it, whichever node was asked: no server may come in meanwhile.
+// RaiseLevel raises the format level to the latest that all servers support. It is forwarded to the leader, because no
+// server may join meanwhile.
 func (m *Manager) RaiseLevel(ctx context.Context) error {
 	v := m.r.View()
 	switch {
@@ -50,7 +51,7 @@ func (m *Manager) RaiseLevel(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("asking the leader, %s: %w", v.ID, err)
-	case w.Level <= kv.FirstLevel || !w.Leads: // it does not know the question, or leads no more
+	case w.Level <= kv.FirstLevel || !w.Leads: // it does not support the request, or no longer leads
 		return fmt.Errorf("%w: %s did not raise the level: ask again", contract.ErrRefused, v.ID)
 	case w.Why != "":
 		return refusal(w.Why)
@@ -58,11 +59,11 @@ func (m *Manager) RaiseLevel(ctx context.Context) error {
 	return nil
 }
 
-// raiseFor raises the level for another node, and says why not.
+// raiseFor raises the level on behalf of another node, and returns the reason if that fails.
 func (m *Manager) raiseFor(conn net.Conn) string {
-	ctx, cancel := context.WithTimeout(m.ctx, changeTime)
+	ctx, cancel := context.WithTimeout(m.ctx, changeTimeout)
 	defer cancel()
-	err := conn.SetDeadline(time.Now().Add(2 * changeTime))
+	err := conn.SetDeadline(time.Now().Add(2 * changeTimeout))
 	if err == nil {
 		err = m.autopilot.raise(ctx)
 	}
@@ -74,7 +75,7 @@ func (m *Manager) raiseFor(conn net.Conn) string {
 	return ""
 }
 
-// levels asks every server of the configuration for the newest level that it knows.
+// levels asks every server in the configuration for the latest level that it supports.
 func (m *Manager) levels(ctx context.Context) api.Level {
 	ctx, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
 	defer cancel()
@@ -96,14 +97,14 @@ func (m *Manager) levels(ctx context.Context) api.Level {
 	return all
 }
 
-// levelOf is the newest level that a server knows, 0 where it does not answer.
+// levelOf returns the latest level that a server supports, or 0 if it does not respond.
 func (m *Manager) levelOf(ctx context.Context, s raft.Server) uint64 {
 	if string(s.ID) == m.r.ID() {
 		return kv.LatestLevel()
 	}
 	w, err := m.greet(ctx, peernet.NodeOf(string(s.ID)), string(s.Address))
 	switch {
-	case errors.Is(err, peernet.ErrRejected): // the first program does not know the question
+	case errors.Is(err, peernet.ErrRejected): // the first release rejects every hello
 		return kv.FirstLevel
 	case err != nil || w.ID != string(s.ID):
 		return 0
@@ -111,7 +112,7 @@ func (m *Manager) levelOf(ctx context.Context, s raft.Server) uint64 {
 	return w.Level
 }
 
-// raise brings the partition to the newest level that all its servers know.
+// raise raises the partition to the latest level that all its servers support.
 func (a *autopilot) raise(ctx context.Context) error {
 	if err := a.changing.Acquire(ctx, 1); err != nil {
 		return err
@@ -122,16 +123,16 @@ func (a *autopilot) raise(ctx context.Context) error {
 		return nil
 	}
 	all := m.levels(ctx)
-	var silent []string
+	var unresponsive []string
 	for id, level := range all.Servers {
 		if level == 0 {
-			silent = append(silent, id)
+			unresponsive = append(unresponsive, id)
 		}
 	}
-	slices.Sort(silent)
+	slices.Sort(unresponsive)
 	switch {
-	case len(silent) > 0:
-		return refusal(strings.Join(silent, ", ") + " does not answer, and may run an older program: upgrade or remove it first")
+	case len(unresponsive) > 0:
+		return refusal(strings.Join(unresponsive, ", ") + " does not answer, and may run an older program: upgrade or remove it first")
 	case all.Known <= all.Level:
 		return nil
 	}

@@ -161,7 +161,7 @@ func (l *lineageTracker) step(ctx context.Context) error {
 			unrelated = append(unrelated, other)
 		case lineage.Same:
 			merged.ID = merged.ID.Merge(other.Record.ID)
-		case lineage.Older: // the hello has told it
+		case lineage.Older: // the hello has informed that server
 		}
 	}
 	if merged.ID.String() != self.Record.ID.String() {

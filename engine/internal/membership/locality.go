@@ -10,10 +10,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
-// localityProblem names a place whose loss would stop the cluster, where the voters are in several: nil where there is none, or
-// not all of them say where they are.
+// localityProblem reports a locality whose loss would stop the cluster. It returns nil unless the voters span several
+// localities and all report theirs.
 func localityProblem(servers []contract.Member) *api.Problem {
-	voters, places := 0, map[string]int{}
+	voters, localities := 0, map[string]int{}
 	for _, s := range servers {
 		if !s.Voter {
 			continue
@@ -21,12 +21,12 @@ func localityProblem(servers []contract.Member) *api.Problem {
 		if voters++; s.Locality == "" {
 			return nil
 		}
-		places[s.Locality]++
+		localities[s.Locality]++
 	}
-	for place, there := range places {
-		if len(places) > 1 && 2*(voters-there) <= voters {
+	for locality, count := range localities {
+		if len(localities) > 1 && 2*(voters-count) <= voters {
 			return &api.Problem{
-				What: "the loss of one place would stop the cluster", Why: fmt.Sprintf("%d of %d voters are in %s", there, voters, place),
+				What: "the loss of one place would stop the cluster", Why: fmt.Sprintf("%d of %d voters are in %s", count, voters, locality),
 				Next: "Spread them over three places or more, so that none has half of them",
 			}
 		}

@@ -25,9 +25,9 @@ func (m *Manager) Remove(ctx context.Context, id string) error {
 	return m.autopilot.remove(ctx, v, id)
 }
 
-// remove takes a server out of the configuration, unless the others could not do without it.
+// remove implements Remove.
 func (a *autopilot) remove(ctx context.Context, leads *replica.View, id string) error {
-	if err := a.changing.Acquire(ctx, 1); err != nil { // one change at a time, with what the leader does by itself
+	if err := a.changing.Acquire(ctx, 1); err != nil { // serializes with the automatic changes
 		return err
 	}
 	defer a.changing.Release(1)
@@ -35,12 +35,12 @@ func (a *autopilot) remove(ctx context.Context, leads *replica.View, id string) 
 		return fmt.Errorf("%w: %s", contract.ErrRefused, why)
 	}
 	m := a.m
-	if err := m.r.WaitFor(ctx, func() raft.Future { return m.r.Raft().Load().RemoveServer(raft.ServerID(id), 0, changeTime) }); err != nil {
+	if err := m.r.WaitFor(ctx, func() raft.Future { return m.r.Raft().Load().RemoveServer(raft.ServerID(id), 0, changeTimeout) }); err != nil {
 		return err
 	}
 	m.r.Transport().RefreshVoters() // before anything else changes
 	a.mu.Lock()
-	delete(a.mu.asking, id) // what it asked for when it had a place
+	delete(a.mu.requests, id) // a request from before the removal
 	a.mu.Unlock()
 	m.log.Info("the configuration changed", "change", describe(quorum.Change{Kind: quorum.Remove, Server: quorum.Server{ID: id}}))
 	return nil

@@ -9,8 +9,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
-// others are the servers beside this one that the cluster is to have, by its newest list. They are whom a server
-// asks; who votes is in raft's configuration alone.
+// others are the other servers that the cluster is meant to have. They receive this server's hellos; only the raft
+// configuration determines who votes.
 type others struct {
 	list atomic.Pointer[[]contract.Server]
 }

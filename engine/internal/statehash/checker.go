@@ -42,7 +42,7 @@ type Checker struct {
 	cfg   Options
 	log   hclog.Logger
 	stats hashStats
-	id    string // the server ID; set by identify
+	id    string // the server ID; set by Identify
 
 	quarantined atomic.Pointer[divergence.Quarantine] // set at most once
 
@@ -86,8 +86,7 @@ func (c *Checker) Start(exchange ExchangeFunc) {
 	c.r.Spawn(func() { c.exchangeReports(ctx, exchange) })
 }
 
-// Observe is called by the state machine before it applies an entry, and reports whether
-// the entry is a marker. It does not block.
+// Observe implements replica.Observer. It reports whether the entry is a marker.
 func (c *Checker) Observe(log *raft.Log) bool {
 	salt, ok := divergence.ParseMarker(log.Extensions)
 	if !ok {
@@ -106,7 +105,7 @@ func (c *Checker) Observe(log *raft.Log) bool {
 	return true
 }
 
-// Restored is called by the state machine after a snapshot has replaced the state.
+// Restored implements replica.Observer.
 func (c *Checker) Restored() {
 	c.mu.Lock()
 	c.mu.monitor.Restored()
