@@ -21,13 +21,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// ResetFile has the number in a store's directory for which a first token is made once more.
+// ResetFile, in a store's directory, holds the reset index that allows ACLs to be bootstrapped again.
 const ResetFile = "acl-bootstrap-reset"
 
-// Options configure an access.
+const (
+	expireInterval = time.Minute
+	maxExpirations = 100 // per interval
+)
+
+// Options configure a Resolver.
 type Options struct {
 	Datacenter string
-	Dir        string // where ResetFile is looked for
+	Dir        string // of ResetFile
 	// CachedSettings are the cluster's settings as the previous process cached them.
 	CachedSettings map[string]string
 	// LeaderPolicy asks another server that leads for its DefaultPolicy. ok is false if none responded.
@@ -107,7 +112,8 @@ func (a *Resolver) Uninformed() bool {
 	return s.StartedEmpty && !s.CaughtUp || s.Err != nil
 }
 
-// Settled implements httpapi.Access. Without ACLs the leader's word is enough, so the node forwards requests while it catches up.
+// Settled implements httpapi.Access. If the leader reports that ACLs are disabled, the node forwards requests while it
+// catches up.
 func (a *Resolver) Settled(ctx context.Context) error {
 	if err := a.replica.Status().Err; err != nil {
 		return err
@@ -147,8 +153,8 @@ func (a *Resolver) usableMode(ctx context.Context) (accessMode, error) {
 	return m, err
 }
 
-// Who implements httpapi.Access. A token that this node does not have may be a new one: the leader knows.
-// The owner token does not depend on the state.
+// Who implements httpapi.Access. An unknown token may be new, so it is looked up again in a state as recent as the
+// leader's. The owner token does not depend on the state.
 func (a *Resolver) Who(ctx context.Context, secret string) (*acl.Identity, error) {
 	m, unusable := a.usableMode(ctx)
 	if unusable == nil {
@@ -201,14 +207,9 @@ func (a *Resolver) Again() (number uint64, forget func()) {
 	}
 }
 
-const (
-	expireEvery = time.Minute
-	expireMost  = 100 // at a time
-)
-
-// expire deletes tokens that are not good any more. Nobody waits for that: they are refused by their time.
+// expire deletes expired tokens. That is not urgent: they are already refused because of their expiration time.
 func (a *Resolver) expire(ctx context.Context, _ feature.Leader) {
-	tick := time.NewTicker(expireEvery)
+	tick := time.NewTicker(expireInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -222,7 +223,7 @@ func (a *Resolver) expire(ctx context.Context, _ feature.Leader) {
 		var ops []kv.TxnOp
 		for _, o := range a.state().Objects(kv.ACL, acl.TokenPrefix) {
 			t := acl.Decode[api.ACLToken](&o)
-			if t.ExpirationTime != nil && time.Now().After(*t.ExpirationTime) && len(ops) < expireMost {
+			if t.ExpirationTime != nil && time.Now().After(*t.ExpirationTime) && len(ops) < maxExpirations {
 				ops = append(ops, kv.ACL.Delete(o.Name))
 			}
 		}

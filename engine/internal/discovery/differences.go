@@ -12,16 +12,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 )
 
-// Differences are those between raft's list of servers and the members that gossip, for the status. The two are never the same in the
-// moment in which something changes, so one is told when it has lasted.
+// Differences tracks differences between raft's servers and gossip's members, for the status. The two always differ briefly
+// during a change, so only lasting differences are reported.
 type Differences struct {
 	mu       sync.Mutex
-	since    map[string]time.Time // by what differs
+	since    map[string]time.Time // by api.Problem.What
 	reported []api.Problem
 }
 
-// differenceLasts is after what time a difference is told.
-const differenceLasts = time.Minute
+// reportAfter is how long a difference must last to be reported.
+const reportAfter = time.Minute
 
 // Compare records the differences that exist now.
 func (d *Differences) Compare(config api.RaftConfiguration, pool *gossip.Pool, now time.Time) {
@@ -38,7 +38,7 @@ func (d *Differences) update(found []api.Problem, now time.Time) {
 		if before, ok := d.since[p.What]; ok {
 			since[p.What] = before
 		}
-		if now.Sub(since[p.What]) >= differenceLasts {
+		if now.Sub(since[p.What]) >= reportAfter {
 			d.reported = append(d.reported, p)
 		}
 	}

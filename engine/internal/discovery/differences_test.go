@@ -10,7 +10,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// A difference is told when it has lasted, and for as long as it does.
+// A difference is reported once it has lasted, and until it disappears.
 func TestDifferencesLast(t *testing.T) {
 	var d Differences
 	now := time.Now()

@@ -23,35 +23,35 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 )
 
-// A server whose configuration does not name all others finds them before it starts: it asks the addresses that it has, and those
-// that it hears of. Where a cluster is there it joins that. Else as many as are expected begin one together (package quorum, Gather), of which
-// they make the ID. Nothing is on a disk before that.
+// Before its first start, a server whose configuration does not list all others contacts the addresses that it has, and
+// those that it learns. If it finds a cluster, it joins. Otherwise the expected number of servers bootstrap one
+// (quorum.Gather) and derive its ID. Nothing is written to disk until then.
 //
-// A question is a gathering in the frame of a hello, over a connection of the kind KindDiscovery; so is the answer.
+// Request and response are each an announcement, framed like a hello, on a connection of kind peernet.KindDiscovery.
 
-// announcement is what a server without a cluster says, or one that has one.
+// An announcement describes a server, and its cluster if it has one.
 type announcement struct {
 	quorum.Founder
 
 	Cluster   string            `json:"cluster"` // its name
 	ClusterID string            `json:"cluster_id,omitempty"`
 	Servers   []contract.Server `json:"servers,omitempty"` // of the cluster
-	Known     []string          `json:"known,omitempty"`   // addresses of others without one
+	Known     []string          `json:"known,omitempty"`   // addresses of other servers without a cluster
 }
 
-// A Founding is the cluster that a server begins or joins.
+// A Founding is the cluster that a server bootstraps or joins.
 type Founding struct {
 	ClusterID string
-	Servers   []contract.Server // this one among them, by name
-	Joins     bool              // the cluster is there, and does not have this server yet
+	Servers   []contract.Server // including this one, sorted by name
+	Joins     bool              // the cluster exists, and does not include this server yet
 }
 
 const (
-	gatherEvery = 250 * time.Millisecond
-	// bootstrapVoteTime is for how long a promise binds a server to one that does not answer.
+	gatherInterval = 250 * time.Millisecond
+	// bootstrapVoteTime is how long a bootstrap vote binds a server to one that does not respond.
 	bootstrapVoteTime = 30 * time.Second
-	// maxGathered bounds the addresses that are asked.
-	maxGathered = 256
+	// maxAddresses limits the number of addresses that are contacted.
+	maxAddresses = 256
 )
 
 // Options describe the server that looks for its cluster.
@@ -63,15 +63,15 @@ type Options struct {
 // Gather finds the cluster of a server that has none. expect is the number of servers that bootstrap one, or 0 to
 // only join. join is called in each round for addresses to contact. mux must be listening; the caller closes it.
 func Gather(ctx context.Context, mux *peernet.Mux, cfg Options, expect int, join func(context.Context) []string) (Founding, error) {
-	word := make([]byte, 8)
-	if _, err := rand.Read(word); err != nil {
+	nonce := make([]byte, 8)
+	if _, err := rand.Read(nonce); err != nil {
 		return Founding{}, err
 	}
 	g := &gatherer{cfg: &cfg, mux: mux}
-	g.mu.self = announcement{Founder: quorum.Founder{Name: cfg.Node, Address: cfg.AdvertiseAddress, Word: hex.EncodeToString(word), Expect: expect}, Cluster: cfg.Cluster}
-	g.mu.met = map[string]time.Time{}
+	g.mu.self = announcement{Founder: quorum.Founder{Name: cfg.Node, Address: cfg.AdvertiseAddress, Word: hex.EncodeToString(nonce), Expect: expect}, Cluster: cfg.Cluster}
+	g.mu.callers = map[string]time.Time{}
 	g.mux.SetClusterID("")
-	g.mux.Handle(peernet.Route{Kind: peernet.KindDiscovery, Partition: ""}, cfg.Node, func(conn net.Conn, _ string) { go respond(conn, g.meet) })
+	g.mux.Handle(peernet.Route{Kind: peernet.KindDiscovery, Partition: ""}, cfg.Node, func(conn net.Conn, _ string) { go respond(conn, g.handle) })
 	g.mux.Serve()
 	return g.run(ctx, join)
 }
@@ -82,20 +82,21 @@ type gatherer struct {
 
 	mu struct {
 		sync.Mutex
-		self  announcement
-		known map[string]bool      // addresses of others without a cluster
-		met   map[string]time.Time // when somebody asked this server, by address
+		self    announcement
+		known   map[string]bool      // addresses of other servers without a cluster
+		callers map[string]time.Time // when a server last contacted this one, by address
 	}
 }
 
-// metTime is for how long somebody who asked counts as there.
-const metTime = 10 * time.Second
+// callerTTL is how long the address of a server that contacted this one is remembered.
+const callerTTL = 10 * time.Second
 
-// meet answers a question, and remembers who asked: an address that all others know may be this server's own.
-func (g *gatherer) meet(asked *announcement) announcement {
+// handle responds to an announcement and remembers its sender: this server's address may be the only one that the others
+// know.
+func (g *gatherer) handle(asked *announcement) announcement {
 	g.mu.Lock()
-	if len(g.mu.met) < maxGathered && asked.Address != "" {
-		g.mu.met[asked.Address] = time.Now()
+	if len(g.mu.callers) < maxAddresses && asked.Address != "" {
+		g.mu.callers[asked.Address] = time.Now()
 	}
 	g.mu.Unlock()
 	return g.announce()
@@ -110,30 +111,30 @@ func (g *gatherer) announce() announcement {
 }
 
 func (g *gatherer) run(ctx context.Context, join func(context.Context) []string) (Founding, error) {
-	told := ""
-	say := func(why string) {
-		if why != told {
+	logged := ""
+	report := func(why string) {
+		if why != logged {
 			g.cfg.Logger.Info("this server has no cluster yet", "because", why)
-			told = why
+			logged = why
 		}
 	}
-	tick := time.NewTicker(gatherEvery)
+	tick := time.NewTicker(gatherInterval)
 	defer tick.Stop()
-	complete := time.Now() // when all that are promised to answered last
+	complete := time.Now() // when all servers of the set last responded
 	for {
-		answers, foreign := g.round(ctx, join(ctx))
-		for _, a := range answers {
+		responses, foreign := g.round(ctx, join(ctx))
+		for _, a := range responses {
 			if a.ClusterID != "" {
-				return g.enter(&a), nil
+				return g.joinExisting(&a), nil
 			}
 		}
 		var others []quorum.Founder
-		for _, a := range answers {
+		for _, a := range responses {
 			others = append(others, a.Founder)
 		}
 		self := g.announce()
 		if self.Expect == 0 {
-			say("none of those that it asks has one; bootstrap_expect would have it begin one")
+			report("none of those that it asks has one; bootstrap_expect would have it begin one")
 		} else {
 			set, step, why := quorum.Gather(self.Founder, others)
 			if missing(set, others, self.Name) == 0 {
@@ -149,10 +150,10 @@ func (g *gatherer) run(ctx context.Context, join func(context.Context) []string)
 			}
 			g.mu.Unlock()
 			if step == quorum.Found {
-				return g.found(set, append(others, self.Founder)), nil
+				return g.bootstrap(set, append(others, self.Founder)), nil
 			}
 			if why != "" {
-				say(strings.Join(append([]string{why}, foreign...), "; "))
+				report(strings.Join(append([]string{why}, foreign...), "; "))
 			}
 		}
 		select {
@@ -163,24 +164,24 @@ func (g *gatherer) run(ctx context.Context, join func(context.Context) []string)
 	}
 }
 
-// missing is how many of a set do not answer.
+// missing counts the servers of a set that did not respond.
 func missing(set []string, others []quorum.Founder, self string) (n int) {
 	for _, key := range set {
-		name, word, _ := strings.Cut(key, "/")
-		if name != self && !slices.ContainsFunc(others, func(f quorum.Founder) bool { return f.Name == name && f.Word == word }) {
+		name, nonce, _ := strings.Cut(key, "/")
+		if name != self && !slices.ContainsFunc(others, func(f quorum.Founder) bool { return f.Name == name && f.Word == nonce }) {
 			n++
 		}
 	}
 	return n
 }
 
-// round asks all addresses at once. foreign says which answer for another cluster.
-func (g *gatherer) round(ctx context.Context, join []string) (answers []announcement, foreign []string) {
+// round contacts all addresses concurrently. foreign describes those that belong to another cluster.
+func (g *gatherer) round(ctx context.Context, join []string) (responses []announcement, foreign []string) {
 	g.mu.Lock()
 	asked := map[string]bool{}
-	maps.DeleteFunc(g.mu.met, func(_ string, at time.Time) bool { return time.Since(at) > metTime })
-	for _, address := range slices.Concat(join, slices.Collect(maps.Keys(g.mu.known)), slices.Collect(maps.Keys(g.mu.met))) {
-		if address != g.cfg.AdvertiseAddress && len(asked) < maxGathered {
+	maps.DeleteFunc(g.mu.callers, func(_ string, at time.Time) bool { return time.Since(at) > callerTTL })
+	for _, address := range slices.Concat(join, slices.Collect(maps.Keys(g.mu.known)), slices.Collect(maps.Keys(g.mu.callers))) {
+		if address != g.cfg.AdvertiseAddress && len(asked) < maxAddresses {
 			asked[address] = true
 		}
 	}
@@ -198,9 +199,9 @@ func (g *gatherer) round(ctx context.Context, join []string) (answers []announce
 				g.cfg.Logger.Debug("an address does not answer", "address", address, "error", err)
 			case a.Cluster != g.cfg.Cluster:
 				foreign = append(foreign, fmt.Sprintf("%s is of the cluster %q, and this server of %q", address, a.Cluster, g.cfg.Cluster))
-			case a.Name == g.cfg.Node && a.Word == g.mu.self.Word: // it was this server, by another address
-			case !slices.ContainsFunc(answers, func(b announcement) bool { return a.Name == b.Name && a.Word == b.Word }):
-				answers = append(answers, a)
+			case a.Name == g.cfg.Node && a.Word == g.mu.self.Word: // this server, under another address
+			case !slices.ContainsFunc(responses, func(b announcement) bool { return a.Name == b.Name && a.Word == b.Word }):
+				responses = append(responses, a)
 			}
 		})
 	}
@@ -208,7 +209,7 @@ func (g *gatherer) round(ctx context.Context, join []string) (answers []announce
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.mu.known = map[string]bool{}
-	for _, a := range answers {
+	for _, a := range responses {
 		for _, address := range append(a.Known, a.Address) {
 			if address != "" && address != g.cfg.AdvertiseAddress {
 				g.mu.known[address] = true
@@ -216,11 +217,11 @@ func (g *gatherer) round(ctx context.Context, join []string) (answers []announce
 		}
 	}
 	slices.Sort(foreign)
-	return answers, foreign
+	return responses, foreign
 }
 
-// enter joins a cluster that is there. One of its founders that was slow is in its list: it begins the log with the others.
-func (g *gatherer) enter(a *announcement) Founding {
+// joinExisting joins an existing cluster. A slow founder is already in its list, and bootstraps the log with the others.
+func (g *gatherer) joinExisting(a *announcement) Founding {
 	self := contract.Server{Name: g.cfg.Node, Address: g.cfg.AdvertiseAddress, Voter: true}
 	f := Founding{ClusterID: a.ClusterID, Servers: slices.Clone(a.Servers), Joins: !slices.Contains(a.Servers, self)}
 	f.Servers = sorted(append(slices.DeleteFunc(f.Servers, func(s contract.Server) bool { return s.Name == self.Name }), self))
@@ -228,10 +229,10 @@ func (g *gatherer) enter(a *announcement) Founding {
 	return f
 }
 
-// found is the cluster that a set begins: all members of it make the same.
-func (g *gatherer) found(set []string, all []quorum.Founder) Founding {
-	// The ID is of this beginning, also where certificates have one of their own: a server of a cluster that was lost may come back, and must
-	// be taken for a stranger.
+// bootstrap returns the cluster that a set bootstraps. All members of the set compute the same result.
+func (g *gatherer) bootstrap(set []string, all []quorum.Founder) Founding {
+	// The ID is unique to this bootstrap, even if the certificates carry one: a server of a lost cluster may return, and
+	// must not be taken for a member.
 	f := Founding{ClusterID: uuid.NewSHA1(uuid.NameSpaceURL, []byte("holdfast:"+g.cfg.Cluster+":"+strings.Join(set, ","))).String()}
 	for _, key := range set {
 		for i := range all {
@@ -244,11 +245,11 @@ func (g *gatherer) found(set []string, all []quorum.Founder) Founding {
 	return f
 }
 
-func respond(conn net.Conn, say func(*announcement) announcement) {
+func respond(conn net.Conn, handle func(*announcement) announcement) {
 	defer func() { _ = conn.Close() }()
 	var asked announcement
 	if conn.SetDeadline(time.Now().Add(peernet.HandshakeTimeout)) == nil && peernet.ReadMessage(conn, &asked) == nil {
-		_ = peernet.WriteMessage(conn, say(&asked)) // whoever is gone asks again
+		_ = peernet.WriteMessage(conn, handle(&asked)) // a disconnected peer retries
 	}
 }
 

@@ -11,12 +11,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 )
 
-// Two beginnings are two clusters, though they have one CA and one name: else a server of the first that comes back would be
-// heard by the second.
+// Two bootstraps create two clusters, even with the same CA and name. Otherwise the second would accept a returning server
+// of the first.
 func TestEachBeginningHasItsID(t *testing.T) {
 	g := &gatherer{cfg: &Options{Cluster: "orders", Logger: hclog.NewNullLogger()}}
 	begin := func(word string) Founding {
-		return g.found([]string{"a/" + word}, []quorum.Founder{{Name: "a", Address: "10.0.0.1:8300", Word: word}})
+		return g.bootstrap([]string{"a/" + word}, []quorum.Founder{{Name: "a", Address: "10.0.0.1:8300", Word: word}})
 	}
 	first, second := begin("1"), begin("2")
 	if first.ClusterID == second.ClusterID || first.ClusterID == "" || len(first.Servers) != 1 {

@@ -15,19 +15,19 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// ServersFile is the name of the file, beside the identity of a node's first store, in which a server whose configuration does not name all
-// others keeps them: {"version": 1, "servers": [{"Name": "a", "Address": "10.0.0.1:8300", "Voter": true}]}. It is JSON, replaced whole.
+// ServersFile lists the discovered servers, next to the identity of a node's first store. It is replaced atomically:
+// {"version": 1, "servers": [{"Name": "a", "Address": "10.0.0.1:8300", "Voter": true}]}.
 const ServersFile = "servers.json"
 
-// KnownServers is what it has.
+// KnownServers is the content of ServersFile.
 type KnownServers struct {
 	Version int               `json:"version"` // set by SaveServers
 	Servers []contract.Server `json:"servers"`
-	// Joins: the server is no founder of the cluster, and begins no log.
+	// Joins means that the server is not a founder of the cluster, and never bootstraps a log.
 	Joins bool `json:"joins,omitempty"`
 }
 
-// SaveServers keeps them for the next start.
+// SaveServers writes the ServersFile of a store.
 func SaveServers(store string, k KnownServers) error {
 	k.Version = 1
 	b, err := json.Marshal(k)
@@ -37,7 +37,7 @@ func SaveServers(store string, k KnownServers) error {
 	return vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(store, ServersFile), append(b, '\n'))
 }
 
-// SavedServers are those that SaveServers kept; none where it never did.
+// SavedServers reads the ServersFile of a store. It returns no servers if the file does not exist.
 func SavedServers(store string) (k KnownServers, err error) {
 	b, err := os.ReadFile(filepath.Join(store, ServersFile))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -33,7 +33,7 @@ func merged(now, raft []contract.Server, members []gossip.Member, self string) [
 	}
 	for _, s := range now {
 		i := slices.IndexFunc(members, func(m gossip.Member) bool { return m.Name == s.Name })
-		if _, there := all[s.Name]; there || s.Name == self || i < 0 {
+		if _, inRaft := all[s.Name]; inRaft || s.Name == self || i < 0 {
 			all[s.Name] = s
 		}
 	}
