@@ -14,17 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Local is the catalog as the services of one server see it. It implements checks.Catalog.
-type Local struct {
-	Replica          feature.Replica // of the default partition
-	Node, Datacenter string
-}
-
-// Generation implements checks.Config.Generation.
-func (c Local) Generation(context.Context) (uint64, error) {
-	node, _ := c.Replica.State().Catalog().Node(c.Node)
-	return node.CreateIndex, nil
-}
+// ErrNodeUnregistered means that the catalog does not have the node yet.
+var ErrNodeUnregistered = errors.New("the leader has not registered this node yet")
 
 // Apply applies a change of the catalog, and returns a refusal as an error.
 func Apply(ctx context.Context, r feature.Replica, cmd kv.Command) error {
@@ -38,7 +29,19 @@ func Apply(ctx context.Context, r feature.Replica, cmd kv.Command) error {
 	return nil
 }
 
-// Register writes nothing into the log that would change nothing.
+// Local is the catalog as the services of one server see it. It implements checks.Catalog.
+type Local struct {
+	Replica          feature.Replica // of the default partition
+	Node, Datacenter string
+}
+
+// Generation implements checks.Config.Generation.
+func (c Local) Generation(context.Context) (uint64, error) {
+	node, _ := c.Replica.State().Catalog().Node(c.Node)
+	return node.CreateIndex, nil
+}
+
+// Register implements checks.Catalog. It skips a registration that would change nothing.
 func (c Local) Register(ctx context.Context, r api.CatalogRegistration) error {
 	r.Datacenter = c.Datacenter
 	cmd, err := kv.Register(&r)
@@ -57,10 +60,7 @@ func (c Local) Deregister(ctx context.Context, d api.CatalogDeregistration) erro
 	return Apply(ctx, c.Replica, cmd)
 }
 
-// ErrNodeUnregistered means that the catalog does not have the node yet.
-var ErrNodeUnregistered = errors.New("the leader has not registered this node yet")
-
-// Known leaves out what the leader writes.
+// Known implements checks.Catalog. It omits the service and checks that the leader registers.
 func (c Local) Known(ctx context.Context) (services, ids []string, err error) {
 	if err := contract.CheckLevel(c.Replica.State(), kv.OpCatalog); err != nil {
 		return nil, nil, err

@@ -41,14 +41,14 @@ type Registrar struct {
 	replica feature.Replica
 	opts    Options
 
-	missing map[string]time.Time // since when a node of the catalog has no server; for run alone
-	reaper  reaper               // for run alone
+	missing map[string]time.Time // since when a node of the catalog has had no server; for run only
+	reaper  reaper               // for run only
 
-	mu     sync.Mutex       // held while early changes
+	mu     sync.Mutex       // held while legacy changes
 	legacy *kv.StateMachine // stands in for the catalog while the format level has none
 }
 
-// registrarTick is how often it looks, at the latest. It writes nothing where nothing changed.
+// registrarTick is the longest interval between reconciliations. One that finds no change writes nothing.
 const registrarTick = time.Second
 
 // NewRegistrar returns the catalog of a replica. The caller must install its Hooks.
@@ -106,9 +106,9 @@ func (r *Registrar) reconcile(l feature.Leader, now time.Time, servers []contrac
 	})
 	pool := r.opts.Gossip()
 	if pool == nil {
-		return r.due(r.replica.State(), servers, nil, r.waits(now))
+		return r.due(r.replica.State(), servers, nil, r.gracePeriod(now))
 	}
-	return append(r.due(r.replica.State(), servers, pool.Members(), r.waits(now)), r.reaper.due(now, catalog, servers, pool)...)
+	return append(r.due(r.replica.State(), servers, pool.Members(), r.gracePeriod(now)), r.reaper.due(now, catalog, servers, pool)...)
 }
 
 // confirmedServers corrects a new leader's assumption that every server is alive: until it hears from one, a server that has left
@@ -141,12 +141,12 @@ func SerfHealth(checks []api.HealthCheck) (api.HealthCheck, bool) {
 	return api.HealthCheck{}, false
 }
 
-// due is what the catalog of a state machine lacks of the servers and of the other nodes that gossip, and has of those that
-// have left. A server that leaves on purpose goes from the catalog, with its services and checks, while it keeps its place; one that
-// failed stays there, and its check says so.
+// due returns the commands that register the servers and gossip members in the catalog of m, and deregister those that have
+// left. A server that leaves gracefully is deregistered with its services and checks, although it stays in the raft
+// configuration. A failed one stays registered with a critical check.
 //
-// waits tells whether a node that is gone for no such reason stays for now; nil for none.
-func (r *Registrar) due(m *kv.StateMachine, servers []contract.Member, members []gossip.Member, waits func(node string) bool) []kv.Command {
+// inGrace reports whether a node whose server disappeared for another reason stays for now. It may be nil.
+func (r *Registrar) due(m *kv.StateMachine, servers []contract.Member, members []gossip.Member, inGrace func(node string) bool) []kv.Command {
 	left := func(node string) bool {
 		return slices.ContainsFunc(members, func(m gossip.Member) bool { return m.Name == node && m.Status == gossip.Left })
 	}
@@ -178,19 +178,19 @@ func (r *Registrar) due(m *kv.StateMachine, servers []contract.Member, members [
 	}
 	for _, e := range m.Catalog().Service(contract.ServersName) {
 		node := e.Node.Node
-		if e.Service.ID == contract.ServersName && !slices.ContainsFunc(servers, func(s contract.Member) bool { return s.Node == node }) && (waits == nil || left(node) || !waits(node)) {
+		if e.Service.ID == contract.ServersName && !slices.ContainsFunc(servers, func(s contract.Member) bool { return s.Node == node }) && (inGrace == nil || left(node) || !inGrace(node)) {
 			add(kv.Deregister(&api.CatalogDeregistration{Node: e.Node.Node}))
 		}
 	}
 	return cmds
 }
 
-// removeAfter is for how long a node has no server when it goes from the catalog, with the sessions that were made there. A lost store is
-// replaced by removing its server and adding the next: the node is the same.
+// removeAfter is how long a node may lack a server before it is deregistered, with its sessions. A lost store is replaced
+// by removing its server and adding a new one on the same node.
 const removeAfter = time.Minute
 
-// waits is due's, for one look.
-func (r *Registrar) waits(now time.Time) func(node string) bool {
+// gracePeriod returns the inGrace argument of due for one reconciliation.
+func (r *Registrar) gracePeriod(now time.Time) func(node string) bool {
 	before := r.missing
 	r.missing = map[string]time.Time{}
 	return func(node string) bool {
@@ -203,12 +203,12 @@ func (r *Registrar) waits(now time.Time) func(node string) bool {
 	}
 }
 
-// standIn is the catalog of a partition whose level knows none: it has the servers and nothing else.
+// standIn returns the catalog of a partition whose level has none. It contains only the servers.
 func (r *Registrar) standIn(servers []contract.Member) *kv.StateMachine {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if cmds := r.due(r.legacy, servers, nil, nil); len(cmds) > 0 {
-		_, _ = r.legacy.Apply(kv.AppendBatch(nil, cmds...)) // they were made by this program
+		_, _ = r.legacy.Apply(kv.AppendBatch(nil, cmds...)) // built by this binary, so valid
 	}
 	return r.legacy
 }
@@ -221,8 +221,8 @@ func (r *Registrar) Wait(ctx context.Context, q kv.Query, after uint64) (uint64,
 	for {
 		members, _ := r.opts.Servers.LastKnown()
 		m := r.standIn(members.Servers)
-		look, cancel := context.WithTimeout(ctx, registrarTick)
-		seen, err := m.Wait(look, q, after)
+		bound, cancel := context.WithTimeout(ctx, registrarTick)
+		seen, err := m.Wait(bound, q, after)
 		cancel()
 		if err == nil || ctx.Err() != nil || r.supported() {
 			return seen, ctx.Err()
@@ -230,7 +230,7 @@ func (r *Registrar) Wait(ctx context.Context, q kv.Query, after uint64) (uint64,
 	}
 }
 
-// ClientRegistration is what the catalog has of a node that is no server: its node, and the check that it is there.
+// ClientRegistration returns the registration of a client node, with its serfHealth check.
 func ClientRegistration(m *gossip.Member, datacenter string) api.CatalogRegistration {
 	host, _ := contract.SplitAddress(m.Address)
 	return contract.NodeRegistration(m.Name, m.Tags["id"], host, m.Tags["build"], datacenter, m.Status == gossip.Alive)

@@ -66,7 +66,7 @@ func TestRegistrarWaits(t *testing.T) {
 		asked bool
 		waits bool
 	}{{0, true, true}, {50 * time.Second, true, true}, {55 * time.Second, false, false}, {70 * time.Second, true, true}, {129 * time.Second, true, true}, {131 * time.Second, true, false}} {
-		waits := r.waits(now.Add(tc.after))
+		waits := r.gracePeriod(now.Add(tc.after))
 		if tc.asked && waits("b") != tc.waits {
 			t.Errorf("after %v: %v", tc.after, !tc.waits)
 		}

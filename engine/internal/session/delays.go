@@ -127,7 +127,7 @@ func (d *delays) contended(acquire *kv.Command) bool {
 	return valid && holder != "" && holder != acquire.Session
 }
 
-// holder is the ID of the session that holds a key, or empty.
+// holder returns the ID of the session that holds a key, or the empty string.
 func (d *delays) holder(key string) string {
 	if a := d.state.Read(kv.Query{Kind: kv.QueryGet, Key: key}); a.Found {
 		return a.Entries[0].Session

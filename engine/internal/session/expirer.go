@@ -14,30 +14,30 @@ import (
 )
 
 const (
-	// checkInterval is how often the leader looks for sessions whose time is over.
+	// checkInterval is how often the leader checks for expired sessions.
 	checkInterval = time.Second
-	// ttlFactor times its TTL a session lives on without a renewal. Consul has the same, and clients count on it: Patroni
-	// asks for half of the time that it needs.
+	// ttlFactor times its TTL is how long a session lives without a renewal. Consul does the same, and clients rely on it:
+	// Patroni requests half of the time that it needs.
 	ttlFactor = 2
-	// sessionsPerEntry is how many ends share a log entry.
+	// sessionsPerEntry is how many invalidations share a log entry.
 	sessionsPerEntry = 256
 )
 
-// A expirer ends sessions while its node leads: it has the clock that the state machine does not have. What it
-// knows is in no log. The next leader gives every session its full time again.
+// An expirer decides on the leader which sessions to invalidate, because the state machine has no clock. Its state is not
+// replicated: the next leader restarts every TTL.
 type expirer struct {
 	mu struct {
 		sync.Mutex
-		term    uint64               // that the rest is of; 0 while another node leads
-		since   time.Time            // when the term's first look was
-		until   map[string]time.Time // when a session ends, by ID
-		expired map[string]bool      // whose end is on its way; they are not renewed any more
+		term    uint64               // of the fields below; 0 unless this server leads
+		since   time.Time            // when this server started to lead
+		until   map[string]time.Time // when each session expires, by ID
+		expired map[string]bool      // invalidation in progress, so no longer renewable
 	}
-	all []kv.Session // at the index changed; for run alone
+	all []kv.Session // as of the index at; both are for expireSessions only
 	at  uint64
 }
 
-// lead begins a term anew.
+// lead resets the state if the term has changed.
 func (e *expirer) lead(term uint64, now time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -46,23 +46,23 @@ func (e *expirer) lead(term uint64, now time.Time) {
 	}
 }
 
-// track takes note of which sessions there are, and forgets the others.
+// track records the current sessions and forgets all others.
 func (e *expirer) track(all []kv.Session) {
 	e.all = all
-	there := make(map[string]bool, len(all))
+	exists := make(map[string]bool, len(all))
 	for i := range all {
-		there[all[i].ID] = true
+		exists[all[i].ID] = true
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	maps.DeleteFunc(e.mu.until, func(id string, _ time.Time) bool { return !there[id] })
-	maps.DeleteFunc(e.mu.expired, func(id string, _ bool) bool { return !there[id] })
+	maps.DeleteFunc(e.mu.until, func(id string, _ time.Time) bool { return !exists[id] })
+	maps.DeleteFunc(e.mu.expired, func(id string, _ bool) bool { return !exists[id] })
 }
 
 // due returns the IDs of the sessions to invalidate. lastSeen returns when a node was last alive.
 func (e *expirer) due(now time.Time, lastSeen func(node string) time.Time) []string {
 	var due []string
-	silent := map[string]bool{} // by node
+	failed := map[string]bool{} // by node
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for i := range e.all {
@@ -78,10 +78,10 @@ func (e *expirer) due(now time.Time, lastSeen func(node string) time.Time) []str
 			}
 		}
 		if slices.Contains(s.NodeChecks, contract.SerfHealth) {
-			gone, known := silent[s.Node]
+			gone, known := failed[s.Node]
 			if !known {
 				gone = min(now.Sub(lastSeen(s.Node)), now.Sub(e.mu.since)) > contract.FailAfter
-				silent[s.Node] = gone
+				failed[s.Node] = gone
 			}
 			if gone {
 				e.mu.expired[s.ID] = true

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// TestKeeper tells which sessions are due at which time.
+// Which sessions are due at which time.
 func TestKeeper(t *testing.T) {
 	start := time.Now()
 	heard := map[string]time.Time{"a": start.Add(time.Hour), "b": start}

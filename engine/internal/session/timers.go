@@ -51,7 +51,7 @@ func (t *delayTimers) schedule(due time.Time, d kv.Ended) {
 	}
 }
 
-// dueLocked is the number of timers that are due by a given time.
+// dueLocked returns the number of timers that are due by a given time.
 func (t *delayTimers) dueLocked(by time.Time) int {
 	n, _ := slices.BinarySearchFunc(t.mu.pending, by, func(p timer, by time.Time) int {
 		if p.due.After(by) {
@@ -74,8 +74,8 @@ func (t *delayTimers) take() (due []timer, next <-chan time.Time) {
 	return due, next
 }
 
-// Run expires the delays of m until stop is closed. propose appends commands to the log and
-// waits until it is applied; on a follower it fails.
+// Run expires the delays of m until stop is closed. propose appends commands to the log and waits until they are applied;
+// on a follower it fails.
 func (t *delayTimers) Run(stop <-chan struct{}, m *kv.StateMachine, propose func(...kv.Command) error) {
 	wake := make(chan struct{}, 1)
 	t.mu.Lock()
