@@ -20,7 +20,7 @@ func (bs *Backups) Archive(ctx context.Context, partition string, c contract.Con
 		names = bs.opts.Partitions
 	}
 	a := &Archive{meta: backup.Meta{Cluster: bs.opts.Cluster, ClusterID: bs.opts.ClusterID, Node: bs.opts.Node, Created: time.Now().UTC()}}
-	said := contract.Meta{KnownLeader: true}
+	meta := contract.Meta{KnownLeader: true}
 	var states []*kv.StateMachine
 	for _, name := range names {
 		r, err := bs.opts.Replica(name)
@@ -31,18 +31,18 @@ func (bs *Backups) Archive(ctx context.Context, partition string, c contract.Con
 		if err != nil {
 			return nil, contract.Meta{}, err
 		}
-		said.KnownLeader, said.LastContact = said.KnownLeader && snapshot.KnownLeader, max(said.LastContact, snapshot.LastContact)
+		meta.KnownLeader, meta.LastContact = meta.KnownLeader && snapshot.KnownLeader, max(meta.LastContact, snapshot.LastContact)
 		a.meta.Unapplied += snapshot.Unapplied
 		a.meta.Replayed += snapshot.Replayed
 		a.meta.Partitions = append(a.meta.Partitions, backup.Partition{Name: name, Term: snapshot.Term})
 		states = append(states, snapshot.State)
 	}
-	a.meta.Stale, a.meta.LastContact = c == contract.Stale, said.LastContact.Milliseconds()
-	for _, m := range states { // all at about the same time, once none is waited for
+	a.meta.Stale, a.meta.LastContact = c == contract.Stale, meta.LastContact.Milliseconds()
+	for _, m := range states { // after all waiting, so that the exports are nearly simultaneous
 		a.exports = append(a.exports, m.Export())
 	}
-	said.Index = a.exports[0].Index
-	return a, said, nil
+	meta.Index = a.exports[0].Index
+	return a, meta, nil
 }
 
 // An Archive holds immutable copies of the partitions until it is closed.
@@ -66,7 +66,6 @@ func (a *Archive) Close() error {
 	return nil
 }
 
-// countingWriter counts the bytes that went through.
 type countingWriter struct {
 	w io.Writer
 	n int64

@@ -34,14 +34,14 @@ type Options struct {
 
 // Backups saves and restores the partitions of a server, and runs scheduled backups.
 type Backups struct {
-	opts Options
-	mu   sync.Mutex // held while is changes
-	now  atomic.Pointer[schedule]
-	// shown: there are metrics of them. It is measure's.
-	shown bool
+	opts    Options
+	mu      sync.Mutex // held while current changes
+	current atomic.Pointer[schedule]
+	// measured means that the gauges have been set. Only Measure uses it.
+	measured bool
 }
 
-// schedule is an agent that runs, and what it was told.
+// A schedule is a running agent with its options.
 type schedule struct {
 	options options.Backup
 	agent   *agent.Agent
@@ -56,10 +56,10 @@ func New(o Options) *Backups { return &Backups{opts: o} }
 func (bs *Backups) Schedule(b options.Backup) {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
-	if is := bs.now.Load(); is != nil && is.options == b {
+	if s := bs.current.Load(); s != nil && s.options == b {
 		return
 	}
-	bs.endLocked()
+	bs.stopLocked()
 	if b.Destination == "" {
 		return
 	}
@@ -68,26 +68,26 @@ func (bs *Backups) Schedule(b options.Backup) {
 		Logger: bs.opts.Logger.Named("backup"),
 	})
 	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan struct{}) // closed when the agent has ended
+	done := make(chan struct{}) // closed when the agent has exited
 	go func() {
-		defer close(ended)
+		defer close(done)
 		a.Run(ctx)
 	}()
-	bs.now.Store(&schedule{b, a, func() {
+	bs.current.Store(&schedule{b, a, func() {
 		cancel()
 		select {
-		case <-ended:
-		case <-time.After(backupEnd): // the kernel holds a call: nobody waits for a destination's disk
+		case <-done:
+		case <-time.After(stopTimeout): // a call hangs in the kernel: do not wait for the destination's disk
 		}
 	}})
 }
 
-// backupEnd is how long an agent may take to end.
-const backupEnd = time.Second
+// stopTimeout is how long an agent may take to exit.
+const stopTimeout = time.Second
 
-func (bs *Backups) endLocked() {
-	if is := bs.now.Swap(nil); is != nil {
-		is.stop()
+func (bs *Backups) stopLocked() {
+	if s := bs.current.Swap(nil); s != nil {
+		s.stop()
 	}
 }
 
@@ -95,7 +95,7 @@ func (bs *Backups) endLocked() {
 func (bs *Backups) Close() {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
-	bs.endLocked()
+	bs.stopLocked()
 }
 
 // leads reports whether this node takes the cluster's backups.

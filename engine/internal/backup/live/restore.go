@@ -21,22 +21,21 @@ import (
 )
 
 const (
-	// loadStep is how many bytes of keys share a command. Each waits for the disks once, and
-	// writes of clients wait behind it. With twice as many a restore is some 5 % faster, and they wait twice as long.
+	// loadStep is how many bytes of keys share a command. Each command waits for the disks once, and delays client writes.
+	// Doubling it makes a restore about 5% faster, and doubles that delay.
 	loadStep = kv.MaxValueBytes / 2
-	// loadPause is between two attempts while the leader takes no load.
+	// loadPause is the interval between attempts while the leader defers the load.
 	loadPause = 200 * time.Millisecond
-	// loadSilence is how long a load waits for the keys of other partitions before its servers are reminded of it.
-	loadSilence = time.Second
-	// visibleTime is how long a restore waits until this node has applied it, so that the client can read it here.
-	visibleTime = 2 * time.Second
-	// dropTime is how long a node tries to have a load forgotten that failed.
-	dropTime = 5 * time.Second
+	// keepAliveAfter is how long a load may be idle, while other partitions are loaded, before it sends a keep-alive.
+	keepAliveAfter = time.Second
+	// visibleTimeout is how long a restore waits until this node has applied it, so that the client can read it here.
+	visibleTimeout = 2 * time.Second
+	// discardTimeout is how long a node tries to discard a failed load.
+	discardTimeout = 5 * time.Second
 )
 
-// Restore replaces the data of partitions with an archive. The keys go through the log like any write (kv.OpLoad), from whichever
-// node was asked. raft's own Restore would cut a hole into the log, send every follower a
-// snapshot, and take the index back.
+// Restore replaces the data of partitions with an archive, on any server. The keys pass through the log like other writes
+// (kv.OpLoad). Raft's own Restore would leave a gap in the log, send every follower a snapshot, and lower the index.
 func (bs *Backups) Restore(ctx context.Context, r io.Reader, o contract.RestoreOptions) error {
 	restore := &restore{opts: &bs.opts, options: o, id: fmt.Sprintf("%x", rand.Uint64())}
 	m, err := backup.Read(r, backup.Visitor{Meta: func(m *backup.Meta) error { return restore.begin(ctx, m) }, Key: func(p *backup.Partition, e *kv.Entry, encoded []byte) error {
@@ -44,8 +43,8 @@ func (bs *Backups) Restore(ctx context.Context, r io.Reader, o contract.RestoreO
 		switch {
 		case l == nil:
 			return nil
-		case e.Key == "": // older servers would take it for a key, or not know the table
-			if err := contract.CheckLevel(l.p.State(), kv.OpOfRow(e)); err != nil {
+		case e.Key == "": // older servers would mistake the row for a key, or not know its table
+			if err := contract.CheckLevel(l.replica.State(), kv.OpOfRow(e)); err != nil {
 				return err
 			}
 			if kv.IsBootstrap(e) {
@@ -70,10 +69,10 @@ func (bs *Backups) Restore(ctx context.Context, r io.Reader, o contract.RestoreO
 		}
 	}
 	if err != nil {
-		restore.drop(context.WithoutCancel(ctx))
+		restore.discard(context.WithoutCancel(ctx))
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
-	// All of it is there, on a majority, and was checked.
+	// All data is verified and stored on a majority.
 	done := 0
 	for _, p := range m.Partitions {
 		l := restore.loads[p.Name]
@@ -81,13 +80,13 @@ func (bs *Backups) Restore(ctx context.Context, r io.Reader, o contract.RestoreO
 			continue
 		}
 		if err := l.activate(ctx); err != nil {
-			restore.drop(context.WithoutCancel(ctx))
+			restore.discard(context.WithoutCancel(ctx))
 			what := "was not restored"
 			if errors.Is(err, contract.ErrOutcomeUnknown) {
 				what = "may be restored or not"
 			}
 			err = fmt.Errorf("the partition %q %s (restored before it: %d): %w", p.Name, what, done, err)
-			if done > 0 { // or a client would hear of the class of the error alone
+			if done > 0 { // otherwise the client would receive only the error's class
 				err = errors.New(err.Error())
 			}
 			return err
@@ -97,7 +96,7 @@ func (bs *Backups) Restore(ctx context.Context, r io.Reader, o contract.RestoreO
 	return nil
 }
 
-// restore is one restore: a load for each partition that is in it.
+// A restore has one load for each partition that it replaces.
 type restore struct {
 	opts    *Options
 	options contract.RestoreOptions
@@ -105,7 +104,7 @@ type restore struct {
 	loads   map[string]*load
 }
 
-// begin looks at what the archive says of itself, before anything is sent.
+// begin validates the archive's metadata before anything is sent.
 func (r *restore) begin(ctx context.Context, m *backup.Meta) error {
 	if m.ClusterID != r.opts.ClusterID && !r.options.OtherCluster {
 		return fmt.Errorf("%w: the snapshot is of the cluster %.80q (%.80s), and this is %q (%s): to restore it here all the same, say -other-cluster, or ?other-cluster in HTTP",
@@ -121,7 +120,7 @@ func (r *restore) begin(ctx context.Context, m *backup.Meta) error {
 		if err != nil {
 			return fmt.Errorf("%w: name one of them to restore it alone", err)
 		}
-		// The level comes by the log, too: who has applied the barrier has the newest.
+		// The level is replicated through the log, so it is current once the barrier is applied.
 		res, err := p.Apply(ctx, kv.Command{Op: kv.OpBarrier})
 		if err != nil {
 			return err
@@ -140,7 +139,7 @@ func (r *restore) begin(ctx context.Context, m *backup.Meta) error {
 		if keys := p.State().Keys(); keys > 0 && r.options.OnlyEmpty {
 			return fmt.Errorf("%w: the partition %q holds %d keys, and the restore was to replace none", contract.ErrRefused, part.Name, keys)
 		}
-		loads[part.Name] = &load{restore: r, name: part.Name, p: p, id: r.id}
+		loads[part.Name] = &load{restore: r, name: part.Name, replica: p, id: r.id}
 		need += uint64(part.Size) //nolint:gosec // checked: not negative
 	}
 	if len(loads) == 0 {
@@ -153,42 +152,42 @@ func (r *restore) begin(ctx context.Context, m *backup.Meta) error {
 	return nil
 }
 
-// drop has the servers forget what was brought, which they would do by themselves later.
-func (r *restore) drop(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, dropTime)
+// discard makes the servers discard the loaded data now, instead of when it expires.
+func (r *restore) discard(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, discardTimeout)
 	defer cancel()
 	for _, l := range r.loads {
 		if l.keys == 0 && l.sum == 0 {
 			continue
 		}
-		// No load has that many keys: it is given up.
-		if _, err := l.p.Apply(ctx, kv.Command{Op: kv.OpSwitch, Key: r.id, Index: math.MaxUint64}); err != nil {
+		// No load has that many keys, so the switch fails and discards it.
+		if _, err := l.replica.Apply(ctx, kv.Command{Op: kv.OpSwitch, Key: r.id, Index: math.MaxUint64}); err != nil {
 			l.restore.opts.Logger.Warn("what a failed restore brought stays in memory for a while", "partition", l.name, "error", err)
 		}
 	}
 }
 
-// machineMemory is that of the machine.
+// machineMemory returns the size of the machine's RAM in bytes.
 func machineMemory() uint64 {
 	var s unix.Sysinfo_t
 	if unix.Sysinfo(&s) != nil {
-		return math.MaxUint64 // not known
+		return math.MaxUint64 // unknown
 	}
 	return s.Totalram * uint64(s.Unit)
 }
 
-// load brings the keys of one partition.
+// A load sends the keys of one partition.
 type load struct {
-	name string
-	p    feature.Replica
-	id   string
+	name    string
+	replica feature.Replica
+	id      string
 
-	keys, more uint64 // that were sent, and that are in buf
-	sum        uint32
-	buf        []byte
-	begun      bool
-	heard      time.Time // when the newest command was applied
-	restore    *restore
+	keys, buffered uint64 // already sent, and in buf
+	sum            uint32
+	buf            []byte
+	started        bool
+	lastSent       time.Time // when the last command was applied
+	restore        *restore
 
 	hasBootstrap bool // the archive has the ACL bootstrap record
 	rowsEnded    bool
@@ -201,7 +200,7 @@ func (l *load) endRows(ctx context.Context) error {
 		return nil
 	}
 	l.rowsEnded = true
-	if record := l.p.State().ExportBootstrap(); record != nil {
+	if record := l.replica.State().ExportBootstrap(); record != nil {
 		return l.add(ctx, record)
 	}
 	return nil
@@ -214,36 +213,35 @@ func (l *load) add(ctx context.Context, encoded []byte) error {
 		}
 	}
 	l.buf = append(l.buf, encoded...)
-	l.more++
+	l.buffered++
 	return nil
 }
 
-// flush sends what was gathered; last says that nothing follows, and that there is a load even
-// where there are no keys.
+// flush sends the buffer. last means that nothing follows, and creates the load even if it has no keys.
 func (l *load) flush(ctx context.Context, last bool) error {
-	if len(l.buf) == 0 && (!last || l.begun) {
+	if len(l.buf) == 0 && (!last || l.started) {
 		return nil
 	}
 	err := l.send(ctx, kv.Command{Op: kv.OpLoad, Key: l.id, Index: l.keys, Value: l.buf})
 	if err != nil {
 		return err
 	}
-	l.begun, l.heard = true, time.Now()
+	l.started, l.lastSent = true, time.Now()
 	for _, other := range l.restore.loads {
-		if other.begun && time.Since(other.heard) > loadSilence {
+		if other.started && time.Since(other.lastSent) > keepAliveAfter {
 			other.keepAlive(ctx)
 		}
 	}
 	l.sum = kv.LoadSum(l.sum, l.buf)
-	l.keys, l.more, l.buf = l.keys+l.more, 0, l.buf[:0]
+	l.keys, l.buffered, l.buf = l.keys+l.buffered, 0, l.buf[:0]
 	return nil
 }
 
-// send applies a command of the load. While the leader takes none, since its log is on its
-// side, it waits; a command whose outcome is not known is sent again, which changes nothing if it was applied.
+// send applies a command of the load. It waits while the leader defers loads because its log is on the side disk. After an
+// unknown outcome it resends the command, which is idempotent.
 func (l *load) send(ctx context.Context, cmd kv.Command) error {
 	for unknown := 0; ; {
-		res, err := l.p.Apply(ctx, cmd)
+		res, err := l.replica.Apply(ctx, cmd)
 		switch {
 		case err == nil && res.OK:
 			return nil
@@ -263,11 +261,11 @@ func (l *load) send(ctx context.Context, cmd kv.Command) error {
 	}
 }
 
-// keepAlive keeps a load from being forgotten while nothing is brought.
+// keepAlive keeps an idle load from expiring.
 func (l *load) keepAlive(ctx context.Context) {
 	if l.keys > 0 {
-		_, _ = l.p.Apply(ctx, kv.Command{Op: kv.OpLoad, Key: l.id, Index: l.keys}) // what follows says what is wrong
-		l.heard = time.Now()
+		_, _ = l.replica.Apply(ctx, kv.Command{Op: kv.OpLoad, Key: l.id, Index: l.keys}) // the next command reports any error
+		l.lastSent = time.Now()
 	}
 }
 
@@ -281,7 +279,7 @@ func (l *load) activate(ctx context.Context) error {
 	if l.restore.options.KeepACLs {
 		cmd.Flags = kv.KeepACLs
 	}
-	res, err := l.p.Apply(ctx, cmd)
+	res, err := l.replica.Apply(ctx, cmd)
 	switch {
 	case err != nil:
 		return err
@@ -289,8 +287,8 @@ func (l *load) activate(ctx context.Context) error {
 		return fmt.Errorf("%w: %s", contract.ErrRefused, res.Message)
 	}
 	l.restore.opts.Logger.Info("the keys of the partition were replaced by those of a snapshot", "partition", l.name, "keys", l.keys, "index", res.Index, "keep_acls", l.restore.options.KeepACLs)
-	ctx, cancel := context.WithTimeout(ctx, visibleTime)
+	ctx, cancel := context.WithTimeout(ctx, visibleTimeout)
 	defer cancel()
-	_ = l.p.Await(ctx, func() bool { return l.p.State().Index() >= res.Index }) // the restore has succeeded either way
+	_ = l.replica.Await(ctx, func() bool { return l.replica.State().Index() >= res.Index }) // the restore has succeeded either way
 	return nil
 }

@@ -10,19 +10,19 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
-// Status is what /_status/stores says, nil where nothing is backed up.
+// Status returns the state of scheduled backups for /_status/stores, or nil if they are disabled.
 func (bs *Backups) Status() *api.Backup {
-	now := bs.now.Load()
+	now := bs.current.Load()
 	if now == nil {
 		return nil
 	}
-	o, is := now.options, now.agent.Status()
-	out := &api.Backup{Destination: o.Destination, Interval: o.Interval, CredentialsFile: o.CredentialsFile, Count: is.Count, NextAt: is.Next, RunningSince: is.Running}
-	if is.Last != nil {
-		out.Last = &api.BackupFile{Name: is.Last.Name, At: is.Last.Begun, SizeBytes: is.Last.Size}
+	o, s := now.options, now.agent.Status()
+	out := &api.Backup{Destination: o.Destination, Interval: o.Interval, CredentialsFile: o.CredentialsFile, Count: s.Count, NextAt: s.Next, RunningSince: s.Running}
+	if s.Last != nil {
+		out.Last = &api.BackupFile{Name: s.Last.Name, At: s.Last.Begun, SizeBytes: s.Last.Size}
 	}
-	if is.Failure != nil {
-		out.Error, out.FailedAt = is.Failure.Error(), is.FailedAt
+	if s.Failure != nil {
+		out.Error, out.FailedAt = s.Failure.Error(), s.FailedAt
 	}
 	return out
 }
@@ -43,25 +43,25 @@ func (bs *Backups) Problem() *api.Problem {
 	}
 }
 
-// Measure sets the gauges of backups, from memory. They go to 0 once there are no backups any more: a metric that stands
-// still would have them missed.
+// Measure sets the gauges of backups, from memory. They drop to 0 when backups are disabled: frozen values would look like
+// missed backups.
 func (bs *Backups) Measure() {
-	is := bs.Status()
-	if is == nil {
-		if !bs.shown {
+	s := bs.Status()
+	if s == nil {
+		if !bs.measured {
 			return
 		}
-		is = &api.Backup{}
+		s = &api.Backup{}
 	}
-	bs.shown = true
-	every, _ := time.ParseDuration(is.Interval) // valid, or none
+	bs.measured = true
+	every, _ := time.ParseDuration(s.Interval) // valid or empty
 	var begun, size float64
-	if is.Last != nil {
-		begun, size = float64(is.Last.At.Unix()), float64(is.Last.SizeBytes)
+	if s.Last != nil {
+		begun, size = float64(s.Last.At.Unix()), float64(s.Last.SizeBytes)
 	}
-	telemetry.Process().Gauge("backup.failing").SetBool(is.Error != "")
+	telemetry.Process().Gauge("backup.failing").SetBool(s.Error != "")
 	for name, v := range map[string]float64{
-		"backup.interval": every.Seconds(), "backup.count": float64(is.Count),
+		"backup.interval": every.Seconds(), "backup.count": float64(s.Count),
 		"backup.last.time": begun, "backup.last.size": size,
 	} {
 		telemetry.Process().Gauge(name).Set(v)
