@@ -19,11 +19,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
-// ErrNoBackup: the destination has no such archive.
+// ErrNoBackup means that the destination has no such archive.
 var ErrNoBackup = errors.New("there is no such backup")
 
-// Backups returns the archives at a destination, the newest first: those of a cluster, or where its name is empty, of
-// all. It needs no node.
+// Backups lists a cluster's archives at a destination, newest first, or all archives if cluster is empty. It needs no node.
 func Backups(ctx context.Context, b options.Backup, cluster, clusterID string) ([]api.BackupFile, error) {
 	store, err := destination.Open(ctx, b)
 	if err != nil {
@@ -48,7 +47,7 @@ func Backups(ctx context.Context, b options.Backup, cluster, clusterID string) (
 	return all, nil
 }
 
-// FetchBackup puts the archive of a name in the place of a file, as SaveArchive does. It needs no node.
+// FetchBackup downloads the named archive to a file, as SaveArchive does. It needs no node.
 func FetchBackup(ctx context.Context, b options.Backup, name, file string) (*ArchiveMeta, error) {
 	if strings.Contains(name, "/") {
 		return nil, fmt.Errorf("%w: %q has a slash, and is no name of one", ErrNoBackup, name)
@@ -70,17 +69,17 @@ func FetchBackup(ctx context.Context, b options.Backup, name, file string) (*Arc
 	})
 }
 
-// ArchiveMeta is what an archive says of itself.
+// ArchiveMeta is the metadata of an archive.
 type ArchiveMeta = backup.Meta
 
-// SaveArchive puts an archive in the place of a file once all of it is on the disk and was read back from there. Until
-// then it has another name, which a process that is killed leaves behind, for the next one to remove.
+// SaveArchive replaces a file with an archive once that is completely on disk and was verified by reading it back. Until
+// then it has a temporary name. If the process is killed, the next one removes that file.
 func SaveArchive(ctx context.Context, name string, fill func(io.Writer) error) (m *ArchiveMeta, err error) {
 	return destination.SaveArchive(ctx, name, fill)
 }
 
-// ReadArchive reads the file of an archive to its end and checks every bit of it, without a node. Where key is
-// not nil it is called for each key, with the bytes that it takes, before that is certain.
+// ReadArchive reads and verifies a whole archive, without a node. Unless key is nil, it is called with the name and encoded
+// size of each key, before verification is complete.
 func ReadArchive(f io.ReadSeeker, key func(name string, size int)) (*ArchiveMeta, error) {
 	var v backup.Visitor
 	if key != nil {

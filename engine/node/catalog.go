@@ -4,18 +4,16 @@
 package node
 
 import (
-	"cmp"
 	"context"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Register writes a node, and what the registration says of its service and checks, into the catalog, all of it or nothing.
-// It returns once that is durable on a majority. What is there already takes no step of an index, and wakes nobody.
-// Any node may be asked, in whose datacenter it is done.
+// Register atomically writes a node, with the registration's service and checks, to the catalog of this node's datacenter.
+// It works on any server, and returns once the change is durable on a majority. Unchanged data advances no index and wakes
+// no blocking query.
 func (n *Node) Register(ctx context.Context, r api.CatalogRegistration) error {
 	r.Datacenter = n.cfg.datacenter()
 	cmd, err := kv.Register(&r)
@@ -25,8 +23,8 @@ func (n *Node) Register(ctx context.Context, r api.CatalogRegistration) error {
 	return catalog.Apply(ctx, n.partitions[0], cmd)
 }
 
-// Deregister removes a service with its checks, a check, or a whole node with its services, checks and sessions. What is not
-// there is no error.
+// Deregister removes a service with its checks, a check, or a node with its services, checks and sessions. Removing
+// something that does not exist is not an error.
 func (n *Node) Deregister(ctx context.Context, d api.CatalogDeregistration) error {
 	cmd, err := kv.Deregister(&d)
 	if err != nil {
@@ -41,7 +39,7 @@ type NodeHealth struct {
 	Checks []api.HealthCheck
 }
 
-// NodesHealth are all nodes of the catalog, as this node has applied them.
+// NodesHealth returns all nodes of the catalog from the local state.
 func (n *Node) NodesHealth() []NodeHealth {
 	c := n.partitions[0].State().Catalog()
 	var all []NodeHealth
@@ -50,5 +48,3 @@ func (n *Node) NodesHealth() []NodeHealth {
 	}
 	return all
 }
-
-func (cfg *Config) datacenter() string { return strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")) }

@@ -30,10 +30,6 @@ func Gather(ctx context.Context, cfg Config, expect int, join func(context.Conte
 	return discovery.Gather(ctx, front.Mux(), cfg.discovery(), expect, join)
 }
 
-func (c *Config) discovery() discovery.Options {
-	return discovery.Options{Cluster: c.Cluster, Node: c.Node, AdvertiseAddress: c.AdvertiseAddress, Logger: c.Logger}
-}
-
 // SetServers replaces the list of servers of a running node: it accepts connections from new ones and contacts them.
 // If this server is to gain or lose its vote, it asks the leader. The node keeps its own address until it restarts.
 func (n *Node) SetServers(servers []Server) error {

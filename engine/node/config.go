@@ -4,6 +4,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,119 +18,115 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/discovery"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
-// ErrConfig classes every error of Validate.
+// ErrConfig is wrapped by every error of Validate.
 var ErrConfig = errors.New("the engine's configuration is refused")
 
-// Config is what an engine runs with. Zero values take their default in
-// Start; what has none is required.
+// Config configures an engine. Start replaces zero values with defaults; fields without a default are required.
 type Config struct {
-	// Cluster and ClusterID name the cluster, Node and NodeID this node. Names
-	// are for people; the IDs must be those of the stores' identity files.
+	// Cluster and ClusterID identify the cluster, Node and NodeID this node. Names are for display; the IDs must match the
+	// stores' identity files.
 	Cluster, ClusterID string
 	Node, NodeID       string
-	// Datacenter is what Consul's clients may call the cluster by; dc1 by default.
+	// Datacenter is the cluster's name for Consul's clients; dc1 by default.
 	Datacenter string
 
-	// Datacenters are others that clients may ask for through this node.
+	// Datacenters are other clusters that clients may query through this node.
 	Datacenters []Datacenter
 
-	// BindAddress is the IP address that listeners bind. Loopback only, unless
-	// there is Security, and then for the listeners that have TLS.
+	// BindAddress is the IP address that listeners bind. It must be a loopback address unless Security is set, and then
+	// applies to the listeners with TLS.
 	BindAddress string
-	// ServerPort is for raft and forwarding (8300), HTTPPort for the HTTP API
-	// (8500).
+	// ServerPort is for raft and forwarding (8300), HTTPPort for the HTTP API (8500).
 	ServerPort, HTTPPort int
-	// HTTPAddress is host:port of the plain HTTP API where it is not on
-	// BindAddress, or 127.0.0.1 where that is no loopback address, and HTTPPort.
+	// HTTPAddress is the host:port of the plain HTTP API. The default is HTTPPort on BindAddress, or on 127.0.0.1 if that
+	// is not a loopback address.
 	HTTPAddress string
-	// HTTPHosts are names that clients may call HTTPAddress by, beside IP addresses,
-	// localhost and the loopback names of /etc/hosts; "*" allows any.
+	// HTTPHosts are host names that clients may use for HTTPAddress, in addition to IP addresses, localhost and the
+	// loopback names of /etc/hosts. "*" allows any.
 	HTTPHosts []string
-	// DisableHTTPFastPath has net/http serve every request, including short ones.
+	// DisableHTTPFastPath makes net/http serve every request, including short ones.
 	DisableHTTPFastPath bool
 	// HTTPMultiplexing accepts connections that carry concurrent requests (api.Config.Multiplex). It requires the
 	// fast path. A proxy in front of the node cannot inspect those requests.
 	HTTPMultiplexing bool
-	// HTTPSAddress is host:port of the HTTP API over TLS where it is not on
-	// BindAddress and 8501. Without Security there is none.
+	// HTTPSAddress is the host:port of the HTTP API over TLS; port 8501 on BindAddress by default. It requires Security.
 	HTTPSAddress string
-	// DNSAddress is host:port of loopback on which the node answers DNS from the catalog; empty: it does not. Domain is that of
-	// its names, consul by default.
+	// DNSAddress is the loopback host:port on which the node serves DNS from the catalog; empty disables DNS. Domain is the
+	// DNS domain; consul by default.
 	DNSAddress, Domain string
-	// AdvertiseAddress is host:port by which the other servers reach
-	// ServerPort; BindAddress and ServerPort by default.
+	// AdvertiseAddress is the host:port at which other servers reach ServerPort; BindAddress and ServerPort by default.
 	AdvertiseAddress string
 
-	// Stores holds one store or several. The first one's partition is
-	// "default", that of the others "p2", "p3" and so on.
+	// Stores are the node's stores. Their partitions are named "default", "p2", "p3" and so on.
 	Stores []Store
-	// Servers are all servers of the cluster, this one included, in the same
-	// words on each of them: a server with an empty log bootstraps from it.
+	// Servers are all servers of the cluster, including this one. The list must be identical on each of them, because a
+	// server with an empty log bootstraps from it.
 	Servers []Server
-	// FindServers has the node keep the list itself, by raft's configuration and by gossip: see Gather.
+	// FindServers makes the node maintain that list from the raft configuration and gossip. See Gather.
 	FindServers bool
-	// Joins: the server is no founder of its cluster. While it has no log it begins none, whatever the others have.
+	// Joins means that the server is not a founder of its cluster. It never bootstraps a log, whatever the others have.
 	Joins bool
-	// New says that no server of the cluster has ever run: its log is begun by a
-	// majority of them. A store's identity may say it, too. By default it is begun when all are there, since one that is
-	// silent may have a log that this server has forgotten.
+	// New means that no server of the cluster has ever run, so that a majority may bootstrap the log. A store's identity
+	// can also specify it. By default all servers are required, because an unresponsive one may have a log that this one
+	// lost.
 	New bool
 
-	// RaftLogStore is how logs are kept.
+	// RaftLogStore configures how logs are stored.
 	RaftLogStore options.RaftLogStore
 	Failover     Failover
-	// ConvertLog moves logs that are kept in another backend into the configured one before the
-	// node serves. Without it a log stays where it is.
+	// ConvertLog converts logs in another backend to the configured one before the node serves. Otherwise a log keeps its
+	// backend.
 	ConvertLog bool
-	// LogStore is RaftLogStore in an earlier form, used where that is left out.
+	// LogStore is an earlier form of RaftLogStore, used if that is unset.
 	//
 	// Deprecated: set RaftLogStore.
 	LogStore LogStore
 
-	// Backup is how the cluster is backed up by itself; without a destination it is not. SetBackup changes it.
+	// Backup configures scheduled backups; an empty destination disables them. SetBackup changes it.
 	Backup options.Backup
 
-	// ConfigHash and Version are answered in /_status/stores as they are.
+	// ConfigHash and Version are reported unchanged in /_status/stores.
 	ConfigHash, Version string
 
-	// Reload reads the configuration again, for /v1/agent/reload; nil where nobody can.
+	// Reload reloads the configuration, for /v1/agent/reload; nil if that is not supported.
 	Reload func(context.Context) error
 
-	// Stop has the process end in order, for /v1/agent/leave; nil where nobody can.
+	// Stop makes the process exit gracefully, for /v1/agent/leave; nil if that is not supported.
 	Stop func()
 
-	// RetryWindow is how long a request waits for a leader and is retried
-	// across elections: 7 s by default, Consul's rpc_hold_timeout.
+	// RetryWindow is how long a request waits for a leader and is retried across elections; 7 s by default, like Consul's
+	// rpc_hold_timeout.
 	RetryWindow time.Duration
-	// Locality is where the node stands: KEY=VALUE with commas, the widest first.
+	// Locality is the node's location as comma-separated KEY=VALUE pairs, from the widest to the narrowest.
 	Locality string
-	// OwnerToken tells whether a token is the secret of who owns this machine, and may everything through this node. It is asked for each
-	// request that has one. Nil: nobody owns it.
+	// OwnerToken reports whether a token is the secret of the machine's owner, who has every permission on this node. It is
+	// called for each request with a token. If it is nil, there is no owner token.
 	OwnerToken func(secret string) bool
-	// Times bound what clients may ask for.
+	// Times limit the durations that clients may request.
 	Times httpapi.Times
 	// Timing holds raft's timeouts.
 	Timing Timing
-	// Gossip has the node take part in the gossip of its cluster; nil: it does not.
+	// Gossip configures the node's membership in the gossip pool; nil disables gossip.
 	Gossip *Gossip
-	// MaxSyncDefault is storage.max_sync_duration while the cluster does not set
-	// it (HOLDFAST_ENGINE_MAX_SYNC_DURATION_DEFAULT); 0: 20 s, or 40 s with failover.
+	// MaxSyncDefault is storage.max_sync_duration unless the cluster sets it (HOLDFAST_ENGINE_MAX_SYNC_DURATION_DEFAULT). 0
+	// means 20 s, or 40 s with failover.
 	MaxSyncDefault time.Duration
-	// OpenTimeout is how long the disks may take to answer at start: 40 s. Reading
-	// snapshots and logs may take a second more for each 10 MiB of them.
+	// OpenTimeout is how long the disks may take to respond at the start; 40 s by default. Reading snapshots and logs may
+	// take one more second per 10 MiB.
 	OpenTimeout time.Duration
 
-	// Logger is required to be useful; nothing is logged without one.
+	// Logger receives the node's log; nil discards it.
 	Logger hclog.Logger
 	// Network listens and dials; TCP by default.
 	Network Network
 	// ListenHTTP opens a listener of the HTTP API on host:port; TCP by default.
 	ListenHTTP func(address string) (net.Listener, error)
-	// Security, where it is set, puts TLS over Network and opens HTTPSAddress.
+	// Security, if set, adds TLS to Network and opens HTTPSAddress.
 	Security Security
 	// Disks open logs; the operating system's by default.
 	Disks Disks
@@ -142,7 +139,6 @@ const (
 	FailoverDisabled    = options.Disabled
 )
 
-// setDefaults fills in the zero values.
 func (c *Config) setDefaults() {
 	setDefault(&c.Datacenter, "dc1")
 	setDefault(&c.BindAddress, "127.0.0.1")
@@ -193,8 +189,7 @@ func setDefault[T comparable](v *T, def T) {
 	}
 }
 
-// Validate names the first field with a value that cannot be used. Defaults
-// count as filled in.
+// Validate returns an error that names the first invalid field. Defaults count as set.
 func (c *Config) Validate() error {
 	full := *c
 	full.setDefaults()
@@ -229,10 +224,10 @@ func (c *Config) validate() error {
 	return nil
 }
 
-// validateListeners: what others can reach has TLS.
+// validateListeners requires TLS on every listener that other machines can reach.
 func (c *Config) validateListeners() error {
 	if c.Security == nil {
-		if err := loopback("BindAddress", c.BindAddress); err != nil {
+		if err := requireLoopback("BindAddress", c.BindAddress); err != nil {
 			return err
 		}
 	} else if _, err := netip.ParseAddr(c.BindAddress); err != nil && c.BindAddress != "localhost" {
@@ -242,7 +237,7 @@ func (c *Config) validateListeners() error {
 	if err != nil {
 		return refuse("HTTPAddress", c.HTTPAddress, "use host:port")
 	}
-	if err := loopback("HTTPAddress", host); err != nil {
+	if err := requireLoopback("HTTPAddress", host); err != nil {
 		return err
 	}
 	if c.DNSAddress != "" {
@@ -250,7 +245,7 @@ func (c *Config) validateListeners() error {
 		if err != nil {
 			return refuse("DNSAddress", c.DNSAddress, "use host:port")
 		}
-		if err := loopback("DNSAddress", host); err != nil {
+		if err := requireLoopback("DNSAddress", host); err != nil {
 			return err
 		}
 	}
@@ -272,9 +267,8 @@ func (c *Config) validateListeners() error {
 	return nil
 }
 
-// loopback refuses what others could reach without TLS: nothing would keep a
-// stranger from writing.
-func loopback(field, host string) error {
+// requireLoopback refuses an address that other machines could reach without TLS, because anyone could write through it.
+func requireLoopback(field, host string) error {
 	if host == "localhost" {
 		return nil
 	}
@@ -370,17 +364,8 @@ func (c *Config) validateFailover() error {
 	return nil
 }
 
-// paths are the directories of the node's disks, for a message.
-func (c *Config) paths() string {
-	var paths []string
-	for _, s := range c.Stores {
-		paths = append(paths, s.Path)
-	}
-	if c.Failover.Path != "" {
-		paths = append(paths, c.Failover.Path)
-	}
-	return strings.Join(paths, ", ")
-}
+// maxEntriesInFlight is below the depth of raft's apply queue, so that submitting an entry never blocks.
+const maxEntriesInFlight = 8
 
 func (c *Config) validateTiming() error {
 	switch t := &c.Timing; {
@@ -389,27 +374,12 @@ func (c *Config) validateTiming() error {
 	case t.ElectionTimeout < t.HeartbeatTimeout:
 		return refuse("Timing.ElectionTimeout", t.ElectionTimeout, fmt.Sprintf("it must not be below HeartbeatTimeout, %v", t.HeartbeatTimeout))
 	case t.LeaderLeaseTimeout > t.HeartbeatTimeout || t.LeaderLeaseTimeout < 5*time.Millisecond:
-		// A lease longer than the patience of the followers would let a
-		// deposed leader serve reads.
+		// A lease longer than the followers' heartbeat timeout would let a deposed leader serve reads.
 		return refuse("Timing.LeaderLeaseTimeout", t.LeaderLeaseTimeout, fmt.Sprintf("use 5ms to HeartbeatTimeout, %v", t.HeartbeatTimeout))
 	case t.EntriesInFlight < 1 || t.EntriesInFlight > maxEntriesInFlight:
 		return refuse("Timing.EntriesInFlight", t.EntriesInFlight, fmt.Sprintf("use 1 to %d", maxEntriesInFlight))
 	}
 	return nil
-}
-
-func refuse(field string, value any, advice string) error {
-	return fmt.Errorf("%w: %s = %q: %s", ErrConfig, field, fmt.Sprint(value), advice)
-}
-
-const (
-	// maxEntriesInFlight stays below raft's apply queue, so that handing an
-	// entry to raft never blocks.
-	maxEntriesInFlight = 8
-)
-
-func (c *Config) serverAddress() string {
-	return net.JoinHostPort(c.BindAddress, strconv.Itoa(c.ServerPort))
 }
 
 func (c *Config) validateGossip() error {
@@ -450,13 +420,35 @@ func (c *Config) validateDatacenters() error {
 				return refuse(field+".Addresses", address, "use host:port")
 			}
 			if d.TLS == nil {
-				if err := loopback(field+".Addresses", host); err != nil {
+				if err := requireLoopback(field+".Addresses", host); err != nil {
 					return err
 				}
 			}
 		}
 	}
 	return nil
+}
+
+func refuse(field string, value any, advice string) error {
+	return fmt.Errorf("%w: %s = %q: %s", ErrConfig, field, fmt.Sprint(value), advice)
+}
+
+// paths lists the directories of the node's disks, for a message.
+func (c *Config) paths() string {
+	var paths []string
+	for _, s := range c.Stores {
+		paths = append(paths, s.Path)
+	}
+	if c.Failover.Path != "" {
+		paths = append(paths, c.Failover.Path)
+	}
+	return strings.Join(paths, ", ")
+}
+
+func (c *Config) datacenter() string { return strings.ToLower(cmp.Or(c.Datacenter, "dc1")) }
+
+func (c *Config) serverAddress() string {
+	return net.JoinHostPort(c.BindAddress, strconv.Itoa(c.ServerPort))
 }
 
 func (c *Config) frontend() frontend.Options {
@@ -466,4 +458,8 @@ func (c *Config) frontend() frontend.Options {
 		HTTPHosts: c.HTTPHosts, DisableFastPath: c.DisableHTTPFastPath, Multiplexing: c.HTTPMultiplexing, DNSAddress: c.DNSAddress, Domain: c.Domain,
 		Gossip: c.Gossip, Network: c.Network, ListenHTTP: c.ListenHTTP, Security: c.Security, Times: c.Times, Reload: c.Reload, Stop: c.Stop, Logger: c.Logger,
 	}
+}
+
+func (c *Config) discovery() discovery.Options {
+	return discovery.Options{Cluster: c.Cluster, Node: c.Node, AdvertiseAddress: c.AdvertiseAddress, Logger: c.Logger}
 }

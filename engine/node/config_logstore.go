@@ -9,9 +9,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
-// LogStore is options.RaftLogStore in an earlier form.
+// LogStore is an earlier form of options.RaftLogStore.
 //
-// Deprecated: use options.RaftLogStore. What is added there is not added here.
+// Deprecated: use options.RaftLogStore. New options are added only there.
 type LogStore struct {
 	Backend         string // wal | boltdb
 	DisableLogCache bool
@@ -20,7 +20,7 @@ type LogStore struct {
 	Verification    Verification
 }
 
-// Verification is options.Verification in an earlier form.
+// Verification is an earlier form of options.Verification.
 //
 // Deprecated: use options.Verification.
 type Verification struct {

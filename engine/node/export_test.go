@@ -9,13 +9,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft is a partition's raft, for tests that do what nobody else may.
+// Raft returns a partition's raft instance, for tests that bypass the node.
 func (n *Node) Raft(partition string) *raft.Raft {
 	p, _ := n.partition(partition)
 	return p.Raft().Load()
 }
 
-// Stalled is for how long no disk has taken what was handed to a partition's log.
+// Stalled returns how long an append has been hanging on every disk of a partition's log.
 func (n *Node) Stalled(partition string) time.Duration {
 	p, _ := n.partition(partition)
 	return p.Log().Stalled()

@@ -53,14 +53,12 @@ type Node struct {
 	held    atomic.Bool // a hung call still has a log's files open
 }
 
-// Start opens the stores, joins or begins the raft groups and serves. It
-// returns when all listeners are open. Those of the API open when the node is
-// ready, or after a short wait; there may be no leader then. The node
-// runs until Shutdown, whatever becomes of ctx afterwards.
+// Start opens the stores, joins or bootstraps the raft groups, and serves. It returns when all listeners are open. The API
+// opens when the node is ready, or after a short wait, possibly without a leader. The node then runs until Shutdown, even
+// if ctx is canceled.
 //
-// A disk that does not answer within Config.OpenTimeout ends the start with
-// failover.ErrHung. The hung call keeps the store's locks, so the caller ends
-// the process then.
+// If a disk does not respond within Config.OpenTimeout, Start fails with failover.ErrHung. The hung call keeps the store
+// locked, so the caller must exit the process.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
 	cfg.setDefaults()
 	if err := cfg.validate(); err != nil {
@@ -73,7 +71,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	n.backups = n.newBackups()
 	clock := stores.NewDeadline(cfg.OpenTimeout)
-	started := make(chan error, 1) // one result, whether somebody waits or not
+	started := make(chan error, 1) // buffered: Start may have returned
 	go func() { started <- n.start(ctx, clock) }()
 	select {
 	case err := <-started:
@@ -83,21 +81,21 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		}
 		n.up.Store(true)
 		return n, nil
-	case <-n.Done(): // a disk hung for too long meanwhile, or the cluster has no place for it
+	case <-n.Done(): // a disk hung for too long, or the server is no longer a member
 		select {
 		case <-started: //nolint:errcheck // Wait has the reason
 			n.abandonStart(ctx)
-		case <-time.After(stores.Grace): // by that disk
+		case <-time.After(stores.Grace): // the start is blocked by that disk
 			n.front.Sever()
 		}
 		return nil, n.Wait()
 	case <-clock.Expired():
-		n.front.Sever() // the process may be held, and they with it
+		n.front.Sever() // the kernel may hold the process, and its sockets with it
 		return nil, fmt.Errorf("%w: the node did not start within %v: one of the disks of %s does not answer", failover.ErrHung, (time.Since(n.started) - stores.Grace).Round(time.Second), n.cfg.paths())
 	}
 }
 
-// abandonStart ends what a start has begun that failed. The error to tell is the start's.
+// abandonStart cleans up after a failed start. It ignores errors, because the start's error is the one to report.
 func (n *Node) abandonStart(ctx context.Context) {
 	n.front.Sever()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
@@ -110,7 +108,7 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline) (err error) {
 	// Nothing is written until all stores are locked and the ports are known to be free.
 	if n.stores, err = stores.Lock(stores.Options{
 		Cluster: cfg.Cluster, ClusterID: cfg.ClusterID, Node: cfg.Node, NodeID: cfg.NodeID, Stores: cfg.Stores, Failover: cfg.Failover, LogStore: cfg.RaftLogStore,
-		ConvertLog: cfg.ConvertLog, MaxSyncDefault: cfg.MaxSyncDefault, OpenTimeout: cfg.OpenTimeout, Disks: cfg.Disks, Fatal: n.giveUp, Logger: n.log,
+		ConvertLog: cfg.ConvertLog, MaxSyncDefault: cfg.MaxSyncDefault, OpenTimeout: cfg.OpenTimeout, Disks: cfg.Disks, Fatal: n.diskFailed, Logger: n.log,
 	}); err != nil {
 		return err
 	}
@@ -151,6 +149,43 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline) (err error) {
 	n.front.StartDNS(n.front.LocalNames(first, n.access, api.Datacenters))
 	n.log.Info("the engine runs", "node", cfg.Node, "cluster", cfg.Cluster, "server", cfg.serverAddress(), "http", n.HTTPAddr(), "https", n.HTTPSAddr(), "stores", len(n.partitions))
 	return nil
+}
+
+// openServices starts the services and checks that clients registered with this node.
+func (n *Node) openServices() (err error) {
+	local := catalog.Local{Replica: n.partitions[0], Node: n.cfg.Node, Datacenter: n.cfg.datacenter()}
+	n.services, err = checks.Open(checks.Config{
+		Node: n.cfg.Node, Dir: filepath.Join(n.cfg.Stores[0].Path, checks.DirName), Catalog: local, Generation: local.Generation, Logger: n.log.Named("services"),
+	})
+	return err
+}
+
+const (
+	// startLeaderTimeout caps how long the API stays closed without a leader: status must be available in an outage.
+	startLeaderTimeout = 5 * time.Second
+	// startCatchUpTimeout is how long it stays closed while the node catches up. It exceeds raft's longest
+	// replication backoff, which leaders of older versions do not cut short.
+	startCatchUpTimeout = 12 * time.Second
+)
+
+// awaitReady delays the opening of the API until the node is ready, or is unlikely to be ready soon.
+func (n *Node) awaitReady(ctx context.Context) {
+	leaderTimeout := min(2*n.cfg.Timing.HeartbeatTimeout, startLeaderTimeout)
+	start := time.Now()
+	unlikely := func(p *partition) bool {
+		return !p.Running() || p.Status().Err != nil || p.View().Addr == "" && time.Since(start) > leaderTimeout
+	}
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	for n.Ready() != nil && !slices.ContainsFunc(n.partitions, unlikely) && time.Since(start) < startCatchUpTimeout {
+		select {
+		case <-tick.C:
+		case <-n.Done():
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // Done is closed when the engine was shut down, or has failed. In that case the caller shuts it down and exits.
@@ -201,24 +236,22 @@ func (n *Node) shutdown(ctx context.Context) error {
 	return n.stores.Unlock(ctx)
 }
 
-// giveUpTime is how long a node that ends for its disk takes to hand leadership over.
-const giveUpTime = 500 * time.Millisecond
+// fatalResignTimeout is how long a node that fails because of its disk tries to transfer leadership.
+const fatalResignTimeout = 500 * time.Millisecond
 
-// giveUp ends the node although a call hangs in the kernel, which keeps the
-// process, and with it every socket, for as long as the disk hangs: so every
-// socket is closed before anybody hears that the node failed, for who hears it
-// ends the process, and peers and clients turn to others. Where the log is on
-// its side leadership can still be handed over before, which saves the election.
+// diskFailed stops the node while a call hangs in the kernel, which keeps the process and its sockets alive for as long as
+// the disk hangs. It closes every socket, so that peers and clients move to other nodes, and only then reports the failure,
+// which makes the caller exit. If the log is on its side disk, transferring leadership first saves an election.
 //
-// A node that is still starting serves nobody: its start fails with the error.
-func (n *Node) giveUp(err error) {
+// A node that is still starting has no clients: Start fails with the error.
+func (n *Node) diskFailed(err error) {
 	if !n.up.Load() {
 		n.front.Sever()
 		n.front.Fail(err)
 		return
 	}
 	n.log.Error("the node ends: its disk takes no writes", "error", err)
-	ctx, cancel := context.WithTimeout(context.Background(), giveUpTime)
+	ctx, cancel := context.WithTimeout(context.Background(), fatalResignTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, p := range n.partitions {
@@ -230,41 +263,4 @@ func (n *Node) giveUp(err error) {
 		p.Sever()
 	}
 	n.front.Fail(err)
-}
-
-// openServices starts what clients registered with this node.
-func (n *Node) openServices() (err error) {
-	local := catalog.Local{Replica: n.partitions[0], Node: n.cfg.Node, Datacenter: n.cfg.datacenter()}
-	n.services, err = checks.Open(checks.Config{
-		Node: n.cfg.Node, Dir: filepath.Join(n.cfg.Stores[0].Path, checks.DirName), Catalog: local, Generation: local.Generation, Logger: n.log.Named("services"),
-	})
-	return err
-}
-
-const (
-	// startLeaderTimeout caps how long the API stays closed without a leader: status must be available in an outage.
-	startLeaderTimeout = 5 * time.Second
-	// startCatchUpTimeout is how long it stays closed while the node catches up. It exceeds raft's longest
-	// replication backoff, which leaders of older versions do not cut short.
-	startCatchUpTimeout = 12 * time.Second
-)
-
-// awaitReady delays the opening of the API until the node is ready, or is unlikely to be ready soon.
-func (n *Node) awaitReady(ctx context.Context) {
-	leaderTimeout := min(2*n.cfg.Timing.HeartbeatTimeout, startLeaderTimeout)
-	start := time.Now()
-	unlikely := func(p *partition) bool {
-		return !p.Running() || p.Status().Err != nil || p.View().Addr == "" && time.Since(start) > leaderTimeout
-	}
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for n.Ready() != nil && !slices.ContainsFunc(n.partitions, unlikely) && time.Since(start) < startCatchUpTimeout {
-		select {
-		case <-tick.C:
-		case <-n.Done():
-			return
-		case <-ctx.Done():
-			return
-		}
-	}
 }

@@ -34,10 +34,10 @@ type partition struct {
 	catalog  *catalog.Registrar
 }
 
-// PartitionName is the name of the partition that the i-th store holds.
+// PartitionName returns the name of the partition in the i-th store.
 func PartitionName(i int) string { return store.PartitionName(i) }
 
-// partition finds a partition by its name; empty is "default".
+// partition returns the named partition. An empty name selects "default".
 func (n *Node) partition(name string) (*partition, error) {
 	for _, p := range n.partitions {
 		if name == "" || name == p.Name() {

@@ -36,8 +36,7 @@ func (n *Node) Stores() api.NodeStores {
 	return out
 }
 
-// problems are the limits that the node comes near to, for the status. It reads
-// memory alone.
+// problems returns the node's problems and the limits that it is approaching, for the status. It reads memory only.
 func (n *Node) problems(now time.Time) (found []api.Problem) {
 	add := func(problems ...*api.Problem) {
 		for _, p := range problems {
@@ -59,7 +58,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 	return found
 }
 
-// Waiting is how many clients wait for a change at this node.
+// Waiting returns the number of blocking queries on this node.
 func (n *Node) Waiting() int {
 	all := 0
 	for _, p := range n.partitions {
@@ -90,7 +89,7 @@ func (n *Node) PeerContact(partition, server string) time.Time {
 	return p.Transport().Ack(raft.ServerID(server)).Sent
 }
 
-// Host implements httpapi.Hoster. It comes from the kernel's memory, so that it can be had while every disk hangs.
+// Host implements httpapi.Hoster. It reads only the kernel's memory, so it works while every disk hangs.
 func (n *Node) Host() httpapi.Host {
 	total, free := n.partitions[0].Log().Size()
 	return frontend.Host(n.cfg.Stores[0].Path, total, free)
