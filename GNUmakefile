@@ -194,11 +194,16 @@ nightly: ## the long runs: testupgrade, testkilled, testvault, monitoring, fuzz,
 check: ## a first look: the tests of engine and agent that need neither root nor Terraform, without the long ones
 	$(GO) test -short -timeout 15m ./engine/... ./hostagent/...
 
+# As root, these create mount namespaces. A namespace keeps a copy of every mount that other tests have at that
+# moment, so that their unmounts do not release the disk. They therefore run alone.
+NAMESPACES := ./hostagent/blockdev ./internal/cluster/platform/local ./internal/cluster/platform/ssh
+UNIT        = $(TEST) $(if $(SHORT),-short) -parallel $(JOBS) -timeout 15m
+
 .PHONY: unit
 # ELSEWHERE lists packages that another target of the same run tests. The containers are part of testgce.
-unit: $(BIN)/testreport ## unit, story, model and cluster tests (SHORT=1: fewer random cases, no browser)
-	@$(TEST) $(if $(SHORT),-short) -p $(JOBS) -parallel $(JOBS) -timeout 15m \
-	  $$($(GO) list ./... | grep -vxF "$$($(GO) list ./test/gcefake/containers $(ELSEWHERE))") | $(REPORT)
+unit: $(BIN)/testreport ## unit, story, model and cluster tests (SHORT=1: fewer random cases, no browser, few real disks)
+	@$(UNIT) -p $(JOBS) $$($(GO) list ./... | grep -vxF "$$($(GO) list ./test/gcefake/containers $(NAMESPACES) $(ELSEWHERE))") | $(REPORT)
+	@$(UNIT) -p 1 $(NAMESPACES) | $(REPORT)
 	@for module in test/bench engine/internal/backup/destination/buckets; do \
 	  (cd $$module && $(GO) vet ./... && $(TEST) -timeout 5m ./... | $(REPORT)); done
 

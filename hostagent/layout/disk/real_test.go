@@ -41,6 +41,9 @@ func newRig(t *testing.T) *rig {
 	if os.Getuid() != 0 {
 		t.Skip("loop devices need root")
 	}
+	if testing.Short() {
+		t.Skip("-short: no loop devices are attached")
+	}
 	for _, tool := range []string{"losetup", "blkid", "wipefs", "mkfs.ext4", "mkfs.xfs", "xfs_admin", "xfs_growfs", "resize2fs", "mount"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skip("needs ", tool, ": scripts/deps.sh installs it")

@@ -73,6 +73,9 @@ func needRoot(t *testing.T) {
 	if !mayMount() {
 		t.Skip("needs root and /dev/loop-control: loop devices are attached and mounted")
 	}
+	if testing.Short() {
+		t.Skip("-short: no loop devices are attached")
+	}
 }
 
 // newFixture is a cluster that is not made yet, in a directory of its own. After the

@@ -72,6 +72,9 @@ func startMachine(t *testing.T, o sshdtest.Options) *machine {
 	if os.Geteuid() != 0 {
 		t.Skip("only root makes namespaces that are machines")
 	}
+	if testing.Short() {
+		t.Skip("-short: no SSH machines are started")
+	}
 	id := filepath.Join(t.TempDir(), "machine-id")
 	if err := os.WriteFile(id, []byte(fmt.Sprintf("%08x%024x\n", machineNumber.Add(1), os.Getpid())), 0o644); err != nil {
 		t.Fatal(err)
