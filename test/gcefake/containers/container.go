@@ -7,6 +7,7 @@ package containers
 
 import (
 	"context"
+	_ "embed" // initScript
 	"errors"
 	"fmt"
 	"net/netip"
@@ -41,8 +42,17 @@ type container struct {
 	}
 }
 
-// nspawn is the program, and what it is always told: the kernel's file systems as a machine has them, so that udev runs.
-var nspawn = []string{"systemd-nspawn", "--quiet", "--register=no", "--keep-unit", "--boot", "--console=pipe", "--capability=all", "--system-call-filter=@mount @raw-io", "--network-bridge=" + world.Bridge}
+// nspawn is the command line that all containers share. They lack the capabilities to change the host's clock,
+// kernel modules and kernel log.
+var nspawn = []string{
+	"systemd-nspawn", "--quiet", "--register=no", "--keep-unit", "--console=pipe", "--network-bridge=" + world.Bridge,
+	"--capability=all", "--drop-capability=CAP_SYS_TIME,CAP_SYS_MODULE,CAP_SYSLOG", "--system-call-filter=@mount @raw-io",
+}
+
+// initScript runs as the first process of a container and replaces itself with systemd.
+//
+//go:embed init.sh
+var initScript string
 
 // powered counts how often a machine got power. systemd-nspawn names the network interface by the machine, and the kernel
 // takes the one before away a moment after its container: a name that comes again may meet it, and the machine is off.
@@ -91,7 +101,7 @@ func (c *Containers) start(ctx context.Context, m emulator.Machine) (_ *containe
 		argv = append(argv, "--bind="+l.path)
 	}
 	c.world.Metadata.Set(k.address, m)
-	return k, k.power(ctx, m, argv)
+	return k, k.power(ctx, m, append(argv, "--", "/bin/sh", "-euc", initScript))
 }
 
 // udev makes the directory that is to be /run/udev, blank but for a file where udev's socket will be: without it,
@@ -138,7 +148,7 @@ func (k *container) power(ctx context.Context, m emulator.Machine, argv []string
 	serial := m.Guest.Serial(1)
 	k.cmd = exec.CommandContext(context.WithoutCancel(ctx), "/bin/sh", append([]string{"-euc", enter.String() + `exec "$@"`, "sh"}, argv...)...)
 	k.cmd.Stdout, k.cmd.Stderr = serial, serial
-	k.cmd.Env = append(os.Environ(), "SYSTEMD_NSPAWN_API_VFS_WRITABLE=yes")
+	k.cmd.Env = append(os.Environ(), "SYSTEMD_NSPAWN_API_VFS_WRITABLE=network")
 	k.cmd.SysProcAttr = &unix.SysProcAttr{Setpgid: true}
 	k.cmd.WaitDelay = time.Second
 	if err := k.cmd.Start(); err != nil {

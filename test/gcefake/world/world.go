@@ -123,8 +123,10 @@ func Open() (*World, error) {
 	if !Inside() {
 		return nil, errors.New("the program has not entered")
 	}
-	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
-		return nil, fmt.Errorf("private mounts: %w", err)
+	// The namespace starts with a copy of each of the host's mounts, and a copy keeps its device in use. As a
+	// slave it follows the host's unmounts where the host's mounts are shared; its own mounts stay inside.
+	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
+		return nil, fmt.Errorf("stop mounts from propagating to the host: %w", err)
 	}
 	if err := unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
 		return nil, fmt.Errorf("mount /proc: %w", err)
