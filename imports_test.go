@@ -52,7 +52,7 @@ var layers = []struct{ name, packages string }{
 		engine/telemetry engine/internal/acl engine/internal/backup/... engine/internal/brief engine/internal/checks engine/internal/distance
 		engine/internal/divergence engine/internal/gossip engine/internal/lineage engine/internal/names engine/internal/prepared
 		engine/internal/quorum engine/internal/readiness engine/internal/relay engine/internal/socket engine/internal/stdlog`},
-	{"base", `engine/api engine/internal/direct engine/internal/lanes engine/internal/seal
+	{"base", `engine/api engine/internal/direct engine/internal/seal
 		internal/aclrules internal/build internal/nearest internal/step internal/textfile/...`},
 }
 

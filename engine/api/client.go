@@ -16,7 +16,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -48,10 +47,6 @@ type Config struct {
 	TLS *tls.Config
 	// HTTPClient replaces the whole client, transport included.
 	HTTPClient *http.Client
-	// Multiplex sends concurrent requests for single keys over one connection, to servers that have
-	// performance.http_multiplexing enabled. Other nodes get a connection per request in flight. Do not set it behind a
-	// proxy that has to see each request. It has no effect with DialContext or HTTPClient.
-	Multiplex bool
 }
 
 // Client talks to the nodes of one cluster. Safe for concurrent use.
@@ -103,19 +98,10 @@ func New(cfg Config) (*Client, error) {
 		t := transport(cfg.DialContext, cfg.TLS)
 		c.http = &http.Client{Transport: t}
 		if cfg.DialContext == nil { // else a connection may be no socket, which shows whether it still stands
-			var shares func(*http.Request) bool
-			if cfg.Multiplex {
-				shares = isShort
-			}
-			c.http.Transport = direct.New(t, shares)
+			c.http.Transport = direct.New(t)
 		}
 	}
 	return c, nil
-}
-
-// isShort tells whether a request is for one key, as it is now.
-func isShort(r *http.Request) bool {
-	return strings.HasPrefix(r.URL.Path, kvPath) && !slices.ContainsFunc([]string{"recurse", "keys", "index", "dc"}, func(name string) bool { return strings.Contains(r.URL.RawQuery, name) })
 }
 
 // Close closes idle connections. Requests under way go on.

@@ -12,8 +12,7 @@
 // write that was sent; see [ErrOutcomeUnknown]. It follows no leader itself:
 // nodes forward to theirs. Over TLS it shows the certificate of Config.TLS, and
 // a node that refuses it counts as one that was not reached: nothing was sent
-// that the node has served. With [Config].Multiplex, concurrent requests for
-// single keys share a connection to the node, which takes less CPU time.
+// that the node has served.
 //
 // To wait for a change, give Meta.Index of one answer as [Read].Index of the next question. [Client.Lock] locks a
 // key, [Client.Txn] does several operations or none.

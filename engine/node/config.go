@@ -51,9 +51,6 @@ type Config struct {
 	HTTPHosts []string
 	// DisableHTTPFastPath makes net/http serve every request, including short ones.
 	DisableHTTPFastPath bool
-	// HTTPMultiplexing accepts connections that carry concurrent requests (api.Config.Multiplex). It requires the
-	// fast path. A proxy in front of the node cannot inspect those requests.
-	HTTPMultiplexing bool
 	// HTTPSAddress is the host:port of the HTTP API over TLS; port 8501 on BindAddress by default. It requires Security.
 	HTTPSAddress string
 	// DNSAddress is the loopback host:port on which the node serves DNS from the catalog; empty disables DNS. Domain is the
@@ -455,7 +452,7 @@ func (c *Config) frontend() frontend.Options {
 	return frontend.Options{
 		Node: c.Node, NodeID: c.NodeID, ClusterID: c.ClusterID, Version: c.Version, Datacenter: c.Datacenter, Servers: c.Servers,
 		ServerAddress: c.serverAddress(), AdvertiseAddress: c.AdvertiseAddress, HTTPAddress: c.HTTPAddress, HTTPSAddress: c.HTTPSAddress,
-		HTTPHosts: c.HTTPHosts, DisableFastPath: c.DisableHTTPFastPath, Multiplexing: c.HTTPMultiplexing, DNSAddress: c.DNSAddress, Domain: c.Domain,
+		HTTPHosts: c.HTTPHosts, DisableFastPath: c.DisableHTTPFastPath, DNSAddress: c.DNSAddress, Domain: c.Domain,
 		Gossip: c.Gossip, Network: c.Network, ListenHTTP: c.ListenHTTP, Security: c.Security, Times: c.Times, Reload: c.Reload, Stop: c.Stop, Logger: c.Logger,
 	}
 }

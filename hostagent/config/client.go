@@ -73,9 +73,7 @@ func (f *File) client() (*Config, error) {
 		return nil, err
 	}
 	var err error
-	if c.HTTPServer, err = f.httpServer(); err != nil {
-		return nil, err
-	}
+	c.DisableHTTPFastPath = f.Performance.HTTPFastPath != nil && !*f.Performance.HTTPFastPath
 	if c.Times, err = f.times(); err != nil {
 		return nil, err
 	}

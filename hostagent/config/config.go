@@ -42,8 +42,8 @@ type Config struct {
 	Locality string
 	// Times is what they say of how long things may take.
 	Times Times
-	// HTTPServer is how the HTTP API handles connections.
-	HTTPServer HTTPServer
+	// DisableHTTPFastPath makes net/http serve every request.
+	DisableHTTPFastPath bool
 	// Datacenters are the others.
 	Datacenters []OtherDatacenter
 	// Finds is nil where the configuration names all servers.
@@ -83,14 +83,14 @@ func (c *Config) Hash() string {
 	s.Log, s.ServerRules, s.Backup = agentapi.Log{}, agentapi.ServerRules{}, nil
 	s.WALFailover.PrevPaths = nil
 	b, err := json.Marshal(struct {
-		Spec      agentapi.Spec
-		HTTP      string
-		TLS       *TLS `json:",omitempty"`
-		Snapshots `json:",omitzero"`
-		Times     `json:",omitzero"`
-		Locality  string     `json:",omitempty"`
-		Server    HTTPServer `json:",omitzero"`
-	}{s, c.HTTPAddress, c.TLS, c.Snapshots, c.Times, c.Locality, c.HTTPServer})
+		Spec       agentapi.Spec
+		HTTP       string
+		TLS        *TLS `json:",omitempty"`
+		Snapshots  `json:",omitzero"`
+		Times      `json:",omitzero"`
+		Locality   string `json:",omitempty"`
+		NoFastPath bool   `json:",omitzero"`
+	}{s, c.HTTPAddress, c.TLS, c.Snapshots, c.Times, c.Locality, c.DisableHTTPFastPath})
 	if err != nil {
 		panic(fmt.Sprintf("config: a spec does not encode: %v", err)) // strings, numbers and booleans only
 	}
@@ -161,9 +161,7 @@ func (f *File) Config() (*Config, error) {
 	if c.Snapshots, err = f.snapshots(); err != nil {
 		return nil, err
 	}
-	if c.HTTPServer, err = f.httpServer(); err != nil {
-		return nil, err
-	}
+	c.DisableHTTPFastPath = f.Performance.HTTPFastPath != nil && !*f.Performance.HTTPFastPath
 	if c.Times, err = f.times(); err != nil {
 		return nil, err
 	}

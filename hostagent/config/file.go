@@ -136,9 +136,8 @@ type Ports struct {
 type Performance struct {
 	RaftMultiplier int    `json:"raft_multiplier,omitempty"`
 	RPCHoldTimeout string `json:"rpc_hold_timeout,omitempty"`
-	// HTTPFastPath and HTTPMultiplexing are not in Consul; see HTTPServer.
-	HTTPFastPath     *bool `json:"http_fast_path,omitempty"`
-	HTTPMultiplexing bool  `json:"http_multiplexing,omitempty"`
+	// HTTPFastPath is not in Consul. It is enabled by default.
+	HTTPFastPath *bool `json:"http_fast_path,omitempty"`
 }
 
 // Autopilot is Consul's block autopilot.

@@ -3,12 +3,9 @@
 
 package config
 
-import (
-	"strings"
-	"testing"
-)
+import "testing"
 
-func TestHTTPServer(t *testing.T) {
+func TestHTTPFastPath(t *testing.T) {
 	load := func(settings string) (*Config, error) {
 		f := &File{}
 		if _, err := Decode(f, []byte("data_dir = \"/d\"\nperformance {\n"+settings+"\n}")); err != nil {
@@ -20,24 +17,16 @@ func TestHTTPServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for settings, want := range map[string]HTTPServer{
-		"":                         {},
-		"http_fast_path = true":    {},
-		"http_fast_path = false":   {DisableFastPath: true},
-		"http_multiplexing = true": {Multiplexing: true},
-	} {
+	for settings, want := range map[string]bool{"": false, "http_fast_path = true": false, "http_fast_path = false": true} {
 		c, err := load(settings)
 		if err != nil {
 			t.Fatalf("%q: %v", settings, err)
 		}
-		if c.HTTPServer != want {
-			t.Errorf("%q: got %+v, want %+v", settings, c.HTTPServer, want)
+		if c.DisableHTTPFastPath != want {
+			t.Errorf("%q: got %t, want %t", settings, c.DisableHTTPFastPath, want)
 		}
-		if restart := c.Hash() != base.Hash(); restart != (want != HTTPServer{}) {
+		if restart := c.Hash() != base.Hash(); restart != want {
 			t.Errorf("%q: requires a restart: %t", settings, restart)
 		}
-	}
-	if _, err := load("http_fast_path = false\nhttp_multiplexing = true"); err == nil || !strings.Contains(err.Error(), "performance.http_multiplexing") {
-		t.Errorf("multiplexing without the fast path: %v", err)
 	}
 }

@@ -79,7 +79,6 @@ func engines(o options, name string, first int, failover bool) *system {
 			"raft_logstore": map[string]any{"backend": o.backend},
 			"wal_failover":  walFailover,
 			"log_level":     "warn",
-			"performance":   map[string]any{"http_multiplexing": true},
 		}
 		data, err := json.MarshalIndent(config, "", "  ")
 		if err != nil {
@@ -172,7 +171,7 @@ func (s *kv) List(ctx context.Context, endpoint int, prefix string) (map[string]
 // connect makes the clients of a cell, which share an api.Client for each endpoint.
 func connect(spec load.Spec) (func(int) load.Client, func(), error) {
 	config := func(addresses ...string) api.Config {
-		c := api.Config{Addresses: addresses, Multiplex: true}
+		c := api.Config{Addresses: addresses}
 		if spec.Plain {
 			c.HTTPClient = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: spec.Clients, DisableCompression: true}}
 		}

@@ -147,7 +147,7 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	f.IntVar(&o.valueSize, "value-size", 256, "`bytes` of each value")
 	f.IntVar(&o.keys, "keys", 10000, "`number` of keys, used with equal probability")
 	f.IntVar(&o.connections, "etcd-clients", 1, "client `objects` that etcd's load shares; with one it is fastest here")
-	f.BoolVar(&o.plain, "net-http", false, "send holdfast's requests as programs do that use another client than engine/api: each request over a connection that it has alone")
+	f.BoolVar(&o.plain, "net-http", false, "send Holdfast's requests with net/http's transport, as other clients than engine/api do")
 	f.DurationVar(&o.duration, "duration", 5*time.Second, "window of each measurement")
 	f.DurationVar(&o.warmup, "warmup", time.Second, "time before it")
 	f.IntVar(&o.rounds, "rounds", 3, "`times` that everything is measured; medians are shown")

@@ -91,7 +91,6 @@ func start(t *testing.T, h http.Handler) (*Server, *pipes) {
 	t.Helper()
 	s := New(&http.Server{Handler: h, ReadHeaderTimeout: testTimeout, IdleTimeout: 12 * testTimeout, WriteTimeout: time.Hour, ErrorLog: log.New(io.Discard, "", 0)},
 		func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/brief") })
-	s.Multiplexing = true
 	ln := newPipes()
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -197,13 +196,6 @@ func TestAnswers(t *testing.T) {
 				got := ask(ours.dial())
 				if here != brief {
 					t.Errorf("answered here: %v", here)
-				}
-				lane := ask(share(t, ours)())
-				if here != brief {
-					t.Errorf("answered here, over a lane: %v", here)
-				}
-				if !slices.Equal(lane, got) {
-					t.Errorf("over a lane\n%q\nelse\n%q", lane, got)
 				}
 				theirs := newPipes()
 				s := &http.Server{Handler: http.HandlerFunc(echo), ReadHeaderTimeout: testTimeout, ErrorLog: log.New(io.Discard, "", 0)}

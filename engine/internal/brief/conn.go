@@ -32,8 +32,6 @@ type Conn struct {
 	server *Server
 	tls    *tls.ConnectionState
 	cancel context.CancelFunc // of all its requests
-	over   *trunk             // the lane's; nil where it is no lane
-	lanes  atomic.Pointer[trunk]
 
 	// idle is since when it waits for a request, in nanoseconds since 1970:
 	// inUse while there is one, gone when the connection is not served here.
@@ -71,9 +69,6 @@ const (
 // Idle tells since when the connection waits for a request; false where it does
 // not, or where http.Server serves it and tells its state.
 func (c *Conn) Idle() (since time.Time, ok bool) {
-	if t := c.lanes.Load(); t != nil {
-		return t.idle()
-	}
 	ns := c.idle.Load()
 	return time.Unix(0, ns), ns > 0
 }
@@ -84,9 +79,6 @@ func (c *Conn) Here() bool { return c.idle.Load() != gone }
 // Leave has an idle connection take no further request, so that it can be
 // closed; false where it has one, or is not served here.
 func (c *Conn) Leave() bool {
-	if t := c.lanes.Load(); t != nil {
-		return t.busy.CompareAndSwap(0, gone)
-	}
 	since := c.idle.Load()
 	return since > 0 && c.idle.CompareAndSwap(since, gone)
 }
@@ -127,7 +119,7 @@ func (c *Conn) serve(ctx context.Context, l *listener) {
 			c.server.logf("http: panic serving %v: %v\n%s", c.RemoteAddr(), v, debug.Stack())
 		}
 		c.cancel()
-		busy := c.idle.Swap(gone) == inUse
+		c.idle.Store(gone)
 		c.server.remove(c)
 		if handOver {
 			_ = c.SetDeadline(time.Time{}) // http.Server sets its own
@@ -136,10 +128,6 @@ func (c *Conn) serve(ctx context.Context, l *listener) {
 			return
 		}
 		_ = c.Close()
-		if c.over != nil {
-			c.over.remove(busy)
-			return
-		}
 		c.server.state(c, http.StateClosed)
 	}()
 	template := c.greet(ctx)
@@ -149,15 +137,12 @@ func (c *Conn) serve(ctx context.Context, l *listener) {
 	}
 	c.buf = make([]byte, headBytes)
 	c.exchange = &exchange{template: template, header: make(http.Header, maxHeaders), answer: answer{conn: c, header: make(http.Header, maxHeaders)}}
-	handOver = c.loop(l)
+	handOver = c.loop()
 }
 
 // greet makes what all requests of the connection have in common; nil where
 // TLS was not agreed on.
 func (c *Conn) greet(ctx context.Context) *http.Request {
-	if c.over != nil {
-		return c.over.template
-	}
 	_ = c.SetDeadline(after(time.Now(), c.server.ReadHeaderTimeout)) // a broken connection shows by itself
 	if t, ok := c.Conn.(*tls.Conn); ok {
 		if t.HandshakeContext(ctx) != nil {
@@ -172,14 +157,14 @@ func (c *Conn) greet(ctx context.Context) *http.Request {
 }
 
 // loop returns true with a request that is http.Server's.
-func (c *Conn) loop(l *listener) bool {
+func (c *Conn) loop() bool {
 	for {
 		head, err := c.head()
 		if err != nil {
 			return false
 		}
 		if head == 0 || !c.parse(c.buf[c.from:c.from+head]) || !c.server.brief(&c.request) {
-			return !c.carry(c.buf[c.from:c.from+head], l)
+			return true
 		}
 		c.from += head
 		if c.left > int64(c.to-c.from) {
@@ -191,7 +176,7 @@ func (c *Conn) loop(l *listener) bool {
 		if !c.drop() || !again { // a client that still sends when the connection is closed may lose the answer
 			return false
 		}
-		if c.rest(now); c.server.ending.Load() && c.Leave() {
+		if c.idle.Store(now.UnixNano()); c.server.ending.Load() && c.Leave() {
 			return false
 		}
 		if idle := c.server.IdleTimeout; c.readUntil.Sub(now) < idle || !c.again {
@@ -270,19 +255,7 @@ func (c *Conn) wake() error {
 	if since == gone || !c.idle.CompareAndSwap(since, inUse) {
 		return errGone
 	}
-	if c.over != nil && !c.over.begin() {
-		c.idle.Store(gone)
-		return errGone
-	}
 	return nil
-}
-
-// rest notes that a request was answered.
-func (c *Conn) rest(now time.Time) {
-	if c.over != nil {
-		c.over.finish(now)
-	}
-	c.idle.Store(now.UnixNano())
 }
 
 // drop reads what the handler left of the body.

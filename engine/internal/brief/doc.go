@@ -22,9 +22,6 @@
 // parse.go takes less than HTTP allows, and what it takes it reads as net/http
 // does: FuzzParse compares the two.
 //
-// With Server.Multiplexing, the requests of a client may share a connection
-// (package lanes). Each lane is served like a connection (lanes.go).
-//
 // A handler sees what it sees there, with three differences. The context of a
 // request ends with the connection's last one, and not when the client leaves.
 // What is written is kept until the handler returns, unless it is long and, by

@@ -19,15 +19,11 @@ import (
 // hooks and handler are those of both.
 type Server struct {
 	*http.Server
-	// Multiplexing accepts upgrades to package lanes. It is off by default, because a proxy that
-	// forwards the upgrade no longer sees the requests. Set it before Serve.
-	Multiplexing bool
 
 	handler     http.Handler
 	connContext func(context.Context, net.Conn) context.Context
 	brief       func(*http.Request) bool
 	date        atomic.Pointer[date]
-	promised    atomic.Int64 // lanes, to all connections that have such
 
 	ending atomic.Bool
 	mu     struct {
@@ -47,9 +43,8 @@ func New(s *http.Server, brief func(*http.Request) bool) *Server {
 		if !ok {
 			return out.context(ctx, conn)
 		}
-		return context.WithValue(out.context(ctx, c.own()), connKey{}, c)
+		return context.WithValue(out.context(ctx, c.Conn), connKey{}, c)
 	}
-	s.ConnState = out.hook(s.ConnState)
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c, ok := r.Context().Value(connKey{}).(*Conn); ok {
 			r.TLS = c.tls // net/http knows a connection of crypto/tls alone
@@ -159,10 +154,8 @@ func (s *Server) end(cut bool) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.mu.conns {
-		if left := c.Leave(); cut || left && c.lanes.Load() == nil {
+		if c.Leave() || cut {
 			_ = c.Close() // whoever uses it sees the error
-		} else if left {
-			c.lanes.Load().carrier.Leave()
 		}
 		if cut {
 			c.cancel() // its handler may wait for something

@@ -29,8 +29,6 @@ const (
 type conn struct {
 	net.Conn
 	transport *Transport
-	trunk     *trunk // of a lane; nil for a connection of its own
-	heard     uint64 // from the trunk, when the request was sent
 	name      string // that it is idle under
 	r         *bufio.Reader
 	w         *bufio.Writer
@@ -39,7 +37,6 @@ type conn struct {
 
 	sent, came bool // something of the request, and of its answer
 	broke      bool // a write failed
-	last       bool // the server takes no further request
 }
 
 func newConn(raw net.Conn, t *Transport, name string) *conn {
@@ -70,9 +67,6 @@ func (c *conn) Write(p []byte) (int, error) {
 // exchange sends a request and reads its answer. After an error the connection is of no use.
 func (c *conn) exchange(req *http.Request) (*http.Response, error) {
 	c.sent, c.came = false, false
-	if c.trunk != nil {
-		c.heard = c.trunk.carrier.Heard()
-	}
 	ctx := req.Context()
 	stop := func() bool { return true }
 	if ctx.Done() != nil {
@@ -122,7 +116,7 @@ func (c *conn) ask(req *http.Request) (*http.Response, error) {
 		if resp.StatusCode < http.StatusOK && resp.StatusCode != http.StatusSwitchingProtocols {
 			continue // more follows
 		}
-		c.allowed, c.last = math.MaxInt64, resp.Close
+		c.allowed = math.MaxInt64
 		return resp, nil
 	}
 }
@@ -133,7 +127,7 @@ func (c *conn) release(again bool) {
 		c.transport.put(c)
 		return
 	}
-	c.transport.lose(c) // its answer was read
+	_ = c.Close() // its answer was read
 }
 
 // rest is the body of a long answer. The connection is free when it was read.

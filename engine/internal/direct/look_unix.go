@@ -16,9 +16,6 @@ const looks = true
 // stands tells whether an idle connection may be used again: the server has
 // neither closed it nor sent what nobody asked for.
 func (c *conn) stands() bool {
-	if lane, ok := c.Conn.(interface{ Stands() bool }); ok {
-		return lane.Stands()
-	}
 	s, ok := below(c.Conn).(syscall.Conn)
 	if !ok {
 		return false

@@ -8,9 +8,6 @@
 // write and read at once. For a request of some hundred bytes and its answer the
 // hand-overs between them cost more than the rest of the client's work. What is
 // larger, goes through a proxy or is traced is left to that transport.
-//
-// A few requests at once have a connection each. What comes beside them shares
-// one, if it is short and the server knows of lanes (package lanes).
 package direct
 
 import (
@@ -28,24 +25,21 @@ const maxBody = 64 << 10
 
 // Transport is an http.RoundTripper for HTTP/1.1. Safe for concurrent use.
 type Transport struct {
-	base   *http.Transport
-	shares func(*http.Request) bool
+	base *http.Transport
 
 	mu struct {
 		sync.Mutex
-		hosts  map[string]*host // by scheme and address
-		reaper bool             // will look for connections that are idle for too long
+		idle   map[string][]*conn // by scheme and address; the most recently used last
+		reaper bool               // will look for connections that are idle for too long
 	}
 }
 
 // New returns a transport that connects as base does, has its limits, and
 // leaves to it what is not sent here. Base has DialContext, DialTLSContext,
-// MaxIdleConnsPerHost and IdleConnTimeout. Requests that shares is true of are
-// answered at once and in few bytes: many of them may share a connection. If
-// shares is nil, none do.
-func New(base *http.Transport, shares func(*http.Request) bool) *Transport {
-	t := &Transport{base: base, shares: shares}
-	t.mu.hosts = make(map[string]*host)
+// MaxIdleConnsPerHost and IdleConnTimeout.
+func New(base *http.Transport) *Transport {
+	t := &Transport{base: base}
+	t.mu.idle = make(map[string][]*conn)
 	return t
 }
 
@@ -60,7 +54,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, context.Cause(ctx)
 	}
 	name := req.URL.Scheme + "://" + req.URL.Host
-	c := t.take(req, name)
+	c := t.take(name)
 	for {
 		reused := c != nil
 		if !reused {
@@ -74,7 +68,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		if err == nil {
 			return resp, nil
 		}
-		t.lose(c)
+		_ = c.Close() // the exchange has reported the error
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
@@ -131,17 +125,7 @@ func closeBody(req *http.Request) {
 	}
 }
 
-// dial makes a connection that has a request.
 func (t *Transport) dial(ctx context.Context, req *http.Request, name string) (*conn, error) {
-	t.count(name, 1)
-	c, err := t.connect(ctx, req, name)
-	if err != nil {
-		t.count(name, -1)
-	}
-	return c, err
-}
-
-func (t *Transport) connect(ctx context.Context, req *http.Request, name string) (*conn, error) {
 	dial, port := t.base.DialContext, "80"
 	if req.URL.Scheme == "https" {
 		dial, port = t.base.DialTLSContext, "443"

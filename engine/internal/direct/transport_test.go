@@ -29,7 +29,7 @@ func client(t *testing.T) (*http.Client, *atomic.Int32) {
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}
 	base := &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 10, IdleConnTimeout: time.Minute, DisableCompression: true}
-	c := &http.Client{Transport: New(base, nil)}
+	c := &http.Client{Transport: New(base)}
 	t.Cleanup(c.CloseIdleConnections)
 	return c, dials
 }
@@ -39,8 +39,8 @@ func age(c *http.Client) {
 	t, _ := c.Transport.(*Transport)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, h := range t.mu.hosts {
-		for _, idle := range h.idle {
+	for _, conns := range t.mu.idle {
+		for _, idle := range conns {
 			idle.used = idle.used.Add(-freshFor)
 		}
 	}
@@ -254,7 +254,7 @@ func TestIdle(t *testing.T) {
 	}
 	s.Start()
 	defer s.Close()
-	c := &http.Client{Transport: New(&http.Transport{DialContext: new(net.Dialer).DialContext, MaxIdleConnsPerHost: 2, IdleConnTimeout: 50 * time.Millisecond}, nil)}
+	c := &http.Client{Transport: New(&http.Transport{DialContext: new(net.Dialer).DialContext, MaxIdleConnsPerHost: 2, IdleConnTimeout: 50 * time.Millisecond})}
 	var wg sync.WaitGroup
 	for range 5 {
 		wg.Go(func() {
@@ -292,7 +292,7 @@ func BenchmarkGet(b *testing.B) {
 	base := func() *http.Transport {
 		return &http.Transport{DialContext: new(net.Dialer).DialContext, MaxIdleConnsPerHost: 2, IdleConnTimeout: time.Minute}
 	}
-	for name, t := range map[string]http.RoundTripper{"direct": New(base(), nil), "net.http": base()} {
+	for name, t := range map[string]http.RoundTripper{"direct": New(base()), "net.http": base()} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			c := &http.Client{Transport: t}

@@ -34,8 +34,8 @@ type Options struct {
 	ServerAddress, AdvertiseAddress string
 	HTTPAddress, HTTPSAddress       string
 	// HTTPHosts are the names, other than loopback names, that clients may use for HTTPAddress.
-	HTTPHosts                     []string
-	DisableFastPath, Multiplexing bool
+	HTTPHosts       []string
+	DisableFastPath bool
 	// DNSAddress is empty if the node serves no DNS.
 	DNSAddress, Domain string
 	Gossip             *Gossip // nil without gossip

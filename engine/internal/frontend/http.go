@@ -100,9 +100,7 @@ func withFastPath(cfg *Options, s *http.Server) webServer {
 	if cfg.DisableFastPath {
 		return s
 	}
-	fast := brief.New(s, httpapi.Brief)
-	fast.Multiplexing = cfg.Multiplexing
-	return fast
+	return brief.New(s, httpapi.Brief)
 }
 
 // drainTime is how long requests in flight have to complete.

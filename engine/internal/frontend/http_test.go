@@ -8,20 +8,16 @@ import (
 	"net/http"
 	"testing"
 	"time"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lanes"
 )
 
-// Released Go clients always request multiplexing. They fall back on any status but 101.
+// The Go client of 73de1d1 requests an upgrade to its own protocol. It falls back on any status but 101.
 func TestHTTPServerOptions(t *testing.T) {
 	for name, tc := range map[string]struct {
 		cfg      Options
 		standard bool
-		upgrade  int
 	}{
-		"default":      {Options{}, false, http.StatusOK},
-		"multiplexing": {Options{Multiplexing: true}, false, http.StatusSwitchingProtocols},
-		"no fast path": {Options{DisableFastPath: true}, true, http.StatusOK},
+		"default":      {Options{}, false},
+		"no fast path": {Options{DisableFastPath: true}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := withFastPath(&tc.cfg, &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})})
@@ -39,14 +35,14 @@ func TestHTTPServerOptions(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			req.Header = http.Header{"Connection": {lanes.Connection}, "Upgrade": {lanes.Protocol}}
+			req.Header = http.Header{"Connection": {"Upgrade, Holdfast-Lanes"}, "Upgrade": {"holdfast-lanes"}}
 			resp, err := new(http.Transport).RoundTrip(req)
 			if err != nil {
 				t.Fatal(err)
 			}
 			_ = resp.Body.Close()
-			if resp.StatusCode != tc.upgrade {
-				t.Errorf("upgrade request: status %d, want %d", resp.StatusCode, tc.upgrade)
+			if resp.StatusCode != http.StatusOK {
+				t.Errorf("upgrade request: status %d, want %d", resp.StatusCode, http.StatusOK)
 			}
 		})
 	}

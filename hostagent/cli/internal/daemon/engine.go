@@ -66,7 +66,7 @@ Flags of "consul agent" stand for the keys that they have there, and win over fi
     retain_age, credentials_file }   the leader saves all keys there at intervals
   log_level, log_config_file
   raft_snapshot_threshold, raft_snapshot_interval, raft_trailing_logs
-  performance { raft_multiplier, rpc_hold_timeout, http_fast_path, http_multiplexing }
+  performance { raft_multiplier, rpc_hold_timeout, http_fast_path }
   session_ttl_min, default_query_time, max_query_time
   leave_on_terminate, skip_leave_on_interrupt = false, rejoin_after_leave      see below
   encrypt, retry_interval, reconnect_timeout                                   of the gossip
@@ -450,7 +450,7 @@ func nodeConfig(c *config.Config, version string, log hclog.Logger) node.Config 
 	}
 	n.Timing.SnapshotThreshold, n.Timing.SnapshotInterval, n.Timing.TrailingLogs = c.Snapshots.Threshold, c.Snapshots.Interval, c.Snapshots.Trailing
 	n.RetryWindow, n.Times = c.Times.Hold, httpapi.Times{SessionTTLMin: c.Times.SessionTTLMin, Wait: c.Times.Wait, MaxWait: c.Times.MaxWait}
-	n.DisableHTTPFastPath, n.HTTPMultiplexing = c.HTTPServer.DisableFastPath, c.HTTPServer.Multiplexing
+	n.DisableHTTPFastPath = c.DisableHTTPFastPath
 	n.Locality, n.DNSAddress, n.Domain = c.Locality, c.DNSAddress, c.Domain
 	n.Gossip = &node.Gossip{
 		Key: c.Gossip.Key, JoinEvery: c.Gossip.JoinEvery, ReconnectTimeout: c.Gossip.ReconnectTimeout, RejoinAfterLeave: c.ServerRules.RejoinAfterLeave,
