@@ -59,6 +59,9 @@ func (n *Node) partitionNames() []string {
 func (n *Node) openPartitions(ctx context.Context, clock *stores.Deadline) error {
 	n.stores.OpenSides(ctx, clock)
 	for i, s := range n.cfg.Stores {
+		if err := clock.Err(ctx); err != nil { // nothing is open yet, so the stores can be unlocked
+			return fmt.Errorf("%w: opening the store %s: %w", failover.ErrHung, s.Path, err)
+		}
 		if err := n.openPartition(ctx, clock, i); err != nil {
 			n.held.Store(errors.Is(err, failover.ErrHung))
 			return fmt.Errorf("partition %q in %s: %w", PartitionName(i), filepath.Join(s.Path, "raft", PartitionName(i)), err)

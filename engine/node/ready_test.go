@@ -298,3 +298,17 @@ func TestPortsOpenWhenReady(t *testing.T) {
 		t.Errorf("the API opened at index %d of %d, after opening %d logs", got, index, opened)
 	}
 }
+
+func TestCanceledStartUnlocksTheStores(t *testing.T) {
+	t.Parallel()
+	c := cluster.New(t, cluster.Options{Configure: steadyTiming})
+	c.Stop("a")
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := node.Start(ctx, *c.Config("a")); !errors.Is(err, context.Canceled) {
+		t.Fatalf("start with a canceled context: %v", err)
+	}
+	if _, err := c.TryStart("a"); err != nil {
+		t.Errorf("the next start: %v", err)
+	}
+}

@@ -27,7 +27,12 @@ func NewDeadline(bound time.Duration) *Deadline {
 // Expired receives a value when the start has exceeded its time and the grace period.
 func (o *Deadline) Expired() <-chan time.Time { return o.timer.C }
 
-func (o *Deadline) expired() bool { return !time.Now().Before(o.until) }
+// Err returns an error if ctx is done or no time is left.
+func (o *Deadline) Err(ctx context.Context) error {
+	bound, cancel := o.Context(ctx)
+	defer cancel()
+	return bound.Err()
+}
 
 // Context returns ctx, limited to the remaining time.
 func (o *Deadline) Context(ctx context.Context) (context.Context, context.CancelFunc) {

@@ -4,7 +4,6 @@
 package stores
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,9 +49,6 @@ func (set *Set) OpenLog(ctx context.Context, clock *Deadline, i int) (*Log, erro
 	l := &Log{
 		Partition: name, Dir: filepath.Join(st.cfg.Path, "raft", name), StorePath: st.cfg.Path, Identity: st.id,
 		set: set, store: st, stats: newLogStats(name, st.id.StoreID), log: set.log.With("partition", name),
-	}
-	if clock.expired() || ctx.Err() != nil {
-		return nil, fmt.Errorf("%w: opening the store %s: %w", failover.ErrHung, st.cfg.Path, cmp.Or(ctx.Err(), context.DeadlineExceeded))
 	}
 	if err := (vfs.OS{}).MkdirAll(l.Dir); err != nil {
 		return nil, err
