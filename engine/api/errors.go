@@ -36,6 +36,24 @@ var (
 	ErrLockLost = errors.New("the lock was lost")
 )
 
+// Classes of an *Error, for errors.Is.
+var (
+	// ErrACLDisabled: the request needs ACLs to be enabled.
+	ErrACLDisabled = errors.New("ACLs are disabled")
+	// ErrPermissionDenied: the node rejected the request with status 403.
+	ErrPermissionDenied = errors.New("permission denied")
+	// ErrTokenRequired: permission was denied to a request without a token.
+	ErrTokenRequired = errors.New("a token is required")
+	// ErrUnknownPolicy: a token or role refers to a policy that does not exist.
+	ErrUnknownPolicy = errors.New("unknown policy")
+	// ErrUnknownRole: a token refers to a role that does not exist.
+	ErrUnknownRole = errors.New("unknown role")
+	// ErrNameInUse: another policy or role has this name.
+	ErrNameInUse = errors.New("the name is in use")
+	// ErrInvalidSecret: the secret of a token is not accepted, for example because another token has it.
+	ErrInvalidSecret = errors.New("invalid token secret")
+)
+
 // NotReadyHeader marks a 503 response from a node that is starting, lagging or out of service. The request had no
 // effect, and the client tries the next address.
 const NotReadyHeader = "Holdfast-Not-Ready"
@@ -56,6 +74,28 @@ func (e *Error) Error() string {
 		body = http.StatusText(e.Status)
 	}
 	return fmt.Sprintf("%s %s at %s: %d: %s", e.Method, e.Path, e.Node, e.Status, body)
+}
+
+// Is reports whether the response belongs to a class such as ErrACLDisabled. Consul's API has no error codes, so
+// the texts below are part of the protocol.
+func (e *Error) Is(target error) bool {
+	switch target {
+	case ErrACLDisabled:
+		return strings.Contains(e.Body, "ACL support disabled")
+	case ErrPermissionDenied:
+		return e.Status == http.StatusForbidden
+	case ErrTokenRequired:
+		return strings.Contains(e.Body, "anonymous token lacks")
+	case ErrUnknownPolicy:
+		return strings.HasPrefix(e.Body, "No such ACL policy")
+	case ErrUnknownRole:
+		return strings.HasPrefix(e.Body, "No such ACL role")
+	case ErrNameInUse:
+		return strings.HasSuffix(strings.TrimSpace(e.Body), "already exists")
+	case ErrInvalidSecret:
+		return strings.HasPrefix(e.Body, "Invalid SecretID")
+	}
+	return false
 }
 
 // maxErrorBody is how much of an error's text is kept.

@@ -197,13 +197,13 @@ func advice(err error) (field, next string) {
 		next = `Give Terraform a token that may: HOLDFAST_HTTP_TOKEN, with a policy of acl = "write".`
 	case e.Status == http.StatusNotFound:
 		next = "Somebody deleted it after this was planned: plan again."
-	case strings.HasPrefix(e.Body, "No such ACL policy"):
+	case errors.Is(err, api.ErrUnknownPolicy):
 		field, next = "policies", fmt.Sprintf(first, "policy")
-	case strings.HasPrefix(e.Body, "No such ACL role"):
+	case errors.Is(err, api.ErrUnknownRole):
 		field, next = "roles", fmt.Sprintf(first, "role")
-	case strings.HasSuffix(strings.TrimSpace(e.Body), "already exists"):
+	case errors.Is(err, api.ErrNameInUse):
 		field, next = "name", "Use another name. To exchange the names of two, give one of them a third name first."
-	case strings.HasPrefix(e.Body, "Invalid SecretID"):
+	case errors.Is(err, api.ErrInvalidSecret):
 		field, next = "secret_id_wo", "Give each token a secret of its own, also one that replaces another with create_before_destroy."
 	}
 	return field, next
