@@ -206,8 +206,8 @@ var (
 )
 
 func readVotes(s raft.StableStore) (v votes, err error) {
-	set := func(err error) error { // raft compares the text, too
-		if err != nil && err.Error() == ErrKeyNotFound.Error() {
+	set := func(err error) error {
+		if errors.Is(err, ErrKeyNotFound) {
 			return nil
 		}
 		return err

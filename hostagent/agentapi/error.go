@@ -5,6 +5,8 @@ package agentapi
 
 import (
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
 // Error is a failure as a person reads it: what failed, why, and what to do next. It
@@ -31,6 +33,9 @@ func (e *Error) Error() string {
 	}
 	return s
 }
+
+// Problem returns the parts of the error.
+func (e *Error) Problem() api.Problem { return api.Problem{What: e.What, Why: e.cause(), Next: e.Next} }
 
 // cause is why, in words.
 func (e *Error) cause() string {

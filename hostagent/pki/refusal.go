@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
 // Refusal says why a file is not used.
@@ -26,6 +28,11 @@ func (r *Refusal) Error() string {
 		text += ": " + r.Err.Error()
 	}
 	return text
+}
+
+// Problem returns the parts of the error.
+func (r *Refusal) Problem() api.Problem {
+	return api.Problem{What: "the certificates are refused", Why: r.Error(), Next: r.Next}
 }
 
 // Advice is Next.

@@ -6,8 +6,6 @@
 package diags
 
 import (
-	"strings"
-
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
@@ -15,24 +13,12 @@ import (
 
 // Error makes an error of a problem.
 func Error(p problem.Error) diag.Diagnostic {
-	return withPath(p, diag.NewErrorDiagnostic(p.What, Text(p)))
+	return withPath(p, diag.NewErrorDiagnostic(p.What, problem.Detail(p)))
 }
 
 // Warning makes a warning of a problem.
 func Warning(p problem.Error) diag.Diagnostic {
-	return withPath(p, diag.NewWarningDiagnostic(p.What, Text(p)))
-}
-
-// Text is the detail of a problem: why, and what to do next.
-func Text(p problem.Error) string {
-	why := strings.TrimSpace(p.Why)
-	if why != "" && !strings.HasSuffix(why, ".") && !strings.Contains(why, "\n") {
-		why += "."
-	}
-	if why == "" || p.Next == "" {
-		return why + p.Next
-	}
-	return why + "\n\n" + p.Next
+	return withPath(p, diag.NewWarningDiagnostic(p.What, problem.Detail(p)))
 }
 
 func withPath(p problem.Error, d diag.Diagnostic) diag.Diagnostic {

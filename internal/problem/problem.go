@@ -1,71 +1,95 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package problem is how every program of Holdfast tells a person what went
-// wrong: what failed, why, and what to do next. There is one type for it, the
-// same that agents send.
+// Package problem converts errors to what the command line and the provider show: what failed, why, and what
+// to do next. Errors are classified by type, never by their text.
 package problem
 
 import (
 	"cmp"
 	"context"
 	"errors"
-	"net/http"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/step"
 )
 
-// Error is a failure with its remedy. Field is the attribute that it is about, as
-// "nodes.a.raft_logstore.backend"; empty for the whole.
-type Error = agentapi.Error
+// Error is a complete diagnostic. What is its title, and takes precedence over the title of any caller. Field is
+// the attribute that it refers to, such as "nodes.a.raft_logstore.backend", or empty.
+type Error agentapi.Error
 
-// adviser is an error of another type that knows its remedy.
-type adviser interface {
+func (e *Error) Error() string { return (*Cause)(e).Error() }
+
+// Unwrap returns Err.
+func (e *Error) Unwrap() error { return e.Err }
+
+// Problem returns the parts of the error.
+func (e *Error) Problem() api.Problem { return (*Cause)(e).Problem() }
+
+// Cause is a failure with a remedy, as agents and platforms return it. It has no title: What is a clause, which
+// is shown below the title of the operation that failed.
+type Cause = agentapi.Error
+
+// described is an error that has a remedy.
+type described interface {
 	error
-	Advice() string
+	Problem() api.Problem
 }
 
-// From says what failed, why, and what to do next. An error that has a remedy in
-// it keeps it; next is used where there is none. One that has a headline, which begins
-// with a capital letter, stays as it is; the words of any other go on with what failed.
-func From(what string, err error, next string) Error {
-	p := Error{What: what, Why: err.Error(), Next: next, Err: err}
-	own, isError := errors.AsType[*Error](err)
-	other, isAdviser := errors.AsType[adviser](err)
-	switch {
-	case isError && headline(own.What):
-		return *own
-	case isError:
-		// What was wrapped around it says where it comes from, a node for one. Where that
-		// cannot be cut off it is one of several, of which each brings its remedy.
-		if around, ok := strings.CutSuffix(p.Why, own.Error()); ok {
-			p.Why, p.Next = around+(&Error{What: own.What, Why: own.Why, Err: own.Err}).Error(), cmp.Or(own.Next, next)
+// Of describes err. The outermost error with a remedy supplies Next. What is empty unless that error is an *Error.
+func Of(err error) Error {
+	p := Error{Why: err.Error(), Err: err}
+	own, ok := errors.AsType[described](err)
+	if !ok {
+		if errors.Is(err, context.Canceled) {
+			p.Why = strings.ReplaceAll(p.Why, context.Canceled.Error(), "it was interrupted")
 		}
-	case isAdviser:
-		p.Next = cmp.Or(other.Advice(), next)
-	case errors.Is(err, context.Canceled):
-		p.Why = strings.ReplaceAll(p.Why, context.Canceled.Error(), "it was interrupted")
+		return p
+	}
+	if complete, ok := own.(*Error); ok { //nolint:errorlint // only the outermost counts
+		return *complete
+	}
+	p.Why, p.Next = splitRemedy(p.Why, own)
+	return p
+}
+
+// splitRemedy moves the remedy of own out of text, the message of an error that wraps own. If own is not at the
+// end of the message, as in a list of failures, its remedy stays next to it.
+func splitRemedy(text string, own described) (why, next string) {
+	p := own.Problem()
+	if prefix, ok := strings.CutSuffix(text, own.Error()); ok {
+		// Why repeats What if it is the message of another error about the same operation.
+		return prefix + (&Cause{What: p.What, Why: strings.TrimPrefix(p.Why, p.What+": ")}).Error(), p.Next
+	}
+	if strings.Contains(text, p.Next) {
+		return text, ""
+	}
+	return text, p.Next
+}
+
+// From describes err, which made an operation on a cluster fail. what and next are the title and the remedy unless
+// err has its own.
+func From(what string, err error, next string) Error {
+	p := Of(err)
+	if p.What != "" {
+		return p
+	}
+	p.What = what
+	_, hasRemedy := errors.AsType[described](err)
+	switch {
+	// The timeouts attribute does not extend the timeout of a gate.
+	case hasRemedy, errors.Is(err, context.Canceled), errors.Is(err, step.ErrGateTimeout):
+		p.Next = cmp.Or(p.Next, next)
 	case errors.Is(err, context.DeadlineExceeded):
 		p.Next = strings.TrimSpace(next + " More time can be given in timeouts.")
 	case errors.Is(err, api.ErrNotReached), errors.Is(err, agentapi.ErrUnreachable):
 		p.Next = cmp.Or(next, "Check that the node runs; applying again starts agents and engines that do not.")
-	case denied(err):
-		p.Next = cmp.Or(next, "Give a token that may: HOLDFAST_HTTP_TOKEN, or its file in HOLDFAST_HTTP_TOKEN_FILE.")
+	case errors.Is(err, api.ErrPermissionDenied):
+		p.Next = cmp.Or(next, "Set HOLDFAST_HTTP_TOKEN or HOLDFAST_HTTP_TOKEN_FILE to a token that has this permission.")
+	default:
+		p.Next = next
 	}
 	return p
-}
-
-// denied tells whether a cluster with ACLs refused who asked.
-func denied(err error) bool {
-	e, ok := errors.AsType[*api.Error](err)
-	return ok && e.Status == http.StatusForbidden
-}
-
-func headline(what string) bool {
-	first, _ := utf8.DecodeRuneInString(what)
-	return unicode.IsUpper(first)
 }

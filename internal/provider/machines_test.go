@@ -584,11 +584,11 @@ func TestAccMachinesInTheWay(t *testing.T) {
 	node := func(name string, err error) error { return fmt.Errorf("node %s: %w", name, err) }
 	fail := func(errs ...error) func() {
 		return func() {
-			f.preflight = &problem.Error{What: "machines need mending", Err: errors.Join(errs...), Next: "Mend each of them and try again."}
+			f.preflight = &problem.Cause{What: "machines need mending", Err: errors.Join(errs...), Next: "Mend each of them and try again."}
 		}
 	}
-	unreachable := &problem.Error{What: "10.0.0.3 is not reached", Err: sshhost.ErrUnreachable, Next: "Start it."}
-	wrongKey := &problem.Error{What: "10.0.0.1 is not trusted", Err: &sshhost.HostKeyError{Address: "10.0.0.1:22", Got: "ssh-ed25519 SHA256:other", Want: []string{pinned}, Source: "the configuration"}, Next: "Compare them."}
+	unreachable := &problem.Cause{What: "10.0.0.3 is not reached", Err: sshhost.ErrUnreachable, Next: "Start it."}
+	wrongKey := &problem.Cause{What: "10.0.0.1 is not trusted", Err: &sshhost.HostKeyError{Address: "10.0.0.1:22", Got: "ssh-ed25519 SHA256:other", Want: []string{pinned}, Source: "the configuration"}, Next: "Compare them."}
 	resource.Test(t, resource.TestCase{
 		ProtoV6ProviderFactories: f.providers(),
 		Steps: []resource.TestStep{{

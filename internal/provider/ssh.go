@@ -21,7 +21,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
@@ -163,6 +162,6 @@ func (positiveDuration) ValidateString(_ context.Context, req validator.StringRe
 	}
 	if d, err := time.ParseDuration(req.ConfigValue.ValueString()); err != nil || d <= 0 {
 		p := problem.Error{What: "Invalid duration", Why: fmt.Sprintf("%s = %q: this is not a duration above zero", req.Path, req.ConfigValue.ValueString()), Next: "Write a number and a unit, as Go does: 30s, 5m."}
-		resp.Diagnostics.AddAttributeError(req.Path, p.What, diags.Text(p))
+		resp.Diagnostics.AddAttributeError(req.Path, p.What, problem.Detail(p))
 	}
 }

@@ -10,6 +10,7 @@ package step
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 )
 
@@ -56,16 +57,9 @@ func (e *Incomplete) Error() string { return e.Step + ": " + e.Why }
 // Unwrap returns Err.
 func (e *Incomplete) Unwrap() error { return e.Err }
 
-// closedError is the end of a gate's own time, which no timeout of the whole run makes longer.
-type closedError struct{}
-
-func (closedError) Error() string { return "the gate did not open in time" }
-
-// Unwrap makes it a deadline like others.
-func (closedError) Unwrap() error { return context.DeadlineExceeded }
-
-// Advice is none of its own, in place of that for other deadlines.
-func (closedError) Advice() string { return "" }
+// ErrGateTimeout is returned when a gate stays closed for longer than Options.Gate. It wraps
+// context.DeadlineExceeded.
+var ErrGateTimeout = fmt.Errorf("the gate did not open in time: %w", context.DeadlineExceeded)
 
 // Run does the step that next returns, and asks next again, until it returns none. The first step that
 // may not begin, fails, or does not end well ends the run with an *Incomplete.
@@ -108,7 +102,7 @@ func (s *Step) await(ctx context.Context, o Options) (why string, err error) {
 		if busy != "" && !first {
 			o.Tell(busy)
 		}
-		if why, err = s.Done.wait(ctx, o); busy == "" || !errors.Is(err, closedError{}) {
+		if why, err = s.Done.wait(ctx, o); busy == "" || !errors.Is(err, ErrGateTimeout) {
 			return why, err
 		}
 	}
@@ -132,7 +126,7 @@ func (g Gate) wait(ctx context.Context, o Options) (string, error) {
 	if g == nil {
 		return "", nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, o.Gate, closedError{})
+	ctx, cancel := context.WithTimeoutCause(ctx, o.Gate, ErrGateTimeout)
 	defer cancel()
 	tick := time.NewTicker(o.Every)
 	defer tick.Stop()
@@ -149,8 +143,8 @@ func (g Gate) wait(ctx context.Context, o Options) (string, error) {
 		}
 		select {
 		case <-ctx.Done():
-			if errors.Is(context.Cause(ctx), closedError{}) {
-				return last, closedError{}
+			if errors.Is(context.Cause(ctx), ErrGateTimeout) {
+				return last, ErrGateTimeout
 			}
 			return last, ctx.Err()
 		case <-tick.C:

@@ -11,8 +11,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
 // TestRun: each step is planned when the one before is done, begins and ends behind its
@@ -66,21 +64,6 @@ func TestRun(t *testing.T) {
 					t.Errorf("%v; done %s, told %s", err, &done, &told)
 				}
 			})
-		})
-	}
-}
-
-// TestAdvice: people are sent to their timeouts only where one of those has ended the wait.
-func TestAdvice(t *testing.T) {
-	for timeout, want := range map[time.Duration]string{time.Second: "Apply again. More time can be given in timeouts.", time.Hour: "Apply again."} {
-		synctest.Test(t, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), timeout)
-			defer cancel()
-			never := func(context.Context) (string, error) { return "not yet", nil }
-			err := Run(ctx, func(context.Context) (*Step, error) { return &Step{May: never}, nil }, Options{})
-			if got := problem.From("Apply", err, "Apply again.").Next; got != want {
-				t.Errorf("with %v: %q", timeout, got)
-			}
 		})
 	}
 }

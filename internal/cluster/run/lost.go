@@ -46,7 +46,7 @@ func (w *Apply) lostStores(ctx context.Context, machines map[string]platform.Mac
 	}
 	others = map[string]error{}
 	for _, name := range lost {
-		others[name] = fmt.Errorf("node %s: %w", name, &problem.Error{What: "its store is lost, and is not made anew now", Err: why,
+		others[name] = fmt.Errorf("node %s: %w", name, &problem.Cause{What: "its store is lost, and is not made anew now", Err: why,
 			Next: "Apply again when all other servers are full members, or attach its disk."})
 	}
 	return anew, others

@@ -6,7 +6,7 @@ package run
 import (
 	"context"
 	"errors"
-	"strings"
+	"reflect"
 	"time"
 
 	"github.com/google/uuid"
@@ -111,20 +111,17 @@ func Causes(err error) []error {
 		return nil
 	}
 	list := err
-	if p, ok := err.(*problem.Error); ok { //nolint:errorlint // one of a single machine stays whole
+	if p, ok := err.(*problem.Cause); ok { //nolint:errorlint // one of a single machine stays whole
 		list = p.Err
 	}
 	joined, ok := list.(interface{ Unwrap() []error }) //nolint:errorlint // as above
-	if !ok {
+	// Other errors with several causes, such as those of fmt.Errorf, describe a single failure.
+	if !ok || reflect.TypeOf(list) != reflect.TypeOf(errors.Join(err, err)) {
 		return []error{err}
 	}
 	var all []error
-	var lines []string
 	for _, e := range joined.Unwrap() {
-		all, lines = append(all, Causes(e)...), append(lines, e.Error())
-	}
-	if list.Error() != strings.Join(lines, "\n") { // somebody said more than a list
-		return []error{err}
+		all = append(all, Causes(e)...)
 	}
 	return all
 }

@@ -97,8 +97,8 @@ func TestLookAtTheCloud(t *testing.T) {
 		told    string
 	}{
 		"the firewall": {pending: platform.Pending{"": {"create firewall rule holdfast-orders-nodes"}}, want: []string{"gce: create firewall rule holdfast-orders-nodes"}},
-		"silent":       {err: &problem.Error{What: "what is in the project", Err: fmt.Errorf("disks.list: %w", gce.ErrTemporary)}, want: []string{}, told: run.NoCloud},
-		"refused":      {err: &problem.Error{What: "disk d cannot become what is asked for", Err: gce.ErrTaken}, want: []string{}},
+		"silent":       {err: &problem.Cause{What: "what is in the project", Err: fmt.Errorf("disks.list: %w", gce.ErrTemporary)}, want: []string{}, told: run.NoCloud},
+		"refused":      {err: &problem.Cause{What: "disk d cannot become what is asked for", Err: gce.ErrTaken}, want: []string{}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := look(t.Context(), &planning{pending: tc.pending, err: tc.err}, "id", "", spec.Cluster{}, nil)

@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
 // settingsList is for the documentation: sentences, because an attribute is an
@@ -67,7 +67,7 @@ func (settingsValidator) ValidateMap(_ context.Context, req validator.MapRequest
 			continue
 		}
 		if p := spec.CheckSetting(name, v.ValueString()); p != nil {
-			resp.Diagnostics.AddAttributeError(req.Path.AtMapKey(name), p.What, diags.Text(*p))
+			resp.Diagnostics.AddAttributeError(req.Path.AtMapKey(name), p.What, problem.Detail(*p))
 		}
 	}
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
@@ -38,7 +37,7 @@ func (v Text) ValidateString(_ context.Context, req validator.StringRequest, res
 		return
 	}
 	if p := v.Check(req.ConfigValue.ValueString()); p != nil {
-		resp.Diagnostics.AddAttributeError(req.Path, p.What, fmt.Sprintf("%s = %q: %s", req.Path, req.ConfigValue.ValueString(), diags.Text(*p)))
+		resp.Diagnostics.AddAttributeError(req.Path, p.What, fmt.Sprintf("%s = %q: %s", req.Path, req.ConfigValue.ValueString(), problem.Detail(*p)))
 	}
 }
 

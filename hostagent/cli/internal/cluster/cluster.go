@@ -56,7 +56,7 @@ func (o *onFile) read(args []string) (*manage.Cluster, []problem.Error, error) {
 	f, err := file.Read(args[0])
 	if problems, ok := errors.AsType[file.Problems](err); ok {
 		for _, p := range problems {
-			tell(o.env, "Error", problem.Error{What: args[0] + ": " + p.What, Why: p.Why, Next: p.Next})
+			o.env.PrintError(problem.Error{What: args[0] + ": " + p.What, Why: p.Why, Next: p.Next})
 		}
 		return nil, nil, command.ExitCode(command.ExitFailed)
 	}
@@ -74,9 +74,6 @@ func (o *onFile) read(args []string) (*manage.Cluster, []problem.Error, error) {
 	}
 	return c, f.Cautions, nil
 }
-
-// tell writes a problem for a person.
-func tell(env *command.Env, kind string, p problem.Error) { fmt.Fprint(env.Stderr, textOf(kind, p)) }
 
 // planOf reads the file and plans. What the file itself warns of comes first.
 func (o *onFile) planOf(ctx context.Context, args []string) (*manage.Cluster, *manage.Plan, error) {

@@ -8,7 +8,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/manage"
@@ -67,7 +66,7 @@ func (o *onFile) show(c *manage.Cluster, p *manage.Plan) error {
 	printPlan(o.env.Stdout, c, p)
 	for _, e := range p.Errors {
 		fmt.Fprintln(o.env.Stderr)
-		tell(o.env, "Error", e)
+		o.env.PrintError(e)
 	}
 	return nil
 }
@@ -81,7 +80,7 @@ func printPlan(out io.Writer, c *manage.Cluster, p *manage.Plan) {
 		fmt.Fprintln(out)
 	}
 	for _, w := range p.Warnings {
-		fmt.Fprintf(out, "%s\n", textOf("Warning", w))
+		fmt.Fprintf(out, "%s\n", problem.Text("Warning", w))
 	}
 	switch n := len(p.Changes); {
 	case len(p.Errors) > 0:
@@ -92,22 +91,4 @@ func printPlan(out io.Writer, c *manage.Cluster, p *manage.Plan) {
 	default:
 		fmt.Fprintf(out, "Plan: %d changes.\n", n)
 	}
-}
-
-// textOf is a problem as a person reads it: what, why and what to do, each from a line of its own on.
-func textOf(kind string, p problem.Error) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %s\n", kind, p.What)
-	why := p.Why
-	if why == "" && p.Err != nil {
-		why = p.Err.Error()
-	}
-	for _, text := range []string{why, p.Next} {
-		for line := range strings.SplitSeq(strings.TrimSpace(text), "\n") {
-			if line != "" {
-				fmt.Fprintf(&b, "  %s\n", line)
-			}
-		}
-	}
-	return b.String()
 }

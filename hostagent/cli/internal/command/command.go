@@ -112,7 +112,7 @@ func (c Command) run(ctx context.Context, env *Env, asked call) error {
 	}
 	err = run(ctx, args)
 	switch {
-	case doubtful != "" && errors.Is(err, errUsage):
+	case doubtful != "" && isUsage(err):
 		err = fmt.Errorf("%w; %s was taken for the value: there is no other", err, doubtful)
 	case doubtful != "" && err == nil:
 		fmt.Fprintf(env.Stderr, "Note: %s was taken for the value: there is no other.\n", doubtful)

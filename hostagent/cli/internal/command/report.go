@@ -7,11 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
 // Exit codes.
@@ -32,45 +31,46 @@ func (e ConfigError) Error() string { return e.Err.Error() }
 // Unwrap returns the error itself, which has what to do.
 func (e ConfigError) Unwrap() error { return e.Err }
 
-// errUsage classes errors of calling a command in a wrong way.
-var errUsage = errors.New("wrong usage")
+// usageError is an invalid command line.
+type usageError struct{ error }
 
-func Usage(format string, args ...any) error {
-	return fmt.Errorf("%w: "+format, append([]any{errUsage}, args...)...)
+func (e usageError) Unwrap() error { return e.error }
+
+// Usage returns an error about the command line. It is reported with a pointer to the help, and exit code 2.
+func Usage(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
+
+func isUsage(err error) bool {
+	_, ok := errors.AsType[usageError](err)
+	return ok
 }
 
 // report prints the error of a command and returns the exit code for it.
 func (env *Env) report(name string, err error) int {
-	switch {
-	case err == nil:
+	if err == nil {
 		return ExitOK
-	case errors.Is(err, errUsage):
-		fmt.Fprintf(env.Stderr, "Error: holdfast %s: %s\nSee `holdfast %s -help`.\n",
-			name, strings.TrimPrefix(err.Error(), errUsage.Error()+": "), name)
+	}
+	if isUsage(err) {
+		env.PrintError(problem.Error{Why: fmt.Sprintf("holdfast %s: %v", name, err), Next: "See `holdfast " + name + " -help`."})
 		return exitUsage
 	}
 	if code, ok := errors.AsType[ExitCode](err); ok {
 		return int(code)
 	}
-	if e, ok := errors.AsType[*agentapi.Error](err); ok {
-		fmt.Fprintf(env.Stderr, "Error: %s: %s\n%s\n", e.What, strings.TrimPrefix(e.Why, e.What+": "), e.Next) // an error that was wrapped says it, too
-		if _, ok := errors.AsType[ConfigError](err); ok {
-			return exitConfig
-		}
-		return ExitFailed
+	p := problem.Of(err)
+	if p.What == "" && p.Next == "" {
+		p.Next = advice(err)
 	}
-	if r, ok := errors.AsType[*pki.Refusal](err); ok {
-		fmt.Fprintf(env.Stderr, "Error: the certificates are refused: %v\n%s\n", r, r.Next)
-		return ExitFailed
-	}
-	fmt.Fprintf(env.Stderr, "Error: %v\n", err)
-	if next := advice(err); next != "" {
-		fmt.Fprintln(env.Stderr, next)
+	env.PrintError(p)
+	if _, ok := errors.AsType[ConfigError](err); ok {
+		return exitConfig
 	}
 	return ExitFailed
 }
 
-// advice is what to do about an error of a client.
+// PrintError writes p to standard error.
+func (env *Env) PrintError(p problem.Error) { fmt.Fprint(env.Stderr, problem.Text("Error", p)) }
+
+// advice returns the remedy for an error of an API client, in terms of flags and commands.
 func advice(err error) string {
 	switch {
 	case errors.Is(err, api.ErrNotReached):
@@ -85,19 +85,15 @@ func advice(err error) string {
 		return "Read the key before you write it again."
 	case errors.Is(err, agentapi.ErrUnreachable):
 		return "Start one with `holdfast agent -dir DIR`, or name the socket of one that runs; `-help` says with which flag."
-	}
-	if refused, ok := errors.AsType[*api.Error](err); ok {
-		switch {
-		case strings.Contains(refused.Body, "ACL support disabled"):
-			return "`holdfast acl enable` switches ACLs on."
-		case strings.Contains(refused.Body, "anonymous token lacks"):
-			return "Name a file with a token with -token-file, or put the token into HOLDFAST_HTTP_TOKEN."
-		}
+	case errors.Is(err, api.ErrACLDisabled):
+		return "`holdfast acl enable` switches ACLs on."
+	case errors.Is(err, api.ErrTokenRequired):
+		return "Name a file with a token with -token-file, or put the token into HOLDFAST_HTTP_TOKEN."
 	}
 	return ""
 }
 
-// ExitCode ends a command that has said all there is to say.
+// ExitCode is returned by a command that has already reported its result.
 type ExitCode int
 
 func (c ExitCode) Error() string { return fmt.Sprintf("exit status %d", int(c)) }

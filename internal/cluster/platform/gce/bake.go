@@ -81,7 +81,7 @@ func (b *Bakery) check(r Recipe, o Oven) (Config, error) {
 			ok, err = false, errEmpty
 		}
 		if !ok {
-			all.add(&problem.Error{What: strings.TrimSpace(fmt.Sprintf("%s %q cannot be used", field, value)), Err: err, Next: next})
+			all.add(&problem.Cause{What: strings.TrimSpace(fmt.Sprintf("%s %q cannot be used", field, value)), Err: err, Next: next})
 		}
 	}
 	need("project", b.place.Project, true, nil, "Name the project.")
@@ -122,7 +122,7 @@ func (b *Bakery) Preflight(ctx context.Context, r Recipe, o Oven) error {
 	}
 	if image := f.images[r.Source]; image != nil {
 		if err := checkImage(image, f.types[o.Zone+"/"+o.MachineType], r.SizeGB); err != nil {
-			f.found.add(&problem.Error{What: "image " + r.Source, Err: err, Next: "Use another image or machine type."})
+			f.found.add(&problem.Cause{What: "image " + r.Source, Err: err, Next: "Use another image or machine type."})
 		}
 	}
 	var todo task
@@ -138,7 +138,7 @@ func (b *Bakery) Preflight(ctx context.Context, r Recipe, o Oven) error {
 }
 
 func notOurs(i Image) error {
-	return &problem.Error{What: "image " + i.Name, Err: fmt.Errorf("%w: it is not the recipe's", ErrTaken), Next: "Use another name, or delete that image. It was not touched."}
+	return &problem.Cause{What: "image " + i.Name, Err: fmt.Errorf("%w: it is not the recipe's", ErrTaken), Next: "Use another name, or delete that image. It was not touched."}
 }
 
 // Find is the image of a name; nil where there is none.
@@ -262,7 +262,7 @@ func (b *Bakery) made(ctx context.Context, r Recipe) (Image, error) {
 	case err != nil:
 		return Image{}, advised("image "+r.Image(), err)
 	case i == nil:
-		return Image{}, &problem.Error{What: "image " + r.Image(), Err: fmt.Errorf("%w: somebody deleted it at once", ErrNotFound), Next: "Apply again."}
+		return Image{}, &problem.Cause{What: "image " + r.Image(), Err: fmt.Errorf("%w: somebody deleted it at once", ErrNotFound), Next: "Apply again."}
 	}
 	return *i, nil
 }
@@ -288,7 +288,7 @@ func (b *Bakery) settled(ctx context.Context, r Recipe) (*Image, error) {
 				return nil, advised("delete image "+i.Name+", which failed", err)
 			}
 		case time.Now().After(give):
-			return nil, &problem.Error{What: "image " + i.Name, Err: fmt.Errorf("%w: it is %s for long", ErrNotReady, i.status), Next: next[ErrNotReady]}
+			return nil, &problem.Cause{What: "image " + i.Name, Err: fmt.Errorf("%w: it is %s for long", ErrNotReady, i.status), Next: next[ErrNotReady]}
 		}
 		if err := gax.Sleep(ctx, pause); err != nil {
 			return nil, err
@@ -313,7 +313,7 @@ func (b *Bakery) sweep(ctx context.Context, recipe, zone string, progress func(s
 			return advised("what is there for image "+recipe+" cannot be looked at", err)
 		}
 		if slices.Contains(slices.Concat(silent[0], silent[1]), zone) {
-			return &problem.Error{What: "what is there for image " + recipe + " cannot be looked at", Err: fmt.Errorf("%w: %s", errUnseen, zone), Next: "Use another zone, or try again later."}
+			return &problem.Cause{What: "what is there for image " + recipe + " cannot be looked at", Err: fmt.Errorf("%w: %s", errUnseen, zone), Next: "Use another zone, or try again later."}
 		}
 		todo := removal(observed{instances: machines, disks: unused(machines, disks)})
 		if todo.empty() {
@@ -335,7 +335,7 @@ func (b *Bakery) sweep(ctx context.Context, recipe, zone string, progress func(s
 			return err
 		}
 	}
-	return &problem.Error{What: "not all that was there for image " + recipe + " could be removed", Err: ErrNotReady, Next: next[ErrNotReady]}
+	return &problem.Cause{What: "not all that was there for image " + recipe + " could be removed", Err: ErrNotReady, Next: next[ErrNotReady]}
 }
 
 // unused are the disks that no machine has.

@@ -134,7 +134,7 @@ func TestBake(t *testing.T) {
 // A machine that could not be prepared is gone, and there is no image. One that was interrupted, too.
 func TestBakeFails(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	failure := &problem.Error{What: "the step", Err: errors.New("exit 3"), Next: "Mend it."}
+	failure := &problem.Cause{What: "the step", Err: errors.New("exit 3"), Next: "Mend it."}
 	_, err := c.bakery(baked(failure)).Bake(t.Context(), testRecipe, Ingredients{Oven: testOven}, func(string) {})
 	if !errors.Is(err, failure) {
 		t.Error(err)

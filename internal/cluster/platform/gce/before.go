@@ -44,7 +44,7 @@ func (p *Platform) asBefore(ctx context.Context, want wanted, before observed) e
 		return todo, err
 	})
 	if err != nil {
-		return &problem.Error{What: "a machine that was stopped for a change does not run again", Err: err, Next: "Correct the configuration, and apply again: that starts it."}
+		return &problem.Cause{What: "a machine that was stopped for a change does not run again", Err: err, Next: "Correct the configuration, and apply again: that starts it."}
 	}
 	return nil
 }

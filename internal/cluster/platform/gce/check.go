@@ -82,7 +82,7 @@ func check(want wantedNode, machine *instance, disks map[string]disk, kept strin
 	var all problems
 	for _, w := range lost(want, machine, disks) {
 		if kept != "" && holdsStore(w) {
-			all.add(&problem.Error{What: "disk " + w.name + " is not made anew", Err: fmt.Errorf("%w; %s", errLost, kept),
+			all.add(&problem.Cause{What: "disk " + w.name + " is not made anew", Err: fmt.Errorf("%w; %s", errLost, kept),
 				Next: "Restore it from a snapshot under that name, with the labels of the node's other disks. What was written since the snapshot is on the other nodes alone: start them first."})
 		}
 	}
@@ -100,7 +100,7 @@ func check(want wantedNode, machine *instance, disks map[string]disk, kept strin
 			all.add(moved(machine.name, machine.address, a))
 		}
 		if machine.public != want.instance.public {
-			all.add(&problem.Error{What: machine.name + " cannot become what is asked for", Err: errPublic, Next: "Leave that as it is, or replace the node by one of another name."})
+			all.add(&problem.Cause{What: machine.name + " cannot become what is asked for", Err: errPublic, Next: "Leave that as it is, or replace the node by one of another name."})
 		}
 	}
 	for _, w := range want.disks {
@@ -112,20 +112,20 @@ func check(want wantedNode, machine *instance, disks map[string]disk, kept strin
 		case d.zone != w.zone:
 			all.add(moved(d.name, d.zone, w.zone))
 		case d.kind.Type != w.kind.Type:
-			all.add(&problem.Error{What: "disk " + d.name + " cannot become what is asked for", Err: fmt.Errorf("%w: it is %s, asked for is %s", errKind, d.kind.Type, w.kind.Type),
+			all.add(&problem.Cause{What: "disk " + d.name + " cannot become what is asked for", Err: fmt.Errorf("%w: it is %s, asked for is %s", errKind, d.kind.Type, w.kind.Type),
 				Next: "Leave the type as it is, or replace the node by one of another name."})
 		case d.sizeGB > w.sizeGB:
-			all.add(&problem.Error{What: "disk " + d.name + " cannot become what is asked for", Err: fmt.Errorf("%w: it has %d GB, asked for are %d GB", errShrink, d.sizeGB, w.sizeGB),
+			all.add(&problem.Cause{What: "disk " + d.name + " cannot become what is asked for", Err: fmt.Errorf("%w: it has %d GB, asked for are %d GB", errShrink, d.sizeGB, w.sizeGB),
 				Next: "Ask for what it has, or replace the node by one of another name."})
 		case d.user != "" && (machine == nil || d.user != machine.name):
-			all.add(&problem.Error{What: "disk " + d.name + " cannot be attached", Err: fmt.Errorf("%w: %s", errForeign, d.user), Next: "Detach it there."})
+			all.add(&problem.Cause{What: "disk " + d.name + " cannot be attached", Err: fmt.Errorf("%w: %s", errForeign, d.user), Next: "Detach it there."})
 		}
 	}
 	return all
 }
 
 func moved(name, is, asked string) error {
-	return &problem.Error{What: name + " cannot become what is asked for", Err: fmt.Errorf("%w: it is at %s, asked for is %s", errMoved, is, asked),
+	return &problem.Cause{What: name + " cannot become what is asked for", Err: fmt.Errorf("%w: it is at %s, asked for is %s", errMoved, is, asked),
 		Next: "Leave that as it is, or replace the node by one of another name."}
 }
 

@@ -117,7 +117,7 @@ func (c Config) withDefaults() Config {
 func (c Config) validate() error {
 	var all problems
 	wrong := func(field, value string, err error, next string) {
-		all.add(&problem.Error{What: strings.TrimSpace(fmt.Sprintf("%s %q cannot be used", field, value)), Err: err, Next: next})
+		all.add(&problem.Cause{What: strings.TrimSpace(fmt.Sprintf("%s %q cannot be used", field, value)), Err: err, Next: next})
 	}
 	check := func(field, value string, ok bool, err error, next string) {
 		switch {
@@ -177,9 +177,9 @@ func (c Config) validate() error {
 func (p Place) validate() error {
 	switch {
 	case p.Project == "":
-		return &problem.Error{What: "project \"\" cannot be used", Err: errEmpty, Next: "Name the project."}
+		return &problem.Cause{What: "project \"\" cannot be used", Err: errEmpty, Next: "Name the project."}
 	case !nameRE.MatchString(p.Cluster):
-		return &problem.Error{What: fmt.Sprintf("the cluster's name %q cannot be used", p.Cluster), Err: errName, Next: "Google's names are like that: use another one."}
+		return &problem.Cause{What: fmt.Sprintf("the cluster's name %q cannot be used", p.Cluster), Err: errName, Next: "Google's names are like that: use another one."}
 	}
 	return nil
 }

@@ -135,7 +135,7 @@ func (p *Platform) converge(ctx context.Context, id string, decide func(observed
 		case len(lasting) > 0:
 			return have.of(id), lasting.join(notAll)
 		case same >= rounds && len(passing) == 0:
-			return have.of(id), &problem.Error{What: notAll, Err: fmt.Errorf("it was done %d times and is still to be done: %s", same, strings.Join(todo.lines(), "; ")), Next: "See what else changes it, and apply again."}
+			return have.of(id), &problem.Cause{What: notAll, Err: fmt.Errorf("it was done %d times and is still to be done: %s", same, strings.Join(todo.lines(), "; ")), Next: "See what else changes it, and apply again."}
 		case same >= rounds && (time.Now().After(give) || !errors.Is(errors.Join(passing...), ErrNotReady)):
 			return have.of(id), passing.join(notAll)
 		case len(passing) > 0:
@@ -210,7 +210,7 @@ func (p *Platform) network(ctx context.Context, c platform.Cluster) (string, err
 // destroy removes all that is the cluster's. Every disk is marked before the first thing goes.
 func (p *Platform) destroy(ctx context.Context, id string) error {
 	if p.cfg.DeletionProtection {
-		return &problem.Error{What: "the cluster is not destroyed", Err: errProtected, Next: "Set deletion_protection to false and apply, then destroy."}
+		return &problem.Cause{What: "the cluster is not destroyed", Err: errProtected, Next: "Set deletion_protection to false and apply, then destroy."}
 	}
 	begun := false
 	_, err := p.converge(ctx, id, func(have observed) (plan, error) {

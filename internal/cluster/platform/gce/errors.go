@@ -263,10 +263,10 @@ func advised(what string, err error) error {
 	if err == nil {
 		return nil
 	}
-	if _, ok := errors.AsType[*problem.Error](err); ok {
+	if _, ok := errors.AsType[*problem.Cause](err); ok {
 		return err
 	}
-	return &problem.Error{What: what, Err: err, Next: advice(err)}
+	return &problem.Cause{What: what, Err: err, Next: advice(err)}
 }
 
 // problems are failures that are told together.
@@ -286,7 +286,7 @@ func (p problems) join(what string) error {
 	case 1:
 		return p[0]
 	}
-	return &problem.Error{What: what, Err: errors.Join(p...), Next: "Mend each of these and try again."}
+	return &problem.Cause{What: what, Err: errors.Join(p...), Next: "Mend each of these and try again."}
 }
 
 // nodeError is a failure of one node.

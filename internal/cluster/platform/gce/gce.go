@@ -131,7 +131,7 @@ func whose(cluster string, have observed) (string, error) {
 	case 1:
 		return ids[0], nil
 	}
-	return "", &problem.Error{What: "it is not certain which cluster " + cluster + " is", Err: fmt.Errorf("%w: %v", errTwice, ids),
+	return "", &problem.Cause{What: "it is not certain which cluster " + cluster + " is", Err: fmt.Errorf("%w: %v", errTwice, ids),
 		Next: "Take the label " + labelName + " from what is not the cluster's. Nothing was changed."}
 }
 
@@ -272,14 +272,14 @@ func (p *Platform) located(ctx context.Context, c platform.Cluster) (*Platform, 
 func (p *Platform) asked(c platform.Cluster) error {
 	var all problems
 	if !p.made {
-		return &problem.Error{What: "cluster " + c.Name + " cannot be made", Err: errUnsaid, Next: "Open the place with its machines."}
+		return &problem.Cause{What: "cluster " + c.Name + " cannot be made", Err: errUnsaid, Next: "Open the place with its machines."}
 	}
 	if c.Name != p.cfg.Cluster {
-		all.add(&problem.Error{What: "cluster " + c.Name + " cannot be made", Err: fmt.Errorf("%w: %s", errElsewhere, p.cfg.Cluster), Next: "Use the name that the platform was opened with."})
+		all.add(&problem.Cause{What: "cluster " + c.Name + " cannot be made", Err: fmt.Errorf("%w: %s", errElsewhere, p.cfg.Cluster), Next: "Use the name that the platform was opened with."})
 	}
 	for _, n := range c.Nodes {
 		if _, ok := p.cfg.Nodes[n.Name]; !ok {
-			all.add(nodeError{n.Name, &problem.Error{What: "it cannot be made", Err: errNoMachine, Next: "Name its zone."}})
+			all.add(nodeError{n.Name, &problem.Cause{What: "it cannot be made", Err: errNoMachine, Next: "Name its zone."}})
 		}
 	}
 	all = append(all, p.cfg.checkSSDs(c)...)

@@ -46,7 +46,7 @@ func TestErrorClasses(t *testing.T) {
 		tc.fault.Method = "compute.instances.insert"
 		c.Inject(tc.fault)
 		_, err := c.open().Ensure(t.Context(), testCluster("a"), nil)
-		e, ok := errors.AsType[*problem.Error](err)
+		e, ok := errors.AsType[*problem.Cause](err)
 		if !errors.Is(err, tc.want) || !ok || !strings.Contains(e.Next, tc.next) {
 			t.Errorf("%v: %v", tc.want, err)
 		}

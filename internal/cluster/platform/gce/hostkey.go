@@ -130,7 +130,7 @@ var errSilent = errors.New("its guest agent wrote no host keys")
 // silent is the error of a machine that does not come up, with the end of what it wrote to its
 // serial port.
 func (c *client) silent(ctx context.Context, i instance) error {
-	return &problem.Error{What: "machine " + i.name + " does not come up", Err: fmt.Errorf("%w\n%s", errSilent, c.serial(ctx, i)),
+	return &problem.Cause{What: "machine " + i.name + " does not come up", Err: fmt.Errorf("%w\n%s", errSilent, c.serial(ctx, i)),
 		Next: "The image needs Google's guest agent, and the machine a way to its metadata server. Where it has neither, name a known_hosts file."}
 }
 

@@ -61,7 +61,7 @@ var errRecipe = fmt.Errorf("not lower-case letters, digits and hyphens, with a l
 func (r Recipe) validate() error {
 	var all problems
 	wrong := func(field, value string, err error) {
-		all.add(&problem.Error{What: fmt.Sprintf("%s %q cannot be used", field, value), Err: err, Next: "Use another one."})
+		all.add(&problem.Cause{What: fmt.Sprintf("%s %q cannot be used", field, value), Err: err, Next: "Use another one."})
 	}
 	if !nameRE.MatchString(r.Name) || len(r.Name) > maxRecipe {
 		wrong("the image's name", r.Name, errRecipe)

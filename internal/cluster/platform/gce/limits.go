@@ -166,7 +166,7 @@ func ofType(name string, err error) error { return fmt.Errorf("%s: %w", name, er
 // checkDisk refuses what a type of disk cannot be.
 func checkDisk(k DiskKind, field string, sizeGB int64) error {
 	wrong := func(what, value string, err error, next string) error {
-		return &problem.Error{What: fmt.Sprintf("%s.%s %s cannot be had", field, what, value), Err: err, Next: next}
+		return &problem.Cause{What: fmt.Sprintf("%s.%s %s cannot be had", field, what, value), Err: err, Next: next}
 	}
 	t, ok := types[k.Type]
 	switch {
@@ -201,7 +201,7 @@ func checkDisk(k DiskKind, field string, sizeGB int64) error {
 // that one hangs must find room and be written as fast as it comes.
 func checkSide(side DiskKind, sideGB int64, data DiskKind, dataGB int64, machineType string) error {
 	wrong := func(value string, err error, next string) error {
-		return &problem.Error{What: "side_disk " + value + " cannot be used", Err: err, Next: next}
+		return &problem.Cause{What: "side_disk " + value + " cannot be used", Err: err, Next: next}
 	}
 	if sideGB < leastSideGB {
 		return wrong(fmt.Sprintf("of %d GB", sideGB), errSideSmall, "Make it 25 GB or larger.")
@@ -279,9 +279,9 @@ func checkTaken(kind, machineType string) error {
 	_, cpus := machine(machineType)
 	switch {
 	case !takes(machineType, kind):
-		return &problem.Error{What: what, Err: errNotTaken, Next: "Use one of these: " + strings.Join(strings.Fields(s.disks), ", ") + "."}
+		return &problem.Cause{What: what, Err: errNotTaken, Next: "Use one of these: " + strings.Join(strings.Fields(s.disks), ", ") + "."}
 	case kind == "hyperdisk-extreme" && cpus > 0 && cpus < s.extremeCPUs:
-		return &problem.Error{What: what, Err: errFewCPUs, Next: fmt.Sprintf("Use hyperdisk-balanced, or a machine type with %d vCPUs or more.", s.extremeCPUs)}
+		return &problem.Cause{What: what, Err: errFewCPUs, Next: fmt.Sprintf("Use hyperdisk-balanced, or a machine type with %d vCPUs or more.", s.extremeCPUs)}
 	}
 	return nil
 }

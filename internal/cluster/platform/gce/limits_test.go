@@ -108,7 +108,7 @@ func TestCheckSide(t *testing.T) {
 		if !errors.Is(err, tc.want) {
 			t.Errorf("%s: %v, want %v", tc.name, err, tc.want)
 		}
-		if e, ok := errors.AsType[*problem.Error](err); ok && e.Next != tc.next {
+		if e, ok := errors.AsType[*problem.Cause](err); ok && e.Next != tc.next {
 			t.Errorf("%s: %s", tc.name, cmp.Diff(tc.next, e.Next))
 		}
 	}

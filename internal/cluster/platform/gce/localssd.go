@@ -72,7 +72,7 @@ func (c Config) checkSSDs(p platform.Cluster) problems {
 	for _, n := range p.Nodes {
 		for i, s := range p.Stores {
 			if gb := gigabytes(s.SizeBytes); c.Nodes[n.Name].Local() && gb > machines.LocalSSDGB {
-				all.add(nodeError{n.Name, &problem.Error{What: fmt.Sprintf("a store of %d GB on a local SSD", gb), Err: errSSDSize,
+				all.add(nodeError{n.Name, &problem.Cause{What: fmt.Sprintf("a store of %d GB on a local SSD", gb), Err: errSSDSize,
 					Next: fmt.Sprintf("Ask for %d GB at most in stores[%d].disk, or leave the node on a persistent disk.", machines.LocalSSDGB, i)}})
 			}
 		}

@@ -46,7 +46,7 @@ func (c Config) user(i instance) string {
 func (c Config) ownKey() (string, error) {
 	line, err := c.Access.Key.Public()
 	if err != nil {
-		return "", &problem.Error{What: "the machines cannot be given a key to log in with", Err: err,
+		return "", &problem.Cause{What: "the machines cannot be given a key to log in with", Err: err,
 			Next: "Give the provider a private key, by ssh.private_key_file or an ssh-agent, or say which public key the machines shall have."}
 	}
 	return keys(c.User, line), nil

@@ -183,7 +183,7 @@ func (c Config) checkZones(check func(field, value string, ok bool, err error, n
 
 // elsewhereToo adds to the error of a machine that a zone has no room for what the cluster's zones have to do with it.
 func (c Config) elsewhereToo(err error) error {
-	p, ok := errors.AsType[*problem.Error](err)
+	p, ok := errors.AsType[*problem.Cause](err)
 	if !ok || len(c.Zones) == 0 || !errors.Is(err, ErrExhausted) {
 		return err
 	}

@@ -160,11 +160,11 @@ func planFor(want wanted, have observed) (plan, error) {
 	var p plan
 	var all problems
 	if have.destroying() {
-		return p, &problem.Error{What: "the cluster cannot be made whole", Err: errDestroys, Next: "Destroy it to the end; a part of its data may be gone already."}
+		return p, &problem.Cause{What: "the cluster cannot be made whole", Err: errDestroys, Next: "Destroy it to the end; a part of its data may be gone already."}
 	}
 	for _, id := range have.ids() {
 		if id != want.id {
-			all.add(&problem.Error{What: "the cluster's name is taken in the project", Err: fmt.Errorf("%w: %s", errOther, id),
+			all.add(&problem.Cause{What: "the cluster's name is taken in the project", Err: fmt.Errorf("%w: %s", errOther, id),
 				Next: "Use another name, or import that cluster. Nothing was changed."})
 		}
 	}
@@ -237,7 +237,7 @@ func (o observed) nodes(name string) (*instance, map[string]disk, error) {
 	var machine *instance
 	disks := map[string]disk{}
 	twice := func(a, b string) error {
-		return &problem.Error{What: "it is not certain what the node is made of", Err: fmt.Errorf("%w: %s and %s", errTwice, a, b),
+		return &problem.Cause{What: "it is not certain what the node is made of", Err: fmt.Errorf("%w: %s and %s", errTwice, a, b),
 			Next: "Take the label " + labelCluster + " from the one that is not the cluster's. Nothing was changed."}
 	}
 	for _, i := range o.instances {

@@ -244,14 +244,14 @@ func (f *flight) stranger(what, zone, name string, labels map[string]string) err
 }
 
 func taken(what string) error {
-	return &problem.Error{What: what, Err: fmt.Errorf("%w: it is not the cluster's", ErrTaken), Next: next[ErrTaken]}
+	return &problem.Cause{What: what, Err: fmt.Errorf("%w: it is not the cluster's", ErrTaken), Next: next[ErrTaken]}
 }
 
 // inZone is an error of something that a zone lacks. Of a zone that is not there, the zone is told.
 func (f *flight) inZone(what string, err, lacks error) error {
 	switch {
 	case errors.Is(err, ErrNotFound):
-		return &problem.Error{What: what, Err: lacks, Next: "Use another one, or another zone."}
+		return &problem.Cause{What: what, Err: lacks, Next: "Use another one, or another zone."}
 	case errors.Is(err, ErrInvalid):
 		return nil
 	}
@@ -263,11 +263,11 @@ func (f *flight) zone(zone string, nodes []string) error {
 	z, err := f.p.client.getZone(f.ctx, zone)
 	switch {
 	case errors.Is(err, ErrNotFound):
-		return &problem.Error{What: "zone " + zone + f.of(nodes...), Err: ErrNotFound, Next: "Name one that gcloud compute zones list shows."}
+		return &problem.Cause{What: "zone " + zone + f.of(nodes...), Err: ErrNotFound, Next: "Name one that gcloud compute zones list shows."}
 	case err != nil:
 		return advised("zone "+zone, err)
 	case z.GetStatus() == "DOWN" && len(nodes) > 0:
-		return &problem.Error{What: "zone " + zone, Err: errZoneDown, Next: "Wait, or use another zone."}
+		return &problem.Cause{What: "zone " + zone, Err: errZoneDown, Next: "Wait, or use another zone."}
 	}
 	kinds := map[string]bool{}
 	for _, n := range nodes {
@@ -302,7 +302,7 @@ func (f *flight) checkNetwork() error {
 	}
 	for _, node := range f.c.Nodes {
 		if f.p.cfg.Nodes[node.Name].Subnetwork == "" && !n.GetAutoCreateSubnetworks() {
-			return &problem.Error{What: what, Err: errCustom, Next: "Name the subnetwork of every node."}
+			return &problem.Cause{What: what, Err: errCustom, Next: "Name the subnetwork of every node."}
 		}
 	}
 	return nil
@@ -313,7 +313,7 @@ func (f *flight) ours(path string) bool {
 }
 
 func foreign(what string) error {
-	return &problem.Error{What: what, Err: errForeignNet, Next: "Use one of the machines' project: the cluster makes firewall rules in it."}
+	return &problem.Cause{What: what, Err: errForeignNet, Next: "Use one of the machines' project: the cluster makes firewall rules in it."}
 }
 
 // subnetwork asks for a node's subnetwork.
@@ -323,7 +323,7 @@ func (f *flight) subnetwork(node string, n Node, at string) error {
 		return foreign(what)
 	}
 	if !strings.Contains(at, "/regions/"+regionOf(n.Zone)+"/") {
-		return &problem.Error{What: what, Err: fmt.Errorf("%w %s", errRegion, n.Zone), Next: "Name one of " + regionOf(n.Zone) + "."}
+		return &problem.Cause{What: what, Err: fmt.Errorf("%w %s", errRegion, n.Zone), Next: "Name one of " + regionOf(n.Zone) + "."}
 	}
 	sub, err := f.p.client.getSubnetwork(f.ctx, at)
 	if err != nil {
@@ -340,7 +340,7 @@ func (f *flight) subnetwork(node string, n Node, at string) error {
 		want = f.network
 	}
 	if in != want {
-		return &problem.Error{What: what, Err: fmt.Errorf("%w: %s, and not %s", errOtherNet, last(in), last(want)), Next: "Use subnetworks of one network."}
+		return &problem.Cause{What: what, Err: fmt.Errorf("%w: %s, and not %s", errOtherNet, last(in), last(want)), Next: "Use subnetworks of one network."}
 	}
 	return nil
 }
@@ -374,7 +374,7 @@ func (f *flight) decide() {
 func (f *flight) fits(node, path string, kind *computepb.MachineType) {
 	if image := f.images[path]; image != nil {
 		if err := checkImage(image, kind, f.p.cfg.BootSizeGB); err != nil {
-			f.found.add(nodeError{node, &problem.Error{What: "image " + path, Err: err, Next: "Use another image or machine type."}})
+			f.found.add(nodeError{node, &problem.Cause{What: "image " + path, Err: err, Next: "Use another image or machine type."}})
 		}
 	}
 	disks := int32(len(f.c.Stores) + 2) //nolint:gosec // a few; with the side disk and the boot disk
@@ -384,11 +384,11 @@ func (f *flight) fits(node, path string, kind *computepb.MachineType) {
 	if f.p.cfg.Nodes[node].Local() {
 		disks = 2
 		if has := int(kind.GetBundledLocalSsds().GetPartitionCount()); has > 0 && has < len(f.c.Stores) {
-			f.found.add(nodeError{node, &problem.Error{What: "machine type " + kind.GetName(), Err: fmt.Errorf("%w: %d", errNoSSD, has), Next: "Use a larger one of its kind."}})
+			f.found.add(nodeError{node, &problem.Cause{What: "machine type " + kind.GetName(), Err: fmt.Errorf("%w: %d", errNoSSD, has), Next: "Use a larger one of its kind."}})
 		}
 	}
 	if most := kind.GetMaximumPersistentDisks(); most > 0 && disks > most {
-		f.found.add(nodeError{node, &problem.Error{What: "machine type " + kind.GetName(), Err: fmt.Errorf("%w: %d, and %d are needed, with the side disk and the boot disk", errManyDisks, most, disks),
+		f.found.add(nodeError{node, &problem.Cause{What: "machine type " + kind.GetName(), Err: fmt.Errorf("%w: %d, and %d are needed, with the side disk and the boot disk", errManyDisks, most, disks),
 			Next: "Use one with more vCPUs, or fewer stores."}})
 	}
 }
@@ -525,7 +525,7 @@ func short(place string, need map[string]float64, quotas []*computepb.Quota) pro
 				if place == "" {
 					where = "the project"
 				}
-				out.add(&problem.Error{What: fmt.Sprintf("%s in %s", metric, where), Err: fmt.Errorf("%w: %g are needed, %g of %g are free: %w", errNotEnough, need[metric], free, q.GetLimit(), ErrQuota),
+				out.add(&problem.Cause{What: fmt.Sprintf("%s in %s", metric, where), Err: fmt.Errorf("%w: %g are needed, %g of %g are free: %w", errNotEnough, need[metric], free, q.GetLimit(), ErrQuota),
 					Next: "Ask for more at https://console.cloud.google.com/iam-admin/quotas, free some, or ask for less."})
 			}
 		}

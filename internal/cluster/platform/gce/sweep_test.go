@@ -252,7 +252,7 @@ func (s scenario) fault(t *testing.T, place emulator.Fault, f fault) {
 	if f.borne && err != nil {
 		t.Errorf("%s: %v", what, err)
 	}
-	if e, ok := errors.AsType[*problem.Error](err); err != nil && !f.kill && (!ok || e.Next == "") {
+	if e, ok := errors.AsType[*problem.Cause](err); err != nil && !f.kill && (!ok || e.Next == "") {
 		t.Errorf("%s: %v: it says not what to do", what, err)
 	}
 	if err == nil && injected.Fired() == 0 && s.name != "destroy" && place.Call == 1 {

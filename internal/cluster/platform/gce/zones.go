@@ -73,7 +73,7 @@ func (o observed) hidden(want wanted) []wantedNode {
 func unseen(nodes []wantedNode) error {
 	var all problems
 	for _, n := range nodes {
-		all.add(nodeError{n.name, &problem.Error{What: "it was left as it is", Err: fmt.Errorf("%w: %s", errUnseen, n.instance.zone),
+		all.add(nodeError{n.name, &problem.Cause{What: "it was left as it is", Err: fmt.Errorf("%w: %s", errUnseen, n.instance.zone),
 			Next: "Apply again when https://status.cloud.google.com says that it does."}})
 	}
 	return all.join("not all nodes could be looked at")
@@ -103,5 +103,5 @@ func (o observed) complete(what string) error {
 	default:
 		in = append(in, "what it may have in "+strings.Join(o.silent, ", "))
 	}
-	return &problem.Error{What: what, Err: fmt.Errorf("%w: %s", errUnseen, strings.Join(in, ", ")), Next: "Try again when the zone answers. Nothing was changed."}
+	return &problem.Cause{What: what, Err: fmt.Errorf("%w: %s", errUnseen, strings.Join(in, ", ")), Next: "Try again when the zone answers. Nothing was changed."}
 }

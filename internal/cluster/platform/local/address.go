@@ -48,7 +48,7 @@ func assign(rec *record, candidates []int, free free) (*record, error) {
 	if rec.Network != 0 {
 		candidates = []int{rec.Network}
 	}
-	first := &problem.Error{What: "the nodes get no addresses", Next: "Destroy clusters of this machine that are not needed."}
+	first := &problem.Cause{What: "the nodes get no addresses", Next: "Destroy clusters of this machine that are not needed."}
 	for _, x := range candidates {
 		next, err := assignOn(rec, x, free)
 		if err == nil {
@@ -57,8 +57,8 @@ func assign(rec *record, candidates []int, free free) (*record, error) {
 		if len(candidates) == 1 || errors.Is(err, errTooMany) || errors.Is(err, errAllPorts) {
 			return nil, err // another network is no better
 		}
-		if why, ok := errors.AsType[*problem.Error](err); ok && first.Err == nil {
-			first = &problem.Error{What: why.What, Err: why.Err, Next: why.Next}
+		if why, ok := errors.AsType[*problem.Cause](err); ok && first.Err == nil {
+			first = &problem.Cause{What: why.What, Err: why.Err, Next: why.Next}
 		}
 	}
 	first.Err = errors.Join(errNetworks, first.Err)
@@ -79,7 +79,7 @@ func assignOn(rec *record, network int, free free) (*record, error) {
 				host++
 			}
 			if host > 254 {
-				return nil, &problem.Error{What: "the cluster has too many nodes for one machine", Err: errTooMany, Next: "Use fewer nodes."}
+				return nil, &problem.Cause{What: "the cluster has too many nodes for one machine", Err: errTooMany, Next: "Use fewer nodes."}
 			}
 			node.Address = address(network, host)
 			taken[node.Address] = true
@@ -179,7 +179,7 @@ func (l *Local) portFree(node string, at netip.AddrPort) (told bool, err error) 
 		return true, ln.Close()
 	}
 	if !errors.Is(err, unix.EADDRINUSE) {
-		return true, &problem.Error{What: fmt.Sprintf("a node cannot listen on %s", at), Err: err, Next: "Set ports to others."}
+		return true, &problem.Cause{What: fmt.Sprintf("a node cannot listen on %s", at), Err: err, Next: "Set ports to others."}
 	}
 	inodes, everywhere := listeners(at)
 	pid, name := owner(inodes)
@@ -195,7 +195,7 @@ func (l *Local) portFree(node string, at netip.AddrPort) (told bool, err error) 
 	if everywhere {
 		reason = errAllPorts
 	}
-	return commandLine(pid) != "", &problem.Error{What: fmt.Sprintf("a node cannot listen on %s", at), Err: fmt.Errorf("%w, %s", reason, who),
+	return commandLine(pid) != "", &problem.Cause{What: fmt.Sprintf("a node cannot listen on %s", at), Err: fmt.Errorf("%w, %s", reason, who),
 		Next: "Stop that process, or set ports to others."}
 }
 

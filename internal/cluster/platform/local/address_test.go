@@ -63,7 +63,7 @@ func TestAssign(t *testing.T) {
 			before := tc.rec.clone()
 			got, err := assign(&tc.rec, tc.candidates, func(_ string, addr netip.Addr, _ agentapi.Ports) error {
 				if slices.Contains(tc.busy, addr.String()) {
-					return &problem.Error{What: "no port on " + addr.String(), Err: errPort, Next: "Stop it."}
+					return &problem.Cause{What: "no port on " + addr.String(), Err: errPort, Next: "Stop it."}
 				}
 				return nil
 			})
@@ -255,7 +255,7 @@ func TestGlobQuote(t *testing.T) {
 // The next line of an error is always there, whatever was left out.
 func TestError(t *testing.T) {
 	inner := errors.New("no luck.")
-	for want, e := range map[string]*problem.Error{
+	for want, e := range map[string]*problem.Cause{
 		"it failed: no luck. Try again.": {What: "it failed", Err: inner, Next: "Try again."},
 		"it failed: no luck.":            {What: "it failed", Err: inner},
 		"it failed. Try again.":          {What: "it failed", Next: "Try again."},

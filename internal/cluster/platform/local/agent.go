@@ -46,7 +46,7 @@ func (l *Local) ensureAgent(ctx context.Context, node, binary string, say say) e
 	for _, p := range running {
 		say("node %s: replacing the agent (pid %d)", node, p.PID)
 		if err := end(ctx, p, agentGentle, killBound); err != nil {
-			return &problem.Error{What: fmt.Sprintf("the agent of node %s (pid %d) cannot be replaced", node, p.PID), Err: err, Next: "End that process and apply again; the engine goes on."}
+			return &problem.Cause{What: fmt.Sprintf("the agent of node %s (pid %d) cannot be replaced", node, p.PID), Err: err, Next: "End that process and apply again; the engine goes on."}
 		}
 	}
 	return l.startAgent(ctx, node, binary, say)
@@ -96,7 +96,7 @@ func (l *Local) startAgent(ctx context.Context, node, binary string, say say) er
 		return err
 	}
 	if err := cmd.Start(); err != nil {
-		return &problem.Error{What: "the agent of node " + node + " cannot be started", Err: err, Next: "Check that " + binary + " can be executed: its file system may be mounted noexec."}
+		return &problem.Cause{What: "the agent of node " + node + " cannot be started", Err: err, Next: "Check that " + binary + " can be executed: its file system may be mounted noexec."}
 	}
 	say("node %s: started the agent (pid %d)", node, cmd.Process.Pid)
 	ended := make(chan error, 1)        // one result
@@ -108,10 +108,10 @@ func (l *Local) startAgent(ctx context.Context, node, binary string, say say) er
 	for !l.answers(ctx, node, time.Second) {
 		select {
 		case err := <-ended:
-			return &problem.Error{What: "the agent of node " + node + " cannot be started",
+			return &problem.Cause{What: "the agent of node " + node + " cannot be started",
 				Err: fmt.Errorf("%w: %w; it wrote:\n%s", errAgentEnded, exitReason(err), logFrom(logPath, start.Size())), Next: "See " + logPath + "."}
 		case <-bound.C:
-			return &problem.Error{What: "the agent of node " + node + " cannot be used",
+			return &problem.Cause{What: "the agent of node " + node + " cannot be used",
 				Err: fmt.Errorf("%w in %s; it wrote:\n%s", errAgentSilent, readyBound, logFrom(logPath, start.Size())), Next: "See " + logPath + ", and apply again."}
 		case <-ctx.Done():
 			return ctx.Err()

@@ -63,7 +63,7 @@ func (l *Local) Destroy(ctx context.Context, id string, progress func(string)) (
 		rec.ID = id
 	}
 	if rec.ID != id {
-		return &problem.Error{What: "the cluster in " + l.dir + " is not destroyed",
+		return &problem.Cause{What: "the cluster in " + l.dir + " is not destroyed",
 			Err:  fmt.Errorf("%w: its id is %s, asked for is %s", errOther, rec.ID, id),
 			Next: "It belongs to another state; destroy it from there. To forget this one, use terraform state rm."}
 	}
@@ -168,7 +168,7 @@ func (l *Local) clear(ctx context.Context, rec *record, nodes []platform.Node, s
 // that was replaced by a link, or a mount below it that is no disk of the cluster.
 func (l *Local) checkForeign(rec *record) error {
 	refuse := func(err error, next string) error {
-		return &problem.Error{What: "the cluster in " + l.dir + " is not removed", Err: err, Next: next + " and destroy again; nothing was removed."}
+		return &problem.Cause{What: "the cluster in " + l.dir + " is not removed", Err: err, Next: next + " and destroy again; nothing was removed."}
 	}
 	trees := []string{l.nodesDir(), l.binDir()} // which are removed with all that is in them
 	for _, dir := range append(trees, l.disksDir()) {
@@ -256,7 +256,7 @@ func (l *Local) endAll(ctx context.Context, role string, nodes []platform.Node, 
 		say("node %s: stopping the %s (pid %d)", p.node, p.role, p.PID)
 		go func() { // owned by this call: its answer is waited for
 			if err := end(ctx, p, gentle, killBound); err != nil {
-				errs <- &problem.Error{What: p.String() + " cannot be stopped", Err: err,
+				errs <- &problem.Cause{What: p.String() + " cannot be stopped", Err: err,
 					Next: "Wait for its disk, and destroy again; nothing was removed."}
 				return
 			}
@@ -309,7 +309,7 @@ func (v volume) thaw(ctx context.Context, say say) error {
 		return err
 	})
 	if err != nil {
-		return &problem.Error{What: fmt.Sprintf("disk %s of node %s cannot be looked at in %s", v.name, v.node, v.point), Err: err,
+		return &problem.Cause{What: fmt.Sprintf("disk %s of node %s cannot be looked at in %s", v.name, v.node, v.point), Err: err,
 			Next: "Wait for the disk, and destroy again; nothing was removed."}
 	}
 	if thawed {
@@ -322,7 +322,7 @@ func (v volume) thaw(ctx context.Context, say say) error {
 // its last mount; one that was attached by hand is detached.
 func (v volume) unmount(ctx context.Context, say say) error {
 	stuck := func(err error) error {
-		return &problem.Error{What: fmt.Sprintf("disk %s of node %s cannot be unmounted from %s", v.name, v.node, v.point), Err: err,
+		return &problem.Cause{What: fmt.Sprintf("disk %s of node %s cannot be unmounted from %s", v.name, v.node, v.point), Err: err,
 			Next: fmt.Sprintf("See who holds it with fuser -vm %s, end that, and destroy again.", v.point)}
 	}
 	at, err := mountsAt(v.point)
@@ -379,7 +379,7 @@ func (v volume) unmount(ctx context.Context, say say) error {
 // inUse says what keeps a device that is not mounted here: another mount, or a file
 // system that was frozen when somebody unmounted it.
 func (v volume) inUse(d loop) error {
-	e := &problem.Error{What: fmt.Sprintf("disk %s of node %s cannot be removed", v.name, v.node), Err: fmt.Errorf("%w: %s", errInUse, d.path()),
+	e := &problem.Cause{What: fmt.Sprintf("disk %s of node %s cannot be removed", v.name, v.node), Err: fmt.Errorf("%w: %s", errInUse, d.path()),
 		Next: fmt.Sprintf("If it was frozen, mount %s anywhere, thaw it there (fsfreeze -u) and unmount it; else end what has it open (fuser %[1]s). Then destroy again.", d.path())}
 	if at, err := mountsOf(d); err == nil && len(at) > 0 {
 		e.Err = fmt.Errorf("%w: %s is mounted at %s, too", errInUse, d.path(), at[0].Point)

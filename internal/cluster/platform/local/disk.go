@@ -32,7 +32,7 @@ type volume struct {
 }
 
 func (v volume) lost(path, next string) error {
-	return &problem.Error{
+	return &problem.Cause{
 		What: fmt.Sprintf("node %s has lost its disk %s", v.node, v.name),
 		Err:  fmt.Errorf("%w: %s is not there, and it may have held data", errLost, path),
 		Next: next,
@@ -135,7 +135,7 @@ func (v volume) makeImage(ctx context.Context, say say) error {
 		if ctx.Err() != nil { // mkfs was killed: that says nothing of the disk
 			return context.Cause(ctx)
 		}
-		return &problem.Error{What: fmt.Sprintf("node %s: disk %s cannot be formatted", v.node, v.name), Err: err,
+		return &problem.Cause{What: fmt.Sprintf("node %s: disk %s cannot be formatted", v.node, v.name), Err: err,
 			Next: "Mend that, or choose another size or file system, and apply again."}
 	}
 	if err := f.Sync(); err != nil {

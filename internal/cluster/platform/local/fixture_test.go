@@ -260,9 +260,9 @@ func doomed(text string) int {
 // it says words.
 func failure(t *testing.T, err, want error, words ...string) {
 	t.Helper()
-	e, ok := errors.AsType[*problem.Error](err)
+	e, ok := errors.AsType[*problem.Cause](err)
 	if !ok {
-		t.Fatalf("%v (%T), want a *problem.Error", err, err)
+		t.Fatalf("%v (%T), want a *problem.Cause", err, err)
 	}
 	if want != nil && !errors.Is(err, want) {
 		t.Errorf("%v, want %v", err, want)

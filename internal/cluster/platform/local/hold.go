@@ -34,7 +34,7 @@ func (l *Local) SetHold(ctx context.Context, id string, h platform.Hold) (err er
 		return err
 	}
 	if rec == nil || rec.ID != id || rec.Destroying {
-		return &problem.Error{What: "who holds the cluster in " + l.dir + " is not recorded", Err: errOther, Next: "Plan again."}
+		return &problem.Cause{What: "who holds the cluster in " + l.dir + " is not recorded", Err: errOther, Next: "Plan again."}
 	}
 	rec.Hold = &h
 	return l.save(rec)

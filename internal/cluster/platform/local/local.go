@@ -36,17 +36,17 @@ type Local struct {
 // New returns the platform of cfg.Directory, which need not exist yet.
 func New(cfg Config) (platform.Platform, error) {
 	if cfg.Directory == "" {
-		return nil, &problem.Error{What: "the local platform has no directory", Err: errors.New("directory is empty"), Next: "Set local.directory."}
+		return nil, &problem.Cause{What: "the local platform has no directory", Err: errors.New("directory is empty"), Next: "Set local.directory."}
 	}
 	if cfg.Network < 0 || cfg.Network > maxNetwork {
-		return nil, &problem.Error{What: "the local platform has no such network", Err: fmt.Errorf("network = %d", cfg.Network), Next: "Use 1 to 254, or leave it out."}
+		return nil, &problem.Cause{What: "the local platform has no such network", Err: fmt.Errorf("network = %d", cfg.Network), Next: "Use 1 to 254, or leave it out."}
 	}
 	dir, err := resolve(cfg.Directory)
 	if err != nil {
-		return nil, &problem.Error{What: "the directory " + cfg.Directory + " cannot be used", Err: err, Next: "Set local.directory to a directory of this machine, or to a new one."}
+		return nil, &problem.Cause{What: "the directory " + cfg.Directory + " cannot be used", Err: err, Next: "Set local.directory to a directory of this machine, or to a new one."}
 	}
 	if dir == "/" {
-		return nil, &problem.Error{What: "the directory / cannot be used", Err: errors.New("it is the root of the machine"), Next: "Set local.directory to a directory of its own."}
+		return nil, &problem.Cause{What: "the directory / cannot be used", Err: errors.New("it is the root of the machine"), Next: "Set local.directory to a directory of its own."}
 	}
 	return &Local{dir: dir, cfg: cfg}, nil
 }
@@ -360,8 +360,8 @@ func steps(progress func(string)) say {
 // failed is an error whose reason says enough of what to do. What ended a run
 // because it was asked to is told as it is.
 func (l *Local) failed(what string, err error) error {
-	if _, ok := errors.AsType[*problem.Error](err); ok || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+	if _, ok := errors.AsType[*problem.Cause](err); ok || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
-	return &problem.Error{What: "cannot " + what, Err: err, Next: "Mend that and try again."}
+	return &problem.Cause{What: "cannot " + what, Err: err, Next: "Mend that and try again."}
 }

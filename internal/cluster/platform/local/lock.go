@@ -45,7 +45,7 @@ func (l *Local) lock(ctx context.Context, say say) (unlock func() error, err err
 			say("waiting for another run in %s (pid %s)", l.dir, holder)
 		}
 		if time.Now().After(deadline) {
-			return nil, &problem.Error{What: "cannot work on " + l.dir, Err: fmt.Errorf("%w: pid %s, for %s and more", errBusy, holder, lockWait),
+			return nil, &problem.Cause{What: "cannot work on " + l.dir, Err: fmt.Errorf("%w: pid %s, for %s and more", errBusy, holder, lockWait),
 				Next: "Wait until it ends, or end it, and try again."}
 		}
 		select {

@@ -75,10 +75,10 @@ func (v volume) ensureMounted(say say) error {
 			break
 		}
 	}
-	if _, ok := errors.AsType[*problem.Error](err); err == nil || ok {
+	if _, ok := errors.AsType[*problem.Cause](err); err == nil || ok {
 		return err
 	}
-	return &problem.Error{What: fmt.Sprintf("disk %s of node %s cannot be mounted at %s", v.name, v.node, v.point), Err: err,
+	return &problem.Cause{What: fmt.Sprintf("disk %s of node %s cannot be mounted at %s", v.name, v.node, v.point), Err: err,
 		Next: "See dmesg for what the kernel says. A damaged file system may be repaired with fsck on " + v.image + "; nothing was formatted."}
 }
 
@@ -93,7 +93,7 @@ func (v volume) mountOnce(say say) error {
 	}
 	for _, m := range at {
 		if !slices.ContainsFunc(attached, func(d loop) bool { return d.majMin() == m.MajMin() }) {
-			return &problem.Error{What: fmt.Sprintf("disk %s of node %s cannot be mounted at %s", v.name, v.node, v.point),
+			return &problem.Cause{What: fmt.Sprintf("disk %s of node %s cannot be mounted at %s", v.name, v.node, v.point),
 				Err: fmt.Errorf("%w: %s", errMountPoint, m.Source), Next: "Unmount it with umount " + v.point + " and apply again."}
 		}
 	}
@@ -162,7 +162,7 @@ func (v volume) keepOne(attached []loop) ([]loop, error) {
 		}
 	}
 	if len(used) > 1 {
-		return nil, &problem.Error{What: fmt.Sprintf("disk %s of node %s cannot be used", v.name, v.node),
+		return nil, &problem.Cause{What: fmt.Sprintf("disk %s of node %s cannot be used", v.name, v.node),
 			Err:  fmt.Errorf("%w: %s and %s", errTwoDevices, used[0].path(), used[1].path()),
 			Next: "Stop what uses it, unmount both, check it with fsck " + v.image + " and apply again."}
 	}

@@ -15,7 +15,7 @@ import (
 
 // New refuses: loop devices, loopback addresses beyond 127.0.0.1 and pidfds are Linux's.
 func New(Config) (platform.Platform, error) {
-	return nil, &problem.Error{
+	return nil, &problem.Cause{
 		What: "the local platform is not available here",
 		Err:  errors.New("it runs on Linux, this is " + runtime.GOOS),
 		Next: "Apply on a Linux machine, or in a Linux virtual machine.",

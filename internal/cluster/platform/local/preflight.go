@@ -46,7 +46,7 @@ func (l *Local) Preflight(_ context.Context, c platform.Cluster) error {
 	if next.Mode == modeRoot {
 		for _, d := range append([]platform.Disk{c.SideDisk}, c.Stores...) {
 			if _, err := tool("mkfs." + d.FileSystem); err != nil {
-				return &problem.Error{What: "disks of " + d.FileSystem + " cannot be made", Err: err,
+				return &problem.Cause{What: "disks of " + d.FileSystem + " cannot be made", Err: err,
 					Next: "Install the Debian package of mkfs." + d.FileSystem + " (e2fsprogs, xfsprogs), or choose another file system."}
 			}
 		}
@@ -71,17 +71,17 @@ func (l *Local) checkFileSystem(need int64) error {
 		dir = filepath.Dir(dir)
 	}
 	if err := unix.Access(dir, unix.W_OK|unix.X_OK); err != nil {
-		return &problem.Error{What: "nothing can be made in " + dir, Err: err, Next: elsewhere}
+		return &problem.Cause{What: "nothing can be made in " + dir, Err: err, Next: elsewhere}
 	}
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
 		return l.failed("look at the file system of "+dir, err)
 	}
 	if st.Flags&unix.ST_NOEXEC != 0 {
-		return &problem.Error{What: "the nodes' binary cannot be run from " + l.dir, Err: errNoExec, Next: elsewhere}
+		return &problem.Cause{What: "the nodes' binary cannot be run from " + l.dir, Err: errNoExec, Next: elsewhere}
 	}
 	if free := int64(st.Bavail) * st.Bsize; free < need {
-		return &problem.Error{What: "the disk below " + l.dir + " is too full",
+		return &problem.Cause{What: "the disk below " + l.dir + " is too full",
 			Err:  fmt.Errorf("%w: %d MiB, needed are %d MiB", errSpace, free>>20, need>>20),
 			Next: "Free some, or set local.directory to a directory on another disk."}
 	}
@@ -93,17 +93,17 @@ func (l *Local) checkFileSystem(need int64) error {
 func (l *Local) prepare(rec *record, c platform.Cluster) (*record, error) {
 	for _, n := range c.Nodes {
 		if !validName(n.Name) {
-			return nil, &problem.Error{What: fmt.Sprintf("%q cannot be a node's name", n.Name), Err: errName, Next: "Use others."}
+			return nil, &problem.Cause{What: fmt.Sprintf("%q cannot be a node's name", n.Name), Err: errName, Next: "Use others."}
 		}
 	}
 	for i, d := range append([]platform.Disk{c.SideDisk}, c.Stores...) {
 		if err := diskRecord(d).check(); err != nil {
-			return nil, &problem.Error{What: fmt.Sprintf("disk %d of a node cannot be made (0 is the side disk)", i), Err: err, Next: "Use a size above zero, and ext4 or xfs."}
+			return nil, &problem.Cause{What: fmt.Sprintf("disk %d of a node cannot be made (0 is the side disk)", i), Err: err, Next: "Use a size above zero, and ext4 or xfs."}
 		}
 	}
 	for _, port := range []int{c.Ports.Server, c.Ports.HTTP} {
 		if port < 1 || port > 65535 {
-			return nil, &problem.Error{What: "the nodes cannot listen", Err: fmt.Errorf("%d is not a port", port), Next: "Use numbers from 1 to 65535."}
+			return nil, &problem.Cause{What: "the nodes cannot listen", Err: fmt.Errorf("%d is not a port", port), Next: "Use numbers from 1 to 65535."}
 		}
 	}
 	mode := modePlain

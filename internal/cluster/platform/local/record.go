@@ -206,11 +206,11 @@ func (l *Local) search() (*record, error) {
 	const next = "Set local.directory to an empty or a new directory; nothing was changed in this one."
 	b, err := os.ReadFile(l.recordPath())
 	if errors.Is(err, os.ErrPermission) {
-		return nil, &problem.Error{What: "the directory " + l.dir + " cannot be used", Err: err,
+		return nil, &problem.Cause{What: "the directory " + l.dir + " cannot be used", Err: err,
 			Next: "If it has a cluster, work on that as the user who made it, or as root. Else set local.directory to another directory. Nothing was changed."}
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, &problem.Error{What: "the directory " + l.dir + " cannot be used", Err: err, Next: next}
+		return nil, &problem.Cause{What: "the directory " + l.dir + " cannot be used", Err: err, Next: next}
 	}
 	var damaged error
 	if err == nil {
@@ -238,14 +238,14 @@ func (l *Local) search() (*record, error) {
 		if errors.Is(damaged, errRecord) {
 			next = "Restore the file from a copy, or remove it: nothing that runs is left of the cluster. Nothing was changed."
 		}
-		return nil, &problem.Error{What: "the cluster in " + l.dir + " cannot be read", Err: damaged, Next: next}
+		return nil, &problem.Cause{What: "the cluster in " + l.dir + " cannot be read", Err: damaged, Next: next}
 	}
 	entries, err := os.ReadDir(l.dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, &problem.Error{What: "the directory " + l.dir + " cannot be used", Err: err, Next: next}
+		return nil, &problem.Cause{What: "the directory " + l.dir + " cannot be used", Err: err, Next: next}
 	}
 	var others []string
 	for _, e := range entries {
@@ -256,7 +256,7 @@ func (l *Local) search() (*record, error) {
 	if len(others) == 0 {
 		return nil, nil
 	}
-	return nil, &problem.Error{What: "the directory " + l.dir + " is not used",
+	return nil, &problem.Cause{What: "the directory " + l.dir + " is not used",
 		Err:  fmt.Errorf("%w: no cluster.json, but %s (%d entries)", errForeign, strings.Join(others[:min(3, len(others))], ", "), len(others)),
 		Next: next}
 }
@@ -297,7 +297,7 @@ func merge(rec *record, c platform.Cluster, mode string) (*record, error) {
 		return want, nil
 	}
 	refuse := func(err error, what, have, asked, next string) error {
-		return &problem.Error{What: fmt.Sprintf("cluster %s cannot be made what was asked", c.Name),
+		return &problem.Cause{What: fmt.Sprintf("cluster %s cannot be made what was asked", c.Name),
 			Err: fmt.Errorf("%w: %s is %s, asked for is %s", err, what, have, asked), Next: next}
 	}
 	switch {

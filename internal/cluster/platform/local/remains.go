@@ -135,7 +135,7 @@ func (l *Local) refuseData(rec *record) error {
 	if len(with) == 0 {
 		return nil
 	}
-	return &problem.Error{What: "the cluster in " + l.dir + " has lost its record",
+	return &problem.Cause{What: "the cluster in " + l.dir + " has lost its record",
 		Err:  fmt.Errorf("%w. Data is left of the nodes: %s", errUnrecorded, strings.Join(with, ", ")),
 		Next: "Put cluster.json back. For another cluster, set local.directory to a new directory. " + giveUp}
 }

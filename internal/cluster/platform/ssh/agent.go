@@ -116,7 +116,7 @@ func (n *node) start(ctx context.Context, say say) error {
 		return n.noAgent(ctx, err)
 	}
 	if st.Node != "" && st.Node != n.name {
-		return &problem.Error{What: n.cfg.Address + " is not used", Err: fmt.Errorf("%w: that of node %s, not %s", errAgent, st.Node, n.name),
+		return &problem.Cause{What: n.cfg.Address + " is not used", Err: fmt.Errorf("%w: that of node %s, not %s", errAgent, st.Node, n.name),
 			Next: "Give every node the machine that it had."}
 	}
 	say("the agent %s answers", st.Agent.Version)
@@ -149,7 +149,7 @@ func (n *node) noAgent(ctx context.Context, err error) error {
 	if ctx.Err() != nil || lost(err) {
 		return err
 	}
-	return &problem.Error{What: "the agent of " + n.cfg.Address + " does not come up", Err: err, Next: "See journalctl -u holdfast-agent there, and apply again."}
+	return &problem.Cause{What: "the agent of " + n.cfg.Address + " does not come up", Err: err, Next: "See journalctl -u holdfast-agent there, and apply again."}
 }
 
 // broke tells what a cut connection means for an apply.
@@ -157,7 +157,7 @@ func (n *node) broke(err error) error {
 	if !errors.Is(err, sshhost.ErrConnectionLost) {
 		return err
 	}
-	return &problem.Error{What: "the connection to " + n.cfg.Address + " broke", Err: err, Next: "Apply again: it goes on from there."}
+	return &problem.Cause{What: "the connection to " + n.cfg.Address + " broke", Err: err, Next: "Apply again: it goes on from there."}
 }
 
 // goBack puts the last binary whose agent answered in the place of one whose agent does
@@ -179,10 +179,10 @@ func (n *node) goBack(ctx context.Context, rec *record, installed string, failur
 		err = n.start(ctx, say)
 	}
 	if err != nil {
-		return &problem.Error{What: what, Err: errors.Join(failure, fmt.Errorf("going back to %.12s: %w", before, err)),
+		return &problem.Cause{What: what, Err: errors.Join(failure, fmt.Errorf("going back to %.12s: %w", before, err)),
 			Next: "See journalctl -u holdfast-agent there. The engine goes on without an agent; the next apply tries the new binary again."}
 	}
-	return &problem.Error{What: what, Err: failure,
+	return &problem.Cause{What: what, Err: failure,
 		Next: fmt.Sprintf("The previous one (%.12s) was put back, and its agent answers. See journalctl -u holdfast-agent there.", before)}
 }
 

@@ -84,7 +84,7 @@ func (n *node) prepare(ctx context.Context, b Baking, progress func(string)) err
 	_, err = n.host.Run(ctx, sshhost.Command{Args: []string{binaryPath, "image", "prepare", "-"}, Root: true, Timeout: bakeBound,
 		Stdin: bytes.NewReader(recipe), Line: progress})
 	if exit, ok := errors.AsType[*sshhost.ExitError](err); ok {
-		return &problem.Error{What: "the image is not made", Err: fmt.Errorf("%w: %w", errSteps, exit), Next: "Mend the step, and apply again: a new machine begins with the first one."}
+		return &problem.Cause{What: "the image is not made", Err: fmt.Errorf("%w: %w", errSteps, exit), Next: "Mend the step, and apply again: a new machine begins with the first one."}
 	}
 	return err
 }

@@ -29,7 +29,7 @@ type binary struct {
 func openBinary(path string) (_ *binary, err error) {
 	defer func() {
 		if err != nil {
-			err = &problem.Error{What: fmt.Sprintf("the holdfast binary %q cannot be installed", path), Err: err,
+			err = &problem.Cause{What: fmt.Sprintf("the holdfast binary %q cannot be installed", path), Err: err,
 				Next: product.Get("") + " Then set HOLDFAST_BINARY or the provider's binary to its path."}
 		}
 	}()

@@ -77,14 +77,14 @@ func (c Config) names() []string { return slices.Sorted(maps.Keys(c.Nodes)) }
 // validate finds what can never work, without a look at any machine.
 func (c Config) validate() error {
 	if len(c.Nodes) == 0 {
-		return &problem.Error{What: "the machines of the cluster are not known", Err: errNodes, Next: "Name the machine of every node."}
+		return &problem.Cause{What: "the machines of the cluster are not known", Err: errNodes, Next: "Name the machine of every node."}
 	}
 	var found errs
 	ssh, cluster := map[string]string{}, map[string]string{} // by address: whose it is
 	for _, name := range c.names() {
 		n := c.Nodes[name]
 		wrong := func(field, value string, err error, next string) {
-			found.add(name, &problem.Error{What: fmt.Sprintf("%s %q cannot be used", field, value), Err: err, Next: next})
+			found.add(name, &problem.Cause{What: fmt.Sprintf("%s %q cannot be used", field, value), Err: err, Next: next})
 		}
 		if !nameRE.MatchString(name) {
 			wrong("the name", name, errName, "Use another one.")

@@ -62,7 +62,7 @@ func (p *Platform) dismantle(ctx context.Context, id string) error {
 		if len(emptied) > 0 {
 			p.tell("%d machines are empty; their records stay until the others are", len(emptied))
 		}
-		return &problem.Error{What: "not all of the cluster is destroyed", Err: failed.join(len(all)), Next: "Mend that and destroy again; an apply would not make it whole. If a machine is gone for good, nothing else is left to destroy: take the cluster out of the state with terraform state rm."}
+		return &problem.Cause{What: "not all of the cluster is destroyed", Err: failed.join(len(all)), Next: "Mend that and destroy again; an apply would not make it whole. If a machine is gone for good, nothing else is left to destroy: take the cluster out of the state with terraform state rm."}
 	}
 	phase(emptied, func(n *node, _ found, say say) error {
 		say("removed")
@@ -131,7 +131,7 @@ func (n *node) empty(ctx context.Context, id string, f found, say say) error {
 		if f.unit {
 			left = unitPath
 		}
-		return &problem.Error{What: n.cfg.Address + " cannot be emptied", Err: fmt.Errorf("%w: there is %s, and no %s", errNoBinary, left, binaryPath),
+		return &problem.Cause{What: n.cfg.Address + " cannot be emptied", Err: fmt.Errorf("%w: there is %s, and no %s", errNoBinary, left, binaryPath),
 			Next: "Put the binary back there, and destroy again."}
 	}
 	return n.uninstall(ctx)

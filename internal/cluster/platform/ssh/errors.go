@@ -38,7 +38,7 @@ func together(all []error) error {
 	case 1:
 		return all[0]
 	}
-	return &problem.Error{What: fmt.Sprintf("%d things are in the way", len(all)), Err: errors.Join(all...), Next: "Mend each of them and try again."}
+	return &problem.Cause{What: fmt.Sprintf("%d things are in the way", len(all)), Err: errors.Join(all...), Next: "Mend each of them and try again."}
 }
 
 // errs are the failures of single nodes.
@@ -75,5 +75,5 @@ func (e *errs) join(total int) error {
 		all = append(all, one)
 		names[one.node] = true
 	}
-	return &problem.Error{What: fmt.Sprintf("%d of %d machines need mending", len(names), total), Err: errors.Join(all...), Next: "Mend each of them and try again."}
+	return &problem.Cause{What: fmt.Sprintf("%d of %d machines need mending", len(names), total), Err: errors.Join(all...), Next: "Mend each of them and try again."}
 }

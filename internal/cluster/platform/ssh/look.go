@@ -110,7 +110,7 @@ func parseLook(address string, out []byte) (found, error) {
 			} `json:"spec"`
 		}
 		if err := json.Unmarshal(b, &spec); err != nil {
-			return found{}, &problem.Error{What: "whose the agent of " + address + " is cannot be told", Err: fmt.Errorf("%s/spec.json: %w", stateDir, err),
+			return found{}, &problem.Cause{What: "whose the agent of " + address + " is cannot be told", Err: fmt.Errorf("%s/spec.json: %w", stateDir, err),
 				Next: "Restore the file from a copy, or, if the machine holds nothing that is needed, remove " + stateDir + " there."}
 		}
 		f.spec = &spec.Spec.claim
@@ -175,7 +175,7 @@ func (f found) has(address string) bool {
 func (f found) mayBe(cluster agentapi.Cluster, node platform.Node, ending []string) error {
 	const elsewhere = "Use another machine, or destroy that cluster first; nothing was changed."
 	refuse := func(err error, has claim, next string) error {
-		return &problem.Error{What: f.address + " is not used",
+		return &problem.Cause{What: f.address + " is not used",
 			Err: fmt.Errorf("%w: it is node %s of cluster %s (%s), asked for is node %s of %s (%s)",
 				err, has.Node, has.Cluster.Name, has.Cluster.ID, node.Name, cluster.Name, cluster.ID), Next: next}
 	}
@@ -189,7 +189,7 @@ func (f found) mayBe(cluster agentapi.Cluster, node platform.Node, ending []stri
 	}
 	switch {
 	case has == nil && node.Known:
-		return &problem.Error{What: f.address + " is not used",
+		return &problem.Cause{What: f.address + " is not used",
 			Err: fmt.Errorf("%w: node %s holds data, and this machine has nothing of it", errBlank, node.Name),
 			Next: "Correct the address. Where the machine was set up anew, attach the data disk that the node had, or put back its " + stateDir + "; a blank machine " +
 				"does not take the place of a node by itself yet. Nothing was changed."}
@@ -279,7 +279,7 @@ func (as answers) whose() (cluster agentapi.Cluster, ok bool, err error) {
 			dying = has
 			continue
 		case first != nil && has.Cluster != first.Cluster:
-			return agentapi.Cluster{}, false, &problem.Error{What: "the machines hold no one cluster",
+			return agentapi.Cluster{}, false, &problem.Cause{What: "the machines hold no one cluster",
 				Err: fmt.Errorf("%w: the one of node %s to %s (%s), the one of node %s to %s (%s)", errDisagree,
 					first.Node, first.Cluster.Name, first.Cluster.ID, name, has.Cluster.Name, has.Cluster.ID),
 				Next: "Name the machines of one cluster, or destroy the one that is not wanted any more; nothing was changed."}

@@ -101,7 +101,7 @@ func (as answers) twice() errs {
 		}
 		key := [2]string{a.machine, a.boot}
 		if other, ok := seen[key]; ok {
-			all.add(name, &problem.Error{What: "it has no machine of its own", Err: fmt.Errorf("%w: its address and that of node %s lead to the one with the machine id %s", errTwice, other, a.machine),
+			all.add(name, &problem.Cause{What: "it has no machine of its own", Err: fmt.Errorf("%w: its address and that of node %s lead to the one with the machine id %s", errTwice, other, a.machine),
 				Next: "Every node needs a machine of its own; nothing was changed."})
 			continue
 		}
@@ -114,7 +114,7 @@ func (as answers) twice() errs {
 func (n *node) checkNetwork(ctx context.Context, ports agentapi.Ports, f found) error {
 	var all []error
 	if !f.has(n.address) {
-		all = append(all, &problem.Error{What: "its server cannot listen on " + n.address, Err: fmt.Errorf("%w: it has %v", errAddress, f.addresses),
+		all = append(all, &problem.Cause{What: "its server cannot listen on " + n.address, Err: fmt.Errorf("%w: it has %v", errAddress, f.addresses),
 			Next: "Set cluster_address to the one of these at which the other nodes reach it."})
 	}
 	for _, at := range []struct {
@@ -129,7 +129,7 @@ func (n *node) checkNetwork(ctx context.Context, ports agentapi.Ports, f found) 
 			return together(append(all, err))
 		}
 		if open && f.claim() == nil {
-			all = append(all, &problem.Error{What: fmt.Sprintf("its engine cannot listen on %s port %d", at.address, at.port), Err: errPort,
+			all = append(all, &problem.Cause{What: fmt.Sprintf("its engine cannot listen on %s port %d", at.address, at.port), Err: errPort,
 				Next: fmt.Sprintf("See what it is with ss -ltnp sport = %d there and stop it, or set ports to others.", at.port)})
 		}
 	}
@@ -147,7 +147,7 @@ func (n *node) knock(ctx context.Context, address string) (bool, error) {
 	refusal, refused := errors.AsType[*ssh.OpenChannelError](err)
 	switch {
 	case refused && refusal.Reason == ssh.Prohibited:
-		return false, &problem.Error{What: "the engine's API cannot be reached through " + n.cfg.Address, Err: fmt.Errorf("%w: %w", errForwarding, err),
+		return false, &problem.Cause{What: "the engine's API cannot be reached through " + n.cfg.Address, Err: fmt.Errorf("%w: %w", errForwarding, err),
 			Next: "Allow it there in /etc/ssh/sshd_config: AllowTcpForwarding local; then systemctl reload ssh."}
 	case refused, bound.Err() != nil && ctx.Err() == nil:
 		return false, nil

@@ -115,7 +115,7 @@ func unreadable(address string, err error) error {
 	if errors.Is(err, errRecord) {
 		next = "Restore the file from a copy; nothing was changed. Without one, and if the machine holds nothing that is needed: run holdfast agent remove there, and remove the file."
 	}
-	return &problem.Error{What: recordPath + " of " + address + " cannot be read", Err: err, Next: next}
+	return &problem.Cause{What: recordPath + " of " + address + " cannot be read", Err: err, Next: next}
 }
 
 // recordFor is the record of a node that c asks for, where was is there by now; nil: none.

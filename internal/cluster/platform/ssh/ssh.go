@@ -180,7 +180,7 @@ func (p *Platform) asked(c platform.Cluster) (map[string]platform.Node, *binary,
 	for _, n := range c.Nodes {
 		nodes[n.Name] = n
 		if p.nodes[n.Name] == nil {
-			wrong.add(n.Name, &problem.Error{What: "it cannot be made", Err: errNoMachine, Next: "Name its machine."})
+			wrong.add(n.Name, &problem.Cause{What: "it cannot be made", Err: errNoMachine, Next: "Name its machine."})
 		}
 	}
 	if err := wrong.join(len(c.Nodes)); err != nil {

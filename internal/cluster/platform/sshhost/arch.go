@@ -73,6 +73,6 @@ func architecture(address, want, machine string) error {
 	if is := goarch(machine); is != "" {
 		next = build.Get(is) + " Then set the provider's binary to its path."
 	}
-	return &problem.Error{What: "the holdfast binary does not run on " + address,
+	return &problem.Cause{What: "the holdfast binary does not run on " + address,
 		Err: fmt.Errorf("%w: it is for %s, the machine is %s", ErrArchitecture, want, machine), Next: next}
 }

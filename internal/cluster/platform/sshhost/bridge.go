@@ -113,7 +113,7 @@ func (h *Host) noBridge(socket string, r *running, said *tail, err error) error 
 	if !ok {
 		return r.failed(cmpError(err, io.ErrUnexpectedEOF)) // without a status: it was cut
 	}
-	e := &problem.Error{What: socket + " of " + h.cfg.Address + " cannot be reached"}
+	e := &problem.Cause{What: socket + " of " + h.cfg.Address + " cannot be reached"}
 	if exit.ExitStatus() == 3 {
 		e.Err, e.Next = ErrNoSocket, "Check that the holdfast agent runs there."
 		return e

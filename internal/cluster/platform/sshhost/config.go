@@ -127,7 +127,7 @@ func (c Config) validate() error {
 			where = fmt.Sprintf("jump[%d].", i-1)
 		}
 		if field, err := e.validate(); err != nil {
-			return &problem.Error{What: "a machine cannot be reached over SSH with this configuration",
+			return &problem.Cause{What: "a machine cannot be reached over SSH with this configuration",
 				Err: fmt.Errorf("%w: %s%s: %w", ErrConfig, where, field, err), Next: "Correct it; nothing was changed."}
 		}
 	}

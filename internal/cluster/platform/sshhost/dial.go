@@ -250,7 +250,7 @@ func (h *Host) explain(err error) error {
 	if !errors.As(err, &attempt) {
 		return err
 	}
-	e := &problem.Error{What: attempt.on.name() + " cannot be reached over SSH", Err: err}
+	e := &problem.Cause{What: attempt.on.name() + " cannot be reached over SSH", Err: err}
 	machine := attempt.on.Address
 	switch {
 	case errors.Is(err, ErrHostKey):

@@ -72,7 +72,7 @@ func parseFacts(out []byte, before, after time.Time) (Facts, error) {
 	a := parseAnswer(out)
 	f := Facts{System: a["os"], Kernel: a["kernel"], Machine: a["arch"], User: a["user"], Root: RootBy(a["root"]), Sudo: a["sudo"], Where: a["where"]}
 	if len(a) == 0 {
-		return Facts{}, &problem.Error{What: "the machine runs no commands", Err: fmt.Errorf("%w: it says nothing", ErrAnswer),
+		return Facts{}, &problem.Cause{What: "the machine runs no commands", Err: fmt.Errorf("%w: it says nothing", ErrAnswer),
 			Next: "See what ssh USER@MACHINE 'echo well' prints: a start-up file of the login shell (~/.bashrc) may end it, or a ForceCommand of sshd_config run in its place."}
 	}
 	for _, key := range []string{"os", "kernel", "arch", "root", "where"} {

@@ -75,7 +75,7 @@ func (h *Host) noSocket(ctx context.Context, socket string, refusal error) error
 		Script: `d=$(dirname -- "$SOCKET"); if [ -d "$d" ] && [ ! -x "$d" ]; then exit 4; fi
 [ -S "$SOCKET" ] || exit 3
 [ -w "$SOCKET" ] || exit 4`})
-	e := &problem.Error{What: socket + " of " + h.cfg.Address + " cannot be reached", Err: refusal}
+	e := &problem.Cause{What: socket + " of " + h.cfg.Address + " cannot be reached", Err: refusal}
 	switch code := exitCode(err); {
 	case code == 3:
 		e.Err, e.Next = fmt.Errorf("%w: %w", ErrNoSocket, refusal), "Check that the holdfast agent runs there."

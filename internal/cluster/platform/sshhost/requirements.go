@@ -31,11 +31,11 @@ func DefaultRequirements(arch string) Requirements {
 }
 
 // Check returns everything that a person has to mend on the machine at address,
-// each a *problem.Error of one class.
+// each a *problem.Cause of one class.
 func (f Facts) Check(address string, r Requirements) []error {
 	var all []error
 	problem := func(what string, err error, next string) {
-		all = append(all, &problem.Error{What: address + " " + what, Err: err, Next: next})
+		all = append(all, &problem.Cause{What: address + " " + what, Err: err, Next: next})
 	}
 	if f.System != "Linux" {
 		problem("cannot be a node", fmt.Errorf("%w: %s", ErrSystem, f.System), "Use a machine with Linux.")

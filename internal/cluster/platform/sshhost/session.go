@@ -221,7 +221,7 @@ func (g *gate) shut() error {
 // failed classes an error of the transport or of the server.
 func (r *running) failed(err error) error {
 	if channel := (*ssh.OpenChannelError)(nil); errors.As(err, &channel) {
-		return &problem.Error{What: "the SSH server runs nothing more for this login", Err: fmt.Errorf("%s: %w: %w", r.cmd.name(), ErrRefused, err),
+		return &problem.Cause{What: "the SSH server runs nothing more for this login", Err: fmt.Errorf("%s: %w: %w", r.cmd.name(), ErrRefused, err),
 			Next: "Set MaxSessions in its sshd_config to 10, which is the default, and have it read that again (systemctl reload ssh, or sshd)."}
 	}
 	if errors.Is(err, errKilled) {

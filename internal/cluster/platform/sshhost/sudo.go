@@ -55,7 +55,7 @@ exit 2`}, false)
 }
 
 func (h *Host) noRoot(err error, next string) error {
-	return &problem.Error{What: h.cfg.User + " cannot become root on " + h.cfg.Address, Err: err, Next: next}
+	return &problem.Cause{What: h.cfg.User + " cannot become root on " + h.cfg.Address, Err: err, Next: next}
 }
 
 // sudoAdvice is the line of sudoers that a refusal asks for. said is in sudo's own English.

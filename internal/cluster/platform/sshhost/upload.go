@@ -148,7 +148,7 @@ func (h *Host) uploadOnce(ctx context.Context, c *connection, u upload, sudo boo
 	what := "looking at " + u.Path
 	result, err := h.run(ctx, c, Command{What: what, Script: probeScript, Env: u.environment(nil)}, sudo)
 	if exitCode(err) == 21 {
-		return Installed{}, &problem.Error{What: u.Path + " cannot be installed on " + h.cfg.Address,
+		return Installed{}, &problem.Cause{What: u.Path + " cannot be installed on " + h.cfg.Address,
 			Err: errors.New("something that is no regular file is there"), Next: "Move it away, or choose another path; nothing was changed."}
 	}
 	if err != nil {
@@ -194,7 +194,7 @@ func (h *Host) full(u upload, err error) error {
 	if !errors.Is(err, ErrDiskFull) {
 		return err
 	}
-	return &problem.Error{What: path.Base(u.Path) + " does not fit on " + h.cfg.Address, Err: err,
+	return &problem.Cause{What: path.Base(u.Path) + " does not fit on " + h.cfg.Address, Err: err,
 		Next: "Free some space on the file system of " + path.Dir(u.Path) + " there. What was there is unchanged."}
 }
 
@@ -263,7 +263,7 @@ func (h *Host) Rollback(ctx context.Context, file string, root bool) error {
 	_, err := h.Run(ctx, Command{What: "going back to the previous " + path.Base(file), Script: rollbackScript, Root: root,
 		Env: map[string]string{"TARGET": file, "DIR": path.Dir(file), "LC_ALL": "C"}})
 	if exitCode(err) == 66 {
-		return &problem.Error{What: file + " cannot be put back on " + h.cfg.Address, Err: ErrNoPrevious, Next: "Upload the version that is wanted."}
+		return &problem.Cause{What: file + " cannot be put back on " + h.cfg.Address, Err: ErrNoPrevious, Next: "Upload the version that is wanted."}
 	}
 	return err
 }
