@@ -12,6 +12,8 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
@@ -108,13 +110,10 @@ func (e *Env) OpenFor(l spec.Location, machines gce.Machines) (platform.Platform
 }
 
 // Of reads ProviderData. It is nil while Terraform validates.
-func Of(providerData any) (*Env, error) {
-	if providerData == nil {
-		return nil, nil //nolint:nilnil // not configured yet; nothing is called before it is
-	}
+func Of(providerData any, diagnostics *diag.Diagnostics) *Env {
 	e, ok := providerData.(*Env)
-	if !ok {
-		return nil, fmt.Errorf("the provider handed over %T, which is a bug of the provider: please report it", providerData)
+	if !ok && providerData != nil { // nil until the provider is configured; nothing is called before that
+		diagnostics.AddError("The provider is not configured", fmt.Sprintf("the provider handed over %T, which is a bug of the provider: please report it", providerData))
 	}
-	return e, nil
+	return e
 }

@@ -66,12 +66,7 @@ type base struct{ env *env.Env }
 
 // Configure implements resource.ResourceWithConfigure.
 func (b *base) Configure(_ context.Context, req resource.ConfigureRequest, resp *resource.ConfigureResponse) {
-	e, err := env.Of(req.ProviderData)
-	if err != nil {
-		resp.Diagnostics.AddError("The provider is not configured", err.Error())
-		return
-	}
-	b.env = e
+	b.env = env.Of(req.ProviderData, &resp.Diagnostics)
 }
 
 // client reaches the cluster, and fills in its ID where that is not known.

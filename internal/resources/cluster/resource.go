@@ -60,12 +60,7 @@ func (r *Resource) Metadata(_ context.Context, req resource.MetadataRequest, res
 
 // Configure implements resource.ResourceWithConfigure.
 func (r *Resource) Configure(_ context.Context, req resource.ConfigureRequest, resp *resource.ConfigureResponse) {
-	e, err := env.Of(req.ProviderData)
-	if err != nil {
-		resp.Diagnostics.AddError("The provider is not configured", err.Error())
-		return
-	}
-	r.env = e
+	r.env = env.Of(req.ProviderData, &resp.Diagnostics)
 }
 
 // IdentitySchema implements resource.ResourceWithIdentity.

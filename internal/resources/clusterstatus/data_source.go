@@ -118,12 +118,7 @@ func (d *DataSource) Schema(_ context.Context, _ datasource.SchemaRequest, resp 
 
 // Configure implements datasource.DataSourceWithConfigure.
 func (d *DataSource) Configure(_ context.Context, req datasource.ConfigureRequest, resp *datasource.ConfigureResponse) {
-	e, err := env.Of(req.ProviderData)
-	if err != nil {
-		resp.Diagnostics.AddError("The provider is not configured", err.Error())
-		return
-	}
-	d.env = e
+	d.env = env.Of(req.ProviderData, &resp.Diagnostics)
 }
 
 // Read implements datasource.DataSource.
