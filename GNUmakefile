@@ -204,7 +204,7 @@ UNIT        = $(TEST) $(if $(SHORT),-short) -parallel $(JOBS) -timeout 15m
 unit: $(BIN)/testreport ## unit, story, model and cluster tests (SHORT=1: fewer random cases, no browser, few real disks)
 	@$(UNIT) -p $(JOBS) $$($(GO) list ./... | grep -vxF "$$($(GO) list ./test/gcefake/containers $(NAMESPACES) $(ELSEWHERE))") | $(REPORT)
 	@$(UNIT) -p 1 $(NAMESPACES) | $(REPORT)
-	@for module in test/bench engine/internal/backup/destination/buckets; do \
+	@for module in test/bench $(if $(SHORT),,engine/internal/backup/destination/buckets); do \
 	  (cd $$module && $(GO) vet ./... && $(TEST) -timeout 5m ./... | $(REPORT)); done
 
 .PHONY: compat
