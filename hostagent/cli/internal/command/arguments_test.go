@@ -46,7 +46,9 @@ func TestArguments(t *testing.T) {
 		if doubtful != "" {
 			got += " ?" + doubtful
 		}
-		if err != nil {
+		if isUsage(err) {
+			got = "wrong usage: " + err.Error()
+		} else if err != nil {
 			got = err.Error()
 		}
 		if got != want {
