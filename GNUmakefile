@@ -164,11 +164,13 @@ skipped:
 	@cut -f1 $(SKIPPED) | sort | uniq -c | sort -rn
 
 # On its own, make test runs the short form of long tests. With test-all it runs their full form, and leaves
-# out the packages that the race detector tests completely.
+# out the packages that the race detector tests completely. It also leaves out SWEEPS: the race detector runs
+# their short form, and make nightly their full form.
+SWEEPS := ./engine/failover ./internal/cluster/platform/gce
 ifeq ($(filter test-all,$(MAKECMDGOALS)),)
 UNIT_ARGS = SHORT=1 ELSEWHERE=./docs/reference
 else
-UNIT_ARGS = ELSEWHERE='./docs/reference $(RACE_WHOLE)'
+UNIT_ARGS = ELSEWHERE='./docs/reference $(RACE_WHOLE) $(SWEEPS)'
 endif
 
 .PHONY: test
@@ -187,8 +189,12 @@ test-all: deps-all test ## make test in full, then race, testgce, testacc, testc
 	@$(MAKE) $(SUBMAKE) skipped
 
 .PHONY: nightly
-nightly: ## the long runs: testupgrade, testkilled, testvault, monitoring, fuzz, fault and testvm-short; continues after a failure
-	@$(MAKE) --no-print-directory --keep-going testupgrade testkilled testvault monitoring fuzz fault testvm-short
+nightly: ## the long runs: testsweeps, testupgrade, testkilled, testvault, monitoring, fuzz, fault and testvm-short; continues after a failure
+	@$(MAKE) --no-print-directory --keep-going testsweeps testupgrade testkilled testvault monitoring fuzz fault testvm-short
+
+.PHONY: testsweeps
+testsweeps: $(BIN)/testreport ## the exhaustive searches of the failover log and of faults on Compute Engine
+	@$(UNIT) $(SWEEPS) | $(REPORT)
 
 .PHONY: check
 check: ## a first look: the tests of engine and agent that need neither root nor Terraform, without the long ones
@@ -339,7 +345,7 @@ fmt: ## gofmt
 .PHONY: lint
 lint: $(BIN)/golangci-lint docs-check ## gofmt, vet, golangci-lint, docs up to date
 	@test -z "$$(gofmt -s -l $$(git ls-files '*.go') | tee /dev/stderr)" || { echo "not gofmt'ed: run make fmt" >&2; exit 1; }
-	nice $(BIN)/golangci-lint run --timeout 10m ./...
+	nice $(BIN)/golangci-lint run --timeout 30m ./...
 
 $(BIN)/golangci-lint: tools/go.mod tools/go.sum
 	@mkdir -p $(BIN)
