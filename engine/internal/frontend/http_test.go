@@ -6,6 +6,7 @@ package frontend
 import (
 	"net"
 	"net/http"
+	"sync"
 	"testing"
 	"time"
 )
@@ -28,9 +29,9 @@ func TestHTTPServerOptions(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			served := make(chan error)
-			go func() { served <- s.Serve(ln) }()
-			defer func() { _ = s.Close(); <-served }()
+			var served sync.WaitGroup
+			served.Go(func() { _ = s.Serve(ln) })
+			defer func() { _ = s.Close(); served.Wait() }()
 			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+ln.Addr().String()+"/v1/status/leader", nil)
 			if err != nil {
 				t.Fatal(err)

@@ -332,7 +332,7 @@ func (m *Mux) Dial(ctx context.Context, to Peer, r Route) (net.Conn, error) {
 
 func (m *Mux) introduce(conn net.Conn, to Peer, r Route, id lineage.ID) error {
 	p := preamble{kind: r.Kind, clusterID: m.ClusterID(), partition: r.Partition, from: m.node, to: to.ID, lineage: id}
-	b, err := p.append(nil)
+	b, err := p.encode()
 	if err != nil {
 		return err
 	}

@@ -71,9 +71,8 @@ type preamble struct {
 	lineage                        lineage.ID
 }
 
-func (p *preamble) append(b []byte) ([]byte, error) {
-	b = append(b, preambleMagic...)
-	b = append(b, preambleVersion, byte(p.kind), 0, 0)
+func (p *preamble) encode() ([]byte, error) {
+	b := append([]byte(preambleMagic), preambleVersion, byte(p.kind), 0, 0)
 	start := len(b)
 	for _, s := range []string{p.clusterID, p.partition, p.from, p.to} {
 		if len(s) > 255 {

@@ -17,7 +17,7 @@ import (
 
 func TestPreamble(t *testing.T) {
 	want := preamble{kind: KindForward, clusterID: "c", partition: "p2", from: strings.Repeat("a", 255), to: "", lineage: lineage.Bootstrap("x", "y")}
-	b, err := want.append(nil)
+	b, err := want.encode()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func TestPreamble(t *testing.T) {
 }
 
 func FuzzWire(f *testing.F) {
-	hello, _ := (&preamble{kind: KindHello, clusterID: "c", from: "a", to: "b"}).append(nil)
+	hello, _ := (&preamble{kind: KindHello, clusterID: "c", from: "a", to: "b"}).encode()
 	frame := append(BeginFrame(nil), "item"...)
 	SealFrame(frame)
 	f.Add(hello)
@@ -49,7 +49,7 @@ func FuzzWire(f *testing.F) {
 		}
 		_ = ReadMessage(bytes.NewReader(data), new(struct{ Node string })) // must not panic
 		if p, err := readPreamble(bytes.NewReader(data)); err == nil {
-			if _, err := p.append(nil); err != nil {
+			if _, err := p.encode(); err != nil {
 				t.Errorf("%+v cannot be encoded again: %v", p, err)
 			}
 		}

@@ -24,10 +24,8 @@ type stream struct {
 	conns     peernet.ConnSet
 }
 
-var _ raft.StreamLayer = (*stream)(nil)
-
 // NewStream registers the raft connections of a server with its endpoint.
-func NewStream(endpoint *peernet.Endpoint, self peernet.Peer) *stream {
+func NewStream(endpoint *peernet.Endpoint, self peernet.Peer) raft.StreamLayer {
 	s := &stream{
 		endpoint: endpoint, advertise: peernet.Addr(self.Addr),
 		accepted: make(chan net.Conn, 8), done: make(chan struct{}),

@@ -66,7 +66,7 @@ type backupFiles struct {
 }
 
 func (o *backupFiles) define(env *command.Env, flags *flag.FlagSet) {
-	o.Target.Define(env, flags)
+	o.Define(env, flags)
 	flags.StringVar(&o.from, "from", "", "`destination` of the backups, as in backup.destination: file:///DIR, gs://BUCKET/PREFIX or s3://BUCKET/PREFIX")
 	flags.StringVar(&o.credentials, "credentials-file", "", "`file` with the credentials for it (default: as the engine finds them)")
 	flags.BoolVar(&o.json, "json", false, "print JSON")
