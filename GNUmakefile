@@ -217,7 +217,7 @@ unit: $(BIN)/testreport ## unit, story, model and cluster tests (SHORT=1: fewer 
 # Oldest first.
 RELEASES := 38dbf5e 73de1d1
 compat: build terraform ## what was released is still there, and what it wrote is read (test/released/README.md)
-	@cd tools/compat && $(GO) test ./... && for r in $(RELEASES); do $(GO) run . -dir ../.. ../../test/released/$$r/api.txt; done
+	@cd tools/compat && GOROOT=$$($(GO) env GOROOT) $(GO) test ./... && for r in $(RELEASES); do $(GO) run . -dir ../.. ../../test/released/$$r/api.txt; done
 	@$(GO) test -vet=off -c -o $(BIN)/released.test ./test/released
 	cd test/released && printf '%s\n' $(RELEASES) | HOLDFAST_TEST_COMPAT=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) xargs -P0 -n1 $(BIN)/released.test -test.timeout 10m -release
 
