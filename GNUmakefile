@@ -164,9 +164,10 @@ skipped:
 	@cut -f1 $(SKIPPED) | sort | uniq -c | sort -rn
 
 # On its own, make test runs the short form of long tests. With test-all it runs their full form, and leaves
-# out the packages that the race detector tests completely. It also leaves out SWEEPS: the race detector runs
-# their short form, and make nightly their full form.
-SWEEPS := ./engine/failover ./internal/cluster/platform/gce
+# out the packages that the race detector tests completely. It also leaves out SWEEPS: test-all runs
+# their short form later, and make nightly their full form.
+GCE    := ./internal/cluster/platform/gce
+SWEEPS := ./engine/failover $(GCE)
 ifeq ($(filter test-all,$(MAKECMDGOALS)),)
 UNIT_ARGS = SHORT=1 ELSEWHERE=./docs/reference
 else
@@ -184,6 +185,7 @@ test: build deps terraform $(BIN)/testreport ## lint, unit, compat and a short a
 .PHONY: test-all
 test-all: deps-all test ## make test in full, then race, testgce, testacc, testclients and testpackage; as root for all of it
 	@: > $(SKIPPED)
+	@$(TEST) -short -timeout 15m $(GCE) | $(REPORT)
 	@$(MAKE) $(SUBMAKE) -j2 race-engine testgce
 	@$(MAKE) $(SUBMAKE) race-disks testacc testclients testpackage ACC_SKIP='$(ACC_SHORT)'
 	@$(MAKE) $(SUBMAKE) skipped
@@ -195,6 +197,8 @@ nightly: ## the long runs: testsweeps, testupgrade, testkilled, testvault, monit
 .PHONY: testsweeps
 testsweeps: $(BIN)/testreport ## the exhaustive searches of the failover log and of faults on Compute Engine
 	@$(UNIT) $(SWEEPS) | $(REPORT)
+	@# Not part of make race, because Google's client takes minutes to compile for the race detector.
+	@$(RACE) $(GCE)/... | $(REPORT)
 
 .PHONY: check
 check: ## a first look: the tests of engine and agent that need neither root nor Terraform, without the long ones
@@ -236,7 +240,7 @@ testkilled: build ## applies that change a cluster under writes are killed at ea
 	HOLDFAST_TEST_KILLED=1 TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) HOLDFAST_BINARY=$(BIN)/holdfast CHECKPOINT_DISABLE=1 $(GO) test -count=1 -v -run '^TestAccKilledSteps$$' ./internal/provider
 
 # Packages with concurrency. The race detector runs all tests of RACE_WHOLE, and the short form of RACE_SHORT.
-RACE_SHORT  := ./engine/console/... ./engine/failover/... ./engine/verify/... ./internal/cluster/platform/gce/...
+RACE_SHORT  := ./engine/console/... ./engine/failover/... ./engine/verify/...
 RACE_ENGINE := ./test/cluster/... ./engine/node/... ./engine/kv/... ./engine/logstore/... ./hostagent/supervise/... ./test/gcefake/metadata/... \
   $(addsuffix ...,$(filter-out $(patsubst %,./engine/internal/%/,acl backup distance gossip names prepared seal),$(wildcard ./engine/internal/*/)))
 # These mount disks, which the containers of testgce would keep busy, so the two never run at once.
