@@ -29,14 +29,22 @@ func TestQueries(t *testing.T) {
 	at, leader := c.Follower("default"), c.Leader("default")
 	here, there := client(t, c, at), client(t, c, leader)
 	for i, name := range c.Names() { // one on each server of the cluster, and one elsewhere
-		if _, err := here.Catalog().Register(&consul.CatalogRegistration{Node: name, SkipNodeUpdate: true, Address: "127.0.0.1",
-			Service: &consul.AgentService{ID: "web", Service: "web", Address: fmt.Sprintf("10.0.0.%d", i+1), Port: 80, Tags: []string{"v1"}}}, nil); err != nil {
+		// Through the node's agent API: anti-entropy would remove a service that is only in the catalog.
+		if err := client(t, c, name).Agent().ServiceRegister(&consul.AgentServiceRegistration{
+			ID: "web", Name: "web", Address: fmt.Sprintf("10.0.0.%d", i+1), Port: 80, Tags: []string{"v1"}}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if _, err := here.Catalog().Register(&consul.CatalogRegistration{Node: "old", Address: "10.0.0.9", Service: &consul.AgentService{Service: "web", Tags: []string{"v1", "old"}}}, nil); err != nil {
 		t.Fatal(err)
 	}
+	cluster.Eventually(t, "all instances in the catalog", func() error {
+		all, _, err := here.Catalog().Service("web", "", nil)
+		if err == nil && len(all) != 4 {
+			err = fmt.Errorf("%d instances", len(all))
+		}
+		return err
+	})
 
 	queries := here.PreparedQuery()
 	session := must2(here.Session().CreateNoChecks(nil, nil))(t)
