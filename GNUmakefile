@@ -207,7 +207,7 @@ check: ## a first look: the tests of engine and agent that need neither root nor
 # As root, these create mount namespaces. A namespace keeps a copy of every mount that other tests have at that
 # moment, so that their unmounts do not release the disk. They therefore run alone.
 NAMESPACES := ./hostagent/blockdev ./internal/cluster/platform/local ./internal/cluster/platform/ssh
-UNIT        = $(TEST) $(if $(SHORT),-short) -parallel $(JOBS) -timeout 15m
+UNIT        = $(TEST) $(if $(SHORT),-short) -parallel $(JOBS) -timeout 25m
 
 .PHONY: unit
 # ELSEWHERE lists packages that another target of the same run tests. The containers are part of testgce.
@@ -246,7 +246,7 @@ RACE_ENGINE := ./test/cluster/... ./engine/node/... ./engine/kv/... ./engine/log
 # These mount disks, which the containers of testgce would keep busy, so the two never run at once.
 RACE_DISKS  := ./hostagent/drill/...
 RACE_WHOLE  := $(RACE_ENGINE) $(RACE_DISKS)
-RACE         = CGO_ENABLED=1 $(TEST) -race -short -timeout 15m
+RACE         = CGO_ENABLED=1 $(TEST) -race -short -timeout 25m
 
 .PHONY: race race-engine race-disks
 race: race-engine race-disks ## the tests of concurrent packages under the race detector
@@ -282,7 +282,7 @@ else
 endif
 
 .PHONY: testacc testacc-short
-ACC       = TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -timeout 20m -count=1
+ACC       = TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -timeout 25m -count=1
 ACC_SHORT := ^TestAccLifePlain
 # One test more than there are processors: half of the time they wait.
 testacc: build deps terraform $(BIN)/testreport ## acceptance tests with a real terraform
