@@ -348,7 +348,7 @@ fmt: ## gofmt
 
 .PHONY: lint
 lint: $(BIN)/golangci-lint docs-check ## gofmt, vet, golangci-lint, docs up to date
-	@test -z "$$(gofmt -s -l $$(git ls-files '*.go') | tee /dev/stderr)" || { echo "not gofmt'ed: run make fmt" >&2; exit 1; }
+	@files=$$(gofmt -s -l $$(git ls-files '*.go')); test -z "$$files" || { echo "not gofmt'ed, run make fmt:" $$files >&2; exit 1; }
 	nice $(BIN)/golangci-lint run --timeout 30m ./...
 
 $(BIN)/golangci-lint: tools/go.mod tools/go.sum
