@@ -94,7 +94,10 @@ func TestEvents(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Configure: gossiping})
-		c.sees("a", "a:alive b:alive c:alive")
+		c.Leader("default") // by then all joins are complete; a node ignores events that are older than its join
+		for _, name := range c.Names() {
+			c.sees(name, "a:alive b:alive c:alive")
+		}
 		status, fired := c.ask(c.Node("a"), http.MethodPut, "/v1/event/fire/deploy?node="+url.QueryEscape("^[ab]$"), "v2")
 		if status != http.StatusOK {
 			t.Fatalf("%d %s", status, fired)
