@@ -4,6 +4,7 @@
 package sshhost
 
 import (
+	"os/user"
 	"testing"
 )
 
@@ -12,6 +13,10 @@ import (
 const notRoot = `[ "$1" = -u ] && echo 1000 || exec /usr/bin/id "$@"`
 
 func TestSudo(t *testing.T) {
+	me, err := user.Current()
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, tc := range []struct {
 		name  string
 		stubs map[string]string
@@ -22,7 +27,7 @@ func TestSudo(t *testing.T) {
 		{name: "password", stubs: map[string]string{"id": notRoot, "sudo": `echo "sudo: a password is required" >&2; exit 1`},
 			want: ErrSudoRefused, words: []string{"a password is required", "NOPASSWD"}},
 		{name: "terminal", stubs: map[string]string{"id": notRoot, "sudo": `echo "sudo: sorry, you must have a tty to run sudo" >&2; exit 1`},
-			want: ErrSudoRefused, words: []string{"Defaults:root !requiretty"}},
+			want: ErrSudoRefused, words: []string{"Defaults:" + me.Username + " !requiretty"}},
 		{name: "single programs only", stubs: map[string]string{"id": notRoot, "sudo": `[ "$3" = /usr/bin/systemctl ]`}, want: ErrSudoRefused},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
