@@ -184,7 +184,6 @@ test: build deps terraform $(BIN)/testreport ## lint, unit, compat and a short a
 
 .PHONY: test-all
 test-all: deps-all test ## make test in full, then race, testgce, testacc, testclients and testpackage; as root for all of it
-	@: > $(SKIPPED)
 	@$(TEST) -short -timeout 15m $(GCE) | $(REPORT)
 	@$(MAKE) $(SUBMAKE) -j2 race-engine testgce
 	@$(MAKE) $(SUBMAKE) race-disks testacc testclients testpackage ACC_SKIP='$(ACC_SHORT)'
