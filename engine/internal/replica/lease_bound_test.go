@@ -19,7 +19,7 @@ func TestLeaseIsBounded(t *testing.T) {
 			t.Fatalf("a renewal under the lease: %v", err)
 		}
 		l.holdBack(isAppend)
-		time.Sleep(500 * time.Millisecond)
+		time.Sleep(500 * time.Millisecond) // the longest read lease, which is shorter than ledLease
 		if !l.leads() {
 			t.Fatal("raft stepped down before its own lease expired")
 		}
