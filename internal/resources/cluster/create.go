@@ -1,0 +1,127 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"context"
+	"errors"
+
+	"github.com/hashicorp/terraform-plugin-framework/resource"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+)
+
+// Create implements resource.Resource. Once anything durable exists it ends with
+// a warning instead of an error: Terraform would destroy a tainted cluster.
+func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
+	var m model
+	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
+	w := r.work(ctx, &m, req.Config, &resp.Diagnostics)
+	if w == nil {
+		return
+	}
+	fallback := createTimeout
+	if w.Want.Location.Remote() {
+		fallback = createSSHTimeout
+	}
+	timeout, ds := m.Timeouts.Create(ctx, fallback)
+	resp.Diagnostics.Append(ds...)
+	fail := func(p problem.Error) { resp.Diagnostics.Append(diags.Error(p)) }
+
+	if !r.env.First(w.Want.Location) {
+		fail(problem.Error{What: "Two clusters in one place", Why: "another holdfast_cluster of this configuration is made in " + w.Want.Location.String(), Next: "Give every cluster a place of its own. Of this one nothing was made."})
+		return
+	}
+
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var p *problem.Error
+	if w.ID, w.Adopted, p = run.NewID(limited, w.Platform, w.Want); p != nil {
+		fail(*p)
+		return
+	}
+	var was *platform.Hold
+	if w.Adopted {
+		var err error
+		if was, err = w.Platform.Hold(limited, w.ID); err != nil {
+			fail(problem.From("The cluster cannot be made here", err, "Nothing was changed."))
+			return
+		}
+		if p := plan.Guarded(w.Want, w.ID, was); p != nil {
+			fail(*p)
+			return
+		}
+		refused, err := run.Unlike(limited, w.Platform, w.Want, w.ID)
+		if err != nil {
+			refused = append(refused, problem.From("The cluster cannot be made here", err, "Nothing was changed."))
+		}
+		for _, p := range refused {
+			fail(p)
+		}
+		if len(refused) > 0 {
+			return
+		}
+	}
+	w.First = !w.Adopted
+	w.Restore = w.Want.RestoreFrom != ""
+	w.Hold = new(plan.NextHold(was, w.Adopted, w.Want.Protected))
+	if err := w.Platform.Preflight(limited, w.Want.Platform(w.ID, w.Binary, nil)); err != nil {
+		fail(problem.From("The cluster cannot be made here", err, "Nothing was changed."))
+		return
+	}
+
+	// From here on something may exist that only the state remembers.
+	m.ID, m.Location = types.StringValue(w.ID), types.StringValue(w.Want.Location.String())
+	resp.Diagnostics.Append(view{effective: map[string]effectiveNode{}, ready: []string{}}.set(ctx, &m)...)
+	m.Endpoints = types.MapValueMust(types.StringType, nil)
+	if m.PlannedOperations.IsUnknown() {
+		m.PlannedOperations = listOf(ctx, plan.FirstSteps(w.Want), &resp.Diagnostics)
+	}
+	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
+	setIdentity(ctx, resp.Identity, w.Want.Location, &resp.Diagnostics)
+	held{Word: w.Hold.Word, Restore: w.Restore}.keep(ctx, resp.Private, &resp.Diagnostics)
+	if resp.Diagnostics.HasError() {
+		return
+	}
+
+	err := w.Converge(limited)
+	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), lastLook)
+	defer cancelAfter()
+	if _, unlike := errors.AsType[run.NotTheSame](err); unlike {
+		resp.State.RemoveResource(ctx) // with it in the state, the next apply would make the cluster what this one asks for
+		fail(problem.From("The cluster cannot be made here", err, ""))
+		return
+	}
+	if err != nil {
+		if _, there, durable, aerr := w.Platform.Adopt(after); aerr == nil && (!durable || there != w.ID) { // another one may have been made there meanwhile
+			resp.State.RemoveResource(ctx)
+			fail(problem.From("The cluster could not be made", err, "Nothing of it exists."))
+			return
+		}
+		p := problem.From("The cluster is not ready", err, "")
+		p.Next = join(p.Next, "What was made is kept. The next apply goes on from here; a destroy removes it.")
+		resp.Diagnostics.Append(diags.Warning(p))
+	} else {
+		held{Word: w.Hold.Word}.keep(ctx, resp.Private, &resp.Diagnostics)
+	}
+	warn(w.Notices, &resp.Diagnostics)
+	if err := w.Finished(after); err != nil {
+		resp.Diagnostics.Append(diags.Warning(problem.From("Who holds the cluster is not on record everywhere", err, "The next apply that changes something records it.")))
+	}
+	v := look(after, w.Platform, w.ID, r.program(w.Want), w.Want, nil)
+	for _, p := range plan.OneDevice(w.Want, knownOf(v.effective), v.specs) {
+		resp.Diagnostics.Append(diags.Warning(p))
+	}
+	resp.Diagnostics.Append(v.set(ctx, &m)...)
+	// What the plan did not leave open is the plan's, also where the apply did not get there:
+	// Terraform takes another value for a bug and would destroy the cluster. The next refresh
+	// tells what is.
+	m.Settings = plannedSettings(ctx, req.Plan, &resp.Diagnostics)
+	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
+}

@@ -1,0 +1,61 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"context"
+
+	"github.com/hashicorp/terraform-plugin-framework/resource"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+)
+
+// Delete implements resource.Resource.
+func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
+	var m model
+	resp.Diagnostics.Append(req.State.Get(ctx, &m)...)
+	where, ok := m.place(ctx, &resp.Diagnostics)
+	if !ok || resp.Diagnostics.HasError() {
+		return
+	}
+	mine, _ := heldIn(ctx, req.Private, &resp.Diagnostics)
+	if m.DeletionProtection.ValueBool() && !mine.Dying {
+		resp.Diagnostics.Append(diags.Error(plan.Protected(m.Name.ValueString())))
+		return
+	}
+	timeout, ds := m.Timeouts.Delete(ctx, deleteTimeout)
+	resp.Diagnostics.Append(ds...)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	step := func(line string) { r.env.Progress.Step(ctx, m.Name.ValueString(), "%s", line) }
+	var hold *platform.Hold
+	p, err := r.env.Open(where)
+	if err == nil {
+		hold, err = p.Hold(ctx, m.ID.ValueString())
+	}
+	switch {
+	case err != nil || hold == nil:
+	case hold.Word != mine.Word:
+		mine.Lost = true
+		mine.keep(ctx, resp.Private, &resp.Diagnostics)
+		p := plan.TakenOver(m.Name.ValueString(), where.String())
+		p.What = "The cluster is not destroyed"
+		p.Next = "Nothing was destroyed, and the next plan takes it out of this state. If this apply was to replace the cluster, the new one is the old one: with create_before_destroy it is made first, " +
+			"in the same place. Leave create_before_destroy out, also of what depends on the cluster, and replace it again."
+		resp.Diagnostics.Append(diags.Error(p))
+		return
+	case hold.Protected:
+		resp.Diagnostics.Append(diags.Error(plan.Protected(m.Name.ValueString())))
+		return
+	}
+	if err == nil {
+		err = p.Destroy(ctx, m.ID.ValueString(), step)
+	}
+	if err != nil {
+		resp.Diagnostics.Append(diags.Error(problem.From("The cluster could not be destroyed", err, "Destroy it again: what is gone already is no obstacle.")))
+	}
+}

@@ -1,0 +1,99 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"context"
+	"errors"
+	"reflect"
+
+	"github.com/hashicorp/terraform-plugin-framework/path"
+	"github.com/hashicorp/terraform-plugin-framework/resource"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+)
+
+// Read implements resource.Resource. A node that does not answer is a warning.
+func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
+	var m model
+	resp.Diagnostics.Append(req.State.Get(ctx, &m)...)
+	d, ok := m.desired(ctx, &resp.Diagnostics)
+	if !ok || resp.Diagnostics.HasError() {
+		return
+	}
+	setIdentity(ctx, resp.Identity, d.Location, &resp.Diagnostics) // whatever is found: Terraform takes a read without it for a bug
+	p, err := r.open(d)
+	var name, id string
+	if err == nil {
+		expect(p, m.ID.ValueString())
+		name, id, ok, err = p.Adopt(ctx)
+	}
+	mine, known := heldIn(ctx, req.Private, &resp.Diagnostics)
+	was := mine
+	mine.Dying, mine.Unseen = false, nil
+	defer func() {
+		if known && !reflect.DeepEqual(was, mine) || mine.Dying || mine.Unseen != nil {
+			mine.keep(ctx, resp.Private, &resp.Diagnostics)
+		}
+	}()
+	switch {
+	case err != nil:
+		unseen := problem.From("The cluster could not be looked at", err, "")
+		if run.Unanswered(err) || errors.Is(err, env.ErrUnknown) {
+			unseen.Next = join(unseen.Next, "The state is kept as it is.")
+			resp.Diagnostics.Append(diags.Warning(unseen))
+			return
+		}
+		mine.Unseen = &unseen // the plan says so, and is not empty
+		resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("ready_nodes"), []string{})...)
+		return
+	case !ok && id == m.ID.ValueString():
+		mine.Dying = true
+		resp.Diagnostics.Append(diags.Warning(problem.Error{What: "The cluster is half destroyed", Why: "its destruction was interrupted, or its files were deleted",
+			Next: "An apply removes what is left and makes a new, empty cluster. To remove it only, run terraform destroy."}))
+		return
+	case !ok:
+		resp.Diagnostics.Append(diags.Warning(problem.Error{What: "The cluster is gone", Why: d.Location.String() + " holds no cluster any more", Next: "It is taken out of the state; an apply makes a new, empty one."}))
+		resp.State.RemoveResource(ctx)
+		return
+	case id != m.ID.ValueString():
+		resp.Diagnostics.Append(diags.Error(problem.Error{What: "Another cluster is in its place",
+			Why:  d.Location.String() + " holds the cluster " + name + " with the id " + id + ", not " + m.ID.ValueString(),
+			Next: "Name the right place, or take this one over: terraform state rm, then terraform import with '" + d.Location.String() + "'."}))
+		return
+	}
+	hold, err := p.Hold(ctx, id)
+	switch {
+	case err != nil:
+		resp.Diagnostics.Append(diags.Warning(problem.From("Whether the cluster is protected could not be seen", err, "What is shown of it is what was last seen.")))
+	case hold != nil && hold.Word != mine.Word && mine.Lost:
+		p := plan.TakenOver(name, d.Location.String())
+		p.Next = "It stays as it is, and is taken out of this state."
+		resp.Diagnostics.Append(diags.Warning(p))
+		resp.State.RemoveResource(ctx)
+		return
+	case hold != nil && hold.Word != mine.Word:
+		p := plan.TakenOver(name, d.Location.String())
+		p.Next = "Two states that change one cluster undo each other's work. Take it out of the one that is not to have it: terraform state rm."
+		resp.Diagnostics.Append(diags.Warning(p))
+	}
+	if hold != nil && hold.Word == mine.Word {
+		m.DeletionProtection = types.BoolValue(hold.Protected)
+	}
+	v := look(ctx, p, id, r.program(d), d, m.effectiveOf(ctx, &resp.Diagnostics))
+	if mine.Restore && d.RestoreFrom != "" {
+		v.pending = append(v.pending, plan.Restores(d))
+	}
+	for _, s := range v.silent {
+		resp.Diagnostics.Append(diags.Warning(s))
+	}
+	m.Location = types.StringValue(d.Location.String())
+	resp.Diagnostics.Append(v.set(ctx, &m)...)
+	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
+}

@@ -1,0 +1,134 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"context"
+	"maps"
+
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/resource"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+)
+
+// Update implements resource.Resource. Where it fails, the state says how far it got.
+func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
+	var m, was model
+	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
+	resp.Diagnostics.Append(req.State.Get(ctx, &was)...)
+	mine, _ := heldIn(ctx, req.Private, &resp.Diagnostics)
+	if mine.Lowers {
+		r.lower(ctx, &m, mine, resp)
+		return
+	}
+	w := r.work(ctx, &m, req.Config, &resp.Diagnostics)
+	if w == nil {
+		return
+	}
+	m.Location = types.StringValue(w.Want.Location.String())
+	w.ID = m.ID.ValueString()
+	expect(w.Platform, w.ID)
+	planned := m.effectiveOf(ctx, &resp.Diagnostics)
+	last := was.effectiveOf(ctx, &resp.Diagnostics)
+	w.Known = made(w.Want, last)
+	if old, ok := was.desired(ctx, &resp.Diagnostics); ok {
+		w.Leaving = r.leaving(old, w.Want, &resp.Diagnostics)
+		if m.PlannedOperations.IsUnknown() { // a part of the configuration was not known
+			m.PlannedOperations = operations(ctx, &was, old, w.Want, nil, &resp.Diagnostics)
+		}
+	}
+	timeout, ds := m.Timeouts.Update(ctx, updateTimeout)
+	resp.Diagnostics.Append(ds...)
+	if resp.Diagnostics.HasError() {
+		return
+	}
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	w.Restore = mine.Restore
+	err := w.Protect(limited, mine.Word, !m.DeletionProtection.Equal(was.DeletionProtection))
+	if err == nil {
+		err = w.Converge(limited)
+	}
+	warn(w.Notices, &resp.Diagnostics)
+	if err == nil && mine.Restore {
+		mine.Restore = false
+		mine.keep(ctx, resp.Private, &resp.Diagnostics)
+	}
+
+	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), lastLook)
+	defer cancelAfter()
+	for name, n := range last {
+		if err == nil { // what was pending is done, unless an agent says otherwise
+			n.Pending = nil
+			last[name] = n
+		}
+	}
+	v := look(after, w.Platform, w.ID, r.program(w.Want), w.Want, last)
+	if left := v.short(w.Want); err == nil && len(left) > 0 {
+		err = &problem.Error{What: "The cluster is not what was planned", Why: lines(left), Next: "Plan and apply again. If it stays so, the agents' logs say more."}
+	}
+	if err != nil {
+		p := problem.From("The cluster could not be made what was planned", err, "")
+		p.Next = join(p.Next, "What was done is kept, and the next apply goes on from here.")
+		resp.Diagnostics.Append(diags.Error(p))
+		// Nothing that is observed says how far these got; and an address that led nowhere
+		// must not be where the next plan looks for the cluster. What cannot be observed at all
+		// is as it was: a plan's values are promises, and some of them open.
+		m.TLS, m.SecretsVersion, m.SSH, m.Location = was.TLS, was.SecretsVersion, was.SSH, was.Location
+		m.Nodes = withBegun(ctx, was.Nodes, m.Nodes, &resp.Diagnostics)
+		m.Stores, m.SideDisk, m.Binary, m.Settings, m.Endpoints = was.Stores, was.SideDisk, was.Binary, was.Settings, was.Endpoints
+		resp.Diagnostics.Append(v.set(ctx, &m)...)
+		resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
+		if where, ok := was.place(ctx, &resp.Diagnostics); ok {
+			setIdentity(ctx, resp.Identity, where, &resp.Diagnostics)
+		}
+		return
+	}
+	for name, p := range planned {
+		v.effective[name] = seen(v.effective[name], p)
+	}
+	v.settings = nil // they were set as planned
+	resp.Diagnostics.Append(v.set(ctx, &m)...)
+	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
+	setIdentity(ctx, resp.Identity, w.Want.Location, &resp.Diagnostics)
+}
+
+// leaving are the nodes that a configuration has no more, and where they are.
+func (r *Resource) leaving(old, want spec.Cluster, ds *diag.Diagnostics) (l run.Leaving) {
+	for _, name := range old.Names() {
+		if _, stays := want.Nodes[name]; !stays {
+			l.Names = append(l.Names, name)
+			if old.Nodes[name].Client {
+				l.Clients = append(l.Clients, name)
+			}
+		}
+	}
+	if len(l.Names) == 0 {
+		return l
+	}
+	var err error
+	if l.From, err = r.env.Open(old.Location); err != nil {
+		ds.Append(diags.Error(problem.From("The nodes that leave cannot be reached", err, "Nothing was changed.")))
+	}
+	return l
+}
+
+// withBegun are the nodes of before and those that an apply began to add: who takes them back has them removed, and does
+// not leave a server behind that nobody knows of.
+func withBegun(ctx context.Context, was, wanted types.Map, ds *diag.Diagnostics) types.Map {
+	all := maps.Clone(was.Elements())
+	for name, node := range wanted.Elements() {
+		if _, there := all[name]; !there {
+			all[name] = node
+		}
+	}
+	merged, d := types.MapValue(was.ElementType(ctx), all)
+	ds.Append(d...)
+	return merged
+}
