@@ -4,6 +4,7 @@
 package provider_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 )
 
@@ -59,28 +61,53 @@ func TestAccDamagedStore(t *testing.T) {
 	tf.must(0, "destroy", "-auto-approve")
 }
 
-// damage writes into the log of a node while its engine is stopped, and starts that again.
+// damage overwrites an acknowledged entry in the log of a node while its engine is stopped, and starts the engine again.
 func (s *site) damage(node string) {
 	s.t.Helper()
+	// A later entry must follow in a separate append: damage to the last append is treated as a torn write.
+	const victim = "damage/victim"
+	s.replicate(node, victim)
+	s.replicate(node, "damage/later")
+
 	agent := s.Node(node).Agent()
 	if _, err := agent.Stop(s.t.Context()); err != nil {
 		s.t.Fatal(err)
 	}
-	logs, err := filepath.Glob(filepath.Join(s.dir, "nodes", node, "data1", "store", "raft", "default", "wal", "*.wal"))
-	if err != nil || len(logs) == 0 {
+	segments, err := filepath.Glob(filepath.Join(s.dir, "nodes", node, "data1", "store", "raft", "default", "wal", "*.wal"))
+	if err != nil || len(segments) == 0 {
 		s.t.Fatalf("no log was found: %v", err)
 	}
-	f, err := os.OpenFile(logs[0], os.O_WRONLY, 0)
+	tail := segments[len(segments)-1]
+	content, err := os.ReadFile(tail)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	if _, err := f.WriteAt([]byte(strings.Repeat("x", 200)), 2000); err != nil {
-		s.t.Fatal(err)
+	at := bytes.Index(content, []byte(victim))
+	if at < 0 {
+		s.t.Fatalf("%s does not contain the key %s", tail, victim)
 	}
-	if err := f.Close(); err != nil {
+	copy(content[at:], strings.ToUpper(victim))
+	if err := os.WriteFile(tail, content, 0o600); err != nil {
 		s.t.Fatal(err)
 	}
 	if _, err := agent.Start(s.t.Context()); err != nil {
 		s.t.Fatal(err)
 	}
+}
+
+// replicate writes a key and waits until the node has applied it.
+func (s *site) replicate(node, key string) {
+	s.t.Helper()
+	c, err := api.New(api.Config{Addresses: []string{s.status(node).Engine.HTTPAddress}})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer c.Close()
+	if err := c.Put(s.t.Context(), key, []byte("v"), api.Write{}); err != nil {
+		s.t.Fatal(err)
+	}
+	s.eventually(20*time.Second, func() error {
+		_, err := c.GetValue(s.t.Context(), key, api.Read{Consistency: api.Stale})
+		return err
+	})
 }
