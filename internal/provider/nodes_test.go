@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
 	"github.com/hashicorp/terraform-plugin-testing/plancheck"
 	"github.com/hashicorp/terraform-plugin-testing/terraform"
+	"github.com/hashicorp/terraform-plugin-testing/tfjsonpath"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 )
@@ -31,22 +32,29 @@ func TestAccNodes(t *testing.T) {
 		}
 		return nil
 	}
-	five := s.withNodes("nodes = { a = {}, b = {}, c = {}, d = {}, e = {} }", "")
+	// An application that depends on node a is left alone while other nodes are added and removed.
+	const application = `
+resource "terraform_data" "application" {
+  triggers_replace = [` + address + `.endpoints["a"], ` + address + `.effective["a"].stores[0].path]
+}`
+	undisturbed := plancheck.ExpectResourceAction("terraform_data.application", plancheck.ResourceActionNoop)
+	three, five := s.config("")+application, s.withNodes(fiveNodes, "")+application
 	resource.Test(t, resource.TestCase{
 		ProtoV6ProviderFactories: s.providers(),
 		CheckDestroy:             func(*terraform.State) error { return s.goneWithoutTrace() },
 		Steps: []resource.TestStep{{
-			Config: s.config(""),
+			Config: three,
 		}, {
-			PreConfig:        func() { s.remember(); begin() },
-			Config:           five,
-			ConfigPlanChecks: before(plancheck.ExpectResourceAction(address, plancheck.ResourceActionUpdate)),
-			Check:            resource.ComposeAggregateTestCheckFunc(writes, s.vote(5), same, resource.TestCheckResourceAttr(address, "ready_nodes.#", "5")),
+			PreConfig: func() { s.remember(); begin() },
+			Config:    five,
+			ConfigPlanChecks: before(plancheck.ExpectResourceAction(address, plancheck.ResourceActionUpdate), undisturbed,
+				plancheck.ExpectUnknownValue(address, tfjsonpath.New("endpoints").AtMapKey("d"))),
+			Check: resource.ComposeAggregateTestCheckFunc(writes, s.vote(5), same, resource.TestCheckResourceAttr(address, "ready_nodes.#", "5")),
 		}, {
 			Config:           five,
 			ConfigPlanChecks: before(plancheck.ExpectEmptyPlan()),
 		}, {
-			Config: s.withNodes("nodes = { a = {}, b = {}, c = {}, d = {}, e = { voter = false } }", ""),
+			Config: s.withNodes("nodes = { a = {}, b = {}, c = {}, d = {}, e = { voter = false } }", "") + application,
 			Check:  resource.ComposeAggregateTestCheckFunc(s.vote(4), same),
 		}, {
 			Config: five,
@@ -61,8 +69,8 @@ func TestAccNodes(t *testing.T) {
 				s.kill(st.Engine.PID)
 				again()
 			},
-			Config:           s.config(""),
-			ConfigPlanChecks: before(plancheck.ExpectResourceAction(address, plancheck.ResourceActionUpdate)),
+			Config:           three,
+			ConfigPlanChecks: before(plancheck.ExpectResourceAction(address, plancheck.ResourceActionUpdate), undisturbed),
 			Check: resource.ComposeAggregateTestCheckFunc(moreWrites, s.vote(3), same, resource.TestCheckResourceAttr(address, "endpoints.%", "3"),
 				func(*terraform.State) error {
 					left, err := os.ReadDir(filepath.Join(s.dir, "nodes"))
@@ -72,7 +80,7 @@ func TestAccNodes(t *testing.T) {
 					return err
 				}),
 		}, {
-			Config:           s.config(""),
+			Config:           three,
 			ConfigPlanChecks: before(plancheck.ExpectEmptyPlan()),
 		}},
 	})

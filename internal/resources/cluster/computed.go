@@ -5,7 +5,11 @@ package cluster
 
 import (
 	"context"
+	"maps"
+	"reflect"
+	"slices"
 
+	"github.com/hashicorp/terraform-plugin-framework/attr"
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
@@ -13,38 +17,93 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// plan sets what is computed to what the cluster will be after an apply. A node of
-// which nothing was ever seen leaves it open, and so does one whose sides will be others, where its
-// machine could not be looked at.
-func (m *model) plan(ctx context.Context, was *model, want spec.Cluster, now map[string]effectiveNode, specs map[string]*agentapi.Spec) diag.Diagnostics {
+// The maps effective and endpoints are planned node by node: Terraform replaces a resource that depends on an unknown value.
+
+// plan sets the computed attributes to their values after a successful apply. moved are the nodes that get another address.
+func (m *model) plan(ctx context.Context, was *model, want spec.Cluster, now map[string]effectiveNode, specs map[string]*agentapi.Spec, moved []string) diag.Diagnostics {
 	var ds, d diag.Diagnostics
 	m.ReadyNodes, d = types.ListValueFrom(ctx, types.StringType, want.Names())
 	ds.Append(d...)
-
 	m.Pending, d = types.ListValueFrom(ctx, types.StringType, []string{})
 	ds.Append(d...)
-	m.Endpoints = was.Endpoints
-	for name := range was.Endpoints.Elements() {
-		if _, stays := want.Nodes[name]; !stays {
-			m.Endpoints = types.MapUnknown(types.StringType)
-		}
-	}
-	next := map[string]effectiveNode{}
-	open := false
+	m.Endpoints = plannedEndpoints(was, want.Names(), func(name string) bool { return !slices.Contains(moved, name) })
+
+	grows := slices.ContainsFunc(want.Names(), func(name string) bool { return !now[name].made(want.Nodes[name].Client) })
+	known := map[string]effectiveNode{}
 	for _, name := range want.Names() {
-		n, ok := now[name]
-		client := want.Nodes[name].Client
-		open = open || !ok || !n.made(client) || specs[name] == nil && !client && n.WALFailover.Mode != want.FailoverMode
-		next[name] = planned(want, name, n, specs[name])
-		if _, ok := was.Endpoints.Elements()[name]; !ok {
-			m.Endpoints = types.MapUnknown(types.StringType)
+		n, client := now[name], want.Nodes[name].Client
+		// Only the spec has the directories that a log fails over to. There is none while a machine is missing.
+		sidesUnknown := specs[name] == nil && !client && (n.WALFailover.Mode != want.FailoverMode || grows && len(n.SpecDifferences) > 0)
+		if n.made(client) && !sidesUnknown {
+			known[name] = planned(want, name, n, specs[name])
 		}
 	}
-	if open {
-		m.Effective = types.MapUnknown(effectiveType.ElemType)
-		return ds
-	}
-	m.Effective, d = effectiveValue(ctx, next)
-	ds.Append(d...)
+	m.Effective = plannedEffective(ctx, want.Names(), known, &ds)
 	return ds
+}
+
+// planPartly sets the computed attributes while a part of the configuration is unknown. Terraform plans again when that part is
+// known, and requires the same values. So a value is kept only if nothing that it depends on can change.
+func (m *model) planPartly(ctx context.Context, was *model, ds *diag.Diagnostics) {
+	m.Effective, m.Endpoints = types.MapUnknown(effectiveType.ElemType), types.MapUnknown(types.StringType)
+	m.ReadyNodes, m.Pending = types.ListUnknown(types.StringType), was.Pending
+	if len(was.Pending.Elements()) > 0 || was.Pending.IsNull() {
+		m.Pending = types.ListUnknown(types.StringType)
+	}
+	old, ok := was.desired(ctx, ds)
+	if !ok || m.Nodes.IsUnknown() {
+		return
+	}
+	names := slices.Sorted(maps.Keys(m.Nodes.Elements()))
+	// Ports and TLS cannot change while the cluster exists.
+	m.Endpoints = plannedEndpoints(was, names, func(name string) bool { return m.sameOfNode(was, name, "address", "cluster_address") })
+
+	known := map[string]effectiveNode{}
+	if m.RaftLogStore.Equal(was.RaftLogStore) && m.WALFailover.Equal(was.WALFailover) && m.Stores.Equal(was.Stores) && m.SideDisk.Equal(was.SideDisk) {
+		for name, n := range was.effectiveOf(ctx, ds) {
+			converged := n.made(old.Nodes[name].Client) && reflect.DeepEqual(n, planned(old, name, n, nil))
+			if converged && m.sameOfNode(was, name, "server", "raft_logstore") {
+				n.AgentVersion = types.StringUnknown() // the binary or the image may be what is unknown
+				known[name] = n
+			}
+		}
+	}
+	m.Effective = plannedEffective(ctx, names, known, ds)
+}
+
+// sameOfNode reports whether both models have the node, with the same known values of the given attributes.
+func (m *model) sameOfNode(was *model, node string, attributes ...string) bool {
+	before, existed := was.Nodes.Elements()[node].(types.Object)
+	after, exists := m.Nodes.Elements()[node].(types.Object)
+	return existed && exists && !after.IsUnknown() &&
+		!slices.ContainsFunc(attributes, func(name string) bool { return !before.Attributes()[name].Equal(after.Attributes()[name]) })
+}
+
+// plannedEndpoints keeps the endpoint of each node that stays at its address. The others are unknown.
+func plannedEndpoints(was *model, names []string, stays func(name string) bool) types.Map {
+	before, after := was.Endpoints.Elements(), map[string]attr.Value{}
+	for _, name := range names {
+		after[name] = types.StringUnknown()
+		if url, ok := before[name]; ok && stays(name) {
+			after[name] = url
+		}
+	}
+	return types.MapValueMust(types.StringType, after)
+}
+
+// plannedEffective has an element for each name, which is unknown unless it is in known.
+func plannedEffective(ctx context.Context, names []string, known map[string]effectiveNode, ds *diag.Diagnostics) types.Map {
+	attributes := effectiveType.ElemType.(types.ObjectType).AttrTypes //nolint:forcetypeassert // the elements of a nested map are objects
+	all := map[string]attr.Value{}
+	for _, name := range names {
+		all[name] = types.ObjectUnknown(attributes)
+		if n, ok := known[name]; ok {
+			v, d := types.ObjectValueFrom(ctx, attributes, n)
+			ds.Append(d...)
+			all[name] = v
+		}
+	}
+	v, d := types.MapValue(effectiveType.ElemType, all)
+	ds.Append(d...)
+	return v
 }

@@ -9,8 +9,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/terraform-plugin-framework/diag"
-	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
-	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config/steps"
@@ -22,17 +20,11 @@ import (
 // configured is what a configuration of a cluster means.
 func configured(t *testing.T, config string) spec.Cluster {
 	t.Helper()
-	s := clusterSchema(t.Context())
-	v, err := (&tfprotov6.DynamicValue{JSON: []byte(config)}).Unmarshal(s.Type().TerraformType(t.Context()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var m model
-	ds := (&tfsdk.Plan{Raw: v, Schema: s}).Get(t.Context(), &m)
+	m := modelOf(t, config, nil)
 	var more diag.Diagnostics
 	d, ok := m.desired(t.Context(), &more)
-	if ds.HasError() || more.HasError() || !ok {
-		t.Fatalf("%t, %v, %v", ok, ds, more)
+	if more.HasError() || !ok {
+		t.Fatalf("%t, %v", ok, more)
 	}
 	return d
 }

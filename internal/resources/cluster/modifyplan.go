@@ -64,8 +64,8 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		return
 	}
 	if !ok || !known {
-		m.Effective, m.ReadyNodes, m.Endpoints = types.MapUnknown(effectiveType.ElemType), types.ListUnknown(types.StringType), types.MapUnknown(types.StringType)
-		m.Pending, m.PlannedOperations = types.ListUnknown(types.StringType), types.ListUnknown(types.StringType)
+		m.planPartly(ctx, &was, &resp.Diagnostics)
+		m.PlannedOperations = types.ListUnknown(types.StringType)
 		m.Location = types.StringUnknown()
 		if where, ok := m.place(ctx, &resp.Diagnostics); ok {
 			m.Location = types.StringValue(where.String())
@@ -134,10 +134,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		resp.Diagnostics.Append(diags.Warning(p))
 	}
 	m.Location = types.StringValue(want.Location.String())
-	resp.Diagnostics.Append(m.plan(ctx, &was, want, now, specs)...)
-	if len(plan.Moves(old, want)) > 0 {
-		m.Endpoints = types.MapUnknown(types.StringType)
-	}
+	resp.Diagnostics.Append(m.plan(ctx, &was, want, now, specs, plan.Moves(old, want))...)
 	m.PlannedOperations = was.PlannedOperations
 	resp.Diagnostics.Append(resp.Plan.Set(ctx, &m)...)
 	if !resp.Plan.Raw.Equal(req.State.Raw) { // else nothing is to be done, and the list stays as it is

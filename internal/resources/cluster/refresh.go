@@ -6,10 +6,12 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
 
+	"github.com/hashicorp/terraform-plugin-framework/attr"
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
@@ -123,14 +125,16 @@ func effectiveValue(ctx context.Context, nodes map[string]effectiveNode) (types.
 	return types.MapValueFrom(ctx, effectiveType.ElemType, nodes)
 }
 
-// effectiveOf reads the attribute effective; empty where it is not known. A plan
+// effectiveOf reads the attribute effective, without the nodes that are unknown. A plan
 // of a node that does not answer leaves its agent_version open, and nothing else.
 func (m *model) effectiveOf(ctx context.Context, ds *diag.Diagnostics) map[string]effectiveNode {
 	if m.Effective.IsNull() || m.Effective.IsUnknown() {
 		return nil
 	}
 	nodes := map[string]effectiveNode{}
-	ds.Append(m.Effective.ElementsAs(ctx, &nodes, false)...)
+	known := m.Effective.Elements()
+	maps.DeleteFunc(known, func(_ string, v attr.Value) bool { return v.IsUnknown() })
+	ds.Append(types.MapValueMust(effectiveType.ElemType, known).ElementsAs(ctx, &nodes, false)...)
 	return nodes
 }
 

@@ -83,10 +83,10 @@ func TestPlanWithoutMachines(t *testing.T) {
 			all = clustertest.Specs(want)
 		}
 		var m model
-		if ds := m.plan(t.Context(), &model{}, want, asWanted(d), all); ds.HasError() {
+		if ds := m.plan(t.Context(), &model{}, want, asWanted(d), all, nil); ds.HasError() {
 			t.Fatal(ds)
 		}
-		if m.Effective.IsUnknown() != tc.open {
+		if m.Effective.Elements()["a"].IsUnknown() != tc.open {
 			t.Errorf("%s: %v", name, m.Effective)
 		}
 	}

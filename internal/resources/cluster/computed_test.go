@@ -1,0 +1,93 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/hashicorp/terraform-plugin-framework/attr"
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
+	"github.com/hashicorp/terraform-plugin-go/tftypes"
+)
+
+// TestPlanPartly checks which nodes stay known while one value of the configuration is unknown.
+func TestPlanPartly(t *testing.T) {
+	const config = `{` + attributes + `, ` + overSSH + `, "nodes": {"a": {"voter": true, "address": "10.0.0.1"}, "b": {"voter": true, "address": "10.0.0.2"}}}`
+	root := tftypes.NewAttributePath()
+	for name, tc := range map[string]struct {
+		unknown              *tftypes.AttributePath
+		drifted              string
+		endpoints, effective []string
+	}{
+		"the binary":            {unknown: root.WithAttributeName("binary"), endpoints: []string{"a", "b"}, effective: []string{"a", "b"}},
+		"the binary, and drift": {unknown: root.WithAttributeName("binary"), drifted: "a", endpoints: []string{"a", "b"}, effective: []string{"b"}},
+		"the failover mode":     {unknown: root.WithAttributeName("wal_failover"), endpoints: []string{"a", "b"}},
+		"one address": {unknown: root.WithAttributeName("nodes").WithElementKeyString("b").WithAttributeName("address"),
+			endpoints: []string{"a"}, effective: []string{"a", "b"}},
+		"one node":  {unknown: root.WithAttributeName("nodes").WithElementKeyString("b"), endpoints: []string{"a"}, effective: []string{"a"}},
+		"all nodes": {unknown: root.WithAttributeName("nodes")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			was, m := modelOf(t, config, nil), modelOf(t, config, tc.unknown)
+			nodes := map[string]effectiveNode{}
+			for _, name := range []string{"a", "b"} {
+				n := effectiveNode{Agent: agentRunning, AgentVersion: types.StringValue("1"), WALFailover: effectiveMode{Sides: []string{}},
+					Stores: []effectiveStore{onDisk("/data", "/dev/sdb", 1)}}
+				n = planned(configured(t, config), name, n, nil)
+				if name == tc.drifted {
+					n.SpecDifferences = []string{"log.level: debug → info"}
+				}
+				nodes[name] = n
+			}
+			var ds diag.Diagnostics
+			was.Effective, ds = effectiveValue(t.Context(), nodes)
+			was.Endpoints = types.MapValueMust(types.StringType, map[string]attr.Value{"a": types.StringValue("url a"), "b": types.StringValue("url b")})
+
+			if m.planPartly(t.Context(), &was, &ds); ds.HasError() {
+				t.Fatal(ds)
+			}
+			if got := knownKeys(m.Endpoints); !slices.Equal(got, tc.endpoints) {
+				t.Errorf("known endpoints: %v, want %v", got, tc.endpoints)
+			}
+			if got := knownKeys(m.Effective); !slices.Equal(got, tc.effective) {
+				t.Errorf("known nodes of effective: %v, want %v", got, tc.effective)
+			}
+		})
+	}
+}
+
+// modelOf decodes a configuration, with the value at the given path unknown.
+func modelOf(t *testing.T, config string, unknown *tftypes.AttributePath) model {
+	t.Helper()
+	s := clusterSchema(t.Context())
+	v, err := (&tfprotov6.DynamicValue{JSON: []byte(config)}).Unmarshal(s.Type().TerraformType(t.Context()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	v, err = tftypes.Transform(v, func(at *tftypes.AttributePath, v tftypes.Value) (tftypes.Value, error) {
+		if unknown != nil && at.Equal(unknown) {
+			return tftypes.NewValue(v.Type(), tftypes.UnknownValue), nil
+		}
+		return v, nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var m model
+	if ds := (&tfsdk.Plan{Raw: v, Schema: s}).Get(t.Context(), &m); ds.HasError() {
+		t.Fatal(ds)
+	}
+	return m
+}
+
+func knownKeys(m types.Map) []string {
+	elements := m.Elements()
+	maps.DeleteFunc(elements, func(_ string, v attr.Value) bool { return v.IsUnknown() })
+	return slices.Sorted(maps.Keys(elements))
+}
