@@ -25,6 +25,18 @@ func Cautions(d Cluster) []problem.Error {
 	return all
 }
 
+// UnusedSideDisk is the warning for a configuration that sets side_disk, if its failover mode does not use one.
+func UnusedSideDisk(mode string) []problem.Error {
+	if mode == SideDisk {
+		return nil
+	}
+	next := fmt.Sprintf("Set wal_failover = { mode = %q } to keep committing while the data disk hangs, or remove side_disk.", SideDisk)
+	if mode == AmongStores {
+		next = "Remove side_disk: each log fails over to another store."
+	}
+	return []problem.Error{{Field: "side_disk", What: "The side disk is not used", Why: fmt.Sprintf("side_disk is set, but wal_failover.mode is %q", mode), Next: next}}
+}
+
 // tooManyLocal refuses local SSDs for half of the voters or more: when all machines were stopped, as by whoever saves money
 // at night, the others have to be a majority that remembers.
 func tooManyLocal(d Cluster) *problem.Error {

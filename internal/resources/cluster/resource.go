@@ -86,6 +86,13 @@ func (r *Resource) ValidateConfig(ctx context.Context, req resource.ValidateConf
 	for _, p := range spec.Cautions(d) {
 		resp.Diagnostics.Append(diags.Warning(p))
 	}
+	modeKnown := !m.WALFailover.IsUnknown() && (m.WALFailover.IsNull() || !m.WALFailover.Attributes()["mode"].IsUnknown())
+	if !m.SideDisk.IsNull() && !m.SideDisk.IsUnknown() && modeKnown {
+		warn(spec.UnusedSideDisk(d.FailoverMode), &resp.Diagnostics)
+	}
+	var whole types.Object
+	resp.Diagnostics.Append(req.Config.Get(ctx, &whole)...)
+	warnOfAttributes(path.Empty(), whole, &resp.Diagnostics)
 }
 
 func warn(all []problem.Error, ds *diag.Diagnostics) {

@@ -70,6 +70,9 @@ func (f *filler) check(d *document, c *Cluster) {
 		f.nodes(meant)
 	}
 	c.Cautions = spec.Cautions(meant)
+	if _, set := f.lines["side_disk"]; set {
+		c.Cautions = append(c.Cautions, spec.UnusedSideDisk(meant.FailoverMode)...)
+	}
 }
 
 func invalid(at string, value any, why, next string) *problem.Error {
