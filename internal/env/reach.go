@@ -54,7 +54,22 @@ func (e *Env) reach(ctx context.Context, l spec.Location, id, attribute string) 
 	if err != nil {
 		return nil, err
 	}
+	if lostData(ctx, p, l, found, machines) {
+		return nil, &problem.Error{Field: attribute, What: "All data of the cluster is lost", Why: "no server in " + l.String() + " has a data disk", Err: ErrNotThere,
+			Next: "Set restore_from of the holdfast_cluster and apply."}
+	}
 	return &Cluster{Name: name, ID: found, Platform: p, Machines: machines}, nil
+}
+
+// lostData reports whether the cluster has lost all of its data. It spares remote platforms the query while a machine shows a store.
+func lostData(ctx context.Context, p platform.Platform, l spec.Location, id string, machines map[string]platform.Machine) bool {
+	for _, m := range machines {
+		if l.Remote() && len(m.Stores) > 0 {
+			return false
+		}
+	}
+	loss, _ := platform.LossOf(ctx, p, id) // after an error the data may exist
+	return loss != nil
 }
 
 // Unread is the error of a data source of a cluster. Terraform reads it for every plan, also for one that destroys.

@@ -33,6 +33,7 @@ func TestAccWayOut(t *testing.T) {
 		noAgent = "apply a configuration of the same name"
 		noPlace = "run terraform apply"
 		stateRm = "terraform state rm"
+		restore = "Set restore_from"
 	)
 	var rows sync.WaitGroup
 	defer rows.Wait()
@@ -47,14 +48,14 @@ func TestAccWayOut(t *testing.T) {
 		{name: "an apply was interrupted", damage: (*damaged).interrupted, imports: noAgent},
 		{name: "it was replaced with create_before_destroy", damage: (*damaged).replaced},
 		{name: "all processes ended and disks unmounted", damage: (*damaged).dead, imports: noAgent},
-		{name: "a data disk is gone", damage: (*damaged).diskGone, plan: destroy, imports: noAgent, apply: destroy},
+		{name: "a data disk is gone", damage: (*damaged).diskGone, imports: noAgent, apply: restore, lower: restore},
 		{name: "cluster.json is gone", damage: func(d *damaged) {
 			d.remove("cluster.json")
 			d.must(0, "plan", "-detailed-exitcode") // its copy has all of it
 		}},
 		{name: "cluster.json and its copy are gone", damage: func(d *damaged) { d.remove("cluster.json", "bin/cluster.json") }, plan: destroy, imports: destroy, apply: destroy},
-		{name: "the directory was deleted under it", damage: (*damaged).directoryGone, imports: noPlace},
-		{name: "the machine is gone, and its keys", damage: func(d *damaged) { d.dead(); d.directoryGone() }, imports: noPlace},
+		{name: "the directory was deleted under it", damage: (*damaged).directoryGone, imports: noPlace, apply: restore, lower: restore},
+		{name: "the machine is gone, and its keys", damage: func(d *damaged) { d.dead(); d.directoryGone() }, imports: noPlace, apply: restore, lower: restore},
 		{name: "another cluster is in its place", damage: (*damaged).another, plan: stateRm, apply: stateRm, lower: stateRm, destroy: stateRm},
 	} {
 		rows.Go(func() {

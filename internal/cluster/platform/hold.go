@@ -26,3 +26,25 @@ func (h *Hold) Newer(o *Hold) *Hold {
 	}
 	return h
 }
+
+// rebuildSuffix marks the word of a state that is creating its cluster again after a total loss.
+const rebuildSuffix = "_r"
+
+// RebuildHold returns the hold that the state with word records while it creates its cluster again. Any part of the
+// new cluster identifies an interrupted rebuild by it. It is not protected, because the cluster has no data yet. was may be nil.
+func RebuildHold(word string, was *Hold) Hold {
+	h := Hold{Word: word + rebuildSuffix, Unfinished: true, Revision: 1}
+	if was != nil {
+		h.Revision = was.Revision + 1
+	}
+	return h
+}
+
+// Rebuilding reports whether the state with word started to create the cluster again and has not finished. h may be nil.
+func (h *Hold) Rebuilding(word string) bool { return h != nil && h.Word == word+rebuildSuffix }
+
+// Foreign reports whether a state other than the one with word holds the cluster. h may be nil. An unfinished hold
+// without a word stands for remains that have no record, such as firewall rules, and belongs to no state.
+func (h *Hold) Foreign(word string) bool {
+	return h != nil && h.Word != word && !h.Rebuilding(word) && (h.Word != "" || !h.Unfinished)
+}

@@ -23,7 +23,7 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 		return
 	}
 	mine, _ := heldIn(ctx, req.Private, &resp.Diagnostics)
-	if m.DeletionProtection.ValueBool() && !mine.Dying {
+	if m.DeletionProtection.ValueBool() && !mine.Dying && !mine.Loss.complete() {
 		resp.Diagnostics.Append(diags.Error(plan.Protected(m.Name.ValueString())))
 		return
 	}
@@ -37,9 +37,13 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 	if err == nil {
 		hold, err = p.Hold(ctx, m.ID.ValueString())
 	}
+	var loss *platform.Loss
+	if err == nil && mine.Loss.complete() { // a disk may have been put back since the refresh
+		loss, err = platform.LossOf(ctx, p, m.ID.ValueString())
+	}
 	switch {
 	case err != nil || hold == nil:
-	case hold.Word != mine.Word:
+	case hold.Foreign(mine.Word):
 		mine.Lost = true
 		mine.keep(ctx, resp.Private, &resp.Diagnostics)
 		p := plan.TakenOver(m.Name.ValueString(), where.String())
@@ -48,13 +52,17 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 			"in the same place. Leave create_before_destroy out, also of what depends on the cluster, and replace it again."
 		resp.Diagnostics.Append(diags.Error(p))
 		return
-	case hold.Protected:
+	case hold.Protected && loss == nil:
 		resp.Diagnostics.Append(diags.Error(plan.Protected(m.Name.ValueString())))
 		return
 	}
-	if err == nil {
-		err = p.Destroy(ctx, m.ID.ValueString(), step)
+	if err != nil {
+		failed := problem.From("The cluster could not be destroyed", err, "")
+		failed.Next = join(failed.Next, "Nothing was destroyed. "+forgetGone)
+		resp.Diagnostics.Append(diags.Error(failed))
+		return
 	}
+	err = p.Destroy(ctx, m.ID.ValueString(), step)
 	if err != nil {
 		resp.Diagnostics.Append(diags.Error(problem.From("The cluster could not be destroyed", err, "Destroy it again: what is gone already is no obstacle.")))
 	}

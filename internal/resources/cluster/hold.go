@@ -33,6 +33,8 @@ type held struct {
 	// Dying and Unseen are of the last refresh: the cluster is half destroyed, or cannot be looked at.
 	Dying  bool           `json:"dying,omitempty"`
 	Unseen *problem.Error `json:"unseen,omitempty"`
+	// Loss is set when the last refresh found that all data of the cluster is lost.
+	Loss *totalLoss `json:"loss,omitempty"`
 	// Lowers: the plan lowers the protection and does nothing else.
 	Lowers bool `json:"lowers,omitempty"`
 }

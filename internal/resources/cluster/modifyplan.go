@@ -39,7 +39,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		return
 	}
 	mine, _ := heldIn(ctx, req.Private, &resp.Diagnostics)
-	mine.Protected, mine.Lowers = was.DeletionProtection.ValueBool() && !mine.Dying, false
+	mine.Protected, mine.Lowers = was.DeletionProtection.ValueBool() && !mine.Dying && !mine.Loss.complete(), false
 	defer func() { mine.keep(ctx, resp.Private, &resp.Diagnostics) }()
 	if req.Plan.Raw.IsNull() { // a destroy
 		if mine.Protected {
@@ -61,6 +61,10 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	old, ok := was.desired(ctx, &resp.Diagnostics)
 	want, known := m.desired(ctx, &resp.Diagnostics)
 	if resp.Diagnostics.HasError() {
+		return
+	}
+	if mine.Loss.complete() || mine.Loss != nil && (!known || !lowers(old, want)) {
+		r.planRebuild(ctx, &m, &was, *mine.Loss, resp)
 		return
 	}
 	if !ok || !known {

@@ -36,17 +36,23 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	}
 	mine, known := heldIn(ctx, req.Private, &resp.Diagnostics)
 	was := mine
-	mine.Dying, mine.Unseen = false, nil
+	mine.Dying, mine.Unseen, mine.Loss = false, nil, nil
 	defer func() {
-		if known && !reflect.DeepEqual(was, mine) || mine.Dying || mine.Unseen != nil {
+		if known && !reflect.DeepEqual(was, mine) || mine.Dying || mine.Unseen != nil || mine.Loss != nil {
 			mine.keep(ctx, resp.Private, &resp.Diagnostics)
 		}
 	}()
+	if err == nil {
+		mine.Loss = findLoss(ctx, p, &m, d, id, ok, &resp.Diagnostics)
+	}
 	switch {
+	case mine.Loss != nil: // the plan reports it
+		resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("ready_nodes"), []string{})...)
+		return
 	case err != nil:
 		unseen := problem.From("The cluster could not be looked at", err, "")
 		if run.Unanswered(err) || errors.Is(err, env.ErrUnknown) {
-			unseen.Next = join(unseen.Next, "The state is kept as it is.")
+			unseen.Next = join(unseen.Next, "The state is kept as it is. "+forgetGone)
 			resp.Diagnostics.Append(diags.Warning(unseen))
 			return
 		}
@@ -56,10 +62,10 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	case !ok && id == m.ID.ValueString():
 		mine.Dying = true
 		resp.Diagnostics.Append(diags.Warning(problem.Error{What: "The cluster is half destroyed", Why: "its destruction was interrupted, or its files were deleted",
-			Next: "An apply removes what is left and makes a new, empty cluster. To remove it only, run terraform destroy."}))
+			Next: "An apply removes what is left and creates a new cluster, which is empty unless restore_from is set. To remove it only, run terraform destroy."}))
 		return
 	case !ok:
-		resp.Diagnostics.Append(diags.Warning(problem.Error{What: "The cluster is gone", Why: d.Location.String() + " holds no cluster any more", Next: "It is taken out of the state; an apply makes a new, empty one."}))
+		resp.Diagnostics.Append(diags.Warning(problem.Error{What: "The cluster is gone", Why: d.Location.String() + " holds no cluster any more", Next: "It is taken out of the state; an apply creates a new one, which is empty unless restore_from is set."}))
 		resp.State.RemoveResource(ctx)
 		return
 	case id != m.ID.ValueString():
@@ -72,13 +78,17 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	switch {
 	case err != nil:
 		resp.Diagnostics.Append(diags.Warning(problem.From("Whether the cluster is protected could not be seen", err, "What is shown of it is what was last seen.")))
-	case hold != nil && hold.Word != mine.Word && mine.Lost:
+	case hold.Rebuilding(mine.Word):
+		mine.Loss = &totalLoss{Resumes: true}
+		resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("ready_nodes"), []string{})...)
+		return
+	case hold.Foreign(mine.Word) && mine.Lost:
 		p := plan.TakenOver(name, d.Location.String())
 		p.Next = "It stays as it is, and is taken out of this state."
 		resp.Diagnostics.Append(diags.Warning(p))
 		resp.State.RemoveResource(ctx)
 		return
-	case hold != nil && hold.Word != mine.Word:
+	case hold.Foreign(mine.Word):
 		p := plan.TakenOver(name, d.Location.String())
 		p.Next = "Two states that change one cluster undo each other's work. Take it out of the one that is not to have it: terraform state rm."
 		resp.Diagnostics.Append(diags.Warning(p))

@@ -34,6 +34,10 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	m.Location = types.StringValue(w.Want.Location.String())
 	w.ID = m.ID.ValueString()
 	expect(w.Platform, w.ID)
+	if mine.Loss != nil {
+		r.rebuild(ctx, w, &m, mine, resp)
+		return
+	}
 	planned := m.effectiveOf(ctx, &resp.Diagnostics)
 	last := was.effectiveOf(ctx, &resp.Diagnostics)
 	w.Known = made(w.Want, last)

@@ -22,11 +22,16 @@ import (
 // Whatever state a cluster is in, there is a plan that goes through:
 //
 //   - what is half destroyed is replaced, by a plan that shows it;
+//   - a cluster that has lost all of its data is restored if restore_from is set; see loss.go;
 //   - an apply that only lowers the protection does nothing else, so nothing is in its way;
 //   - of a cluster that is not protected, and whose configuration stays, a plan warns of what an apply would fail for.
 //     Terraform makes such a plan before it destroys, and an error there would keep it from that.
 
 const giveUp = "To give the cluster up with its data, set deletion_protection = false and apply, then run terraform destroy."
+
+// forgetGone is the way out when no machine responds, so that a total loss cannot be told from an outage.
+const forgetGone = "If all machines are gone for good, remove the cluster from the state with terraform state rm. " +
+	"To restore it on other machines, then set restore_from and apply."
 
 // obstacle is what an apply would fail for. What was found may only be a warning: see above.
 func obstacle(p problem.Error, old, want spec.Cluster) diag.Diagnostic {

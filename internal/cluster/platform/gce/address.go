@@ -34,6 +34,12 @@ func (a address) description() string {
 	return strings.Join([]string{owner(a.cluster), lineNode + a.node, lineZone + a.zone}, "\n")
 }
 
+// fits reports whether a machine that is to be created can have the address. The zone must match, because the
+// reservation records where its node is and cannot be changed.
+func (a address) fits(i instance) bool {
+	return a.zone == i.zone && (i.subnetwork == "" || i.subnetwork == a.subnetwork)
+}
+
 // addressName is what a node's reservation is called.
 func addressName(cluster, node string) string { return fit("holdfast-"+cluster+"-"+node, maxName) }
 

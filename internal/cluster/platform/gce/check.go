@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
@@ -83,7 +84,7 @@ func check(want wantedNode, machine *instance, disks map[string]disk, kept strin
 	for _, w := range lost(want, machine, disks) {
 		if kept != "" && holdsStore(w) {
 			all.add(&problem.Cause{What: "disk " + w.name + " is not made anew", Err: fmt.Errorf("%w; %s", errLost, kept),
-				Next: "Restore it from a snapshot under that name, with the labels of the node's other disks. What was written since the snapshot is on the other nodes alone: start them first."})
+				Next: "If a server still has its data, recover the cluster from it: see holdfast operator recover. " + platform.RestoreAdvice})
 		}
 	}
 	if machine != nil {
@@ -129,8 +130,8 @@ func moved(name, is, asked string) error {
 		Next: "Leave that as it is, or replace the node by one of another name."}
 }
 
-// addressKnown is the address that the node has, had, or is to have. A client has no disk that could remember it.
-func addressKnown(want wantedNode, machine *instance, disks map[string]disk, reserved []address) string {
+// addressKnown is the address that the node has, is configured with, or had according to its disks.
+func addressKnown(want wantedNode, machine *instance, disks map[string]disk) string {
 	if machine != nil {
 		return machine.address
 	}
@@ -142,8 +143,15 @@ func addressKnown(want wantedNode, machine *instance, disks map[string]disk, res
 			return a
 		}
 	}
-	if i := slices.IndexFunc(reserved, func(a address) bool { return a.node == want.name }); want.client && i >= 0 {
-		return reserved[i].ip
+	return ""
+}
+
+// addressReserved is the node's reserved address. No disk records that of a client, or of a server after a total loss.
+func addressReserved(want wantedNode, reserved []address) string {
+	for _, a := range reserved {
+		if a.node == want.name && (want.client || a.fits(want.instance)) {
+			return a.ip
+		}
 	}
 	return ""
 }

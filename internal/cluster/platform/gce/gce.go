@@ -125,6 +125,11 @@ func whose(cluster string, have observed) (string, error) {
 			ids = []string{id}
 		}
 	}
+	for _, a := range have.reserved {
+		if a.cluster != "" && a.name == addressName(cluster, a.node) && len(ids) == 0 {
+			ids = []string{a.cluster}
+		}
+	}
 	switch len(ids) {
 	case 0:
 		return "", nil

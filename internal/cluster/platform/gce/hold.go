@@ -45,9 +45,9 @@ func holdOf(label string) *platform.Hold {
 	return h
 }
 
-// hold is the newest one that the disks have. Firewall rules alone are what an interrupted apply left.
+// hold is the newest one that the disks have. Firewall rules and addresses alone remain of an interrupted apply or a total loss.
 func (o observed) hold() *platform.Hold {
-	if len(o.disks)+len(o.instances) == 0 && len(o.firewalls) > 0 {
+	if len(o.disks)+len(o.instances) == 0 && len(o.firewalls)+len(o.reserved) > 0 {
 		return &platform.Hold{Unfinished: true}
 	}
 	var h *platform.Hold

@@ -4,6 +4,7 @@
 package gce
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -215,7 +216,7 @@ func planNode(want wantedNode, have observed, kept string) (t, serial, late task
 	if wrong := check(want, machine, disks, kept); len(wrong) > 0 {
 		return t, serial, late, wrong
 	}
-	address := addressKnown(want, machine, disks, have.reserved)
+	address := addressKnown(want, machine, disks)
 	first := planDisks(want, machine, disks, address)
 	if machine != nil {
 		first = append(first, planAddress(want.instance.labels[labelCluster], *machine, have)...)
@@ -223,7 +224,7 @@ func planNode(want wantedNode, have observed, kept string) (t, serial, late task
 	t.then(first...)
 	late.then(surplus(want, disks)...)
 	next := want.instance
-	next.address = address
+	next.address = cmp.Or(address, addressReserved(want, have.reserved))
 	if machine == nil {
 		t.then(action{do: createInstance, name: next.name, instance: next})
 		return t, serial, late, nil

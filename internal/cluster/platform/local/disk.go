@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
@@ -66,7 +67,7 @@ func (v volume) remakes(kept string) (bool, error) {
 			filepath.Join(filepath.Dir(v.point), "agent.sock"), v.point))
 	}
 	if kept != "" {
-		return false, v.lost(v.image, "Put it back. It is not made anew: "+kept+". "+giveUp)
+		return false, v.lost(v.image, "Put it back. It is not made anew: "+kept+". "+platform.RestoreAdvice+" "+giveUp)
 	}
 	return true, nil
 }

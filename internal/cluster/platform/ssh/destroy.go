@@ -13,6 +13,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
+// goneForGood is how to finish a destroy that a machine no longer responds to.
+const goneForGood = "If a machine is gone for good, remove the cluster from the state with terraform state rm; " +
+	"with holdfast cluster, remove the node from the file and destroy again."
+
 //go:embed script/forget.sh
 var forgetScript string
 
@@ -62,7 +66,8 @@ func (p *Platform) dismantle(ctx context.Context, id string) error {
 		if len(emptied) > 0 {
 			p.tell("%d machines are empty; their records stay until the others are", len(emptied))
 		}
-		return &problem.Cause{What: "not all of the cluster is destroyed", Err: failed.join(len(all)), Next: "Mend that and destroy again; an apply would not make it whole. If a machine is gone for good, nothing else is left to destroy: take the cluster out of the state with terraform state rm."}
+		return &problem.Cause{What: "not all of the cluster is destroyed", Err: failed.join(len(all)),
+			Next: "Fix that and destroy again; an apply cannot repair the cluster. " + goneForGood}
 	}
 	phase(emptied, func(n *node, _ found, say say) error {
 		say("removed")

@@ -191,8 +191,8 @@ func (f found) mayBe(cluster agentapi.Cluster, node platform.Node, ending []stri
 	case has == nil && node.Known:
 		return &problem.Cause{What: f.address + " is not used",
 			Err: fmt.Errorf("%w: node %s holds data, and this machine has nothing of it", errBlank, node.Name),
-			Next: "Correct the address. Where the machine was set up anew, attach the data disk that the node had, or put back its " + stateDir + "; a blank machine " +
-				"does not take the place of a node by itself yet. Nothing was changed."}
+			Next: "Correct the address. Where the machine was set up anew, attach the data disk that the node had, or put back its " + stateDir + ". If its data is lost, " +
+				"remove the node and add it again under another name. " + platform.RestoreAdvice + " Nothing was changed."}
 	case has == nil:
 		return nil
 	case has.Cluster != cluster:
@@ -218,7 +218,7 @@ type answers map[string]answer
 func (as answers) servers(cluster agentapi.Cluster) []string {
 	var names []string
 	for _, a := range as {
-		if a.spec != nil && a.spec.Cluster == cluster {
+		if a.spec != nil && a.spec.Cluster == cluster && !a.awaitsServers() {
 			names = append(names, a.servers...)
 		}
 	}

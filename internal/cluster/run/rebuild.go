@@ -1,0 +1,46 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package run
+
+import (
+	"context"
+	"errors"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+)
+
+// Rebuild creates a cluster that has lost all of its data again, under the same ID, and restores it. word identifies
+// the state that holds the cluster. It resumes a rebuild that was interrupted at any point.
+func (w *Apply) Rebuild(ctx context.Context, word string) error {
+	was, err := w.Platform.Hold(ctx, w.ID)
+	if err != nil {
+		return err
+	}
+	w.Known, w.Restore, w.Hold = nil, true, new(platform.RebuildHold(word, was))
+	asked := w.Want.Platform(w.ID, w.Binary, nil)
+	asked.Hold = w.Hold
+	err = platform.ErrDataRemains
+	if p, ok := w.Platform.(platform.Resetter); ok {
+		err = p.Reset(ctx, asked, func(line string) { w.Step("%s", line) })
+	}
+	switch {
+	case err == nil:
+		w.First = true
+	case !errors.Is(err, platform.ErrDataRemains):
+		return err
+	case was.Rebuilding(word): // the disks are those of the interrupted rebuild
+		w.Adopted = true
+	default:
+		return &problem.Error{What: "The saved plan is stale", Why: "it restores a lost cluster, but a server may have its data again", Err: err, Next: "Plan again. Nothing was changed."}
+	}
+	if err := w.Platform.Preflight(ctx, asked); err != nil {
+		return err
+	}
+	if err := w.Converge(ctx); err != nil {
+		return err
+	}
+	w.Hold.Word, w.Hold.Protected = word, w.Want.Protected
+	return w.Finished(ctx)
+}

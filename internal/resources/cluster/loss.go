@@ -1,0 +1,147 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/resource"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+)
+
+// A cluster that has lost all of its data stays in the state, so that no apply mistakes it for a new one. With
+// restore_from, an update creates it again under the same ID. The state is written only when that has finished: until then, the
+// platform reports the loss or the hold of the rebuild, and the next apply resumes.
+
+// totalLoss is what the last refresh found of a cluster without data.
+type totalLoss struct {
+	Remains []string `json:"remains,omitempty"` // as in platform.Loss
+	Clients []string `json:"clients,omitempty"`
+	// Resumes is set when an interrupted apply has already created a part of the cluster again.
+	Resumes bool `json:"resumes,omitempty"`
+}
+
+// complete reports whether nothing is left for deletion_protection to protect. l may be nil.
+func (l *totalLoss) complete() bool { return l != nil && !l.Resumes && len(l.Clients) == 0 }
+
+// findLoss returns nil unless the cluster once had data and has none now. found and exists are what Adopt returned.
+func findLoss(ctx context.Context, p platform.Platform, m *model, d spec.Cluster, found string, exists bool, ds *diag.Diagnostics) *totalLoss {
+	id, last := m.ID.ValueString(), m.effectiveOf(ctx, ds)
+	hadData := slices.ContainsFunc(d.Names(), func(name string) bool { return len(last[name].Stores) > 0 })
+	// An unprotected cluster is recreated empty if its destruction was started, or if it is local and its directory was deleted.
+	disposable := !d.Protected && !exists && (found == id || !d.Location.Remote())
+	if !hadData || found != "" && found != id || disposable {
+		return nil
+	}
+	if loss, _ := platform.LossOf(ctx, p, id); loss != nil { // the rest of the refresh reports errors
+		return &totalLoss{Remains: loss.Remains, Clients: loss.Clients}
+	}
+	return nil
+}
+
+// planRebuild plans a cluster that has lost all of its data.
+func (r *Resource) planRebuild(ctx context.Context, m, was *model, loss totalLoss, resp *resource.ModifyPlanResponse) {
+	ds := &resp.Diagnostics
+	old, _ := was.desired(ctx, ds)
+	want, known := m.desired(ctx, ds)
+	if m.RestoreFrom.IsNull() {
+		// Terraform plans before it destroys, so an error would block the destroy. The difference in ready_nodes leads to rebuild, which refuses.
+		ds.Append(diags.Warning(dataLost(old, loss)))
+		m.asWas(was)
+		m.ReadyNodes = listOf(ctx, old.Names(), ds)
+		ds.Append(resp.Plan.Set(ctx, m)...)
+		return
+	}
+	m.Location, m.Endpoints, m.Effective = types.StringUnknown(), types.MapUnknown(types.StringType), types.MapUnknown(effectiveType.ElemType)
+	m.ReadyNodes, m.Pending, m.PlannedOperations = types.ListUnknown(types.StringType), types.ListUnknown(types.StringType), types.ListUnknown(types.StringType)
+	if where, ok := m.place(ctx, ds); ok {
+		m.Location = types.StringValue(where.String())
+	}
+	if known && !ds.HasError() {
+		for _, p := range plan.Refusals(old, want, nil) {
+			ds.Append(diags.Error(p))
+		}
+		if p := run.CheckSnapshot(want.RestoreFrom); p != nil {
+			ds.Append(obstacle(*p, old, want))
+		}
+		if _, placed, err := r.placed(ctx, old, want, m.ID.ValueString(), nil); err == nil && len(placed.Unplaced()) == 0 {
+			m.PlannedOperations = listOf(ctx, plan.FirstSteps(placed), ds)
+		}
+		warn(loss.notices(want), ds)
+	}
+	ds.Append(resp.Plan.Set(ctx, m)...)
+}
+
+// dataLost refuses to apply a cluster without data unless restore_from is set.
+func dataLost(d spec.Cluster, loss totalLoss) problem.Error {
+	abandon := giveUp
+	if loss.complete() {
+		abandon = "To give the cluster up, run terraform destroy."
+	}
+	return problem.Error{Field: "restore_from", What: "All data of the cluster is lost",
+		Why: fmt.Sprintf("no server in %s has a data disk with the data of cluster %q, so an apply fails instead of creating an empty cluster", d.Location, d.Name),
+		Next: "Set restore_from to a snapshot or a backup destination and apply: that creates the cluster again and restores it. " +
+			"If the disks still exist, put them back instead. " + abandon}
+}
+
+// notices are the consequences of a rebuild.
+func (l totalLoss) notices(want spec.Cluster) []problem.Error {
+	restored := problem.Error{Field: "restore_from", What: "The cluster will be created again and restored",
+		Why:  "all data disks were lost. The cluster keeps its ID and gets the data of " + want.RestoreFrom + "; later writes are lost",
+		Next: "If the disks still exist, put them back and plan again."}
+	if l.Resumes {
+		restored.Next = "This apply resumes one that was interrupted."
+	}
+	if len(l.Remains) > 0 {
+		restored.Why += ". What remains of the servers is deleted first: " + strings.Join(l.Remains, ", ")
+	}
+	if want.TLS == nil || len(l.Clients) > 0 {
+		return []problem.Error{restored}
+	}
+	return []problem.Error{restored, plan.NewCA("the cluster's CA was lost with its disks, and backups do not contain it")}
+}
+
+// rebuild applies what planRebuild planned. If it fails, the state stays as it was.
+func (r *Resource) rebuild(ctx context.Context, w *run.Apply, m *model, mine held, resp *resource.UpdateResponse) {
+	ds := &resp.Diagnostics
+	if w.Want.RestoreFrom == "" {
+		ds.Append(diags.Error(dataLost(w.Want, *mine.Loss)))
+		return
+	}
+	timeout, d := m.Timeouts.Update(ctx, updateTimeout)
+	if ds.Append(d...); ds.HasError() {
+		return
+	}
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err := w.Rebuild(limited, mine.Word)
+	warn(w.Notices, ds)
+	if err != nil {
+		ds.Append(diags.Error(problem.From("The cluster could not be restored", err, "The next apply resumes the restore.")))
+		return
+	}
+	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), lastLook)
+	defer cancelAfter()
+	v := look(after, w.Platform, w.ID, r.program(w.Want), w.Want, nil)
+	v.settings = nil // they were set as planned
+	m.Endpoints = types.MapValueMust(types.StringType, nil)
+	ds.Append(v.set(ctx, m)...)
+	if m.PlannedOperations.IsUnknown() {
+		m.PlannedOperations = listOf(ctx, plan.FirstSteps(w.Want), ds)
+	}
+	held{Word: mine.Word}.keep(ctx, resp.Private, ds)
+	ds.Append(resp.State.Set(ctx, m)...)
+	setIdentity(ctx, resp.Identity, w.Want.Location, ds)
+}
