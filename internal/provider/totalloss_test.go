@@ -1,16 +1,13 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
-
-package provider
+package provider_test
 
 import (
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"unicode"
 
@@ -57,7 +54,8 @@ func TestAccTotalLoss(t *testing.T) {
 
 	c.diskGone()
 	c.configured(restoring)
-	c.says(c.endAt("its first", syscall.SIGKILL, true, "apply", "-auto-approve"), "The cluster will be created again and restored")
+	c.says(c.must(2, "plan", "-detailed-exitcode"), "The cluster will be created again and restored")
+	c.killAt("its first", true, "apply", "-auto-approve")
 	c.configured(guarded) // the half-created cluster is empty, and is not mistaken for the old one
 	c.says(c.must(1, "apply", "-auto-approve"), "Set restore_from")
 	c.configured(restoring)

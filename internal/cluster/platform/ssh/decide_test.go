@@ -243,3 +243,41 @@ func TestRecordOfClient(t *testing.T) {
 		t.Errorf("it has the disks %+v", m)
 	}
 }
+
+// TestLoss checks that a total loss is reported only if every machine responds and none may hold a store.
+func TestLoss(t *testing.T) {
+	client := func(text string) answer {
+		a := said(text)
+		a.record.Client = true
+		return a
+	}
+	for name, tc := range map[string]struct {
+		third answer
+		want  *platform.Loss
+	}{
+		"blank":                     {said("-"), &platform.Loss{}},
+		"a client":                  {client("one/c"), &platform.Loss{Clients: []string{"c"}}},
+		"unreachable":               {said("?"), nil},
+		"a server":                  {said("one/c"), nil},
+		"a server without a record": {said("one/c*"), nil},
+		"reinstalled with its disk": {answer{found: found{disk: &claim{one, "c"}}}, nil},
+		"another cluster's client":  {client("two/c"), nil},
+	} {
+		if d := cmp.Diff(tc.want, answers{"a": said("-"), "b": said("-"), "c": tc.third}.loss(one.ID)); d != "" {
+			t.Errorf("%s (-want +got): %s", name, d)
+		}
+	}
+}
+
+// TestClientOfLostServers checks that a client's spec protects blank machines from becoming its servers, except during a rebuild.
+func TestClientOfLostServers(t *testing.T) {
+	a := said("one/c")
+	a.record.Client, a.record.Hold, a.spec, a.servers = true, &platform.Hold{Word: "w"}, &claim{one, "c"}, []string{"a"}
+	if got := (answers{"c": a}).servers(one); len(got) != 1 {
+		t.Errorf("servers that hold data: %v, want a", got)
+	}
+	a.record.Hold = new(platform.RebuildHold("w", a.record.Hold))
+	if got := (answers{"c": a}).servers(one); len(got) != 0 {
+		t.Errorf("servers that hold data during a rebuild: %v", got)
+	}
+}
