@@ -188,7 +188,11 @@ func (a *Agent) operations(ctx context.Context, spec *agentapi.Spec, stores stor
 		if err != nil {
 			return ops, []agentapi.Problem{problem("the services cannot be looked at", err, "See the error.")}, nil
 		}
-		ops = append(ops, serviceOperations(plan.actions)...)
+		services := serviceOperations(plan.actions)
+		if len(services) > 0 {
+			services[0].Restart = a.restartsFor(plan)
+		}
+		ops = append(ops, services...)
 	}
 	return ops, problems, nil
 }

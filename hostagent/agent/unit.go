@@ -74,6 +74,17 @@ func (r unitRecord) change(p supervise.Identity) []agentapi.Change {
 	return []agentapi.Change{{Attribute: "unit", To: r.Why, Restart: true}}
 }
 
+// restartsFor reports whether the running engine needs a restart once a plan is carried out.
+func (a *Agent) restartsFor(plan servicePlan) bool {
+	if a.sup == nil { // a preview
+		return false
+	}
+	p := a.sup.State().Process
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return p != nil && len(a.mu.unit.next(p, plan, "").change(p.Identity)) > 0
+}
+
 // keepUnit brings the record up to date, durably, before anything is done.
 func (a *Agent) keepUnit(plan servicePlan) error {
 	p, why := a.sup.State().Process, ""

@@ -243,6 +243,8 @@ type Operation struct {
 	Text  string `json:"text"`
 	// Lost: it makes a lost store anew, which a PUT does only with Spec.ReplaceLost.
 	Lost bool `json:"lost,omitempty"`
+	// Restart is set if the running engine needs a restart afterwards, because its unit changes.
+	Restart bool `json:"restart,omitempty"`
 }
 
 // The parts of a machine that operations are about, in their order.

@@ -46,7 +46,25 @@ type Env struct {
 		sync.Mutex
 		opened map[string]platform.Platform // of machines, by location
 		made   map[string]bool              // locations in which a cluster is made
+		read   map[string]bool              // IDs of the clusters that were refreshed
 	}
+}
+
+// MarkRefreshed records that this process has refreshed a cluster.
+func (e *Env) MarkRefreshed(id string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.mu.read == nil {
+		e.mu.read = map[string]bool{}
+	}
+	e.mu.read[id] = true
+}
+
+// Refreshed reports whether this process has refreshed a cluster. The process that applies a plan never has.
+func (e *Env) Refreshed(id string) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.mu.read[id]
 }
 
 // First tells whether nobody has begun yet to make a cluster in the place, in this process: that is one apply, and

@@ -41,7 +41,7 @@ func TestAccDamagedStore(t *testing.T) {
 	nodes := "nodes = { a = {}, b = { " + word + " }, c = {} }"
 	tf.configureNodes(nodes, "")
 	steps := tf.planned()
-	if !slices.Contains(steps, plan.Replaces("b")) {
+	if !slices.Contains(steps, plan.Replaces("b").String()) {
 		t.Errorf("the steps are %v", steps)
 	}
 	tf.must(0, "apply", "-auto-approve")

@@ -68,10 +68,10 @@ nodes = {
 		m.pending = []agentapi.Operation{{Part: agentapi.PartDisks, Text: "grow the ext4 of /dev/nvme1n1"}}
 	})
 	apply(read(`tls = { ca_rotation = "2026" }
-deletion_protection = false`), "deletion_protection: true → false", "certificates: replace the CA of the cluster", "node c: disks: grow the ext4 of /dev/nvme1n1")
+deletion_protection = false`), "deletion_protection: true → false", "certificates: replace the CA of the cluster (cannot be undone)", "node c: disks: grow the ext4 of /dev/nvme1n1")
 
 	f.with("b", func(m *machine) { m.silent = true })
-	apply(read("deletion_protection = false"), "node b: start its agent")
+	apply(read("deletion_protection = false"), "node b: reconnect to its agent or start it, and restart the engine if it is out of date")
 
 	f.with("b", func(m *machine) { m.program = "0000" })
 	if p := read("deletion_protection = false").Plan(t.Context()); len(p.Changes) != 3 || !strings.HasPrefix(p.Changes[0], "node b: program: test → another one") ||
@@ -79,7 +79,7 @@ deletion_protection = false`), "deletion_protection: true → false", "certifica
 		t.Errorf("another program: %+v", p)
 	}
 	apply(read("deletion_protection = false"), "node b: "+plan.Upgrade(agentapi.Status{Agent: agentapi.Agent{Version: "test"}}, f.machines["a"].program),
-		"node b: restart engine (its new program)", plan.RaisesLevel("default"))
+		"node b: restart engine (its new program)", plan.RaisesLevel("default").String())
 
 	// A client comes and goes; it is looked for at the address that the servers have.
 	client := read("deletion_protection = false")
@@ -93,7 +93,7 @@ deletion_protection = false`), "deletion_protection: true → false", "certifica
 	delete(fewer.Want.Nodes, "b")
 	delete(fewer.Want.Location.Machines, "b")
 	p := fewer.Plan(t.Context())
-	if len(p.Errors) > 0 || !slices.Contains(p.Changes, "node b: leave the cluster, and delete the disks") {
+	if len(p.Errors) > 0 || !slices.Contains(p.Changes, "node b: leave the cluster, and delete the disks (cannot be undone)") {
 		t.Errorf("%+v", p)
 	}
 	if m := asked.Machines["b"]; m.User != "ops" || m.Port != 2222 || m.Address != "10.0.0.2" {

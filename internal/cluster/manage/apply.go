@@ -27,7 +27,7 @@ func (c *Cluster) Apply(ctx context.Context, p *Plan, step func(format string, a
 	if p.seen == nil || len(p.Errors) > 0 {
 		return nil, errors.New("a plan with errors cannot be applied")
 	}
-	w := &run.Apply{Platform: p.seen.at, ID: p.seen.ID, Binary: c.Binary, Want: c.Want, Secrets: c.Secrets, Step: step}
+	w := &run.Apply{Platform: p.seen.at, ID: p.seen.ID, Binary: c.Binary, Want: c.Want, Plan: p.Operations, Secrets: c.Secrets, Step: step}
 	fallback, given := change, c.Update
 	switch p.Action {
 	case Create:
@@ -42,12 +42,9 @@ func (c *Cluster) Apply(ctx context.Context, p *Plan, step func(format string, a
 	default:
 		w.Known = p.seen.holding()
 		w.Leaving = run.Leaving{From: p.seen.at}
-		for _, name := range p.seen.Is.Names() {
-			if _, stays := c.Want.Nodes[name]; !stays {
-				w.Leaving.Names = append(w.Leaving.Names, name)
-				if p.seen.Is.Nodes[name].Client {
-					w.Leaving.Clients = append(w.Leaving.Clients, name)
-				}
+		for _, name := range p.Operations.Of(plan.KindLeave).Nodes() {
+			if p.seen.Is.Nodes[name].Client {
+				w.Leaving.Clients = append(w.Leaving.Clients, name)
 			}
 		}
 	}

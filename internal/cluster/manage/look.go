@@ -14,7 +14,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
@@ -32,9 +31,8 @@ type Seen struct {
 	Machines map[string]platform.Machine
 	Nodes    observe.Nodes
 
-	at      platform.Platform // of all nodes that there are
-	hold    *platform.Hold
-	upgrade map[string]string // which program a node is to get
+	at   platform.Platform // of all nodes that there are
+	hold *platform.Hold
 }
 
 // Look asks the machines what is there, and changes nothing.
@@ -74,13 +72,7 @@ func (c *Cluster) Look(ctx context.Context) (*Seen, error) {
 	if s.Is, err = plan.Describe(name, s.Machines, s.Nodes); err != nil {
 		return nil, err
 	}
-	s.Known, s.upgrade = true, map[string]string{}
-	program := run.Program(c.Want, c.Binary)
-	for name, n := range s.Nodes {
-		if n.Reachable() {
-			s.upgrade[name] = plan.Upgrade(n.Status, program)
-		}
-	}
+	s.Known = true
 	for name, n := range s.Is.Nodes { // what a silent node logs to is not known, and no difference
 		if _, wanted := c.Want.Nodes[name]; wanted && !n.Client && s.Nodes[name].Status.Spec == nil {
 			n.LogStore = c.Want.Nodes[name].LogStore
@@ -171,7 +163,6 @@ func (s *Seen) known() map[string]plan.Known {
 		was, there := s.Is.Nodes[name]
 		server := there && !was.Client
 		k := plan.Observed(n.Status)
-		k.Silent, k.Upgrade = !n.Reachable(), s.upgrade[name]
 		if server && !k.HoldsData() { // it does not answer, and was made all the same
 			k.Stores = make([]platform.Directory, max(len(s.Is.Stores), 1))
 		}
@@ -180,6 +171,9 @@ func (s *Seen) known() map[string]plan.Known {
 	}
 	return all
 }
+
+// unfinished reports whether the apply that creates the cluster was interrupted.
+func (s *Seen) unfinished() bool { return s.hold != nil && s.hold.Unfinished }
 
 // holding are the nodes that hold data.
 func (s *Seen) holding() map[string]bool {

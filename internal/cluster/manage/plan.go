@@ -29,6 +29,8 @@ type Plan struct {
 	Action string `json:"action"`
 	// Changes are what differs, a line each.
 	Changes []string `json:"changes"`
+	// Operations are the steps of the apply, one for each node. Changes also has those that only update records.
+	Operations plan.Operations `json:"operations"`
 	// Errors keep an apply from beginning.
 	Errors   []problem.Error `json:"errors"`
 	Warnings []problem.Error `json:"warnings"`
@@ -39,13 +41,15 @@ type Plan struct {
 func (p *Plan) refuse(all ...problem.Error) { p.Errors = append(p.Errors, all...) }
 func (p *Plan) warn(all ...problem.Error)   { p.Warnings = append(p.Warnings, all...) }
 
+func (p *Plan) add(ops ...plan.Operation) { p.Operations = p.Operations.With(ops...) }
+
 func (p *Plan) change(format string, args ...any) {
 	p.Changes = append(p.Changes, fmt.Sprintf(format, args...))
 }
 
 // Plan compares the cluster with the configuration, and changes nothing.
 func (c *Cluster) Plan(ctx context.Context) *Plan {
-	p := &Plan{Action: None, Changes: []string{}, Errors: []problem.Error{}, Warnings: []problem.Error{}}
+	p := &Plan{Action: None, Changes: []string{}, Operations: plan.Operations{}, Errors: []problem.Error{}, Warnings: []problem.Error{}}
 	if _, err := os.Stat(c.Binary); err != nil {
 		p.refuse(problem.From("The holdfast binary is missing", err, "Set binary to the path of one, or leave it out for the one that runs this."))
 		return p
@@ -64,6 +68,14 @@ func (c *Cluster) Plan(ctx context.Context) *Plan {
 	default:
 		c.planChanges(ctx, p)
 	}
+	if p.Action == Create {
+		p.Changes = append(p.Changes, p.Operations.Lines()...)
+	} else {
+		p.Changes = append(p.Changes, together(p.Operations)...)
+	}
+	if p.Action == None && len(p.Changes) > 0 && len(p.Errors) == 0 {
+		p.Action = Update
+	}
 	return p
 }
 
@@ -73,7 +85,7 @@ func (c *Cluster) planNew(ctx context.Context, p *Plan) {
 	if p.seen.Dying {
 		p.change("end the destruction of the cluster %s, which was interrupted", p.seen.ID)
 	}
-	p.Changes = append(p.Changes, plan.FirstSteps(c.Want)...)
+	p.add(plan.ForNew(c.Want)...)
 	found := run.Preflight(ctx, p.seen.at, c.Want, c.Binary)
 	p.refuse(found.Refused...)
 	p.warn(found.Notices...)
@@ -83,7 +95,10 @@ func (c *Cluster) planNew(ctx context.Context, p *Plan) {
 func (c *Cluster) planResume(ctx context.Context, p *Plan) {
 	p.Action = Resume
 	for _, name := range c.Want.Names() {
-		p.change("node %s: start its agent and engine", name)
+		p.add(plan.Operation{Kind: plan.KindStartEngine, Node: name, Text: "start its agent and engine", Effect: plan.EffectStart})
+	}
+	if p.seen.unfinished() && !c.Want.KeepLevel {
+		p.add(plan.RaisesLevel(observe.DefaultPartition))
 	}
 	p.warn(problem.Error{What: "Host agents do not answer", Why: "No agent of the cluster tells what it is, so that it cannot be compared with the file",
 		Next: "An apply starts the agents, and refuses to go on if the cluster is not what the file says. Apply first, and change the file after that."})
@@ -94,7 +109,7 @@ func (c *Cluster) planResume(ctx context.Context, p *Plan) {
 		}
 		return
 	}
-	c.planPlatform(ctx, p)
+	p.add(plan.PlatformOperations(c.Want.Location, c.planPlatform(ctx, p))...)
 }
 
 // planHold is what a plan says of whose the cluster is, and whether it is protected.
@@ -107,7 +122,7 @@ func (c *Cluster) planHold(p *Plan) {
 		if was.Unfinished {
 			p.change("go on with the apply that makes the cluster, which was interrupted")
 			if c.Want.RestoreFrom != "" {
-				p.change("%s", plan.Restores(c.Want))
+				p.add(plan.Restores(c.Want))
 			}
 		}
 		return
@@ -137,7 +152,6 @@ func (c *Cluster) planChanges(ctx context.Context, p *Plan) {
 		return
 	}
 	specs := c.Want.NodeSpecs(s.ID, s.Machines)
-	p.Changes = append(p.Changes, c.differences(s)...)
 	p.warn(plan.Notices(s.Is, c.Want, known, specs)...)
 	p.warn(plan.RepairNotice(s.Is, c.Want, s.Nodes)...)
 	p.warn(plan.SlowSides(c.Want, s.Nodes)...)
@@ -145,21 +159,35 @@ func (c *Cluster) planChanges(ctx context.Context, p *Plan) {
 	if failing := plan.Failing(s.Nodes, c.Want.Names()); failing != nil {
 		p.warn(*failing)
 	}
-	c.planMachines(ctx, p)
+	p.add(c.operations(ctx, p)...)
+	p.warn(p.Operations.Warnings(c.Want)...)
 	for _, name := range c.Want.Names() {
 		if waits := s.Nodes[name].Waiting(); waits != "" {
-			p.change("node %s: wait until its server is a full member", name)
+			p.add(plan.Operation{Kind: plan.KindWait, Node: name, Text: "wait until its server is a full member"})
 			p.warn(problem.Error{What: "A server is no full member of the cluster yet", Why: fmt.Sprintf("node %s: %s", name, waits),
 				Next: "It becomes that by itself. Until then the cluster may not be able to do without another server."})
 		}
 	}
-	if len(p.Changes) > 0 {
-		p.Action = Update
-	}
 }
 
-// planMachines is what agents would do on machines that stay.
-func (c *Cluster) planMachines(ctx context.Context, p *Plan) {
+// operations returns the steps that change the cluster to the configuration.
+func (c *Cluster) operations(ctx context.Context, p *Plan) plan.Operations {
+	s := p.seen
+	is := s.Is
+	if is.Settings == nil { // no engine could be queried
+		is.Settings = c.Want.Settings
+	}
+	base := plan.Baseline{}.Next(s.ID, is, plan.Observation{Machines: s.Machines, Nodes: s.Nodes, Pending: c.planMachines(ctx, p), Platform: c.planPlatform(ctx, p)})
+	base.LevelRaised = run.LevelRaised(ctx, s.at, s.Nodes, !s.unfinished())
+	if !c.Want.Location.Remote() && len(p.Changes) == 0 && len(plan.For(s.ID, is, c.Want, base)) == 0 {
+		return nil // a local cluster gets a new binary with its next change
+	}
+	base.Binary = run.Sum(c.Binary)
+	return plan.For(s.ID, is, c.Want, base)
+}
+
+// planMachines returns what agents would do on machines that stay, and warns of their problems.
+func (c *Cluster) planMachines(ctx context.Context, p *Plan) observe.Pending {
 	specs := c.Want.NodeSpecs(p.seen.ID, p.seen.Machines)
 	var would observe.Pending
 	if len(specs) == len(c.Want.Nodes) && c.Want.Location.Remote() {
@@ -175,17 +203,12 @@ func (c *Cluster) planMachines(ctx context.Context, p *Plan) {
 	if drawbacks := plan.Drawbacks(would); drawbacks != nil {
 		p.warn(*drawbacks)
 	}
-	for _, name := range c.Want.Names() {
-		for _, o := range would[name].Operations {
-			p.change("node %s: %s", name, o)
-		}
-	}
-	c.planPlatform(ctx, p)
+	return would
 }
 
 // planPlatform is what the platform would do to machines and disks. What it cannot do keeps nobody from giving the
 // cluster up: the apply that ends its protection begins with that.
-func (c *Cluster) planPlatform(ctx context.Context, p *Plan) {
+func (c *Cluster) planPlatform(ctx context.Context, p *Plan) platform.Pending {
 	would, err := platform.PendingOf(ctx, p.seen.at, c.Want.Platform(p.seen.ID, c.Binary, p.seen.holding()))
 	tell := p.refuse
 	if was := p.seen.hold; was != nil && was.Protected && !c.Want.Protected {
@@ -196,5 +219,5 @@ func (c *Cluster) planPlatform(ctx context.Context, p *Plan) {
 			tell(problem.From("This cannot be done", err, "Nothing was changed."))
 		}
 	}
-	p.Changes = append(p.Changes, would.Lines()...)
+	return would
 }

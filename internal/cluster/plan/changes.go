@@ -129,14 +129,8 @@ func Notices(old, want spec.Cluster, known map[string]Known, specs map[string]*a
 	if p := conversionNotice(want, known); p != nil {
 		all = append(all, *p)
 	}
-	if p := upgradeNotice(want, known); p != nil {
-		all = append(all, *p)
-	}
 	if old.FailoverMode != want.FailoverMode {
 		all = append(all, OneDevice(want, known, specs)...)
-	}
-	if p := restartNotice(old, want, known, specs); p != nil {
-		all = append(all, *p)
 	}
 	return all
 }

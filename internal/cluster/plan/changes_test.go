@@ -21,8 +21,7 @@ func asKnown(d spec.Cluster) map[string]Known {
 	all := map[string]Known{}
 	for name, m := range clustertest.Machines(d) {
 		s := clustertest.Specs(d)[name]
-		all[name] = Known{Running: true, Backend: s.RaftLogStore.Backend, LogStore: s.RaftLogStore, FailoverMode: s.WALFailover.Mode, Sides: s.Sides(),
-			Stores: m.Stores, SideDisk: &m.SideDisk}
+		all[name] = Known{Running: true, Backend: s.RaftLogStore.Backend, Stores: m.Stores, SideDisk: &m.SideDisk}
 	}
 	return all
 }
@@ -64,16 +63,6 @@ func TestClients(t *testing.T) {
 	server.Nodes["d"] = server.Nodes["a"]
 	if p := Refusals(four, server, asKnown(four)); len(p) != 1 || p[0].Field != "nodes.d.server" {
 		t.Errorf("it becomes a server: %v", p)
-	}
-	failover := clustertest.ThreeNodes()
-	withClient(&failover)
-	failover.FailoverMode = spec.SideDisk
-	if steps := wouldRestart(four, failover, asKnown(four), clustertest.Specs(failover)); len(steps) != 3 {
-		t.Errorf("where logs fail over to restarts %v", steps)
-	}
-	failover.HTTPHosts = []string{"kv"}
-	if steps := wouldRestart(four, failover, asKnown(four), clustertest.Specs(failover)); len(steps) != 4 || steps[3].Node != "d" {
-		t.Errorf("the client restarts not, or not last: %v", steps)
 	}
 }
 
@@ -159,33 +148,15 @@ func TestNotices(t *testing.T) {
 		"in place": {change: func(d *spec.Cluster) {
 			d.Log.Level, d.Settings = "debug", map[string]string{spec.SettingMaxSync: "30s"}
 		}},
-		"a restart each": {change: func(d *spec.Cluster) { d.FailoverMode = spec.SideDisk }, want: []string{"node a: wal_failover.mode: disabled → side-disk\n  node b: wal_failover.mode: disabled → side-disk\n  node c: wal_failover.mode: disabled → side-disk"}},
-		"a restart each, on the store's own disk": {
+		"failover to the store's own disk": {
 			change: func(d *spec.Cluster) { d.FailoverMode = spec.SideDisk },
 			now: func(now map[string]Known) {
 				now["b"].SideDisk.Device = now["b"].Stores[0].Device
 			},
 			want: []string{
 				"\n  node b: the store /n/b/data1 and the directory /n/b/side that its log fails over to are both on device /dev/n/b/data1: when it hangs, both hang",
-				"node c: wal_failover.mode: disabled → side-disk",
 			},
 		},
-		"somebody moved a side": {
-			change: func(*spec.Cluster) {},
-			now: func(now map[string]Known) {
-				n := now["b"]
-				n.Sides = []string{"/elsewhere"}
-				now["b"] = n
-			},
-			want: []string{"\n  node b: wal_failover.sides: /elsewhere → "},
-		},
-		"a canary": {change: func(d *spec.Cluster) {
-			clustertest.SetNode(d, "b", func(n *spec.Node) { n.LogStore.Verification.Interval, n.LogStore.WAL.SegmentSizeMB = "5m", 32 })
-		}, want: []string{"\n  node b: raft_logstore.verification.interval: 60s → 5m; raft_logstore.wal.segment_size_mb: 64 → 32"}},
-		"store attributes": {change: func(d *spec.Cluster) { d.Stores[0].Attrs = []string{"ssd", "fast"} }, want: []string{"node a: stores.0.attrs:  → ssd,fast"}},
-		"somebody's change that is taken back": {now: func(now map[string]Known) {
-			setKnown(now, "c", func(k *Known) { k.LogStore.DisableLogCache = true })
-		}, want: []string{"node c: raft_logstore.disable_log_cache: true → false"}},
 		"no engine was ever there": {
 			change: func(d *spec.Cluster) { d.FailoverMode = spec.SideDisk },
 			now: func(now map[string]Known) {

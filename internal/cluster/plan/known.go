@@ -16,25 +16,12 @@ import (
 // Known is what is known of a node from when it was last observed, as far as a plan
 // depends on it. The zero value is a node that was never seen.
 type Known struct {
-	// Silent: its agent did not answer.
-	Silent bool
 	// Running: its engine's process was there.
 	Running bool
 	// Backend is that of the log on its disks; "boltdb, wal" where stores differ.
 	Backend string
-	// LogStore, FailoverMode and Sides are in force.
-	LogStore     agentapi.RaftLogStore
-	FailoverMode string
-	Sides        []string
-	// RestartRequired lists what the engine takes over when it restarts.
-	RestartRequired []string
 	// OnSide says that a log of the node writes to its side. Where that is not known, it is empty.
 	OnSide []string
-	// Drift are the differences of its spec from the configuration of before, and Pending is what an apply would do on
-	// its machine although nobody changed that.
-	Drift, Pending []string
-	// Upgrade says which program the node is to get.
-	Upgrade string
 	// Stores and SideDisk are its directories. A node with stores holds data.
 	Stores   []platform.Directory
 	SideDisk *platform.Directory
@@ -46,10 +33,6 @@ func (k Known) HoldsData() bool { return len(k.Stores) > 0 }
 // Observed is what an agent's answer says.
 func Observed(st agentapi.Status) Known {
 	k := Known{Running: EngineIsThere(st.Engine.State), Backend: BackendOnDisk(st)}
-	if st.Spec != nil {
-		k.LogStore, k.FailoverMode, k.Sides = st.Spec.RaftLogStore, st.Spec.WALFailover.Mode, st.Spec.Sides()
-	}
-	k.RestartRequired = Changes(st.Engine.RestartRequired)
 	for _, s := range st.Stores {
 		k.Stores = append(k.Stores, platform.Directory{Path: s.Path, Device: s.Device})
 	}

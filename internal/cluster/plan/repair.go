@@ -94,7 +94,7 @@ func RepairNotice(old, want spec.Cluster, nodes observe.Nodes) []problem.Error {
 	return all
 }
 
-// Replaces is the step that begins a server anew whose store is damaged.
-func Replaces(name string) string {
-	return "node " + name + ": put its damaged store aside, and join the cluster anew"
+// Replaces returns the operation that replaces a server's damaged store with an empty one.
+func Replaces(name string) Operation {
+	return Operation{Kind: KindReplaceStore, Node: name, Text: "put its damaged store aside, and join the cluster anew", Effect: EffectRemove, Irreversible: true}
 }

@@ -74,9 +74,9 @@ func TestRepairOnce(t *testing.T) {
 	clustertest.SetNode(&want, "b", func(n *spec.Node) { n.ReplaceStore = "old" })
 	nodes := observe.Nodes{"b": {Name: "b", Status: agentapi.Status{Stores: []agentapi.StoreStatus{{ID: "old"}}}}}
 	steps := func(old spec.Cluster) []string {
-		return Steps(old, want, asKnown(old), clustertest.Specs(old), clustertest.Specs(want))
+		return For("an id", old, want, Baseline{LevelRaised: true}.Next("an id", old, Observation{Nodes: nodes})).Of(KindReplaceStore).Lines()
 	}
-	if got := steps(old); !slices.Equal(got, []string{Replaces("b")}) || !slices.Equal(Repairs(want, nodes), []string{"b"}) {
+	if got := steps(old); !slices.Equal(got, []string{Replaces("b").String()}) || !slices.Equal(Repairs(want, nodes), []string{"b"}) {
 		t.Errorf("the steps are %v", got)
 	}
 	if all := RepairNotice(old, want, nodes); len(all) != 1 || !strings.Contains(all[0].Why, "its store old is given up") {

@@ -8,77 +8,77 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
-// wouldRestart are the restarts that an apply comes to, in the order of names, those of clients last.
-func wouldRestart(old, want spec.Cluster, known map[string]Known, specs map[string]*agentapi.Spec) []Restart {
-	converted := conversions(want, known)
-	var all []Restart
-	for _, name := range append(want.Servers(), clients(want)...) {
-		is := known[name]
-		r := Restart{Node: name, Why: slices.Concat(is.RestartRequired, restartsFor(old, want, name, is, specs[name]))}
-		if is.Upgrade != "" {
-			r.Why = append(r.Why, "its new program")
-		}
-		if slices.Contains(converted, name) {
-			r.Log, r.Convert = is.Backend, want.Nodes[name].LogStore.Backend
-		}
-		if is.Running && len(r.Why) > 0 || r.Convert != "" {
-			all = append(all, r)
-		}
+// The reasons for a restart that are not attributes of the spec, as agents report them.
+const (
+	reasonBinary = "binary"
+	reasonUnit   = "unit"
+)
+
+// Operation returns the restart as an operation of a plan.
+func (s Restart) Operation() Operation {
+	o := Operation{Kind: KindRestart, Node: s.Node, Text: "restart engine (" + strings.Join(s.Why, "; ") + ")", Effect: EffectRestart, Reasons: s.Reasons}
+	if s.Convert != "" {
+		o.Kind, o.Text = KindConvert, fmt.Sprintf("convert its log from %s to %s (a restart of the engine)", s.Log, s.Convert)
 	}
-	return all
+	return o
 }
 
-// restartNotice is what a plan says of engines that restart for a change of the configuration.
-func restartNotice(old, want spec.Cluster, known map[string]Known, specs map[string]*agentapi.Spec) *problem.Error {
-	var lines []string
-	for _, name := range want.Names() {
-		if why := restartsFor(old, want, name, known[name], specs[name]); len(why) > 0 {
-			lines = append(lines, fmt.Sprintf("  node %s: %s", name, strings.Join(why, "; ")))
+// restart returns what a running engine needs after the changes of its spec and, if upgrade is set, of its agent's binary.
+func (n NodeBaseline) restart(want spec.Cluster, name string, changes []agentapi.Change, upgrade bool) Restart {
+	required := compose(n.RestartRequired, slices.DeleteFunc(slices.Clone(changes), func(c agentapi.Change) bool { return !c.Restart }))
+	r := Restart{Node: name, Why: Changes(required), Reasons: attributes(required)}
+	add := func(reason, why string) {
+		if !slices.Contains(r.Reasons, reason) {
+			r.Why, r.Reasons = append(r.Why, why), append(r.Reasons, reason)
 		}
 	}
-	if len(lines) == 0 {
-		return nil
+	if upgrade {
+		add(reasonBinary, "its new program")
 	}
-	return &problem.Error{What: "Engines will restart",
-		Why:  "This apply restarts engines one at a time, followers first and the leader last, each only while the others serve:\n" + strings.Join(lines, "\n"),
-		Next: "Clients see an election when the leader restarts; no acknowledged write is lost."}
+	if want.Location.Remote() && slices.ContainsFunc(changes, changesUnit) ||
+		slices.ContainsFunc(n.Pending, func(o Operation) bool { return slices.Contains(o.Reasons, reasonUnit) }) {
+		add(reasonUnit, "its systemd unit changes")
+	}
+	if to := want.Nodes[name].LogStore.Backend; n.Backend != "" && n.Backend != to {
+		r.Log, r.Convert = n.Backend, to
+	}
+	return r
 }
 
-// restartsFor are the changes that a node's engine takes over at a restart alone.
-func restartsFor(old, want spec.Cluster, name string, known Known, s *agentapi.Spec) []string {
-	if !known.Running {
-		return nil // it starts with what is in force by then
-	}
-	var why []string
-	add := func(attribute string, from, to any) {
-		if from != to {
-			why = append(why, fmt.Sprintf("%s: %v → %v", attribute, from, to))
+// changesUnit reports whether a change of the spec alters the engine's systemd unit, which lists the directories that it may write to.
+func changesUnit(c agentapi.Change) bool {
+	directory := func(destination string) string {
+		if d, refused := options.ParseDestination(destination); refused == nil && d.Kind == options.File {
+			return d.Path
 		}
+		return ""
 	}
-	now, to := known.LogStore, want.Nodes[name].LogStore
-	client := want.Nodes[name].Client
-	if len(known.RestartRequired) == 0 && !client {
-		for _, c := range agentapi.Diff(&agentapi.Spec{RaftLogStore: now}, &agentapi.Spec{RaftLogStore: to}) {
-			if c.Attribute != "raft_logstore.backend" { // a log stays in its backend
-				add(c.Attribute, c.From, c.To)
-			}
-		}
-		add("wal_failover.mode", known.FailoverMode, want.FailoverMode)
-		if s != nil && known.FailoverMode == want.FailoverMode {
-			add("wal_failover.sides", strings.Join(known.Sides, ", "), strings.Join(s.Sides(), ", "))
-		}
+	return c.Attribute == "backup.destination" && directory(c.From) != directory(c.To)
+}
+
+func attributes(changes []agentapi.Change) []string {
+	var names []string
+	for _, c := range changes {
+		names = append(names, c.Attribute)
 	}
-	add("http_hosts", strings.Join(old.HTTPHosts, ","), strings.Join(want.HTTPHosts, ","))
-	for i := range min(len(old.Stores), len(want.Stores)) {
-		if client {
-			break
-		}
-		add(fmt.Sprintf("stores.%d.attrs", i), strings.Join(old.Stores[i].Attrs, ","), strings.Join(want.Stores[i].Attrs, ","))
+	return names
+}
+
+// Warnings returns the warnings about the upgrades and restarts among the operations.
+func (ops Operations) Warnings(want spec.Cluster) []problem.Error {
+	if p := upgradeNotice(want, ops.Of(KindUpgrade)); p != nil {
+		return []problem.Error{*p} // it describes the restarts
 	}
-	return why
+	if names := ops.Of(KindRestart).Nodes(); len(names) > 0 {
+		return []problem.Error{{What: "Engines will restart",
+			Why:  strings.Join(names, ", ") + ": one at a time, the leader last, each only while the others serve",
+			Next: "Clients see an election when the leader restarts; no acknowledged write is lost."}}
+	}
+	return nil
 }

@@ -38,6 +38,8 @@ type Node struct {
 	OnSide []string
 	// Restart lists why the engine has to restart: "ports.http: 8501 → 8500".
 	Restart []string
+	// Reasons are the attributes of those changes.
+	Reasons []string
 	// Log is the backend that the engine keeps a log in which belongs in the backend Convert. Both are empty
 	// where its logs are as they should be.
 	Log, Convert string
@@ -70,6 +72,7 @@ func Nodes(d spec.Cluster, nodes observe.Nodes) []Node {
 	for _, name := range nodes.Names() {
 		n := nodes[name]
 		node := Node{Name: name, Voter: d.Nodes[name].Voter, Running: n.EngineRunning(), Hung: n.Hung(), OnSide: n.OnSecondary(), Restart: Changes(n.Status.Engine.RestartRequired)}
+		node.Reasons = attributes(n.Status.Engine.RestartRequired)
 		if node.Client = d.Nodes[name].Client || n.Client(); node.Client {
 			node.Alone = n.Waiting()
 			all = append(all, node)
@@ -128,17 +131,12 @@ func (n Node) leads() int {
 // before it serves.
 type Restart struct {
 	Node         string
-	Why          []string
+	Why, Reasons []string // as Node's Restart and Reasons
 	Log, Convert string
 	ReadTime     time.Duration // the node's
 }
 
-func (s Restart) String() string {
-	if s.Convert != "" {
-		return fmt.Sprintf("node %s: convert its log from %s to %s (a restart of the engine)", s.Node, s.Log, s.Convert)
-	}
-	return fmt.Sprintf("node %s: restart engine (%s)", s.Node, strings.Join(s.Why, "; "))
-}
+func (s Restart) String() string { return s.Operation().String() }
 
 // Restarts orders the restarts that the nodes need: those that do not vote, then
 // followers, then leaders, who leads fewer partitions first, by name within each; clients
@@ -151,7 +149,7 @@ func Restarts(nodes []Node) []Restart {
 	var steps []Restart
 	for _, n := range nodes {
 		if len(n.Restart) > 0 || n.Convert != "" {
-			steps = append(steps, Restart{Node: n.Name, Why: n.Restart, Log: n.Log, Convert: n.Convert, ReadTime: n.ReadTime})
+			steps = append(steps, Restart{Node: n.Name, Why: n.Restart, Reasons: n.Reasons, Log: n.Log, Convert: n.Convert, ReadTime: n.ReadTime})
 		}
 	}
 	return steps

@@ -7,88 +7,99 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// Steps are what an apply does to a cluster that is there, in its order and its words. was are the specs that the nodes
-// have, and specs those that want means, of nodes whose machines are known. Restarts are in the order of names: who leads by
-// then comes last in an apply, and nobody knows now who that will be.
-func Steps(old, want spec.Cluster, known map[string]Known, was, specs map[string]*agentapi.Spec) []string {
-	all := []string{}
-	add := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
+// For returns the operations that change an existing cluster from configuration old to want. b is relative to old. Restarts
+// are listed by name, but an apply restarts the node that leads at that time last.
+func For(id string, old, want spec.Cluster, b Baseline) Operations {
 	joining, leaving := missing(want.Nodes, old.Nodes), missing(old.Nodes, want.Nodes)
-	stay := slices.DeleteFunc(want.Names(), func(name string) bool { return slices.Contains(joining, name) })
-	upgrade := false
-	for _, name := range stay {
-		if known[name].Silent {
-			add("node %s: start its agent", name)
+	had, gets := b.Specs(id, old, old), b.Specs(id, old, want)
+	ops := platformOperations(want.Location, "", b.Platform[""])
+	for _, name := range append(want.Servers(), clients(want)...) {
+		if slices.Contains(joining, name) {
+			continue
 		}
-		if line := known[name].Upgrade; line != "" {
-			add("node %s: %s", name, line)
-			upgrade = true
+		changes := b.Nodes[name].Drift
+		if had[name] != nil && gets[name] != nil {
+			changes = compose(changes, agentapi.Diff(had[name], gets[name]))
 		}
-		for _, line := range known[name].Pending {
-			add("node %s: %s", name, line)
-		}
+		changes = slices.DeleteFunc(slices.Clone(changes), func(c agentapi.Change) bool {
+			peer, ok := peerOf(c) // nodes that join or leave have their own operations
+			return ok && (slices.Contains(joining, peer) || slices.Contains(leaving, peer))
+		})
+		ops = append(ops, b.nodeOperations(old, want, name, changes)...)
 	}
 	for _, name := range joining {
-		all = append(all, Creates(want, name))
+		ops = append(ops, Creates(want, name), Joins(want, name))
 	}
 	if want.CARotation != "" && want.CARotation != old.CARotation {
-		add("certificates: replace the CA of the cluster")
+		ops = append(ops, Operation{Kind: KindRotateCA, Text: "certificates: replace the CA of the cluster", Irreversible: true})
 	}
 	for _, name := range leaving {
-		all = append(all, Leaves(name, old.Nodes[name].Client))
+		ops = append(ops, Leaves(name, old.Nodes[name].Client))
 	}
-	for _, name := range replaced(old, want) {
-		all = append(all, Replaces(name))
+	if !want.KeepLevel && (!b.LevelRaised || len(ops.Of(KindUpgrade)) > 0) {
+		ops = append(ops, RaisesLevel(observe.DefaultPartition))
 	}
-	for _, name := range stay {
-		for _, line := range handed(was[name], specs[name], known[name].Drift, slices.Concat(joining, leaving)) {
-			add("node %s: spec: %s", name, line)
-		}
-		if k := known[name]; !k.Running && !k.Silent {
-			all = append(all, StartsEngine(name))
-		}
-	}
-	for _, name := range joining {
-		all = append(all, Joins(want, name))
-	}
-	for _, r := range wouldRestart(old, want, known, specs) {
-		all = append(all, r.String())
-	}
-	if upgrade && !want.KeepLevel {
-		all = append(all, RaisesLevel(observe.DefaultPartition))
-	}
-	return append(all, settings(old.Settings, want.Settings)...)
+	return ops.With(settings(old.Settings, want.Settings)...)
 }
 
-// handed is what a new spec changes of a node: what differs from the one that it was given, and what somebody else made
-// of that. The list of servers changes with those that join or leave, which have lines of their own.
-func handed(was, is *agentapi.Spec, drift, others []string) []string {
-	var all []string
-	if was != nil && is != nil {
-		all = Changes(agentapi.Diff(was, is))
+// nodeOperations returns the operations for a node that stays in the cluster. changes lead from its spec to the wanted one.
+func (b Baseline) nodeOperations(old, want spec.Cluster, name string, changes []agentapi.Change) Operations {
+	n := b.Nodes[name]
+	ops := platformOperations(want.Location, name, b.Platform[name])
+	add := func(o Operation) {
+		o.Node = name
+		ops = append(ops, o)
 	}
-	for _, line := range drift {
-		attribute, _, _ := strings.Cut(line, ": ")
-		if !slices.ContainsFunc(all, func(l string) bool { return strings.HasPrefix(l, attribute+": ") }) {
-			all = append(all, line)
-		}
-	}
-	return slices.DeleteFunc(all, func(line string) bool {
-		list, rest, _ := strings.Cut(line, ".")
-		name, _, _ := strings.Cut(rest, ".")
-		return (list == "servers" || list == "clients") && slices.Contains(others, name)
+	newMachine := slices.ContainsFunc(ops, func(o Operation) bool {
+		return !o.Conditional && (o.Effect == EffectCreate || o.Effect == EffectReplace)
 	})
+	if !n.Responds && !newMachine {
+		add(Operation{Kind: KindStartAgent, Effect: EffectRestart, Conditional: true,
+			Text: "reconnect to its agent or start it, and restart the engine if it is out of date"})
+	}
+	upgrade := ""
+	if n.Version != "" || n.Responds {
+		upgrade = Upgrade(agentapi.Status{Agent: agentapi.Agent{Version: n.Version, SHA256: n.Binary}}, b.Binary)
+	}
+	if upgrade != "" {
+		add(Operation{Kind: KindUpgrade, Text: upgrade})
+	}
+	if id := want.Nodes[name].ReplaceStore; id != "" && (slices.Contains(n.StoreIDs, id) || !n.Responds && id != old.Nodes[name].ReplaceStore) {
+		add(Replaces(name))
+	}
+	for _, line := range Changes(changes) {
+		add(Operation{Kind: KindSpec, Text: "spec: " + line})
+	}
+	if n.Responds {
+		ops = append(ops, n.Pending...)
+	}
+
+	restart := n.restart(want, name, changes, upgrade != "")
+	switch {
+	case !n.Responds || newMachine:
+	case n.NoSpec:
+		add(Operation{Kind: KindStartEngine, Text: "send its spec, and start engine", Effect: EffectStart})
+	case !n.Running:
+		start := StartsEngine(name)
+		start.Reasons = restart.Reasons // its supervisor may start it first, with the old spec
+		add(start)
+	case restart.Convert == "" && len(restart.Reasons) > 0:
+		add(restart.Operation())
+	}
+	if restart.Convert != "" {
+		add(restart.Operation())
+	}
+	return ops
 }
 
-func settings(old, want map[string]string) []string {
-	var all []string
+func settings(old, want map[string]string) Operations {
+	var all Operations
 	names := slices.Concat(slices.Collect(maps.Keys(old)), slices.Collect(maps.Keys(want)))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
@@ -99,60 +110,64 @@ func settings(old, want map[string]string) []string {
 	return all
 }
 
-// FirstSteps are what an apply does where there is no cluster yet.
-func FirstSteps(want spec.Cluster) []string {
-	var all []string
+// ForNew returns the operations that create a cluster.
+func ForNew(want spec.Cluster) Operations {
+	var all Operations
 	for _, name := range want.Names() {
 		all = append(all, Creates(want, name))
 	}
-	all = append(all, settings(nil, want.Settings)...)
 	if want.RestoreFrom != "" {
 		all = append(all, Restores(want))
 	}
-	return all
+	return all.With(settings(nil, want.Settings)...)
 }
 
-// Creates is the step that makes a node.
-func Creates(want spec.Cluster, name string) string {
-	where := ""
-	if want.Cloud != nil && len(want.Cloud.Zones) > 0 && want.Cloud.Nodes[name].Zone != "" { // else everybody knows
-		where = " in " + want.Cloud.Nodes[name].Zone
+// Creates returns the operation that creates a node.
+func Creates(want spec.Cluster, name string) Operation {
+	text := "create"
+	if want.Cloud != nil && len(want.Cloud.Zones) > 0 && want.Cloud.Nodes[name].Zone != "" { // otherwise the configuration names the zone
+		text += " in " + want.Cloud.Nodes[name].Zone
 	}
 	if want.Nodes[name].Client {
-		return "node " + name + ": create" + where + ", as a client"
+		text += ", as a client"
+	} else {
+		text += ", with the log in " + want.Nodes[name].LogStore.Backend
 	}
-	return fmt.Sprintf("node %s: create%s, with the log in %s", name, where, want.Nodes[name].LogStore.Backend)
+	return Operation{Kind: KindCreate, Node: name, Text: text, Effect: EffectCreate}
 }
 
-// Joins is the step by which a node becomes a server of a cluster that is there.
-func Joins(want spec.Cluster, name string) string {
+// Joins returns the operation that adds a node to an existing cluster.
+func Joins(want spec.Cluster, name string) Operation {
+	text := "join the cluster, and copy its data"
 	switch n := want.Nodes[name]; {
 	case n.Client:
-		return "node " + name + ": join the cluster as a client"
+		text = "join the cluster as a client"
 	case n.Voter:
-		return "node " + name + ": join the cluster, copy its data, and vote"
+		text = "join the cluster, copy its data, and vote"
 	}
-	return "node " + name + ": join the cluster, and copy its data"
+	return Operation{Kind: KindJoin, Node: name, Text: text}
 }
 
-// Leaves is the step that removes a node. client: it is no server.
-func Leaves(name string, client bool) string {
+// Leaves returns the operation that removes a server or a client.
+func Leaves(name string, client bool) Operation {
 	if client {
-		return "node " + name + ": leave the cluster"
+		return Operation{Kind: KindLeave, Node: name, Text: "leave the cluster", Effect: EffectRemove}
 	}
-	return "node " + name + ": leave the cluster, and delete the disks"
+	return Operation{Kind: KindLeave, Node: name, Text: "leave the cluster, and delete the disks", Effect: EffectRemove, Irreversible: true}
 }
 
-// StartsEngine is the step that starts an engine which does not run.
-func StartsEngine(name string) string { return "node " + name + ": start engine" }
-
-// RaisesLevel is the step after which engines write what is new since their last version.
-func RaisesLevel(partition string) string {
-	return "allow new formats in the partition " + partition + ", if all engines know them"
+// StartsEngine returns the operation that starts an engine.
+func StartsEngine(name string) Operation {
+	return Operation{Kind: KindStartEngine, Node: name, Text: "start engine", Effect: EffectStart}
 }
 
-// Restores is the step that brings a new cluster the keys of a snapshot.
-func Restores(want spec.Cluster) string {
+// RaisesLevel returns the operation after which engines write formats that earlier versions cannot read.
+func RaisesLevel(partition string) Operation {
+	return Operation{Kind: KindRaiseLevel, Text: "allow new formats in the partition " + partition + ", if all engines know them", Irreversible: true}
+}
+
+// Restores returns the operation that restores a snapshot into a new cluster.
+func Restores(want spec.Cluster) Operation {
 	step := "restore the keys of " + want.RestoreFrom
 	if want.RestoreKeepACLs {
 		step += " with its sessions and locks, without its ACL tokens"
@@ -162,11 +177,13 @@ func Restores(want spec.Cluster) string {
 	if want.Settings["acl.enabled"] != "true" {
 		step += " (ACLs are disabled: no token is needed to access the keys)"
 	}
-	return step
+	return Operation{Kind: KindRestore, Text: step}
 }
 
-// Sets is the step that changes a setting.
-func Sets(name, from, to string) string { return fmt.Sprintf("setting %s: %s → %s", name, from, to) }
+// Sets returns the operation that changes a setting.
+func Sets(name, from, to string) Operation {
+	return Operation{Kind: KindSetting, Text: fmt.Sprintf("setting %s: %s → %s", name, from, to)}
+}
 
 // Setting is what a setting is where set are those that have a value.
 func Setting(set map[string]string, name string) string {

@@ -4,83 +4,239 @@
 package plan
 
 import (
+	"encoding/json"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-func TestSteps(t *testing.T) {
+// converged returns the observation of a cluster that matches d, and runs the binary with the sum "old".
+func converged(t *testing.T, d spec.Cluster) Observation {
+	t.Helper()
+	seen := Observation{Machines: clustertest.Machines(d), Nodes: observe.Nodes{}, Pending: observe.Pending{}, Platform: platform.Pending{}}
+	for _, name := range d.Names() {
+		st := agentapi.Status{Agent: agentapi.Agent{Version: "1.0.0"}, Spec: clustertest.Specs(d)[name], Engine: agentapi.Engine{State: agentapi.EngineRunning}}
+		if !d.Nodes[name].Client {
+			st = clustertest.Answer(t, d, name)
+			st.Stores[0].ID = "store-" + name
+		}
+		st.Agent.SHA256 = "old"
+		seen.Nodes[name] = observe.Node{Name: name, Status: st}
+	}
+	return seen
+}
+
+func (o Observation) change(name string, change func(*agentapi.Status)) {
+	n := o.Nodes[name]
+	change(&n.Status)
+	o.Nodes[name] = n
+}
+
+func (o Observation) silence(name string) {
+	o.Nodes[name] = observe.Node{Name: name, Err: agentapi.ErrUnreachable}
+}
+
+func TestFor(t *testing.T) {
+	const (
+		reconnect = "reconnect to its agent or start it, and restart the engine if it is out of date"
+		raise     = "allow new formats in the partition default, if all engines know them (cannot be undone)"
+		noCache   = "raft_logstore.disable_log_cache: false → true"
+	)
+	withoutCache := func(d *spec.Cluster) {
+		clustertest.SetNode(d, "a", func(n *spec.Node) { n.LogStore.DisableLogCache = true })
+	}
+	onlyA := func(d *spec.Cluster) { delete(d.Nodes, "b"); delete(d.Nodes, "c") }
 	for name, tc := range map[string]struct {
-		change func(*spec.Cluster)
-		now    func(map[string]Known)
-		want   []string
+		ssh      bool
+		both     func(*spec.Cluster) // changes the old and the new configuration
+		change   func(*spec.Cluster)
+		seen     func(Observation)
+		baseline func(*Baseline)
+		want     []string
 	}{
 		"nothing": {want: []string{}},
-		"a node more and one less": {
+		"one node joins and one leaves": {
 			change: func(d *spec.Cluster) { d.Nodes["d"] = d.Nodes["a"]; delete(d.Nodes, "c") },
-			want: []string{"node d: create, with the log in wal", "node c: leave the cluster, and delete the disks",
+			want: []string{"node d: create, with the log in wal", "node c: leave the cluster, and delete the disks (cannot be undone)",
 				"node d: join the cluster, copy its data, and vote"},
 		},
-		"a client more": {
-			change: withClient,
-			want:   []string{"node d: create, as a client", "node d: join the cluster as a client"},
+		"a client joins": {change: withClient, want: []string{"node d: create, as a client", "node d: join the cluster as a client"}},
+		"a client restarts last": {
+			both:   func(d *spec.Cluster) { onlyA(d); d.Nodes["0"] = spec.Node{Client: true} },
+			change: func(d *spec.Cluster) { d.HTTPHosts = []string{"kv"} },
+			want: []string{"node a: spec: http_hosts: (nothing) → kv", "node 0: spec: http_hosts: (nothing) → kv",
+				"node a: restart engine (http_hosts: (nothing) → kv)", "node 0: restart engine (http_hosts: (nothing) → kv)"},
 		},
 		"a restart, a conversion and a setting": {
 			change: func(d *spec.Cluster) {
-				clustertest.SetNode(d, "a", func(n *spec.Node) { n.LogStore.DisableLogCache = true })
+				withoutCache(d)
 				clustertest.SetNode(d, "b", func(n *spec.Node) { n.LogStore.Backend = "boltdb" })
 				d.Settings = map[string]string{spec.SettingMaxSync: "30s"}
 			},
-			want: []string{"node a: spec: raft_logstore.disable_log_cache: false → true", "node b: spec: raft_logstore.backend: wal → boltdb",
-				"node a: restart engine (raft_logstore.disable_log_cache: false → true)", "node b: convert its log from wal to boltdb (a restart of the engine)",
+			want: []string{"node a: spec: " + noCache, "node b: spec: raft_logstore.backend: wal → boltdb",
+				"node a: restart engine (" + noCache + ")", "node b: convert its log from wal to boltdb (a restart of the engine)",
 				"setting storage.max_sync_duration: its default → 30s"},
 		},
-		"an upgrade that keeps the level": {
-			change: func(d *spec.Cluster) { d.KeepLevel = true },
-			now: func(now map[string]Known) {
-				setKnown(now, "b", func(k *Known) { k.Upgrade = "program: 0.1.0 → another one" })
+		"an interrupted apply has sent the spec": {
+			change: withoutCache,
+			seen: func(o Observation) {
+				o.change("a", func(st *agentapi.Status) {
+					st.Spec.RaftLogStore.DisableLogCache = true
+					st.Engine.RestartRequired = []agentapi.Change{{Attribute: "raft_logstore.disable_log_cache", From: "false", To: "true", Restart: true}}
+				})
 			},
-			want: []string{"node b: program: 0.1.0 → another one", "node b: restart engine (its new program)"},
+			want: []string{"node a: restart engine (" + noCache + ")"},
 		},
-		"an upgrade": {
-			now: func(now map[string]Known) {
-				setKnown(now, "b", func(k *Known) { k.Upgrade = "program: 0.1.0 → another one" })
+		"an interrupted apply has restarted the engine": {
+			change: withoutCache,
+			seen: func(o Observation) {
+				o.change("a", func(st *agentapi.Status) { st.Spec.RaftLogStore.DisableLogCache = true })
 			},
-			want: []string{"node b: program: 0.1.0 → another one", "node b: restart engine (its new program)",
-				"allow new formats in the partition default, if all engines know them"},
+			want: []string{},
 		},
-		"what nobody asked for": {
-			now: func(now map[string]Known) {
-				setKnown(now, "a", func(k *Known) { k.Silent, k.Running = true, false })
-				setKnown(now, "b", func(k *Known) { k.Running, k.Drift = false, []string{"log.level: debug → info"} })
-				setKnown(now, "c", func(k *Known) { k.Pending = []string{"disks: grow the ext4 of /dev/sdb"} })
+		"drift that the engine never loaded": {
+			seen: func(o Observation) {
+				o.change("a", func(st *agentapi.Status) {
+					st.Spec.RaftLogStore.DisableLogCache = true
+					st.Engine.RestartRequired = []agentapi.Change{{Attribute: "raft_logstore.disable_log_cache", From: "false", To: "true", Restart: true}}
+				})
 			},
-			want: []string{"node a: start its agent", "node c: disks: grow the ext4 of /dev/sdb", "node b: spec: log.level: debug → info", "node b: start engine"},
+			want: []string{"node a: spec: raft_logstore.disable_log_cache: true → false"},
 		},
-		"a level that somebody else changed, and that changes": {
-			change: func(d *spec.Cluster) { d.Log.Level = "warn"; delete(d.Nodes, "b"); delete(d.Nodes, "c") },
-			now: func(now map[string]Known) {
-				setKnown(now, "a", func(k *Known) { k.Drift = []string{"log.level: debug → info"} })
+		"drift of an attribute that changes": {
+			both:   onlyA,
+			change: func(d *spec.Cluster) { d.Log.Level = "warn" },
+			seen:   func(o Observation) { o.change("a", func(st *agentapi.Status) { st.Spec.Log.Level = "debug" }) },
+			want:   []string{"node a: spec: log.level: debug → warn"},
+		},
+		"another binary": {
+			both:     onlyA,
+			baseline: func(b *Baseline) { b.Binary = "new" },
+			want:     []string{"node a: program: 1.0.0 → another one (sha256 new)", "node a: restart engine (its new program)", raise},
+		},
+		"another binary that keeps the level": {
+			both:     func(d *spec.Cluster) { onlyA(d); d.KeepLevel = true },
+			baseline: func(b *Baseline) { b.Binary = "new" },
+			want:     []string{"node a: program: 1.0.0 → another one (sha256 new)", "node a: restart engine (its new program)"},
+		},
+		"an upgrade was interrupted before its last step": {baseline: func(b *Baseline) { b.LevelRaised = false }, want: []string{raise}},
+		"backups to a directory change the unit": {
+			ssh: true, both: func(d *spec.Cluster) { onlyA(d); d.Backup = &options.Backup{Destination: "gs://bucket"} },
+			change: func(d *spec.Cluster) { d.Backup.Destination = "file:///mnt/backups" },
+			want:   []string{"node a: spec: backup.destination: gs://bucket → file:///mnt/backups", "node a: restart engine (its systemd unit changes)"},
+		},
+		"backups to another bucket": {
+			ssh: true, both: func(d *spec.Cluster) { onlyA(d); d.Backup = &options.Backup{Destination: "gs://bucket"} },
+			change: func(d *spec.Cluster) { d.Backup.Destination = "gs://other" },
+			want:   []string{"node a: spec: backup.destination: gs://bucket → gs://other"},
+		},
+		"an edited unit": {
+			ssh: true,
+			seen: func(o Observation) {
+				o.Pending["b"] = agentapi.Pending{Operations: []agentapi.Operation{{Part: agentapi.PartServices, Text: "write the unit", Restart: true}}}
 			},
-			want: []string{"node b: leave the cluster, and delete the disks", "node c: leave the cluster, and delete the disks",
-				"node a: spec: log.level: info → warn"},
+			want: []string{"node b: services: write the unit", "node b: restart engine (its systemd unit changes)"},
+		},
+		"a server moves": {
+			ssh: true, both: onlyA,
+			change: func(d *spec.Cluster) { d.Location.Machines["a"] = spec.Machine{Address: "10.0.0.9"} },
+			want: []string{"node a: spec: bind_address: 127.0.9.1 → 10.0.0.9", "node a: spec: servers.a.address: 127.0.9.1:8300 → 10.0.0.9:8300",
+				"node a: restart engine (bind_address: 127.0.9.1 → 10.0.0.9; servers.a.address: 127.0.9.1:8300 → 10.0.0.9:8300)"},
+		},
+		"an agent and an engine are down": {
+			seen: func(o Observation) {
+				o.silence("a")
+				o.change("b", func(st *agentapi.Status) { st.Engine.State = agentapi.EngineStopped })
+			},
+			want: []string{"node a: " + reconnect, "node b: start engine"},
+		},
+		"a deleted machine needs no restart": {
+			ssh: true, change: withoutCache,
+			seen: func(o Observation) {
+				o.silence("a")
+				delete(o.Machines, "a")
+				o.Platform["a"] = []platform.Step{{Text: "create machine orders-a", Impact: platform.Creates}}
+			},
+			want: []string{"node a: gce: create machine orders-a", "node a: spec: " + noCache},
+		},
+		"a machine is stopped and a disk grows": {
+			ssh: true,
+			seen: func(o Observation) {
+				o.Platform["b"] = []platform.Step{{Text: "grow disk", Irreversible: true}, {Text: "stop machine", Impact: platform.Stops}, {Text: "start machine", Impact: platform.Stops}}
+			},
+			want: []string{"node b: gce: grow disk (cannot be undone)", "node b: gce: stop machine; start machine"},
+		},
+		"an unmounted side disk": {
+			seen: func(o Observation) {
+				m := o.Machines["c"]
+				m.SideDisk.Device = ""
+				o.Machines["c"] = m
+			},
+			want: []string{"node c: mount side_disk again, and restart the engine if its device changes"},
+		},
+		"replace_store": {
+			change: func(d *spec.Cluster) {
+				clustertest.SetNode(d, "a", func(n *spec.Node) { n.ReplaceStore = "store-a" })
+				clustertest.SetNode(d, "b", func(n *spec.Node) { n.ReplaceStore = "mistyped" })
+			},
+			want: []string{"node a: put its damaged store aside, and join the cluster anew (cannot be undone)"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			old, want := clustertest.ThreeNodes(), clustertest.ThreeNodes()
-			if tc.change != nil {
-				tc.change(&want)
+			configure := func(changes ...func(*spec.Cluster)) spec.Cluster {
+				d := clustertest.ThreeNodes()
+				if tc.ssh {
+					d = clustertest.OnMachines()
+				}
+				for _, change := range changes {
+					if change != nil {
+						change(&d)
+					}
+				}
+				return d
 			}
-			now := asKnown(old)
-			if tc.now != nil {
-				tc.now(now)
+			old, want := configure(tc.both), configure(tc.both, tc.change)
+			b := Baseline{Binary: "old", LevelRaised: true}.Next("an id", old, converged(t, old))
+			seen := converged(t, old)
+			if tc.seen != nil {
+				tc.seen(seen)
 			}
-			if diff := cmp.Diff(tc.want, Steps(old, want, now, clustertest.Specs(old), clustertest.Specs(want))); diff != "" {
+			b = b.Next("an id", old, seen)
+			if tc.baseline != nil {
+				tc.baseline(&b)
+			}
+			ops := For("an id", old, want, stored(t, b))
+			if diff := cmp.Diff(tc.want, ops.Lines()); diff != "" {
 				t.Error(diff)
+			}
+			for _, o := range ops {
+				if _, ok := stages[o.Kind]; !ok {
+					t.Errorf("the kind %q has no stage", o.Kind)
+				}
+			}
+			if more := ops.Exceeding(ops); len(more) > 0 {
+				t.Errorf("the plan does not allow its own steps %v", more)
 			}
 		})
 	}
+}
+
+// stored returns b after a round trip through Terraform's private state.
+func stored(t *testing.T, b Baseline) (loaded Baseline) {
+	t.Helper()
+	data, err := json.Marshal(b)
+	if err == nil {
+		err = json.Unmarshal(data, &loaded)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return loaded
 }

@@ -28,15 +28,9 @@ func Upgrade(st agentapi.Status, sum string) string {
 // IsUpgrade tells such a line from others that are pending.
 func IsUpgrade(line string) bool { return strings.HasPrefix(line, upgradePart) }
 
-// upgradeNotice is what a plan says of nodes that get another program.
-func upgradeNotice(want spec.Cluster, known map[string]Known) *problem.Error {
-	var lines []string
-	for _, name := range want.Names() {
-		if line := known[name].Upgrade; line != "" {
-			lines = append(lines, fmt.Sprintf("  node %s: %s", name, line))
-		}
-	}
-	if len(lines) == 0 {
+// upgradeNotice returns the warning about operations that install another binary, which may be newer or older.
+func upgradeNotice(want spec.Cluster, upgrades Operations) *problem.Error {
+	if len(upgrades) == 0 {
 		return nil
 	}
 	steps := `
@@ -48,5 +42,5 @@ func upgradeNotice(want spec.Cluster, known map[string]Known) *problem.Error {
 	} else {
 		steps += "\n    3. new formats are allowed: from there on the previous version cannot open the data"
 	}
-	return &problem.Error{Field: "binary", What: "Engines will be upgraded", Why: "Nodes run another program than the configured one:\n" + strings.Join(lines, "\n") + steps, Next: next}
+	return &problem.Error{Field: "binary", What: "Engines will be upgraded", Why: "The binary on " + strings.Join(upgrades.Nodes(), ", ") + " differs from the configured one:" + steps, Next: next}
 }

@@ -33,16 +33,15 @@ func TestUpgrade(t *testing.T) {
 
 func TestUpgradeNotice(t *testing.T) {
 	want := spec.Cluster{Nodes: map[string]spec.Node{"a": {}, "b": {}}}
-	known := map[string]Known{"a": {}}
-	if p := upgradeNotice(want, known); p != nil {
+	if p := upgradeNotice(want, nil); p != nil {
 		t.Errorf("%+v", p)
 	}
-	known["b"] = Known{Upgrade: "program: 0.1.0 → another one"}
-	if p := upgradeNotice(want, known); p == nil || !strings.Contains(p.Why, "node b: program: 0.1.0") || !strings.Contains(p.Why, "3. new formats") {
+	upgrades := Operations{{Kind: KindUpgrade, Node: "b"}}
+	if p := upgradeNotice(want, upgrades); p == nil || !strings.Contains(p.Why, "The binary on b differs") || !strings.Contains(p.Why, "3. new formats") {
 		t.Errorf("%+v", p)
 	}
 	want.KeepLevel = true
-	if p := upgradeNotice(want, known); p == nil || strings.Contains(p.Why, "3. ") {
+	if p := upgradeNotice(want, upgrades); p == nil || strings.Contains(p.Why, "3. ") {
 		t.Errorf("%+v", p)
 	}
 }

@@ -70,14 +70,14 @@ func TestNowhere(t *testing.T) {
 		}
 	}
 	want := []string{"node a: create in x, with the log in ", "node b: create in y, as a client"}
-	if got := FirstSteps(d.In(map[string]string{"a": "x", "b": "y"})); !slices.Equal(got, want) {
+	if got := ForNew(d.In(map[string]string{"a": "x", "b": "y"})).Lines(); !slices.Equal(got, want) {
 		t.Errorf("%q", got)
 	}
 	if zone := d.Cloud.Nodes["a"].Zone; zone != "" {
 		t.Errorf("the configuration was changed: %q", zone)
 	}
 	d.Cloud.Zones = nil
-	if got := FirstSteps(d.In(map[string]string{"a": "x", "b": "y"}))[1]; got != "node b: create, as a client" {
+	if got := ForNew(d.In(map[string]string{"a": "x", "b": "y"})).Lines()[1]; got != "node b: create, as a client" {
 		t.Errorf("whoever names every zone reads %q", got)
 	}
 }

@@ -199,17 +199,20 @@ type Stop struct {
 	// Address is what the machine has now, and Changes are what is done to it, a line each.
 	Address string
 	Changes []string
+	// Replaces is set if the machine is deleted and created again.
+	Replaces bool
 }
 
-// Pending is what Ensure would do, as lines that a person reads, by node and in order; under "" is what
+// Pending is what Ensure would do, by node and in order; under "" is what
 // is done for no certain node. It is empty where there is nothing to do.
-type Pending map[string][]string
+type Pending map[string][]Step
 
 // Lines are all of it, a line each, with the nodes' names.
 func (p Pending) Lines() []string {
 	var out []string
 	for _, node := range slices.Sorted(maps.Keys(p)) {
-		for _, line := range p[node] {
+		for _, step := range p[node] {
+			line := step.Text
 			if node != "" {
 				line = "node " + node + ": " + line
 			}

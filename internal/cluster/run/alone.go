@@ -18,6 +18,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 )
 
 const (
@@ -79,9 +80,10 @@ func leave(ctx context.Context, all []*agentapi.Client, me agentapi.Apply) {
 // each wait for the other, none would begin.
 func (w *Apply) everybody() []*agentapi.Client {
 	var all []*agentapi.Client
-	for _, name := range slices.Sorted(slices.Values(slices.Concat(w.Want.Names(), w.Leaving.Names))) {
+	leaving := w.Plan.Of(plan.KindLeave).Nodes()
+	for _, name := range slices.Sorted(slices.Values(slices.Concat(w.Want.Names(), leaving))) {
 		at := w.Platform
-		if slices.Contains(w.Leaving.Names, name) {
+		if slices.Contains(leaving, name) {
 			at = w.Leaving.From
 		}
 		all = append(all, at.Node(name).Agent())

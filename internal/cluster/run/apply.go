@@ -42,7 +42,9 @@ type Apply struct {
 	ID       string
 	Binary   string
 	Want     spec.Cluster
-	Secrets  agentapi.Secrets // of the provisioning steps
+	// Plan is the approved plan. The apply stops a server only for an operation in it.
+	Plan    plan.Operations
+	Secrets agentapi.Secrets // of the provisioning steps
 	// Known are the nodes that were made before, and hold data.
 	Known map[string]bool
 	// Adopted says that the cluster is there, and that nothing is known of it.
@@ -59,6 +61,8 @@ type Apply struct {
 	Notices []problem.Error
 	Step    func(format string, args ...any)
 	told    told
+	// made are the machines, once StageMachines has run.
+	made map[string]platform.Machine
 }
 
 // every is the time between two looks at the cluster.
@@ -96,60 +100,6 @@ func (w *Apply) Converge(ctx context.Context) error {
 		return cause
 	}
 	return err
-}
-
-// converge makes machines and agents, certifies them, hands out the specs, starts engines, waits for a
-// leader, restarts what needs it, lets engines write what all of them know, and sets the settings.
-func (w *Apply) converge(ctx context.Context) error {
-	w.Step("make machines, disks and agents: %d nodes", len(w.Want.Nodes))
-	for _, name := range w.Want.Names() {
-		if !w.Adopted && !w.Known[name] {
-			w.Step("%s", plan.Creates(w.Want, name))
-		}
-	}
-	machines, err := w.machines(ctx)
-	if err != nil {
-		return err
-	}
-	if err := w.rest(ctx); err != nil { // what agents are at may be certificates
-		return err
-	}
-	if w.Adopted {
-		if err := w.sameAgain(ctx); err != nil { // now all agents answer
-			return err
-		}
-	}
-	if err := w.certify(ctx); err != nil { // no engine gets a certificate before its CA is on every node
-		return err
-	}
-	if err := w.leave(ctx); err != nil {
-		return err
-	}
-	if err := w.repair(ctx, machines); err != nil {
-		return err
-	}
-	if err := w.putSpecs(ctx, machines); err != nil {
-		return err
-	}
-	if err := w.waitReady(ctx); err != nil {
-		return err
-	}
-	if err := w.clean(ctx); err != nil {
-		return err
-	}
-	if err := w.certify(ctx); err != nil { // what waited for engines to run
-		return err
-	}
-	if err := w.restart(ctx); err != nil {
-		return err
-	}
-	if err := w.raiseLevel(ctx); err != nil {
-		return err
-	}
-	if err := w.settle(ctx); err != nil {
-		return err
-	}
-	return w.restore(ctx) // last: it needs the level, and ACLs must be enabled before the keys are readable
 }
 
 // certify gives every node the cluster's CA, and replaces it where another one is wanted.

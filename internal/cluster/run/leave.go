@@ -18,19 +18,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/step"
 )
 
-// Leaving are the nodes that an apply takes out of a cluster.
+// Leaving describes the nodes that the plan removes from the cluster.
 type Leaving struct {
-	Names []string
-	// Clients are those of them that are no servers.
+	// Clients are those of them that are not servers.
 	Clients []string
-	// From has them, and all others that were there.
+	// From reaches them, and all other nodes of the previous configuration.
 	From platform.Platform
 }
 
 // leave removes nodes, one at a time: the engine stops, which hands over what it leads; the others take its server out
 // of their configuration; and only then its disks go. The lists of the others still have it until then.
 func (w *Apply) leave(ctx context.Context) error {
-	left := slices.Clone(w.Leaving.Names)
+	left := w.Plan.Of(plan.KindLeave).Nodes()
 	return step.Run(ctx, func(ctx context.Context) (*step.Step, error) {
 		if len(left) == 0 {
 			return nil, nil
@@ -41,7 +40,7 @@ func (w *Apply) leave(ctx context.Context) error {
 		name := left[i]
 		client := slices.Contains(w.Leaving.Clients, name)
 		return &step.Step{
-			Text: plan.Leaves(name, client),
+			Text: plan.Leaves(name, client).String(),
 			May: func(ctx context.Context) (string, error) {
 				if client {
 					return "", nil

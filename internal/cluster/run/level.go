@@ -9,16 +9,19 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
 // raiseLevel lets the engines write what is new since their last version, now that all of them know it. It comes
 // last: before, each of them can go back. What hinders it keeps no apply from its end, and the next one tries again.
 func (w *Apply) raiseLevel(ctx context.Context) error {
-	if w.Want.KeepLevel {
+	creates := w.Hold != nil
+	if w.Want.KeepLevel || !creates && len(w.Plan.In(plan.StageLevel)) == 0 {
 		return nil
 	}
 	nodes := observe.Agents(ctx, w.Platform, w.Want.Names())
@@ -40,13 +43,50 @@ func (w *Apply) raiseIn(ctx context.Context, leader observe.Nodes, partition str
 		return err
 	}
 	defer c.Close()
-	is, err := c.Level(ctx, partition)
-	if e, ok := errors.AsType[*api.Error](err); ok && slices.Contains([]int{http.StatusNotFound, http.StatusNotImplemented}, e.Status) {
-		return nil // an engine that knows no levels
-	}
-	if newest := slices.Max(append(slices.Collect(maps.Values(is.Servers)), 0)); err != nil || newest <= is.Level {
+	if behind, err := levelBehind(ctx, c, partition); err != nil || !behind {
 		return err
 	}
 	w.Step("%s", plan.RaisesLevel(partition))
 	return c.RaiseLevel(ctx, partition)
+}
+
+// levelBehind reports whether a server knows formats that the partition may not write yet.
+func levelBehind(ctx context.Context, c *api.Client, partition string) (bool, error) {
+	is, err := c.Level(ctx, partition)
+	if e, ok := errors.AsType[*api.Error](err); ok && slices.Contains([]int{http.StatusNotFound, http.StatusNotImplemented}, e.Status) {
+		return false, nil // an engine that knows no levels
+	}
+	return slices.Max(append(slices.Collect(maps.Values(is.Servers)), 0)) > is.Level, err
+}
+
+// levelTimeout limits how long a refresh waits for the levels.
+const levelTimeout = 3 * time.Second
+
+// LevelRaised reports whether every partition may write the newest formats that its servers know. It returns last if the
+// cluster cannot tell.
+func LevelRaised(ctx context.Context, p platform.Platform, nodes observe.Nodes, last bool) bool {
+	if len(nodes.Ready()) < len(nodes) { // a leader would wait for the missing servers
+		return last
+	}
+	ctx, cancel := context.WithTimeout(ctx, levelTimeout)
+	defer cancel()
+	for _, partition := range nodes.Partitions() {
+		leader := nodes.LeaderOf(partition)
+		if leader == "" {
+			return last
+		}
+		c, err := observe.Nodes{leader: nodes[leader]}.Client(p)
+		if err != nil {
+			return last
+		}
+		behind, err := levelBehind(ctx, c, partition)
+		c.Close()
+		if err != nil {
+			return last
+		}
+		if behind {
+			return false
+		}
+	}
+	return true
 }

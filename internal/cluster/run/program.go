@@ -8,16 +8,10 @@ import (
 	"encoding/hex"
 	"io"
 	"os"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// Program is the SHA-256 sum of what the nodes of a cluster should run, the binary at path; empty where that is not
-// known, and on this machine, where the next change brings it.
-func Program(d spec.Cluster, path string) string {
-	if !d.Location.Remote() {
-		return ""
-	}
+// Sum returns the SHA-256 sum of the binary at path, or an empty string if it cannot be read.
+func Sum(path string) string {
 	f, err := os.Open(path)
 	if err != nil {
 		return "" // of a missing one the plan says so

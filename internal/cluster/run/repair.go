@@ -23,8 +23,12 @@ func (w *Apply) repair(ctx context.Context, machines map[string]platform.Machine
 			return nil, nil
 		}
 		name := names[0]
+		op := plan.Replaces(name)
+		if !w.Plan.Allows(op) {
+			return nil, plan.Stale(op)
+		}
 		return &step.Step{
-			Text: plan.Replaces(name),
+			Text: op.String(),
 			May: func(ctx context.Context) (string, error) {
 				nodes, err := w.Observe(ctx)
 				if err != nil {

@@ -5,6 +5,7 @@ package run
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
@@ -26,11 +27,11 @@ type engines interface {
 
 // restart restarts, one at a time, the engines whose configuration asks for it.
 func (w *Apply) restart(ctx context.Context) error {
-	return step.Run(ctx, restarts(w), w.steps())
+	return step.Run(ctx, restarts(w, w.Plan), w.steps())
 }
 
-// restarts gives the restarts that engines need, one after the other.
-func restarts(all engines) func(context.Context) (*step.Step, error) {
+// restarts returns the approved restarts that engines still need, one after the other. If only others remain, it fails.
+func restarts(all engines, approved plan.Operations) func(context.Context) (*step.Step, error) {
 	return func(ctx context.Context) (*step.Step, error) {
 		nodes, err := all.Observe(ctx)
 		if err != nil {
@@ -39,6 +40,10 @@ func restarts(all engines) func(context.Context) (*step.Step, error) {
 		todo := plan.Restarts(nodes)
 		if len(todo) == 0 {
 			return nil, nil
+		}
+		first := todo[0]
+		if todo = slices.DeleteFunc(todo, func(r plan.Restart) bool { return !approved.Allows(r.Operation()) }); len(todo) == 0 {
+			return nil, plan.Stale(first.Operation())
 		}
 		node := todo[0].Node
 		s := &step.Step{

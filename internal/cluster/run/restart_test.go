@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/step"
 )
 
@@ -101,6 +102,25 @@ func (s *simulated) Restart(_ context.Context, name string) error {
 // The one partition of these clusters, on its leader and on the others.
 var leads, follows = []plan.Partition{{Name: "default", Leader: true}}, []plan.Partition{{Name: "default"}}
 
+// approved is a plan that allows the restart of every node.
+func (s *simulated) approved() (ops plan.Operations) {
+	for _, n := range s.nodes {
+		ops = append(ops, plan.Operation{Kind: plan.KindConvert, Node: n.Name})
+	}
+	return ops
+}
+
+// TestUnapprovedRestart: the approved restarts are done, and the others fail the apply.
+func TestUnapprovedRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := cluster(t)
+		err := step.Run(t.Context(), restarts(s, s.approved()[1:3]), step.Options{})
+		if p := problem.Of(err); p.What != plan.StaleSummary || !slices.Equal(s.done, []string{"b", "c"}) {
+			t.Errorf("restarted %v: %v", s.done, err)
+		}
+	})
+}
+
 func cluster(t *testing.T) *simulated {
 	return &simulated{t: t, back: 2 * time.Second, until: map[string]time.Time{}, verified: map[string]time.Time{}, nodes: []plan.Node{
 		{Name: "a", Voter: true, Running: true, Partitions: leads, Restart: []string{"x"}},
@@ -115,7 +135,7 @@ func TestRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := cluster(t)
 		var said []string
-		if err := step.Run(t.Context(), restarts(s), step.Options{Tell: func(line string) { said = append(said, line) }}); err != nil {
+		if err := step.Run(t.Context(), restarts(s, s.approved()), step.Options{Tell: func(line string) { said = append(said, line) }}); err != nil {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff([]string{"d", "b", "c", "a"}, s.done); diff != "" {
@@ -162,7 +182,7 @@ func TestRestartsStop(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := cluster(t)
 				tc.change(s)
-				err := step.Run(t.Context(), restarts(s), step.Options{Gate: 5 * time.Second})
+				err := step.Run(t.Context(), restarts(s, s.approved()), step.Options{Gate: 5 * time.Second})
 				if !errors.Is(err, tc.is) {
 					t.Fatal(err)
 				}
@@ -200,7 +220,7 @@ func TestLongRestarts(t *testing.T) {
 			}
 			began := time.Now()
 			var said []string
-			err := step.Run(t.Context(), restarts(s), step.Options{Gate: time.Minute, Every: time.Second, Tell: func(line string) { said = append(said, line) }})
+			err := step.Run(t.Context(), restarts(s, s.approved()), step.Options{Gate: time.Minute, Every: time.Second, Tell: func(line string) { said = append(said, line) }})
 			if took := time.Since(began).Truncate(time.Minute); (err == nil) != (tc.done == 4) || len(s.done) != tc.done || took != tc.took {
 				t.Errorf("%s: restarted %v in %v: %v", name, s.done, took, err)
 			}
@@ -217,12 +237,12 @@ func TestRestartsGoOn(t *testing.T) {
 		s := cluster(t)
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
-		err := step.Run(ctx, restarts(s), step.Options{})
+		err := step.Run(ctx, restarts(s, s.approved()), step.Options{})
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatal(err)
 		}
 		time.Sleep(s.back) // what was restarting when it was interrupted
-		if err := step.Run(t.Context(), restarts(s), step.Options{}); err != nil {
+		if err := step.Run(t.Context(), restarts(s, s.approved()), step.Options{}); err != nil {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff([]string{"d", "b", "c", "a"}, s.done); diff != "" {
@@ -258,7 +278,7 @@ func TestConversions(t *testing.T) {
 				}
 				began := time.Now()
 				var said string
-				err := step.Run(t.Context(), restarts(s), step.Options{Tell: func(line string) { said = line }})
+				err := step.Run(t.Context(), restarts(s, s.approved()), step.Options{Tell: func(line string) { said = line }})
 				if i, ok := errors.AsType[*step.Incomplete](err); ok != (tc.why != "") || ok && i.Why != tc.why {
 					t.Errorf("got %v", err)
 				}

@@ -6,10 +6,8 @@ package run
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -48,9 +46,14 @@ func (w *Apply) stops(p platform.Stopper, asked platform.Cluster, tell func(stri
 		if err != nil || len(left) == 0 {
 			return nil, err
 		}
+		for _, stop := range left { // all of them first: a new machine gets its spec only before the next stop
+			if op := plan.StopOperation(stop); !w.Plan.Allows(op) {
+				return nil, plan.Stale(op)
+			}
+		}
 		stop := left[0]
 		s := &step.Step{
-			Text: fmt.Sprintf("node %s: %s", stop.Node, strings.Join(stop.Changes, "; ")),
+			Text: plan.StopOperation(stop).String(),
 			Do:   func(ctx context.Context) error { return p.Stop(ctx, asked, stop.Node, tell) },
 		}
 		if !slices.ContainsFunc(w.Want.Names(), func(n string) bool { return n != stop.Node && w.Want.Nodes[n].Voter }) {

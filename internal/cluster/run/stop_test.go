@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
@@ -59,9 +60,12 @@ func TestStops(t *testing.T) {
 		back time.Duration // from its spec to an engine that runs
 		did  []string
 		err  string
+		// approved has a letter for each node that the plan stops.
+		approved string
 	}{
-		"each is back":           {back: 20 * time.Second, did: []string{"ensure bc", "stop a", "ensure ac", "stop b", "ensure abc"}},
-		"one does not come back": {back: time.Hour, did: []string{"ensure bc", "stop a", "ensure ac"}, err: "node b: delete machine; create machine: it may not begin: voter a does not run"},
+		"each is back":           {approved: "ab", back: 20 * time.Second, did: []string{"ensure bc", "stop a", "ensure ac", "stop b", "ensure abc"}},
+		"one does not come back": {approved: "ab", back: time.Hour, did: []string{"ensure bc", "stop a", "ensure ac"}, err: "node b: gce: delete machine; create machine: it may not begin: voter a does not run"},
+		"one is not approved":    {approved: "a", err: plan.StaleSummary},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -85,14 +89,17 @@ func TestStops(t *testing.T) {
 				}
 				p.Serve(t)
 				w := &Apply{Platform: p, Want: d, ID: "an id", Step: func(string, ...any) {}}
+				for _, n := range strings.Split(tc.approved, "") {
+					w.Plan = append(w.Plan, plan.StopOperation(platform.Stop{Node: n}))
+				}
 				_, err := w.machines(t.Context())
-				if got := fmt.Sprint(err); (err != nil) != (tc.err != "") || err != nil && got != tc.err {
+				if got := fmt.Sprint(err); (err != nil) != (tc.err != "") || err != nil && !strings.HasPrefix(got, tc.err) {
 					t.Errorf("got %s", got)
 				}
 				if diff := cmp.Diff(tc.did, p.did); diff != "" {
 					t.Error(diff)
 				}
-				if s := p.Agents["a"].Put; s == nil || len(s.Servers) != 3 {
+				if s := p.Agents["a"].Put; len(tc.did) > 2 && (s == nil || len(s.Servers) != 3) {
 					t.Errorf("the new machine got %+v", s)
 				}
 			})

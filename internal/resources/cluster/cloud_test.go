@@ -96,7 +96,7 @@ func TestLookAtTheCloud(t *testing.T) {
 		want    []string // pending
 		told    string
 	}{
-		"the firewall": {pending: platform.Pending{"": {"create firewall rule holdfast-orders-nodes"}}, want: []string{"gce: create firewall rule holdfast-orders-nodes"}},
+		"the firewall": {pending: platform.Pending{"": {{Text: "create firewall rule holdfast-orders-nodes"}}}, want: []string{"gce: create firewall rule holdfast-orders-nodes"}},
 		"silent":       {err: &problem.Cause{What: "what is in the project", Err: fmt.Errorf("disks.list: %w", gce.ErrTemporary)}, want: []string{}, told: run.NoCloud},
 		"refused":      {err: &problem.Cause{What: "disk d cannot become what is asked for", Err: gce.ErrTaken}, want: []string{}},
 	} {

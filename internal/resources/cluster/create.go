@@ -69,6 +69,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 		}
 	}
 	w.First = !w.Adopted
+	w.Plan = plan.ForNew(w.Want)
 	w.Restore = w.Want.RestoreFrom != ""
 	w.Hold = new(plan.NextHold(was, w.Adopted, w.Want.Protected))
 	if err := w.Platform.Preflight(limited, w.Want.Platform(w.ID, w.Binary, nil)); err != nil {
@@ -81,7 +82,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	resp.Diagnostics.Append(view{effective: map[string]effectiveNode{}, ready: []string{}}.set(ctx, &m)...)
 	m.Endpoints = types.MapValueMust(types.StringType, nil)
 	if m.PlannedOperations.IsUnknown() {
-		m.PlannedOperations = listOf(ctx, plan.FirstSteps(w.Want), &resp.Diagnostics)
+		m.PlannedOperations = listOf(ctx, w.Plan.Lines(), &resp.Diagnostics)
 	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 	setIdentity(ctx, resp.Identity, w.Want.Location, &resp.Diagnostics)
@@ -90,6 +91,9 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 		return
 	}
 
+	if w.Adopted && (was == nil || !was.Unfinished) { // the nodes serve already, and the plan showed no restart
+		w.Plan = w.Plan.Where(func(o plan.Operation) bool { return o.Kind != plan.KindCreate })
+	}
 	err := w.Converge(limited)
 	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), lastLook)
 	defer cancelAfter()
@@ -114,7 +118,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	if err := w.Finished(after); err != nil {
 		resp.Diagnostics.Append(diags.Warning(problem.From("Who holds the cluster is not on record everywhere", err, "The next apply that changes something records it.")))
 	}
-	v := look(after, w.Platform, w.ID, r.program(w.Want), w.Want, nil)
+	v := r.afterApply(after, w, nil, resp.Private, &resp.Diagnostics)
 	for _, p := range plan.OneDevice(w.Want, knownOf(v.effective), v.specs) {
 		resp.Diagnostics.Append(diags.Warning(p))
 	}

@@ -38,23 +38,12 @@ type effectiveNode struct {
 
 // known is what a plan depends on.
 func (n effectiveNode) known() plan.Known {
-	log := agentapi.RaftLogStore{Backend: n.RaftLogStore.ConfiguredBackend, DisableLogCache: n.RaftLogStore.DisableLogCache,
-		Verification: n.RaftLogStore.Verification, BoltDB: n.RaftLogStore.BoltDB, WAL: n.RaftLogStore.WAL}
-	k := plan.Known{Silent: n.Agent == agentUnreachable, Running: plan.EngineIsThere(n.Engine), Backend: n.RaftLogStore.Backend, LogStore: log,
-		FailoverMode: n.WALFailover.Mode, Sides: n.WALFailover.Sides, RestartRequired: n.RestartRequired,
-		Drift: n.SpecDifferences}
+	k := plan.Known{Running: plan.EngineIsThere(n.Engine), Backend: n.RaftLogStore.Backend}
 	for _, s := range n.Stores {
 		k.Stores = append(k.Stores, s.directory())
 	}
 	if n.SideDisk != nil {
 		k.SideDisk = new(n.SideDisk.directory())
-	}
-	for _, line := range n.Pending {
-		if plan.IsUpgrade(line) {
-			k.Upgrade = line
-		} else {
-			k.Pending = append(k.Pending, line)
-		}
 	}
 	return k
 }
@@ -213,7 +202,7 @@ func planned(d spec.Cluster, name string, now effectiveNode, want *agentapi.Spec
 		}
 	}
 	if slices.ContainsFunc(now.Pending, func(line string) bool {
-		return strings.HasPrefix(line, agentapi.PartDisks+":") || strings.HasPrefix(line, localPart)
+		return strings.HasPrefix(line, agentapi.PartDisks+":") || strings.HasPrefix(line, plan.LocalPrefix)
 	}) {
 		p.Stores = nil
 		for _, s := range now.Stores {

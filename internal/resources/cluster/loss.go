@@ -77,7 +77,7 @@ func (r *Resource) planRebuild(ctx context.Context, m, was *model, loss totalLos
 			ds.Append(obstacle(*p, old, want))
 		}
 		if _, placed, err := r.placed(ctx, old, want, m.ID.ValueString(), nil); err == nil && len(placed.Unplaced()) == 0 {
-			m.PlannedOperations = listOf(ctx, plan.FirstSteps(placed), ds)
+			m.PlannedOperations = listOf(ctx, plan.ForNew(placed).Lines(), ds)
 		}
 		warn(loss.notices(want), ds)
 	}
@@ -126,6 +126,7 @@ func (r *Resource) rebuild(ctx context.Context, w *run.Apply, m *model, mine hel
 	}
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	w.Plan = plan.ForNew(w.Want)
 	err := w.Rebuild(limited, mine.Word)
 	warn(w.Notices, ds)
 	if err != nil {
@@ -134,12 +135,12 @@ func (r *Resource) rebuild(ctx context.Context, w *run.Apply, m *model, mine hel
 	}
 	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), lastLook)
 	defer cancelAfter()
-	v := look(after, w.Platform, w.ID, r.program(w.Want), w.Want, nil)
+	v := r.afterApply(after, w, nil, resp.Private, ds)
 	v.settings = nil // they were set as planned
 	m.Endpoints = types.MapValueMust(types.StringType, nil)
 	ds.Append(v.set(ctx, m)...)
 	if m.PlannedOperations.IsUnknown() {
-		m.PlannedOperations = listOf(ctx, plan.FirstSteps(w.Want), ds)
+		m.PlannedOperations = listOf(ctx, w.Plan.Lines(), ds)
 	}
 	held{Word: mine.Word}.keep(ctx, resp.Private, ds)
 	ds.Append(resp.State.Set(ctx, m)...)

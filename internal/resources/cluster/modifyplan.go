@@ -58,6 +58,13 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		return
 	}
 	m.ID = was.ID
+	rec, recorded := load[record](ctx, req.Private, recordKey, &resp.Diagnostics)
+	refreshed := r.env.Refreshed(m.ID.ValueString())
+	// During an apply, Terraform prints the warnings of its second plan after the work is done.
+	replanning := rec.Refreshed && !refreshed
+	if replanning {
+		defer func() { resp.Diagnostics = resp.Diagnostics.Errors() }()
+	}
 	old, ok := was.desired(ctx, &resp.Diagnostics)
 	want, known := m.desired(ctx, &resp.Diagnostics)
 	if resp.Diagnostics.HasError() {
@@ -68,6 +75,11 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		return
 	}
 	if !ok || !known {
+		var pending plan.Operations
+		if ok && recorded {
+			pending = plan.For(m.ID.ValueString(), old, old, rec.Baseline)
+		}
+		resp.Diagnostics.Append(diags.Warning(m.unknownSteps(ctx, pending)))
 		m.planPartly(ctx, &was, &resp.Diagnostics)
 		m.PlannedOperations = types.ListUnknown(types.StringType)
 		m.Location = types.StringUnknown()
@@ -107,9 +119,21 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		resp.Diagnostics.Append(diags.Error(*p))
 		return
 	}
-	specs := want.NodeSpecs(m.ID.ValueString(), machines)
-	cloud, err := r.cloud(ctx, want, m.ID.ValueString(), now)
+	c := change{m.ID.ValueString(), old, want, now}
 	switch {
+	case !recorded: // an earlier release wrote the state, and -refresh=false skipped the refresh
+		rec = r.reobserve(ctx, c, rec)
+	case !refreshed:
+		if p := r.cloudMoved(ctx, c, rec); p != nil {
+			resp.Diagnostics.Append(diags.Error(*p))
+			return
+		}
+	}
+	cloud, err := r.cloud(ctx, want, c.id, now)
+	switch {
+	case err != nil && run.Unanswered(err) && len(rec.Settled(plan.Reconfigured(old, want))) > 0:
+		resp.Diagnostics.Append(diags.Error(problem.From(run.NoCloud, err, "The steps for the new configuration are unknown. Nothing was changed.")))
+		return
 	case err != nil && run.Unanswered(err): // the refresh before this plan said so
 	case err != nil:
 		for _, err := range run.Causes(err) {
@@ -130,23 +154,36 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		resp.Diagnostics.Append(diags.Error(*nowhere))
 		return
 	}
-	var told []problem.Error
-	if !was.SecretsVersion.Equal(m.SecretsVersion) || !reflect.DeepEqual(machinery(old), machinery(want)) {
-		told = r.onMachines(ctx, want, specs, req.Config, cloud)
+	base := r.baseline(c, rec, cloud)
+	ops, specs := plan.For(c.id, oldIn, wantIn, base), base.Specs(c.id, old, want)
+	if mine.Restore && want.RestoreFrom != "" {
+		ops = ops.With(plan.Restores(want))
 	}
-	for _, p := range slices.Concat(plan.Notices(oldIn, wantIn, knownOf(now), specs), repairs, told, r.slowSides(ctx, want)) {
-		resp.Diagnostics.Append(diags.Warning(p))
+	if want.Location.Remote() { // a local cluster gets a new binary with its next change
+		now = withUpgrades(now, ops)
 	}
 	m.Location = types.StringValue(want.Location.String())
 	resp.Diagnostics.Append(m.plan(ctx, &was, want, now, specs, plan.Moves(old, want))...)
 	m.PlannedOperations = was.PlannedOperations
 	resp.Diagnostics.Append(resp.Plan.Set(ctx, &m)...)
-	if !resp.Plan.Raw.Equal(req.State.Raw) { // else nothing is to be done, and the list stays as it is
-		m.PlannedOperations = operations(ctx, &was, oldIn, wantIn, machines, &resp.Diagnostics)
+	changes := !resp.Plan.Raw.Equal(req.State.Raw)
+	if changes {
+		m.PlannedOperations = listOf(ctx, ops.Lines(), &resp.Diagnostics)
 		if nowhere != nil {
 			m.PlannedOperations = types.ListUnknown(types.StringType)
 		}
 		resp.Diagnostics.Append(resp.Plan.Set(ctx, &m)...)
+		store(ctx, resp.Private, approvedKey, ops, &resp.Diagnostics)
+	}
+	if replanning {
+		return
+	}
+	warn(slices.Concat(plan.Notices(oldIn, wantIn, knownOf(now), specs), repairs, r.slowSides(ctx, want)), &resp.Diagnostics)
+	if changes {
+		warn(ops.Warnings(want), &resp.Diagnostics)
+	}
+	if !was.SecretsVersion.Equal(m.SecretsVersion) || !reflect.DeepEqual(machinery(old), machinery(want)) {
+		warn(r.onMachines(ctx, want, want.NodeSpecs(c.id, machines), req.Config, cloud), &resp.Diagnostics)
 	}
 }
 

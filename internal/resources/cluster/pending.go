@@ -9,25 +9,16 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// What begins what a platform would do to machines and disks that it makes, beside what their agents would.
-const (
-	cloudPart = "gce: "
-	localPart = "local: "
-)
-
-// platformLines are what the platform of a place would do.
-func platformLines(l spec.Location, lines []string) []string {
-	part := cloudPart
-	if l.Directory != "" {
-		part = localPart
-	}
+// platformLines returns the lines of the attribute pending for the steps of a location's platform.
+func platformLines(l spec.Location, steps []platform.Step) []string {
 	all := []string{}
-	for _, l := range lines {
-		all = append(all, part+l)
+	for _, s := range steps {
+		all = append(all, plan.PlatformPrefix(l)+s.Text)
 	}
 	return all
 }
@@ -36,7 +27,7 @@ func platformLines(l spec.Location, lines []string) []string {
 // takes the place of what was pending of that kind before.
 func (n effectiveNode) with(would []string) effectiveNode {
 	own := slices.DeleteFunc(slices.Clone(n.Pending), func(l string) bool {
-		return strings.HasPrefix(l, cloudPart) || strings.HasPrefix(l, localPart)
+		return strings.HasPrefix(l, plan.CloudPrefix) || strings.HasPrefix(l, plan.LocalPrefix)
 	})
 	n.Pending = slices.Concat(would, own)
 	return n
@@ -62,5 +53,5 @@ func (r *Resource) program(d spec.Cluster) string {
 	if err != nil {
 		return "" // of a missing one the plan says so
 	}
-	return run.Program(d, path)
+	return run.Sum(path)
 }

@@ -32,7 +32,7 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 	}
 	steps := func(want spec.Cluster) { // left open until it is known where nodes go
 		if len(want.Unplaced()) == 0 {
-			resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("planned_operations"), plan.FirstSteps(want))...)
+			resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("planned_operations"), plan.ForNew(want).Lines())...)
 		}
 	}
 	steps(want)

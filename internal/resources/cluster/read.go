@@ -28,6 +28,7 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 		return
 	}
 	setIdentity(ctx, resp.Identity, d.Location, &resp.Diagnostics) // whatever is found: Terraform takes a read without it for a bug
+	r.beginRefresh(ctx, &m, d, resp.Private, &resp.Diagnostics)
 	p, err := r.open(d)
 	var name, id string
 	if err == nil {
@@ -96,9 +97,9 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	if hold != nil && hold.Word == mine.Word {
 		m.DeletionProtection = types.BoolValue(hold.Protected)
 	}
-	v := look(ctx, p, id, r.program(d), d, m.effectiveOf(ctx, &resp.Diagnostics))
+	v := r.refresh(ctx, p, &m, d, resp.Private, &resp.Diagnostics)
 	if mine.Restore && d.RestoreFrom != "" {
-		v.pending = append(v.pending, plan.Restores(d))
+		v.pending = append(v.pending, plan.Restores(d).String())
 	}
 	for _, s := range v.silent {
 		resp.Diagnostics.Append(diags.Warning(s))

@@ -34,6 +34,7 @@ type view struct {
 	pending   []string          // what is to be done for no certain node
 	problems  map[string][]agentapi.Problem
 	silent    []problem.Error // nodes and settings that could not be seen
+	seen      plan.Observation
 }
 
 // look observes the cluster. last is what was known of the nodes before, program the SHA-256 sum of what they should
@@ -53,6 +54,7 @@ func look(ctx context.Context, p platform.Platform, id, program string, d spec.C
 	wg.Go(func() { cloud, unasked = platform.PendingOf(ctx, p, d.Platform(id, "", made(d, last))) })
 	nodes := observe.Settled(ctx, p, d.Names())
 	wg.Wait()
+	v.seen = plan.Observation{Machines: machines, Nodes: nodes, Pending: pending, Platform: cloud, PlatformUnknown: unasked != nil && run.Unanswered(unasked)}
 	v.ready = nodes.Ready()
 	var silent, joining []string
 	for _, name := range d.Names() {

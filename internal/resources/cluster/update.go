@@ -6,11 +6,13 @@ package cluster
 import (
 	"context"
 	"maps"
+	"slices"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/diags"
@@ -41,12 +43,16 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	planned := m.effectiveOf(ctx, &resp.Diagnostics)
 	last := was.effectiveOf(ctx, &resp.Diagnostics)
 	w.Known = made(w.Want, last)
-	if old, ok := was.desired(ctx, &resp.Diagnostics); ok {
-		w.Leaving = r.leaving(old, w.Want, &resp.Diagnostics)
-		if m.PlannedOperations.IsUnknown() { // a part of the configuration was not known
-			m.PlannedOperations = operations(ctx, &was, old, w.Want, nil, &resp.Diagnostics)
-		}
+	w.Plan, _ = load[plan.Operations](ctx, req.Private, approvedKey, &resp.Diagnostics)
+	resp.Diagnostics.Append(resp.Private.SetKey(ctx, approvedKey, nil)...)
+	if m.PlannedOperations.IsUnknown() { // the zones of new nodes were unknown
+		m.PlannedOperations = listOf(ctx, w.Plan.Lines(), &resp.Diagnostics)
 	}
+	old, oldKnown := was.desired(ctx, &resp.Diagnostics)
+	if oldKnown {
+		w.Leaving = r.leaving(old, w.Plan, &resp.Diagnostics)
+	}
+	rec, _ := load[record](ctx, req.Private, recordKey, &resp.Diagnostics)
 	timeout, ds := m.Timeouts.Update(ctx, updateTimeout)
 	resp.Diagnostics.Append(ds...)
 	if resp.Diagnostics.HasError() {
@@ -54,6 +60,12 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	}
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	if oldKnown {
+		if p := r.stale(limited, change{w.ID, old, w.Want, last}, rec, w.Plan); p != nil {
+			resp.Diagnostics.Append(diags.Error(*p))
+			return
+		}
+	}
 	w.Restore = mine.Restore
 	err := w.Protect(limited, mine.Word, !m.DeletionProtection.Equal(was.DeletionProtection))
 	if err == nil {
@@ -73,7 +85,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 			last[name] = n
 		}
 	}
-	v := look(after, w.Platform, w.ID, r.program(w.Want), w.Want, last)
+	v := r.afterApply(after, w, last, resp.Private, &resp.Diagnostics)
 	if left := v.short(w.Want); err == nil && len(left) > 0 {
 		err = &problem.Error{What: "The cluster is not what was planned", Why: lines(left), Next: "Plan and apply again. If it stays so, the agents' logs say more."}
 	}
@@ -103,19 +115,13 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	setIdentity(ctx, resp.Identity, w.Want.Location, &resp.Diagnostics)
 }
 
-// leaving are the nodes that a configuration has no more, and where they are.
-func (r *Resource) leaving(old, want spec.Cluster, ds *diag.Diagnostics) (l run.Leaving) {
-	for _, name := range old.Names() {
-		if _, stays := want.Nodes[name]; !stays {
-			l.Names = append(l.Names, name)
-			if old.Nodes[name].Client {
-				l.Clients = append(l.Clients, name)
-			}
-		}
-	}
-	if len(l.Names) == 0 {
+// leaving describes the nodes that the operations remove from configuration old.
+func (r *Resource) leaving(old spec.Cluster, ops plan.Operations, ds *diag.Diagnostics) (l run.Leaving) {
+	names := ops.Of(plan.KindLeave).Nodes()
+	if len(names) == 0 {
 		return l
 	}
+	l.Clients = slices.DeleteFunc(names, func(name string) bool { return !old.Nodes[name].Client })
 	var err error
 	if l.From, err = r.env.Open(old.Location); err != nil {
 		ds.Append(diags.Error(problem.From("The nodes that leave cannot be reached", err, "Nothing was changed.")))

@@ -157,7 +157,7 @@ func (p *Platform) Pending(ctx context.Context, c platform.Cluster) (platform.Pe
 	want := p.cfg.want(c, network)
 	todo, err := planFor(want, have)
 	if errors.Is(err, errDestroys) {
-		return platform.Pending{"": {"end the destruction of cluster " + strings.Join(have.doomed(), ", ") + ", and make it anew"}}, nil
+		return platform.Pending{"": {{Text: "end the destruction of cluster " + strings.Join(have.doomed(), ", ") + ", and make it anew", Irreversible: true}}}, nil
 	}
 	if err == nil {
 		err = p.able(ctx, c, todo, have)
@@ -198,7 +198,7 @@ func (p *Platform) Stops(ctx context.Context, c platform.Cluster, progress func(
 	}
 	var all []platform.Stop
 	for _, t := range left {
-		s := platform.Stop{Node: t.node, Changes: t.lines()}
+		s := platform.Stop{Node: t.node, Changes: t.lines(), Replaces: t.replaces()}
 		if i := slices.IndexFunc(have.instances, func(i instance) bool { return i.node() == t.node }); i >= 0 {
 			s.Address = have.instances[i].address
 		}

@@ -131,12 +131,10 @@ func (p plan) lines() []string {
 // made for: that alone is no reason for one, and who may not do it would never see an empty plan.
 func (p plan) pending() platform.Pending {
 	out := platform.Pending{}
-	for _, t := range slices.Concat(p.parallel, p.serial, p.late) {
-		for _, stage := range t.stages {
-			for _, a := range stage {
-				if a.do != reserveAddress && a.do != releaseAddress {
-					out[t.node] = append(out[t.node], a.String())
-				}
+	for i, tasks := range [][]task{p.parallel, p.serial, p.late} {
+		for _, t := range tasks {
+			if steps := t.steps(i == 1); len(steps) > 0 {
+				out[t.node] = append(out[t.node], steps...)
 			}
 		}
 	}

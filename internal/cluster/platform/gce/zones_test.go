@@ -49,7 +49,7 @@ func TestOwnZoneOut(t *testing.T) {
 		t.Errorf("observed %v, %v", seen, err)
 	}
 	pending, err := p.Pending(t.Context(), testCluster())
-	if diff := cmp.Diff(platform.Pending{"b": {"create machine orders-b"}}, pending); diff != "" || !errors.Is(err, errUnseen) || !strings.Contains(err.Error(), "node a") {
+	if diff := cmp.Diff(platform.Pending{"b": {{Text: "create machine orders-b", Impact: platform.Creates}}}, pending); diff != "" || !errors.Is(err, errUnseen) || !strings.Contains(err.Error(), "node a") {
 		t.Errorf("%v; %s", err, diff)
 	}
 	if _, err := p.Find(t.Context()); !errors.Is(err, errUnseen) {

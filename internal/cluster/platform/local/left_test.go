@@ -540,7 +540,7 @@ func TestLostDiskIsMadeAnew(t *testing.T) {
 		}
 	}
 	lines := []string{"the store of a is lost with its disk data1: a blank one is made, and the server joins anew", "its side disk is lost: a blank one is made"}
-	pending(platform.Pending{"a": lines})
+	pending(platform.Pending{"a": {{Text: lines[0]}, {Text: lines[1]}}})
 	f.said.take()
 	f.ensure(t)
 	said := f.said.take()

@@ -42,7 +42,7 @@ func (l *Local) Pending(_ context.Context, c platform.Cluster) (platform.Pending
 				wrong = append(wrong, l.failed("look at disk "+v.name+" of node "+n.Name, err))
 			}
 			if anew {
-				all[n.Name] = append(all[n.Name], v.anew())
+				all[n.Name] = append(all[n.Name], platform.Step{Text: v.anew()})
 			}
 		}
 	}

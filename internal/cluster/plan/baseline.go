@@ -1,0 +1,160 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package plan
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+)
+
+// Baseline is the observed state of a cluster that a plan starts from, relative to one configuration. It contains no secrets.
+// Terraform stores it with each refresh, so that planning again during the apply gives the same operations.
+type Baseline struct {
+	// Machines and Nodes keep the last observed values of whatever did not respond.
+	Machines map[string]platform.Machine `json:"machines,omitempty"`
+	Nodes    map[string]NodeBaseline     `json:"nodes,omitempty"`
+	// Platform is what the platform would do. PlatformUnknown is set if it did not respond.
+	Platform        platform.Pending `json:"platform,omitempty"`
+	PlatformUnknown bool             `json:"platform_unknown,omitempty"`
+	// Binary is the SHA-256 sum of the configured binary, or empty if that is unknown.
+	Binary string `json:"binary,omitempty"`
+	// LevelRaised is set if every partition may write the newest formats that its servers know.
+	LevelRaised bool `json:"level_raised,omitempty"`
+}
+
+// NodeBaseline is the part of a Baseline that describes one node.
+type NodeBaseline struct {
+	// Responds is set if the agent responded, and Running if the engine's process exists.
+	Responds bool `json:"responds,omitempty"`
+	Running  bool `json:"running,omitempty"`
+	// Version and Binary identify the agent's binary.
+	Version string `json:"version,omitempty"`
+	Binary  string `json:"binary,omitempty"`
+	// Backend is that of the logs on disk.
+	Backend  string   `json:"backend,omitempty"`
+	StoreIDs []string `json:"store_ids,omitempty"`
+	NoSpec   bool     `json:"no_spec,omitempty"`
+	// Drift leads from the agent's spec to the configuration, and RestartRequired from the running engine to the agent's spec.
+	Drift           []agentapi.Change `json:"drift,omitempty"`
+	RestartRequired []agentapi.Change `json:"restart_required,omitempty"`
+	// Pending is what an apply would do on the host even if the configuration stays the same.
+	Pending Operations `json:"pending,omitempty"`
+}
+
+// Observation is what the platform and the agents reported about a cluster.
+type Observation struct {
+	Machines map[string]platform.Machine
+	Nodes    observe.Nodes
+	Pending  observe.Pending
+	// Platform is what the platform would do. PlatformUnknown is set if it did not respond.
+	Platform        platform.Pending
+	PlatformUnknown bool
+}
+
+// Next returns the baseline for configuration d after an observation. Binary and LevelRaised stay as they are.
+func (b Baseline) Next(id string, d spec.Cluster, seen Observation) Baseline {
+	next := Baseline{Machines: map[string]platform.Machine{}, Nodes: map[string]NodeBaseline{},
+		Platform: seen.Platform, PlatformUnknown: seen.PlatformUnknown, Binary: b.Binary, LevelRaised: b.LevelRaised}
+	for _, name := range d.Names() {
+		m, exists := seen.Machines[name]
+		if last, known := b.Machines[name]; known && (!exists || len(m.Stores) < len(last.Stores)) {
+			m, exists = last, true
+		}
+		if exists {
+			next.Machines[name] = m
+		}
+	}
+	specs := next.Specs(id, d, d)
+	for _, name := range d.Names() {
+		n, asked := seen.Nodes[name]
+		if !asked || !n.Reachable() {
+			last := b.Nodes[name]
+			last.Responds = false
+			next.Nodes[name] = last
+			continue
+		}
+		next.Nodes[name] = next.node(n, specs[name], seen.Pending[name])
+	}
+	return next
+}
+
+func (b Baseline) node(n observe.Node, want *agentapi.Spec, pending agentapi.Pending) NodeBaseline {
+	st := n.Status
+	is := NodeBaseline{Responds: true, Running: EngineIsThere(st.Engine.State), Version: st.Agent.Version, Binary: st.Agent.SHA256,
+		Backend: BackendOnDisk(st), NoSpec: st.Spec == nil, RestartRequired: st.Engine.RestartRequired}
+	for _, s := range st.Stores {
+		is.StoreIDs = append(is.StoreIDs, s.ID)
+	}
+	if st.Spec != nil && want != nil {
+		for _, c := range agentapi.Diff(st.Spec, want) {
+			disk, isDevice := strings.CutSuffix(c.Attribute, ".device")
+			name, isPeer := peerOf(c)
+			_, hasMachine := b.Machines[name]
+			switch {
+			case isDevice && c.To == "": // the platform reports no device for an unmounted disk
+				is.Pending = append(is.Pending, Operation{Kind: KindPlatform, Node: n.Name, Effect: EffectRestart, Reasons: []string{c.Attribute}, Conditional: true,
+					Text: "mount " + disk + " again, and restart the engine if its device changes"})
+			case isPeer && !hasMachine && c.From != "" && c.To != "": // its address is unknown
+			default:
+				is.Drift = append(is.Drift, c)
+			}
+		}
+	}
+	for _, o := range pending.Operations {
+		op := Operation{Kind: KindHost, Node: n.Name, Text: o.String()}
+		if o.Restart {
+			op.Reasons = []string{reasonUnit}
+		}
+		is.Pending = append(is.Pending, op)
+	}
+	return is
+}
+
+// Specs returns the specs that want means for the nodes whose machines are known. The baseline is relative to old.
+func (b Baseline) Specs(id string, old, want spec.Cluster) map[string]*agentapi.Spec {
+	machines := map[string]platform.Machine{}
+	for _, name := range want.Names() {
+		machines[name] = b.Machines[name] // the specs of the other nodes need an entry, even an empty one
+	}
+	for _, name := range Moves(old, want) {
+		m := machines[name]
+		m.Address = want.Location.Machines[name].Cluster()
+		machines[name] = m
+	}
+	specs := want.NodeSpecs(id, machines)
+	maps.DeleteFunc(specs, func(name string, _ *agentapi.Spec) bool { _, known := b.Machines[name]; return !known })
+	return specs
+}
+
+// peerOf returns the node that a change of the lists of servers and clients is about.
+func peerOf(c agentapi.Change) (name string, ok bool) {
+	list, rest, _ := strings.Cut(c.Attribute, ".")
+	name, _, _ = strings.Cut(rest, ".")
+	return name, list == "servers" || list == "clients"
+}
+
+// compose returns the changes that remain if second follows first, sorted by attribute.
+func compose(first, second []agentapi.Change) []agentapi.Change {
+	all := slices.Clone(first)
+	for _, c := range second {
+		i := slices.IndexFunc(all, func(f agentapi.Change) bool { return f.Attribute == c.Attribute })
+		switch {
+		case i < 0:
+			all = append(all, c)
+		case all[i].From == c.To && c.To != agentapi.Hidden:
+			all = slices.Delete(all, i, i+1)
+		default:
+			c.From = all[i].From
+			all[i] = c
+		}
+	}
+	slices.SortStableFunc(all, func(a, b agentapi.Change) int { return strings.Compare(a.Attribute, b.Attribute) })
+	return all
+}

@@ -1,0 +1,163 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package plan
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Stage is a part of an apply. Stages run in the order of their values, and a plan lists its operations in that order.
+type Stage int
+
+// The stages of an apply. Package run has one executor for each.
+const (
+	StageMachines Stage = iota
+	StageCertificates
+	StageLeave
+	StageRepair
+	StageSpecs
+	StageReady
+	StageRestart
+	StageLevel
+	StageSettings
+	StageRestore
+	// Stages is the number of stages.
+	Stages
+)
+
+// Kind is what an operation does. The values appear in JSON output and in Terraform's private state.
+type Kind string
+
+// The kinds of operations. A new kind needs an entry in stages.
+const (
+	KindStartAgent   Kind = "start-agent"
+	KindUpgrade      Kind = "upgrade"
+	KindPlatform     Kind = "platform" // a change of machines, disks or firewall rules
+	KindCreate       Kind = "create"
+	KindRotateCA     Kind = "rotate-ca"
+	KindLeave        Kind = "leave"
+	KindReplaceStore Kind = "replace-store"
+	KindSpec         Kind = "spec"
+	KindHost         Kind = "host" // a change that an agent makes to its host
+	KindStartEngine  Kind = "start-engine"
+	KindJoin         Kind = "join"
+	KindWait         Kind = "wait"
+	KindRestart      Kind = "restart"
+	KindConvert      Kind = "convert"
+	KindRaiseLevel   Kind = "raise-level"
+	KindSetting      Kind = "setting"
+	KindRestore      Kind = "restore"
+)
+
+var stages = map[Kind]Stage{
+	KindStartAgent:   StageMachines,
+	KindUpgrade:      StageMachines,
+	KindPlatform:     StageMachines,
+	KindCreate:       StageMachines,
+	KindRotateCA:     StageCertificates,
+	KindLeave:        StageLeave,
+	KindReplaceStore: StageRepair,
+	KindSpec:         StageSpecs,
+	KindHost:         StageSpecs,
+	KindStartEngine:  StageSpecs,
+	KindJoin:         StageSpecs,
+	KindWait:         StageReady,
+	KindRestart:      StageRestart,
+	KindConvert:      StageRestart,
+	KindRaiseLevel:   StageLevel,
+	KindSetting:      StageSettings,
+	KindRestore:      StageRestore,
+}
+
+// Effect is what an operation does to the availability of its node. It is empty if the node keeps serving.
+type Effect string
+
+// The effects of operations.
+const (
+	EffectStart   Effect = "start"   // starts an engine or a machine that is not running
+	EffectCreate  Effect = "create"  // creates a machine
+	EffectRestart Effect = "restart" // restarts the engine
+	EffectStop    Effect = "stop"    // stops the machine and starts it again
+	EffectReplace Effect = "replace" // deletes the machine and creates another one
+	EffectRemove  Effect = "remove"  // removes the server from the cluster
+)
+
+// Operation is one step of an apply.
+type Operation struct {
+	Kind Kind `json:"kind"`
+	// Node is empty for an operation on the whole cluster.
+	Node string `json:"node,omitempty"`
+	// Text describes the operation and its reason, without the node's name.
+	Text   string `json:"text"`
+	Effect Effect `json:"effect,omitempty"`
+	// Reasons are the attributes for which the engine restarts, as in agentapi.Change.
+	Reasons []string `json:"reasons,omitempty"`
+	// Conditional is set if the apply finds out whether the effect is necessary. Text says so.
+	Conditional bool `json:"conditional,omitempty"`
+	// Irreversible is set if no later apply can undo the operation.
+	Irreversible bool `json:"irreversible,omitempty"`
+}
+
+// String returns the line that plans and progress reports show.
+func (o Operation) String() string {
+	if o.Node == "" {
+		return o.Description()
+	}
+	return "node " + o.Node + ": " + o.Description()
+}
+
+// Description is String without the node's name.
+func (o Operation) Description() string {
+	if o.Irreversible {
+		return o.Text + " (cannot be undone)"
+	}
+	return o.Text
+}
+
+// Operations is a plan: the list that a user approves and that package run executes.
+type Operations []Operation
+
+// Lines returns one line for each operation. The result is never nil.
+func (ops Operations) Lines() []string {
+	lines := make([]string, len(ops))
+	for i, o := range ops {
+		lines[i] = o.String()
+	}
+	return lines
+}
+
+// Where returns the operations for which keep returns true.
+func (ops Operations) Where(keep func(Operation) bool) Operations {
+	return slices.DeleteFunc(slices.Clone(ops), func(o Operation) bool { return !keep(o) })
+}
+
+// In returns the operations of a stage.
+func (ops Operations) In(stage Stage) Operations {
+	return ops.Where(func(o Operation) bool { return stages[o.Kind] == stage })
+}
+
+// Of returns the operations of the given kinds.
+func (ops Operations) Of(kinds ...Kind) Operations {
+	return ops.Where(func(o Operation) bool { return slices.Contains(kinds, o.Kind) })
+}
+
+// Nodes returns the sorted names of the nodes that the operations concern.
+func (ops Operations) Nodes() []string {
+	var names []string
+	for _, o := range ops {
+		if o.Node != "" {
+			names = append(names, o.Node)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// With returns the operations of both lists, sorted by stage.
+func (ops Operations) With(more ...Operation) Operations {
+	all := append(append(Operations{}, ops...), more...)
+	slices.SortStableFunc(all, func(a, b Operation) int { return cmp.Compare(stages[a.Kind], stages[b.Kind]) })
+	return all
+}

@@ -1,0 +1,66 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package run
+
+import (
+	"context"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+)
+
+// executors run the stages of a plan. Each one observes the cluster first and skips what is done already. It may do
+// unlisted work that leaves servers running, but anything else requires an operation in Apply.Plan.
+var executors = [plan.Stages]func(*Apply, context.Context) error{
+	plan.StageMachines:     (*Apply).provide,
+	plan.StageCertificates: (*Apply).certify, // no engine gets a certificate before its CA is on every node
+	plan.StageLeave:        (*Apply).leave,
+	plan.StageRepair:       func(w *Apply, ctx context.Context) error { return w.repair(ctx, w.made) },
+	plan.StageSpecs:        func(w *Apply, ctx context.Context) error { return w.putSpecs(ctx, w.made) },
+	plan.StageReady:        (*Apply).ready,
+	plan.StageRestart:      (*Apply).restart,
+	plan.StageLevel:        (*Apply).raiseLevel,
+	plan.StageSettings:     (*Apply).settle,
+	plan.StageRestore:      (*Apply).restore, // it needs the level, and ACLs must be enabled before the keys are readable
+}
+
+// converge executes the plan.
+func (w *Apply) converge(ctx context.Context) error {
+	for _, execute := range executors {
+		if err := execute(w, ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// provide creates or repairs machines, disks and agents, and waits until the agents are idle.
+func (w *Apply) provide(ctx context.Context) (err error) {
+	w.Step("make machines, disks and agents: %d nodes", len(w.Want.Nodes))
+	for _, o := range w.Plan.Of(plan.KindCreate) {
+		if !w.Adopted {
+			w.Step("%s", o)
+		}
+	}
+	if w.made, err = w.machines(ctx); err != nil {
+		return err
+	}
+	if err := w.rest(ctx); err != nil { // an agent may be working on certificates
+		return err
+	}
+	if w.Adopted {
+		return w.sameAgain(ctx) // all agents respond now
+	}
+	return nil
+}
+
+// ready waits for a leader, and then does the work that needs running engines.
+func (w *Apply) ready(ctx context.Context) error {
+	if err := w.waitReady(ctx); err != nil {
+		return err
+	}
+	if err := w.clean(ctx); err != nil {
+		return err
+	}
+	return w.certify(ctx)
+}
