@@ -53,7 +53,7 @@ var layers = []struct{ name, packages string }{
 		engine/internal/divergence engine/internal/gossip engine/internal/lineage engine/internal/names engine/internal/prepared
 		engine/internal/quorum engine/internal/readiness engine/internal/relay engine/internal/socket engine/internal/stdlog`},
 	{"base", `engine/api engine/internal/direct engine/internal/seal
-		internal/aclrules internal/build internal/nearest internal/step internal/textfile/...`},
+		internal/aclrules internal/build internal/health internal/nearest internal/step internal/textfile/...`},
 }
 
 // layerOf returns the index of a package's layer, or -1.
@@ -108,7 +108,7 @@ func TestLinks(t *testing.T) {
 		{"internal/cluster/run", "cloud.google.com/... google.golang.org/...", "an apply needs only the platform that it is given"},
 		{"hostagent/pki", raft + " engine/node", "certificates are issued without an engine"},
 		{"hostagent/rotation", libraries + " hostagent/pki", "the provider links it, and it handles no keys"},
-		{"hostagent/agentapi engine/api internal/textfile", libraries, "clients link the standard library only"},
+		{"hostagent/agentapi engine/api internal/health internal/textfile", libraries, "clients link the standard library only"},
 		{"engine/console", raft + " engine/httpapi", "the console knows only the API's types"},
 		{"engine/httpapi", raft, "the HTTP API reaches a server through its Backend"},
 		{"engine/internal/session engine/internal/catalog engine/internal/auth engine/internal/backup/live engine/internal/feature", raft + " engine/internal/replica",

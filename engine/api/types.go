@@ -137,6 +137,8 @@ type Problem struct {
 	Next string `json:"next"` // what to do about it
 	// Failing says that something is refused for it already.
 	Failing bool `json:"failing,omitempty"`
+	// Kind classifies the problem, for example as backup, certificate or diverged. It may be empty.
+	Kind string `json:"kind,omitempty"`
 }
 
 // String is the problem in one line.

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 // Autopilot is what the cluster does by itself with its servers, in Consul's words. It is built in.
@@ -123,7 +124,7 @@ func tolerance(all []Member) int {
 			}
 		}
 	}
-	return max(healthy-(voters/2+1), 0)
+	return health.FailureTolerance(voters, healthy)
 }
 
 func allHealthy(all []Member) bool {

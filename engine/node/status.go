@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 // Settings implements httpapi.Backend.
@@ -38,23 +39,26 @@ func (n *Node) Stores() api.NodeStores {
 
 // problems returns the node's problems and the limits that it is approaching, for the status. It reads memory only.
 func (n *Node) problems(now time.Time) (found []api.Problem) {
-	add := func(problems ...*api.Problem) {
+	add := func(kind health.Kind, problems ...*api.Problem) {
 		for _, p := range problems {
 			if p != nil {
 				found = append(found, *p)
+				found[len(found)-1].Kind = string(kind)
 			}
 		}
 	}
 	var placement *api.Problem // the partitions have the same servers, except briefly
 	for _, p := range n.partitions {
-		found = append(found, p.hashes.Problems()...)
-		add(p.Log().Problem(), p.members.Problem(), p.DiskFull())
+		for _, difference := range p.hashes.Problems() {
+			add(health.Diverged, &difference)
+		}
+		add(health.Other, p.Log().Problem(), p.members.Problem(), p.DiskFull())
 		placement = cmp.Or(placement, p.members.PlacementProblem())
 	}
-	add(placement)
+	add(health.Placement, placement)
 	found = append(found, n.front.Problems(now)...)
 	found = append(found, n.differences.Problems()...)
-	add(n.backups.Problem())
+	add(health.Backup, n.backups.Problem())
 	return found
 }
 

@@ -25,26 +25,26 @@ func TestFailoverProblems(t *testing.T) {
 		"disabled": {change: func(f *api.Failover) { *f = api.Failover{Mode: "disabled", Active: "primary", Sides: []api.Side{}} }},
 		"disabled, and the disk hangs": {
 			change: func(f *api.Failover) { *f = api.Failover{Mode: "disabled", Active: "primary", HungNS: 3e9} },
-			want:   []string{"the disk of the store /d1 hangs, and its log with it: it has not answered for 3s"},
+			want:   []string{"the data disk of /d1 hangs and blocks its log: it has not responded for 3s"},
 		},
 		"off by its settings": {change: func(f *api.Failover) { f.Off = "the threshold is above storage.max_sync_duration" }},
 		"failed over": {
 			change: func(f *api.Failover) {
 				f.Active, f.LastSwitch = "secondary", &api.Switch{At: at, Reason: "an append took 100ms"}
 			},
-			want: []string{"a disk hangs: the log of the store /d1 writes to /side: an append took 100ms"},
+			want: []string{"the log of /d1 writes to the side disk /side: an append took 100ms"},
 		},
-		"the primary fails": {change: func(f *api.Failover) { f.PrimaryError = "input/output error" }, want: []string{"the disk of the store /d1 fails: input/output error"}},
+		"the primary fails": {change: func(f *api.Failover) { f.PrimaryError = "input/output error" }, want: []string{"the data disk of /d1 is failing: input/output error"}},
 		"not armed": {change: func(f *api.Failover) { f.Sides[0].Armed, f.Sides[0].Error = false, "read-only file system" },
-			want: []string{"the log of the store /d1 cannot fail over to /side: read-only file system"}},
+			want: []string{"the log of /d1 cannot fail over to /side: read-only file system"}},
 		"not armed, and nobody knows why": {change: func(f *api.Failover) { f.Sides[0].Armed = false },
-			want: []string{"the log of the store /d1 cannot fail over to /side: the side is not armed"}},
-		"the side hangs": {change: func(f *api.Failover) { f.Sides[0].Healthy = false }, want: []string{"the side /side does not answer in time"}},
+			want: []string{"the log of /d1 cannot fail over to /side: the side disk is not armed"}},
+		"the side hangs": {change: func(f *api.Failover) { f.Sides[0].Healthy = false }, want: []string{"the side disk /side does not respond in time"}},
 		"the side fills": {change: func(f *api.Failover) {
 			f.Sides[0].Alarm, f.Sides[0].JournalBytes, f.Sides[0].BudgetBytes = true, 80, 100
-		}, want: []string{"the side /side is almost full: 80 of 100 bytes"}},
-		"nowhere to go":      {change: func(f *api.Failover) { f.Sides = nil }, want: []string{"the log of the store /d1 has nowhere to fail over to"}},
-		"both disks at once": {change: func(f *api.Failover) { f.Active, f.Sides[0].Healthy = "secondary", false }, want: []string{"a disk hangs", "the side /side does not answer"}},
+		}, want: []string{"the side disk /side is almost full: the log of /d1 uses 80 of 100 bytes"}},
+		"nowhere to go":      {change: func(f *api.Failover) { f.Sides = nil }, want: []string{"the log of /d1 has no side disk to fail over to"}},
+		"both disks at once": {change: func(f *api.Failover) { f.Active, f.Sides[0].Healthy = "secondary", false }, want: []string{"writes to the side disk", "the side disk /side does not respond"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := api.Store{Path: "/d1", Device: "/dev/sdb", MajMin: "8:16",

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 // pkiDir is the keyring's directory in the node's.
@@ -213,7 +214,7 @@ func endingCA(p *agentapi.PKI, now time.Time) []agentapi.Problem {
 		why = fmt.Sprintf("it ended at %s: no server reaches another", end.UTC().Format(time.RFC3339))
 	}
 	return []agentapi.Problem{{What: "the cluster's CA is at its end", Why: why, Next: next,
-		At: end.Add(-caWarning), Beside: true}}
+		At: end.Add(-caWarning), Beside: true, Kind: string(health.Certificate)}}
 }
 
 func describe(c *x509.Certificate, cas []*x509.Certificate) agentapi.Certificate {

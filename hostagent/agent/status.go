@@ -129,7 +129,7 @@ func (a *Agent) engine(ctx context.Context, spec *agentapi.Spec, hash string) (a
 			e.State, e.Stores, e.Version, e.HTTPAddress = agentapi.EngineRunning, stores, stores.Version, address
 			problems = append(problems, failoverProblems(stores)...)
 			for _, p := range stores.Problems {
-				problems = append(problems, agentapi.Problem{What: p.What, Why: p.Why, Next: p.Next + ".", At: time.Now(), Beside: true})
+				problems = append(problems, agentapi.Problem{What: p.What, Why: p.Why, Next: p.Next + ".", At: time.Now(), Beside: true, Kind: p.Kind})
 			}
 			run = a.learn(run, stores.ConfigHash)
 			if spec.IsClient() {

@@ -416,4 +416,6 @@ type Problem struct {
 	// Passing says that the agent tries again by itself within seconds: nothing has to be
 	// done unless it stays.
 	Passing bool `json:"passing,omitempty"`
+	// Kind classifies the problem, as in api.Problem. It may be empty.
+	Kind string `json:"kind,omitempty"`
 }

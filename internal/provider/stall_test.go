@@ -21,6 +21,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 // TestAccStall hangs the leader's data disk under a cluster that Terraform made. Writes
@@ -59,7 +60,7 @@ func TestAccStall(t *testing.T) {
 				s.write(keys)
 				s.eventually(10*time.Second, func() error {
 					st := s.status(leader)
-					if !slices.ContainsFunc(st.Problems, func(p agentapi.Problem) bool { return strings.HasPrefix(p.What, "a disk hangs") }) {
+					if !slices.ContainsFunc(st.Problems, func(p agentapi.Problem) bool { return p.Kind == string(health.FailedOver) }) {
 						return fmt.Errorf("the agent says: %+v", st.Problems)
 					}
 					return nil

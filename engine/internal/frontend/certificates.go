@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 type certificate struct {
@@ -46,6 +47,7 @@ func expiryProblem(name string, c *x509.Certificate, now time.Time) *api.Problem
 		return nil
 	}
 	p := &api.Problem{
+		Kind: string(health.Certificate),
 		What: "the certificate " + name + ".crt expires soon",
 		Why:  fmt.Sprintf("it ends at %s, and nobody can connect to this node from then on", c.NotAfter.UTC().Format(time.RFC3339)),
 		Next: "Make a new one with holdfast cert and -overwrite: it is taken over within 10 s",

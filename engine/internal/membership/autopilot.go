@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/replica"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 // errReplaced stops a server that is no longer a member of the cluster.
@@ -54,16 +55,12 @@ type joinRequest struct {
 	at     time.Time
 }
 
-const (
-	// maxTrailingEntries is how many entries a server may lack and still count as caught up.
-	maxTrailingEntries = 256
-	// changeTimeout limits how long a change may wait for a majority before the leader reconsiders.
-	changeTimeout = 10 * time.Second
-)
+// changeTimeout limits how long a change may wait for a majority before the leader reconsiders.
+const changeTimeout = 10 * time.Second
 
 // RulesOf returns the rules by which a leader changes the configuration.
 func RulesOf(t *contract.Timing) quorum.Rules {
-	return quorum.Rules{ReplaceAfter: t.ReplaceAfter, DemoteAfter: t.DemoteAfter, Answering: 2 * t.HeartbeatTimeout, Near: maxTrailingEntries, Settle: t.SettleFor}
+	return quorum.Rules{ReplaceAfter: t.ReplaceAfter, DemoteAfter: t.DemoteAfter, Answering: 2 * t.HeartbeatTimeout, Near: health.MaxLag, Settle: t.SettleFor}
 }
 
 func newAutopilot(m *Manager, t *contract.Timing) *autopilot {

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/replica"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 const (
@@ -114,7 +115,7 @@ func (r *healthTracker) observe(v *replica.View, node string, who caller) *healt
 			}
 			member.Silent = now.Sub(later(ack.Sent, r.mu.since))
 			member.Alive = member.Silent <= contract.FailAfter
-			member.Healthy = member.Silent <= m.autopilot.rules.Answering && commit <= ack.Last+m.autopilot.rules.Near && !m.opts.Hashes.Differs(id)
+			member.Healthy = health.Follower{Silent: member.Silent, Index: ack.Last, Diverged: m.opts.Hashes.Differs(id)}.Healthy(commit, m.autopilot.rules.Answering)
 		}
 		seen.Servers = append(seen.Servers, member)
 	}

@@ -8,11 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
@@ -155,17 +157,13 @@ func (c *Cluster) planChanges(ctx context.Context, p *Plan) {
 	p.warn(plan.Notices(s.Is, c.Want, known, specs)...)
 	p.warn(plan.RepairNotice(s.Is, c.Want, s.Nodes)...)
 	p.warn(plan.SlowSides(c.Want, s.Nodes)...)
-	p.warn(plan.Divergence(s.Nodes)...)
-	if failing := plan.Failing(s.Nodes, c.Want.Names()); failing != nil {
-		p.warn(*failing)
-	}
+	verdict := s.Nodes.Health()
+	p.warn(plan.HealthWarnings(verdict)...)
 	p.add(c.operations(ctx, p)...)
 	p.warn(p.Operations.Warnings(c.Want)...)
 	for _, name := range c.Want.Names() {
-		if waits := s.Nodes[name].Waiting(); waits != "" {
+		if slices.ContainsFunc(verdict.Of(name), func(f health.Finding) bool { return f.Kind == health.Joining }) {
 			p.add(plan.Operation{Kind: plan.KindWait, Node: name, Text: "wait until its server is a full member"})
-			p.warn(problem.Error{What: "A server is no full member of the cluster yet", Why: fmt.Sprintf("node %s: %s", name, waits),
-				Next: "It becomes that by itself. Until then the cluster may not be able to do without another server."})
 		}
 	}
 }

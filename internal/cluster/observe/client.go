@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 // ErrNoEngine: no engine of the cluster runs whose API could be asked.
@@ -22,7 +23,7 @@ var ErrNoEngine = errors.New("no engine of the cluster is running")
 // reached through its own node, so that an API on loopback is no obstacle. A node is
 // addressed by its name: with certificates, every node has the same address of its own.
 func (ns Nodes) Client(p platform.Platform) (*api.Client, error) {
-	names := ns.Ready()
+	names := ns.members()
 	leader := ns.Leader()
 	// The secret of its owner is good at an engine, and not where a client passes it on.
 	if servers := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return ns[name].Client() }); len(servers) > 0 {
@@ -52,6 +53,16 @@ func (ns Nodes) Client(p platform.Platform) (*api.Client, error) {
 		}
 		return p.Node(name).DialContext(ctx, network, address)
 	}})
+}
+
+// members names the nodes whose engine accepts requests. They need not know a leader: a request waits for one.
+func (ns Nodes) members() []string {
+	verdict := ns.Health()
+	return slices.DeleteFunc(ns.Names(), func(name string) bool {
+		return ns[name].Client() && ns[name].Status.Engine.Leader == "" || slices.ContainsFunc(verdict.Of(name), func(f health.Finding) bool {
+			return f.NotReady() && f.Kind != health.CutOff && f.Kind != health.PartitionFailed
+		})
+	})
 }
 
 func first(is bool) int {

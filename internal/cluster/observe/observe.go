@@ -16,10 +16,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 // DefaultPartition is the partition that every cluster has.
-const DefaultPartition = "default"
+const DefaultPartition = health.DefaultPartition
 
 const (
 	// AgentTimeout bounds the wait for one agent's answer: over SSH that takes a command
@@ -239,26 +240,6 @@ func (ns Nodes) Keys() int64 {
 	return all
 }
 
-// Ready names the nodes whose agent answers, and whose engine runs and is a full member.
-func (ns Nodes) Ready() []string {
-	ready := []string{}
-	for _, name := range ns.Names() {
-		if ns[name].EngineRunning() && ns[name].Waiting() == "" && ns[name].Quarantine() == nil {
-			ready = append(ready, name)
-		}
-	}
-	return ready
-}
-
-// Failure says that the node's engine ended by itself and does not run, though nobody is at work on the node. It carries
-// the engine's last words.
-func (n Node) Failure() error {
-	if e := n.Status.Engine; n.Status.Converging == nil && e.State == agentapi.EngineFailed && e.LastExit != "" {
-		return &EngineError{Node: n.Name, LastExit: e.LastExit}
-	}
-	return nil
-}
-
 // Quarantine returns an error if the node has stopped serving a partition because its data has diverged.
 func (n Node) Quarantine() error {
 	if n.Status.Engine.Stores == nil {
@@ -279,19 +260,19 @@ func (n Node) Quarantine() error {
 type EngineError struct{ Node, LastExit string }
 
 func (e *EngineError) Error() string {
-	return fmt.Sprintf("node %s: the engine does not stay up: %s", e.Node, e.reason())
+	return fmt.Sprintf("node %s: the engine does not stay up: %s", e.Node, exitReason(e.LastExit))
 }
 
-// reason is what the engine itself said at its end; where it said nothing, all that is known.
-func (e *EngineError) reason() string {
-	if e.LastExit == "" {
-		return "it left no word; see the engine's log on the node"
+// exitReason returns the engine's own error from the description of its exit, or else the whole description.
+func exitReason(lastExit string) string {
+	if lastExit == "" {
+		return "it reported no error; see the engine's log on the node"
 	}
 	const own = "\nError: "
-	i := strings.LastIndex(e.LastExit, own)
+	i := strings.LastIndex(lastExit, own)
 	if i < 0 {
-		return e.LastExit
+		return lastExit
 	}
-	said, _, _ := strings.Cut(e.LastExit[i+len(own):], "\nSee the log above.") // nobody has it there
-	return strings.TrimSpace(said)
+	reason, _, _ := strings.Cut(lastExit[i+len(own):], "\nSee the log above.") // the reader has no log above
+	return strings.TrimSpace(reason)
 }

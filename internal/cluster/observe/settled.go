@@ -5,52 +5,103 @@ package observe
 
 import (
 	"context"
+	"errors"
 	"maps"
+	"net"
+	"slices"
+	"sync/atomic"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
-// How long, and how often, an engine is asked for that its agent says is starting. An agent
-// waits less than a second for its engine's answer: on a busy machine one that runs is taken for one that
-// starts, for a moment.
+// EngineUnresponsive is the state that Settled gives an engine whose API accepts connections and does not respond.
+// Agents report such an engine as starting.
+const EngineUnresponsive = "unresponsive"
+
 const (
+	// settling is how long a transient finding must last to be reported, and how long an engine may take to respond.
 	settling      = 5 * time.Second
 	settlingEvery = 300 * time.Millisecond
 )
 
-// Settled is Agents, for what is shown to a person: of an engine that starts it waits for what
-// becomes of it, for some seconds.
+// Settled is Agents without the noise of restarts, elections and busy machines. It queries the nodes with transient
+// findings again until these clear, for a few seconds at most. A healthy cluster is queried once.
 func Settled(ctx context.Context, p platform.Platform, names []string) Nodes {
 	nodes := Agents(ctx, p, names)
-	give := time.NewTimer(settling)
-	defer give.Stop()
-	again := time.NewTicker(settlingEvery)
-	defer again.Stop()
-	for {
-		starting := nodes.starting()
-		if len(starting) == 0 {
-			return nodes
+	deadline := time.Now().Add(settling)
+
+	// An agent waits less than a second for its engine, which is too short to call it hung.
+	probing, stop := context.WithCancel(ctx)
+	defer stop()
+	probes := map[string]func() bool{}
+	for name, n := range nodes {
+		if n.starting() {
+			probes[name] = probe(probing, p.Node(name), n.Status.Engine.HTTPAddress)
 		}
+	}
+	first := maps.Clone(nodes)
+
+	for again := nodes.unsettled(); len(again) > 0 && time.Now().Before(deadline); again = nodes.unsettled() {
 		select {
-		case <-again.C:
-			maps.Copy(nodes, Agents(ctx, p, starting))
-		case <-give.C:
-			return nodes
+		case <-time.After(settlingEvery):
 		case <-ctx.Done():
 			return nodes
 		}
+		fresh := Agents(ctx, p, again)
+		if ctx.Err() != nil { // an interrupted query reports nodes as unreachable
+			return nodes
+		}
+		maps.Copy(nodes, fresh)
 	}
-}
-
-// starting are the nodes whose engine's process is there and does not answer yet.
-func (ns Nodes) starting() []string {
-	var names []string
-	for _, name := range ns.Names() {
-		if n := ns[name]; n.Reachable() && n.Status.Converging == nil && n.Status.Engine.State == agentapi.EngineStarting {
-			names = append(names, name)
+	for name, hung := range probes {
+		if n := nodes[name]; n.starting() && n.Status.Engine.PID == first[name].Status.Engine.PID && hung() {
+			n.Status.Engine.State = EngineUnresponsive
+			nodes[name] = n
 		}
 	}
-	return names
+	return nodes
+}
+
+func (n Node) starting() bool {
+	return n.Reachable() && n.Status.Converging == nil && n.Status.Engine.State == agentapi.EngineStarting
+}
+
+// unsettled returns the nodes that are worth another query. That excludes nodes whose agent is converging, which can
+// take minutes, and those that did not respond.
+func (ns Nodes) unsettled() []string {
+	findings := ns.Health().Findings
+	return slices.DeleteFunc(ns.Names(), func(name string) bool {
+		n := ns[name]
+		return !n.Reachable() || n.Status.Converging != nil || !slices.ContainsFunc(findings, func(f health.Finding) bool {
+			return f.Transient && f.Severity != health.Notice && (f.Node == name || f.Node == "" || f.Kind == health.CutOff && n.leads(f.Partition))
+		})
+	})
+}
+
+// probe requests the status of an engine in the background, and returns a function that waits to learn whether it is
+// hung. An engine opens its port only once it has started, so one that is still reading its data refuses the connection.
+func probe(ctx context.Context, node platform.Communicator, address string) (hung func() bool) {
+	result := make(chan bool, 1) // one result, whether it is awaited or not
+	go func() {
+		var connected atomic.Bool
+		c, err := api.New(api.Config{Addresses: []string{address}, DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := node.DialContext(ctx, network, address)
+			connected.Store(err == nil)
+			return conn, err
+		}})
+		if err != nil {
+			result <- false
+			return
+		}
+		defer c.Close()
+		request, cancel := context.WithTimeout(ctx, settling)
+		defer cancel()
+		_, err = c.Stores(request)
+		result <- err != nil && connected.Load() && ctx.Err() == nil && errors.Is(request.Err(), context.DeadlineExceeded)
+	}()
+	return func() bool { return <-result }
 }

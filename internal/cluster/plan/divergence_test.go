@@ -21,10 +21,10 @@ func TestQuarantinedServer(t *testing.T) {
 		stores := &api.NodeStores{Stores: []api.Store{{ID: "store-" + name, Partitions: []api.Partition{p}}}}
 		nodes[name] = observe.Node{Name: name, Status: agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineRunning, Stores: stores}}}
 	}
-	if got := Divergence(nodes); len(got) != 1 || strings.Count(got[0].Why, "server c differs") != 1 || !strings.Contains(got[0].Why, `replace_store = "store-c"`) {
+	if got := HealthWarnings(nodes.Health()); len(got) != 2 || !strings.Contains(got[0].Next, `replace_store = "store-c"`) {
 		t.Errorf("warnings: %+v", got)
 	}
-	if got := nodes.Ready(); !slices.Equal(got, []string{"a", "b"}) {
+	if got := nodes.Health().Ready; !slices.Equal(got, []string{"a", "b"}) {
 		t.Errorf("ready nodes: %v", got)
 	}
 	want := clustertest.ThreeNodes()

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
@@ -45,7 +46,7 @@ func Observed(st agentapi.Status) Known {
 // EngineIsThere tells the states of an engine whose process is there.
 func EngineIsThere(state string) bool {
 	switch state {
-	case agentapi.EngineRunning, agentapi.EngineStarting, agentapi.EngineHeld:
+	case agentapi.EngineRunning, agentapi.EngineStarting, agentapi.EngineHeld, observe.EngineUnresponsive:
 		return true
 	}
 	return false

@@ -65,7 +65,7 @@ const levelTimeout = 3 * time.Second
 // LevelRaised reports whether every partition may write the newest formats that its servers know. It returns last if the
 // cluster cannot tell.
 func LevelRaised(ctx context.Context, p platform.Platform, nodes observe.Nodes, last bool) bool {
-	if len(nodes.Ready()) < len(nodes) { // a leader would wait for the missing servers
+	if len(nodes.Health().Ready) < len(nodes) { // a leader would wait for the missing servers
 		return last
 	}
 	ctx, cancel := context.WithTimeout(ctx, levelTimeout)

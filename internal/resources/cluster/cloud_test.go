@@ -106,7 +106,7 @@ func TestLookAtTheCloud(t *testing.T) {
 				t.Errorf("-want +got:\n%s", diff)
 			}
 			var told []string
-			for _, p := range v.silent {
+			for _, p := range v.warnings {
 				told = append(told, p.What)
 			}
 			if got := strings.Join(told, ", "); got != tc.told {

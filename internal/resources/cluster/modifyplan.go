@@ -166,6 +166,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	resp.Diagnostics.Append(m.plan(ctx, &was, want, now, specs, plan.Moves(old, want))...)
 	m.PlannedOperations = was.PlannedOperations
 	resp.Diagnostics.Append(resp.Plan.Set(ctx, &m)...)
+	keepUnrepairable(ctx, req, resp)
 	changes := !resp.Plan.Raw.Equal(req.State.Raw)
 	if changes {
 		m.PlannedOperations = listOf(ctx, ops.Lines(), &resp.Diagnostics)

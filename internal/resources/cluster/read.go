@@ -57,6 +57,7 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 			resp.Diagnostics.Append(diags.Warning(unseen))
 			return
 		}
+		store(ctx, resp.Private, unrepairableKey, []string{}, &resp.Diagnostics)
 		mine.Unseen = &unseen // the plan says so, and is not empty
 		resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("ready_nodes"), []string{})...)
 		return
@@ -101,9 +102,10 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	if mine.Restore && d.RestoreFrom != "" {
 		v.pending = append(v.pending, plan.Restores(d).String())
 	}
-	for _, s := range v.silent {
+	for _, s := range v.warnings {
 		resp.Diagnostics.Append(diags.Warning(s))
 	}
+	store(ctx, resp.Private, unrepairableKey, plan.Unrepairable(v.health, d.Names()), &resp.Diagnostics)
 	m.Location = types.StringValue(d.Location.String())
 	resp.Diagnostics.Append(v.set(ctx, &m)...)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)

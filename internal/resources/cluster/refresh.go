@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
@@ -30,20 +31,20 @@ type view struct {
 	specs     map[string]*agentapi.Spec // what the configuration means, where that is known
 	endpoints map[string]string
 	ready     []string
+	health    health.Verdict
 	settings  map[string]string // nil where no engine could be asked
 	pending   []string          // what is to be done for no certain node
-	problems  map[string][]agentapi.Problem
-	silent    []problem.Error // nodes and settings that could not be seen
+	warnings  []problem.Error
 	seen      plan.Observation
 }
 
 // look observes the cluster. last is what was known of the nodes before, program the SHA-256 sum of what they should
 // run, empty where that is not known.
 func look(ctx context.Context, p platform.Platform, id, program string, d spec.Cluster, last map[string]effectiveNode) view {
-	v := view{effective: map[string]effectiveNode{}, problems: map[string][]agentapi.Problem{}, pending: []string{}}
+	v := view{effective: map[string]effectiveNode{}, pending: []string{}}
 	machines, err := p.Observe(ctx)
 	if err != nil {
-		v.silent = append(v.silent, problem.From("The machines of the cluster could not be observed", err, ""))
+		v.warnings = append(v.warnings, problem.From("The machines of the cluster could not be observed", err, ""))
 	}
 	v.endpoints, v.specs = d.Endpoints(machines), d.NodeSpecs(id, machines)
 	var pending observe.Pending
@@ -55,44 +56,25 @@ func look(ctx context.Context, p platform.Platform, id, program string, d spec.C
 	nodes := observe.Settled(ctx, p, d.Names())
 	wg.Wait()
 	v.seen = plan.Observation{Machines: machines, Nodes: nodes, Pending: pending, Platform: cloud, PlatformUnknown: unasked != nil && run.Unanswered(unasked)}
-	v.ready = nodes.Ready()
-	var silent, joining []string
+	v.health = nodes.Health()
+	v.ready = v.health.Ready
 	for _, name := range d.Names() {
 		v.effective[name] = observed(nodes[name], pending, v.specs[name], last[name]).with(platformLines(d.Location, cloud[name])).upgraded(nodes[name], program)
-		v.problems[name] = nodes[name].Status.Problems
-		if waits := nodes[name].Waiting(); waits != "" {
-			joining = append(joining, fmt.Sprintf("node %s: %s", name, waits))
-		}
-		if err := nodes[name].Err; err != nil {
-			silent = append(silent, fmt.Sprintf("node %s: %v", name, err))
-		}
 	}
 	v.pending = platformLines(d.Location, cloud[""])
 	if unasked != nil && run.Unanswered(unasked) && err == nil { // what cannot be done, the plan of the configuration says
-		v.silent = append(v.silent, problem.From(run.NoCloud, unasked, "What an apply would do there is not shown."))
+		v.warnings = append(v.warnings, problem.From(run.NoCloud, unasked, "What an apply would do there is not shown."))
 	}
-	if len(silent) > 0 {
-		v.silent = append(v.silent, problem.Error{What: "Host agents do not answer",
-			Why:  strings.Join(silent, "\n"),
-			Next: "What is shown of these nodes is what was last seen of them. An apply starts the agents again; their engines, if they run, are not touched by that."})
-	}
-	if len(joining) > 0 {
-		v.silent = append(v.silent, problem.Error{What: "Servers are no full members of the cluster yet", Why: strings.Join(joining, "\n"),
-			Next: "They become that by themselves. Until then the cluster may not be able to do without another server."})
-	}
-	v.silent = append(v.silent, plan.Divergence(nodes)...)
-	if p := plan.Failing(nodes, d.Names()); p != nil {
-		v.silent = append(v.silent, *p)
-	}
+	v.warnings = append(v.warnings, plan.HealthWarnings(v.health)...)
 	if p := plan.Hindrances(pending); p != nil {
-		v.silent = append(v.silent, *p)
+		v.warnings = append(v.warnings, *p)
 	}
 	if len(v.ready) == 0 {
 		return v
 	}
 	v.settings, err = nodes.Settings(ctx, p)
 	if err != nil {
-		v.silent = append(v.silent, problem.From("The settings of the cluster could not be read", err, "What is shown of them is what was last seen."))
+		v.warnings = append(v.warnings, problem.From("The settings of the cluster could not be read", err, "What is shown of them is what was last seen."))
 	}
 	return v
 }
@@ -160,11 +142,15 @@ func (v view) short(d spec.Cluster) []string {
 		for _, l := range slices.Concat(n.SpecDifferences, n.RestartRequired, n.Pending) {
 			lines = append(lines, fmt.Sprintf("node %s: %s", name, l))
 		}
-		if len(lines) > reached {
-			for _, p := range v.problems[name] {
-				lines = append(lines, plan.ProblemLine(name, p))
-			}
+		if len(lines) == reached && slices.Contains(v.ready, name) {
+			continue
 		}
+		for _, f := range v.health.Of(name) {
+			lines = append(lines, f.String())
+		}
+	}
+	for _, f := range v.health.Of("") {
+		lines = append(lines, f.String())
 	}
 	return lines
 }

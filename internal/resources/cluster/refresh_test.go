@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 // A plan that mends a node whose agent is gone leaves agent_version open. What it
@@ -49,10 +50,10 @@ func TestPlannedEffectiveOfASilentNode(t *testing.T) {
 // what is wrong with a node that reached all is no failure.
 func TestShortSaysWhy(t *testing.T) {
 	d := clustertest.ThreeNodes()
-	v := view{effective: asWanted(d), specs: clustertest.Specs(d), problems: map[string][]agentapi.Problem{
-		"a": {{What: "the log is slow", Why: "its disk is busy"}},
-		"b": {{What: "the step tune failed", Why: "exit status 3", Next: "Mend its script."}},
-	}}
+	v := view{effective: asWanted(d), specs: clustertest.Specs(d), ready: d.Names(), health: health.Verdict{Findings: []health.Finding{
+		{Node: "a", Summary: "the log is slow", Detail: "its disk is busy"},
+		{Node: "b", Summary: "the step tune failed", Detail: "exit status 3", Remedy: "Mend its script."},
+	}}}
 	if got := v.short(d); got != nil {
 		t.Errorf("all was reached: %q", got)
 	}

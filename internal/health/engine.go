@@ -1,0 +1,134 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+// findings returns everything that is wrong with one node.
+func (n *Node) findings(groups []group, now time.Time) []Finding {
+	all := n.process()
+	if n.Leaderless && slices.ContainsFunc(groups, func(g group) bool { return g.name == DefaultPartition && g.leader != "" }) {
+		all = append(all, Finding{Kind: CutOff, Severity: Critical, Transient: true, Summary: "the client reaches no leader",
+			Remedy: "Check the network, firewall rules and certificates between this node and the servers."})
+	}
+	if n.Report != nil {
+		for _, g := range groups {
+			if n.Role != Client {
+				all = append(all, g.member(n)...)
+			}
+		}
+		all = slices.Concat(all, Disks(n.Report, now), integrity(n.Report), reported(n.Report), overdueBackup(n, now))
+	}
+	for _, f := range n.Host {
+		repeated := slices.ContainsFunc(all, func(own Finding) bool { return own.Summary == f.Summary }) ||
+			n.Report != nil && slices.ContainsFunc(n.Report.Problems, func(p api.Problem) bool { return p.What == f.Summary })
+		if !repeated {
+			all = append(all, f)
+		}
+	}
+	for i := range all {
+		all[i].Node, all[i].Role = n.Name, n.Role
+	}
+	return all
+}
+
+// process reports an engine that is not known to run.
+func (n *Node) process() []Finding {
+	f := Finding{Severity: Critical, Detail: n.Reason}
+	switch n.Engine {
+	case Running:
+		return nil
+	case Unknown:
+		f.Kind, f.Summary = Unreachable, "the node could not be observed"
+		f.Remedy = "Check that the machine is up and reachable. An apply starts a stopped host agent without restarting its engine."
+	case Starting:
+		f.Kind, f.Severity, f.Transient = EngineStarting, Warning, true
+		f.Summary, f.Remedy = "the engine is starting", "Wait until it has read its data. If it does not start, check its log."
+	case Unresponsive:
+		f.Kind, f.Summary, f.Detail = EngineUnresponsive, "the engine does not respond", "its process exists, and is suspended or hung"
+		f.Remedy = "An apply restarts it."
+	case Stopped:
+		f.Kind, f.Summary, f.Remedy = EngineStopped, "the engine is not running", "An apply starts it."
+	case Exited:
+		f.Kind, f.Summary = EngineExited, "the engine does not stay up"
+		f.Remedy = "An apply starts it, and fails if it exits again. Fix the cause first, unless this apply does."
+	case Held:
+		f.Kind, f.Summary = EngineHeld, "the engine was killed and is blocked in the kernel"
+		f.Remedy = "Check the node's disks. If a disk does not recover, restart the machine."
+	}
+	return []Finding{f}
+}
+
+// integrity reports corrupt logs, quarantines, and data that differs between servers.
+func integrity(r *api.NodeStores) (all []Finding) {
+	explained := slices.ContainsFunc(r.Problems, func(p api.Problem) bool { return KindOf(p.Kind) == Diverged })
+	for i := range r.Stores {
+		s := &r.Stores[i]
+		if Corrupt(s.Verification) {
+			all = append(all, Finding{Kind: LogCorrupt, Severity: Critical, Summary: fmt.Sprintf("verification found the log of %s corrupt", s.Path),
+				Remedy: "Check the engine's log, the disk and the memory. Then stop the engine and replace the store."})
+		}
+		for _, p := range s.Partitions {
+			switch {
+			case p.Quarantined():
+				all = append(all, Finding{Kind: Quarantined, Severity: Critical, Partition: p.Name,
+					Summary: fmt.Sprintf("the server is quarantined because its data in partition %s differs from the majority", p.Name),
+					Remedy: fmt.Sprintf("Set replace_store = %q for this node and apply, or stop the engine and run `holdfast operator reset-server`. "+
+						"Any other apply fails until then.", s.ID)})
+			case p.StateHash.Mismatch() && !explained:
+				all = append(all, Finding{Kind: Diverged, Severity: Critical, Partition: p.Name,
+					Summary: "the servers have different data in partition " + p.Name,
+					Detail:  "differing servers: " + strings.Join(slices.Concat(p.StateHash.Diverged, p.StateHash.Differing), ", "),
+					Remedy:  "Check the engines' logs, and replace the store of the server that differs from the majority."})
+			}
+		}
+	}
+	return all
+}
+
+// Corrupt reports whether the verification of a log has found a mismatch since the engine started.
+func Corrupt(v *api.Verification) bool {
+	return v != nil && v.ReadChecksumFailures+v.WriteChecksumFailures > 0
+}
+
+// reported converts the problems that the engine found itself.
+func reported(r *api.NodeStores) (all []Finding) {
+	for _, p := range r.Problems {
+		f := Finding{Kind: KindOf(p.Kind), Severity: Warning, Summary: p.What, Detail: p.Why, Remedy: strings.TrimSuffix(p.Next, ".") + "."}
+		switch {
+		case p.Failing, f.Kind == Diverged:
+			f.Severity = Critical
+		case f.Kind == Placement:
+			f.Severity = Notice
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+// minBackupGrace is the least time that a backup may be late, which also covers clock differences.
+const minBackupGrace = 10 * time.Minute
+
+// overdueBackup reports a leader that has missed a whole interval without an error, as when the destination hangs.
+func overdueBackup(n *Node, now time.Time) []Finding {
+	b := n.Report.Backup
+	if p, _ := n.partition(DefaultPartition); p.State != "Leader" || b == nil || b.Error != "" {
+		return nil
+	}
+	due := cmp.Or(b.RunningSince, b.NextAt)
+	interval, _ := time.ParseDuration(b.Interval) // validated by the engine
+	if due.IsZero() || now.Sub(due) <= max(interval, minBackupGrace) {
+		return nil
+	}
+	return []Finding{{Kind: Backup, Severity: Warning, Summary: "the backup to " + b.Destination + " is overdue",
+		Detail: "it was due at " + due.UTC().Format(time.RFC3339), Remedy: "Check that the destination responds, and read the engine's log."}}
+}

@@ -1,0 +1,179 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package health
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Severity ranks a finding.
+type Severity string
+
+// The severities, the most urgent first.
+const (
+	Critical Severity = "critical" // requests fail on a node, or data is at risk
+	Warning  Severity = "warning"  // the cluster serves with less protection than configured
+	Notice   Severity = "notice"   // needs no action now, and does not affect the Status
+)
+
+var severities = []Severity{Critical, Warning, Notice}
+
+// Kind classifies a finding. The values appear in JSON and in Terraform, and must not change.
+type Kind string
+
+// The kinds of finding.
+const (
+	Quarantined        Kind = "quarantined"
+	PartitionFailed    Kind = "partition_failed"
+	Diverged           Kind = "diverged"
+	LogCorrupt         Kind = "log_corrupt"
+	NoLeader           Kind = "no_leader"
+	Unreachable        Kind = "unreachable"
+	EngineUnresponsive Kind = "engine_unresponsive"
+	EngineHeld         Kind = "engine_held"
+	EngineExited       Kind = "engine_exited"
+	EngineStopped      Kind = "engine_stopped"
+	EngineStarting     Kind = "engine_starting"
+	CutOff             Kind = "cut_off"
+	DiskFailed         Kind = "disk_failed"
+	DiskHung           Kind = "disk_hung"
+	SideFull           Kind = "side_disk_full"
+	FailedOver         Kind = "failed_over"
+	SideUnhealthy      Kind = "side_disk_unhealthy"
+	Joining            Kind = "joining"
+	Lagging            Kind = "lagging"
+	Backup             Kind = "backup"
+	Certificate        Kind = "certificate"
+	Other              Kind = "other"
+	FailoverOff        Kind = "failover_off"
+	Placement          Kind = "placement"
+)
+
+// effect is a set of consequences that a kind of finding has.
+type effect uint8
+
+const (
+	// notReady: the node is not a serving member of the cluster.
+	notReady effect = 1 << iota
+	// noQuorum: the server cannot be relied on to acknowledge writes.
+	noQuorum
+	// atRisk: the engine may exit soon, and might not start again after a stop.
+	atRisk
+	// repairable: an apply ends the condition, by starting or restarting a process or by waiting.
+	repairable
+
+	down = notReady | noQuorum
+)
+
+type kindInfo struct {
+	kind    Kind
+	effects effect
+	title   string
+}
+
+// kinds is ordered by urgency within a severity.
+var kinds = []kindInfo{
+	{Quarantined, down, "A server is quarantined"},
+	{PartitionFailed, down, "A partition has failed on a server"},
+	{Diverged, 0, "Servers have different data"},
+	{LogCorrupt, 0, "A raft log is corrupt"},
+	{NoLeader, 0, "The cluster has no leader"},
+	{Unreachable, down | repairable, "Host agents do not respond"},
+	{EngineUnresponsive, down | repairable, "An engine does not respond"},
+	{EngineHeld, down, "An engine is blocked by a disk"},
+	{EngineExited, down | repairable, "An engine exited unexpectedly"},
+	{EngineStopped, down | repairable, "An engine is stopped"},
+	{EngineStarting, down | repairable, "An engine is starting"},
+	{CutOff, down, "A node is cut off from the leader"},
+	{DiskFailed, noQuorum | atRisk, "A data disk is failing"},
+	{DiskHung, noQuorum | atRisk, "A data disk does not respond"},
+	{SideFull, 0, "A side disk is almost full"},
+	{FailedOver, atRisk, "A log has failed over to its side disk"},
+	{SideUnhealthy, 0, "A side disk is unhealthy"},
+	{Joining, down | repairable, "A server is not a full member of the cluster yet"},
+	{Lagging, noQuorum, "A server lags behind the leader"},
+	{Backup, 0, "Backups are failing"},
+	{Certificate, 0, "A certificate is expiring"},
+	{Other, 0, "A node reports a problem"},
+	{FailoverOff, 0, "A log cannot fail over to its side disk"},
+	{Placement, 0, "The voters are not spread over enough localities"},
+}
+
+// KindOf converts the kind in an engine's or agent's report. It is Other if that is missing or from a later version.
+func KindOf(reported string) Kind { return kinds[Kind(reported).rank()].kind }
+
+func (k Kind) rank() int {
+	if i := slices.IndexFunc(kinds, func(info kindInfo) bool { return info.kind == k }); i >= 0 {
+		return i
+	}
+	return Other.rank()
+}
+
+func (k Kind) has(e effect) bool { return kinds[k.rank()].effects&e != 0 }
+
+// Title is a heading for findings of this kind.
+func (k Kind) Title() string { return kinds[k.rank()].title }
+
+// Repairable reports whether an apply ends findings of this kind.
+func (k Kind) Repairable() bool { return k.has(repairable) }
+
+// Finding is one problem and its remedy.
+type Finding struct {
+	Kind     Kind     `json:"kind"`
+	Severity Severity `json:"severity"`
+	// Node is empty for a finding about the whole cluster.
+	Node string `json:"node,omitempty"`
+	Role Role   `json:"-"`
+	// Partition is empty unless the finding is limited to one partition.
+	Partition string `json:"partition,omitempty"`
+	// Summary is a clause that stays the same while the problem lasts. Detail may hold figures that change.
+	Summary string `json:"summary"`
+	Detail  string `json:"detail,omitempty"`
+	// Remedy consists of complete sentences.
+	Remedy string `json:"remedy"`
+	// Since is when the problem started, if that is known.
+	Since time.Time `json:"since,omitzero"`
+	// Transient is true if a healthy cluster shows this briefly, after a restart or under load. Observe it again
+	// before reporting it.
+	Transient bool `json:"-"`
+}
+
+// Problem returns the node, the summary and the detail as one clause.
+func (f Finding) Problem() string {
+	text := f.Summary
+	if f.Node != "" {
+		text = "node " + f.Node + ": " + text
+	}
+	if f.Detail != "" {
+		text += ": " + strings.TrimSuffix(f.Detail, ".")
+	}
+	return text
+}
+
+// String returns the problem and its remedy.
+func (f Finding) String() string { return strings.TrimSpace(f.Problem() + ". " + f.Remedy) }
+
+// BlocksStop reports whether the finding makes it unsafe to stop the named server: the other voters must form a
+// healthy quorum without it, and its own engine must be able to start again.
+func (f Finding) BlocksStop(server string) bool {
+	switch f.Node {
+	case "":
+		return f.Kind == NoLeader
+	case server:
+		return f.Kind.has(atRisk)
+	}
+	return f.Role == Voter && f.Kind.has(noQuorum|atRisk)
+}
+
+// NotReady reports whether the finding means that its node is not a serving member of the cluster.
+func (f Finding) NotReady() bool { return f.Kind.has(notReady) }
+
+func byUrgency(a, b Finding) int {
+	return cmp.Or(
+		cmp.Compare(slices.Index(severities, a.Severity), slices.Index(severities, b.Severity)),
+		cmp.Compare(a.Kind.rank(), b.Kind.rank()), cmp.Compare(a.Node, b.Node))
+}
