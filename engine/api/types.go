@@ -103,6 +103,19 @@ type NodeStores struct {
 	Problems []Problem `json:"problems,omitempty"`
 	// Backup is nil where the cluster is not backed up by itself.
 	Backup *Backup `json:"backup,omitempty"`
+	// Config is the configuration that this process runs with. It is only reported over plain HTTP, which is always
+	// on loopback, and not by older versions.
+	Config *RunningConfig `json:"config,omitempty"`
+}
+
+// RunningConfig is the configuration of a running engine, without secrets.
+type RunningConfig struct {
+	// Files are the configuration files, in the order in which they were read.
+	Files []string `json:"files"`
+	// Values are keyed by attribute, such as raft_logstore.backend.
+	Values map[string]string `json:"values"`
+	// Sources has the file that set an attribute, unless that is the first one. It is empty for a flag.
+	Sources map[string]string `json:"sources,omitempty"`
 }
 
 // Backup is what a node knows of the backups that the cluster's leader makes.

@@ -178,8 +178,11 @@ func (h *handler) settings(w http.ResponseWriter, r *http.Request, p *params) er
 	return writeJSON(w, true, p.pretty)
 }
 
-func (h *handler) stores(w http.ResponseWriter, _ *http.Request, p *params) error {
+func (h *handler) stores(w http.ResponseWriter, r *http.Request, p *params) error {
 	s := h.backend.Stores()
+	if r.TLS != nil || originOf(r.Context()) != nil { // this route needs no token
+		s.Config = nil
+	}
 	if s.Stores == nil {
 		s.Stores = []api.Store{}
 	}

@@ -27,5 +27,6 @@ func StartClient(cfg Config, dir string) (*Client, error) {
 	}
 	return clientnode.Start(clientnode.Options{
 		Options: cfg.frontend(), Cluster: cfg.Cluster, ConfigHash: cfg.ConfigHash, Dir: dir, RetryWindow: cfg.RetryWindow, OwnerToken: cfg.OwnerToken,
+		RunningConfig: cfg.RunningConfig,
 	})
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/discovery"
@@ -89,6 +90,8 @@ type Config struct {
 
 	// ConfigHash and Version are reported unchanged in /_status/stores.
 	ConfigHash, Version string
+	// RunningConfig, if set, returns the configuration for /_status/stores. It must not block.
+	RunningConfig func() *api.RunningConfig
 
 	// Reload reloads the configuration, for /v1/agent/reload; nil if that is not supported.
 	Reload func(context.Context) error

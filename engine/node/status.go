@@ -29,6 +29,9 @@ func (n *Node) Stores() api.NodeStores {
 		Version: n.cfg.Version, StartedAt: n.started, ConfigHash: n.cfg.ConfigHash,
 		Problems: n.problems(time.Now()), Backup: n.backups.Status(),
 	}
+	if n.cfg.RunningConfig != nil {
+		out.Config = n.cfg.RunningConfig()
+	}
 	for _, p := range n.partitions {
 		s := p.Log().Report()
 		s.Partitions, s.Verification = []api.Partition{p.hashes.Annotate(p.members.Report())}, p.Verification()

@@ -86,5 +86,9 @@ func (a *Agent) reload(ctx context.Context, spec *agentapi.Spec) (told bool, err
 	if _, _, err := a.ask(ctx, a.runs(p), spec); err != nil {
 		return false, nil //nolint:nilerr // it starts, or hangs: it is told another time
 	}
-	return true, a.sup.Hangup()
+	if err := a.sup.Hangup(); err != nil {
+		return true, err
+	}
+	a.awaitReload(ctx, spec)
+	return true, nil
 }

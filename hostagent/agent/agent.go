@@ -20,7 +20,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/program"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/status"
@@ -105,6 +104,7 @@ type Agent struct {
 		sync.Mutex
 		next, now *convergence   // that is asked for, that is under way
 		spec      *agentapi.Spec // never changed in place
+		gossipKey string         // of spec
 		stores    storesRecord
 		hash      string         // of the configuration in force
 		written   *agentapi.Spec // what engine.json says: the next engine starts with it
@@ -238,11 +238,8 @@ func (a *Agent) load() error {
 		a.mu.rates.record = &rates
 	}
 	if rec.Spec != nil {
-		at, err := a.place()
-		if err != nil {
-			return err
-		}
-		c, err := config.FromSpec(rec.Spec, a.mu.stores.ids(), at.certs()).Config()
+		a.mu.gossipKey = rec.GossipKey
+		c, err := a.engineConfig(rec.Spec, a.mu.stores).Config()
 		if err != nil {
 			return &agentapi.Error{What: "the agent cannot use the spec that it kept", Why: fmt.Sprintf("%s: %v", filepath.Join(dir, specFile), err),
 				Next: "Restore the file, or put it aside and send the spec again."}

@@ -180,6 +180,9 @@ func (a *Agent) convergeLocked(ctx context.Context, c *convergence) []agentapi.P
 	problems := a.partsLocked(ctx, c, spec, stores)
 	whole := len(problems) == 0
 	told := false
+	if whole && c.asked && !reload {
+		reload = len(a.currentDrift(ctx, spec).reload) > 0
+	}
 	if whole && reload {
 		var err error
 		if told, err = a.reload(ctx, spec); err != nil {

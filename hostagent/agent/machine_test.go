@@ -258,7 +258,7 @@ func TestRestartRequired(t *testing.T) {
 	started := time.Unix(1000, 0)
 	run := engineRun{pid: 7, started: started}
 	attributes := func(run engineRun) (all []string) {
-		for _, c := range a.restartRequired(run, now, "h2", "") {
+		for _, c := range a.restartRequired(run, drift{}, now, "h2", "") {
 			all = append(all, c.Attribute)
 		}
 		return all

@@ -36,6 +36,7 @@ func (a *Agent) Pending(ctx context.Context) (agentapi.Pending, error) {
 	}
 	steps, due := a.pendingProvision(spec)
 	p.Operations = append(append(p.Operations, steps...), ops...)
+	p.Operations = append(p.Operations, a.pendingEngine(ctx)...)
 	p.Problems = slices.Concat(due, problems, a.damaged(spec, stores))
 	return p, nil
 }

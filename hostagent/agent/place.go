@@ -32,11 +32,10 @@ type place struct {
 // node's directory. That of a whole machine has its own user, which a convergence makes
 // before it needs one.
 func (a *Agent) place() (place, error) {
-	at := place{dir: a.opts.Dir, uid: -1, gid: -1}
+	at := place{dir: a.engineDir(), uid: -1, gid: -1}
 	if !a.opts.Systemd {
 		return at, nil
 	}
-	at.dir = filepath.Dir(units.DefaultConfig)
 	u, err := user.Lookup(units.DefaultUser)
 	if _, unknown := errors.AsType[user.UnknownUserError](err); unknown {
 		return at, nil

@@ -55,7 +55,7 @@ func TestRemovalRecords(t *testing.T) {
 				t.Fatal(err)
 			}
 			if tc.spec {
-				if err := atomicfile.WriteJSON(filepath.Join(dir, specFile), specRecord{format, spec}); err != nil {
+				if err := atomicfile.WriteJSON(filepath.Join(dir, specFile), specRecord{Format: format, Spec: spec}); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -5,6 +5,7 @@ package agent
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -19,8 +20,9 @@ type engineRun struct {
 	id      supervise.Identity
 	pid     int
 	started time.Time
-	hash    string         // empty where it is not known
-	spec    *agentapi.Spec // nil where it is not known
+	hash    string             // empty where it is not known
+	spec    *agentapi.Spec     // nil where it is not known
+	config  *api.RunningConfig // as the engine reported it; nil for older versions
 }
 
 // runs is what is known of a process.
@@ -66,13 +68,24 @@ func (a *Agent) ask(ctx context.Context, run engineRun, spec *agentapi.Spec) (st
 	return nil, "", err
 }
 
+// deviates reports whether an engine runs with other values than those of the spec that it was started with.
+func (a *Agent) deviates(run engineRun, spec *agentapi.Spec) bool {
+	return slices.ContainsFunc(a.drift(run.config, run.spec).restart, func(c agentapi.Change) bool {
+		return c.Attribute != "gossip_key" || run.spec.GossipKeyVersion == spec.GossipKeyVersion // the previous key is not kept
+	})
+}
+
 // restartRequired are the differences between what an engine runs with and what is in force.
-func (a *Agent) restartRequired(run engineRun, spec *agentapi.Spec, hash, version string) []agentapi.Change {
-	var all []agentapi.Change
-	if run.spec == nil && run.hash != "" && run.hash != hash {
-		all = append(all, agentapi.Change{Attribute: "configuration", From: run.hash, To: hash, Restart: true})
+func (a *Agent) restartRequired(run engineRun, d drift, spec *agentapi.Spec, hash, version string) []agentapi.Change {
+	all := agentapi.RestartRequired(run.spec, spec)
+	switch {
+	case run.config == nil:
+		if run.spec == nil && run.hash != "" && run.hash != hash {
+			all = append(all, agentapi.Change{Attribute: "configuration", From: "modified (this engine version reports no details)", To: "as declared", Restart: true})
+		}
+	case len(all) == 0 || len(d.overridden) > 0 || a.deviates(run, spec):
+		all = d.restart
 	}
-	all = append(all, agentapi.RestartRequired(run.spec, spec)...)
 	all = append(all, a.programChange(run.pid, version)...)
 	if !a.opts.Systemd {
 		return all

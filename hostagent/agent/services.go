@@ -32,7 +32,7 @@ func (a *Agent) host(spec *agentapi.Spec, mounts []disk.Mount, systemd int) unit
 	h := units.Host{
 		Node: spec.Node, Binary: a.opts.Binary, Engine: a.program.Path(), Dir: a.opts.Dir, Buffering: spec.Log.Buffering, AgentLog: a.opts.LogFile,
 		EngineWanted: a.sup == nil || a.sup.State().Wanted, Systemd: systemd, Backup: backupDirectory(spec),
-		Client: spec.IsClient(),
+		Client: spec.IsClient(), LogSinks: spec.LogSinks,
 	}
 	a.mu.Lock()
 	h.Previous = a.mu.stores.previous(spec)

@@ -4,6 +4,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,12 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
 
@@ -57,7 +55,7 @@ func (a *Agent) PutSpec(ctx context.Context, spec *agentapi.Spec, secrets agenta
 // acceptLocked makes spec the one in force, unless it is refused. The caller has the turn.
 func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets agentapi.Secrets, dryRun bool) (agentapi.SpecResult, error) {
 	a.mu.Lock()
-	current, stores := a.mu.spec, a.mu.stores
+	current, stores, oldKey := a.mu.spec, a.mu.stores, a.mu.gossipKey
 	a.mu.Unlock()
 	if err := compatible(current, spec, stores); err != nil {
 		return agentapi.SpecResult{}, err
@@ -67,6 +65,15 @@ func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets a
 	}
 	if err := a.foreign(); err != nil {
 		return agentapi.SpecResult{}, err
+	}
+	key, err := gossipKey(current, oldKey, spec, secrets, dryRun)
+	if err != nil {
+		return agentapi.SpecResult{}, err
+	}
+	relocated := false
+	if current != nil {
+		spec.DefaultLocality = cmp.Or(spec.DefaultLocality, current.DefaultLocality)
+		relocated = spec.DefaultLocality != current.DefaultLocality
 	}
 	if spec.ReplaceStore != "" && !dryRun {
 		if err := a.replaceDamaged(spec, stores); err != nil {
@@ -90,17 +97,18 @@ func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets a
 	if dryRun {
 		res.Operations, res.Problems = a.planSteps(spec, secrets)
 		res.Operations, res.Problems = append(res.Operations, ops...), slices.Concat(res.Problems, problems, a.damaged(spec, stores), a.lookAtBackups(spec))
+		res.Operations = append(res.Operations, a.pendingEngine(ctx)...)
 		return res, nil
 	}
-	if len(res.Changes) > 0 {
-		if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, specFile), specRecord{format, spec}); err != nil {
+	if len(res.Changes) > 0 || relocated || key != oldKey {
+		if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, specFile), specRecord{format, spec, key}); err != nil {
 			return agentapi.SpecResult{}, fmt.Errorf("keep the spec: %w", err)
 		}
 		a.log.Info("new spec", "changes", attributes(res.Changes))
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.mu.spec = spec
+	a.mu.spec, a.mu.gossipKey = spec, key
 	a.mu.rates.tried = false
 	a.mu.steps = provisioning{secrets: secrets, asked: true, status: a.mu.steps.status}
 	if len(res.Changes) > 0 {
@@ -242,15 +250,12 @@ func (a *Agent) install(spec *agentapi.Spec, stores storesRecord) error {
 	if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, storesFile), stores); err != nil {
 		return err
 	}
-	file := config.FromSpec(withPrevious(spec, stores.Sides), stores.ids(), at.certs())
-	if spec.IsClient() {
-		file.DataDir = a.clientDir()
-	}
+	file := a.engineConfig(withPrevious(spec, stores.Sides), stores)
 	c, err := file.Config()
 	if err != nil {
 		return err
 	}
-	if file.LogConfigFile, err = a.installLogs(at, spec.Log.Buffering); err != nil {
+	if err := a.installLogs(file.LogConfigFile, spec); err != nil {
 		return err
 	}
 	a.mu.Lock()
@@ -278,24 +283,6 @@ func (a *Agent) clientDir() string {
 		return units.ClientDir
 	}
 	return filepath.Join(a.opts.Dir, clientDir)
-}
-
-// installLogs writes logs.yaml where the spec has something to say in it, and returns
-// its path. One of before is left where it is: an engine that runs may read it yet. On
-// a whole machine the file is one of the services, which make it and take it away.
-func (a *Agent) installLogs(at place, b *agentapi.Buffering) (string, error) {
-	if b == nil {
-		return "", nil
-	}
-	path := filepath.Join(at.dir, logsFile)
-	if a.opts.Systemd {
-		return path, nil
-	}
-	text, err := logs.FromSpec(b, filepath.Join(at.dir, logsDir))
-	if err != nil {
-		return "", err
-	}
-	return path, vfs.WriteFileAtomic(vfs.OS{}, path, text)
 }
 
 // problem makes of an error what a person reads.

@@ -38,6 +38,8 @@ const format = 1
 type specRecord struct {
 	Format int            `json:"format"`
 	Spec   *agentapi.Spec `json:"spec"`
+	// GossipKey is the key that Spec.GossipKeyVersion identifies.
+	GossipKey string `json:"gossip_key,omitempty"`
 }
 
 // storesRecord is stores.json. The order is that of the spec: a store's place

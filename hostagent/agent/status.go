@@ -30,7 +30,7 @@ func (a *Agent) Status(ctx context.Context) agentapi.Status {
 	a.mu.Unlock()
 	st := agentapi.Status{
 		Provision: steps,
-		Agent:     agentapi.Agent{Version: a.opts.Version, SHA256: a.sum(), PID: os.Getpid(), StartedAt: a.started},
+		Agent:     agentapi.Agent{Version: a.opts.Version, SHA256: a.sum(), PID: os.Getpid(), StartedAt: a.started, AcceptsOptions: true},
 		Spec:      spec,
 		Engine:    agentapi.Engine{State: agentapi.EngineNone, Wanted: wanted(a.sup.State())},
 		Stores:    []agentapi.StoreStatus{},
@@ -131,6 +131,7 @@ func (a *Agent) engine(ctx context.Context, spec *agentapi.Spec, hash string) (a
 			for _, p := range stores.Problems {
 				problems = append(problems, agentapi.Problem{What: p.What, Why: p.Why, Next: p.Next + ".", At: time.Now(), Beside: true, Kind: p.Kind})
 			}
+			run.config, stores.Config = stores.Config, nil // the status has the differences
 			run = a.learn(run, stores.ConfigHash)
 			if spec.IsClient() {
 				var err error
@@ -142,8 +143,9 @@ func (a *Agent) engine(ctx context.Context, spec *agentapi.Spec, hash string) (a
 	} else {
 		problems = append(problems, problem("the engine was killed and does not end", supervise.ErrHeld, "Look at the node's disks. No other engine is started before it has ended."))
 	}
-	e.RestartRequired = a.restartRequired(run, spec, hash, e.Version)
-	return e, problems
+	d := a.drift(run.config, spec)
+	e.RestartRequired, e.Overridden = a.restartRequired(run, d, spec, hash, e.Version), d.overridden
+	return e, append(problems, d.problems()...)
 }
 
 // endBound is for how long a process that has to end may take until it counts as held.

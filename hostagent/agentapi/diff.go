@@ -5,8 +5,10 @@ package agentapi
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -16,27 +18,43 @@ import (
 // are a change of provision. Long texts of steps show as a hash. A nil from is a node
 // without a spec: everything is new, and nothing runs that had to restart.
 func Diff(from, to *Spec) []Change {
-	a, b := flatten(from), flatten(to)
-	changes := reordered(from, to)
-	for attr, v := range b {
-		if a[attr] != v {
-			changes = append(changes, Change{Attribute: attr, From: a[attr], To: v})
-		}
+	node := ""
+	if to != nil {
+		node = to.Node
 	}
-	for attr, v := range a {
-		if _, ok := b[attr]; !ok && v != "" {
-			changes = append(changes, Change{Attribute: attr, From: v})
-		}
-	}
+	changes := append(reordered(from, to), Compare(flatten(from), flatten(to), node)...)
 	for i := range changes {
-		if strings.HasPrefix(changes[i].Attribute, "provision.") {
-			changes[i].From, changes[i].To = hide(changes[i].From), hide(changes[i].To)
-		}
-		changes[i].Restart = from != nil && needsRestart(changes[i].Attribute) && !reloaded(changes[i], to)
+		changes[i].Restart = changes[i].Restart && from != nil
 	}
-	slices.SortFunc(changes, func(x, y Change) int { return strings.Compare(x.Attribute, y.Attribute) })
+	slices.SortFunc(changes, byAttribute)
 	return changes
 }
+
+// Compare returns the differences between two sets of attributes of the named node, sorted. An option that is not
+// set appears as its default, and values that may be secret appear as Hidden.
+func Compare(from, to map[string]string, node string) []Change {
+	names := maps.Clone(from)
+	if names == nil {
+		names = map[string]string{}
+	}
+	maps.Copy(names, to)
+	var changes []Change
+	for attr := range names {
+		c := Change{Attribute: attr, From: cmp.Or(from[attr], OptionDefault(attr)), To: cmp.Or(to[attr], OptionDefault(attr))}
+		if c.From == c.To {
+			continue
+		}
+		if strings.HasPrefix(attr, "provision.") || attr == "gossip_key" {
+			c.From, c.To = hide(c.From), hide(c.To)
+		}
+		c.Restart = needsRestart(attr) && !reloaded(attr, node)
+		changes = append(changes, c)
+	}
+	slices.SortFunc(changes, byAttribute)
+	return changes
+}
+
+func byAttribute(x, y Change) int { return strings.Compare(x.Attribute, y.Attribute) }
 
 // RestartRequired is the part of Diff that a running engine does not take over
 // until it restarts.
@@ -59,24 +77,31 @@ func needsRestart(attr string) bool {
 		return !strings.Contains(attr, ".disk.")
 	}
 	group, _, _ := strings.Cut(attr, ".")
-	return !slices.Contains([]string{"version", "log", "server", "tls", "provision", "backup", "clients"}, group)
+	return !slices.Contains([]string{"version", "log", "log_sinks", "server", "tls", "provision", "backup", "clients"}, group)
 }
 
 // reloaded tells what a running engine takes over of the list of servers: who joins, who leaves, who votes, and where
 // another one is. An engine that has another address itself has to restart.
-func reloaded(c Change, s *Spec) bool {
-	return strings.HasPrefix(c.Attribute, "servers.") && (s == nil || c.Attribute != "servers."+s.Node+".address")
+func reloaded(attr, node string) bool {
+	return strings.HasPrefix(attr, "servers.") && attr != "servers."+node+".address"
 }
 
 // flatten lists the attributes of a spec by their path.
 func flatten(s *Spec) map[string]string {
-	flat := map[string]string{}
 	if s == nil {
-		return flat
+		return nil
 	}
 	digested := *s
 	digested.Provision, digested.New, digested.ReplaceLost, digested.ReplaceStore = digests(s.Provision), false, false, ""
-	b, err := json.Marshal(&digested)
+	digested.DefaultLocality = ""
+	return Flatten(&digested)
+}
+
+// Flatten returns the values in the JSON form of a struct by their paths. List elements that have a name are keyed by
+// it. It panics if v cannot be encoded.
+func Flatten[T any](v *T) map[string]string {
+	flat := map[string]string{}
+	b, err := json.Marshal(v)
 	if err != nil {
 		panic(fmt.Sprintf("agentapi: a spec does not encode: %v", err)) // it holds strings, numbers and booleans only
 	}

@@ -17,6 +17,8 @@ import (
 // Spec is what a node should be. The provider sends it; a person may write it
 // by hand. Unknown fields are refused.
 type Spec struct {
+	Options
+
 	Version int     `json:"version"` // 1
 	Cluster Cluster `json:"cluster"`
 	Node    string  `json:"node"`
@@ -44,6 +46,12 @@ type Spec struct {
 	TLS *TLS `json:"tls,omitempty"`
 	// Provision are steps that are done in this order, before disks and engine.
 	Provision []Step `json:"provision,omitempty"`
+	// Locality is the server's location, such as region=us-east4,zone=us-east4-a.
+	Locality string `json:"locality,omitempty"`
+	// DefaultLocality is the location that the platform reports, which applies if Locality is empty. It is not a
+	// difference between two specs: a running engine adopts it at its next start. If it is empty, the agent keeps the
+	// previous one.
+	DefaultLocality string `json:"default_locality,omitempty"`
 
 	// What follows is said by one PUT of what it is to do. It is no part of what the node
 	// is, and of no difference between two specs.
@@ -82,6 +90,7 @@ type Ports struct {
 	Server int `json:"server"`
 	HTTP   int `json:"http"`
 	HTTPS  int `json:"https,omitempty"`
+	DNS    int `json:"dns,omitempty"` // 0 disables DNS
 }
 
 // Server is one server of the cluster. Address is host:port of its server RPC.
@@ -236,7 +245,7 @@ type SpecResult struct {
 
 // Operation is one thing that an agent does to its machine, as a person reads it.
 type Operation struct {
-	// Part is what it is about: provision | disks | certificates | services.
+	// Part is what it is about: provision | disks | certificates | services | engine.
 	Part string `json:"part"`
 	// Field is the attribute of the spec, where there is one: stores.0, provision.tune.
 	Field string `json:"field,omitempty"`
@@ -253,6 +262,7 @@ const (
 	PartDisks        = "disks"
 	PartCertificates = "certificates"
 	PartServices     = "services"
+	PartEngine       = "engine"
 )
 
 // String reads as "disks: grow the ext4 of /dev/nvme0n1 from 10G to 12G". Agents of 0.1.0 tell the values of
@@ -344,6 +354,8 @@ type Agent struct {
 	SHA256    string    `json:"sha256,omitempty"` // of its program
 	PID       int       `json:"pid"`
 	StartedAt time.Time `json:"started_at"`
+	// AcceptsOptions is false for agents that refuse a spec with Options or a locality.
+	AcceptsOptions bool `json:"accepts_options,omitempty"`
 }
 
 // Engine states.
@@ -374,11 +386,22 @@ type Engine struct {
 	// RestartRequired lists the differences between the configuration that the
 	// process runs with and the one in force.
 	RestartRequired []Change `json:"restart_required,omitempty"`
-	HTTPAddress     string   `json:"http_address,omitempty"`
+	// Overridden lists the differences that a restart would not remove, because a systemd drop-in causes them.
+	Overridden  []Override `json:"overridden,omitempty"`
+	HTTPAddress string     `json:"http_address,omitempty"`
 	// Leader is, of a client alone, the address of the leader that it reaches, empty while it reaches none.
 	Leader string `json:"leader,omitempty"`
 	// Stores is the engine's own answer, nil when it did not answer in time.
 	Stores *api.NodeStores `json:"stores,omitempty"`
+}
+
+// Override is an attribute whose value in the running engine does not come from the agent.
+type Override struct {
+	Attribute string `json:"attribute" tfsdk:"attribute"`
+	Actual    string `json:"actual" tfsdk:"actual"`
+	Wanted    string `json:"wanted" tfsdk:"wanted"`
+	// File sets the value: a configuration file, or the drop-in itself.
+	File string `json:"file" tfsdk:"file"`
 }
 
 // StoreStatus is one directory of the spec as it is on the node.

@@ -66,6 +66,7 @@ func (s *Spec) WithDefaults() *Spec {
 	if d.Backup != nil {
 		d.Backup = new(d.Backup.WithDefaults())
 	}
+	d.Options = d.canonical()
 	return &d
 }
 
@@ -101,6 +102,7 @@ func (s *Spec) Validate() error {
 func (s *Spec) ValidateSecured() error {
 	for _, check := range []func(*Spec) *Error{
 		(*Spec).checkIdentity, (*Spec).checkAddresses, (*Spec).checkHosts, (*Spec).checkServers, (*Spec).checkStores, (*Spec).checkDisks, (*Spec).checkLog, (*Spec).checkFailover, (*Spec).checkBackup,
+		(*Spec).checkOptions,
 	} {
 		if e := check(s); e != nil {
 			return e
@@ -109,8 +111,10 @@ func (s *Spec) ValidateSecured() error {
 	return nil
 }
 
+const refusedSpec = "the node spec is refused"
+
 func bad(field string, value any, why, next string) *Error {
-	return &Error{What: "the node spec is refused", Why: fmt.Sprintf("%s = %q: %s", field, fmt.Sprint(value), why), Next: next, Field: field}
+	return &Error{What: refusedSpec, Why: fmt.Sprintf("%s = %q: %s", field, fmt.Sprint(value), why), Next: next, Field: field}
 }
 
 func (s *Spec) checkIdentity() *Error {

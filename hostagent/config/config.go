@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
@@ -61,6 +62,8 @@ type Config struct {
 	// DerivedID is set where nobody named the cluster's ID and it was made
 	// from the list of servers, the same on each of them.
 	DerivedID bool
+	// Running is what the engine reports of its configuration. It is nil for one that reads no files.
+	Running *api.RunningConfig
 	// Warnings are for a person; the configuration is good all the same.
 	Warnings []string
 }
@@ -90,7 +93,11 @@ func (c *Config) Hash() string {
 		Times      `json:",omitzero"`
 		Locality   string `json:",omitempty"`
 		NoFastPath bool   `json:",omitzero"`
-	}{s, c.HTTPAddress, c.TLS, c.Snapshots, c.Times, c.Locality, c.DisableHTTPFastPath})
+
+		Datacenter, DNS, Domain string            `json:",omitempty"`
+		Datacenters             []OtherDatacenter `json:",omitempty"`
+		Gossip                  Gossip            `json:",omitzero"`
+	}{s, c.HTTPAddress, c.TLS, c.Snapshots, c.Times, c.Locality, c.DisableHTTPFastPath, c.Datacenter, c.DNSAddress, c.Domain, c.Datacenters, c.Gossip})
 	if err != nil {
 		panic(fmt.Sprintf("config: a spec does not encode: %v", err)) // strings, numbers and booleans only
 	}

@@ -4,7 +4,9 @@
 package config
 
 import (
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
@@ -193,6 +195,8 @@ func FromSpec(s *agentapi.Spec, ids map[string]string, certs string) *File {
 		f.CertsDir, f.Ports.HTTPS = certs, s.Ports.HTTPS
 		f.Addresses = Addresses{HTTP: plainHost(s.BindAddress), HTTPS: s.BindAddress}
 	}
+	f.Ports.DNS = s.Ports.DNS
+	f.setOptions(s.Options)
 	for _, srv := range s.Servers {
 		f.Servers = append(f.Servers, Server{Name: srv.Name, Address: srv.Address, Voter: new(srv.Voter)})
 	}
@@ -202,10 +206,22 @@ func FromSpec(s *agentapi.Spec, ids map[string]string, certs string) *File {
 		f.RaftLogStore, f.WALFailover, f.Backup = RaftLogStore{}, "", nil
 		return f
 	}
+	f.Locality = cmp.Or(s.Locality, s.DefaultLocality)
 	for _, st := range s.Stores {
 		f.Stores = append(f.Stores, Store{Path: st.Path, ID: ids[st.Path], Attrs: st.Attrs})
 	}
 	return f
+}
+
+// setOptions sets the keys that are named like the options. The others are in logs.yaml, or only concern the agent.
+func (f *File) setOptions(o agentapi.Options) {
+	b, err := json.Marshal(o)
+	if err == nil {
+		err = json.Unmarshal(b, f)
+	}
+	if err != nil {
+		panic(fmt.Sprintf("config: an option does not have the type of its key: %v", err)) // a test sets all options
+	}
 }
 
 // MarshalJSON writes leave_on_terminate = false where that says something: left out, a client leaves.

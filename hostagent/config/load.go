@@ -29,6 +29,8 @@ type Source struct {
 	Warnings []string
 
 	files []places
+	// values are the attributes so far, and sources the files other than the first that set them.
+	values, sources map[string]string
 }
 
 type places struct {
@@ -58,6 +60,7 @@ func Load(files, dirs []string, more ...map[string]any) (*Source, error) {
 		if err := s.add(name); err != nil {
 			return nil, err
 		}
+		s.record(name)
 	}
 	for _, tree := range more {
 		if _, err := decodeTree(s.File, tree); err != nil {

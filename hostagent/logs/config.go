@@ -37,6 +37,8 @@ type Sink struct {
 	Filter    hclog.Level
 	Format    Format
 	Buffering Buffering
+	// AuditOnly limits the sink to the audit log, which it gets at every log level.
+	AuditOnly bool
 }
 
 // Buffering says when lines are written and how many are kept till then.
@@ -122,3 +124,6 @@ func fileName(group string) string {
 }
 
 const defaultGroup = "default"
+
+// auditChannel is the name of the audit logger, and of its channel in logs.yaml.
+const auditChannel = "audit"

@@ -118,7 +118,7 @@ func (s *Sink) keys(fallback Buffering) keys {
 		"filter":    filter(&s.Filter),
 		"format":    format(&s.Format),
 		"buffering": buffering(&s.Buffering, fallback),
-		"channels":  channels,
+		"channels":  channels(&s.AuditOnly),
 	}
 }
 

@@ -41,8 +41,8 @@
 // file-permissions says otherwise, directories that are made here too. Nothing is
 // synced: a line that was written survives the process, not the machine.
 //
-// What differs from CockroachDB: there are no channels (channels: all is
-// accepted), nothing is redacted, dir is "logs" beside logs.yaml where none is set
+// What differs from CockroachDB: the only channels are all and
+// audit, nothing is redacted, dir is "logs" beside logs.yaml where none is set
 // (a log must not make anything in a store, whose disk may not be mounted), and
 // standard error stays on unless sinks.stderr.filter is NONE. The level of the
 // engine's configuration decides what is logged at all; a filter takes away more.

@@ -5,16 +5,23 @@ package logs
 
 import (
 	"bytes"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 )
 
+// A route is a kind of sink. Each line is formatted once per route.
+type route struct {
+	format    Format
+	auditOnly bool
+}
+
 // lines is where hclog writes, in one format. Its lock is held meanwhile, and
 // nothing here waits.
 type lines struct {
-	l    *Logs
-	json bool
+	l     *Logs
+	route route
 }
 
 var _ hclog.LevelWriter = (*lines)(nil)
@@ -23,12 +30,8 @@ var _ hclog.LevelWriter = (*lines)(nil)
 func (w *lines) LevelWrite(level hclog.Level, p []byte) (int, error) {
 	w.l.mu.RLock()
 	defer w.l.mu.RUnlock()
-	sinks := w.l.mu.text
-	if w.json {
-		sinks = w.l.mu.json
-	}
 	var r record
-	for _, s := range sinks {
+	for _, s := range w.l.mu.by[w.route] {
 		if !s.takes(level) {
 			continue
 		}
@@ -43,20 +46,21 @@ func (w *lines) LevelWrite(level hclog.Level, p []byte) (int, error) {
 // Write implements io.Writer.
 func (w *lines) Write(p []byte) (int, error) { return w.LevelWrite(hclog.Info, p) }
 
-// adapter makes hclog write a line in JSON too, where somebody wants it. The
-// logger's own level holds here too.
+// adapter makes hclog format a line for another route, if that has sinks. The logger's level applies, except to audit
+// sinks.
 type adapter struct {
-	l  *Logs
-	to hclog.SinkAdapter
+	l     *Logs
+	route route
+	to    hclog.SinkAdapter
 }
 
 // Accept implements hclog.SinkAdapter.
 func (a *adapter) Accept(name string, level hclog.Level, msg string, args ...any) {
-	if level < a.l.log.GetLevel() {
+	if a.route.auditOnly && !strings.HasSuffix(name, "."+auditChannel) || !a.route.auditOnly && level < a.l.log.GetLevel() {
 		return
 	}
 	a.l.mu.RLock()
-	wanted := len(a.l.mu.json) > 0
+	wanted := len(a.l.mu.by[a.route]) > 0
 	a.l.mu.RUnlock()
 	if wanted {
 		a.to.Accept(name, level, msg, args...)

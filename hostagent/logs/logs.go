@@ -4,6 +4,7 @@
 package logs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,9 +69,9 @@ type Logs struct {
 
 // routes are the sinks of one configuration.
 type routes struct {
-	stderr     *sink // also where it takes no lines of the log
-	all        []*sink
-	text, json []*sink // those of all that take lines, by format
+	stderr *sink // also where it takes no lines of the log
+	all    []*sink
+	by     map[route][]*sink // those of all that take lines
 }
 
 // Open starts the sinks. A file that cannot be opened is an error; one whose disk
@@ -87,8 +88,10 @@ func Open(c *Config, opts Options) (*Logs, error) {
 	}
 	l := &Logs{opts: opts}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	l.log = hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: opts.Name, Level: opts.Level, Output: &lines{l, false}})
-	l.log.RegisterSink(&adapter{l, hclog.NewSinkAdapter(&hclog.LoggerOptions{Level: hclog.Trace, JSONFormat: true, Output: &lines{l, true}})})
+	l.log = hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: opts.Name, Level: opts.Level, Output: &lines{l, route{format: Text}}})
+	for _, r := range []route{{JSON, false}, {JSON, true}, {Text, true}} {
+		l.log.RegisterSink(&adapter{l, r, hclog.NewSinkAdapter(&hclog.LoggerOptions{Level: hclog.Trace, JSONFormat: r.format == JSON, Output: &lines{l, r}})})
+	}
 	r := l.build(c)
 	l.mu.routes = r
 	for _, s := range r.all {
@@ -112,17 +115,14 @@ func Open(c *Config, opts Options) (*Logs, error) {
 
 // build makes the sinks of a configuration.
 func (l *Logs) build(c *Config) routes {
-	var r routes
+	r := routes{by: map[route][]*sink{}}
 	add := func(s Sink, out output, attempts int) *sink {
 		n := newSink(s, out, attempts, l.opts.Metrics)
 		n.failed = func(s *sink, err error) { l.log.Error("a log sink fails", "sink", s.Name, "error", err) }
 		r.all = append(r.all, n)
-		switch {
-		case s.Filter >= hclog.Off:
-		case s.Format == JSON:
-			r.json = append(r.json, n)
-		default:
-			r.text = append(r.text, n)
+		if s.Filter < hclog.Off {
+			to := route{cmp.Or(s.Format, Text), s.AuditOnly}
+			r.by[to] = append(r.by[to], n)
 		}
 		return n
 	}

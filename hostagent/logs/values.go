@@ -74,15 +74,18 @@ func filter(field *hclog.Level) read1 {
 	})
 }
 
-// channels accepts what means every channel: there is one here.
-func channels(at string, n textfile.Value) error {
-	if list, _ := n.Is.(textfile.List); len(list) == 1 {
-		n = list[0]
+// channels reads all or audit, which may be the only element of a list.
+func channels(auditOnly *bool) read1 {
+	return func(at string, n textfile.Value) error {
+		if list, _ := n.Is.(textfile.List); len(list) == 1 {
+			n = list[0]
+		}
+		*auditOnly = strings.EqualFold(string(n.Raw), auditChannel)
+		if *auditOnly || strings.EqualFold(string(n.Raw), "all") {
+			return nil
+		}
+		return wrong(n, at, "unknown channel", "Use all or audit; filter selects by level.")
 	}
-	if strings.EqualFold(string(n.Raw), "all") {
-		return nil
-	}
-	return wrong(n, at, "there are no channels here", "Write channels: all, or leave it out; filter chooses by level.")
 }
 
 func boolean(field *bool) read1 {

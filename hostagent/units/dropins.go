@@ -64,6 +64,6 @@ func logrotate(h *Host) string {
 }
 
 func logsYAML(h *Host) (string, error) {
-	text, err := logs.FromSpec(h.Buffering, logDir)
+	text, err := logs.Render(h.Buffering, h.LogSinks, logDir)
 	return string(text), err
 }

@@ -23,9 +23,10 @@ type Host struct {
 	Dir    string // the agent's directory, DefaultDir
 	User   string // who the engine runs as, DefaultUser; its group has the same name
 	Config string // the engine's configuration, DefaultConfig
-	// LogConfig is its logs.yaml, DefaultLogConfig, made where Buffering is set.
+	// LogConfig is its logs.yaml, DefaultLogConfig, made if Buffering or LogSinks is set.
 	LogConfig string
 	Buffering *agentapi.Buffering
+	LogSinks  []agentapi.LogSink
 	// AgentLog is a file for the agent's log, which is rotated then; empty is the journal.
 	AgentLog string
 	Stores   []Disk
@@ -316,7 +317,7 @@ func Make(h Host) (Set, error) {
 	if h.AgentLog != "" {
 		add(logrotatePath, logrotate(&h))
 	}
-	if h.Buffering != nil {
+	if h.Buffering != nil || len(h.LogSinks) > 0 {
 		text, err := logsYAML(&h)
 		if err != nil {
 			return Set{}, err

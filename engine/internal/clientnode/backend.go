@@ -50,10 +50,14 @@ func (c *Client) Settings() api.Settings { return api.Settings{} }
 
 // Stores implements httpapi.Backend. A client node has no stores.
 func (c *Client) Stores() api.NodeStores {
-	return api.NodeStores{
+	out := api.NodeStores{
 		Node: c.cfg.Node, NodeID: c.cfg.NodeID, Cluster: c.cfg.Cluster, ClusterID: c.front.Mux().ClusterID(), Version: c.cfg.Version, StartedAt: c.started,
 		ConfigHash: c.cfg.ConfigHash, Stores: []api.Store{}, Problems: c.front.Problems(time.Now()),
 	}
+	if c.cfg.RunningConfig != nil {
+		out.Config = c.cfg.RunningConfig()
+	}
+	return out
 }
 
 // Ready implements httpapi.ReadinessReporter.

@@ -46,6 +46,8 @@ type Options struct {
 	frontend.Options
 	// Cluster is the expected name of the cluster, or empty.
 	Cluster, ConfigHash string
+	// RunningConfig, if set, returns the configuration for /_status/stores.
+	RunningConfig func() *api.RunningConfig
 	// Dir is where the node keeps its services and the members that it knows, or empty.
 	Dir         string
 	RetryWindow time.Duration

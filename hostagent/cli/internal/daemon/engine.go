@@ -14,12 +14,14 @@ import (
 	"os/signal"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/google/uuid"
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -105,10 +107,12 @@ vote if three others keep theirs, and gets it back when it is back.
 				}
 				file.ConvertLog = file.ConvertLog || *convert
 				file.LogConfigFile = cmp.Or(*logFile, file.LogConfigFile)
+				report := said.Running()
 				c, err := complete(file)
 				if err != nil {
 					return nil, said.Placed(err)
 				}
+				c.Running = report
 				c.Warnings = append(c.Warnings, said.Warnings...)
 				if len(said.Unknown) > 0 {
 					c.Warnings = append(c.Warnings, "these keys are not known here and are ignored: "+strings.Join(said.Unknown, ", "))
@@ -155,7 +159,9 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 		}
 	}
 	cfg := nodeConfig(c, env.Version, log)
-	cfg.OwnerToken = owner
+	var report atomic.Pointer[api.RunningConfig]
+	report.Store(c.Running)
+	cfg.OwnerToken, cfg.RunningConfig = owner, report.Load
 	if cfg.MaxSyncDefault, err = maxSyncDefault(env); err != nil {
 		return err
 	}
@@ -192,6 +198,7 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 		if certs != nil {
 			defer certs.Wake()
 		}
+		defer func() { report.Store(c.Running) }()
 		return reload(c, n, sinks, load)
 	}
 	for {
@@ -329,6 +336,13 @@ func reload(c *config.Config, n running, sinks *logs.Logs, load func() (*config.
 	}
 	if c.Datacenter != next.Datacenter {
 		names = append(names, fmt.Sprintf("datacenter %q → %q", c.Datacenter, next.Datacenter))
+	}
+	if c.Running != nil {
+		c.Running = config.Reloaded(c.Running, next.Running)
+		names = nil
+		for _, ch := range agentapi.Compare(c.Running.Values, next.Running.Values, c.Node) {
+			names = append(names, fmt.Sprintf("%s %q → %q", ch.Attribute, ch.From, ch.To))
+		}
 	}
 	if len(names) > 0 {
 		log.Warn("reload: these take effect after a restart only", "changes", strings.Join(names, ", "))

@@ -6,6 +6,7 @@ package daemon
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"time"
 
@@ -34,6 +35,7 @@ const logsHelp = `The log goes to standard error, or where a logs.yaml says; its
     file-permissions: 600
     filter: INFO                  # TRACE | DEBUG | INFO | WARNING | ERROR | NONE
     format: text                  # or json
+    channels: all                 # or audit: denied requests and ACL changes only
     buffered-writes: false
     buffering:                    # or NONE: each line at once
       max-staleness: 1s
@@ -90,12 +92,16 @@ func openLogs(env *command.Env, c *config.Config) (*logs.Logs, <-chan error, err
 	return l, stalled, nil
 }
 
-// readLogs reads the logs.yaml of a configuration, if there is one.
+// readLogs reads the logs.yaml of a configuration, if there is one, and adds its sinks to c.Running.
 func readLogs(c *config.Config) (*logs.Config, error) {
 	if c.LogConfigFile == "" {
 		return logs.Default(), nil
 	}
-	return logs.Read(c.LogConfigFile)
+	sinks, err := logs.Read(c.LogConfigFile)
+	if err == nil && c.Running != nil {
+		maps.Copy(c.Running.Values, sinks.Values())
+	}
+	return sinks, err
 }
 
 // logMaxSync is how long a log file may take to take one write.

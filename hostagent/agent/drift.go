@@ -1,0 +1,171 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package agent
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+)
+
+// reloadBound is how long a convergence waits for an engine to report a reloaded configuration.
+const reloadBound = 3 * time.Second
+
+// drift is how the configuration of a running engine differs from the spec, by remedy.
+type drift struct {
+	restart, reload []agentapi.Change
+	overridden      []agentapi.Override
+	dropIns         []string
+}
+
+// valueChanges compares the values of an engine with the wanted ones.
+func valueChanges(actual, want map[string]string, spec *agentapi.Spec) []agentapi.Change {
+	return slices.DeleteFunc(agentapi.Compare(actual, want, spec.Node), func(c agentapi.Change) bool {
+		switch {
+		case c.Attribute == "locality": // the default never causes a restart
+			return spec.Locality == "" && c.From == ""
+		case c.Attribute == "side_disk.path": // wal_failover.mode differs too
+			return c.From == "" || c.To == ""
+		case strings.HasPrefix(c.Attribute, "log_sinks."): // they are from another file
+			return actual["log.config_file"] != want["log.config_file"]
+		}
+		return false
+	})
+}
+
+// classify sorts the differences of an engine by remedy. own is the agent's configuration file. If drop-ins replace the
+// command line, neither a restart nor a reload changes the values that come from elsewhere.
+func classify(changes []agentapi.Change, running *api.RunningConfig, own string, dropIns []string) drift {
+	d := drift{dropIns: dropIns}
+	for _, c := range changes {
+		source, ok := running.Sources[c.Attribute]
+		if !ok && len(running.Files) > 0 {
+			source = running.Files[0]
+		}
+		// An earlier file only counts for what the agent's file does not set.
+		foreign := !slices.Contains(running.Files, own) || source != own && (ok || c.To == agentapi.OptionDefault(c.Attribute))
+		switch {
+		case foreign && len(dropIns) > 0:
+			d.overridden = append(d.overridden, agentapi.Override{Attribute: c.Attribute, Actual: c.From, Wanted: c.To, File: cmp.Or(source, dropIns[0])})
+		case c.Restart || foreign: // a reload would use the old command line
+			c.Restart = true
+			d.restart = append(d.restart, c)
+		default:
+			d.reload = append(d.reload, c)
+		}
+	}
+	return d
+}
+
+// drift compares the configuration that an engine reports with a spec. It is empty for an engine that reports none.
+func (a *Agent) drift(running *api.RunningConfig, spec *agentapi.Spec) drift {
+	if running == nil {
+		return drift{}
+	}
+	want, err := a.engineValues(spec)
+	if err != nil {
+		return drift{} // the convergence reports it
+	}
+	changes := valueChanges(running.Values, want, spec)
+	var dropIns []string
+	if a.opts.Systemd && len(changes) > 0 {
+		dropIns = units.EngineOverrides("/")
+	}
+	return classify(changes, running, filepath.Join(a.engineDir(), engineFile), dropIns)
+}
+
+// problems returns one problem for each file that overrides attributes.
+func (d drift) problems() []agentapi.Problem {
+	var files []string
+	lines := map[string][]string{}
+	for _, o := range d.overridden {
+		if lines[o.File] == nil {
+			files = append(files, o.File)
+		}
+		lines[o.File] = append(lines[o.File], fmt.Sprintf("%s is %s instead of %s", o.Attribute, cmp.Or(o.Actual, "unset"), cmp.Or(o.Wanted, "unset")))
+	}
+	var all []agentapi.Problem
+	for _, file := range files {
+		all = append(all, agentapi.Problem{What: "a systemd drop-in overrides the engine's configuration", At: time.Now(), Beside: true,
+			Why: file + ": " + strings.Join(lines[file], "; "),
+			Next: "An apply does not repair this. Remove " + strings.Join(d.dropIns, " and ") +
+				", run systemctl daemon-reload, and apply again. To keep a value, declare it in the cluster's configuration first."})
+	}
+	return all
+}
+
+// currentDrift queries the engine. The result is empty if it does not respond.
+func (a *Agent) currentDrift(ctx context.Context, spec *agentapi.Spec) drift {
+	p := a.sup.State().Process
+	if p == nil {
+		return drift{}
+	}
+	stores, _, err := a.ask(ctx, a.runs(p), spec)
+	if err != nil || !ours(spec, stores) {
+		return drift{}
+	}
+	return a.drift(stores.Config, spec)
+}
+
+// awaitReload waits until the engine has reloaded, so that the next status does not show the old values as drift.
+func (a *Agent) awaitReload(ctx context.Context, spec *agentapi.Spec) {
+	ctx, cancel := context.WithTimeout(ctx, reloadBound)
+	defer cancel()
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	for len(a.currentDrift(ctx, spec).reload) > 0 {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+// pendingEngine returns what the next PUT repairs without a restart: values that the engine can reload, and edits to
+// engine.json that it has not read yet. The caller has the turn.
+func (a *Agent) pendingEngine(ctx context.Context) []agentapi.Operation {
+	a.mu.Lock()
+	spec := a.mu.spec
+	installed := spec != nil && spec == a.mu.written && !a.mu.reload && a.mu.next == nil
+	a.mu.Unlock()
+	if !installed || a.sup == nil || a.sup.State().Process == nil {
+		return nil
+	}
+	var ops []agentapi.Operation
+	add := func(text string, changes []agentapi.Change) {
+		var lines []string
+		for _, c := range changes {
+			lines = append(lines, fmt.Sprintf("%s: %s → %s", c.Attribute, cmp.Or(c.From, "(nothing)"), cmp.Or(c.To, "(nothing)")))
+		}
+		if lines != nil {
+			ops = append(ops, agentapi.Operation{Part: agentapi.PartEngine, Text: text + " (" + strings.Join(lines, "; ") + ")"})
+		}
+	}
+	d := a.currentDrift(ctx, spec)
+	add("reload the configuration", d.reload)
+
+	path := filepath.Join(a.engineDir(), engineFile)
+	file, _, err := config.Read([]string{path}, nil)
+	if err != nil { // the error may quote a secret
+		return append(ops, agentapi.Operation{Part: agentapi.PartEngine, Text: "restore " + path + ", which is missing or invalid"})
+	}
+	want, err := a.engineValues(spec)
+	if err != nil {
+		return ops
+	}
+	add("restore "+path, slices.DeleteFunc(valueChanges(file.Values(), want, spec), func(c agentapi.Change) bool {
+		return strings.HasPrefix(c.Attribute, "log_sinks.") || slices.Contains(d.restart, c) || slices.Contains(d.reload, c)
+	}))
+	return ops
+}

@@ -1,0 +1,223 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package agentapi
+
+import (
+	"cmp"
+	"encoding/base64"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A format is a kind of string.
+type format struct {
+	valid      func(string) bool
+	what, next string
+}
+
+// formats are the values of the tag "is".
+var formats = map[string]format{
+	"label": {regexp.MustCompile(`^[a-z0-9]([a-z0-9_-]{0,61}[a-z0-9])?$`).MatchString,
+		"a name", "Use up to 63 lowercase letters, digits, dashes and underscores, with a letter or digit at both ends."},
+	"sink": {regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,39}$`).MatchString,
+		"a name", "Use up to 40 lowercase letters, digits, dashes and underscores."},
+	"domain": {func(v string) bool { return len(v) <= 253 && hostRE.MatchString(strings.TrimSuffix(v, ".")) },
+		"a domain", "Use a DNS name, such as consul or kv.internal."},
+	"duration": {func(v string) bool { d, err := time.ParseDuration(v); return err == nil && d > 0 },
+		"a positive duration", "Use a number and a unit, such as 30s or 5m."},
+	"size": {func(v string) bool { _, err := ParseSize(v); return err == nil },
+		"a size", "Use a number and a unit, such as 10MiB."},
+	"loopback": {isLoopback, "a loopback address", "Use an address in 127.0.0.0/8, and let a resolver on the machine forward the domain to it."},
+	"hostport": {isHostPort, "host:port", "Use a host and a port, such as 10.1.0.1:8501."},
+	"path":     {cleanPath, "a clean absolute path", "Start it with /, and omit . and .. elements."},
+}
+
+func isLoopback(host string) bool {
+	ip, err := netip.ParseAddr(host)
+	return err == nil && ip.IsLoopback()
+}
+
+func isHostPort(address string) bool {
+	host, port, err := net.SplitHostPort(address)
+	n, perr := strconv.ParseUint(port, 10, 16)
+	return err == nil && perr == nil && n > 0 && CheckHost(host) == nil
+}
+
+// Problems returns an error for each invalid option.
+func (o Options) Problems() []*Error {
+	var all []*Error
+	eachOption("", reflect.ValueOf(o), func(at string, tag reflect.StructTag, v reflect.Value) {
+		all = append(all, checkOption(at, tag, v))
+	})
+	datacenters := []string{cmp.Or(o.Datacenter, OptionDefault("datacenter"))}
+	for i, d := range o.OtherDatacenters {
+		all = append(all, d.check(fmt.Sprintf("other_datacenters.%d.", i), datacenters))
+		datacenters = append(datacenters, d.Name)
+	}
+	var sinks []string
+	for i, s := range o.LogSinks {
+		all = append(all, s.check(fmt.Sprintf("log_sinks.%d.", i), sinks))
+		sinks = append(sinks, s.Name)
+	}
+	return slices.DeleteFunc(all, func(e *Error) bool { return e == nil })
+}
+
+// checkOption checks one value against its tags.
+func checkOption(at string, tag reflect.StructTag, v reflect.Value) *Error {
+	if v.IsZero() || v.Kind() == reflect.Slice && v.Len() == 0 {
+		if tag.Get("required") == "true" {
+			return bad(at, "", "it is required", "Set it.")
+		}
+		return nil
+	}
+	switch v := v.Interface().(type) {
+	case int:
+		return checkRange(at, tag, strconv.Itoa(v), strconv.Atoi)
+	case string:
+		return checkString(at, tag, v)
+	case []string:
+		for _, s := range v {
+			if e := checkString(at, tag, s); e != nil {
+				return e
+			}
+		}
+	}
+	return nil
+}
+
+func checkString(at string, tag reflect.StructTag, v string) *Error {
+	if choices := strings.Fields(tag.Get("oneof")); len(choices) > 0 && !slices.Contains(choices, v) {
+		return oneOf(at, v, choices)
+	}
+	if f, ok := formats[tag.Get("is")]; ok && !f.valid(v) {
+		return bad(at, v, "not "+f.what, f.next)
+	}
+	return checkRange(at, tag, v, time.ParseDuration)
+}
+
+func checkRange[T cmp.Ordered](at string, tag reflect.StructTag, v string, parse func(string) (T, error)) *Error {
+	value, _ := parse(v) // only valid numbers and durations have a range
+	if limit, err := parse(tag.Get("min")); err == nil && value < limit {
+		return bad(at, v, "too small", "Use at least "+tag.Get("min")+", or omit it.")
+	}
+	if limit, err := parse(tag.Get("max")); err == nil && value > limit {
+		return bad(at, v, "too large", "Use at most "+tag.Get("max")+", or omit it.")
+	}
+	return nil
+}
+
+func (d OtherDatacenter) check(at string, taken []string) *Error {
+	if slices.Contains(taken, d.Name) {
+		return bad(at+"name", d.Name, "two datacenters have this name", "Give each cluster its own datacenter name.")
+	}
+	files := []string{d.CAFile, d.CertFile, d.KeyFile}
+	if !slices.Contains(files, "") {
+		return nil
+	}
+	const next = "Set ca_file, cert_file and key_file. Run holdfast cert create-client on a node of that cluster to issue them."
+	if strings.Join(files, "") != "" {
+		return bad(at+"name", d.Name, "its certificate files are incomplete", next)
+	}
+	for _, address := range d.Addresses {
+		if host, _, err := net.SplitHostPort(address); err == nil && host != "localhost" && !isLoopback(host) {
+			return bad(at+"addresses", address, "not a loopback address, so it requires TLS", next)
+		}
+	}
+	return nil
+}
+
+func (s LogSink) check(at string, taken []string) *Error {
+	if slices.Contains(taken, s.Name) {
+		return bad(at+"name", s.Name, "two sinks have this name", "Give each sink its own name.")
+	}
+	for _, a := range []struct {
+		name, value string
+		applies     bool
+	}{
+		{"format", s.Format, s.Type != FluentSink}, {"address", s.Address, s.Type != FileSink},
+		{"net", s.Net, s.Type == SyslogSink}, {"facility", s.Facility, s.Type == SyslogSink}, {"timeout", s.Timeout, s.Type == HTTPSink},
+		{"max_file_size", s.MaxFileSize, s.Type == FileSink}, {"max_group_size", s.MaxGroupSize, s.Type == FileSink},
+	} {
+		if a.value != "" && !a.applies {
+			return &Error{What: refusedSpec, Why: fmt.Sprintf("%s does not apply to a sink of type %q", at+a.name, s.Type), Next: "Omit it.", Field: at + a.name}
+		}
+	}
+	switch {
+	case s.Type == FileSink:
+		file, _ := ParseSize(cmp.Or(s.MaxFileSize, "10MiB")) // the tags report invalid sizes
+		group, _ := ParseSize(cmp.Or(s.MaxGroupSize, "100MiB"))
+		if group > 0 && group < file {
+			return bad(at+"max_file_size", s.MaxFileSize, "larger than max_group_size", "Make the group larger than one file.")
+		}
+	case s.Type == HTTPSink:
+		u, err := url.Parse(s.Address)
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.Contains(s.Address, " ") {
+			return &Error{What: refusedSpec, Why: at + "address is not an HTTP URL without credentials", Field: at + "address",
+				Next: "Use a URL such as https://logs.example.com/path. It appears in plans and states, so send authenticated logs through a local collector."}
+		}
+	case s.Net == "unix":
+		if s.Address != "" {
+			return checkString(at+"address", `is:"path"`, s.Address)
+		}
+	case s.Type == SyslogSink, s.Type == FluentSink:
+		return checkString(at+"address", `is:"hostport"`, s.Address)
+	}
+	return nil
+}
+
+// localityRE matches KEY=VALUE pairs that are separated by commas.
+var localityRE = regexp.MustCompile(`^[^,=\s]+=[^,\s]+(,[^,=\s]+=[^,\s]+)*$`)
+
+// CheckLocality returns an error for an invalid locality. The empty one is valid.
+func CheckLocality(field, locality string) *Error {
+	if locality == "" || len(locality) <= 256 && localityRE.MatchString(locality) {
+		return nil
+	}
+	return bad(field, locality, "not a list of KEY=VALUE pairs", "Use a value such as region=us-east4,zone=us-east4-a, with the widest scope first.")
+}
+
+// CheckDNSPort returns an error for an invalid ports.dns. Zero disables DNS.
+func CheckDNSPort(p Ports) *Error {
+	switch {
+	case p.DNS == 0:
+	case p.DNS < 1024 || p.DNS > 65535:
+		return bad("ports.dns", p.DNS, "not an unprivileged port", "Use a number from 1024 to 65535, such as 8600, and let a resolver on the machine forward the domain to it.")
+	case p.DNS == p.Server, p.DNS == p.HTTP, p.DNS == p.HTTPS:
+		return bad("ports.dns", p.DNS, "the port of another listener", "Give each listener its own port; Consul uses 8600 for DNS.")
+	}
+	return nil
+}
+
+// CheckGossipKey returns an error unless key and version are both empty or both valid. The error does not contain the key.
+func CheckGossipKey(key, version string) *Error {
+	refuse := func(field, why, next string) *Error {
+		return &Error{What: refusedSpec, Why: why, Next: next, Field: field}
+	}
+	b, err := base64.StdEncoding.DecodeString(key)
+	switch {
+	case key == "" && version == "":
+	case key == "":
+		return refuse("gossip_key_version", "gossip_key_version is set without gossip_key", "Set both, or neither.")
+	case version == "":
+		return refuse("gossip_key", "gossip_key is set without gossip_key_version", `Set gossip_key_version = "1", and change it whenever the key changes.`)
+	case err != nil || !slices.Contains([]int{16, 24, 32}, len(b)):
+		return refuse("gossip_key", "gossip_key is not 16, 24 or 32 bytes in base64", "Generate a key with holdfast keygen.")
+	}
+	return nil
+}
+
+func (s *Spec) checkOptions() *Error {
+	if all := s.Problems(); len(all) > 0 {
+		return all[0]
+	}
+	return cmp.Or(CheckDNSPort(s.Ports), CheckLocality("locality", s.Locality), CheckLocality("default_locality", s.DefaultLocality))
+}

@@ -1,0 +1,96 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package config
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"maps"
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+)
+
+// attributeOf has the keys that a node spec names differently.
+var attributeOf = map[string]string{
+	"node_name": "node", "bind_addr": "bind_address", "encrypt": "gossip_key", "log_level": "log.level", "log_config_file": "log.config_file",
+	"leave_on_terminate": "server.leave_on_terminate", "leave_on_interrupt": "server.leave_on_interrupt",
+	"skip_leave_on_interrupt": "server.skip_leave_on_interrupt", "rejoin_after_leave": "server.rejoin_after_leave",
+}
+
+// Values returns every key that is set, under the name that it has in a node spec, for agentapi.Compare. The gossip
+// key is replaced by a fingerprint. Keys that only affect the start of an engine are omitted.
+func (f *File) Values() map[string]string {
+	g := *f
+	g.ConvertLog, g.WALFailover, g.RaftLogStore = false, "", f.RaftLogStore.WithDefaults()
+	g.Stores = slices.Clone(f.Stores)
+	for i := range g.Stores {
+		g.Stores[i].ID = ""
+	}
+	if f.Encrypt != "" {
+		sum := sha256.Sum256([]byte(f.Encrypt))
+		g.Encrypt = hex.EncodeToString(sum[:8])
+	}
+	values := agentapi.Flatten(&g)
+	for key, attribute := range attributeOf {
+		if v, ok := values[key]; ok {
+			values[attribute] = v
+			delete(values, key)
+		}
+	}
+	values["wal_failover.mode"] = agentapi.DisabledMode
+	if failover, side, err := ParseFailover(f.WALFailover); err == nil && failover.Mode != "" { // Config reports the error
+		values["wal_failover.mode"] = failover.Mode
+		if side != nil {
+			values["side_disk.path"] = side.Path
+		}
+	}
+	return values
+}
+
+// record notes the attributes that the last file changed, or the flags if name is empty.
+func (s *Source) record(name string) {
+	values := s.File.Values()
+	if s.values != nil {
+		if s.sources == nil {
+			s.sources = map[string]string{}
+		}
+		for _, c := range agentapi.Compare(s.values, values, "") {
+			s.sources[c.Attribute] = name
+		}
+	}
+	s.values = values
+}
+
+// Running returns the report of an engine that runs with s.File. Call it before File.Config, which resolves templates.
+func (s *Source) Running() *api.RunningConfig {
+	s.record("") // the caller may have applied flags
+	r := &api.RunningConfig{Files: []string{}, Values: maps.Clone(s.values), Sources: maps.Clone(s.sources)}
+	for _, f := range s.files {
+		r.Files = append(r.Files, f.name)
+	}
+	return r
+}
+
+// Reloaded returns the report of an engine that ran with old and has reloaded next. Attributes that need a restart
+// keep their values.
+func Reloaded(old, next *api.RunningConfig) *api.RunningConfig {
+	r := &api.RunningConfig{Files: old.Files, Values: maps.Clone(next.Values), Sources: map[string]string{}}
+	maps.Copy(r.Sources, next.Sources)
+	keep := func(to, from map[string]string, attribute string) {
+		if v, ok := from[attribute]; ok {
+			to[attribute] = v
+		} else {
+			delete(to, attribute)
+		}
+	}
+	for _, c := range agentapi.Compare(old.Values, next.Values, old.Values["node"]) {
+		if c.Restart {
+			keep(r.Values, old.Values, c.Attribute)
+			keep(r.Sources, old.Sources, c.Attribute)
+		}
+	}
+	return r
+}
