@@ -17,7 +17,7 @@ func (n Node) Client() bool { return n.Server != nil && !*n.Server }
 // ofServers are the attributes of a node that say something of a server alone.
 var ofServers = map[string]string{
 	"voter": "a client never votes", "raft_logstore": "a client has no raft log", "stores": "a client holds no data", "side_disk": "a client has no log that could fail over",
-	"data_disk_type": "a client has no data disk", "replace_store": "a client has no store",
+	"data_disk_type": "a client has no data disk", "replace_store": "a client has no store", "locality": "only servers report a locality",
 }
 
 // OfServers are the attributes of a node that ForServer refuses of a client.

@@ -10,6 +10,8 @@ import (
 
 // Cluster is a whole configuration, with its defaults. One of Local, SSH and GCE is set.
 type Cluster struct {
+	agentapi.Options
+
 	Name               string                `tfsdk:"name"`
 	Local              *Local                `tfsdk:"local"`
 	SSH                *SSH                  `tfsdk:"ssh"`
@@ -63,6 +65,7 @@ type (
 		Image          *string   `tfsdk:"image"`
 		RaftLogStore   *LogStore `tfsdk:"raft_logstore"`
 		ReplaceStore   *string   `tfsdk:"replace_store"`
+		Locality       *string   `tfsdk:"locality"`
 	}
 	// Device says which device of a machine a disk is.
 	Device struct {
@@ -93,6 +96,7 @@ type (
 		Server int64  `tfsdk:"server"`
 		HTTP   int64  `tfsdk:"http"`
 		HTTPS  *int64 `tfsdk:"https"` // states of earlier versions have none
+		DNS    *int64 `tfsdk:"dns"`
 	}
 	// Store is a store that every node has.
 	Store struct {

@@ -24,7 +24,8 @@ func (c Cluster) Spec() (spec.Cluster, error) {
 	}
 	d := spec.Cluster{
 		Name: c.Name, Location: where, Binary: c.Binary,
-		Ports:      agentapi.Ports{Server: int(c.Ports.Server), HTTP: int(c.Ports.HTTP)},
+		Ports:      agentapi.Ports{Server: int(c.Ports.Server), HTTP: int(c.Ports.HTTP), DNS: int(deref(c.Ports.DNS))},
+		Options:    c.Options,
 		HTTPHosts:  c.HTTPHosts,
 		Nodes:      map[string]spec.Node{},
 		SideDiskGB: c.SideDisk.SizeGB, FailoverMode: c.WALFailover.Mode, Backup: c.Backup.spec(), Log: c.Log.spec(),
@@ -52,7 +53,7 @@ func (c Cluster) Spec() (spec.Cluster, error) {
 			d.Nodes[name] = spec.Node{Client: true}
 			continue
 		}
-		node := spec.Node{Voter: n.Voter, LogStore: n.RaftLogStore.Over(c.RaftLogStore), ReplaceStore: deref(n.ReplaceStore)}
+		node := spec.Node{Voter: n.Voter, LogStore: n.RaftLogStore.Over(c.RaftLogStore), ReplaceStore: deref(n.ReplaceStore), Locality: deref(n.Locality)}
 		for i, s := range c.Stores {
 			var own *Device
 			if i < len(n.Stores) {

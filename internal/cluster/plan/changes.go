@@ -56,6 +56,7 @@ func Refusals(old, want spec.Cluster, known map[string]Known) []problem.Error {
 	if p := spec.ForgottenRights(old.Settings, want.Settings); p != nil {
 		all = append(all, *p)
 	}
+	all = append(all, spec.UnsafeOptions(old, want)...)
 	all = append(all, mayBecome(old, want)...)
 	if p := mayLeave(old, want, known); p != nil {
 		all = append(all, *p)
@@ -107,7 +108,7 @@ func missing(from, in map[string]spec.Node) []string {
 // Notices are what a plan of an existing cluster warns of. specs are what want
 // means for the nodes whose machines are known.
 func Notices(old, want spec.Cluster, known map[string]Known, specs map[string]*agentapi.Spec) []problem.Error {
-	var all []problem.Error
+	all := spec.OptionNotices(old, want)
 	if p := joinNotice(old, want); p != nil {
 		all = append(all, *p)
 	}

@@ -49,6 +49,7 @@ func Describe(name string, machines map[string]platform.Machine, nodes observe.N
 	}
 	d.Ports, d.FailoverMode, d.Log, d.ServerRules = told.Ports, told.WALFailover.Mode, told.Log, told.ServerRules
 	d.TLS, d.Provision, d.HTTPHosts, d.Backup = told.TLS, told.Provision, told.HTTPHosts, told.Backup
+	d.Options = told.Options
 	if pki := nodes[told.Node].Status.PKI; pki != nil {
 		d.CARotation, _, _ = strings.Cut(pki.CARotation, "+") // what follows was not asked for: rotation.Continue
 	}
@@ -59,6 +60,7 @@ func Describe(name string, machines map[string]platform.Machine, nodes observe.N
 			node.LogStore = log
 		}
 		if own := nodes[s.Name].Status.Spec; own != nil {
+			node.Locality = own.Locality
 			for i, st := range own.Stores[:min(len(own.Stores), len(node.Stores))] {
 				node.Stores[i] = deviceIn(st.Disk)
 			}

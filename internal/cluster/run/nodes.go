@@ -21,11 +21,12 @@ import (
 func (w *Apply) putSpecs(ctx context.Context, machines map[string]platform.Machine) error {
 	names := w.Want.Names()
 	anew, lost := w.lostStores(ctx, machines)
+	localities := w.localities(ctx)
 	errs := make([]error, len(names))
 	var wg sync.WaitGroup
 	for i, name := range names {
 		if errs[i] = lost[name]; errs[i] == nil {
-			wg.Go(func() { errs[i] = w.putSpec(ctx, name, machines, name == anew) })
+			wg.Go(func() { errs[i] = w.putSpec(ctx, name, machines, name == anew, localities[name]) })
 		}
 	}
 	wg.Wait()
@@ -33,7 +34,7 @@ func (w *Apply) putSpecs(ctx context.Context, machines map[string]platform.Machi
 }
 
 // putSpec hands a node its spec. anew: a lost store of it may be made anew.
-func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]platform.Machine, anew bool) error {
+func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]platform.Machine, anew bool, locality string) error {
 	spec, ok := w.Want.NodeSpec(w.ID, name, machines)
 	if !ok {
 		return fmt.Errorf("node %s: the platform gave no machine with %d stores for it", name, len(w.Want.Stores))
@@ -42,6 +43,15 @@ func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]pl
 	agent := w.Platform.Node(name).Agent()
 	if err := w.atRest(ctx, name, agent); err != nil {
 		return err
+	}
+	if locality != "" {
+		st, err := w.status(ctx, agent)
+		if err != nil {
+			return fmt.Errorf("node %s: %w", name, err)
+		}
+		if st.Agent.AcceptsOptions {
+			spec.DefaultLocality = locality
+		}
 	}
 	var res agentapi.SpecResult
 	err := w.reach(ctx, func() (err error) {

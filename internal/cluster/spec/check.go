@@ -19,6 +19,9 @@ func Cautions(d Cluster) []problem.Error {
 			Why:  fmt.Sprintf("%d voters survive the loss of %d, as %d would", n, (n-1)/2, n-1),
 			Next: "Use an odd number: 3 survive one loss, 5 survive two. A further server can follow with voter = false."})
 	}
+	if p := openHTTPS(d); p != nil {
+		all = append(all, *p)
+	}
 	if p := ThresholdAboveSync(d.Settings, d.FailoverMode); p != nil {
 		all = append(all, *p)
 	}
@@ -89,5 +92,5 @@ func Contradictions(d Cluster) []problem.Error {
 	if d.Ports.Server == d.Ports.HTTP {
 		add("ports.http", "One port for two listeners", fmt.Sprintf("ports.http = %d is ports.server too", d.Ports.HTTP), "Give each a port of its own; Consul's are 8300 and 8500.")
 	}
-	return all
+	return append(all, invalidOptions(d)...)
 }

@@ -42,6 +42,7 @@ type Cluster struct {
 	Binary       string
 	Ports        agentapi.Ports
 	HTTPHosts    []string // names of the plain HTTP API
+	Options      agentapi.Options
 	Nodes        map[string]Node
 	Stores       []Store
 	SideDiskGB   int64
@@ -79,6 +80,8 @@ type Node struct {
 	SideDisk platform.Device
 	// ReplaceStore is the ID of a damaged store that may be replaced by a blank one.
 	ReplaceStore string
+	// Locality is the declared location of a server.
+	Locality string
 }
 
 // Store is a data disk that every node has.
@@ -181,6 +184,7 @@ func (d Cluster) Platform(id, binary string, known map[string]bool) platform.Clu
 		Name: d.Name, ID: id, Ports: d.Ports, Binary: binary,
 		SideDisk: platform.Disk{SizeBytes: d.SideDiskGB * GiB, FileSystem: Ext4},
 	}
+	c.Ports.DNS = 0 // it is on loopback, and may change
 	for _, name := range d.Names() {
 		n := d.Nodes[name]
 		c.Nodes = append(c.Nodes, platform.Node{Name: name, Client: n.Client, Voter: n.Voter, Stores: n.Stores, SideDisk: n.SideDisk, Known: known[name] && !n.Client})
@@ -212,6 +216,8 @@ func (d Cluster) NodeSpec(id, name string, machines map[string]platform.Machine)
 		ServerRules:  d.ServerRules,
 		TLS:          d.TLS,
 		Provision:    d.Provision,
+		Options:      d.Options,
+		Locality:     node.Locality,
 	}
 	for _, peer := range d.Names() {
 		pm, made := machines[peer]
@@ -226,7 +232,7 @@ func (d Cluster) NodeSpec(id, name string, machines map[string]platform.Machine)
 		s.Servers = append(s.Servers, agentapi.Server{Name: peer, Address: address, Voter: d.Nodes[peer].Voter})
 	}
 	if node.Client {
-		s.WALFailover, s.Backup = agentapi.WALFailover{}, nil
+		s.WALFailover, s.Backup, s.Options = agentapi.WALFailover{}, nil, s.ForClient()
 		return s.WithDefaults(), true
 	}
 	for i, st := range d.Stores {

@@ -24,16 +24,17 @@ const (
 
 // effectiveNode is what a node is, in the words of the configuration.
 type effectiveNode struct {
-	Agent           string           `tfsdk:"agent"`
-	AgentVersion    types.String     `tfsdk:"agent_version"`
-	Engine          string           `tfsdk:"engine"`
-	RaftLogStore    effectiveLog     `tfsdk:"raft_logstore"`
-	WALFailover     effectiveMode    `tfsdk:"wal_failover"`
-	Stores          []effectiveStore `tfsdk:"stores"`
-	SideDisk        *effectiveStore  `tfsdk:"side_disk"`
-	SpecDifferences []string         `tfsdk:"spec_differences"`
-	RestartRequired []string         `tfsdk:"restart_required"`
-	Pending         []string         `tfsdk:"pending"`
+	Agent           string              `tfsdk:"agent"`
+	AgentVersion    types.String        `tfsdk:"agent_version"`
+	Engine          string              `tfsdk:"engine"`
+	RaftLogStore    effectiveLog        `tfsdk:"raft_logstore"`
+	WALFailover     effectiveMode       `tfsdk:"wal_failover"`
+	Stores          []effectiveStore    `tfsdk:"stores"`
+	SideDisk        *effectiveStore     `tfsdk:"side_disk"`
+	SpecDifferences []string            `tfsdk:"spec_differences"`
+	RestartRequired []string            `tfsdk:"restart_required"`
+	Pending         []string            `tfsdk:"pending"`
+	Overridden      []agentapi.Override `tfsdk:"overridden"` // nil if there are none
 }
 
 // known is what a plan depends on.
@@ -132,6 +133,7 @@ func observed(n observe.Node, pending observe.Pending, want *agentapi.Spec, last
 		SpecDifferences: differences(st.Spec, want),
 		RestartRequired: plan.Changes(st.Engine.RestartRequired),
 		Pending:         last.Pending,
+		Overridden:      st.Engine.Overridden,
 	}
 	if p, told := pending[n.Name]; told {
 		e.Pending = []string{}
@@ -140,8 +142,9 @@ func observed(n observe.Node, pending observe.Pending, want *agentapi.Spec, last
 		}
 	}
 	if st.Spec != nil && !st.Spec.IsClient() {
-		e.RaftLogStore = logOf(st.Spec.RaftLogStore)
-		e.WALFailover = effectiveMode{st.Spec.WALFailover.Mode, st.Spec.Sides()}
+		running := runningSpec(st, want)
+		e.RaftLogStore = logOf(running.RaftLogStore)
+		e.WALFailover = effectiveMode{running.WALFailover.Mode, running.Sides()}
 	}
 	e.RaftLogStore.Backend = plan.BackendOnDisk(st)
 	for _, s := range st.Stores {
@@ -188,11 +191,18 @@ func planned(d spec.Cluster, name string, now effectiveNode, want *agentapi.Spec
 		p.SpecDifferences, p.RestartRequired, p.Pending = []string{}, []string{}, []string{}
 		return p
 	}
-	p.RaftLogStore = logOf(d.Nodes[name].LogStore)
-	p.RaftLogStore.Backend = d.Nodes[name].LogStore.Backend
-	p.WALFailover.Mode = d.FailoverMode
+	after := &agentapi.Spec{RaftLogStore: d.Nodes[name].LogStore, WALFailover: agentapi.WALFailover{Mode: d.FailoverMode}}
 	if want != nil {
-		p.WALFailover.Sides = want.Sides()
+		after.Stores, after.SideDisk = want.Stores, want.SideDisk
+	}
+	for _, o := range now.Overridden { // an apply does not change these
+		setRunning(after, o.Attribute, o.Actual)
+	}
+	p.RaftLogStore = logOf(after.RaftLogStore)
+	p.RaftLogStore.Backend = d.Nodes[name].LogStore.Backend
+	p.WALFailover.Mode = after.WALFailover.Mode
+	if want != nil {
+		p.WALFailover.Sides = after.Sides()
 		if want.SideDisk != nil {
 			side := effectiveStore{Path: want.SideDisk.Path, Device: types.StringUnknown(), SizeBytes: types.Int64Unknown()}
 			if now.SideDisk != nil {
@@ -244,6 +254,9 @@ func seen(now, planned effectiveNode) effectiveNode {
 	now.SideDisk = nil
 	if planned.SideDisk != nil {
 		now.SideDisk = new(promised(*planned.SideDisk))
+	}
+	if now.Overridden != nil || planned.Overridden != nil { // the next refresh shows what remains of them
+		now.Overridden, now.RaftLogStore, now.WALFailover = planned.Overridden, planned.RaftLogStore, planned.WALFailover
 	}
 	if !planned.AgentVersion.IsUnknown() {
 		now.AgentVersion = planned.AgentVersion

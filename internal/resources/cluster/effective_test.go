@@ -91,6 +91,7 @@ func TestObserved(t *testing.T) {
 			},
 			differ: func(e *effectiveNode) {
 				e.RestartRequired = []string{"raft_logstore.verification.interval: 60s → 5m"}
+				e.RaftLogStore.Verification.Interval = "60s"
 			},
 		},
 	} {

@@ -68,7 +68,8 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 		set("local", config.Local{Directory: where.Directory})
 	}
 	set("nodes", f.nodes)
-	set("ports", config.Ports{Server: int64(d.Ports.Server), HTTP: int64(d.Ports.HTTP), HTTPS: new(int64(cmp.Or(d.Ports.HTTPS, 8501)))})
+	set("ports", config.Ports{Server: int64(d.Ports.Server), HTTP: int64(d.Ports.HTTP), HTTPS: new(int64(cmp.Or(d.Ports.HTTPS, 8501))), DNS: own(int64(d.Ports.DNS), 0)})
+	resp.Diagnostics.Append(importOptions(ctx, d.Options, &resp.State)...)
 	if len(d.HTTPHosts) > 0 {
 		set("http_hosts", d.HTTPHosts)
 	}
@@ -180,7 +181,7 @@ func (f *found) objects() map[string]config.Node {
 			all[name] = config.Node{Server: new(false)}
 			continue
 		}
-		o := config.Node{Voter: node.Voter, RaftLogStore: config.LogStoreOf(node.LogStore, f.log), SideDisk: config.DeviceOf(node.SideDisk.Match, node.SideDisk.Wipe)}
+		o := config.Node{Voter: node.Voter, Locality: own(node.Locality, ""), RaftLogStore: config.LogStoreOf(node.LogStore, f.log), SideDisk: config.DeviceOf(node.SideDisk.Match, node.SideDisk.Wipe)}
 		for i, d := range node.Stores {
 			device := config.DeviceOf(d.Match, d.Wipe)
 			if device == nil {

@@ -20,6 +20,8 @@ import (
 
 // model is the resource as Terraform holds it.
 type model struct {
+	optionValues
+
 	ID           types.String `tfsdk:"id"`
 	Name         types.String `tfsdk:"name"`
 	Local        types.Object `tfsdk:"local"`
@@ -40,6 +42,7 @@ type model struct {
 	Provision    types.List   `tfsdk:"provision"`
 	// ProvisionSecrets is in a configuration alone: plans and states never have it.
 	ProvisionSecrets   types.Map      `tfsdk:"provision_secrets"`
+	GossipKey          types.String   `tfsdk:"gossip_key"` // likewise
 	SecretsVersion     types.String   `tfsdk:"provision_secrets_version"`
 	DeletionProtection types.Bool     `tfsdk:"deletion_protection"`
 	Binary             types.String   `tfsdk:"binary"`
@@ -95,6 +98,8 @@ func (m *model) desired(ctx context.Context, diags *diag.Diagnostics) (d spec.Cl
 	known := !m.RestoreFrom.IsUnknown() && !m.RestoreKeepACLs.IsUnknown() && !m.Name.IsUnknown() && !m.Name.IsNull() && !m.Settings.IsUnknown() && !m.Binary.IsUnknown()
 	part := func(ok bool) { known = known && ok }
 
+	c.Options, ok = m.options(ctx, diags)
+	part(ok)
 	part(m.where(ctx, &c, diags))
 	part(read(ctx, m.Nodes, &c.Nodes, diags))
 	part(read(ctx, m.Ports, &c.Ports, diags))

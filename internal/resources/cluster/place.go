@@ -66,7 +66,7 @@ func (m *model) foreign(k config.Kind) []problem.Error {
 			all = append(all, *p)
 		}
 	}
-	cluster := map[string]attr.Value{"tls": m.TLS, "provision": m.Provision, "provision_secrets": m.ProvisionSecrets, "ports.https": m.Ports.Attributes()["https"]}
+	cluster := map[string]attr.Value{"tls": m.TLS, "addresses": m.Addresses, "verify_incoming": m.VerifyIncoming, "provision": m.Provision, "provision_secrets": m.ProvisionSecrets, "ports.https": m.Ports.Attributes()["https"]}
 	if https, ok := attribute[types.Int64](m.Ports, "https"); ok && https.ValueInt64() == config.HTTPSPort {
 		delete(cluster, "ports.https") // what Terraform generates says every default
 	}

@@ -80,7 +80,7 @@ func (r *Resource) ValidateConfig(ctx context.Context, req resource.ValidateConf
 		return
 	}
 	d := m.sketch(ctx)
-	for _, p := range slices.Concat(spec.Contradictions(d), m.placeProblems(), m.clientProblems(), m.provisionProblems(ctx)) {
+	for _, p := range slices.Concat(spec.Contradictions(d), m.placeProblems(), m.clientProblems(), m.provisionProblems(ctx), m.gossipKeyProblems()) {
 		resp.Diagnostics.Append(diags.Error(p))
 	}
 	for _, p := range spec.Cautions(d) {
@@ -126,7 +126,9 @@ func (r *Resource) work(ctx context.Context, m *model, config tfsdk.Config, ds *
 	}
 	var given types.Map
 	ds.Append(config.GetAttribute(ctx, path.Root("provision_secrets"), &given)...)
-	secrets := secretsOf(ctx, given, ds)
+	var key types.String
+	ds.Append(config.GetAttribute(ctx, path.Root("gossip_key"), &key)...)
+	secrets := spec.WithGossipKey(secretsOf(ctx, given, ds), key.ValueString())
 	if ds.HasError() {
 		return nil
 	}

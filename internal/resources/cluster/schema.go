@@ -64,10 +64,12 @@ func clusterSchema(ctx context.Context) schema.Schema {
 				Validators:   []validator.Map{mapvalidator.KeysAre(nodeName())},
 				NestedObject: schema.NestedAttributeObject{Attributes: nodeAttributes()},
 			},
-			"ports": object("Ports of every node, Consul's by default. They cannot be changed while the cluster exists.", map[string]schema.Attribute{
+			"ports": object("Ports of every node, Consul's by default. Except for `dns`, they cannot be changed while the cluster exists.", map[string]schema.Attribute{
 				"server": portAttribute(8300, "Port of the server RPC: raft and forwarding between nodes."),
 				"http":   portAttribute(8500, "Port of the HTTP API. Where there are certificates it is on each node's loopback alone."),
 				"https":  portAttribute(8501, "Port of the HTTP API over TLS, where there are certificates."),
+				"dns": schema.Int64Attribute{Optional: true, Validators: []validator.Int64{int64validator.Between(1, 65535)},
+					MarkdownDescription: "Port on which every node serves DNS on loopback, such as `8600`. At least `1024`. By default, DNS is disabled. A change restarts the engines one at a time."},
 			}),
 			"http_hosts": schema.ListAttribute{
 				ElementType: types.StringType, Optional: true,
@@ -113,8 +115,9 @@ func clusterSchema(ctx context.Context) schema.Schema {
 				"skip_leave_on_interrupt": boolAttribute(true, "Do not leave the cluster on SIGINT."),
 				"rejoin_after_leave":      boolAttribute(true, "Join again at the start after a leave."),
 			}),
-			"tls":       tlsAttribute(),
-			"provision": provisionAttribute(),
+			"gossip_key": gossipKeyAttribute(),
+			"tls":        tlsAttribute(),
+			"provision":  provisionAttribute(),
 			"deletion_protection": schema.BoolAttribute{
 				Optional: true, Computed: true, Default: booldefault.StaticBool(true),
 				MarkdownDescription: "While `true`, the default, a plan or apply that would destroy the cluster is an error. It is stored with the cluster and holds for every Terraform state. To destroy the cluster with all its data, set `false`, apply, then destroy.",
@@ -149,6 +152,7 @@ func clusterSchema(ctx context.Context) schema.Schema {
 			}),
 		},
 	}
+	maps.Copy(s.Attributes, optionAttributes())
 	maps.Copy(s.Attributes, secretsAttributes())
 	maps.Copy(s.Attributes, computedAttributes())
 	return s
@@ -166,6 +170,12 @@ func nodeAttributes() map[string]schema.Attribute {
 			MarkdownDescription: "Whether the server votes. A non-voter replicates the log but does not count toward the quorum. Default `true`. A change restarts nothing.",
 		},
 		"raft_logstore": logStoreOverride(),
+		"locality": schema.StringAttribute{
+			Optional: true,
+			MarkdownDescription: "Location of the server, such as `region=us-east4,zone=us-east4-a`. If all voters have one, the status warns when the loss of one location would stop the cluster. " +
+				"A change restarts the engine. With `gce`, it defaults to the zone; a running engine adopts that default at its next restart, and is not restarted for it.",
+			Validators: []validator.String{validate.NotEmpty()},
+		},
 		"replace_store": schema.StringAttribute{
 			Optional: true,
 			MarkdownDescription: "ID of a damaged store of this node that may be replaced by an empty one. A plan names it, if the engine does not start for it. " +

@@ -54,7 +54,7 @@ func effectiveAttributes() map[string]schema.Attribute {
 		"raft_logstore": effectiveLogStore(),
 		"wal_failover": schema.SingleNestedAttribute{Computed: true, MarkdownDescription: "Failover of the node's logs. Whether a side is healthy or in use changes by itself, and is in `holdfast_stores`.",
 			Attributes: map[string]schema.Attribute{
-				"mode": schema.StringAttribute{Computed: true, MarkdownDescription: "The mode that the node is configured with."},
+				"mode": schema.StringAttribute{Computed: true, MarkdownDescription: "The mode that the engine runs with."},
 				"sides": schema.ListAttribute{ElementType: types.StringType, Computed: true,
 					MarkdownDescription: "Directories that the node's logs fail over to: that of the side disk, or those of the stores. Empty without failover."},
 			}},
@@ -67,7 +67,15 @@ func effectiveAttributes() map[string]schema.Attribute {
 		"pending": schema.ListAttribute{ElementType: types.StringType, Computed: true,
 			MarkdownDescription: "What an apply would do on the machine although nobody changed the configuration: `disks: grow the ext4 of /dev/sdb from 10G to 12G`, `gce: start machine orders-b`, `local: its side disk is lost: a blank one is made`, or restore a unit, a file or a mount. Empty if there is nothing to do."},
 		"restart_required": schema.ListAttribute{ElementType: types.StringType, Computed: true,
-			MarkdownDescription: "Changes of its configuration that the running engine takes over only at a restart."},
+			MarkdownDescription: "Attributes for which the engine has to restart, each with the value that it runs with and the wanted one: `domain: example → consul`."},
+		"overridden": schema.ListNestedAttribute{Computed: true,
+			MarkdownDescription: "Attributes that a systemd drop-in overrides. An apply does not repair them, and the plan warns. Null if there are none.",
+			NestedObject: schema.NestedAttributeObject{Attributes: map[string]schema.Attribute{
+				"attribute": schema.StringAttribute{Computed: true, MarkdownDescription: "Path of the attribute."},
+				"actual":    schema.StringAttribute{Computed: true, MarkdownDescription: "Value that the engine runs with."},
+				"wanted":    schema.StringAttribute{Computed: true, MarkdownDescription: "Value in the node's spec."},
+				"file":      schema.StringAttribute{Computed: true, MarkdownDescription: "File on the machine that sets the value."},
+			}}},
 	}
 }
 

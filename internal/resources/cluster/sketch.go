@@ -36,6 +36,9 @@ func (m *model) sketch(ctx context.Context) spec.Cluster {
 			if b, ok := attribute[types.Bool](o, "voter"); ok {
 				n.Voter = b.ValueBool()
 			}
+			if l, ok := attribute[types.String](o, "locality"); ok {
+				n.Locality = l.ValueString()
+			}
 			if isClient(o) {
 				n = spec.Node{Client: true}
 			}
@@ -58,6 +61,9 @@ func (m *model) sketch(ctx context.Context) spec.Cluster {
 	if p, ok := attribute[types.Int64](m.Ports, "http"); ok {
 		d.Ports.HTTP = int(p.ValueInt64())
 	}
+	if p, ok := attribute[types.Int64](m.Ports, "dns"); ok {
+		d.Ports.DNS = int(p.ValueInt64())
+	}
 	if !m.SSH.IsNull() || !m.GCE.IsNull() {
 		d.Ports.HTTPS = 8501
 		if p, ok := attribute[types.Int64](m.Ports, "https"); ok {
@@ -69,6 +75,10 @@ func (m *model) sketch(ctx context.Context) spec.Cluster {
 	}
 	var ds diag.Diagnostics // the settings' own validator says what is wrong with them
 	d.Settings, _ = decode[map[string]string](ctx, m.Settings, &ds)
+	d.Options, _ = m.options(ctx, &ds)
+	if m.Datacenter.IsUnknown() { // its default would conflict with another datacenter of that name
+		d.Options.OtherDatacenters = nil
+	}
 	return d
 }
 

@@ -48,6 +48,7 @@ func (f *filler) check(d *document, c *Cluster) {
 			add(p)
 		}
 	}
+	add(spec.CheckGossipKey(d.GossipKey, d.GossipKeyVersion))
 	var secrets []string
 	if d.Secrets != nil {
 		secrets = append([]string{}, slices.Sorted(maps.Keys(d.Secrets))...)
@@ -175,6 +176,7 @@ func (f *filler) values(d *document) {
 	port("ports.server", &d.Ports.Server)
 	port("ports.http", &d.Ports.HTTP)
 	port("ports.https", d.Ports.HTTPS)
+	port("ports.dns", d.Ports.DNS)
 	if len(d.Stores) == 0 {
 		add("stores", "", "it is empty", "Leave it out for one store, or describe one.")
 	}

@@ -27,7 +27,7 @@ const maxFile = 16 << 20
 // Cluster is what a file says.
 type Cluster struct {
 	Spec spec.Cluster
-	// Secrets are those of the provisioning steps.
+	// Secrets are those of the provisioning steps, and the gossip key.
 	Secrets agentapi.Secrets
 	// Create, Update and Delete are how long each may take; 0 is the default.
 	Create, Update, Delete time.Duration
@@ -42,6 +42,7 @@ type document struct {
 	Version        int64             `tfsdk:"version"`
 	Secrets        map[string]string `tfsdk:"provision_secrets"`
 	SecretsVersion *string           `tfsdk:"provision_secrets_version"` // agents see which secrets changed
+	GossipKey      string            `tfsdk:"gossip_key"`
 	Timeouts       timeouts          `tfsdk:"timeouts"`
 }
 
@@ -112,7 +113,7 @@ func Parse(text []byte, dir string) (*Cluster, error) {
 	if d.Binary != "" && !filepath.IsAbs(d.Binary) {
 		d.Binary = filepath.Join(dir, d.Binary)
 	}
-	c := &Cluster{Secrets: d.Secrets}
+	c := &Cluster{Secrets: spec.WithGossipKey(d.Secrets, d.GossipKey)}
 	if len(f.problems) == 0 {
 		f.check(&d, c)
 	}

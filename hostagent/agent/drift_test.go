@@ -1,0 +1,114 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package agent
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+)
+
+// TestDrift starts from the engine.json of a spec, changes what the engine reads, and checks the remedy for each difference.
+func TestDrift(t *testing.T) {
+	const key, otherKey = "X4SYOinf2pTAcAHRhpj7dA==", "AAAAAAAAAAAAAAAAAAAAAA=="
+	for name, tc := range map[string]struct {
+		edit   [2]string
+		second string // a further configuration file
+		dropIn bool
+		want   []string
+	}{
+		"unchanged":            {},
+		"a default is spelled": {second: `domain = "consul"`, dropIn: true},
+		"no default locality":  {edit: [2]string{`"locality":"zone=a",`, ""}},
+		"another locality":     {edit: [2]string{"zone=a", "zone=b"}, want: []string{"restart locality: zone=b → zone=a"}},
+		"edited":               {edit: [2]string{`"east"`, `"west"`}, want: []string{"restart datacenter: west → east"}},
+		"removed":              {edit: [2]string{`"datacenter":"east",`, ""}, want: []string{"restart datacenter: dc1 → east"}},
+		"reloadable":           {edit: [2]string{`"info"`, `"debug"`}, want: []string{"reload log.level: debug → info"}},
+		"secret":               {edit: [2]string{key, otherKey}, want: []string{"restart gossip_key: (a value) → (a value)"}},
+		"drop-in": {second: `wal_failover = "disabled"`, dropIn: true, edit: [2]string{`"east"`, `"west"`},
+			want: []string{"restart datacenter: west → east", "extra.hcl wal_failover.mode: disabled → side-disk"}},
+		"drop-in removed": {second: "wal_failover = \"disabled\"\nlog_level = \"warn\"",
+			want: []string{"restart log.level: warn → info", "restart wal_failover.mode: disabled → side-disk"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := idle(Options{Dir: t.TempDir()})
+			spec := machineSpec()
+			spec.Datacenter, spec.DefaultLocality, spec.GossipKeyVersion, a.mu.gossipKey = "east", "zone=a", "1", key
+			spec.WALFailover.Mode, spec.SideDisk = agentapi.SideDiskMode, &agentapi.SideDisk{Path: "/side"}
+			text, err := json.Marshal(a.engineConfig(spec, storesRecord{}))
+			if err != nil || !strings.Contains(string(text), tc.edit[0]) {
+				t.Fatalf("%s, %v", text, err)
+			}
+			files := []string{filepath.Join(a.opts.Dir, engineFile), filepath.Join(a.opts.Dir, "extra.hcl")}
+			for i, text := range []string{strings.Replace(string(text), tc.edit[0], tc.edit[1], 1), tc.second + "\nbootstrap = false"} {
+				if err := os.WriteFile(files[i], []byte(text), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			source, err := config.Load(files, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			want, err := a.engineValues(spec)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var dropIns, got []string
+			if tc.dropIn {
+				dropIns = []string{"/override.conf"}
+			}
+			running := source.Running()
+			d := classify(valueChanges(running.Values, want, spec), running, files[0], dropIns)
+			add := func(remedy, attribute, from, to string) {
+				got = append(got, fmt.Sprintf("%s %s: %s → %s", remedy, attribute, from, to))
+			}
+			for _, c := range d.restart {
+				add("restart", c.Attribute, c.From, c.To)
+			}
+			for _, c := range d.reload {
+				add("reload", c.Attribute, c.From, c.To)
+			}
+			for _, o := range d.overridden {
+				add(filepath.Base(o.File), o.Attribute, o.Actual, o.Wanted)
+			}
+			if diff := cmp.Diff(tc.want, got); diff != "" {
+				t.Error(diff)
+			}
+			if report := fmt.Sprint(running); strings.Contains(report, key) || strings.Contains(report, otherKey) {
+				t.Errorf("the engine reports its key: %s", report)
+			}
+		})
+	}
+}
+
+func TestGossipKey(t *testing.T) {
+	const old, next = "X4SYOinf2pTAcAHRhpj7dA==", "AAAAAAAAAAAAAAAAAAAAAA=="
+	version := func(v string) *agentapi.Spec { return &agentapi.Spec{Options: agentapi.Options{GossipKeyVersion: v}} }
+	for _, tc := range []struct {
+		version, sent, want string
+		dryRun, refused     bool
+	}{
+		{version: "1", want: old},
+		{version: "1", sent: old, want: old},
+		{version: "1", sent: next, refused: true},
+		{version: "2", sent: next, want: next},
+		{version: "2", sent: "short", refused: true},
+		{version: "2", refused: true},
+		{version: "2", dryRun: true},
+		{version: ""},
+	} {
+		got, err := gossipKey(version("1"), old, version(tc.version), agentapi.Secrets{agentapi.GossipKeySecret: tc.sent}, tc.dryRun)
+		if got != tc.want || (err != nil) != tc.refused {
+			t.Errorf("%+v: %q, %v", tc, got, err)
+		}
+	}
+}

@@ -1,0 +1,41 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package spec
+
+import (
+	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
+)
+
+func TestUnsafeOptions(t *testing.T) {
+	servers, withClient := map[string]Node{"a": {}}, map[string]Node{"a": {}, "web": {Client: true}}
+	newKey := agentapi.Options{GossipKeyVersion: "1"}
+	for name, tc := range map[string]struct {
+		old, want Cluster
+		refused   string
+	}{
+		"default datacenter":       {want: Cluster{Options: agentapi.Options{Datacenter: "dc1"}}},
+		"another datacenter":       {want: Cluster{Options: agentapi.Options{Datacenter: "east"}}, refused: "datacenter"},
+		"key with servers":         {old: Cluster{Nodes: servers}, want: Cluster{Nodes: servers, Options: newKey}},
+		"key with a client":        {old: Cluster{Nodes: withClient}, want: Cluster{Nodes: withClient, Options: newKey}, refused: "gossip_key_version"},
+		"key as the client leaves": {old: Cluster{Nodes: withClient}, want: Cluster{Nodes: servers, Options: newKey}},
+	} {
+		got := ""
+		for _, p := range UnsafeOptions(tc.old, tc.want) {
+			got += p.Field
+		}
+		if got != tc.refused {
+			t.Errorf("%s: refused %q, want %q", name, got, tc.refused)
+		}
+	}
+}
+
+func TestZoneLocality(t *testing.T) {
+	d := Cluster{Nodes: map[string]Node{"a": {}, "b": {}}, Cloud: &machines.Cluster{Nodes: map[string]machines.Node{"a": {Zone: "us-east4-a"}}}}
+	if a, b := d.ZoneLocality("a"), d.ZoneLocality("b"); a != "region=us-east4,zone=us-east4-a" || b != "" {
+		t.Errorf("a: %q, b: %q", a, b)
+	}
+}

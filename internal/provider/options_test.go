@@ -1,0 +1,176 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package provider_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
+	"github.com/hashicorp/terraform-plugin-testing/terraform"
+)
+
+// TestAccOptions declares engine options, checks them in the running engines, changes some, and repairs manual edits.
+func TestAccOptions(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, true)
+	keys := map[string]string{"1": "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=", "2": "X4SYOinf2pTAcAHRhpj7dA=="}
+	cfg := func(datacenter, domain, key, version string) string {
+		return s.withNodes(`nodes = { a = { locality = "zone=a" }, b = {}, c = {} }`, fmt.Sprintf(`
+  datacenter              = %q
+  domain                  = %q
+  gossip_key              = %q
+  gossip_key_version      = %q
+  ports                   = { dns = 8600 }
+  performance             = { rpc_hold_timeout = "9s", http_fast_path = false }
+  raft_snapshot_threshold = 500
+  other_datacenters       = [{ name = "west", addresses = ["127.0.0.1:1"] }]
+  log                     = { level = "error" }
+  log_sinks               = [{ name = "audit", type = "file", channels = "audit", format = "json" }]
+  settings                = { "acl.enabled" = "true", "acl.default_policy" = "allow" }`, datacenter, domain, keys[key], version))
+	}
+	changed := cfg("east", "kv.internal", "2", "2")
+	noKeys := func(state *terraform.State) error {
+		status, err := json.Marshal(s.status("a"))
+		log, _ := os.ReadFile(s.fileOf("a", "engine.log"))
+		for _, key := range keys {
+			if strings.Contains(state.String()+string(status)+string(log)+s.get("a", "/_status/stores"), key) {
+				return errors.New("the gossip key is in the state, a status or a log")
+			}
+		}
+		return err
+	}
+
+	resource.Test(t, resource.TestCase{
+		ProtoV6ProviderFactories: s.providers(),
+		Steps: []resource.TestStep{{
+			Config: cfg("east", "example", "1", "1"),
+			Check: resource.ComposeAggregateTestCheckFunc(noKeys, s.resolves("consul.service.east.example."), func(*terraform.State) error {
+				if got := s.get("b", "/v1/catalog/datacenters"); !strings.Contains(got, `"east"`) || !strings.Contains(got, `"west"`) {
+					return fmt.Errorf("the datacenters are %s", got)
+				}
+				s.eventually(30*time.Second, func() error {
+					s.get("a", "/v1/acl/tokens") // denied
+					text, err := os.ReadFile(s.fileOf("a", "logs/holdfast-audit.log"))
+					if !strings.Contains(string(text), `"path":"/v1/acl/tokens"`) {
+						return errors.Join(fmt.Errorf("the audit log is %q", text), err)
+					}
+					return nil
+				})
+				return nil
+			}),
+		}, {
+			Config:      cfg("north", "example", "1", "1"),
+			ExpectError: regexp.MustCompile(`(?s)datacenter: "east" → "north".*restore_from`),
+		}, {
+			Config:      cfg("east", "kv.internal", "2", "1"),
+			ExpectError: regexp.MustCompile(`gossip_key\s+has\s+changed,\s+but\s+gossip_key_version\s+has\s+not`),
+		}, {
+			Config: changed,
+			Check: resource.ComposeAggregateTestCheckFunc(noKeys, s.resolves("consul.service.kv.internal."), func(*terraform.State) error {
+				s.eventually(time.Minute, func() error {
+					if members := s.get("a", "/v1/agent/members"); strings.Count(members, `"Status":1`) != 3 {
+						return fmt.Errorf("the gossip members are %s", members)
+					}
+					return nil
+				})
+				return nil
+			}),
+		}, {
+			PreConfig: func() {
+				s.editEngine("b", true, `"kv.internal"`, `"edited"`, `"60s"`, `"5m"`)
+				s.editEngine("c", true, `"log_level": "error"`, `"log_level": "debug"`)
+				s.editEngine("a", false, `"9s"`, `"1s"`)
+			},
+			Config: changed,
+			ConfigPlanChecks: before(
+				differ("b", "restart_required", "[domain: edited → kv.internal raft_logstore.verification.interval: 5m → 60s]", "[]"),
+				differ("b", "raft_logstore", "5m", "60s", "verification", "interval"),
+				differ("c", "pending", "[engine: reload the configuration (log.level: debug → error)]", "[]"),
+				differ("c", "restart_required", "[]", "[]"),
+				differ("a", "pending", "[engine: restore "+s.fileOf("a", "engine.json")+" (performance.rpc_hold_timeout: 1s → 9s)]", "[]"),
+			),
+			Check: s.resolves("consul.service.kv.internal."),
+		}, {
+			ResourceName:            address,
+			ImportState:             true,
+			ImportStateId:           "local:" + s.dir,
+			ImportStateVerify:       true,
+			ImportStateVerifyIgnore: []string{"planned_operations"},
+		}},
+	})
+}
+
+// fileOf is the path of a file in a node's directory.
+func (s *site) fileOf(node, name string) string { return filepath.Join(s.dir, "nodes", node, name) }
+
+// editEngine replaces text in a node's engine.json, as an operator would.
+func (s *site) editEngine(node string, restart bool, oldNew ...string) {
+	s.t.Helper()
+	path := s.fileOf(node, "engine.json")
+	text, err := os.ReadFile(path)
+	if err == nil {
+		err = os.WriteFile(path, []byte(strings.NewReplacer(oldNew...).Replace(string(text))), 0o600)
+	}
+	if err == nil && restart {
+		_, err = s.Node(node).Agent().Restart(s.t.Context())
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.eventually(time.Minute, func() error {
+		if ready := s.nodes().Ready(); len(ready) != 3 {
+			return fmt.Errorf("only %v are ready", ready)
+		}
+		return nil
+	})
+}
+
+// get returns the body of a node's response to a request without a token.
+func (s *site) get(node, path string) string {
+	s.t.Helper()
+	req, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, "http://"+s.status(node).Engine.HTTPAddress+path, http.NoBody)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	req.Close = true
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	body, err := io.ReadAll(resp.Body)
+	if err := errors.Join(err, resp.Body.Close()); err != nil {
+		s.t.Fatal(err)
+	}
+	return string(body)
+}
+
+// resolves checks that node b resolves a name to the three servers.
+func (s *site) resolves(name string) resource.TestCheckFunc {
+	return func(*terraform.State) error {
+		server := net.JoinHostPort(s.status("b").Spec.BindAddress, "8600")
+		resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, server)
+		}}
+		s.eventually(time.Minute, func() error {
+			found, err := resolver.LookupIP(s.t.Context(), "ip4", name)
+			if err == nil && len(found) != 3 {
+				err = fmt.Errorf("%s is %v", name, found)
+			}
+			return err
+		})
+		return nil
+	}
+}

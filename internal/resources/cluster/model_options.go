@@ -1,0 +1,107 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"reflect"
+
+	"github.com/hashicorp/terraform-plugin-framework/attr"
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/path"
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
+	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+	"github.com/hashicorp/terraform-plugin-framework/types/basetypes"
+	"github.com/hashicorp/terraform-plugin-go/tftypes"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+)
+
+// optionValues holds the attributes of agentapi.Options, which may be unknown. The framework requires a field for each.
+type optionValues struct {
+	Datacenter            types.String `tfsdk:"datacenter"`
+	OtherDatacenters      types.List   `tfsdk:"other_datacenters"`
+	Domain                types.String `tfsdk:"domain"`
+	Addresses             types.Object `tfsdk:"addresses"`
+	VerifyIncoming        types.Bool   `tfsdk:"verify_incoming"`
+	Performance           types.Object `tfsdk:"performance"`
+	RaftSnapshotThreshold types.Int64  `tfsdk:"raft_snapshot_threshold"`
+	RaftSnapshotInterval  types.String `tfsdk:"raft_snapshot_interval"`
+	RaftTrailingLogs      types.Int64  `tfsdk:"raft_trailing_logs"`
+	SessionTTLMin         types.String `tfsdk:"session_ttl_min"`
+	DefaultQueryTime      types.String `tfsdk:"default_query_time"`
+	MaxQueryTime          types.String `tfsdk:"max_query_time"`
+	RetryInterval         types.String `tfsdk:"retry_interval"`
+	ReconnectTimeout      types.String `tfsdk:"reconnect_timeout"`
+	GossipKeyVersion      types.String `tfsdk:"gossip_key_version"`
+	LogSinks              types.List   `tfsdk:"log_sinks"`
+}
+
+var optionsType = schema.SingleNestedAttribute{Attributes: optionAttributes()}.GetType().(types.ObjectType) //nolint:forcetypeassert // it is an object
+
+// options returns the options that are fully known, and whether all are.
+func (v optionValues) options(ctx context.Context, ds *diag.Diagnostics) (o agentapi.Options, known bool) {
+	values := map[string]attr.Value{}
+	known = true
+	for name, value := range v.attributes() {
+		raw, err := value.ToTerraformValue(ctx)
+		if complete := err == nil && raw.IsFullyKnown(); !complete || value.IsNull() {
+			known = known && (complete || value.IsNull())
+			t := optionsType.AttrTypes[name]
+			value, _ = t.ValueFromTerraform(ctx, tftypes.NewValue(t.TerraformType(ctx), nil)) // null is valid for every type
+		}
+		values[name] = value
+	}
+	object, d := types.ObjectValue(optionsType.AttrTypes, values)
+	if ds.Append(d...); d.HasError() {
+		return o, false
+	}
+	ds.Append(object.As(ctx, &o, basetypes.ObjectAsOptions{UnhandledNullAsEmpty: true})...)
+	return o, known
+}
+
+func (v optionValues) attributes() map[string]attr.Value {
+	all := map[string]attr.Value{}
+	for field, value := range reflect.ValueOf(v).Fields() {
+		all[field.Tag.Get("tfsdk")], _ = reflect.TypeAssert[attr.Value](value) // every field is one
+	}
+	return all
+}
+
+// importOptions sets the attributes of the options. Those that are not set are null.
+func importOptions(ctx context.Context, o agentapi.Options, state *tfsdk.State) (ds diag.Diagnostics) {
+	var raw tftypes.Value
+	var value attr.Value
+	text, err := json.Marshal(o)
+	if err == nil {
+		raw, err = tftypes.ValueFromJSONWithOpts(text, optionsType.TerraformType(ctx), tftypes.ValueFromJSONOpts{})
+	}
+	if err == nil {
+		value, err = optionsType.ValueFromTerraform(ctx, raw)
+	}
+	if err != nil {
+		ds.AddError("The engine options cannot be imported", err.Error())
+		return ds
+	}
+	object, _ := value.(types.Object) // as its type
+	for name, v := range object.Attributes() {
+		ds.Append(state.SetAttribute(ctx, path.Root(name), v)...)
+	}
+	return ds
+}
+
+// gossipKeyProblems checks gossip_key and its version in a configuration, once both are known.
+func (m *model) gossipKeyProblems() []problem.Error {
+	if m.GossipKey.IsUnknown() || m.GossipKeyVersion.IsUnknown() {
+		return nil
+	}
+	if p := spec.CheckGossipKey(m.GossipKey.ValueString(), m.GossipKeyVersion.ValueString()); p != nil {
+		return []problem.Error{*p}
+	}
+	return nil
+}

@@ -1,0 +1,185 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"encoding/json"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/path"
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
+	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+	"github.com/hashicorp/terraform-plugin-go/tftypes"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	engine "github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+)
+
+// otherNames are the engine's keys whose attribute has another name.
+var otherNames = map[string]string{
+	"cluster.name": "name", "node_name": "nodes", "servers": "nodes", "server": "nodes.server", "locality": "nodes.locality",
+	"bind_addr": "nodes.cluster_address", "stores.attrs": "stores.attrs", "wal_failover": "wal_failover.mode", "encrypt": "gossip_key",
+	"log_level": "log.level", "log_config_file": "log_sinks", "verify_incoming_https": "verify_incoming",
+	"leave_on_terminate": "server.leave_on_terminate", "rejoin_after_leave": "server.rejoin_after_leave",
+	"skip_leave_on_interrupt": "server.skip_leave_on_interrupt", "leave_on_interrupt": "server.skip_leave_on_interrupt",
+}
+
+// notDeclared are the engine's keys that have no attribute, with the reason.
+var notDeclared = map[string]string{
+	"cluster.id":       "generated when the cluster is created",
+	"node_id":          "derived from the cluster's ID and the node's name",
+	"advertise_addr":   "nodes reach each other at the address that they bind",
+	"client_addr":      "addresses.https and addresses.dns set each listener",
+	"addresses.http":   "the agent needs the plain HTTP API at a fixed loopback address",
+	"certs_dir":        "the agent issues and renews the certificates",
+	"ca_file":          "as certs_dir",
+	"cert_file":        "as certs_dir",
+	"key_file":         "as certs_dir",
+	"bootstrap":        "nodes lists all servers, so none has to be discovered",
+	"bootstrap_expect": "as bootstrap",
+	"retry_join":       "as bootstrap",
+	"data_dir":         "the platform chooses directories",
+	"stores.path":      "as data_dir",
+	"stores.id":        "the agent generates and records it",
+	"convert_log":      "an apply converts a log when raft_logstore.backend changes",
+
+	"autopilot.cleanup_dead_servers": "it has no effect; it is accepted for Consul's configuration files",
+}
+
+// TestEveryEngineOptionIsDeclared fails for a key of the engine's configuration that has neither an attribute nor a reason.
+func TestEveryEngineOptionIsDeclared(t *testing.T) {
+	attributes := attributePaths("", clusterSchema(t.Context()).Attributes)
+	keys := keyPaths("", reflect.TypeFor[engine.File]())
+	for _, key := range keys {
+		name, renamed := otherNames[key]
+		if !renamed {
+			name = key
+		}
+		if has, excused := slices.Contains(attributes, name), notDeclared[key] != ""; has == excused {
+			t.Errorf("%s has an attribute: %t; has a reason for none: %t. Add it to agentapi.Options or to notDeclared", key, has, excused)
+		}
+	}
+	for _, table := range []map[string]string{otherNames, notDeclared} {
+		for key := range table {
+			if !slices.Contains(keys, key) {
+				t.Errorf("the engine has no key %s", key)
+			}
+		}
+	}
+}
+
+func keyPaths(prefix string, t reflect.Type) (all []string) {
+	for f := range t.Fields() {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		of := f.Type
+		for of.Kind() == reflect.Pointer || of.Kind() == reflect.Slice {
+			of = of.Elem()
+		}
+		switch {
+		case name == "-":
+		case of.Kind() == reflect.Struct && otherNames[prefix+name] == "":
+			all = append(all, keyPaths(prefix+name+".", of)...)
+		default:
+			all = append(all, prefix+name)
+		}
+	}
+	return all
+}
+
+func attributePaths(prefix string, attributes map[string]schema.Attribute) (all []string) {
+	for name, a := range attributes {
+		all = append(all, prefix+name)
+		switch a := a.(type) {
+		case schema.SingleNestedAttribute:
+			all = append(all, attributePaths(prefix+name+".", a.Attributes)...)
+		case schema.ListNestedAttribute:
+			all = append(all, attributePaths(prefix+name+".", a.NestedObject.Attributes)...)
+		case schema.MapNestedAttribute:
+			all = append(all, attributePaths(prefix+name+".", a.NestedObject.Attributes)...)
+		}
+	}
+	return all
+}
+
+// fill sets every field of v.
+func fill(v reflect.Value) {
+	switch v.Kind() {
+	case reflect.Struct:
+		for _, field := range v.Fields() {
+			fill(field)
+		}
+	case reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		fill(v.Index(0))
+	case reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+	case reflect.Int:
+		v.SetInt(7)
+	default:
+		v.SetString("x")
+	}
+}
+
+// TestOptionsReachTheEngine follows every option from an import through the state to the values that an engine reports.
+func TestOptionsReachTheEngine(t *testing.T) {
+	var want agentapi.Options
+	fill(reflect.ValueOf(&want).Elem())
+	ctx, s := t.Context(), clusterSchema(t.Context())
+	state := tfsdk.State{Schema: s, Raw: tftypes.NewValue(s.Type().TerraformType(ctx), nil)}
+	ds := importOptions(ctx, want, &state)
+	var m model
+	ds.Append(state.Get(ctx, &m)...)
+	got, known := m.options(ctx, &ds)
+	if diff := cmp.Diff(want, got); diff != "" || !known || ds.HasError() {
+		t.Fatalf("known: %t, %v: %s", known, ds, diff)
+	}
+
+	text, err := json.Marshal(engine.FromSpec(&agentapi.Spec{Options: got}, nil, ""))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var file engine.File
+	if unknown, err := engine.Decode(&file, text); err != nil || len(unknown) > 0 {
+		t.Fatal(unknown, err)
+	}
+	values := file.Values()
+	got.LogSinks, got.GossipKeyVersion = nil, "" // they are not in engine.json
+	for attribute, value := range agentapi.Flatten(&got) {
+		if values[attribute] != value {
+			t.Errorf("%s is %q in the engine, not %q", attribute, values[attribute], value)
+		}
+	}
+
+	var more diag.Diagnostics
+	more.Append(state.SetAttribute(ctx, path.Root("performance").AtName("raft_multiplier"), types.Int64Unknown())...)
+	more.Append(state.Get(ctx, &m)...)
+	if got, known := m.options(ctx, &more); known || got.Domain != "x" || more.HasError() {
+		t.Errorf("with an unknown value: known: %t, %+v, %v", known, got, more)
+	}
+}
+
+// TestOverriddenIsNoDiff checks that effective has the value that a drop-in sets, and that no apply is planned for it.
+func TestOverriddenIsNoDiff(t *testing.T) {
+	d := clustertest.ThreeNodes()
+	d.FailoverMode = agentapi.SideDiskMode
+	want, _ := d.NodeSpec("an id", "a", clustertest.Machines(d))
+	st := agentapi.Status{Spec: want, Side: &agentapi.StoreStatus{Path: want.SideDisk.Path}, Stores: []agentapi.StoreStatus{{Backend: "wal"}},
+		Engine: agentapi.Engine{State: agentapi.EngineRunning,
+			Overridden: []agentapi.Override{{Attribute: "wal_failover.mode", Actual: "disabled", Wanted: "side-disk", File: "/etc/extra.hcl"}}}}
+	now := observed(observe.Node{Name: "a", Status: st}, nil, want, effectiveNode{})
+	if diff := cmp.Diff(effectiveMode{"disabled", []string{}}, now.WALFailover); diff != "" {
+		t.Error(diff)
+	}
+	if diff := cmp.Diff(now, planned(d, "a", now, want)); diff != "" {
+		t.Error(diff)
+	}
+}

@@ -1,0 +1,71 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"fmt"
+	"reflect"
+	"regexp"
+	"strings"
+
+	"github.com/hashicorp/terraform-plugin-framework-validators/int64validator"
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
+	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/validate"
+)
+
+// optionAttributes are the attributes of agentapi.Options. They have no defaults, so that an omitted one stays null.
+func optionAttributes() map[string]schema.Attribute {
+	return attributesOf(reflect.TypeFor[agentapi.Options]())
+}
+
+// attributesOf derives attributes from the tags of a struct. spec.Contradictions validates their values; the validators
+// here only reject zero values, which would mean "omitted".
+func attributesOf(t reflect.Type) map[string]schema.Attribute {
+	all := map[string]schema.Attribute{}
+	for f := range t.Fields() {
+		text, required := describeOption(f.Tag), f.Tag.Get("required") == "true"
+		var a schema.Attribute
+		switch kind := f.Type.Kind(); {
+		case kind == reflect.String:
+			a = schema.StringAttribute{Optional: !required, Required: required, MarkdownDescription: text, Validators: []validator.String{validate.NotEmpty()}}
+		case kind == reflect.Int:
+			a = schema.Int64Attribute{Optional: true, MarkdownDescription: text, Validators: []validator.Int64{int64validator.NoneOf(0)}}
+		case f.Type == reflect.TypeFor[*bool]():
+			a = schema.BoolAttribute{Optional: true, MarkdownDescription: text}
+		case f.Type == reflect.TypeFor[[]string]():
+			a = schema.ListAttribute{ElementType: types.StringType, Optional: !required, Required: required, MarkdownDescription: text}
+		case kind == reflect.Slice:
+			a = schema.ListNestedAttribute{Optional: true, MarkdownDescription: text, NestedObject: schema.NestedAttributeObject{Attributes: attributesOf(f.Type.Elem())}}
+		default:
+			a = schema.SingleNestedAttribute{Optional: true, MarkdownDescription: text, Attributes: attributesOf(f.Type)}
+		}
+		all[f.Tag.Get("tfsdk")] = a
+	}
+	return all
+}
+
+var quotedRE = regexp.MustCompile(`'([^']+)'`)
+
+func describeOption(tag reflect.StructTag) string {
+	text := tag.Get("doc")
+	if choices := strings.Fields(tag.Get("oneof")); len(choices) > 0 {
+		text += " One of '" + strings.Join(choices, "', '") + "'."
+	}
+	for _, part := range [][2]string{{"min", "At least"}, {"max", "At most"}, {"default", "Default"}} {
+		if v := tag.Get(part[0]); v != "" && (part[0] != "min" || v != "1") {
+			text += fmt.Sprintf(" %s '%s'.", part[1], v)
+		}
+	}
+	return quotedRE.ReplaceAllString(text, "`$1`")
+}
+
+func gossipKeyAttribute() schema.Attribute {
+	return schema.StringAttribute{Optional: true, Sensitive: true, WriteOnly: true,
+		MarkdownDescription: "Key that encrypts gossip, from `holdfast keygen`. It is in no plan or state, and may be ephemeral. Requires `gossip_key_version`, " +
+			"and Terraform 1.11 or OpenTofu 1.11. With TLS, gossip is encrypted without it."}
+}
