@@ -34,6 +34,21 @@ func (c *Client) OwnACLToken(ctx context.Context) (ACLToken, error) {
 	return getACL[ACLToken](ctx, c, "token/self", nil)
 }
 
+// ACLTokenBySecret reads the token that has a secret. It returns ErrNoACL if there is none.
+func (c *Client) ACLTokenBySecret(ctx context.Context, secret string) (t ACLToken, err error) {
+	if secret == "" {
+		return t, errors.New("api: the secret is empty")
+	}
+	body, _, _, err := c.call(ctx, request{method: http.MethodGet, path: "/v1/acl/token/self", token: secret})
+	if errors.Is(err, ErrPermissionDenied) {
+		return t, fmt.Errorf("%w: %w", ErrNoACL, err)
+	}
+	if err == nil {
+		err = json.Unmarshal(body, &t)
+	}
+	return t, err
+}
+
 // CreateACLToken makes a token and returns it with its secret.
 func (c *Client) CreateACLToken(ctx context.Context, t ACLToken) (ACLToken, error) {
 	return putACL[ACLToken](ctx, c, "/v1/acl/token", t)

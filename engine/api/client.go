@@ -157,6 +157,7 @@ type request struct {
 	query  url.Values
 	body   []byte
 	file   *io.SectionReader // in place of body
+	token  string            // in place of the client's
 	// again is for a write that does no harm when it is done twice: where its connection breaks, the next node is asked.
 	again bool
 }
@@ -180,7 +181,9 @@ func (c *Client) do(ctx context.Context, r request) (*http.Response, error) {
 		setBody(req, &r)
 		resp, err := c.exchange(req, &r)
 		if err == nil && resp.Header.Get(NotReadyHeader) != "" {
-			notReady = newError(req, resp)
+			if notReady = newError(req, resp); resp.Header.Get(SetupHeader) != "" {
+				notReady = setupError{notReady}
+			}
 			_ = resp.Body.Close() // it was only read
 			continue
 		}
@@ -216,6 +219,10 @@ func (c *Client) do(ctx context.Context, r request) (*http.Response, error) {
 
 // exchange sends a request, and again with a token where the node asks for one.
 func (c *Client) exchange(req *http.Request, r *request) (*http.Response, error) {
+	if r.token != "" {
+		req.Header.Set("X-Consul-Token", r.token)
+		return c.http.Do(req)
+	}
 	if signs := c.signs.Load(); signs || c.sign == nil {
 		if signs {
 			c.sign(req)

@@ -101,6 +101,9 @@ func (c *Client) RestoreSnapshot(ctx context.Context, archive io.ReaderAt, size 
 		}
 		q.Set("keep-acls", "")
 	}
+	if c.sign != nil && c.more.Get("X-Consul-Token") == "" { // a 403 may be lost while the archive is being sent
+		c.signs.Store(true)
+	}
 	_, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/snapshot", query: q, file: io.NewSectionReader(archive, 0, size)})
 	return err
 }

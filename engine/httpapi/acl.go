@@ -99,8 +99,8 @@ func notFound(kind string) error {
 	return &statusError{http.StatusNotFound, fmt.Sprintf("Requested %s does not exist: %v", kind, acl.ErrUnknown)}
 }
 
-// aclBootstrap makes the first token, which may everything. It does so once; who has lost it writes the number of the refusal into a
-// file on the node, and has another one made.
+// aclBootstrap creates the first management token. Once there has been one, it requires the reset index from its error in a
+// file on the node.
 func (h *handler) aclBootstrap(w http.ResponseWriter, r *http.Request, p *params) error {
 	ctx := as(r.Context(), acl.Manager("bootstrap"))
 	c, err := h.aclState(ctx)
@@ -111,11 +111,12 @@ func (h *handler) aclBootstrap(w http.ResponseWriter, r *http.Request, p *params
 	if err := readOptional(w, r, &req); err != nil {
 		return err
 	}
-	was, done := c.Object(kv.ACL, acl.BootstrapName)
+	was, _ := c.Object(kv.ACL, acl.BootstrapName)
+	reset, done := acl.BootstrapResetIndex(c)
 	again, forget := h.access.Again()
 	_, _, repeated := tokenAt(c, newID(ctx)) // an earlier attempt of this request created it
-	if done && !repeated && again != was.ModifyIndex {
-		return fmt.Errorf("%w: ACL bootstrap no longer allowed (reset index: %d)", acl.ErrDenied, was.ModifyIndex)
+	if done && !repeated && again != reset {
+		return fmt.Errorf("%w: ACL bootstrap no longer allowed (reset index: %d)", acl.ErrDenied, reset)
 	}
 	t := api.ACLToken{
 		AccessorID: newID(r.Context()), SecretID: relay.Secret(ctx), Description: "Bootstrap Token (Global Management)",

@@ -6,6 +6,7 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -68,7 +69,7 @@ func (h *handler) aclRole(w http.ResponseWriter, r *http.Request, p *params) err
 		was.Policies = current(c, was.Policies, policyName)
 		return writeJSON(w, was, p.pretty)
 	case r.Method == http.MethodDelete:
-		if err := h.changeACL(r.Context(), "", kv.ACL.Delete(acl.RolePrefix+p.rest)); err != nil {
+		if err := h.changeACL(r.Context(), "", append(closeBootstrapForRole(c, p.rest, was.Policies), kv.ACL.Delete(acl.RolePrefix+p.rest))...); err != nil {
 			return err
 		}
 		return writeJSON(w, true, p.pretty)
@@ -103,7 +104,8 @@ func (h *handler) aclRole(w http.ResponseWriter, r *http.Request, p *params) err
 	role.Hash = hashOf(role)
 	op, err := object(acl.RolePrefix, role.ID, roleAlias(role.Name), role, was.ModifyIndex)
 	if err == nil {
-		err = h.changeACL(r.Context(), fmt.Sprintf("Invalid Role: A Role with Name %q already exists", role.Name), op)
+		ops := append(closeBootstrapForRole(c, role.ID, slices.Concat(was.Policies, role.Policies)), op)
+		err = h.changeACL(r.Context(), fmt.Sprintf("Invalid Role: A Role with Name %q already exists", role.Name), ops...)
 	}
 	if err != nil {
 		return err

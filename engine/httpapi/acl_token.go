@@ -150,7 +150,7 @@ func (h *handler) aclToken(w http.ResponseWriter, r *http.Request, p *params) er
 		if accessor == acl.AnonymousID {
 			return failed("Delete operation not permitted on the anonymous token")
 		}
-		if err := h.changeACL(r.Context(), "", kv.ACL.Delete(acl.TokenPrefix+strings.ToLower(accessor))); err != nil {
+		if err := h.changeACL(r.Context(), "", append(closeBootstrapForToken(c, &was), kv.ACL.Delete(acl.TokenPrefix+strings.ToLower(accessor)))...); err != nil {
 			return err
 		}
 		return writeJSON(w, true, p.pretty)
@@ -266,7 +266,9 @@ func expire(t *api.ACLToken, ttl any) error {
 func (h *handler) writeToken(w http.ResponseWriter, r *http.Request, p *params, c kv.Catalog, t *api.ACLToken, index uint64, hash string) error {
 	op, err := tokenOp(t, hash, index)
 	if err == nil {
-		err = h.changeACL(r.Context(), "Invalid SecretID: it is another token's", append(expired(c, t.AccessorID, hash), op)...)
+		was, _, _ := tokenAt(c, t.AccessorID)
+		ops := slices.Concat(expired(c, t.AccessorID, hash), []kv.TxnOp{op}, closeBootstrapForToken(c, &was, t))
+		err = h.changeACL(r.Context(), "Invalid SecretID: it is another token's", ops...)
 	}
 	if err != nil {
 		return err

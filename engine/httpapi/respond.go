@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -72,6 +74,9 @@ func (h *handler) failErr(w http.ResponseWriter, err error) {
 		fail(w, se.status, se.text)
 	case errors.Is(err, ErrNotReady):
 		w.Header()[NotReadyHeader] = yes
+		if errors.Is(err, contract.ErrSetupPending) {
+			w.Header()[api.SetupHeader] = yes
+		}
 		fail(w, http.StatusServiceUnavailable, err.Error())
 	case errors.Is(err, ErrNoLeader):
 		fail(w, http.StatusInternalServerError, ErrNoLeader.Error()) // clients compare the text

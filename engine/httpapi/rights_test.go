@@ -174,6 +174,7 @@ func TestRights(t *testing.T) {
 		{"GET /v1/operator/autopilot/configuration", "", "rwm", ""}, {"PUT /v1/operator/autopilot/configuration", "{}", "wm", ""}, {"GET /v1/operator/autopilot/health", "", "rwm", ""},
 		{"GET /v1/operator/autopilot/state", "", "rwm", ""}, {"GET /v1/operator/level", "", "rwm", ""}, {"PUT /v1/operator/level", "", "wm", ""}, {"GET /v1/operator/settings", "", "rwm", ""},
 		{"PUT /v1/operator/settings", `{"settings":{"storage.max_sync_duration":"30s"}}`, "wm", ""}, {"PUT /v1/operator/settings", `{"settings":{"acl.enabled":"false"}}`, "m", ""},
+		{"GET /v1/operator/setup", "", "nrwm", ""}, {"PUT /v1/operator/setup", "{}", "m", ""}, {"PUT /v1/operator/setup/restore", "{}", "m", ""},
 		{"GET /v1/snapshot", "", "m", ""}, {"PUT /v1/snapshot", "x", "m", ""},
 
 		{"PUT /v1/session/create", session, "wm", ""}, {"PUT /v1/session/destroy/$SESSION", "", "wm", ""}, {"PUT /v1/session/renew/$SESSION", "", "wm", ""},

@@ -40,6 +40,8 @@ var routes = []route{
 	{"/v1/operator/autopilot/state", "GET", (*handler).autopilotState, operatorRight, netHTTP},
 	{"/v1/operator/level", "GET,PUT", (*handler).level, operatorRight, netHTTP},
 	{"/v1/operator/settings", "GET,PUT", (*handler).settings, operatorRight, netHTTP},
+	{setupPath, "GET,PUT", (*handler).serveSetup, perData, netHTTP}, // a client that manages one key must know whether it was restored
+	{setupRestorePath, "PUT", (*handler).restoreBackup, aclWriteRight, netHTTP},
 
 	{"/v1/session/create", "PUT", (*handler).createSession, perData, fastPath},
 	{"/v1/session/destroy/", "PUT", (*handler).destroySession, perData, fastPath},

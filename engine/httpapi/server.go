@@ -167,6 +167,7 @@ type optional struct {
 	readiness    ReadinessReporter
 	remover      Remover
 	restorer     Restorer
+	setup        SetupGate
 	transferrer  Transferrer
 	waiter       Waiter
 }
@@ -181,6 +182,7 @@ func optionalOf(b Backend) (o optional) {
 	o.readiness, _ = b.(ReadinessReporter)
 	o.remover, _ = b.(Remover)
 	o.restorer, _ = b.(Restorer)
+	o.setup, _ = b.(SetupGate)
 	o.transferrer, _ = b.(Transferrer)
 	o.waiter, _ = b.(Waiter)
 	return o
@@ -212,6 +214,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.relay.ServeHTTP(w, r)
 		return
 	}
+	pending := h.setup != nil && h.setup.SetupPending() // before identify, which must see the ACL settings that open the cluster
 	r = h.identify(w, r)
 	if h.console != nil && (path == consolePath || strings.HasPrefix(path, consolePath+"/")) {
 		h.console.ServeHTTP(w, r)
@@ -224,6 +227,12 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if !route.methods.allow(w, r) {
 		return
+	}
+	if pending {
+		if err := h.admitDuringSetup(r, route.path); err != nil {
+			h.failErr(w, err)
+			return
+		}
 	}
 	if route.path == kvPath {
 		h.kv(w, r, path[len(kvPath):])

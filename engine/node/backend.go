@@ -29,6 +29,7 @@ var _ interface {
 	httpapi.Replica
 	httpapi.Restorer
 	httpapi.Sessioner
+	httpapi.SetupGate
 	httpapi.Transferrer
 	httpapi.Waiter
 	console.Source

@@ -19,6 +19,7 @@ import (
 func (n *Node) newBackups() *live.Backups {
 	return live.New(live.Options{
 		Cluster: n.cfg.Cluster, ClusterID: n.cfg.ClusterID, Node: n.cfg.Node, Partitions: n.partitionNames(), Prefix: n.backupPrefix, Logger: n.log,
+		Opened:  func() <-chan struct{} { return n.gate.Opened() },
 		Replica: func(name string) (feature.Replica, error) { return n.partition(name) },
 	})
 }
@@ -57,5 +58,8 @@ func (n *Node) Archive(ctx context.Context, partition string, c httpapi.Consiste
 
 // Restore implements httpapi.Restorer.
 func (n *Node) Restore(ctx context.Context, r io.Reader, o httpapi.RestoreOptions) error {
+	if n.gate.Pending() {
+		return n.restoreDuringSetup(ctx, r, o)
+	}
 	return n.backups.Restore(ctx, r, o)
 }

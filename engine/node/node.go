@@ -26,6 +26,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/discovery"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/setup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
 )
 
@@ -42,6 +43,7 @@ type Node struct {
 	stores     *stores.Set
 	partitions []*partition // in the order of the stores
 	access     *auth.Resolver
+	gate       *setup.Gate
 	services   *checks.Agent // registered with this node
 	console    *console.Console
 
@@ -146,7 +148,7 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline) (err error) {
 		return err
 	}
 	n.front.ServeRelayed(api, first.members.Lineage)
-	n.front.StartDNS(n.front.LocalNames(first, n.access, api.Datacenters))
+	n.front.StartDNS(n.front.LocalNames(first, n.gate.Err, n.access, api.Datacenters))
 	n.log.Info("the engine runs", "node", cfg.Node, "cluster", cfg.Cluster, "server", cfg.serverAddress(), "http", n.HTTPAddr(), "https", n.HTTPSAddr(), "stores", len(n.partitions))
 	return nil
 }
@@ -177,7 +179,7 @@ func (n *Node) awaitReady(ctx context.Context) {
 	}
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
-	for n.Ready() != nil && !slices.ContainsFunc(n.partitions, unlikely) && time.Since(start) < startCatchUpTimeout {
+	for n.partitionsReady() != nil && !slices.ContainsFunc(n.partitions, unlikely) && time.Since(start) < startCatchUpTimeout {
 		select {
 		case <-tick.C:
 		case <-n.Done():

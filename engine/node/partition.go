@@ -108,7 +108,7 @@ func (n *Node) connect(log *stores.Log, snapshots raft.SnapshotStore) *partition
 		RetryWindow: cfg.RetryWindow, Origin: n.origin, OnWrite: n.writes.Add, OnFail: n.front.Fail, Logger: n.log,
 	}
 	if isDefault {
-		o.OnSettings = n.stores.Apply
+		o.OnSettings = n.onSettings
 	} else {
 		o.Default = n.partitions[0].Replica
 	}
@@ -132,6 +132,7 @@ func (n *Node) connect(log *stores.Log, snapshots raft.SnapshotStore) *partition
 			OwnerToken: cfg.OwnerToken, Logger: n.log,
 		})
 		r.Use(n.access.Hooks())
+		n.gate = n.newGate(r)
 	}
 	return p
 }

@@ -27,7 +27,7 @@ func (n *Node) Stores() api.NodeStores {
 	out := api.NodeStores{
 		Node: n.cfg.Node, NodeID: n.cfg.NodeID, Cluster: n.cfg.Cluster, ClusterID: n.cfg.ClusterID,
 		Version: n.cfg.Version, StartedAt: n.started, ConfigHash: n.cfg.ConfigHash,
-		Problems: n.problems(time.Now()), Backup: n.backups.Status(),
+		Problems: n.problems(time.Now()), Backup: n.backups.Status(), SetupPending: n.gate.Pending(),
 	}
 	if n.cfg.RunningConfig != nil {
 		out.Config = n.cfg.RunningConfig()
@@ -62,6 +62,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 	found = append(found, n.front.Problems(now)...)
 	found = append(found, n.differences.Problems()...)
 	add(health.Backup, n.backups.Problem())
+	add(health.Other, n.gate.Problem())
 	return found
 }
 
@@ -79,6 +80,10 @@ func (n *Node) Ready() error {
 	if n.leaving.Load() {
 		return fmt.Errorf("%w: it is leaving the cluster", contract.ErrNotReady)
 	}
+	return cmp.Or(n.gate.Err(), n.partitionsReady())
+}
+
+func (n *Node) partitionsReady() error {
 	for _, p := range n.partitions {
 		if err := p.Ready(); err != nil {
 			return err

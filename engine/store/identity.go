@@ -57,6 +57,8 @@ type Identity struct {
 	// New: it was made when no server of the cluster had ever run, so that a
 	// majority may begin the log. It is gone once that has begun.
 	New bool `json:"new,omitempty"`
+	// AwaitSetup means that the server accepts no clients until the cluster's settings are first written.
+	AwaitSetup bool `json:"await_setup,omitempty"`
 	// Replaces is the ID of the lost store in whose place this one was made.
 	Replaces string `json:"replaces,omitempty"`
 	// ServerID is the store's own name among the servers of its partition, where
@@ -194,6 +196,16 @@ func CacheSettings(dir string, set map[string]string) error {
 		return nil
 	}
 	id.Settings = set
+	return write(dir, id)
+}
+
+// MarkSetupComplete clears AwaitSetup, durably. The conditions of CacheSettings apply.
+func MarkSetupComplete(dir string) error {
+	id, err := Read(dir)
+	if err != nil || !id.AwaitSetup {
+		return err
+	}
+	id.AwaitSetup = false
 	return write(dir, id)
 }
 

@@ -33,7 +33,7 @@ func identity(spec *agentapi.Spec, stores storesRecord, i int) *store.Identity {
 	st := spec.Stores[i]
 	id := &store.Identity{
 		Cluster: spec.Cluster.Name, ClusterID: spec.Cluster.ID,
-		Node: spec.Node, NodeID: config.NodeID(spec.Cluster.ID, spec.Node), StoreID: stores.id(st.Path),
+		Node: spec.Node, NodeID: config.NodeID(spec.Cluster.ID, spec.Node), StoreID: stores.id(st.Path), AwaitSetup: spec.AwaitSetup,
 	}
 	if id.StoreID != "" || st.Disk != nil && st.Disk.Made {
 		id.Bootstrapped = []string{store.PartitionName(i)}

@@ -30,7 +30,7 @@ func (a *Agent) Status(ctx context.Context) agentapi.Status {
 	a.mu.Unlock()
 	st := agentapi.Status{
 		Provision: steps,
-		Agent:     agentapi.Agent{Version: a.opts.Version, SHA256: a.sum(), PID: os.Getpid(), StartedAt: a.started, AcceptsOptions: true},
+		Agent:     agentapi.Agent{Version: a.opts.Version, SHA256: a.sum(), PID: os.Getpid(), StartedAt: a.started, AcceptsOptions: true, SupportsSetup: true},
 		Spec:      spec,
 		Engine:    agentapi.Engine{State: agentapi.EngineNone, Wanted: wanted(a.sup.State())},
 		Stores:    []agentapi.StoreStatus{},

@@ -93,7 +93,7 @@ func flatten(s *Spec) map[string]string {
 	}
 	digested := *s
 	digested.Provision, digested.New, digested.ReplaceLost, digested.ReplaceStore = digests(s.Provision), false, false, ""
-	digested.DefaultLocality = ""
+	digested.DefaultLocality, digested.AwaitSetup = "", false
 	return Flatten(&digested)
 }
 

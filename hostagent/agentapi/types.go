@@ -59,6 +59,9 @@ type Spec struct {
 	// New says that no server of the cluster has ever run: a majority of them may begin
 	// its log. Without it all have to be there.
 	New bool `json:"new,omitempty"`
+	// AwaitSetup makes a store that is created for this spec refuse clients until the cluster's setup is complete. Send it
+	// only to an agent with Agent.SupportsSetup.
+	AwaitSetup bool `json:"await_setup,omitempty"`
 	// ReplaceLost allows to make a lost store anew: its disk is blank. The server joins its
 	// cluster as a new one then. Give it to one node at a time.
 	ReplaceLost bool `json:"replace_lost,omitempty"`
@@ -356,6 +359,8 @@ type Agent struct {
 	StartedAt time.Time `json:"started_at"`
 	// AcceptsOptions is false for agents that refuse a spec with Options or a locality.
 	AcceptsOptions bool `json:"accepts_options,omitempty"`
+	// SupportsSetup means that the agent accepts Spec.AwaitSetup.
+	SupportsSetup bool `json:"supports_setup,omitempty"`
 }
 
 // Engine states.

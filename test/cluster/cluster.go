@@ -35,6 +35,8 @@ type Options struct {
 	ID   string
 	// Unused: the stores know that no server of the cluster has run before.
 	Unused bool
+	// AwaitSetup closes the cluster to clients until its setup is complete.
+	AwaitSetup bool
 	// Absent names a server that is not started with the others.
 	Absent string
 	// Configure may change each node's configuration before every start.
@@ -125,7 +127,7 @@ func (c *Cluster) prepare(name string, port int) {
 	for i := range c.opts.Stores {
 		s := node.Store{Path: filepath.Join(c.dir, fmt.Sprintf("%s%d", name, i+1)), ID: fmt.Sprintf("store-%s%d", name, i+1)}
 		m.cfg.Stores = append(m.cfg.Stores, s)
-		err := store.Create(s.Path, store.Identity{Cluster: "test", ClusterID: c.id, Node: name, NodeID: m.cfg.NodeID, StoreID: s.ID, New: c.opts.Unused})
+		err := store.Create(s.Path, store.Identity{Cluster: "test", ClusterID: c.id, Node: name, NodeID: m.cfg.NodeID, StoreID: s.ID, New: c.opts.Unused, AwaitSetup: c.opts.AwaitSetup})
 		if err != nil {
 			c.tb.Fatal(err)
 		}

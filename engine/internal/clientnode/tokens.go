@@ -141,7 +141,7 @@ func (a *tokenCache) Who(ctx context.Context, secret string) (*acl.Identity, err
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch was, known = a.mu.known[hash]; {
-	case errors.Is(err, acl.ErrUnknown):
+	case errors.Is(err, acl.ErrUnknown), errors.Is(err, contract.ErrSetupPending):
 		delete(a.mu.known, hash)
 		return nil, err
 	case ctx.Err() != nil: // a caller must not get an expired entry by closing its connection
@@ -204,6 +204,9 @@ func resolveToken(ctx context.Context, via http.RoundTripper, server, secret str
 		return nil, aclDeny, err
 	}
 	defer func() { _ = resp.Body.Close() }() // it was only read
+	if resp.Header.Get(api.SetupHeader) != "" {
+		return nil, aclDeny, contract.ErrSetupPending
+	}
 	switch resp.StatusCode {
 	case http.StatusOK:
 	case http.StatusUnauthorized, http.StatusNotFound: // off, or a version without ACLs

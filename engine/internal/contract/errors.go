@@ -22,6 +22,9 @@ var (
 	ErrStopping = errors.New("the node is stopping: try another one")
 	// ErrNotReady means that the node is starting, catching up or out of service. The request had no effect.
 	ErrNotReady = errors.New("this node is not ready")
+	// ErrSetupPending means that a new cluster accepts no clients yet.
+	ErrSetupPending = fmt.Errorf("%w: the cluster accepts no clients until its restore and ACL setup are complete: "+
+		"wait for the apply that creates it, or run that apply again", ErrNotReady)
 	// ErrBusy means that a queue was full. The request had no effect.
 	ErrBusy = errors.New("the node is overloaded and did nothing: send fewer requests at a time")
 	// ErrRefused means that the cluster's current state does not allow the request.

@@ -22,17 +22,22 @@ import (
 type localNames struct {
 	f       *Frontend
 	replica feature.Replica
+	closed  func() error
 	access  httpapi.Access
 	others  *prepared.Others // datacenters
 }
 
-// LocalNames returns a source for DNS that reads the replica of the default partition.
-func (f *Frontend) LocalNames(r feature.Replica, access httpapi.Access, datacenters map[string]httpapi.Elsewhere) names.Source {
-	return localNames{f, r, access, prepared.NewOthers(datacenters)}
+// LocalNames returns a source for DNS that reads the replica of the default partition. Queries fail while closed
+// returns an error.
+func (f *Frontend) LocalNames(r feature.Replica, closed func() error, access httpapi.Access, datacenters map[string]httpapi.Elsewhere) names.Source {
+	return localNames{f, r, closed, access, prepared.NewOthers(datacenters)}
 }
 
 // view returns the catalog as the anonymous token sees it, because DNS queries carry no token.
 func (s localNames) view(ctx context.Context) (acl.View, error) {
+	if err := s.closed(); err != nil {
+		return acl.View{}, err
+	}
 	if err := s.replica.Readable(ctx); err != nil {
 		return acl.View{}, err
 	}

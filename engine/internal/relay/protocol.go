@@ -21,6 +21,8 @@ const (
 	resultHeader = "Holdfast-Result"
 	// notReadyHeader is httpapi.NotReadyHeader: the attempt had no effect.
 	notReadyHeader = "Holdfast-Not-Ready"
+	// setupHeader is api.SetupHeader: no server accepts clients yet, so a retry is futile.
+	setupHeader = "Holdfast-Setup-Pending"
 )
 
 // Errors that servers of all versions report with status 500, and that only their text identifies.

@@ -65,7 +65,7 @@ func (r *Relay) send(ctx context.Context, req *request) (*http.Response, error) 
 		received := a.connected.Load()
 		noLeader = string(body) == textNoLeader
 		if err == nil {
-			if !req.repeatable || !unavailable(resp.StatusCode, body) {
+			if !req.repeatable || !unavailable(resp.StatusCode, body) || r.closed(ctx, resp) {
 				if !uncertain || req.final(resp, body) {
 					return resp, nil
 				}
@@ -99,6 +99,11 @@ func (r *Relay) send(ctx context.Context, req *request) (*http.Response, error) 
 		return nil, fmt.Errorf("%w: %w: read the data to find out whether it was applied", errUnknown, last)
 	}
 	return nil, cmp.Or(ctx.Err(), last)
+}
+
+// closed reports whether a response says that the cluster's setup is pending, and no server knows better.
+func (r *Relay) closed(ctx context.Context, resp *http.Response) bool {
+	return resp.Header.Get(setupHeader) != "" && !r.Ready(ctx)
 }
 
 // unavailable reports whether a response is about the server and not the request, so that another server may do better.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 )
 
@@ -25,7 +26,7 @@ type settingsCache struct {
 
 	mu struct {
 		sync.Mutex
-		set map[string]string // the settings to cache; the map is never modified
+		settings kv.Settings // to be cached
 	}
 }
 
@@ -33,9 +34,9 @@ func newSettingsCache(stores []*openStore, log hclog.Logger) *settingsCache {
 	return &settingsCache{stores: stores, log: log, stop: make(chan struct{}), done: make(chan struct{}), wake: make(chan struct{}, 1)}
 }
 
-func (c *settingsCache) put(set map[string]string) {
+func (c *settingsCache) put(s kv.Settings) {
 	c.mu.Lock()
-	c.mu.set = set
+	c.mu.settings = s
 	c.mu.Unlock()
 	select {
 	case c.wake <- struct{}{}:
@@ -59,10 +60,14 @@ func (c *settingsCache) run() {
 			return
 		}
 		c.mu.Lock()
-		set := c.mu.set
+		settings := c.mu.settings
 		c.mu.Unlock()
 		for _, s := range c.stores {
-			if err := store.CacheSettings(s.cfg.Path, set); err != nil {
+			err := store.CacheSettings(s.cfg.Path, settings.Set)
+			if err == nil && settings.Index > 0 && s.id.AwaitSetup {
+				err = store.MarkSetupComplete(s.cfg.Path)
+			}
+			if err != nil {
 				c.log.Warn("the settings were not cached beside the store: the next start begins with the older ones", "store", s.cfg.Path, "error", err)
 			}
 		}

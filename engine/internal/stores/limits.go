@@ -76,7 +76,7 @@ func (set *Set) Apply(s kv.Settings) {
 		l.applyTo(log)
 	}
 	set.logs.mu.Unlock()
-	set.cache.put(s.Set)
+	set.cache.put(s)
 }
 
 // HashInterval returns the active value of the setting consistency.hash_interval.

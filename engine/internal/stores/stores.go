@@ -59,6 +59,9 @@ func Lock(o Options) (_ *Set, err error) {
 	return set, nil
 }
 
+// AwaitSetup reports whether the cluster's setup was not known to be complete when this process started.
+func (set *Set) AwaitSetup() bool { return set.stores[0].id.AwaitSetup }
+
 // CachedSettings returns the cluster's settings as the previous process cached them.
 func (set *Set) CachedSettings() map[string]string { return set.stores[0].id.Settings }
 

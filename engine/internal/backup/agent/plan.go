@@ -30,12 +30,8 @@ func archives(files []destination.File, prefix string) []Kept {
 	return all
 }
 
-// skew is how far the clocks of servers may differ. What is from a time further ahead was made by a clock that was wrong.
-const skew = 10 * time.Minute
-
-// fromFuture tells whether an archive has the time of such a clock. It stays until that time comes, and stands for no
-// other.
-func (k *Kept) fromFuture(now time.Time) bool { return k.Begun.After(now.Add(skew)) }
+// fromFuture reports whether an archive was dated by a wrong clock. It is kept until that time, and replaces no other.
+func (k *Kept) fromFuture(now time.Time) bool { return k.Begun.After(now.Add(backup.ClockSkew)) }
 
 // newest is the last archive that there is.
 func newest(all []Kept, now time.Time) (last Kept, ok bool) {

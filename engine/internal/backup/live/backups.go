@@ -29,6 +29,9 @@ type Options struct {
 	Replica    func(partition string) (feature.Replica, error)
 	// Prefix returns the prefix of the names of scheduled backups.
 	Prefix func() string
+	// Opened returns a channel that is closed once the cluster's setup is complete. Scheduled backups wait for it, because
+	// an earlier one would be empty. It may be nil.
+	Opened func() <-chan struct{}
 	Logger hclog.Logger
 }
 
@@ -71,6 +74,13 @@ func (bs *Backups) Schedule(b options.Backup) {
 	done := make(chan struct{}) // closed when the agent has exited
 	go func() {
 		defer close(done)
+		if bs.opts.Opened != nil {
+			select {
+			case <-bs.opts.Opened():
+			case <-ctx.Done():
+				return
+			}
+		}
 		a.Run(ctx)
 	}()
 	bs.current.Store(&schedule{b, a, func() {

@@ -37,7 +37,17 @@ const (
 // Restore replaces the data of partitions with an archive, on any server. The keys pass through the log like other writes
 // (kv.OpLoad). Raft's own Restore would leave a gap in the log, send every follower a snapshot, and lower the index.
 func (bs *Backups) Restore(ctx context.Context, r io.Reader, o contract.RestoreOptions) error {
-	restore := &restore{opts: &bs.opts, options: o, id: fmt.Sprintf("%x", rand.Uint64())}
+	return bs.run(ctx, r, &restore{options: o})
+}
+
+// RestoreInitial is Restore for a cluster that clients could not write to yet. With OnlyEmpty it skips the partitions that
+// hold keys, which an interrupted attempt has restored. closed is called last before anything is replaced, and may refuse.
+func (bs *Backups) RestoreInitial(ctx context.Context, r io.Reader, o contract.RestoreOptions, closed func(context.Context) error) error {
+	return bs.run(ctx, r, &restore{options: o, closed: closed})
+}
+
+func (bs *Backups) run(ctx context.Context, r io.Reader, restore *restore) error {
+	restore.opts, restore.id = &bs.opts, fmt.Sprintf("%x", rand.Uint64())
 	m, err := backup.Read(r, backup.Visitor{Meta: func(m *backup.Meta) error { return restore.begin(ctx, m) }, Key: func(p *backup.Partition, e *kv.Entry, encoded []byte) error {
 		l := restore.loads[p.Name]
 		switch {
@@ -67,6 +77,9 @@ func (bs *Backups) Restore(ctx context.Context, r io.Reader, o contract.RestoreO
 		if err == nil {
 			err = l.flush(ctx, true)
 		}
+	}
+	if err == nil && restore.closed != nil {
+		err = restore.closed(ctx)
 	}
 	if err != nil {
 		restore.discard(context.WithoutCancel(ctx))
@@ -102,6 +115,7 @@ type restore struct {
 	options contract.RestoreOptions
 	id      string
 	loads   map[string]*load
+	closed  func(context.Context) error // nil except for RestoreInitial
 }
 
 // begin validates the archive's metadata before anything is sent.
@@ -111,7 +125,7 @@ func (r *restore) begin(ctx context.Context, m *backup.Meta) error {
 			contract.ErrRefused, m.Cluster, m.ClusterID, r.opts.Cluster, r.opts.ClusterID)
 	}
 	loads := map[string]*load{}
-	need := uint64(0)
+	need, skipped := uint64(0), false
 	for _, part := range m.Partitions {
 		if r.options.Partition != "" && r.options.Partition != part.Name {
 			continue
@@ -137,12 +151,16 @@ func (r *restore) begin(ctx context.Context, m *backup.Meta) error {
 			}
 		}
 		if keys := p.State().Keys(); keys > 0 && r.options.OnlyEmpty {
+			if r.closed != nil {
+				skipped = true
+				continue
+			}
 			return fmt.Errorf("%w: the partition %q holds %d keys, and the restore was to replace none", contract.ErrRefused, part.Name, keys)
 		}
 		loads[part.Name] = &load{restore: r, name: part.Name, replica: p, id: r.id}
 		need += uint64(part.Size) //nolint:gosec // checked: not negative
 	}
-	if len(loads) == 0 {
+	if len(loads) == 0 && !skipped {
 		return fmt.Errorf("%w: the snapshot has no partition %q", contract.ErrRefused, r.options.Partition)
 	}
 	if has := machineMemory(); need > has {

@@ -1,0 +1,121 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// SetupGate is a Backend whose cluster may be closed to clients until its restore and ACL setup are complete.
+type SetupGate interface {
+	// SetupPending reports whether the node is closed to clients. It does not block.
+	SetupPending() bool
+	// IsOwner reports whether a secret is the node's owner token.
+	IsOwner(secret string) bool
+	// Setup returns the state of the setup as the leader has it.
+	Setup(ctx context.Context) (api.Setup, error)
+	// RestoreBackup and CompleteSetup return ErrRefused unless the setup is pending.
+	RestoreBackup(ctx context.Context, r api.BackupRestore) (api.BackupRestored, error)
+	CompleteSetup(ctx context.Context, settings map[string]*string) (kv.Result, error)
+}
+
+const (
+	setupPath        = "/v1/operator/setup"
+	setupRestorePath = setupPath + "/restore"
+)
+
+var (
+	errNoSetup   = &statusError{http.StatusNotImplemented, "this node does not support a setup"}
+	errOwnerOnly = fmt.Errorf("%w: the node's owner token is required while the cluster's setup is pending", acl.ErrDenied)
+)
+
+// admitDuringSetup refuses everything but status and administration while the setup is pending. ACLs are not enabled yet,
+// so changes require the owner token. Not even the owner may write data: the restore would find keys, and replace none.
+func (h *handler) admitDuringSetup(r *http.Request, path string) error {
+	read := r.Method == http.MethodGet
+	switch {
+	case strings.HasPrefix(path, "/_status/"), strings.HasPrefix(path, "/v1/status/"):
+		return nil
+	case path == "/v1/operator/settings" && !read, path == "/v1/snapshot" && read: // the first would open the cluster
+	case strings.HasPrefix(path, "/v1/operator/"), path == "/v1/snapshot", nodeAdministration[path]:
+		if read || h.setup.IsOwner(secretOf(r)) {
+			return nil
+		}
+		return errOwnerOnly
+	}
+	return contract.ErrSetupPending
+}
+
+// nodeAdministration are the routes below /v1/agent/ that involve no data of clients.
+var nodeAdministration = map[string]bool{
+	"/v1/agent/self": true, "/v1/agent/members": true, "/v1/agent/version": true, "/v1/agent/host": true, "/v1/agent/metrics": true,
+	"/v1/agent/monitor": true, "/v1/agent/reload": true, "/v1/agent/join/": true, "/v1/agent/leave": true, "/v1/agent/force-leave/": true,
+}
+
+// serveSetup serves /v1/operator/setup.
+func (h *handler) serveSetup(w http.ResponseWriter, r *http.Request, p *params) error {
+	if r.Method != http.MethodGet {
+		if err := h.check(r.Context(), acl.ACL, "", acl.Write); err != nil {
+			return err
+		}
+	}
+	if h.setup == nil {
+		return errNoSetup
+	}
+	if r.Method == http.MethodGet {
+		s, err := h.setup.Setup(r.Context())
+		if err != nil {
+			return err
+		}
+		s.ACLBootstrapOpen = s.ACLBootstrapOpen && h.check(r.Context(), acl.Operator, "", acl.Read) == nil
+		return writeJSON(w, s, p.pretty)
+	}
+	var change api.SettingsChange
+	if err := readJSON(w, r, &change); err != nil {
+		return err
+	}
+	res, err := h.setup.CompleteSetup(r.Context(), change.Settings)
+	if err == nil {
+		err = resultError(res)
+	}
+	if err != nil {
+		return err
+	}
+	return writeJSON(w, true, p.pretty)
+}
+
+// restoreBackup serves /v1/operator/setup/restore.
+func (h *handler) restoreBackup(w http.ResponseWriter, r *http.Request, p *params) error {
+	if h.setup == nil {
+		return errNoSetup
+	}
+	var req api.BackupRestore
+	if err := readJSON(w, r, &req); err != nil {
+		return err
+	}
+	select {
+	case h.restoring <- struct{}{}: // a canceled restore may still be cleaning up
+		defer func() { <-h.restoring }()
+	case <-r.Context().Done():
+		return r.Context().Err()
+	}
+	rc := http.NewResponseController(w)
+	_ = rc.SetReadDeadline(time.Time{}) // the client decides how long a restore may take
+	_ = rc.SetWriteDeadline(time.Time{})
+	done, err := h.setup.RestoreBackup(r.Context(), req)
+	_ = rc.SetWriteDeadline(time.Now().Add(archiveTime))
+	if err != nil {
+		return err
+	}
+	return writeJSON(w, done, p.pretty)
+}

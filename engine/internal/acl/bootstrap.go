@@ -1,0 +1,40 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package acl
+
+import (
+	"slices"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// BootstrapResetIndex reports whether ACL bootstrap is closed, and the index that an operator needs to reopen it. It is
+// closed by its record or, as earlier versions wrote that only at a bootstrap, by any management token.
+func BootstrapResetIndex(c kv.Catalog) (index uint64, closed bool) {
+	if o, ok := c.Object(kv.ACL, BootstrapName); ok {
+		return o.ModifyIndex, true
+	}
+	for _, o := range c.Objects(kv.ACL, TokenPrefix) {
+		t := Decode[api.ACLToken](&o)
+		if Manages(c, &t) && (t.ExpirationTime == nil || time.Now().Before(*t.ExpirationTime)) {
+			return o.ModifyIndex, true
+		}
+	}
+	return 0, false
+}
+
+// Manages reports whether a token has the management policy, directly or through a role.
+func Manages(c kv.Catalog, t *api.ACLToken) bool {
+	return HasManagement(t.Policies) || slices.ContainsFunc(t.Roles, func(l api.ACLLink) bool {
+		role, _ := Role(c, l.ID)
+		return HasManagement(role.Policies)
+	})
+}
+
+// HasManagement reports whether the management policy is among the links.
+func HasManagement(policies []api.ACLLink) bool {
+	return slices.ContainsFunc(policies, func(l api.ACLLink) bool { return l.ID == ManagementID })
+}

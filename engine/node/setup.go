@@ -1,0 +1,66 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package node
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/feature"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/setup"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// newGate returns the gate for the replica of the default partition.
+func (n *Node) newGate(r feature.Replica) *setup.Gate {
+	return setup.New(r, setup.Options{
+		Await: n.stores.AwaitSetup(), ClusterID: n.cfg.ClusterID, Partitions: n.partitionNames(),
+		Replica: func(name string) (feature.Replica, error) { return n.partition(name) },
+	})
+}
+
+func (n *Node) onSettings(s kv.Settings) {
+	n.stores.Apply(s)
+	n.gate.OnSettings(s)
+}
+
+// SetupPending implements httpapi.SetupGate.
+func (n *Node) SetupPending() bool { return n.gate.Pending() }
+
+// IsOwner implements httpapi.SetupGate.
+func (n *Node) IsOwner(secret string) bool {
+	return secret != "" && n.cfg.OwnerToken != nil && n.cfg.OwnerToken(secret)
+}
+
+// Setup implements httpapi.SetupGate.
+func (n *Node) Setup(ctx context.Context) (api.Setup, error) { return n.gate.State(ctx) }
+
+// CompleteSetup implements httpapi.SetupGate.
+func (n *Node) CompleteSetup(ctx context.Context, settings map[string]*string) (kv.Result, error) {
+	return n.gate.Complete(ctx, settings)
+}
+
+// RestoreBackup implements httpapi.SetupGate.
+func (n *Node) RestoreBackup(ctx context.Context, r api.BackupRestore) (api.BackupRestored, error) {
+	if err := n.gate.Require(ctx); err != nil {
+		return api.BackupRestored{}, err
+	}
+	return n.backups.ReadNewest(ctx, r.From, func(archive io.Reader) error {
+		return n.restoreDuringSetup(ctx, archive, httpapi.RestoreOptions{OtherCluster: true, OnlyEmpty: true, KeepACLs: r.KeepACLs})
+	})
+}
+
+// restoreDuringSetup restores an archive and records that. With OnlyEmpty it resumes an interrupted attempt.
+func (n *Node) restoreDuringSetup(ctx context.Context, archive io.Reader, o httpapi.RestoreOptions) error {
+	if err := n.backups.RestoreInitial(ctx, archive, o, n.gate.Require); err != nil {
+		return err
+	}
+	if err := n.gate.RecordRestore(ctx); err != nil {
+		return fmt.Errorf("recording the restore: %w", err)
+	}
+	return nil
+}
