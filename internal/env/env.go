@@ -41,6 +41,7 @@ type Env struct {
 	// BinaryUnknown: it has one that is not known yet.
 	BinaryUnknown bool
 	Progress      *progress.Log
+	Adopted       Adoptions
 
 	mu struct {
 		sync.Mutex

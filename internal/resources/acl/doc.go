@@ -6,4 +6,6 @@
 // They reach it as holdfast_kv does: through the nodes' agents, which may everything, or through endpoints with the token of the environment.
 // What somebody else changed is drift, and what somebody deleted is planned anew. A token's secret is a write-only argument: it is in neither
 // state nor plan, and since the cluster keeps a hash of it only, nobody can read it back. So a token with another secret is another token.
+//
+// In a cluster that was created from a snapshot, a resource adopts its restored object (adopt.go).
 package acl

@@ -58,11 +58,12 @@ type model[M, T any] interface {
 // object is the life of a policy or role.
 type object[M, T any, P model[M, T]] struct {
 	base
-	what       string // it is, for people
-	byID       func(*api.Client, context.Context, string) (T, error)
-	byName     func(*api.Client, context.Context, string) (T, error)
-	set        func(*api.Client, context.Context, T) (T, error)
-	deleteByID func(*api.Client, context.Context, string) error
+	what        string // it is, for people
+	byID        func(*api.Client, context.Context, string) (T, error)
+	byName      func(*api.Client, context.Context, string) (T, error)
+	set         func(*api.Client, context.Context, T) (T, error)
+	deleteByID  func(*api.Client, context.Context, string) error
+	modifyIndex func(T) uint64
 }
 
 // Create implements resource.Resource.
@@ -77,10 +78,17 @@ func (r *object[M, T, P]) Create(ctx context.Context, req resource.CreateRequest
 		made, err := r.set(c, ctx, want)
 		if err != nil {
 			there, gerr := r.byName(c, ctx, name)
-			if exists = gerr == nil; !exists || !errors.Is(err, api.ErrOutcomeUnknown) || !r.has(m, there) {
+			if gerr != nil {
 				return err
 			}
-			made = there // the answer was lost, and no more
+			if !errors.Is(err, api.ErrOutcomeUnknown) || !r.has(m, there) {
+				adopted, aerr := r.adopt(ctx, c, &m, there, &resp.Diagnostics)
+				if exists = !adopted && aerr == nil; exists {
+					return err
+				}
+				return aerr
+			}
+			made = there // only the response was lost
 		}
 		P(&m).show(made)
 		return nil
@@ -114,6 +122,9 @@ func (r *object[M, T, P]) Read(ctx context.Context, req resource.ReadRequest, re
 	n := P(&m).named()
 	gone, read := r.read(ctx, &n.Where, r.what+" "+n.Name.ValueString(), &resp.Diagnostics, func(ctx context.Context, c *api.Client) error {
 		is, err := r.byID(c, ctx, n.ID.ValueString())
+		if errors.Is(err, api.ErrNoACL) { // it may have been deleted and created again: the plan shows how that one differs
+			is, err = r.byName(c, ctx, n.Name.ValueString())
+		}
 		if err == nil {
 			P(&m).show(is)
 		}
@@ -150,6 +161,9 @@ func (r *object[M, T, P]) Delete(ctx context.Context, req resource.DeleteRequest
 		return
 	}
 	n := P(&m).named()
+	if r.env.Adopted.Has(n.object(r.what, n.ID.ValueString())) {
+		return
+	}
 	r.remove(ctx, &n.Where, r.what+" "+n.Name.ValueString(), &resp.Diagnostics, func(ctx context.Context, c *api.Client) error {
 		return r.deleteByID(c, ctx, n.ID.ValueString())
 	})

@@ -106,8 +106,11 @@ func (b *base) read(ctx context.Context, w *Where, what string, ds *diag.Diagnos
 	}
 	err := b.do(ctx, w, fn)
 	switch {
-	case errors.Is(err, api.ErrNoACL), errors.Is(err, env.ErrNotThere): // it went with its cluster
+	case errors.Is(err, api.ErrNoACL), errors.Is(err, env.ErrNotThere), errors.Is(err, api.ErrSetupPending): // it went with its cluster
 		return true, false
+	case errors.Is(err, api.ErrPermissionDenied) && !w.Endpoints.IsNull():
+		ds.Append(diags.Error(env.TokenRefused(fmt.Errorf("%s: %w", what, err))))
+		return false, false
 	case err != nil:
 		p := refused("It could not be read", fmt.Errorf("%s: %w", what, err))
 		p.Next = strings.TrimSpace(p.Next + " What is shown of it is what was last seen.")
@@ -121,7 +124,7 @@ func (b *base) read(ctx context.Context, w *Where, what string, ds *diag.Diagnos
 func (b *base) remove(ctx context.Context, w *Where, what string, ds *diag.Diagnostics, fn func(context.Context, *api.Client) error) {
 	err := b.do(ctx, w, fn)
 	switch {
-	case err == nil, errors.Is(err, env.ErrNotThere):
+	case err == nil, errors.Is(err, env.ErrNotThere), errors.Is(err, api.ErrSetupPending):
 	case b.unprotected(ctx, w): // who destroys the cluster deletes first what is in it
 		ds.Append(diags.Warning(problem.Error{What: "It was not deleted", Why: fmt.Sprintf("%s: %v", what, err),
 			Next: "It is out of the state, as the cluster is not protected from deletion. If the cluster is not destroyed now, what it allows is allowed when it runs again."}))

@@ -6,6 +6,7 @@ package acl
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/google/uuid"
 	"github.com/hashicorp/terraform-plugin-framework/path"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
 // Token is holdfast_acl_token.
@@ -67,6 +69,16 @@ func (r *Token) Create(ctx context.Context, req resource.CreateRequest, resp *re
 	if resp.Diagnostics.HasError() {
 		return
 	}
+	if m.anonymous() {
+		if r.createAnonymous(ctx, &m, &resp.Diagnostics); !resp.Diagnostics.HasError() {
+			resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
+		}
+		return
+	}
+	if secret.IsNull() { // the accessor was unknown during validation
+		resp.Diagnostics.AddAttributeError(path.Root("secret_id_wo"), "Missing required argument", "secret_id_wo"+requiredText)
+		return
+	}
 	named := !m.AccessorID.IsUnknown()
 	if !named {
 		m.AccessorID = types.StringValue(uuid.NewString())
@@ -81,6 +93,12 @@ func (r *Token) Create(ctx context.Context, req resource.CreateRequest, resp *re
 		_, gerr := c.ACLToken(ctx, want.AccessorID)
 		if exists = gerr == nil; exists && !named && errors.Is(err, api.ErrOutcomeUnknown) {
 			return nil // the answer was lost, and no more: nobody else knows this accessor
+		}
+		if exists || errors.Is(err, api.ErrInvalidSecret) {
+			if adopted, aerr := r.adopt(ctx, c, &m, want, named, &resp.Diagnostics); adopted || aerr != nil {
+				exists = false
+				return aerr
+			}
 		}
 		return err
 	})
@@ -101,11 +119,18 @@ func (r *Token) Read(ctx context.Context, req resource.ReadRequest, resp *resour
 	if resp.Diagnostics.Append(req.State.Get(ctx, &m)...); resp.Diagnostics.HasError() {
 		return
 	}
+	expired := false
 	gone, read := r.read(ctx, &m.Where, "token "+m.AccessorID.ValueString(), &resp.Diagnostics, func(ctx context.Context, c *api.Client) error {
 		is, err := c.ACLToken(ctx, m.AccessorID.ValueString())
+		expired = errors.Is(err, api.ErrNoACL) && !m.ExpirationTTL.IsNull()
 		m.show(&is)
 		return err
 	})
+	if expired {
+		resp.Diagnostics.Append(diags.Warning(problem.Error{Field: "expiration_ttl", What: "A token has expired or was deleted",
+			Why:  "token " + m.AccessorID.ValueString() + " no longer exists. An apply creates it again, so its old secret becomes valid for another " + m.ExpirationTTL.ValueString() + " unless secret_id_wo has changed",
+			Next: "Set a new secret_id_wo before you apply, or remove the resource."}))
+	}
 	switch {
 	case gone:
 		resp.State.RemoveResource(ctx)
@@ -136,7 +161,13 @@ func (r *Token) Delete(ctx context.Context, req resource.DeleteRequest, resp *re
 	if resp.Diagnostics.Append(req.State.Get(ctx, &m)...); resp.Diagnostics.HasError() {
 		return
 	}
+	if r.env.Adopted.Has(m.object("token", strings.ToLower(m.AccessorID.ValueString()))) {
+		return
+	}
 	r.remove(ctx, &m.Where, "token "+m.AccessorID.ValueString(), &resp.Diagnostics, func(ctx context.Context, c *api.Client) error {
+		if m.anonymous() {
+			return resetAnonymous(ctx, c)
+		}
 		return c.DeleteACLToken(ctx, m.AccessorID.ValueString())
 	})
 }

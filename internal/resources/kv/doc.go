@@ -8,4 +8,6 @@
 // never undoes what somebody else wrote since. A write whose answer was lost is read
 // back: it either took effect or it is an error. A cluster that does not answer
 // while Terraform refreshes is a warning, so that a plan which mends it can be made.
+//
+// In a cluster that was created from a snapshot, a resource adopts its restored key (adopt.go).
 package kv

@@ -180,9 +180,19 @@ func (r *Resource) warnOfTaken(ctx context.Context, req resource.ModifyPlanReque
 	}
 	ctx, cancel := context.WithTimeout(ctx, plannedTime)
 	defer cancel()
-	if _, err := r.get(ctx, &m); err == nil {
-		resp.Diagnostics.Append(diags.Warning(taken(m.Key.ValueString())))
+	pair, err := r.get(ctx, &m)
+	if err != nil {
+		return
 	}
+	if m.Partition.IsNull() { // the configuration has no defaults
+		m.Partition = types.StringValue("default")
+	}
+	p := taken(m.Key.ValueString())
+	if restored, _ := r.restored(ctx, &m); adoptionOf(restored, &m, pair) != foreign { // the apply reports an error
+		p = problem.Error{Field: "key", What: "An existing key will be adopted",
+			Why: fmt.Sprintf("the restored cluster already has %q, which gets the configured value and is deleted with this resource", m.Key.ValueString())}
+	}
+	resp.Diagnostics.Append(diags.Warning(p))
 }
 
 func taken(key string) problem.Error {

@@ -72,14 +72,14 @@ func (r *Resource) client(ctx context.Context, m *model) (*api.Client, error) {
 	return c.Nodes(ctx).Client(c.Platform)
 }
 
-// Create implements resource.Resource. A key that is there already is an error.
+// Create implements resource.Resource. An existing key is an error, unless it was restored.
 func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var m model
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	if err := r.write(ctx, &m, 0); err != nil {
+	if err := r.writeOrAdopt(ctx, &m, 0, &resp.Diagnostics); err != nil {
 		p := problem.From("The key could not be written", err, "")
 		if errors.Is(err, errTaken) {
 			p = taken(m.Key.ValueString())
@@ -105,8 +105,11 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	}
 	pair, err := r.get(ctx, &asked)
 	switch {
-	case errors.Is(err, api.ErrNotFound), errors.Is(err, env.ErrNotThere): // it went with its cluster
+	case errors.Is(err, api.ErrNotFound), errors.Is(err, env.ErrNotThere), errors.Is(err, api.ErrSetupPending): // it went with its cluster
 		resp.State.RemoveResource(ctx)
+		return
+	case errors.Is(err, api.ErrPermissionDenied) && !m.Endpoints.IsNull():
+		resp.Diagnostics.Append(diags.Error(env.TokenRefused(fmt.Errorf("key %s: %w", m.Key.ValueString(), err))))
 		return
 	case err != nil:
 		p := problem.From("A key could not be read", fmt.Errorf("%s: %w", m.Key.ValueString(), err), "")
@@ -126,7 +129,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	if err := r.write(ctx, &m, uint64(was.ModifyIndex.ValueInt64())); err != nil {
+	if err := r.writeOrAdopt(ctx, &m, uint64(was.ModifyIndex.ValueInt64()), &resp.Diagnostics); err != nil {
 		p := problem.From("The key could not be written", err, "")
 		if errors.Is(err, errTaken) {
 			p = changed(m.Key.ValueString())
@@ -141,14 +144,14 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
 	var m model
 	resp.Diagnostics.Append(req.State.Get(ctx, &m)...)
-	if resp.Diagnostics.HasError() {
+	if resp.Diagnostics.HasError() || r.env.Adopted.Has(m.object()) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	err := r.remove(ctx, &m)
 	switch {
-	case errors.Is(err, env.ErrNotThere): // it went with its cluster
+	case errors.Is(err, env.ErrNotThere), errors.Is(err, api.ErrSetupPending): // it went with its cluster
 	case errors.Is(err, errTaken):
 		resp.Diagnostics.Append(diags.Error(changed(m.Key.ValueString())))
 	case err != nil && r.unprotected(ctx, &m): // who destroys the cluster deletes its keys first

@@ -1,0 +1,138 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package acl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+)
+
+// Only a cluster that was created from a snapshot has objects to adopt: those that no client has changed since, and those
+// that are as configured, which an interrupted apply may have written.
+
+func (w *Where) object(kind, id string) env.Object {
+	return env.Object{ClusterID: w.ClusterID.ValueString(), Kind: kind, Name: id}
+}
+
+// adopts reports whether a new resource may take over an existing object, and records that it does.
+func (b *base) adopts(restored *api.Restored, o env.Object, modifyIndex uint64, same bool) bool {
+	return restored != nil && (same || restored.HasACL(modifyIndex)) && b.env.Adopted.Add(o)
+}
+
+func warnOverwritten(kind, name string, ds *diag.Diagnostics) {
+	ds.Append(diags.Warning(problem.Error{What: "A restored " + kind + " was overwritten",
+		Why: fmt.Sprintf("%s %s was different in the snapshot, and is now as configured", kind, name)}))
+}
+
+// adopt takes over the policy or role that has the name of m. It reports false if that belongs to someone else.
+func (r *object[M, T, P]) adopt(ctx context.Context, c *api.Client, m P, existing T, ds *diag.Diagnostics) (bool, error) {
+	setup, err := c.Setup(ctx)
+	if err != nil {
+		return false, err
+	}
+	found, same := *m, r.has(*m, existing)
+	P(&found).show(existing)
+	n, id := m.named(), P(&found).named().ID
+	if !r.adopts(setup.Restored, n.object(r.what, id.ValueString()), r.modifyIndex(existing), same) {
+		return false, nil
+	}
+	if n.ID = id; same {
+		return true, nil
+	}
+	if _, err = r.set(c, ctx, m.wanted()); err == nil {
+		warnOverwritten(r.what, n.Name.ValueString(), ds)
+	}
+	return true, err
+}
+
+// sameRights reports whether a token has the description and the permissions of m.
+func (m token) sameRights(t *api.ACLToken) bool {
+	want := m.wanted()
+	m.show(t)
+	return reflect.DeepEqual(m.wanted(), want)
+}
+
+// sameLifetime reports whether a token was created with the expiration_ttl of m.
+func (m token) sameLifetime(t *api.ACLToken) bool {
+	var ttl time.Duration
+	if t.ExpirationTime != nil {
+		ttl = t.ExpirationTime.Sub(t.CreateTime)
+	}
+	return sameTime(m.ExpirationTTL, types.StringValue(ttl.String()))
+}
+
+// adopt takes over the token with the secret of want, so that its clients are not interrupted. Secret, accessor and lifetime
+// cannot be updated: restored tokens that conflict in one of them are replaced. named means that the configuration has the accessor.
+func (r *Token) adopt(ctx context.Context, c *api.Client, m *token, want api.ACLToken, named bool, ds *diag.Diagnostics) (bool, error) {
+	setup, err := c.Setup(ctx)
+	if err != nil || setup.Restored == nil {
+		return false, err
+	}
+	conflicts, bySecret, err := conflictsOf(ctx, c, want)
+	if err != nil || len(conflicts) == 0 {
+		return false, err
+	}
+	if t := &conflicts[0]; bySecret && (!named || strings.EqualFold(t.AccessorID, want.AccessorID)) && m.sameLifetime(t) {
+		same := m.sameRights(t)
+		if !r.adopts(setup.Restored, m.object("token", t.AccessorID), t.ModifyIndex, same) {
+			return false, nil
+		}
+		if !named {
+			m.AccessorID = types.StringValue(t.AccessorID)
+		}
+		if !same {
+			if _, err = c.UpdateACLToken(ctx, m.wanted()); err == nil {
+				warnOverwritten("token", t.AccessorID, ds)
+			}
+		}
+		return true, err
+	}
+	for _, t := range conflicts {
+		if !r.adopts(setup.Restored, m.object("token", t.AccessorID), t.ModifyIndex, false) {
+			return false, nil
+		}
+	}
+	for _, t := range conflicts {
+		if err := c.DeleteACLToken(ctx, t.AccessorID); err != nil {
+			return true, err
+		}
+		warnOverwritten("token", t.AccessorID, ds)
+	}
+	_, err = c.CreateACLToken(ctx, want)
+	return true, err
+}
+
+// conflictsOf returns the tokens that have the secret or the accessor of want. bySecret means that the first has the secret.
+func conflictsOf(ctx context.Context, c *api.Client, want api.ACLToken) (all []api.ACLToken, bySecret bool, err error) {
+	accessors := []string{want.AccessorID}
+	holder, err := c.ACLTokenBySecret(ctx, want.SecretID)
+	if bySecret = err == nil; bySecret && !strings.EqualFold(holder.AccessorID, want.AccessorID) {
+		accessors = []string{holder.AccessorID, want.AccessorID}
+	} else if !bySecret && !errors.Is(err, api.ErrNoACL) {
+		return nil, false, err
+	}
+	for _, accessor := range accessors {
+		t, err := c.ACLToken(ctx, accessor) // unlike holder, it has the indexes
+		if errors.Is(err, api.ErrNoACL) {
+			continue
+		}
+		if err != nil {
+			return nil, false, err
+		}
+		all = append(all, t)
+	}
+	return all, bySecret, nil
+}

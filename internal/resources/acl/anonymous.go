@@ -1,0 +1,81 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package acl
+
+import (
+	"context"
+
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/path"
+	"github.com/hashicorp/terraform-plugin-framework/resource"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/diags"
+)
+
+// anonymousID is the accessor of the token for requests without one, such as DNS queries. It always exists and has no secret.
+const anonymousID = "00000000-0000-0000-0000-000000000002"
+
+const requiredText = " is required, except for the anonymous token."
+
+var _ resource.ResourceWithValidateConfig = (*Token)(nil)
+
+func (m *token) anonymous() bool { return m.AccessorID.ValueString() == anonymousID }
+
+// ValidateConfig implements resource.ResourceWithValidateConfig.
+func (r *Token) ValidateConfig(ctx context.Context, req resource.ValidateConfigRequest, resp *resource.ValidateConfigResponse) {
+	var m token
+	if resp.Diagnostics.Append(req.Config.Get(ctx, &m)...); resp.Diagnostics.HasError() || m.AccessorID.IsUnknown() {
+		return
+	}
+	if m.anonymous() {
+		if !m.ExpirationTTL.IsNull() {
+			resp.Diagnostics.AddAttributeError(path.Root("expiration_ttl"), "The anonymous token cannot expire", "Remove expiration_ttl.")
+		}
+		return
+	}
+	for name, missing := range map[string]bool{"secret_id_wo": m.SecretID.IsNull(), "secret_id_wo_version": m.SecretIDVersion.IsNull()} {
+		if missing {
+			resp.Diagnostics.AddAttributeError(path.Root(name), "Missing required argument", name+requiredText)
+		}
+	}
+}
+
+// createAnonymous gives the anonymous token its permissions. It does not overwrite those that someone else has set.
+func (r *Token) createAnonymous(ctx context.Context, m *token, ds *diag.Diagnostics) {
+	foreign := false
+	err := r.do(ctx, &m.Where, func(ctx context.Context, c *api.Client) error {
+		t, err := c.ACLToken(ctx, anonymousID)
+		if err != nil {
+			return err
+		}
+		if len(t.Policies)+len(t.Roles)+len(t.ServiceIdentities)+len(t.NodeIdentities) > 0 {
+			setup, err := c.Setup(ctx)
+			if err != nil {
+				return err
+			}
+			same := m.sameRights(&t)
+			if foreign = !r.adopts(setup.Restored, m.object("token", anonymousID), t.ModifyIndex, same); foreign {
+				return nil
+			}
+			if !same {
+				warnOverwritten("token", anonymousID, ds)
+			}
+		}
+		_, err = c.UpdateACLToken(ctx, m.wanted())
+		return err
+	})
+	switch {
+	case err != nil:
+		ds.Append(diags.Error(refused("The anonymous token could not be changed", err)))
+	case foreign:
+		ds.AddAttributeError(path.Root("accessor_id"), "The anonymous token already has permissions", "Import it to manage them. Nothing was changed.")
+	}
+}
+
+// resetAnonymous removes all permissions from the anonymous token, which cannot be deleted.
+func resetAnonymous(ctx context.Context, c *api.Client) error {
+	_, err := c.UpdateACLToken(ctx, api.ACLToken{AccessorID: anonymousID, Description: "Anonymous Token"})
+	return err
+}
