@@ -227,7 +227,7 @@ func bodyOf(resource Resource, key, name string, body any) (Access, error) {
 }
 
 func accessOf(resource Resource, what, text string) (Access, error) {
-	a := Access(slices.Index(accesses[1:], text) + 1) //nolint:gosec // few
+	a := Access(slices.Index(accesses[1:], strings.ToLower(text)) + 1) //nolint:gosec // few
 	if a == Unsaid || a == List && resource != Key {
 		choice := "read, write or deny"
 		if resource == Key {

@@ -29,6 +29,7 @@ func TestParse(t *testing.T) {
 		"":                  "",
 		"# nothing\n":       "",
 		`operator = "read"`: "operator read",
+		`key "A" { policy = "Write" } acl = "READ"`:                                              `acl read; key "A" write`,
 		"\ufeffkey \"a\" { policy = \"write\" }\r\nkey_prefix \"\" {\r\n policy = \"read\"\r\n}": `key "a" write; key ""… read`,
 		`key "a/b" { policy = "list" } key "A/b" { policy = "deny" }`:                            `key "a/b" list; key "A/b" deny`,
 		`service "Web" { policy = "read" intentions = "write" }`:                                 `service "web" read`,

@@ -9,6 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
 )
@@ -52,12 +55,12 @@ func readExport(r io.Reader, key func(Entry) error) error {
 		return ErrForeign
 	}
 	for dec.More() {
-		var e exported
-		if err := dec.Decode(&e); err != nil {
+		var raw json.RawMessage
+		if err := dec.Decode(&raw); err != nil {
 			return misplaced(text, dec.InputOffset(), err)
 		}
-		entry := Entry(e)
-		if err := entry.check(uint64(len(e.Value))); err != nil {
+		entry, err := decodeEntry(raw)
+		if err != nil {
 			return misplaced(text, dec.InputOffset(), err)
 		}
 		if err := key(entry); err != nil {
@@ -72,6 +75,31 @@ func readExport(r io.Reader, key func(Entry) error) error {
 	}
 	return nil
 }
+
+// decodeEntry decodes one key. Unknown fields are ignored, except in an entry without a value: there one of them may be a
+// misspelled "value", and importing the entry would empty the key.
+func decodeEntry(raw []byte) (Entry, error) {
+	var e exported
+	if err := json.Unmarshal(raw, &e); err != nil {
+		return Entry{}, err
+	}
+	if e.Value == nil {
+		var fields map[string]json.RawMessage
+		if err := json.Unmarshal(raw, &fields); err != nil {
+			return Entry{}, err
+		}
+		for _, name := range slices.Sorted(maps.Keys(fields)) {
+			if !slices.Contains(knownFields, strings.ToLower(name)) {
+				return Entry{}, fmt.Errorf(`key %.80q has no "value", but an unknown field %.40q`, e.Key, name)
+			}
+		}
+	}
+	entry := Entry(e)
+	return entry, entry.check(uint64(len(e.Value)))
+}
+
+// knownFields are those of Consul's exports, and of its responses to GET /v1/kv.
+var knownFields = []string{"key", "flags", "value", "namespace", "partition", "session", "lockindex", "createindex", "modifyindex"}
 
 // misplaced is an error with the line that it is about.
 func misplaced(text []byte, offset int64, err error) error {

@@ -69,6 +69,7 @@ func TestReadRefuses(t *testing.T) {
 		"cut export":           {[]byte("[\n{\"key\": \"a\", \"value\": \"\"},\n"), consuldata.ErrDamaged, "line 2: it is cut off"},
 		"no base64":            {[]byte("[\n{\"key\": \"a\", \"value\": \"?\"}]"), consuldata.ErrDamaged, "line 2"},
 		"no key":               {[]byte(`[{"value": ""}]`), consuldata.ErrDamaged, "has no name"},
+		"misspelled value":     {[]byte(`[{"key": "k", "val": "dg=="}]`), consuldata.ErrDamaged, `unknown field "val"`},
 		"more":                 {[]byte(`[] []`), consuldata.ErrDamaged, "there is more"},
 		"long key":             {[]byte(`[{"key": "` + strings.Repeat("k", 513) + `"}]`), consuldata.ErrLimit, "has 513 bytes"},
 		"large value":          {consuldatatest.Snapshot(consuldata.Entry{Key: "big", Value: make([]byte, 512<<10+1)}), consuldata.ErrLimit, `"big" has 524289 bytes`},

@@ -262,9 +262,10 @@ it there, and the certificate is written beside the request.
 var certCreateClientCommand = command.Command{
 	Synopsis: "Issue a client certificate",
 	Usage:    "NAME --certs-dir=DIR [options]",
-	Help: `Makes client.NAME.crt and client.NAME.key. Whoever has them may do everything: there are
-no ACLs yet. On a server with an agent, --certs-dir=/var/lib/holdfast/pki makes it with the
-cluster's CA; bring ca.crt and the two files to the client, and remove the key here.
+	Help: `Creates client.NAME.crt and client.NAME.key, which let a client connect. With ACLs enabled, its
+token determines what it may do; otherwise it may do everything. On a server with an agent,
+--certs-dir=/var/lib/holdfast/pki issues them with the cluster's CA. Copy ca.crt and the two
+files to the client, and remove the key here.
 
   $ holdfast cert create-client root --certs-dir=certs
   $ sudo holdfast cert create-client root --certs-dir=/var/lib/holdfast/pki`,
