@@ -236,7 +236,7 @@ $(BIN)/released/%:
 
 .PHONY: testkilled
 testkilled: build ## applies that change a cluster under writes are killed at each of their steps
-	HOLDFAST_TEST_KILLED=1 TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) HOLDFAST_BINARY=$(BIN)/holdfast CHECKPOINT_DISABLE=1 $(GO) test -count=1 -v -run '^TestAccKilledSteps$$' ./internal/provider
+	HOLDFAST_TEST_KILLED=1 TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) HOLDFAST_BINARY=$(BIN)/holdfast CHECKPOINT_DISABLE=1 $(GO) test -count=1 -v -run '^TestAccKilled(Steps|Recovery)$$' ./internal/provider
 
 # Packages with concurrency. The race detector runs all tests of RACE_WHOLE, and the short form of RACE_SHORT.
 RACE_SHORT  := ./engine/console/... ./engine/failover/... ./engine/verify/...

@@ -30,8 +30,7 @@ type Setup struct {
 	Pending bool `json:"pending"`
 	// Restored is nil unless the cluster was created from a snapshot.
 	Restored *Restored `json:"restored,omitempty"`
-	// ACLBootstrapOpen means that ACLs are enabled and any client can create a management token. It is only
-	// reported to a client with operator:read.
+	// ACLBootstrapOpen means that ACLs are enabled and any client can create a management token.
 	ACLBootstrapOpen bool `json:"acl_bootstrap_open"`
 }
 

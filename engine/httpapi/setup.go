@@ -77,7 +77,6 @@ func (h *handler) serveSetup(w http.ResponseWriter, r *http.Request, p *params) 
 		if err != nil {
 			return err
 		}
-		s.ACLBootstrapOpen = s.ACLBootstrapOpen && h.check(r.Context(), acl.Operator, "", acl.Read) == nil
 		return writeJSON(w, s, p.pretty)
 	}
 	var change api.SettingsChange

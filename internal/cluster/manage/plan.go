@@ -105,6 +105,7 @@ func (c *Cluster) planResume(ctx context.Context, p *Plan) {
 	p.warn(problem.Error{What: "Host agents do not answer", Why: "No agent of the cluster tells what it is, so that it cannot be compared with the file",
 		Next: "An apply starts the agents, and refuses to go on if the cluster is not what the file says. Apply first, and change the file after that."})
 	c.planHold(p)
+	c.planSetup(ctx, p)
 	if err := p.seen.at.Preflight(ctx, c.Want.Platform(p.seen.ID, c.Binary, nil)); err != nil {
 		for _, err := range run.Causes(err) {
 			p.refuse(problem.From("The cluster cannot be made here", err, "Nothing was changed."))
@@ -112,6 +113,17 @@ func (c *Cluster) planResume(ctx context.Context, p *Plan) {
 		return
 	}
 	p.add(plan.PlatformOperations(c.Want.Location, c.planPlatform(ctx, p))...)
+}
+
+// planSetup plans what remains of a new cluster's restore and ACL setup.
+func (c *Cluster) planSetup(ctx context.Context, p *Plan) {
+	s := p.seen
+	if s.unfinished() && c.Want.NeedsSetup() || len(s.Nodes.AwaitingSetup()) > 0 {
+		p.add(plan.Setup(c.Want)...)
+	}
+	if s.Nodes.BootstrapOpen(ctx, s.at, s.Is.Settings) {
+		p.warn(plan.OpenBootstrap())
+	}
 }
 
 // planHold is what a plan says of whose the cluster is, and whether it is protected.
@@ -123,9 +135,6 @@ func (c *Cluster) planHold(p *Plan) {
 		}
 		if was.Unfinished {
 			p.change("go on with the apply that makes the cluster, which was interrupted")
-			if c.Want.RestoreFrom != "" {
-				p.add(plan.Restores(c.Want))
-			}
 		}
 		return
 	}
@@ -160,6 +169,7 @@ func (c *Cluster) planChanges(ctx context.Context, p *Plan) {
 	verdict := s.Nodes.Health()
 	p.warn(plan.HealthWarnings(verdict)...)
 	p.add(c.operations(ctx, p)...)
+	c.planSetup(ctx, p)
 	p.warn(p.Operations.Warnings(c.Want)...)
 	for _, name := range c.Want.Names() {
 		if slices.ContainsFunc(verdict.Of(name), func(f health.Finding) bool { return f.Kind == health.Joining }) {

@@ -98,6 +98,10 @@ func (ns Nodes) Settings(ctx context.Context, p platform.Platform) (map[string]s
 // Linearizable reads through a majority of each partition and says why it could
 // not.
 func (ns Nodes) Linearizable(ctx context.Context, p platform.Platform) error {
+	if closed := ns.AwaitingSetup(); len(closed) > 0 { // they refuse to read keys
+		_, err := closed.Setup(ctx, p)
+		return err
+	}
 	c, err := ns.Client(p)
 	if err != nil {
 		return err

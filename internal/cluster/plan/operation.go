@@ -21,8 +21,8 @@ const (
 	StageReady
 	StageRestart
 	StageLevel
-	StageSettings
 	StageRestore
+	StageSettings
 	// Stages is the number of stages.
 	Stages
 )
@@ -49,6 +49,7 @@ const (
 	KindRaiseLevel   Kind = "raise-level"
 	KindSetting      Kind = "setting"
 	KindRestore      Kind = "restore"
+	KindOpen         Kind = "open" // a new cluster starts to accept clients
 )
 
 var stages = map[Kind]Stage{
@@ -69,6 +70,7 @@ var stages = map[Kind]Stage{
 	KindRaiseLevel:   StageLevel,
 	KindSetting:      StageSettings,
 	KindRestore:      StageRestore,
+	KindOpen:         StageSettings,
 }
 
 // Effect is what an operation does to the availability of its node. It is empty if the node keeps serving.

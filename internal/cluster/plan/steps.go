@@ -116,10 +116,11 @@ func ForNew(want spec.Cluster) Operations {
 	for _, name := range want.Names() {
 		all = append(all, Creates(want, name))
 	}
-	if want.RestoreFrom != "" {
-		all = append(all, Restores(want))
+	all = all.With(settings(nil, want.Settings)...)
+	if want.NeedsSetup() {
+		all = all.With(Setup(want)...)
 	}
-	return all.With(settings(nil, want.Settings)...)
+	return all
 }
 
 // Creates returns the operation that creates a node.

@@ -55,7 +55,7 @@ type Apply struct {
 	Leaving Leaving
 	// Hold is that of the state which makes the cluster; nil where it is made already.
 	Hold *platform.Hold
-	// Restore has the cluster begin with the snapshot that the configuration names.
+	// Restore means that the cluster is being created, and may still need its restore or ACL setup.
 	Restore bool
 	// Notices are what somebody has to know after the apply, although it came to its end.
 	Notices []problem.Error

@@ -22,11 +22,12 @@ func (w *Apply) putSpecs(ctx context.Context, machines map[string]platform.Machi
 	names := w.Want.Names()
 	anew, lost := w.lostStores(ctx, machines)
 	localities := w.localities(ctx)
+	awaitSetup := w.awaitsSetup(ctx)
 	errs := make([]error, len(names))
 	var wg sync.WaitGroup
 	for i, name := range names {
 		if errs[i] = lost[name]; errs[i] == nil {
-			wg.Go(func() { errs[i] = w.putSpec(ctx, name, machines, name == anew, localities[name]) })
+			wg.Go(func() { errs[i] = w.putSpec(ctx, name, machines, name == anew, awaitSetup, localities[name]) })
 		}
 	}
 	wg.Wait()
@@ -34,7 +35,7 @@ func (w *Apply) putSpecs(ctx context.Context, machines map[string]platform.Machi
 }
 
 // putSpec hands a node its spec. anew: a lost store of it may be made anew.
-func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]platform.Machine, anew bool, locality string) error {
+func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]platform.Machine, anew, awaitSetup bool, locality string) error {
 	spec, ok := w.Want.NodeSpec(w.ID, name, machines)
 	if !ok {
 		return fmt.Errorf("node %s: the platform gave no machine with %d stores for it", name, len(w.Want.Stores))
@@ -44,7 +45,7 @@ func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]pl
 	if err := w.atRest(ctx, name, agent); err != nil {
 		return err
 	}
-	if locality != "" {
+	if locality != "" || awaitSetup {
 		st, err := w.status(ctx, agent)
 		if err != nil {
 			return fmt.Errorf("node %s: %w", name, err)
@@ -52,6 +53,7 @@ func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]pl
 		if st.Agent.AcceptsOptions {
 			spec.DefaultLocality = locality
 		}
+		spec.AwaitSetup = awaitSetup && st.Agent.SupportsSetup // an older agent would refuse the spec
 	}
 	var res agentapi.SpecResult
 	err := w.reach(ctx, func() (err error) {

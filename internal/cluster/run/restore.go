@@ -11,14 +11,25 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
-// CheckSnapshot reads the snapshot that a new cluster begins with to its end. nil is one that can be restored.
-func CheckSnapshot(path string) *problem.Error {
-	f, err := os.Open(path)
+// CheckSnapshot validates a value of restore_from. It verifies a file completely. Of a backup destination it checks only
+// the syntax, because the credentials may be on the servers alone.
+func CheckSnapshot(from string) *problem.Error {
+	p := problem.Error{Field: "restore_from", What: "The snapshot cannot be restored"}
+	if options.IsRestoreSource(from) {
+		_, refused := options.ParseRestoreSource(from)
+		if refused == nil {
+			return nil
+		}
+		p.Why, p.Next = "invalid backup destination: "+refused.Why, refused.Next+" Nothing was changed."
+		return &p
+	}
+	f, err := os.Open(from)
 	if err == nil {
 		defer func() { _ = f.Close() }() // it was only read
 		_, err = api.CheckSnapshot(f)
@@ -26,60 +37,114 @@ func CheckSnapshot(path string) *problem.Error {
 	if err == nil {
 		return nil
 	}
-	p := problem.Error{Field: "restore_from", What: "The snapshot cannot be restored", Why: err.Error(), Next: "Name a file that `holdfast snapshot save` wrote. Nothing was changed."}
+	p.Why, p.Next = err.Error(), "Specify a file that `holdfast snapshot save` wrote, or a backup destination. Nothing was changed."
 	if errors.Is(err, api.ErrNoSnapshot) {
-		p.Why = path + ": " + p.Why
+		p.Why = from + ": " + p.Why
 	}
 	return &p
 }
 
-// restore puts the keys of the snapshot into a cluster that has none. Where there are some, an earlier attempt brought
-// them, or somebody wrote them: they stay, and Notices says so.
+// restore restores restore_from into a new cluster, and never replaces keys. The servers record whether a restore is due, so
+// it does not depend on Terraform's state.
 func (w *Apply) restore(ctx context.Context) error {
-	if !w.Restore || w.Want.RestoreFrom == "" {
+	if w.Want.RestoreFrom == "" {
 		return nil
 	}
-	f, err := os.Open(w.Want.RestoreFrom)
-	if err != nil {
-		return fmt.Errorf("the snapshot to restore: %w", err)
+	closed, _, err := w.closedServers(ctx)
+	switch {
+	case err != nil:
+		return err
+	case len(closed) > 0:
+		w.Step("%s", plan.Restores(w.Want))
+		if err := w.resend(ctx, func() error { return w.restoreOnce(ctx, closed) }); err != nil {
+			return &problem.Error{Field: "restore_from", What: "The restore failed", Why: fmt.Sprintf("%s: %v", w.Want.RestoreFrom, err), Err: err,
+				Next: "The cluster accepts no clients until it succeeds. Fix the cause and apply again, or remove restore_from to open the cluster without the data."}
+		}
+	case w.Restore:
+		return w.restoreOpen(ctx)
 	}
-	defer func() { _ = f.Close() }() // it was only read
-	info, err := f.Stat()
-	if err != nil {
+	return nil
+}
+
+// restoreOpen is restore for a cluster that accepts clients: an interrupted apply has completed its setup, it existed
+// before, or its version has no setup.
+func (w *Apply) restoreOpen(ctx context.Context) error {
+	if setup, err := observe.Agents(ctx, w.Platform, w.Want.Names()).Setup(ctx, w.Platform); err != nil || setup.Restored != nil {
+		return err
+	}
+	if err := w.settle(ctx); err != nil { // ACLs must be enabled before the keys are readable
 		return err
 	}
 	w.Step("%s", plan.Restores(w.Want))
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
+	const manually = "run holdfast snapshot restore -other-cluster FILE on a server; holdfast snapshot fetch downloads a backup."
+	return w.resend(ctx, func() error {
 		nodes := observe.Agents(ctx, w.Platform, w.Want.Names())
-		if keys := nodes.Keys(); keys > 0 {
+		switch keys := nodes.Keys(); {
+		case keys > 0:
 			w.Notices = append(w.Notices, problem.Error{Field: "restore_from", What: "Nothing was restored: the cluster holds keys",
-				Why:  fmt.Sprintf("%d keys are in it. Either an earlier attempt restored them from %s, or somebody has written them since", keys, w.Want.RestoreFrom),
-				Next: "Look at them. To put the snapshot in their place, run holdfast snapshot restore -other-cluster " + w.Want.RestoreFrom})
+				Why:  fmt.Sprintf("it has %d keys, which clients wrote or an earlier apply restored from %s", keys, w.Want.RestoreFrom),
+				Next: "Inspect them. To replace them, " + manually})
 			return nil
+		case options.IsRestoreSource(w.Want.RestoreFrom):
+			return &problem.Error{Field: "restore_from", What: "The restore failed",
+				Why:  "the cluster already accepts clients, or its version of holdfast cannot restore from a backup destination",
+				Next: "Set restore_from to a file, or remove it and " + manually}
 		}
-		err := w.restoreOnce(ctx, nodes, f, info.Size())
-		if err == nil || !errors.Is(err, api.ErrOutcomeUnknown) {
+		if err := w.restoreOnce(ctx, nodes); err != nil {
+			return fmt.Errorf("restore %s: %w", w.Want.RestoreFrom, err)
+		}
+		return nil
+	})
+}
+
+// resend repeats a restore for as long as its outcome is unknown.
+func (w *Apply) resend(ctx context.Context, restore func() error) error {
+	for {
+		err := restore()
+		if !errors.Is(err, api.ErrOutcomeUnknown) {
 			return err
 		}
-		w.Step("the snapshot is sent again: %v", err)
+		w.Step("retry the restore: %v", err)
 		select {
-		case <-tick.C:
+		case <-time.After(time.Second):
 		case <-ctx.Done():
 			return err
 		}
 	}
 }
 
-func (w *Apply) restoreOnce(ctx context.Context, nodes observe.Nodes, f *os.File, size int64) error {
+func (w *Apply) restoreOnce(ctx context.Context, nodes observe.Nodes) error {
 	c, err := nodes.Client(w.Platform)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	if err := c.RestoreSnapshot(ctx, f, size, api.Restore{OtherCluster: true, OnlyEmpty: true, KeepACLs: w.Want.RestoreKeepACLs}); err != nil {
-		return fmt.Errorf("restore %s: %w", w.Want.RestoreFrom, err)
+	if options.IsRestoreSource(w.Want.RestoreFrom) {
+		return w.restoreBackup(ctx, c)
+	}
+	f, err := os.Open(w.Want.RestoreFrom)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }() // it was only read
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	return c.RestoreSnapshot(ctx, f, info.Size(), api.Restore{OtherCluster: true, OnlyEmpty: true, KeepACLs: w.Want.RestoreKeepACLs})
+}
+
+// restoreBackup makes a server restore the newest intact backup.
+func (w *Apply) restoreBackup(ctx context.Context, c *api.Client) error {
+	done, err := c.RestoreBackup(ctx, api.BackupRestore{From: w.Want.RestoreFrom, KeepACLs: w.Want.RestoreKeepACLs})
+	if err != nil {
+		return err
+	}
+	restored := fmt.Sprintf("%s, saved at %s", done.Archive.Name, done.Archive.At.UTC().Format(time.RFC3339))
+	w.Step("restored %s", restored)
+	for _, s := range done.Skipped {
+		w.Notices = append(w.Notices, problem.Error{Field: "restore_from", What: "A damaged backup was skipped", Why: s.Name + ": " + s.Error,
+			Next: "The cluster has the data of " + restored + ". Later writes are lost."})
 	}
 	return nil
 }

@@ -14,9 +14,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// settle makes the settings what the map says: what is not in it goes back to its
-// default.
+// settle applies the configured settings, resets the others to their defaults, and opens a new cluster to clients.
 func (w *Apply) settle(ctx context.Context) error {
+	closed, setup, err := w.closedServers(ctx)
+	if err != nil {
+		return err
+	}
 	nodes := observe.Agents(ctx, w.Platform, w.Want.Names())
 	have, err := nodes.Settings(ctx, w.Platform)
 	if err != nil {
@@ -24,11 +27,14 @@ func (w *Apply) settle(ctx context.Context) error {
 	}
 	have = spec.Observed(have, w.Want.Settings)
 	change := settingsChange(have, w.Want.Settings)
-	if len(change) == 0 {
-		return nil
-	}
 	for _, name := range slices.Sorted(maps.Keys(change)) {
 		w.Step("%s", plan.Sets(name, plan.Setting(have, name), plan.Setting(w.Want.Settings, name)))
+	}
+	if len(closed) > 0 {
+		return w.open(ctx, closed, setup, change)
+	}
+	if len(change) == 0 {
+		return nil
 	}
 	c, err := nodes.Client(w.Platform)
 	if err != nil {

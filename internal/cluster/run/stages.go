@@ -20,8 +20,8 @@ var executors = [plan.Stages]func(*Apply, context.Context) error{
 	plan.StageReady:        (*Apply).ready,
 	plan.StageRestart:      (*Apply).restart,
 	plan.StageLevel:        (*Apply).raiseLevel,
-	plan.StageSettings:     (*Apply).settle,
-	plan.StageRestore:      (*Apply).restore, // it needs the level, and ACLs must be enabled before the keys are readable
+	plan.StageRestore:      (*Apply).restore, // it needs the level
+	plan.StageSettings:     (*Apply).settle,  // it opens a new cluster to clients
 }
 
 // converge executes the plan.

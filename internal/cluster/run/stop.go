@@ -95,7 +95,7 @@ func (w *Apply) without(ctx context.Context, asked platform.Cluster, stop platfo
 		if st, err := w.status(ctx, agent); err != nil || st.Spec != nil {
 			return err
 		}
-		return w.putSpec(ctx, name, machines, false, w.localities(ctx)[name])
+		return w.putSpec(ctx, name, machines, false, w.awaitsSetup(ctx), w.localities(ctx)[name])
 	})
 	if err != nil {
 		return err

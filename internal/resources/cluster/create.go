@@ -70,7 +70,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	}
 	w.First = !w.Adopted
 	w.Plan = plan.ForNew(w.Want)
-	w.Restore = w.Want.RestoreFrom != ""
+	w.Restore = w.Want.NeedsSetup()
 	w.Hold = new(plan.NextHold(was, w.Adopted, w.Want.Protected))
 	if err := w.Platform.Preflight(limited, w.Want.Platform(w.ID, w.Binary, nil)); err != nil {
 		fail(problem.From("The cluster cannot be made here", err, "Nothing was changed."))

@@ -28,7 +28,7 @@ type held struct {
 	Protected bool `json:"protected,omitempty"`
 	// Lost: this state was to destroy the cluster, and another one has taken it over. The next refresh forgets it.
 	Lost bool `json:"lost,omitempty"`
-	// Restore: the cluster is still to get the keys of restore_from.
+	// Restore means that the restore or the ACL setup of a new cluster is not known to be complete.
 	Restore bool `json:"restore,omitempty"`
 	// Dying and Unseen are of the last refresh: the cluster is half destroyed, or cannot be looked at.
 	Dying  bool           `json:"dying,omitempty"`

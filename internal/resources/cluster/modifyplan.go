@@ -156,8 +156,8 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	}
 	base := r.baseline(c, rec, cloud)
 	ops, specs := plan.For(c.id, oldIn, wantIn, base), base.Specs(c.id, old, want)
-	if mine.Restore && want.RestoreFrom != "" {
-		ops = ops.With(plan.Restores(want))
+	if mine.Restore {
+		ops = ops.With(plan.Setup(want)...)
 	}
 	if want.Location.Remote() { // a local cluster gets a new binary with its next change
 		now = withUpgrades(now, ops)

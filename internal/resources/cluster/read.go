@@ -39,7 +39,7 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	was := mine
 	mine.Dying, mine.Unseen, mine.Loss = false, nil, nil
 	defer func() {
-		if known && !reflect.DeepEqual(was, mine) || mine.Dying || mine.Unseen != nil || mine.Loss != nil {
+		if known && !reflect.DeepEqual(was, mine) || mine.Restore || mine.Dying || mine.Unseen != nil || mine.Loss != nil {
 			mine.keep(ctx, resp.Private, &resp.Diagnostics)
 		}
 	}()
@@ -99,8 +99,11 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 		m.DeletionProtection = types.BoolValue(hold.Protected)
 	}
 	v := r.refresh(ctx, p, &m, d, resp.Private, &resp.Diagnostics)
-	if mine.Restore && d.RestoreFrom != "" {
-		v.pending = append(v.pending, plan.Restores(d).String())
+	if mine.Restore = mine.Restore || len(v.seen.Nodes.AwaitingSetup()) > 0; mine.Restore {
+		v.pending = append(v.pending, plan.Setup(d).Lines()...)
+	}
+	if v.seen.Nodes.BootstrapOpen(ctx, p, v.settings) {
+		resp.Diagnostics.Append(diags.Warning(plan.OpenBootstrap()))
 	}
 	for _, s := range v.warnings {
 		resp.Diagnostics.Append(diags.Warning(s))

@@ -130,8 +130,8 @@ func clusterSchema(ctx context.Context) schema.Schema {
 			},
 			"restore_from": schema.StringAttribute{
 				Optional: true,
-				MarkdownDescription: "Path of a snapshot that a new cluster begins with, where Terraform runs: a file that `holdfast snapshot save` wrote, also of another cluster with other servers. " +
-					"The plan checks the file; the apply restores it once the cluster has a leader, and an apply that was interrupted does it next time. Keys that are there already are never replaced. Without effect on a cluster that was made.",
+				MarkdownDescription: "The data of a new cluster: a backup destination (`gs://`, `s3://` or `file://`), from which a server restores the newest intact backup, or the path of a snapshot where Terraform runs. " +
+					"The cluster accepts no clients until the restore is complete, and the next apply resumes an interrupted one. Existing keys are never replaced. See [disaster recovery](../guides/backup.md#disaster-recovery).",
 				Validators: []validator.String{stringvalidator.LengthAtLeast(1)},
 			},
 			"restore_keep_acls": schema.BoolAttribute{

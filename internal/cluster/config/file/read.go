@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
@@ -107,7 +108,7 @@ func Parse(text []byte, dir string) (*Cluster, error) {
 		}
 		d.Local.Directory = filepath.Clean(d.Local.Directory)
 	}
-	if d.RestoreFrom != "" && !filepath.IsAbs(d.RestoreFrom) {
+	if d.RestoreFrom != "" && !filepath.IsAbs(d.RestoreFrom) && !options.IsRestoreSource(d.RestoreFrom) {
 		d.RestoreFrom = filepath.Join(dir, d.RestoreFrom)
 	}
 	if d.Binary != "" && !filepath.IsAbs(d.Binary) {

@@ -1,0 +1,75 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+)
+
+// A cluster that is created with restore_from or with ACLs accepts no clients until an apply opens it: putSpecs marks its
+// stores, restore loads the data, and settle opens it together with its settings.
+
+// awaitsSetup reports whether stores that are created now must refuse clients. That has no effect in a cluster that was opened.
+func (w *Apply) awaitsSetup(ctx context.Context) bool {
+	if w.First || w.Restore {
+		return w.Want.NeedsSetup()
+	}
+	return len(observe.Agents(ctx, w.Platform, w.Want.Names()).AwaitingSetup()) > 0
+}
+
+// closedServers returns the servers that await the setup, if a majority confirms that it is pending.
+func (w *Apply) closedServers(ctx context.Context) (observe.Nodes, api.Setup, error) {
+	nodes := observe.Agents(ctx, w.Platform, w.Want.Names())
+	closed := nodes.AwaitingSetup()
+	if len(closed) == 0 {
+		for _, n := range nodes {
+			if n.Status.Engine.Stores != nil && !n.Client() {
+				return nil, api.Setup{}, nil
+			}
+		}
+		return nil, api.Setup{}, fmt.Errorf("read the state of the setup: %w", observe.ErrNoEngine)
+	}
+	setup, err := closed.Setup(ctx, w.Platform)
+	if err != nil {
+		return nil, setup, fmt.Errorf("read the state of the setup: %w", err)
+	}
+	if !setup.Pending {
+		closed = nil
+	}
+	return closed, setup, nil
+}
+
+// open writes the settings, which opens the cluster, and waits until every server has applied them.
+func (w *Apply) open(ctx context.Context, closed observe.Nodes, setup api.Setup, settings map[string]*string) error {
+	if w.Want.RestoreFrom != "" && setup.Restored == nil && closed.Keys() == 0 {
+		return errors.New("the cluster stays closed to clients: its restore is not recorded")
+	}
+	w.Step("%s", plan.Opens(w.Want))
+	c, err := closed.Client(w.Platform)
+	if err != nil {
+		return fmt.Errorf("open the cluster: %w", err)
+	}
+	defer c.Close()
+	if err := c.CompleteSetup(ctx, settings); err != nil {
+		return fmt.Errorf("open the cluster: %w", err)
+	}
+	for {
+		if closed = observe.Agents(ctx, w.Platform, closed.Names()).AwaitingSetup(); len(closed) == 0 {
+			return ctx.Err()
+		}
+		select {
+		case <-time.After(w.every()):
+		case <-ctx.Done():
+			return fmt.Errorf("nodes %s do not accept clients yet: %w", strings.Join(closed.Names(), ", "), context.Cause(ctx))
+		}
+	}
+}

@@ -1,0 +1,251 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package provider_test
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+const (
+	appSecret   = "5b0c0a52-6d0e-4c59-9d55-0a1b2c3d4e5f"
+	anonymousID = "00000000-0000-0000-0000-000000000002"
+)
+
+// managedData are the resources in the cluster that is lost.
+const managedData = `
+resource "holdfast_kv" "k" {
+  location   = holdfast_cluster.c.location
+  cluster_id = holdfast_cluster.c.id
+  key        = "app/managed"
+  value      = "configured"
+}
+resource "holdfast_acl_policy" "app" {
+  location   = holdfast_cluster.c.location
+  cluster_id = holdfast_cluster.c.id
+  name       = "app"
+  rules      = "key_prefix \"app/\" { policy = \"Write\" }"
+}
+resource "holdfast_acl_role" "app" {
+  location   = holdfast_cluster.c.location
+  cluster_id = holdfast_cluster.c.id
+  name       = "app"
+  policies   = [holdfast_acl_policy.app.id]
+}
+resource "holdfast_acl_token" "app" {
+  location             = holdfast_cluster.c.location
+  cluster_id           = holdfast_cluster.c.id
+  roles                = [holdfast_acl_role.app.id]
+  secret_id_wo         = "` + appSecret + `"
+  secret_id_wo_version = 1
+}
+`
+
+const anonymousToken = `
+resource "holdfast_acl_token" "anonymous" {
+  location        = holdfast_cluster.c.location
+  cluster_id      = holdfast_cluster.c.id
+  accessor_id     = "` + anonymousID + `"
+  node_identities = ["a"]
+}
+`
+
+// disaster is a cluster with default-deny ACLs, managed data and backups.
+type disaster struct {
+	*workdir
+	nodes, backups string
+	accessor       string // of appSecret
+}
+
+func (d *disaster) configure(more string) {
+	d.configureNodes(d.nodes, fmt.Sprintf(`settings = { "acl.enabled" = "true", "acl.default_policy" = "deny" }
+backup = { destination = "file://%s" }
+%s`, d.backups, more))
+}
+
+// newDisaster creates the cluster. Its newest intact backup has an unmanaged key, and other values than the configuration.
+func newDisaster(t *testing.T, nodes string) *disaster {
+	t.Helper()
+	d := &disaster{workdir: newWorkdir(newSite(t, os.Geteuid() != 0)), nodes: nodes, backups: t.TempDir()}
+	d.configure("")
+	d.file("data.tf", managedData)
+	d.file("anonymous.tf", anonymousToken)
+	d.must(0, "apply", "-auto-approve")
+
+	ctx, c := t.Context(), d.client()
+	token, err := c.ACLTokenBySecret(ctx, appSecret)
+	d.ok(err)
+	d.accessor = token.AccessorID
+	policy, err := c.ACLPolicyByName(ctx, "app")
+	d.ok(err)
+	policy.Rules = ""
+	_, err = c.SetACLPolicy(ctx, policy)
+	d.ok(err, c.Put(ctx, "app/managed", []byte("outdated"), api.Write{}), c.Put(ctx, "app/data", []byte("precious"), api.Write{}))
+
+	var archive strings.Builder
+	d.ok(c.SaveSnapshot(ctx, &archive, api.Read{}))
+	first := d.awaitBackups(1)[0]
+	for i, content := range []string{archive.String(), archive.String()[:archive.Len()-10]} {
+		at := time.Now().Add(time.Duration(i+1) * time.Minute).UTC().Format("-20060102T150405Z.snap")
+		d.ok(os.WriteFile(first[:strings.LastIndexByte(first, '-')]+at, []byte(content), 0o600))
+	}
+	return d
+}
+
+func (d *disaster) ok(errs ...error) {
+	d.t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		d.t.Fatal(err)
+	}
+}
+
+func (d *disaster) awaitBackups(n int) (files []string) {
+	d.t.Helper()
+	d.eventually(time.Minute, func() (err error) {
+		if files, err = filepath.Glob(filepath.Join(d.backups, "*.snap")); err == nil && len(files) != n {
+			err = fmt.Errorf("backups: %v, want %d", files, n)
+		}
+		return err
+	})
+	return files
+}
+
+// as returns a client of node a with a token.
+func (d *disaster) as(secret string) *api.Client {
+	d.t.Helper()
+	c, err := api.New(api.Config{Addresses: []string{d.status("a").Engine.HTTPAddress}, Header: http.Header{"X-Consul-Token": {secret}}})
+	d.ok(err)
+	d.t.Cleanup(c.Close)
+	return c
+}
+
+// recovered checks the cluster after the apply that restored it. old are the backups of the lost cluster.
+// It returns the first backup of the new one.
+func (d *disaster) recovered(old []string) string {
+	d.t.Helper()
+	ctx := d.t.Context()
+	for key, want := range map[string]string{"app/data": "precious", "app/managed": "configured"} {
+		if got, err := d.as(appSecret).GetValue(ctx, key, api.Read{}); err != nil || string(got) != want {
+			d.t.Errorf("%s is %q, want %q: %v", key, got, want, err)
+		}
+	}
+	if _, err := d.as("").GetValue(ctx, "app/data", api.Read{}); !errors.Is(err, api.ErrPermissionDenied) {
+		d.t.Errorf("without a token: %v", err)
+	}
+	if token, err := d.client().ACLTokenBySecret(ctx, appSecret); err != nil || token.AccessorID != d.accessor {
+		d.t.Errorf("the token is %+v, want accessor %s: %v", token, d.accessor, err)
+	}
+	own := slices.DeleteFunc(d.awaitBackups(len(old)+1), func(name string) bool { return slices.Contains(old, name) })
+	if out, err := exec.CommandContext(ctx, os.Getenv("HOLDFAST_BINARY"), "snapshot", "verify", own[0]).CombinedOutput(); err != nil || !strings.Contains(string(out), ": 2 keys") {
+		d.t.Errorf("the first backup after the restore: %s, %v", out, err)
+	}
+	return own[0]
+}
+
+func (d *disaster) expect(out string, texts ...string) {
+	d.t.Helper()
+	for _, text := range texts {
+		if !strings.Contains(strings.Join(strings.Fields(out), " "), text) {
+			d.t.Errorf("the output lacks %q:\n%s", text, out)
+		}
+	}
+}
+
+// TestAccRecovery loses a cluster whose resources are still in the state, and restores it from its backup destination.
+func TestAccRecovery(t *testing.T) {
+	t.Parallel()
+	d := newDisaster(t, "nodes = { a = {} }")
+	ctx, old := t.Context(), d.awaitBackups(3)
+	d.ok(destroy(d.site.dir))
+
+	// A restore that fails leaves the cluster closed, even to Terraform, and is not dropped with the state.
+	d.configure(fmt.Sprintf(`restore_from = "file://%s/other-*"`, d.backups))
+	d.expect(d.must(1, "apply", "-auto-approve"), "no backup was found", "accepts no clients")
+	if _, err := d.as("").GetValue(ctx, "app/data", api.Read{}); !errors.Is(err, api.ErrSetupPending) {
+		t.Errorf("before the restore: %v", err)
+	}
+	d.awaitBackups(len(old))
+	d.ok(os.Remove(filepath.Join(d.workdir.dir, "terraform.tfstate")))
+	d.must(0, "import", "holdfast_cluster.c", "local:"+d.site.dir)
+
+	d.configure(fmt.Sprintf(`restore_from = "file://%s"`, d.backups))
+	d.expect(d.must(0, "apply", "-auto-approve"), "restore the keys of", "A damaged backup was skipped", "A restored key was overwritten", "A restored policy was overwritten")
+	d.recovered(old)
+	d.expect(d.must(0, "plan", "-detailed-exitcode"), "ACL bootstrap is open")
+
+	// What a client wrote after the restore is not adopted, but a policy that was created again is.
+	c := d.client()
+	policy, err := c.ACLPolicyByName(ctx, "app")
+	d.ok(err, c.DeleteACLPolicy(ctx, policy.ID), c.Put(ctx, "app/data", []byte("newer"), api.Write{}))
+	_, err = c.SetACLPolicy(ctx, api.ACLPolicy{Name: "app"})
+	d.ok(err)
+	d.file("anonymous.tf", `
+resource "holdfast_kv" "foreign" {
+  location = holdfast_cluster.c.location
+  key      = "app/data"
+  value    = "configured"
+}`)
+	d.expect(d.must(1, "apply", "-auto-approve"), "The key is there already")
+	if got, err := d.as(appSecret).GetValue(ctx, "app/data", api.Read{}); err != nil || string(got) != "newer" {
+		t.Errorf("app/data is %q: %v", got, err)
+	}
+	if token, err := c.ACLToken(ctx, anonymousID); err != nil || len(token.NodeIdentities) > 0 {
+		t.Errorf("the anonymous token after its removal: %+v, %v", token, err)
+	}
+
+	// Through endpoints, a wrong token fails the plan. An expired token is reported.
+	d.file("anonymous.tf", `
+resource "holdfast_kv" "direct" {
+  endpoints = holdfast_cluster.c.endpoints
+  key       = "app/direct"
+  value     = "v"
+}
+resource "holdfast_acl_token" "admin" {
+  location             = holdfast_cluster.c.location
+  accessor_id          = "0e1b7c1e-0000-4000-8000-000000000001"
+  policies             = ["global-management"]
+  expiration_ttl       = "1h"
+  secret_id_wo         = "0e1b7c1e-0000-4000-8000-000000000002"
+  secret_id_wo_version = 1
+}`)
+	d.env = append(d.env, "HOLDFAST_HTTP_TOKEN="+appSecret)
+	d.must(0, "apply", "-auto-approve")
+	d.ok(c.DeleteACLToken(ctx, "0e1b7c1e-0000-4000-8000-000000000001")) // as the leader does once it has expired
+	d.env = append(d.env, "HOLDFAST_HTTP_TOKEN=wrong")
+	out := d.must(1, "plan")
+	d.expect(out, "The cluster refused Terraform's token", "A token has expired")
+	if strings.Contains(out, "ACL bootstrap is open") {
+		t.Errorf("after a management token:\n%s", out)
+	}
+	d.ok(destroy(d.site.dir))
+}
+
+// TestAccKilledRecovery repeats a recovery once for each of its steps, and kills the first apply there.
+func TestAccKilledRecovery(t *testing.T) {
+	if os.Getenv("HOLDFAST_TEST_KILLED") == "" {
+		t.Skip("`make testkilled` runs this: it takes minutes")
+	}
+	d := newDisaster(t, threeNodes)
+	old := d.awaitBackups(3)
+	d.configure(fmt.Sprintf(`restore_from = "file://%s"`, d.backups))
+	for _, step := range []string{"node a: create", "spec: its first", "wait for a leader", "restore the keys", "restored acc-", "open the cluster"} {
+		t.Logf("killed at %q", step)
+		d.ok(destroy(d.site.dir))
+		d.killAt(step, true, "apply", "-auto-approve")
+		d.must(0, "apply", "-auto-approve")
+		d.must(0, "plan", "-detailed-exitcode")
+		d.ok(os.Remove(d.recovered(old))) // the next round would find the backups of two clusters
+	}
+	d.must(0, "destroy", "-auto-approve")
+}
