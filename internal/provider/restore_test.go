@@ -80,8 +80,9 @@ settings = { "acl.enabled" = "true", "acl.default_policy" = "deny" }
 	if err != nil {
 		t.Fatal(err)
 	}
-	if settings, err := s.client().Settings(t.Context()); err != nil || settings.Index > key.ModifyIndex {
-		t.Errorf("the keys were restored at index %d, and ACLs enabled at %d: %v", key.ModifyIndex, settings.Index, err)
+	// The restore is recorded only if the cluster was closed to clients, which it is until ACLs are enabled.
+	if setup, err := s.client().Setup(t.Context()); err != nil || !setup.Restored.HasKey("default", key.ModifyIndex) {
+		t.Errorf("the key has index %d, and the setup is %+v: %v", key.ModifyIndex, setup, err)
 	}
 	tokens, err := s.client().ACLTokens(t.Context())
 	if err != nil || slices.ContainsFunc(tokens, func(got api.ACLToken) bool { return got.AccessorID == token.AccessorID }) {
