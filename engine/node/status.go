@@ -62,7 +62,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 	found = append(found, n.front.Problems(now)...)
 	found = append(found, n.differences.Problems()...)
 	add(health.Backup, n.backups.Problem())
-	add(health.Other, n.gate.Problem())
+	add(health.SetupPending, n.gate.Problem())
 	return found
 }
 

@@ -44,6 +44,7 @@ const (
 	SideFull           Kind = "side_disk_full"
 	FailedOver         Kind = "failed_over"
 	SideUnhealthy      Kind = "side_disk_unhealthy"
+	SetupPending       Kind = "setup_pending"
 	Joining            Kind = "joining"
 	Lagging            Kind = "lagging"
 	Backup             Kind = "backup"
@@ -94,6 +95,7 @@ var kinds = []kindInfo{
 	{SideFull, 0, "A side disk is almost full"},
 	{FailedOver, atRisk, "A log has failed over to its side disk"},
 	{SideUnhealthy, 0, "A side disk is unhealthy"},
+	{SetupPending, repairable, "The cluster does not accept clients yet"},
 	{Joining, down | repairable, "A server is not a full member of the cluster yet"},
 	{Lagging, noQuorum, "A server lags behind the leader"},
 	{Backup, 0, "Backups are failing"},
