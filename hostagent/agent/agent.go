@@ -115,6 +115,7 @@ type Agent struct {
 		problems  []agentapi.Problem
 		refused   *agentapi.Problem // why a new program was given up
 		pki       *agentapi.PKI     // as last seen, nil where there is none
+		caCopy    agentapi.CACopy   // empty until the data disks were read
 		steps     provisioning
 		rates     ratesState
 		// again: the last convergence left something that is worth trying again, and so did

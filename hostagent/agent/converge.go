@@ -239,11 +239,17 @@ func (a *Agent) partsLocked(ctx context.Context, c *convergence, spec *agentapi.
 		c.sideAlone = len(stores.Stores) > 0 && !slices.Contains(ids[:len(spec.Stores)], "")
 		return problems
 	}
+	if problems = a.recoverCALocked(spec); len(problems) > 0 {
+		return problems
+	}
 	for _, o := range a.pendingCertificates(spec) {
 		c.doing(o)
 	}
 	if problems = a.certificatesLocked(ctx, spec); len(problems) > 0 {
 		return problems
+	}
+	if err := a.copyCALocked(spec); err != nil {
+		c.beside, c.again = append(c.beside, problem("the CA is not copied to every data disk", err, "Check the disk. The agent keeps trying.")), true
 	}
 	if problems = a.programLocked(); len(problems) > 0 {
 		return problems

@@ -33,6 +33,7 @@
 //	configs.json          the last configurations by their hash, which is what an
 //	                      engine says that it runs with
 //	engine-unit.json      which engine was started from which text of its unit
+//	<mount>/holdfast-ca/  on each data disk: a copy of the CA, see cacopy.go
 //	disk.lock             see package layout/disk
 //	/etc/holdfast         engine.json, logs.yaml: root's, readable for the engine's group
 //

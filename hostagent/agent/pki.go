@@ -110,11 +110,12 @@ func (a *Agent) changePKI(ctx context.Context, what string, change func() error)
 	if err == nil {
 		err = a.handAgain(ctx)
 	}
+	retry := err == nil && a.recopyCALocked()
 	give()
 	if err != nil {
 		return agentapi.PKI{}, refusedPKI(what, err)
 	}
-	if len(a.problemsNow()) > 0 { // the CA may be what it waits for
+	if retry || len(a.problemsNow()) > 0 { // the CA may be what it waits for
 		a.converge(false)
 	}
 	p, err := a.PKI(ctx)
@@ -173,7 +174,7 @@ func (a *Agent) lookPKI() (agentapi.PKI, pki.Held, error) {
 		p.Certificate = new(describe(held.Leaf, held.CAs))
 	}
 	a.mu.Lock()
-	a.mu.pki = nil
+	a.mu.pki, p.CACopy = nil, a.caCopyLocked()
 	if len(p.CAs) > 0 {
 		seen := p
 		a.mu.pki = &seen

@@ -287,6 +287,11 @@ func (r Removal) release(ctx context.Context, d disk.Disk) error {
 	if err != nil {
 		return err
 	}
+	if mounted && d.Store != nil && !r.KeepData {
+		if err := removeCACopy(d.Mount); err != nil { // a failed disk must not block the removal
+			r.Report("left: the copy of the CA on " + d.Mount + ": " + err.Error())
+		}
+	}
 	if mounted {
 		r.Report("unmount " + d.Mount)
 		bounded, cancel := context.WithTimeout(ctx, removeStop)

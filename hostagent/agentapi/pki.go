@@ -16,6 +16,8 @@ type PKI struct {
 	CAs []Certificate `json:"cas"`
 	// CAKey says that the node has the key of the newest CA, and can sign.
 	CAKey bool `json:"ca_key"`
+	// CACopy is the state of the CA's copies on the node's data disks. It is empty if the node keeps no copies.
+	CACopy CACopy `json:"ca_copy,omitempty"`
 	// CARotation is the word that the newest CA was asked for with.
 	CARotation string `json:"ca_rotation,omitempty"`
 	// Certificate is the node's own, nil before there is one, and Rotation the word
@@ -27,6 +29,16 @@ type PKI struct {
 	// which does not ask.
 	Behind string `json:"behind,omitempty"`
 }
+
+// CACopy is the state of the copies of the CA on a node's data disks.
+type CACopy string
+
+// States of the copies.
+const (
+	CACopyUnread  CACopy = "unread"  // the agent has not read the disks yet, so they may hold a CA
+	CACopyMissing CACopy = "missing" // a data disk has no copy, or an outdated one
+	CACopyCurrent CACopy = "current" // every data disk has the node's CAs and the newest CA's key
+)
 
 // Certificate is one certificate.
 type Certificate struct {

@@ -85,6 +85,8 @@ var (
 	ErrForeign = errors.New("a node is not the one that was meant")
 	// ErrNoKey: no node can sign with the newest CA.
 	ErrNoKey = errors.New("no node has the CA's key")
+	// ErrUnread: no node has a CA, but one may be on data disks that an agent has not read.
+	ErrUnread = errors.New("a node has not read its data disks, which may hold the cluster's CA")
 	// ErrContradiction: the nodes do not agree on which CA is the newer one.
 	ErrContradiction = errors.New("the nodes contradict each other")
 )
@@ -129,6 +131,9 @@ func next(nodes map[string]agentapi.PKI, want Want) (*Step, error) {
 		return nil, err
 	}
 	if newest == "" {
+		if i := slices.IndexFunc(names, func(n string) bool { return nodes[n].CACopy == agentapi.CACopyUnread }); i >= 0 {
+			return nil, fmt.Errorf("%w: %s. Fix the problems that its agent reports, and try again", ErrUnread, names[i])
+		}
 		return alone(want, &Step{Do: Make, Node: names[0], Rotation: want.CARotation})
 	}
 	isNewest := func(p agentapi.PKI) bool { return len(p.CAs) > 0 && p.CAs[0].Fingerprint == newest }

@@ -108,6 +108,8 @@ func parseNodes(t *testing.T, text string) *model {
 				n.pki.CAKey = true
 			case "rotation":
 				n.pki.CARotation = value
+			case "copy":
+				n.pki.CACopy = agentapi.CACopy(value)
 			case "cert":
 				m.made++
 				n.pki.Certificate = &agentapi.Certificate{Fingerprint: fmt.Sprintf("%s%d", n.name, m.made), Issuer: value}

@@ -20,6 +20,9 @@ import (
 // for a spec's only with this node's store in it, or with nothing in it yet; and it is
 // erased only where it holds nothing else.
 
+// CADir is the directory at the root of a data disk in which the agent keeps a copy of the cluster's CA.
+const CADir = "holdfast-ca"
+
 // beside are those of a file system's entries that neither the spec nor the making of the
 // file system put there, the topmost only. entries are relative to its root, parents
 // before what is in them. What is in a store's directory is the store's, where hasStore.
@@ -28,7 +31,7 @@ func (w Disk) beside(entries []string, hasStore bool) []string {
 	for _, e := range entries {
 		below := func(dir string) bool { return e == dir || strings.HasPrefix(e, dir+"/") }
 		switch {
-		case below("lost+found") || w.leads(e):
+		case below("lost+found") || below(CADir) || w.leads(e):
 		case hasStore && below(w.StoreDir):
 		case path.Dir(e) == w.StoreDir && slices.Contains([]string{"lost+found", store.LockName, store.FileName + ".tmp"}, path.Base(e)): // an interrupted making
 		case slices.ContainsFunc(strange, below):

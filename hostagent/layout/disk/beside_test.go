@@ -28,6 +28,7 @@ func TestBeside(t *testing.T) {
 		{"directories made, no store yet", "lost+found a a/store", false, nil},
 		{"a store half made", "a a/store a/store/holdfast-store.json.tmp a/store/holdfast.lock", false, nil},
 		{"a store", "a a/store a/store/holdfast-store.json a/store/raft", true, nil},
+		{"a store and the copy of the CA", "a a/store a/store/raft holdfast-ca holdfast-ca/ca.crt", true, nil},
 		{"a store elsewhere", "b b/store b/store/raft", false, []string{"b"}},
 		{"files beside a store", "a a/notes a/store a/store/raft dump", true, []string{"a/notes", "dump"}},
 		{"a log without an identity", "a a/store a/store/raft", false, []string{"a/store/raft"}},

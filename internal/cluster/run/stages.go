@@ -49,9 +49,11 @@ func (w *Apply) provide(ctx context.Context) (err error) {
 		return err
 	}
 	if w.Adopted {
-		return w.sameAgain(ctx) // all agents respond now
+		if err := w.sameAgain(ctx); err != nil { // all agents respond now
+			return err
+		}
 	}
-	return nil
+	return w.recoverCA(ctx, w.made)
 }
 
 // ready waits for a leader, and then does the work that needs running engines.

@@ -119,6 +119,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		resp.Diagnostics.Append(diags.Error(*p))
 		return
 	}
+	warnOfNewCA(ctx, want, made(want, now), machines, req.Private, &resp.Diagnostics)
 	c := change{m.ID.ValueString(), old, want, now}
 	switch {
 	case !recorded: // an earlier release wrote the state, and -refresh=false skipped the refresh

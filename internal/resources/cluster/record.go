@@ -87,6 +87,7 @@ func (r *Resource) refresh(ctx context.Context, p platform.Platform, m *model, d
 	v, rec := r.observe(ctx, p, m.ID.ValueString(), d, m.effectiveOf(ctx, ds), last)
 	rec.Refreshed = true
 	store(ctx, state, recordKey, rec, ds)
+	noteCACopy(ctx, v.seen.Nodes, state, ds)
 	m.PlannedOperations = types.ListValueMust(types.StringType, nil)
 	return v
 }
@@ -97,5 +98,6 @@ func (r *Resource) afterApply(ctx context.Context, w *run.Apply, known map[strin
 	last.Imported = false
 	v, rec := r.observe(ctx, w.Platform, w.ID, w.Want, known, last)
 	store(ctx, state, recordKey, rec, ds)
+	noteCACopy(ctx, v.seen.Nodes, state, ds)
 	return v
 }
