@@ -17,7 +17,7 @@ import (
 func cloudOf(project string, m gce.Machines) config.GCE {
 	o := config.GCE{
 		Project: project, Network: own(strings.TrimPrefix(m.Network, "projects/"+project+"/global/networks/"), ""), Image: cmp.Or(m.Image, config.Image), BootDiskType: own(m.BootDisk, ""),
-		ServiceAccount: own(m.ServiceAccount, ""), Labels: m.Labels, Tags: m.Tags, External: m.External,
+		ServiceAccount: own(m.ServiceAccount, ""), Scopes: m.Scopes, Labels: m.Labels, Tags: m.Tags, External: m.External,
 		User: cmp.Or(m.User, config.User), OSLogin: own(m.OSLogin, false), SSHRanges: m.SSHRanges, ByServiceAccount: m.ByServiceAccount,
 	}
 	if len(o.Labels) == 0 {

@@ -43,11 +43,11 @@ func gceAttribute() schema.Attribute {
 			"image": schema.StringAttribute{Optional: true, Computed: true, Default: stringdefault.StaticString(config.Image),
 				MarkdownDescription: "Path of the image, or of its family, for nodes that name none: Linux with systemd and Google's guest agent, which boots by UEFI. " +
 					"Another path replaces the machines, one at a time, and keeps their disks. A newer image of a family replaces nothing. Default `" + config.Image + "`."},
-			"boot_disk_type":  optional("Type of the boot disks. Default: `pd-balanced`, or `hyperdisk-balanced` if the machine type takes no other. For machines that are made from then on."),
-			"boot_disk_gb":    schema.Int64Attribute{Optional: true, MarkdownDescription: "Size of the boot disks in GB. Default: that of the image. For machines that are made from then on.", Validators: []validator.Int64{int64validator.Between(10, 2048)}},
+			"boot_disk_type":  optional("Type of the boot disks. Default: `pd-balanced`, or `hyperdisk-balanced` if the machine type takes no other. A change replaces the machines, one at a time, and keeps their data disks."),
+			"boot_disk_gb":    schema.Int64Attribute{Optional: true, MarkdownDescription: "Minimum size of the boot disks in GB. Default: that of the image. A smaller disk is grown, and its file system follows at the next boot.", Validators: []validator.Int64{int64validator.Between(10, 2048)}},
 			"service_account": optional("Email address of the machines' service account. Default: none, as Holdfast needs none. A change stops the machines, one at a time."),
 			"scopes": schema.ListAttribute{ElementType: types.StringType, Optional: true,
-				MarkdownDescription: "Scopes of the service account's tokens. Default: `cloud-platform` alone, which leaves permissions to IAM. For machines that are made from then on."},
+				MarkdownDescription: "Scopes of the service account's tokens. Default: `cloud-platform` alone, which leaves permissions to IAM. A change stops the machines, one at a time."},
 			"labels": schema.MapAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: "Labels of machines and disks, beside the cluster's own, which begin with `holdfast-`."},
 			"tags":   schema.ListAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: "Network tags of the machines, beside the cluster's own.", Validators: []validator.List{listvalidator.ValueStringsAre(validate.CloudName("tag"))}},
 			"external_addresses": boolAttribute(false, "Give every machine an external address, which Terraform logs in to. Otherwise it has to reach the internal ones: from within the network, through a VPN, or through the provider's `ssh.jump`. "+

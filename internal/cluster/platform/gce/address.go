@@ -64,12 +64,13 @@ func planAddress(cluster string, machine instance, have observed) []action {
 	}
 	for _, a := range have.reserved {
 		if a.cluster == cluster && a.node == machine.node() {
-			return []action{{do: releaseAddress, name: a.name, why: a.ip, address: a}}
+			return []action{{do: releaseAddress, name: a.name, why: "address: " + a.ip + " → " + machine.address, address: a}}
 		}
 	}
 	a := address{name: addressName(machine.labels[labelName], machine.node()), region: regionOf(machine.zone), ip: machine.address, subnetwork: machine.subnetwork,
 		cluster: cluster, node: machine.node(), zone: machine.zone}
-	return []action{{do: reserveAddress, name: a.name, why: a.ip, address: a}}
+	// Only another reservation proves the permission. Without that permission, a plan that showed the action would never be empty.
+	return []action{{do: reserveAddress, name: a.name, why: a.ip, address: a, quiet: len(have.reserved) == 0}}
 }
 
 // listAddresses are all internal addresses that are reserved, whoever did it. allowed is false for who may not see them: then
@@ -103,7 +104,7 @@ func (c *client) changeAddress(ctx context.Context, a action) error {
 			return c.addresses.Delete(ctx, &computepb.DeleteAddressRequest{Project: c.project, Region: at.region, Address: at.name, RequestId: id})
 		}))
 	}
-	row := &computepb.Address{Name: &at.name, Address: &at.ip, AddressType: new("INTERNAL"), Purpose: new("GCE_ENDPOINT"), Subnetwork: &at.subnetwork, Description: new(at.description())}
+	row := at.row()
 	err := c.mutate(ctx, "addresses.insert", at.name, func(ctx context.Context, id *string) (*compute.Operation, error) {
 		return c.addresses.Insert(ctx, &computepb.InsertAddressRequest{Project: c.project, Region: at.region, RequestId: id, AddressResource: row})
 	})

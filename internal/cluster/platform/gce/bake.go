@@ -213,7 +213,7 @@ func (b *Bakery) machine(cfg Config, r Recipe) instance {
 	n := cfg.Nodes[r.Name]
 	return instance{
 		name: fit("holdfast-bake-"+r.Name, maxName-wordLength-1) + "-" + b.word(), zone: n.Zone, machineType: n.MachineType, image: n.Image,
-		labels: map[string]string{labelImage: r.Name}, tags: cfg.Tags, subnetwork: cfg.subnetwork(n), public: cfg.External,
+		labels: map[string]string{labelImage: r.Name}, tags: cfg.Tags, subnetwork: cfg.subnetwork(n), public: cfg.External, bootGB: cfg.BootSizeGB,
 		metadata: map[string]string{metaAttributes: "TRUE", metaOSLogin: osLogin(cfg.OSLogin)},
 	}
 }
@@ -244,7 +244,7 @@ func (b *Bakery) cook(ctx context.Context, cfg Config, r Recipe, m instance, in 
 		return err
 	}
 	progress("stopping machine " + m.name)
-	if err := b.client.changeInstance(ctx, cfg, action{do: stopInstance, name: m.name, instance: m}); err != nil {
+	if err := b.client.changeInstance(ctx, action{do: stopInstance, name: m.name, instance: m}); err != nil {
 		return advised("stop machine "+m.name, err)
 	}
 	progress("creating image " + r.Image())

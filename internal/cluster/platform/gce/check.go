@@ -101,7 +101,7 @@ func check(want wantedNode, machine *instance, disks map[string]disk, kept strin
 			all.add(moved(machine.name, machine.address, a))
 		}
 		if machine.public != want.instance.public {
-			all.add(&problem.Cause{What: machine.name + " cannot become what is asked for", Err: errPublic, Next: "Leave that as it is, or replace the node by one of another name."})
+			all.add(&problem.Cause{What: machine.name + " cannot become what is asked for", Err: fmt.Errorf("%w: external address: %t → %t", errPublic, machine.public, want.instance.public), Next: "Leave that as it is, or replace the node by one of another name."})
 		}
 	}
 	for _, w := range want.disks {

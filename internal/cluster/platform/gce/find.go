@@ -14,8 +14,8 @@ import (
 )
 
 // Found is a cluster as the project shows it, with nothing but its name known: what an import begins with. File
-// systems and the port of the plain API are not among it: the agents know them. Nor are
-// Scopes and what the provider does.
+// systems and the port of the plain API are not among it: the agents know them. Nor is
+// what the provider does.
 type Found struct {
 	Machines Machines
 	Cluster  platform.Cluster
@@ -55,6 +55,9 @@ func read(cfg Config, id string, have observed) Found {
 		}
 		cfg.Network, cfg.MachineType, cfg.Image = i.network, i.machineType, i.image
 		cfg.ServiceAccount, cfg.External, cfg.DeletionProtection = i.account, i.public, i.protected
+		if !slices.Equal(i.scopes, []string{defaultScope}) {
+			cfg.Scopes = i.scopes
+		}
 		cfg.Labels = maps.Clone(i.labels)
 		maps.DeleteFunc(cfg.Labels, func(k, _ string) bool { return strings.HasPrefix(k, "holdfast-") || googles(k) })
 		cfg.Tags = slices.DeleteFunc(slices.Clone(i.tags), func(t string) bool { return t == tagOf(cfg.Cluster) })
@@ -94,11 +97,11 @@ func (c *Config) readDisks(disks []disk, into *platform.Cluster) {
 
 func (c *Config) readRules(rules []firewall, into *platform.Cluster) {
 	for _, f := range rules {
-		if !f.between {
+		if f.name != c.ruleNames()[0] {
 			c.SSHRanges = f.ranges
 			continue
 		}
-		c.ByServiceAccount = f.account != ""
+		c.ByServiceAccount = len(f.targetAccounts) > 0
 		for i, at := range []*int{&into.Ports.Server, &into.Ports.HTTPS} {
 			if i < len(f.ports) {
 				*at, _ = strconv.Atoi(f.ports[i]) // Google takes nothing else

@@ -6,34 +6,37 @@ package gce
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// firewall is a rule that lets TCP in.
+// firewall is a rule. Those of a cluster allow incoming TCP connections.
 type firewall struct {
 	name, network string
 	description   string
-	tag, account  string // of the machines; one of them
-	between       bool   // from the machines themselves, not from ranges
-	ranges, ports []string
-	disabled      bool
+	direction     string
+	// The machines are identified either by tags or by service accounts.
+	targetTags, targetAccounts []string
+	sourceTags, sourceAccounts []string
+	ranges                     []string
+	protocols, ports           []string // that are allowed
+	denied                     []string // protocols
+	disabled                   bool
 }
 
 // rules are the firewall rules: between the nodes, and for SSH.
 func (c Config) rules(id string, ports agentapi.Ports, network string) []firewall {
 	rule := func(name, what string) firewall {
-		f := firewall{name: tagOf(c.Cluster) + name, network: network, description: owner(id) + "\n" + what}
+		f := firewall{name: tagOf(c.Cluster) + name, network: network, description: owner(id) + "\n" + what, direction: "INGRESS", protocols: []string{"tcp"}}
 		if c.ByServiceAccount {
-			f.account = c.ServiceAccount
+			f.targetAccounts = []string{c.ServiceAccount}
 		} else {
-			f.tag = tagOf(c.Cluster)
+			f.targetTags = []string{tagOf(c.Cluster)}
 		}
 		return f
 	}
 	nodes := rule("-nodes", "The nodes of the cluster "+c.Cluster+" reach each other.")
-	nodes.between = true
+	nodes.sourceTags, nodes.sourceAccounts = nodes.targetTags, nodes.targetAccounts
 	for _, p := range []int{ports.Server, ports.HTTPS} {
 		if p != 0 {
 			nodes.ports = append(nodes.ports, fmt.Sprint(p))
@@ -53,8 +56,7 @@ func (c Config) ruleNames() []string {
 	return []string{tagOf(c.Cluster) + "-nodes", tagOf(c.Cluster) + "-ssh"}
 }
 
-// planFirewall decides for the rules. One that names the machines otherwise, which cannot be
-// patched, is made anew.
+// planFirewall decides for the rules. One that cannot be patched is deleted and created again.
 func planFirewall(want, have []firewall) task {
 	var t task
 	var gone, made []action
@@ -64,13 +66,13 @@ func planFirewall(want, have []firewall) task {
 			made = append(made, action{do: createFirewall, name: w.name, firewall: w})
 			continue
 		}
-		switch h := have[n]; {
-		case h.same(w):
-		case h.network != w.network || h.tag != w.tag || h.account != w.account || h.between != w.between:
-			gone = append(gone, action{do: deleteFirewall, name: w.name, why: "it is to be for other machines", firewall: h})
-			made = append(made, action{do: createFirewall, name: w.name, firewall: w})
+		switch why, patches := firewallDrift(w, have[n]); {
+		case why == "":
+		case patches:
+			made = append(made, action{do: changeFirewall, name: w.name, why: why, firewall: w})
 		default:
-			made = append(made, action{do: changeFirewall, name: w.name, why: h.traffic() + " → " + w.traffic(), firewall: w})
+			gone = append(gone, action{do: deleteFirewall, name: w.name, why: why, firewall: have[n]})
+			made = append(made, action{do: createFirewall, name: w.name, firewall: w})
 		}
 	}
 	for _, h := range have {
@@ -83,19 +85,27 @@ func planFirewall(want, have []firewall) task {
 	return t
 }
 
-func (f firewall) same(o firewall) bool {
-	return f.network == o.network && f.tag == o.tag && f.account == o.account && f.between == o.between && f.disabled == o.disabled &&
-		slices.Equal(f.ports, o.ports) && slices.Equal(f.ranges, o.ranges)
-}
-
-// traffic is what a rule lets in.
-func (f firewall) traffic() string {
-	s := strings.Join(f.ports, ",")
-	if len(f.ranges) > 0 {
-		s += " from " + strings.Join(f.ranges, ",")
+// firewallDrift lists what differs in a rule, and reports whether a patch corrects that. A patch cannot change the network or
+// the direction, and cannot empty a list.
+func firewallDrift(want, have firewall) (why string, patches bool) {
+	var d differences
+	d.compare("network", have.network, want.network)
+	d.compare("direction", have.direction, want.direction)
+	patches = len(d) == 0
+	for _, list := range []struct {
+		attribute  string
+		have, want []string
+	}{
+		{"protocols", have.protocols, want.protocols}, {"ports", have.ports, want.ports}, {"denied protocols", have.denied, want.denied},
+		{"source ranges", have.ranges, want.ranges},
+		{"source tags", have.sourceTags, want.sourceTags}, {"source service accounts", have.sourceAccounts, want.sourceAccounts},
+		{"target tags", have.targetTags, want.targetTags}, {"target service accounts", have.targetAccounts, want.targetAccounts},
+	} {
+		if d.compare(list.attribute, list.have, list.want) && len(list.want) == 0 {
+			patches = false
+		}
 	}
-	if f.disabled {
-		s += ", disabled"
-	}
-	return s
+	d.compare("disabled", have.disabled, want.disabled)
+	d.compare("description", have.description, want.description)
+	return d.String(), patches
 }

@@ -327,3 +327,12 @@ func newSlow(t *testing.T, c *cloud, latency time.Duration) string {
 	t.Cleanup(web.Close)
 	return web.URL
 }
+
+// traffic is what a rule allows.
+func (f firewall) traffic() string {
+	s := strings.Join(f.ports, ",")
+	if len(f.ranges) > 0 {
+		s += " from " + strings.Join(f.ranges, ",")
+	}
+	return s
+}

@@ -35,7 +35,9 @@ const (
 	setAccount     verb = "set service account"
 	attachDisk     verb = "attach disk"
 	detachDisk     verb = "detach disk"
-	keepDisk       verb = "keep disk" // when its machine is deleted
+	keepDisk       verb = "keep disk"       // when its machine is deleted
+	tieDisk        verb = "set auto-delete" // of the boot disk
+	setRestart     verb = "set scheduling"
 	setLabels      verb = "label machine"
 	setTags        verb = "tag machine"
 	setMetadata    verb = "set metadata"
@@ -57,6 +59,7 @@ type action struct {
 	disk     disk       // as it should be; with the fingerprint of what is there
 	instance instance   // likewise
 	at       attachment // of attachDisk, detachDisk, keepDisk
+	quiet    bool       // it is not shown in a plan
 	grows    bool       // of tuneDisk: it changes the size, too
 	firewall firewall
 	address  address
@@ -127,8 +130,7 @@ func (p plan) lines() []string {
 	return out
 }
 
-// pending are the actions by node, each node's in order; "" is what is no node's. Addresses are reserved beside what an apply is
-// made for: that alone is no reason for one, and who may not do it would never see an empty plan.
+// pending are the actions by node, each node's in order; "" is what is no node's.
 func (p plan) pending() platform.Pending {
 	out := platform.Pending{}
 	for i, tasks := range [][]task{p.parallel, p.serial, p.late} {
@@ -218,6 +220,10 @@ func planNode(want wantedNode, have observed, kept string) (t, serial, late task
 	first := planDisks(want, machine, disks, address)
 	if machine != nil {
 		first = append(first, planAddress(want.instance.labels[labelCluster], *machine, have)...)
+		boot, ok := disks[bootRole]
+		if machine.bootType = boot.kind.Type; ok && replaced(want.instance, *machine) == "" {
+			first = append(first, planBootDisk(want.instance, boot)...)
+		}
 	}
 	t.then(first...)
 	late.then(surplus(want, disks)...)
@@ -355,22 +361,6 @@ func tuned(want, have DiskKind) string {
 	return strings.Join(out, ", ")
 }
 
-// differing names the keys in which two maps differ.
-func differing(want, have map[string]string) string {
-	keys := map[string]bool{}
-	for k, v := range want {
-		if h, ok := have[k]; !ok || h != v {
-			keys[k] = true
-		}
-	}
-	for k := range have {
-		if _, ok := want[k]; !ok && !googles(k) {
-			keys[k] = true
-		}
-	}
-	return strings.Join(slices.Sorted(maps.Keys(keys)), ", ")
-}
-
 // replaced says what differs where that takes another machine with the same address, and the disks that are left; empty where it does not.
 func replaced(want, have instance) string {
 	switch {
@@ -381,7 +371,7 @@ func replaced(want, have instance) string {
 	case want.machineType != have.machineType && !changes(have, want.machineType):
 		return "machine type " + have.machineType + " → " + want.machineType
 	}
-	return ""
+	return fixedDrift(want, have)
 }
 
 // planInstance decides for a machine that is there. What needs no stop comes first; disks are attached
@@ -393,7 +383,7 @@ func planInstance(t, serial *task, want, have instance) {
 	at := func(do verb, why string) action {
 		i := want
 		i.labelPrint, i.tagPrint, i.metadataPrint, i.others, i.id = have.labelPrint, have.tagPrint, have.metadataPrint, have.others, have.id
-		i.labels = withGoogles(want.labels, have.labels)
+		i.labels, i.scheduling = withGoogles(want.labels, have.labels), have.scheduling
 		return action{do: do, name: have.name, why: why, instance: i}
 	}
 	if have.suspended() { // nothing else can be done with it
@@ -424,16 +414,27 @@ func planInstance(t, serial *task, want, have instance) {
 			a := at(attachDisk, w.disk)
 			a.at = w
 			t.then(a)
-		case have.disks[n].device != w.device: // the agent would not find it
-			off, on := at(detachDisk, w.disk+" is "+have.disks[n].device), at(attachDisk, w.disk)
+		case have.disks[n].device != w.device || have.disks[n].readOnly: // the agent could not find it, or not write to it
+			var d differences
+			d.compare("device name", have.disks[n].device, w.device)
+			d.compare("read-only", have.disks[n].readOnly, w.readOnly)
+			off, on := at(detachDisk, w.disk+", "+d.String()), at(attachDisk, w.disk)
 			off.at, on.at = have.disks[n], w
 			serial.then(off)
 			serial.then(on)
 		case have.disks[n].autoDelete:
-			a := at(keepDisk, w.disk)
+			a := at(keepDisk, w.disk+", auto-delete: true → false")
 			a.at = have.disks[n]
 			t.then(a)
 		}
+	}
+	if n := slices.IndexFunc(have.disks, func(a attachment) bool { return a.boot && !a.autoDelete }); n >= 0 {
+		a := at(tieDisk, "boot disk: false → true")
+		a.at = have.disks[n]
+		t.then(a)
+	}
+	if have.noRestart {
+		t.then(at(setRestart, "automatic restart: false → true"))
 	}
 	if !sameLabels(want.labels, have.labels) {
 		t.then(at(setLabels, differing(want.labels, have.labels)))
@@ -447,7 +448,8 @@ func planInstance(t, serial *task, want, have instance) {
 	if want.protected != have.protected {
 		t.then(at(map[bool]verb{true: protect, false: unprotect}[want.protected], ""))
 	}
-	change := want.machineType != have.machineType || want.account != have.account
+	account := accountDrift(want, have)
+	change := want.machineType != have.machineType || account != ""
 	on := t
 	if change && !have.stopped() {
 		on = serial
@@ -456,8 +458,8 @@ func planInstance(t, serial *task, want, have instance) {
 	if want.machineType != have.machineType {
 		on.then(at(setType, have.machineType+" → "+want.machineType))
 	}
-	if want.account != have.account {
-		on.then(at(setAccount, have.account+" → "+want.account))
+	if account != "" {
+		on.then(at(setAccount, account))
 	}
 	if change || have.stopped() {
 		on.then(at(startInstance, ""))

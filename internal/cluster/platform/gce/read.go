@@ -185,11 +185,14 @@ func instanceOf(i *computepb.Instance) instance {
 		}
 	}
 	out.image = out.metadata[metaImage]
+	shield := i.GetShieldedInstanceConfig()
+	out.safeguards = safeguards{forwards: i.GetCanIpForward(), noSecureBoot: !shield.GetEnableSecureBoot(), noVTPM: !shield.GetEnableVtpm(), noIntegrityChecks: !shield.GetEnableIntegrityMonitoring()}
+	out.scheduling, out.noRestart = i.GetScheduling(), !i.GetScheduling().GetAutomaticRestart()
 	for _, a := range i.GetDisks() {
 		if a.GetType() == "SCRATCH" {
 			out.ssds++
 		} else if a.GetSource() != "" {
-			out.disks = append(out.disks, attachment{device: a.GetDeviceName(), disk: last(a.GetSource()), boot: a.GetBoot(), autoDelete: a.GetAutoDelete()})
+			out.disks = append(out.disks, attachment{device: a.GetDeviceName(), disk: last(a.GetSource()), boot: a.GetBoot(), autoDelete: a.GetAutoDelete(), readOnly: a.GetMode() == "READ_ONLY"})
 		}
 	}
 	for _, nic := range i.GetNetworkInterfaces()[:min(1, len(i.GetNetworkInterfaces()))] {
@@ -199,7 +202,7 @@ func instanceOf(i *computepb.Instance) instance {
 		}
 	}
 	for _, a := range i.GetServiceAccounts() {
-		out.account = a.GetEmail()
+		out.account, out.scopes = a.GetEmail(), slices.Sorted(slices.Values(a.GetScopes()))
 	}
 	return out
 }
@@ -207,11 +210,18 @@ func instanceOf(i *computepb.Instance) instance {
 func firewallOf(f *computepb.Firewall) firewall {
 	out := firewall{
 		name: f.GetName(), network: path(f.GetNetwork(), ""), description: f.GetDescription(), disabled: f.GetDisabled(),
-		between: len(f.GetSourceTags())+len(f.GetSourceServiceAccounts()) > 0, ranges: slices.Sorted(slices.Values(f.GetSourceRanges())),
+		direction: f.GetDirection(), ranges: slices.Sorted(slices.Values(f.GetSourceRanges())),
+		sourceTags: f.GetSourceTags(), sourceAccounts: f.GetSourceServiceAccounts(), targetTags: f.GetTargetTags(), targetAccounts: f.GetTargetServiceAccounts(),
 	}
-	out.tag, out.account = strings.Join(f.GetTargetTags(), ","), strings.Join(f.GetTargetServiceAccounts(), ",")
 	for _, a := range f.GetAllowed() {
-		out.ports = append(out.ports, a.GetPorts()...)
+		out.protocols, out.ports = append(out.protocols, a.GetIPProtocol()), append(out.ports, a.GetPorts()...)
+		if len(a.GetPorts()) == 0 {
+			out.ports = append(out.ports, "all")
+		}
+	}
+	out.protocols = slices.Compact(out.protocols)
+	for _, d := range f.GetDenied() {
+		out.denied = append(out.denied, d.GetIPProtocol())
 	}
 	return out
 }

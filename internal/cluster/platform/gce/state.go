@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"cloud.google.com/go/compute/apiv1/computepb"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 )
@@ -36,14 +38,18 @@ type attachment struct {
 	device, disk string
 	boot         bool
 	autoDelete   bool
+	readOnly     bool
 }
 
 // instance is a machine, as it is or as it should be.
 type instance struct {
+	safeguards
+
 	name, zone  string
 	machineType string
 	image       string // as it was asked for
 	account     string
+	scopes      []string // of the account, sorted
 	labels      map[string]string
 	tags        []string
 	metadata    map[string]string // the cluster's part of it
@@ -54,8 +60,12 @@ type instance struct {
 	protected   bool
 	disks       []attachment // without local SSDs
 	ssds        int          // local SSDs; of one that should be: those that do not come with its type
+	noRestart   bool         // it is not restarted automatically after its host fails
+	bootType    string       // of one that should be: "" unless configured
+	bootGB      int64        // of one that should be: 0 unless configured
 
 	// Only of one that is there:
+	scheduling                          *computepb.Scheduling
 	id                                  uint64
 	status                              string            // RUNNING, TERMINATED, PROVISIONING …
 	labelPrint, tagPrint, metadataPrint string            // fingerprints
@@ -209,7 +219,10 @@ func (c Config) node(p platform.Cluster, name, network string) wantedNode {
 		network: network, name: instanceName(c.Cluster, name), zone: n.Zone, machineType: n.MachineType, image: n.Image, account: c.ServiceAccount, labels: labels,
 		tags: slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(c.Tags), tagOf(c.Cluster))))), protected: c.DeletionProtection,
 		metadata: map[string]string{metaAttributes: "TRUE", metaOSLogin: osLogin(c.OSLogin), metaImage: n.Image},
-		address:  n.Address, subnetwork: c.subnetwork(n), public: c.External, ssds: ask,
+		address:  n.Address, subnetwork: c.subnetwork(n), public: c.External, ssds: ask, bootType: c.BootDisk, bootGB: c.BootSizeGB,
+	}
+	if i.account != "" {
+		i.scopes = slices.Compact(slices.Sorted(slices.Values(c.Scopes)))
 	}
 	switch {
 	case c.PublicKey != "":

@@ -20,7 +20,7 @@ var impacts = map[verb]platform.Impact{
 func (t task) steps(serial bool) []platform.Step {
 	var out []platform.Step
 	for _, a := range slices.Concat(t.stages...) {
-		if a.do == reserveAddress || a.do == releaseAddress {
+		if a.quiet {
 			continue
 		}
 		s := platform.Step{Text: a.String(), Impact: impacts[a.do], Irreversible: a.do == deleteDisk || a.do == growDisk || a.grows}

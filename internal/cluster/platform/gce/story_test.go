@@ -4,6 +4,7 @@
 package gce
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -232,7 +233,7 @@ func made(cfg Config, c platform.Cluster) observed {
 		i.subnetwork = "projects/holdfast-test/regions/" + regionOf(i.zone) + "/subnetworks/default"
 		i.disks = append([]attachment{{device: bootRole, disk: i.name, boot: true, autoDelete: true}}, i.disks...)
 		o.instances = append(o.instances, i)
-		boot := disk{name: i.name, zone: i.zone, labels: with(i.labels, labelDisk, bootRole), kind: DiskKind{Type: "pd-balanced"}, sizeGB: 10}
+		boot := disk{name: i.name, zone: i.zone, labels: with(i.labels, labelDisk, bootRole), kind: DiskKind{Type: cmp.Or(i.bootType, "pd-balanced")}, sizeGB: cmp.Or(i.bootGB, 10)}
 		for k, d := range append(slices.Clone(w.disks), boot) {
 			d.status, d.user, d.used = "READY", i.name, true
 			if k == 0 {

@@ -4,10 +4,10 @@
 package gce
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,8 +15,7 @@ import (
 	compute "cloud.google.com/go/compute/apiv1"
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"github.com/googleapis/gax-go/v2"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
+	"google.golang.org/protobuf/proto"
 )
 
 // act carries one action out, and returns when it is done.
@@ -41,7 +40,7 @@ func (c *client) act(ctx context.Context, cfg Config, a action) error {
 	case createInstance:
 		return c.insertInstance(ctx, cfg, a.instance)
 	}
-	return c.changeInstance(ctx, cfg, a)
+	return c.changeInstance(ctx, a)
 }
 
 // settle waits until the status that look returns is none of a change. What is gone has
@@ -70,13 +69,7 @@ func (c *client) changeDisk(ctx context.Context, a action) error {
 	d := a.disk
 	switch a.do {
 	case createDisk:
-		row := &computepb.Disk{Name: &d.name, SizeGb: &d.sizeGB, Type: new(c.zonal(d.zone, "diskTypes", d.kind.Type)), Labels: d.labels}
-		if d.kind.IOPS != 0 {
-			row.ProvisionedIops = &d.kind.IOPS
-		}
-		if d.kind.ThroughputMiBs != 0 {
-			row.ProvisionedThroughput = &d.kind.ThroughputMiBs
-		}
+		row := c.diskRow(d)
 		err := c.mutate(ctx, "disks.insert", d.name, func(ctx context.Context, id *string) (*compute.Operation, error) {
 			return c.disks.Insert(ctx, &computepb.InsertDiskRequest{Project: c.project, Zone: d.zone, RequestId: id, DiskResource: row})
 		})
@@ -155,19 +148,7 @@ func (c *client) changeFirewall(ctx context.Context, a action) error {
 			return c.firewalls.Delete(ctx, &computepb.DeleteFirewallRequest{Project: c.project, Firewall: f.name, RequestId: id})
 		}))
 	}
-	row := &computepb.Firewall{
-		Name: &f.name, Description: &f.description, Direction: new("INGRESS"), Network: &f.network, Disabled: new(false),
-		Allowed: []*computepb.Allowed{{IPProtocol: new("tcp"), Ports: f.ports}}, SourceRanges: f.ranges,
-	}
-	switch {
-	case f.account != "":
-		row.TargetServiceAccounts = []string{f.account}
-	default:
-		row.TargetTags = []string{f.tag}
-	}
-	if f.between {
-		row.SourceTags, row.SourceServiceAccounts = row.TargetTags, row.TargetServiceAccounts
-	}
+	row := f.row()
 	if a.do == changeFirewall {
 		return c.mutate(ctx, "firewalls.patch", f.name, func(ctx context.Context, id *string) (*compute.Operation, error) {
 			return c.firewalls.Patch(ctx, &computepb.PatchFirewallRequest{Project: c.project, Firewall: f.name, RequestId: id, FirewallResource: row})
@@ -191,45 +172,7 @@ func (c *client) insertInstance(ctx context.Context, cfg Config, i instance) err
 		}
 		i.metadata = with(i.metadata, metaKeys, own)
 	}
-	row := &computepb.Instance{
-		Name: &i.name, MachineType: new(c.zonal(i.zone, "machineTypes", i.machineType)), Labels: i.labels, Tags: &computepb.Tags{Items: i.tags},
-		Metadata: metadata(i, ""), DeletionProtection: &i.protected, CanIpForward: new(false),
-		// A machine that Google's host lost starts again. What becomes of it at the host's maintenance is left to Google: a
-		// live migration, which is a pause, where the machine type can be moved.
-		Scheduling:             &computepb.Scheduling{AutomaticRestart: new(true)},
-		ShieldedInstanceConfig: &computepb.ShieldedInstanceConfig{EnableSecureBoot: new(true), EnableVtpm: new(true), EnableIntegrityMonitoring: new(true)},
-	}
-	boot := &computepb.AttachedDiskInitializeParams{
-		SourceImage: new(path(i.image, c.project)), DiskType: new(c.zonal(i.zone, "diskTypes", cfg.boot(i.machineType))),
-		Labels: with(i.labels, labelDisk, bootRole),
-	}
-	if cfg.BootSizeGB != 0 {
-		boot.DiskSizeGb = &cfg.BootSizeGB
-	}
-	row.Disks = []*computepb.AttachedDisk{{Boot: new(true), AutoDelete: new(true), DeviceName: new(bootRole), InitializeParams: boot}}
-	for _, a := range i.disks {
-		row.Disks = append(row.Disks, c.attached(i.zone, a))
-	}
-	for range i.ssds {
-		row.Disks = append(row.Disks, &computepb.AttachedDisk{Type: new("SCRATCH"), Interface: new("NVME"), AutoDelete: new(true),
-			InitializeParams: &computepb.AttachedDiskInitializeParams{DiskType: new(c.zonal(i.zone, "diskTypes", machines.LocalSSD))}})
-	}
-	nic := &computepb.NetworkInterface{}
-	if i.subnetwork != "" {
-		nic.Subnetwork = &i.subnetwork
-	} else {
-		nic.Network = new(cfg.network())
-	}
-	if i.address != "" {
-		nic.NetworkIP = &i.address
-	}
-	if i.public {
-		nic.AccessConfigs = []*computepb.AccessConfig{{Name: new("External NAT"), Type: new("ONE_TO_ONE_NAT")}}
-	}
-	row.NetworkInterfaces = []*computepb.NetworkInterface{nic}
-	if i.account != "" {
-		row.ServiceAccounts = []*computepb.ServiceAccount{{Email: &i.account, Scopes: cfg.Scopes}}
-	}
+	row := c.instanceRow(cfg, i)
 	err := c.mutate(ctx, "instances.insert", i.name, func(ctx context.Context, id *string) (*compute.Operation, error) {
 		return c.instances.Insert(ctx, &computepb.InsertInstanceRequest{Project: c.project, Zone: i.zone, RequestId: id, InstanceResource: row})
 	})
@@ -243,33 +186,12 @@ func (c *client) insertInstance(ctx context.Context, cfg Config, i instance) err
 	}, i.labels[labelCluster]+"/"+i.node())
 }
 
-// attached is how a disk that is there is attached.
-func (c *client) attached(zone string, a attachment) *computepb.AttachedDisk {
-	return &computepb.AttachedDisk{Source: new(c.zonal(zone, "disks", a.disk)), DeviceName: &a.device, AutoDelete: new(false), Boot: new(false), Mode: new("READ_WRITE")}
-}
-
-// metadata is the cluster's part of an instance's, and what others put there.
-func metadata(i instance, fingerprint string) *computepb.Metadata {
-	all := maps.Clone(i.metadata)
-	for k, v := range i.others {
-		all[k] = v
-	}
-	m := &computepb.Metadata{}
-	if fingerprint != "" {
-		m.Fingerprint = &fingerprint
-	}
-	for _, k := range slices.Sorted(maps.Keys(all)) {
-		m.Items = append(m.Items, &computepb.Items{Key: &k, Value: new(all[k])})
-	}
-	return m
-}
-
 // zonal is the path of something in a zone.
 func (c *client) zonal(zone, collection, name string) string {
 	return fmt.Sprintf("projects/%s/zones/%s/%s/%s", c.project, zone, collection, name)
 }
 
-func (c *client) changeInstance(ctx context.Context, cfg Config, a action) error {
+func (c *client) changeInstance(ctx context.Context, a action) error {
 	i, p := a.instance, c.project
 	do := func(call string, begin func(ctx context.Context, id *string) (*compute.Operation, error)) error {
 		return c.mutate(ctx, "instances."+call, a.name, begin)
@@ -300,7 +222,7 @@ func (c *client) changeInstance(ctx context.Context, cfg Config, a action) error
 	case setAccount:
 		row := &computepb.InstancesSetServiceAccountRequest{}
 		if i.account != "" {
-			row.Email, row.Scopes = &i.account, cfg.Scopes
+			row.Email, row.Scopes = &i.account, i.scopes
 		}
 		return do("setServiceAccount", func(ctx context.Context, id *string) (*compute.Operation, error) {
 			return c.instances.SetServiceAccount(ctx, &computepb.SetServiceAccountInstanceRequest{Project: p, Zone: i.zone, Instance: a.name, RequestId: id,
@@ -315,10 +237,16 @@ func (c *client) changeInstance(ctx context.Context, cfg Config, a action) error
 		return do("detachDisk", func(ctx context.Context, id *string) (*compute.Operation, error) {
 			return c.instances.DetachDisk(ctx, &computepb.DetachDiskInstanceRequest{Project: p, Zone: i.zone, Instance: a.name, RequestId: id, DeviceName: a.at.device})
 		})
-	case keepDisk:
+	case setRestart:
+		row := proto.CloneOf(cmp.Or(i.scheduling, &computepb.Scheduling{})) // the call replaces all of it
+		row.AutomaticRestart = new(true)
+		return do("setScheduling", func(ctx context.Context, id *string) (*compute.Operation, error) {
+			return c.instances.SetScheduling(ctx, &computepb.SetSchedulingInstanceRequest{Project: p, Zone: i.zone, Instance: a.name, RequestId: id, SchedulingResource: row})
+		})
+	case keepDisk, tieDisk:
 		return do("setDiskAutoDelete", func(ctx context.Context, id *string) (*compute.Operation, error) {
 			return c.instances.SetDiskAutoDelete(ctx, &computepb.SetDiskAutoDeleteInstanceRequest{Project: p, Zone: i.zone, Instance: a.name, RequestId: id,
-				AutoDelete: false, DeviceName: a.at.device})
+				AutoDelete: a.do == tieDisk, DeviceName: a.at.device})
 		})
 	case setLabels:
 		return do("setLabels", func(ctx context.Context, id *string) (*compute.Operation, error) {
