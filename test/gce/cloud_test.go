@@ -135,7 +135,7 @@ func newCloud(t *testing.T, k kind) *cloud {
 func (c *cloud) emulate(k kind) string {
 	c.t.Helper()
 	config := k.config
-	config.Delay = 50 * time.Millisecond
+	config.Delay, config.ServiceAccounts = 50*time.Millisecond, []string{account}
 	var err error
 	if k.open != nil {
 		if c.machines, err = k.open(c.t.Context(), here); err != nil {
@@ -196,6 +196,14 @@ func (c *cloud) configure(name, value string) {
 		value = strconv.Quote(value)
 	}
 	c.tf.File(c.t, name+".auto.tfvars", name+" = "+value+"\n")
+}
+
+// nightly skips a test in the short form, which CI runs for every change.
+func nightly(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("it runs without -short")
+	}
 }
 
 // plan is what a plan says, which has to find a difference.

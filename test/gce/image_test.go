@@ -51,18 +51,12 @@ resource "holdfast_cluster" "this" {
 }
 `
 
-// TestImage: an image is baked and a cluster made of it by one apply; another one replaces the machines and keeps their disks.
+// TestImage: an image is baked and a cluster made of it by one apply; another one replaces the machines and keeps their disks and the CA.
 // Nothing is left of the machine that it was baked on, and the secret of a step is nowhere.
 func TestImage(t *testing.T) {
 	t.Parallel() // beside TestLocalSSD, which is in other regions and so has other addresses
 	c := newCloud(t, ofContainers)
-	c.zones = map[string]string{"a": c.zones["a"]}
-	c.configure("zones", fmt.Sprintf(`{ a = %q }`, c.zones["a"]))
-	c.configure("content", "first")
-	c.configure("team", "orders")
-	c.tf.File(t, "image.tf", baked)
-	c.tf.File(t, "image_override.tf", ofImage)
-	c.tf.File(t, "kept.tf", kept)
+	c.bakedNode(t)
 	if out := c.plan(); !regexp.MustCompile(`image_name += "` + c.name + `-base-[0-9a-f]{10}"`).MatchString(out) {
 		t.Errorf("the plan does not name the image:\n%s", out)
 	}
@@ -74,16 +68,21 @@ func TestImage(t *testing.T) {
 		t.Errorf("the machine: %q", seen)
 	}
 
-	c.configure("team", "search")
-	if out := c.plan(); !strings.Contains(out, "0 to add, 1 to change, 0 to destroy") {
-		t.Errorf("the plan for a label:\n%s", out)
-	}
-	c.tf.Apply(t)
-	c.tf.NothingDiffers(t)
-	if again := c.isOfImage(t, "first"); again != first {
-		t.Errorf("the image is %s, and was %s", again, first)
-	}
+	t.Run("label", func(t *testing.T) {
+		nightly(t)
+		c.configure("team", "search")
+		if out := c.plan(); !strings.Contains(out, "0 to add, 1 to change, 0 to destroy") {
+			t.Errorf("the plan for a label:\n%s", out)
+		}
+		c.tf.Apply(t)
+		c.tf.NothingDiffers(t)
+		if again := c.isOfImage(t, "first"); again != first {
+			t.Errorf("the image is %s, and was %s", again, first)
+		}
+	})
 
+	const readCA = "sudo cat /var/lib/holdfast/pki/ca.crt"
+	ca := c.sees(t, "a", readCA)
 	c.configure("content", "second")
 	if out := c.plan(); !strings.Contains(out, "must be replaced") || !strings.Contains(out, "# forces replacement") {
 		t.Errorf("the plan for another content:\n%s", out)
@@ -97,18 +96,36 @@ func TestImage(t *testing.T) {
 		t.Errorf("disks are %v, and were %v", now, disks)
 	}
 
-	c.tf.Must(t, 0, "state", "rm", "holdfast_image.base")
-	c.tf.Must(t, 0, "import", "-input=false", "holdfast_image.base", c.project+"/"+c.isOfImage(t, "second"))
-	if out := c.plan(); !strings.Contains(out, "0 to add, 1 to change, 0 to destroy") {
-		t.Errorf("the plan after an import:\n%s", out)
+	if now := c.sees(t, "a", readCA); now != ca {
+		t.Errorf("the CA did not outlive the only machine: it is\n%s\nand was\n%s", now, ca)
 	}
-	c.tf.Apply(t)
-	c.tf.NothingDiffers(t)
+
+	t.Run("import", func(t *testing.T) {
+		nightly(t)
+		c.tf.Must(t, 0, "state", "rm", "holdfast_image.base")
+		c.tf.Must(t, 0, "import", "-input=false", "holdfast_image.base", c.project+"/"+c.isOfImage(t, "second"))
+		if out := c.plan(); !strings.Contains(out, "0 to add, 1 to change, 0 to destroy") {
+			t.Errorf("the plan after an import:\n%s", out)
+		}
+		c.tf.Apply(t)
+		c.tf.NothingDiffers(t)
+	})
 	c.nowhere(t, secret)
 	c.tf.Must(t, 0, "destroy", "-auto-approve", "-input=false")
 	if left := append(c.left(), c.baked()...); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
 	}
+}
+
+// bakedNode configures a cluster of one node with a baked image and the key kept.
+func (c *cloud) bakedNode(t *testing.T) {
+	c.zones = map[string]string{"a": c.zones["a"]}
+	c.configure("zones", fmt.Sprintf(`{ a = %q }`, c.zones["a"]))
+	c.configure("content", "first")
+	c.configure("team", "orders")
+	c.tf.File(t, "image.tf", baked)
+	c.tf.File(t, "image_override.tf", ofImage)
+	c.tf.File(t, "kept.tf", kept)
 }
 
 // sees is what a command on a machine says.

@@ -27,11 +27,14 @@ resource "holdfast_kv" "kept" {
 `
 
 // TestLife is the whole life of a cluster: made, found unchanged, changed behind Terraform's back in each way that there is and
-// mended, updated in place, stopped for another machine type, replaced for another image, grown, imported, destroyed.
-// The disks are the same ones all along, and so is what is on them.
+// mended, updated in place, stopped for another machine type, replaced for another image and imported, all with the same disks
+// and data. Then it loses every machine and disk, and is restored from a backup.
 func TestLife(t *testing.T) {
 	c := newCloud(t, ofContainers)
 	c.tf.File(t, "kept.tf", kept)
+	if c.server != nil {
+		c.tf.File(t, "account_override.tf", withAccount)
+	}
 	c.tf.Apply(t)
 	c.tf.NothingDiffers(t)
 	if out := c.tf.Must(t, 0, "show"); strings.Count(out, `engine           = "running"`) != 3 || !strings.Contains(out, `location            = "gce:`+c.project+"/"+c.name+`"`) {
@@ -52,15 +55,10 @@ func TestLife(t *testing.T) {
 	if diff := cmp.Diff(disks, c.ids()); diff != "" {
 		t.Errorf("disks are others: %s", diff)
 	}
-	c.tf.NothingDiffers(t)
 
-	c.configure("deletion_protection", "true")
-	c.tf.Apply(t)
-	if code, out := c.tf.Run(t, "destroy", "-auto-approve", "-input=false"); code != 1 || !strings.Contains(out, "deletion_protection = true") {
-		t.Errorf("a protected cluster is destroyed: %d\n%s", code, out)
+	if c.server != nil { // the bucket is emulated
+		t.Run("disaster", func(t *testing.T) { c.testDisaster(t) })
 	}
-	c.configure("deletion_protection", "false")
-	c.tf.Apply(t)
 	c.tf.Must(t, 0, "destroy", "-auto-approve", "-input=false")
 	if left := c.left(); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
@@ -70,7 +68,7 @@ func TestLife(t *testing.T) {
 // testDrift: what somebody did to the cluster's machines is in the plan, by node, and an apply mends it.
 func (c *cloud) testDrift(t *testing.T) {
 	ctx := t.Context()
-	for _, tc := range []struct {
+	for i, tc := range []struct {
 		do   func()
 		want []string // in the plan
 	}{
@@ -85,6 +83,9 @@ func (c *cloud) testDrift(t *testing.T) {
 			c.done(c.instances.DetachDisk(ctx, &computepb.DetachDiskInstanceRequest{Project: c.project, Zone: c.zones["c"], Instance: c.name + "-c", DeviceName: "side"}))
 		}, []string{"gce: attach disk " + c.name + "-c"}},
 	} {
+		if i > 0 && testing.Short() { // TestImage replaces a machine too
+			break
+		}
 		tc.do()
 		out := c.plan()
 		for _, want := range tc.want {
@@ -98,9 +99,10 @@ func (c *cloud) testDrift(t *testing.T) {
 }
 
 func (c *cloud) testInPlace(t *testing.T) {
+	nightly(t)
 	before := c.instance("a").GetLastStartTimestamp()
 	c.configure("labels", `{ team = "orders" }`)
-	if out := c.plan(); !strings.Contains(out, "label machine "+c.name+"-a (team)") || strings.Contains(out, "stop machine") {
+	if out := c.plan(); !strings.Contains(out, "label machine "+c.name+"-a (team: (none) → orders)") || strings.Contains(out, "stop machine") {
 		t.Errorf("the plan:\n%s", out)
 	}
 	c.tf.Apply(t)
@@ -142,6 +144,7 @@ func (c *cloud) testMachineType(t *testing.T) {
 
 // testImage: machines are replaced for it, one at a time, and each is a node again before the next goes.
 func (c *cloud) testImage(t *testing.T) {
+	nightly(t)
 	before := map[string]uint64{}
 	for node := range c.zones {
 		before[node] = c.instance(node).GetId()
@@ -193,6 +196,7 @@ func (c *cloud) killed(t *testing.T) {
 // TestGrow: a disk grows while it is in use, and the file system on it. It is xfs: of ext4 that is a privilege
 // (CAP_SYS_RESOURCE) which not every machine has to give to containers; TestCluster of test/vm has it grow.
 func TestGrow(t *testing.T) {
+	nightly(t)
 	c := newCloud(t, ofContainers)
 	c.zones = map[string]string{"a": c.zones["a"]}
 	c.configure("zones", fmt.Sprintf(`{ a = %q }`, c.zones["a"]))
@@ -226,6 +230,7 @@ func TestGrow(t *testing.T) {
 
 // testRefused: what cannot be done is refused by the plan, and nothing is changed.
 func (c *cloud) testRefused(t *testing.T) {
+	nightly(t)
 	zones := `{ a = "us-east4-b", b = "` + c.zones["b"] + `", c = "` + c.zones["c"] + `" }`
 	for _, tc := range []struct {
 		name, value, back string

@@ -30,6 +30,7 @@ resource "holdfast_cluster" "this" {
 // TestLocalSSD: a voter on a local SSD loses its data with a stop of its machine, and is a voter again by itself: without an
 // apply, and without a difference for one. The others took writes meanwhile, and all that was acknowledged is there.
 func TestLocalSSD(t *testing.T) {
+	nightly(t)
 	t.Parallel() // beside TestImage: it waits for a minute, in which nothing else happens
 	c := newCloud(t, ofContainers)
 	c.zones = map[string]string{"a": "us-central1-a", "b": "us-west2-a", "c": "us-west2-b"}

@@ -36,6 +36,7 @@ resource "holdfast_cluster" "this" {
 // TestZones: a plan says in which zones it makes nodes that name none, and an apply makes them there. Who is there stays,
 // whatever becomes of the list.
 func TestZones(t *testing.T) {
+	nightly(t)
 	c := newCloud(t, ofContainers) // not beside others, which would have the same addresses in one of its regions
 	said := func(plan string, words ...string) {
 		t.Helper()

@@ -83,7 +83,7 @@ func (r *Resource) ValidateConfig(ctx context.Context, req resource.ValidateConf
 	for _, p := range slices.Concat(spec.Contradictions(d), m.placeProblems(), m.clientProblems(), m.provisionProblems(ctx), m.gossipKeyProblems()) {
 		resp.Diagnostics.Append(diags.Error(p))
 	}
-	for _, p := range spec.Cautions(d) {
+	for _, p := range append(spec.Cautions(d), m.backupAccess()...) {
 		resp.Diagnostics.Append(diags.Warning(p))
 	}
 	modeKnown := !m.WALFailover.IsUnknown() && (m.WALFailover.IsNull() || !m.WALFailover.Attributes()["mode"].IsUnknown())

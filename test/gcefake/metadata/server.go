@@ -6,7 +6,7 @@
 //
 // It has what Google's guest agent asks for: attributes, identity, disks, network interfaces and scheduling, one by one
 // or recursively as JSON, with wait_for_change; and guest attributes, which instances write. Google's page "About VM
-// metadata" is the source. Service accounts have no tokens here.
+// metadata" is the source. Every service account has the same token, AccessToken.
 package metadata
 
 import (
@@ -108,7 +108,25 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "only guest attributes are written", http.StatusMethodNotAllowed)
 		return
 	}
+	if account, ok := strings.CutSuffix(path, "/token"); ok && strings.HasPrefix(path, "instance/service-accounts/") {
+		s.token(w, r, address, account)
+		return
+	}
 	s.read(w, r, address, path)
+}
+
+// AccessToken is the OAuth token of every service account.
+const AccessToken = "emulated-access-token"
+
+// token responds with the token of the service account at a path, if the instance has that account.
+func (s *Server) token(w http.ResponseWriter, r *http.Request, address netip.Addr, account string) {
+	tree, _ := s.now(address)
+	if _, _, ok := render(tree, account+"/email", false, ""); !ok {
+		http.NotFound(w, r)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_, _ = io.WriteString(w, toJSON(map[string]any{"access_token": AccessToken, "expires_in": 3600, "token_type": "Bearer"})) // the client reports a short response
 }
 
 // now is what an instance is told, and what is closed when that changes.

@@ -1,0 +1,199 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+//go:build linux
+
+package gce
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+	"unicode"
+
+	"cloud.google.com/go/compute/apiv1/computepb"
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
+)
+
+// account is the machines' service account.
+const account = "node@holdfast-test.iam.gserviceaccount.com"
+
+// withAccount gives the machines a service account. It replaces the example's gce as a whole.
+const withAccount = `
+resource "holdfast_cluster" "this" {
+  gce = {
+    project            = var.project
+    network            = var.network
+    machine_type       = var.machine_type
+    image              = var.image
+    labels             = var.labels
+    external_addresses = var.external_addresses
+    service_account    = "` + account + `"
+  }
+}
+`
+
+const appToken = "5f0c7d0e-3b1a-4c55-9e0b-7a1d2c3e4f50"
+
+// app is a policy and a token that may write keys.
+const app = `
+resource "holdfast_acl_policy" "app" {
+  location   = holdfast_cluster.this.location
+  cluster_id = holdfast_cluster.this.id
+  name       = "app"
+  rules      = "key_prefix \"\" { policy = \"write\" }"
+}
+
+resource "holdfast_acl_token" "app" {
+  location             = holdfast_cluster.this.location
+  cluster_id           = holdfast_cluster.this.id
+  description          = "the app"
+  policies             = [holdfast_acl_policy.app.id]
+  secret_id_wo         = "` + appToken + `"
+  secret_id_wo_version = 1
+}
+`
+
+// production is a protected cluster with ACLs that deny by default. %s stands for more attributes.
+const production = `
+resource "holdfast_cluster" "this" {
+  settings            = { "acl.enabled" = "true", "acl.default_policy" = "deny" }
+  deletion_protection = true
+  %s
+}
+`
+
+// disaster is a cluster with backups, and what it must have again after a total loss.
+type disaster struct {
+	*cloud
+	backup, restore string // attributes
+	addresses       map[string]string
+}
+
+// prepareDisaster enables ACLs, adds a token and keys, and waits for a backup. The cluster has the key kept and a service account.
+func (c *cloud) prepareDisaster(t *testing.T) *disaster {
+	b := newBucket(t)
+	d := &disaster{cloud: c, restore: fmt.Sprintf("\nrestore_from = %q", b.destination), backup: fmt.Sprintf(`
+  backup    = { destination = %q }
+  provision = [{ name = "trust", file = { path = "/etc/ssl/certs/bucket.pem", content = %q } }]`, b.destination, b.certificate)}
+	c.tf.File(t, "app.tf", app)
+	d.set(t, "")
+	c.tf.Apply(t)
+	c.sees(t, "a", "holdfast kv put -token "+appToken+" unmanaged saved")
+	d.set(t, d.backup)
+	c.tf.Apply(t)
+	wait.Within(t, time.Minute, "the bucket has a backup", b.hasBackup)
+	d.addresses = c.internalAddresses()
+	return d
+}
+
+func (d *disaster) set(t *testing.T, attributes string) {
+	d.tf.File(t, "production_override.tf", fmt.Sprintf(production, attributes))
+}
+
+func (c *cloud) internalAddresses() map[string]string {
+	all := map[string]string{}
+	for node := range c.zones {
+		all[node] = c.instance(node).GetNetworkInterfaces()[0].GetNetworkIP()
+	}
+	return all
+}
+
+// strike deletes all machines and disks.
+func (d *disaster) strike(t *testing.T) {
+	ctx := t.Context()
+	for node, zone := range d.zones {
+		name := d.name + "-" + node
+		d.done(d.instances.SetDeletionProtection(ctx, &computepb.SetDeletionProtectionInstanceRequest{Project: d.project, Zone: zone, Resource: name, DeletionProtection: new(false)}))
+		d.done(d.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: d.project, Zone: zone, Instance: name}))
+		for _, role := range []string{"-data-1", "-side"} {
+			d.done(d.disks.Delete(ctx, &computepb.DeleteDiskRequest{Project: d.project, Zone: zone, Disk: name + role}))
+		}
+	}
+}
+
+// recovered checks keys, token, default policy and addresses, and that the next plan is empty.
+func (d *disaster) recovered(t *testing.T) {
+	t.Helper()
+	const get = "holdfast kv get -token " + appToken
+	if got := d.sees(t, "a", get+" unmanaged; "+get+" kept; holdfast kv get kept >/dev/null 2>&1 || echo denied"); got != "saved\nhere\ndenied\n" {
+		t.Errorf("the unmanaged key, the managed one, and a read without a token: %q", got)
+	}
+	if diff := cmp.Diff(d.addresses, d.internalAddresses()); diff != "" {
+		t.Errorf("addresses (-before +after): %s", diff)
+	}
+	d.tf.NothingDiffers(t)
+}
+
+// testDisaster loses all machines and disks twice. One edit and one apply restore the cluster the first time; the second
+// time, one destroy removes the rest.
+func (c *cloud) testDisaster(t *testing.T) {
+	d := c.prepareDisaster(t)
+	d.strike(t)
+	calls := len(c.server.Calls())
+	c.tf.Refused(t, "All data of the cluster is lost", "Set restore_from")
+	if disks := c.ids(); len(disks) > 0 {
+		t.Fatalf("an apply without restore_from created %v", disks)
+	}
+	d.set(t, d.backup+d.restore)
+	if out := terraform.Unwrap(c.tf.Must(t, 0, "apply", "-auto-approve", "-input=false")); !strings.Contains(out, "Clients need new certificates") {
+		t.Errorf("the plan does not mention the new CA:\n%s", out)
+	}
+	d.recovered(t)
+	for _, call := range c.server.Calls()[calls:] {
+		if call.Operation != "" && (strings.HasPrefix(call.Method, "compute.firewalls.") || strings.HasPrefix(call.Method, "compute.addresses.")) {
+			t.Errorf("%s %s: it was not reused", call.Method, call.Name)
+		}
+	}
+	if code, out := c.tf.Run(t, "destroy", "-auto-approve", "-input=false"); code != 1 || !strings.Contains(out, "deletion_protection = true") {
+		t.Errorf("the restored cluster is not protected: %d\n%s", code, out)
+	}
+	d.strike(t)
+}
+
+// TestKilledRecovery kills the apply that restores a lost cluster at each of its steps, and runs it again. The machine boots
+// from a baked image, which must stay.
+func TestKilledRecovery(t *testing.T) {
+	if os.Getenv("HOLDFAST_TEST_KILLED") == "" || os.Getenv(projectVariable) != "" {
+		t.Skip("it takes about 15 minutes and needs the emulator: set HOLDFAST_TEST_KILLED=1")
+	}
+	c := newCloud(t, ofContainers)
+	c.bakedNode(t)
+	c.tf.File(t, "account_override.tf", withAccount)
+	c.tf.Apply(t)
+	image := c.isOfImage(t, "first")
+	d := c.prepareDisaster(t)
+	d.strike(t)
+	d.set(t, d.backup+d.restore)
+	c.tf.Apply(t)
+	steps := strings.Count(c.tf.Told(), "\n")
+	t.Logf("the steps:\n%s", c.tf.Told())
+	d.recovered(t)
+	for step := 1; step <= steps && !t.Failed(); step++ {
+		t.Run(fmt.Sprint(step), func(t *testing.T) {
+			d.strike(t)
+			apply := c.tf.Start(t, "apply", "-auto-approve", "-input=false")
+			wait.Within(t, 5*time.Minute, "the apply reaches the step", func() bool {
+				select {
+				case <-apply.Ended:
+					return true
+				default:
+					return strings.Count(c.tf.Told(), "\n") >= step
+				}
+			})
+			apply.Kill()
+			apply.Wait(t)
+			t.Log("killed after:", terraform.Tail(strings.TrimFunc(c.tf.Told(), unicode.IsSpace), 1))
+			c.tf.Apply(t)
+			d.recovered(t)
+		})
+	}
+	if now := c.isOfImage(t, "first"); now != image {
+		t.Errorf("the image is %s, and was %s", now, image)
+	}
+}
