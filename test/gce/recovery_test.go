@@ -11,7 +11,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	"unicode"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"github.com/google/go-cmp/cmp"
@@ -178,17 +177,18 @@ func TestKilledRecovery(t *testing.T) {
 		t.Run(fmt.Sprint(step), func(t *testing.T) {
 			d.strike(t)
 			apply := c.tf.Start(t, "apply", "-auto-approve", "-input=false")
-			wait.Within(t, 5*time.Minute, "the apply reaches the step", func() bool {
+			tick := time.NewTicker(2 * time.Millisecond)
+			defer tick.Stop()
+			for ended := false; !ended && strings.Count(c.tf.Told(), "\n") < step; {
 				select {
 				case <-apply.Ended:
-					return true
-				default:
-					return strings.Count(c.tf.Told(), "\n") >= step
+					ended = true
+				case <-tick.C:
 				}
-			})
+			}
 			apply.Kill()
 			apply.Wait(t)
-			t.Log("killed after:", terraform.Tail(strings.TrimFunc(c.tf.Told(), unicode.IsSpace), 1))
+			t.Log("killed after:", terraform.Tail(strings.TrimSpace(c.tf.Told()), 1))
 			c.tf.Apply(t)
 			d.recovered(t)
 		})
