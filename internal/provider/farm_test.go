@@ -81,12 +81,12 @@ func newFarm(t *testing.T) *farm {
 // providers serve the provider from this process, with these machines.
 func (f *farm) providers() map[string]func() (tfprotov6.ProviderServer, error) {
 	return map[string]func() (tfprotov6.ProviderServer, error){
-		"holdfast": served(provider.NewOn("test", nil, func(a provider.Access, machines map[string]spec.Machine) (platform.Platform, error) {
+		"holdfast": audited(f.t, f.record, served(provider.NewOn("test", nil, func(a provider.Access, machines map[string]spec.Machine) (platform.Platform, error) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			f.access, f.opened = a, machines
 			return &overFarm{farm: f, machines: machines}, nil
-		})()),
+		})())),
 	}
 }
 

@@ -114,8 +114,10 @@ func (tf *workdir) start(cmd *exec.Cmd) <-chan error {
 // run runs a command to its end and returns its exit code.
 func (tf *workdir) run(args ...string) (code int, out string) {
 	tf.t.Helper()
+	audited := tf.audit(args)
 	cmd, buf := tf.command(slices.Insert(args, 1, "-no-color", "-input=false")...)
 	err := <-tf.start(cmd)
+	audited(buf.String(), err == nil)
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		return exit.ExitCode(), buf.String()
 	}
@@ -149,6 +151,8 @@ func (tf *workdir) endAt(words string, signal syscall.Signal, group bool, args .
 		tf.t.Fatal(err)
 	}
 	cmd, out := tf.command(append(args, "-no-color", "-input=false")...)
+	audited := tf.audit(args)
+	defer func() { audited(out.String(), false) }()
 	ended := tf.start(cmd)
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()

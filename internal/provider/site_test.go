@@ -181,7 +181,7 @@ func (s *site) open(directory string) (platform.Platform, error) {
 // providers serve the provider from this process.
 func (s *site) providers() map[string]func() (tfprotov6.ProviderServer, error) {
 	return map[string]func() (tfprotov6.ProviderServer, error){
-		"holdfast": served(provider.NewOn("test", s.open, nil)()),
+		"holdfast": audited(s.t, s.record, served(provider.NewOn("test", s.open, nil)())),
 	}
 }
 

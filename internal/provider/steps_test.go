@@ -11,8 +11,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	tfjson "github.com/hashicorp/terraform-json"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
 
 const (
@@ -36,13 +41,47 @@ log = { level = "debug" }`},
 		if len(planned) == 0 {
 			t.Fatal("the plan names no step")
 		}
-		tf.must(0, "apply", "-auto-approve")
+		out := tf.must(0, "apply", "-auto-approve")
 		tf.reported(planned)
+		before, after, _ := strings.Cut(out, "Modifying...")
+		if strings.Contains(before, `- "node `) {
+			t.Errorf("the plan shows steps of the previous apply:\n%s", before)
+		}
+		if !strings.Contains(before, " will ") || strings.Contains(after, " will ") {
+			t.Errorf("warnings belong before the work:\n%s", out)
+		}
 	}
+	tf.testSavedPlans()
 	if err := stop(); err != nil {
 		t.Error(err)
 	}
 	tf.must(0, "destroy", "-auto-approve")
+}
+
+// testSavedPlans changes the cluster of TestAccSteps between a plan and its apply.
+func (tf *workdir) testSavedPlans() {
+	t := tf.t
+	tf.configure(`raft_logstore = { backend = "boltdb", disable_log_cache = true }`)
+	tf.planned()
+	tf.putSpec("c", func(s *agentapi.Spec) { s.RaftLogStore.DisableLogCache = false })
+	if _, err := tf.Node("c").Agent().Restart(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	tf.serves(time.Minute)
+	out := terraform.Unwrap(tf.must(1, "apply", "planned"))
+	for _, want := range []string{plan.StaleSummary, "node c: restart engine (raft_logstore.disable_log_cache: false → true)", "Plan again"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("the error lacks %q:\n%s", want, out)
+		}
+	}
+	if level := tf.status("a").Spec.Log.Level; level != "debug" {
+		t.Errorf("the stale plan changed the log level to %q", level)
+	}
+
+	tf.planned()
+	tf.killPart("b", true) // starting an agent stops no server, so the plan stays valid
+	tf.must(0, "apply", "planned")
+	tf.must(0, "plan", "-detailed-exitcode")
 }
 
 // TestAccKilledSteps changes a cluster under writes, and kills each apply at the first step that its plan names and that none

@@ -92,6 +92,7 @@ func newCloud(t *testing.T, k kind) *cloud {
 	c.tf = terraform.New(t, "gce")
 	if endpoint != "" {
 		c.tf.Env = append(c.tf.Env, "HOLDFAST_GCE_ENDPOINT="+endpoint)
+		c.tf.Record = c.record
 	}
 	file := filepath.Join(t.TempDir(), "key")
 	if out, err := exec.CommandContext(t.Context(), "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", file).CombinedOutput(); err != nil {

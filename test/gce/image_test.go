@@ -84,7 +84,7 @@ func TestImage(t *testing.T) {
 	const readCA = "sudo cat /var/lib/holdfast/pki/ca.crt"
 	ca := c.sees(t, "a", readCA)
 	c.configure("content", "second")
-	if out := c.plan(); !strings.Contains(out, "must be replaced") || !strings.Contains(out, "# forces replacement") {
+	if out := c.plan(); !strings.Contains(out, "must be replaced") || !strings.Contains(out, "# forces replacement") || !strings.Contains(out, "All machines may be replaced") {
 		t.Errorf("the plan for another content:\n%s", out)
 	}
 	c.tf.Apply(t)

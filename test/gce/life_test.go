@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
 
 // kept is a key beside the example's cluster: what it holds has to outlive all that is done to machines.
@@ -102,6 +103,13 @@ func (c *cloud) testInPlace(t *testing.T) {
 	nightly(t)
 	before := c.instance("a").GetLastStartTimestamp()
 	c.configure("labels", `{ team = "orders" }`)
+	c.tf.Must(t, 0, "plan", "-input=false", "-out=saved")
+	a := c.instance("a")
+	c.done(c.instances.SetTags(t.Context(), &computepb.SetTagsInstanceRequest{Project: c.project, Zone: c.zones["a"], Instance: a.GetName(),
+		TagsResource: &computepb.Tags{Items: append(a.GetTags().GetItems(), "extra"), Fingerprint: a.GetTags().Fingerprint}}))
+	if out := c.tf.Must(t, 1, "apply", "-input=false", "saved"); !strings.Contains(terraform.Unwrap(out), "Plan again") || c.instance("a").GetLabels()["team"] != "" {
+		t.Errorf("a stale plan:\n%s", out)
+	}
 	if out := c.plan(); !strings.Contains(out, "label machine "+c.name+"-a (team: (none) → orders)") || strings.Contains(out, "stop machine") {
 		t.Errorf("the plan:\n%s", out)
 	}
@@ -193,6 +201,13 @@ func (c *cloud) killed(t *testing.T) {
 	}
 }
 
+// toDirectory adds a directory for backups, which the engine's unit has to make writable.
+const toDirectory = `
+resource "holdfast_cluster" "this" {
+  backup = { destination = "file:///mnt" }
+}
+`
+
 // TestGrow: a disk grows while it is in use, and the file system on it. It is xfs: of ext4 that is a privilege
 // (CAP_SYS_RESOURCE) which not every machine has to give to containers; TestCluster of test/vm has it grow.
 func TestGrow(t *testing.T) {
@@ -208,7 +223,8 @@ func TestGrow(t *testing.T) {
 	}
 	started := c.instance("a").GetLastStartTimestamp()
 	c.configure("data", `{ type = "pd-ssd", size_gb = 120 }`)
-	if out := c.plan(); !strings.Contains(out, "100 → 120 GB") {
+	c.tf.File(t, "backup_override.tf", toDirectory)
+	if out := c.plan(); !strings.Contains(out, "100 → 120 GB") || !strings.Contains(out, "node a: restart engine (its systemd unit changes)") {
 		t.Errorf("the plan:\n%s", out)
 	}
 	c.tf.Apply(t)

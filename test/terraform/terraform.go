@@ -19,13 +19,18 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/planned"
 )
 
 // Dir is a working directory with the configuration of an example, and the
 // provider that was built, as its users run it.
 type Dir struct {
-	Path     string
-	Env      []string
+	Path string
+	Env  []string
+	// Record, if set, is called before each apply that is waited for. Its result is called afterwards, and returns what
+	// happened to each node meanwhile. That must match the plan.
+	Record   func() func() map[string]planned.Events
 	program  string
 	progress string // what HOLDFAST_PROGRESS names
 }
@@ -171,7 +176,20 @@ func (b *Command) Kill() {
 func (tf *Dir) Run(t *testing.T, args ...string) (code int, out string) {
 	t.Helper()
 	began := time.Now()
+	var happened func() map[string]planned.Events
+	if args[0] == "apply" && tf.Record != nil {
+		happened = tf.Record()
+	}
 	code, out = tf.Start(t, args...).Wait(t)
+	if happened != nil {
+		steps, err := planned.Steps(filepath.Join(tf.Path, "terraform.tfstate"), out, code == 0)
+		if err == nil {
+			err = planned.Check(steps, happened(), code == 0 && strings.Contains(out, "Modifications complete"))
+		}
+		if err != nil {
+			t.Error(err)
+		}
+	}
 	t.Logf("terraform %s: exit code %d after %s", strings.Join(args, " "), code, time.Since(began).Round(100*time.Millisecond))
 	return code, out
 }

@@ -6,6 +6,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"maps"
 	"reflect"
 	"slices"
 
@@ -185,6 +186,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		warn(ops.Warnings(want), &resp.Diagnostics)
 	}
 	if !was.SecretsVersion.Equal(m.SecretsVersion) || !reflect.DeepEqual(machinery(old), machinery(want)) {
+		maps.DeleteFunc(cloud, func(node string, steps []platform.Step) bool { return slices.Equal(steps, base.Platform[node]) }) // listed already
 		warn(r.onMachines(ctx, want, want.NodeSpecs(c.id, machines), req.Config, cloud), &resp.Diagnostics)
 	}
 }

@@ -1,0 +1,107 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package planned compares what an apply did to servers with the planned_operations that a user saw. It reads the lines as
+// a user would, and shares no code with the planner.
+package planned
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Events is what a node, or the emulator, recorded during one apply.
+type Events struct {
+	// EngineStops counts how often the agent stopped the engine, and EngineStarts how often it started one.
+	EngineStops, EngineStarts int
+	// EngineUnknown is set if the node's record could not be read.
+	EngineUnknown bool
+	// MachineStopped and MachineDeleted are about the machine. Removed is set if the node no longer exists.
+	MachineStopped, MachineDeleted, Removed bool
+}
+
+// Check returns an error for each stop, restart, replacement or removal that the steps do not show. If the apply
+// succeeded, it also returns one for each that the steps announce and that did not happen.
+func Check(steps []string, happened map[string]Events, succeeded bool) error {
+	var errs []error
+	for _, node := range slices.Sorted(maps.Keys(happened)) {
+		says := func(phrases ...string) bool {
+			return slices.ContainsFunc(steps, func(step string) bool {
+				return strings.HasPrefix(step, "node "+node+": ") && slices.ContainsFunc(phrases, func(p string) bool { return strings.Contains(step, p) })
+			})
+		}
+		compare := func(what string, did, must, may bool) {
+			switch {
+			case did && !must && !may:
+				errs = append(errs, fmt.Errorf("node %s: %s, which the plan did not show", node, what))
+			case !did && must && succeeded:
+				errs = append(errs, fmt.Errorf("node %s: the plan showed that %s, but that did not happen", node, what))
+			}
+		}
+		e := happened[node]
+		leaves, restarts := says(": leave the cluster"), says(": restart engine (", ": convert its log")
+		mayReplace := says("replace the machine if necessary", ": create,", ": create in")
+		compare("the node is removed", e.Removed, leaves, false)
+		if leaves {
+			continue
+		}
+		compare("the machine is deleted", e.MachineDeleted, says("delete machine"), mayReplace)
+		compare("the machine is stopped", e.MachineStopped, says("stop machine"), mayReplace)
+		if e.EngineUnknown {
+			continue
+		}
+		mayRestart := mayReplace || says("restart the engine if", " start engine", "create machine", "damaged store")
+		compare("the engine is stopped", e.EngineStops > 0, false, restarts || mayRestart)
+		compare("the engine is restarted", e.EngineStarts > 0, restarts, true)
+		if succeeded && e.EngineStops > 1 && !mayRestart {
+			errs = append(errs, fmt.Errorf("node %s: the engine was stopped %d times for one step", node, e.EngineStops))
+		}
+	}
+	if len(errs) > 0 {
+		errs = append(errs, fmt.Errorf("the plan was:\n  %s", strings.Join(steps, "\n  ")))
+	}
+	return errors.Join(errs...)
+}
+
+var printedStep = regexp.MustCompile(`(?m)^\s+(?:\+ |~ ".*" -> )?"(node .*)",$`)
+
+// Steps returns the steps of the apply that printed out and wrote the state file. The state has them also if the plan was
+// saved or partly unknown; the output has them also if the apply was killed.
+func Steps(stateFile, out string, succeeded bool) ([]string, error) {
+	var steps []string
+	if !succeeded {
+		for _, match := range printedStep.FindAllStringSubmatch(out, -1) {
+			steps = append(steps, match[1])
+		}
+	}
+	data, err := os.ReadFile(stateFile)
+	if errors.Is(err, os.ErrNotExist) {
+		return steps, nil
+	} else if err != nil {
+		return nil, err
+	}
+	var state struct {
+		Resources []struct {
+			Instances []struct {
+				Attributes struct {
+					Steps []string `json:"planned_operations"`
+				}
+			}
+		}
+	}
+	if err := json.Unmarshal(data, &state); err != nil && succeeded { // a killed apply may leave half a file
+		return nil, fmt.Errorf("%s: %w", stateFile, err)
+	}
+	for _, r := range state.Resources {
+		for _, i := range r.Instances {
+			steps = append(steps, i.Attributes.Steps...)
+		}
+	}
+	return steps, nil
+}
