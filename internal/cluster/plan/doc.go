@@ -1,7 +1,6 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package plan decides what happens to a cluster that is there: which changes are
-// refused, what people are warned of, and in which order engines restart. It is pure:
-// what is observed and what is wanted go in, and it asks nobody.
+// Package plan computes the operations that change a cluster to its configuration, and decides which changes are
+// refused, which warnings are shown, and what an approved plan allows. It is pure: observations and configurations go in.
 package plan

@@ -1,7 +1,6 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package run makes a cluster what its spec says, from nothing or from any state that
-// an interrupted apply left: machines, certificates, specs, engines, a leader, restarts,
-// settings. Nothing is kept between two applies: each looks at what is there.
+// Package run executes the operations of a plan, starting from nothing or from any state that an interrupted apply left.
+// It stops a server only for an approved operation. It keeps nothing between two applies: each one observes the cluster.
 package run

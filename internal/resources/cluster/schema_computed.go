@@ -32,8 +32,8 @@ func computedAttributes() map[string]schema.Attribute {
 		},
 		"planned_operations": schema.ListAttribute{
 			ElementType: types.StringType, Computed: true,
-			MarkdownDescription: "The steps of an apply, in its order and its words, with every plan that changes something: `node d: join the cluster, copy its data, and vote`. Engines restart one at a time; the one that leads comes last. " +
-				"Afterwards it is what the last apply did. A policy can read it from `terraform show -json`.",
+			MarkdownDescription: "The steps of the planned apply, in order, including cloud steps, upgrades and restarts: `node d: join the cluster, copy its data, and vote`. Irreversible steps end with `(cannot be undone)`. " +
+				"The apply stops a server only for a step in this list. Engines restart one at a time, the leader last. The next refresh empties the list. A policy can read it from `terraform show -json`.",
 		},
 		"effective": schema.MapNestedAttribute{
 			Computed: true,
