@@ -75,7 +75,7 @@ deletion_protection = false`), "deletion_protection: true → false", "certifica
 
 	f.with("b", func(m *machine) { m.program = "0000" })
 	if p := read("deletion_protection = false").Plan(t.Context()); len(p.Changes) != 3 || !strings.HasPrefix(p.Changes[0], "node b: program: test → another one") ||
-		!slices.ContainsFunc(p.Warnings, func(w problem.Error) bool { return w.What == "Engines will be upgraded or downgraded" }) {
+		!slices.ContainsFunc(p.Warnings, func(w problem.Error) bool { return w.What == "This change upgrades or downgrades engines" }) {
 		t.Errorf("another program: %+v", p)
 	}
 	apply(read("deletion_protection = false"), "node b: "+plan.Upgrade(agentapi.Status{Agent: agentapi.Agent{Version: "test"}}, f.machines["a"].program),

@@ -47,8 +47,8 @@ log = { level = "debug" }`},
 		if strings.Contains(before, `- "node `) {
 			t.Errorf("the plan shows steps of the previous apply:\n%s", before)
 		}
-		if !strings.Contains(before, " will ") || strings.Contains(after, " will ") {
-			t.Errorf("warnings belong before the work:\n%s", out)
+		if !strings.Contains(after, "Warning: This change") || strings.Contains(after, " will ") { // -auto-approve prints the plan's warnings last
+			t.Errorf("the warnings must be true after the work too:\n%s", out)
 		}
 	}
 	tf.testSavedPlans()
@@ -80,7 +80,9 @@ func (tf *workdir) testSavedPlans() {
 
 	tf.planned()
 	tf.killPart("b", true) // starting an agent stops no server, so the plan stays valid
-	tf.must(0, "apply", "planned")
+	if out := tf.must(0, "apply", "planned"); strings.Contains(out, "Warning: This change") {
+		t.Errorf("the apply repeats the warnings of its plan:\n%s", out)
+	}
 	tf.must(0, "plan", "-detailed-exitcode")
 }
 

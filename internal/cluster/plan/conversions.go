@@ -41,7 +41,7 @@ func conversionNotice(want spec.Cluster, known map[string]Known) *problem.Error 
 		lines = append(lines, fmt.Sprintf("  node %s: its log is kept in %s, and is copied to %s", name, known[name].Backend, to.Backend))
 		unverified = unverified || !to.Verification.Enabled
 	}
-	p := problem.Error{Field: "raft_logstore.backend", What: "Logs will be converted",
+	p := problem.Error{Field: "raft_logstore.backend", What: "This change converts logs",
 		Why: "Logs are copied to another backend:\n" + strings.Join(lines, "\n") + `
 One server at a time, the leader last, each only while the others serve:
     1. it hands leadership over, where it leads, and stops

@@ -26,7 +26,7 @@ func joinNotice(old, want spec.Cluster) *problem.Error {
     2. each votes once it has been caught up for 10 s`, strings.Join(added, ", "))
 	}
 	was, is := voters(old), voters(want)
-	p := problem.Error{Field: "nodes", What: "Servers will join", Why: why + fmt.Sprintf(`
+	p := problem.Error{Field: "nodes", What: "This change adds servers", Why: why + fmt.Sprintf(`
 %d voters survive the loss of %d; now it is %d. Clients notice nothing.`, is, (is-1)/2, (was-1)/2)}
 	if is%2 == 0 && is > was {
 		p.Next = fmt.Sprintf("%d voters survive no more than %d do: use an odd number.", is, is-1)
@@ -41,7 +41,7 @@ func leaveNotice(old, want spec.Cluster) *problem.Error {
 		return nil
 	}
 	was, is := voters(old), voters(want)
-	p := problem.Error{Field: "nodes", What: "Servers will be removed, and their data deleted", Why: fmt.Sprintf(`%s: one after the other, each only while the others serve:
+	p := problem.Error{Field: "nodes", What: "This change removes servers and deletes their data", Why: fmt.Sprintf(`%s: one after the other, each only while the others serve:
     1. its engine stops, after it has handed over what it leads
     2. the others, who have everything that it has, take it out of the cluster
     3. its disks are deleted
@@ -89,7 +89,7 @@ func voteNotice(old, want spec.Cluster) *problem.Error {
 		return nil
 	}
 	was, is := voters(old), voters(want)
-	return &problem.Error{Field: "nodes", What: "Votes will change", Why: fmt.Sprintf("No engine is restarted:\n%s\n%d voters survive the loss of %d; now it is %d.",
+	return &problem.Error{Field: "nodes", What: "This change alters the voters", Why: fmt.Sprintf("No engine is restarted:\n%s\n%d voters survive the loss of %d; now it is %d.",
 		strings.Join(lines, "\n"), is, (is-1)/2, (was-1)/2)}
 }
 

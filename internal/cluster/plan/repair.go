@@ -77,7 +77,7 @@ func RepairNotice(old, want spec.Cluster, nodes observe.Nodes) []problem.Error {
 		switch n := nodes[name]; {
 		case !n.Reachable(): // an apply starts its agent, and looks again
 		case HasStore(n, id):
-			all = append(all, problem.Error{Field: at, What: "A damaged store will be replaced", Why: fmt.Sprintf(`The engine of %s does not run or is quarantined, and its store %s is given up:
+			all = append(all, problem.Error{Field: at, What: "This change replaces a damaged store", Why: fmt.Sprintf(`The engine of %s does not run or is quarantined, and its store %s is given up:
     1. the others take the server out of the cluster
     2. its store is put aside, beside the new one
     3. the server joins anew, copies the data from the others, and votes once it has been caught up for 10 s`, name, id),

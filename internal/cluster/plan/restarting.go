@@ -76,7 +76,7 @@ func (ops Operations) Warnings(want spec.Cluster) []problem.Error {
 		return []problem.Error{*p} // it describes the restarts
 	}
 	if names := ops.Of(KindRestart).Nodes(); len(names) > 0 {
-		return []problem.Error{{What: "Engines will restart",
+		return []problem.Error{{What: "This change restarts engines",
 			Why:  strings.Join(names, ", ") + ": one at a time, the leader last, each only while the others serve",
 			Next: "Clients see an election when the leader restarts; no acknowledged write is lost."}}
 	}

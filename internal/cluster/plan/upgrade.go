@@ -42,5 +42,5 @@ func upgradeNotice(want spec.Cluster, upgrades Operations) *problem.Error {
 	} else {
 		steps += "\n    3. new formats are allowed: from there on the previous version cannot open the data"
 	}
-	return &problem.Error{Field: "binary", What: "Engines will be upgraded or downgraded", Why: "The binary on " + strings.Join(upgrades.Nodes(), ", ") + " differs from the configured one:" + steps, Next: next}
+	return &problem.Error{Field: "binary", What: "This change upgrades or downgrades engines", Why: "The binary on " + strings.Join(upgrades.Nodes(), ", ") + " differs from the configured one:" + steps, Next: next}
 }

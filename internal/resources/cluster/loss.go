@@ -98,7 +98,7 @@ func dataLost(d spec.Cluster, loss totalLoss) problem.Error {
 
 // notices are the consequences of a rebuild.
 func (l totalLoss) notices(want spec.Cluster) []problem.Error {
-	restored := problem.Error{Field: "restore_from", What: "The cluster will be created again and restored",
+	restored := problem.Error{Field: "restore_from", What: "This change recreates and restores the cluster",
 		Why:  "all data disks were lost. The cluster keeps its ID and gets the data of " + want.RestoreFrom + "; later writes are lost",
 		Next: "If the disks still exist, put them back and plan again."}
 	if l.Resumes {

@@ -189,7 +189,7 @@ func (r *Resource) warnOfTaken(ctx context.Context, req resource.ModifyPlanReque
 	}
 	p := taken(m.Key.ValueString())
 	if restored, _ := r.restored(ctx, &m); adoptionOf(restored, &m, pair) != foreign { // the apply reports an error
-		p = problem.Error{Field: "key", What: "An existing key will be adopted",
+		p = problem.Error{Field: "key", What: "This change adopts an existing key",
 			Why: fmt.Sprintf("the restored cluster already has %q, which gets the configured value and is deleted with this resource", m.Key.ValueString())}
 	}
 	resp.Diagnostics.Append(diags.Warning(p))
