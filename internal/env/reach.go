@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
@@ -77,6 +78,18 @@ func Unread(what string, err error) problem.Error {
 	p := problem.From(what, err, "")
 	p.Next = strings.TrimSpace(p.Next + " To apply or destroy a damaged cluster without this data source, add -target=holdfast_cluster.NAME.")
 	return p
+}
+
+// Client returns a client of the cluster's API. While no engine of an interrupted rebuild runs, the error is
+// api.ErrSetupPending, as it is once they do: what the state records of the lost cluster is not in this one yet.
+func (c *Cluster) Client(ctx context.Context) (*api.Client, error) {
+	client, err := c.Nodes(ctx).Client(c.Platform)
+	if errors.Is(err, observe.ErrNoEngine) {
+		if hold, _ := c.Platform.Hold(ctx, c.ID); hold.IsRebuild() { // after an error the data may exist
+			err = fmt.Errorf("%w: %w", api.ErrSetupPending, err)
+		}
+	}
+	return client, err
 }
 
 // Nodes asks every node what it is.

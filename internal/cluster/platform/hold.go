@@ -3,6 +3,8 @@
 
 package platform
 
+import "strings"
+
 // Hold is what a place has on record of who holds the cluster in it, so that it holds for every
 // Terraform state alike. Clusters of the first release have none until one is set: then
 // nobody but their state knows whether they are protected.
@@ -42,6 +44,9 @@ func RebuildHold(word string, was *Hold) Hold {
 
 // Rebuilding reports whether the state with word started to create the cluster again and has not finished. h may be nil.
 func (h *Hold) Rebuilding(word string) bool { return h != nil && h.Word == word+rebuildSuffix }
+
+// IsRebuild is Rebuilding for any state.
+func (h *Hold) IsRebuild() bool { return h != nil && strings.HasSuffix(h.Word, rebuildSuffix) }
 
 // Foreign reports whether a state other than the one with word holds the cluster. h may be nil. An unfinished hold
 // without a word stands for remains that have no record, such as firewall rules, and belongs to no state.

@@ -84,7 +84,7 @@ func (b *base) client(ctx context.Context, w *Where) (*api.Client, error) {
 	if w.ClusterID.IsUnknown() {
 		w.ClusterID = types.StringValue(c.ID)
 	}
-	return c.Nodes(ctx).Client(c.Platform)
+	return c.Client(ctx)
 }
 
 // do calls fn with a client of the cluster.

@@ -69,7 +69,7 @@ func (r *Resource) client(ctx context.Context, m *model) (*api.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.Nodes(ctx).Client(c.Platform)
+	return c.Client(ctx)
 }
 
 // Create implements resource.Resource. An existing key is an error, unless it was restored.

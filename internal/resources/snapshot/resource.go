@@ -154,5 +154,5 @@ func (r *Resource) client(ctx context.Context, m *model) (*api.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.Nodes(ctx).Client(c.Platform)
+	return c.Client(ctx)
 }
