@@ -131,7 +131,7 @@ func (s *site) editEngine(node string, restart bool, oldNew ...string) {
 		s.t.Fatal(err)
 	}
 	s.eventually(time.Minute, func() error {
-		if ready := s.nodes().Ready(); len(ready) != 3 {
+		if ready := s.nodes().Health().Ready; len(ready) != 3 {
 			return fmt.Errorf("only %v are ready", ready)
 		}
 		return nil
