@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 // reloadBound is how long a convergence waits for an engine to report a reloaded configuration.
@@ -96,8 +97,8 @@ func (d drift) problems() []agentapi.Problem {
 	}
 	var all []agentapi.Problem
 	for _, file := range files {
-		all = append(all, agentapi.Problem{What: "a systemd drop-in overrides the engine's configuration", At: time.Now(), Beside: true,
-			Why: file + ": " + strings.Join(lines[file], "; "),
+		all = append(all, agentapi.Problem{What: file + " overrides the engine's configuration", Kind: string(health.Overridden), At: time.Now(), Beside: true,
+			Why: strings.Join(lines[file], "; "),
 			Next: "An apply does not repair this. Remove " + strings.Join(d.dropIns, " and ") +
 				", run systemctl daemon-reload, and apply again. To keep a value, declare it in the cluster's configuration first."})
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 // TestDrift starts from the engine.json of a spec, changes what the engine reads, and checks the remedy for each difference.
@@ -82,6 +83,12 @@ func TestDrift(t *testing.T) {
 			}
 			if diff := cmp.Diff(tc.want, got); diff != "" {
 				t.Error(diff)
+			}
+			if len(d.overridden) > 0 { // a problem without a kind would be no warning in a plan
+				p := d.problems()[0]
+				if health.KindOf(p.Kind) != health.Overridden || !strings.Contains(p.What, files[1]) || !strings.Contains(p.Next, dropIns[0]) {
+					t.Errorf("the problem is %+v", p)
+				}
 			}
 			if report := fmt.Sprint(running); strings.Contains(report, key) || strings.Contains(report, otherKey) {
 				t.Errorf("the engine reports its key: %s", report)

@@ -49,6 +49,7 @@ const (
 	Lagging            Kind = "lagging"
 	Backup             Kind = "backup"
 	Certificate        Kind = "certificate"
+	Overridden         Kind = "configuration_overridden"
 	Other              Kind = "other"
 	FailoverOff        Kind = "failover_off"
 	Placement          Kind = "placement"
@@ -100,6 +101,7 @@ var kinds = []kindInfo{
 	{Lagging, noQuorum, "A server lags behind the leader"},
 	{Backup, 0, "Backups are failing"},
 	{Certificate, 0, "A certificate is expiring"},
+	{Overridden, 0, "A systemd drop-in overrides the configuration"},
 	{Other, 0, "A node reports a problem"},
 	{FailoverOff, 0, "A log cannot fail over to its side disk"},
 	{Placement, 0, "The voters are not spread over enough localities"},
