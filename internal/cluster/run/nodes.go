@@ -77,6 +77,9 @@ func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]pl
 	if err != nil {
 		return fmt.Errorf("node %s: %w", name, err)
 	}
+	if spec.TLS != nil && st.PKI == nil && st.Engine.State == agentapi.EngineFailed {
+		return nil // recoverCA sends specs before certificates, and no engine starts without one
+	}
 	// While the agent is at work an engine that is not there yet has not failed.
 	if s := st.Engine.State; s == agentapi.EngineStopped || s == agentapi.EngineFailed && st.Converging == nil {
 		w.Step("%s (it was %s)", plan.StartsEngine(name), s)
