@@ -89,7 +89,7 @@ func strict(t *testing.T, page []byte) {
 func TestJudge(t *testing.T) {
 	words := make(map[string]string)
 	for _, f := range fixtures() {
-		v := judge(&f.stores)
+		v := judge(&f.stores, noon)
 		words[f.name] = string(v.Tone) + " " + v.Word
 		if strings.ContainsAny(v.Sentence, "{}%") {
 			t.Errorf("%s: the sentence is %q", f.name, v.Sentence)
@@ -109,13 +109,13 @@ func TestJudge(t *testing.T) {
 // What a node says itself of its limits comes before what merely could be better.
 func TestJudgeProblems(t *testing.T) {
 	s := &api.NodeStores{Problems: []api.Problem{{What: "the certificate node.crt expires soon", Why: "it ends tomorrow", Next: "Make a new one"}}}
-	want := verdict{toneWarn, "attention", "the certificate node.crt expires soon: it ends tomorrow. Make a new one."}
-	if got := judge(s); got != want {
+	want := verdict{toneWarn, "attention", "The certificate node.crt expires soon: it ends tomorrow. Make a new one."}
+	if got := judge(s, noon); got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 	s.Problems = append(s.Problems, api.Problem{What: "the disk is full", Why: "0 MB are free", Next: "Make room", Failing: true})
-	want = verdict{toneBad, "attention", "the disk is full: 0 MB are free. Make room."}
-	if got := judge(s); got != want {
+	want = verdict{toneBad, "attention", "The disk is full: 0 MB are free. Make room."}
+	if got := judge(s, noon); got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 // state is what a page shows, gathered at one moment.
@@ -119,7 +120,7 @@ type partitionView struct {
 func render(s *state) page {
 	n := &s.Stores
 	p := page{
-		verdict: judge(n), Cluster: n.Cluster, Node: n.Node, Version: n.Version, Started: s.moment(n.StartedAt),
+		verdict: judge(n, s.Now), Cluster: n.Cluster, Node: n.Node, Version: n.Version, Started: s.moment(n.StartedAt),
 		Charts: charts(n), Shaded: anyConfigured(n), Nodes: s.nodes(),
 	}
 	mark := "●"
@@ -375,7 +376,7 @@ func (s *state) verification(v *api.Verification) value {
 	if v == nil {
 		return out
 	}
-	if corrupt(v) {
+	if health.Corrupt(v) {
 		out.Text, out.Tone = "the log is corrupt", toneBad
 	} else if out.Text = "no report yet"; v.LastReport != nil {
 		out.Text = v.LastReport.Result + ", "
@@ -385,7 +386,7 @@ func (s *state) verification(v *api.Verification) value {
 		out.Wide = true
 		out.Note = fmt.Sprintf("entries %s to %s in %s; %s ranges since the start", countText(r.RangeStart), countText(r.RangeEnd),
 			spanText(time.Duration(r.ElapsedNS)), countText(v.RangesVerified))
-		if corrupt(v) {
+		if health.Corrupt(v) {
 			out.Note = r.Result + ": " + out.Note
 		}
 		if r.Error != "" {
@@ -393,12 +394,6 @@ func (s *state) verification(v *api.Verification) value {
 		}
 	}
 	return out
-}
-
-// corrupt tells whether a checksum ever was wrong: one wrong range stays news,
-// however well the later ones are.
-func corrupt(v *api.Verification) bool {
-	return v != nil && v.ReadChecksumFailures+v.WriteChecksumFailures > 0
 }
 
 func device(st *api.Store) string {

@@ -108,11 +108,3 @@ func figure(v float64) string {
 	}
 	return strconv.FormatFloat(v, 'f', digits(v), 64)
 }
-
-// list joins words as a sentence does.
-func list(words []string) string {
-	if len(words) < 2 {
-		return strings.Join(words, "")
-	}
-	return strings.Join(words[:len(words)-1], ", ") + " and " + words[len(words)-1]
-}

@@ -37,9 +37,6 @@ func TestWords(t *testing.T) {
 		{figure(6.4218), "6.42"},
 		{figure(201.4), "201"},
 		{figure(12345.6), "12\u202f346"},
-		{list(nil), ""},
-		{list([]string{"a"}), "a"},
-		{list([]string{"a", "b", "c"}), "a, b and c"},
 	} {
 		if tc.got != tc.want {
 			t.Errorf("%q, want %q", tc.got, tc.want)

@@ -12,15 +12,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
-const (
-	// trialBound is how long the engine of a new program may take to be a full member of its cluster,
-	// once it has read its data.
-	trialBound = 3 * time.Minute
-	// trialBehind is how many entries it may lack and be one.
-	trialBehind = 256
-)
+// trialBound is how long the engine of a new binary may take to become a full member, once it has read its data.
+const trialBound = 3 * time.Minute
 
 // trialClock tells whether the engine of a new program has had its time.
 type trialClock struct {
@@ -41,7 +37,7 @@ func reads(e agentapi.Engine) bool {
 		e.Stores != nil && slices.ContainsFunc(e.Stores.Stores, func(s api.Store) bool { return slices.ContainsFunc(s.Partitions, behind) })
 }
 
-func behind(p api.Partition) bool { return p.AppliedIndex+trialBehind < p.CommitIndex }
+func behind(p api.Partition) bool { return !health.CaughtUp(p.AppliedIndex, p.CommitIndex) }
 
 // doubt says why an engine is not well, empty where nothing speaks against its program; over: nor will it be.
 func doubt(e agentapi.Engine, s supervise.State) (why string, over bool) {

@@ -16,7 +16,7 @@ import (
 // findings returns everything that is wrong with one node.
 func (n *Node) findings(groups []group, now time.Time) []Finding {
 	all := n.process()
-	if n.Leaderless && slices.ContainsFunc(groups, func(g group) bool { return g.name == DefaultPartition && g.leader != "" }) {
+	if n.Leaderless && slices.ContainsFunc(groups, func(g group) bool { return g.name == DefaultPartition && g.leader != "" }) { // else NoLeader explains it
 		all = append(all, Finding{Kind: CutOff, Severity: Critical, Transient: true, Summary: "the client reaches no leader",
 			Remedy: "Check the network, firewall rules and certificates between this node and the servers."})
 	}
@@ -49,7 +49,7 @@ func (n *Node) process() []Finding {
 		return nil
 	case Unknown:
 		f.Kind, f.Summary = Unreachable, "the node could not be observed"
-		f.Remedy = "Check that the machine is up and reachable. An apply starts a stopped host agent without restarting its engine."
+		f.Remedy = "Check that the machine is up and reachable. If its host agent has stopped, an apply starts it without restarting the engine."
 	case Starting:
 		f.Kind, f.Severity, f.Transient = EngineStarting, Warning, true
 		f.Summary, f.Remedy = "the engine is starting", "Wait until it has read its data. If it does not start, check its log."

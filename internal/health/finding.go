@@ -84,7 +84,7 @@ var kinds = []kindInfo{
 	{Diverged, 0, "Servers have different data"},
 	{LogCorrupt, 0, "A raft log is corrupt"},
 	{NoLeader, 0, "The cluster has no leader"},
-	{Unreachable, down | repairable, "Host agents do not respond"},
+	{Unreachable, down | repairable, "Nodes cannot be reached"},
 	{EngineUnresponsive, down | repairable, "An engine does not respond"},
 	{EngineHeld, down, "An engine is blocked by a disk"},
 	{EngineExited, down | repairable, "An engine exited unexpectedly"},

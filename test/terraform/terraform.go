@@ -36,7 +36,7 @@ type Dir struct {
 }
 
 // Built is the holdfast binary that was built; the provider lies beside it.
-func Built(t *testing.T) string {
+func Built(t testing.TB) string {
 	t.Helper()
 	path, err := filepath.Abs(cmp.Or(os.Getenv("HOLDFAST_BINARY"), filepath.Join("..", "..", "bin", "holdfast")))
 	if err != nil {
@@ -49,7 +49,7 @@ func Built(t *testing.T) string {
 }
 
 // New copies the configuration of an example to a directory of the test.
-func New(t *testing.T, example string) *Dir {
+func New(t testing.TB, example string) *Dir {
 	t.Helper()
 	tf := &Dir{Path: t.TempDir()}
 	var err error
@@ -82,7 +82,7 @@ func New(t *testing.T, example string) *Dir {
 }
 
 // File writes a file of the working directory, for its owner alone.
-func (tf *Dir) File(t *testing.T, name, text string) (path string) {
+func (tf *Dir) File(t testing.TB, name, text string) (path string) {
 	t.Helper()
 	path = filepath.Join(tf.Path, name)
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -92,7 +92,7 @@ func (tf *Dir) File(t *testing.T, name, text string) (path string) {
 }
 
 // JSON is file of a value.
-func (tf *Dir) JSON(t *testing.T, name string, value any) {
+func (tf *Dir) JSON(t testing.TB, name string, value any) {
 	t.Helper()
 	b, err := json.MarshalIndent(value, "", "  ")
 	if err != nil {
@@ -115,7 +115,7 @@ type Command struct {
 
 // Start starts a command. It does not survive this process, and neither does its
 // provider, which ends with it.
-func (tf *Dir) Start(t *testing.T, args ...string) *Command {
+func (tf *Dir) Start(t testing.TB, args ...string) *Command {
 	t.Helper()
 	if err := os.Remove(tf.progress); err != nil && !errors.Is(err, os.ErrNotExist) {
 		t.Fatal(err)
@@ -143,7 +143,7 @@ func (tf *Dir) Start(t *testing.T, args ...string) *Command {
 }
 
 // Wait is the exit code and what it said.
-func (b *Command) Wait(t *testing.T) (code int, out string) {
+func (b *Command) Wait(t testing.TB) (code int, out string) {
 	t.Helper()
 	timer := time.NewTimer(terraformMax)
 	defer timer.Stop()
@@ -173,7 +173,7 @@ func (b *Command) Kill() {
 }
 
 // Run runs a command to its end.
-func (tf *Dir) Run(t *testing.T, args ...string) (code int, out string) {
+func (tf *Dir) Run(t testing.TB, args ...string) (code int, out string) {
 	t.Helper()
 	began := time.Now()
 	var happened func() map[string]planned.Events
@@ -195,7 +195,7 @@ func (tf *Dir) Run(t *testing.T, args ...string) (code int, out string) {
 }
 
 // Must runs a command that has to end with the code.
-func (tf *Dir) Must(t *testing.T, code int, args ...string) string {
+func (tf *Dir) Must(t testing.TB, code int, args ...string) string {
 	t.Helper()
 	got, out := tf.Run(t, args...)
 	if got != code {
@@ -218,7 +218,7 @@ func (tf *Dir) Told() string {
 const notReady = "Warning: The cluster is not ready"
 
 // Apply has to get there.
-func (tf *Dir) Apply(t *testing.T) {
+func (tf *Dir) Apply(t testing.TB) {
 	t.Helper()
 	if out := tf.Must(t, 0, "apply", "-auto-approve", "-input=false"); strings.Contains(out, notReady) {
 		t.Errorf("%s\nprogress:\n%s", Tail(out[strings.Index(out, notReady):], 40), Tail(tf.Told(), 20))
@@ -227,14 +227,14 @@ func (tf *Dir) Apply(t *testing.T) {
 }
 
 // NothingDiffers plans, and nothing may differ.
-func (tf *Dir) NothingDiffers(t *testing.T) {
+func (tf *Dir) NothingDiffers(t testing.TB) {
 	t.Helper()
 	tf.Must(t, 0, "plan", "-detailed-exitcode", "-input=false")
 }
 
 // Settles plans until nothing differs: where machines started again, an engine on a busy
 // one may be asked too early.
-func (tf *Dir) Settles(t *testing.T) {
+func (tf *Dir) Settles(t testing.TB) {
 	t.Helper()
 	const plans = 3
 	for range plans - 1 {
@@ -248,7 +248,7 @@ func (tf *Dir) Settles(t *testing.T) {
 }
 
 // Refused applies, and is to be told why not, in words that hold all of these.
-func (tf *Dir) Refused(t *testing.T, words ...string) {
+func (tf *Dir) Refused(t testing.TB, words ...string) {
 	t.Helper()
 	code, out := tf.Run(t, "apply", "-auto-approve", "-input=false")
 	if code != 1 && !strings.Contains(out, notReady) {

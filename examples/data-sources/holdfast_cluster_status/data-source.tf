@@ -3,10 +3,10 @@ data "holdfast_cluster_status" "orders" {
   cluster_id = holdfast_cluster.orders.id
 }
 
-# Fails the plan while a node's engine does not run.
-check "engines" {
+# Warns while the cluster cannot lose another voter. To fail the plan instead, use a postcondition.
+check "quorum" {
   assert {
-    condition     = alltrue([for n in data.holdfast_cluster_status.orders.nodes : n.engine == "running"])
-    error_message = "An engine of ${data.holdfast_cluster_status.orders.name} does not run."
+    condition     = data.holdfast_cluster_status.orders.failure_tolerance > 0
+    error_message = "The cluster is ${data.holdfast_cluster_status.orders.health} and cannot lose another voter."
   }
 }

@@ -5,6 +5,7 @@ package manage
 
 import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 // NodeStatus is one node as its agent tells of it.
@@ -18,12 +19,13 @@ type NodeStatus struct {
 	// Backend is that of the log on its disks.
 	Backend string `json:"backend"`
 	HTTP    string `json:"http"`
-	// Problems are what its agent and engine say, a line each.
+	// Problems are the findings about the node, one per line.
 	Problems []string `json:"problems"`
 }
 
-// Status is what is seen of each node.
-func (c *Cluster) Status(s *Seen) []NodeStatus {
+// Status returns the status of each node, and the health of the cluster.
+func (c *Cluster) Status(s *Seen) ([]NodeStatus, health.Verdict) {
+	verdict := s.Nodes.Health()
 	endpoints := c.Want.Endpoints(s.Machines)
 	all := []NodeStatus{}
 	for _, name := range s.Nodes.Names() {
@@ -32,24 +34,20 @@ func (c *Cluster) Status(s *Seen) []NodeStatus {
 		switch {
 		case !n.Reachable():
 			st.Agent = "unreachable"
-			st.Problems = append(st.Problems, "node "+name+": "+n.Err.Error())
 		case !n.EngineRunning():
 		case n.Client():
 			st.Role = "client"
-		case s.Nodes.Leader() == name:
+		case verdict.Leaders[health.DefaultPartition] == name:
 			st.Role = "leader"
 		case s.Is.Nodes[name].Voter:
 			st.Role = "follower"
 		default:
 			st.Role = "non-voter"
 		}
-		if waits := n.Waiting(); waits != "" {
-			st.Problems = append(st.Problems, "node "+name+" is no full member yet: "+waits)
-		}
-		for _, p := range n.Status.Problems {
-			st.Problems = append(st.Problems, plan.ProblemLine(name, p))
+		for _, f := range verdict.Of(name) {
+			st.Problems = append(st.Problems, f.String())
 		}
 		all = append(all, st)
 	}
-	return all
+	return all, verdict
 }

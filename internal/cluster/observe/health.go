@@ -4,6 +4,8 @@
 package observe
 
 import (
+	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -21,6 +23,19 @@ func (ns Nodes) HealthAs(roles map[string]health.Role) health.Verdict {
 		all = append(all, ns[name].health(roles[name]))
 	}
 	return health.Judge(all, time.Now())
+}
+
+var errNoMachine = errors.New("its machine does not exist")
+
+// WithMissing adds the nodes that the specs name and ns lacks, as unreachable.
+func (ns Nodes) WithMissing() Nodes {
+	all := maps.Clone(ns)
+	for name := range ns.roles() {
+		if _, ok := all[name]; !ok {
+			all[name] = Node{Name: name, Err: errNoMachine}
+		}
+	}
+	return all
 }
 
 // roles returns the role of each node that a spec names. A node's own spec takes precedence.

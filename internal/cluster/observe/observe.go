@@ -29,8 +29,8 @@ const (
 	AgentTimeout = 20 * time.Second
 	// PendingTimeout bounds the wait for an agent that looks at disks and files.
 	PendingTimeout = 30 * time.Second
-	// parallel is how many agents are asked at a time.
-	parallel = 16
+	// parallel is how many agents are queried concurrently. Agents that time out should do so together.
+	parallel = 64
 )
 
 // Node is one node as it was seen.
@@ -65,12 +65,8 @@ func (n Node) Partitions() []api.Partition { return n.Status.Engine.Stores.Parti
 // Client tells whether the node is no server, as its agent has it.
 func (n Node) Client() bool { return n.Status.Spec.IsClient() }
 
-// Waiting is what the node's engine waits for before it is a full member of its
-// cluster, empty where it is one. That of a client waits for a leader that it reaches.
+// Waiting returns what a server waits for before it is a full member, or the empty string.
 func (n Node) Waiting() string {
-	if n.Client() && n.EngineRunning() && n.Status.Engine.Leader == "" {
-		return "it reaches no leader"
-	}
 	for _, p := range n.Partitions() {
 		if p.Waiting != "" {
 			return p.Waiting
@@ -85,28 +81,12 @@ func (n Node) leads(partition string) bool {
 	return ok && n.EngineRunning() && p.State == "Leader"
 }
 
-// Follows tells whether the node's engine knows who leads each partition that it has. One that the others
-// have given up runs for a moment, too, and hears from nobody.
-func (n Node) Follows() bool {
-	return !slices.ContainsFunc(n.Partitions(), func(p api.Partition) bool { return p.Leader == "" })
-}
-
-// Hung are the stores of the node whose disk has not answered for a while.
-func (n Node) Hung() []string {
-	return n.stores(func(v api.LogVerdict) bool { return v.Hung > 0 })
-}
-
-// OnSecondary are the stores of the node whose log writes to its side.
+// OnSecondary returns the paths of the node's stores whose log writes to its side disk.
 func (n Node) OnSecondary() []string {
-	return n.stores(func(v api.LogVerdict) bool { return v.State == api.LogFailedOver })
-}
-
-// stores are the paths of the stores whose log is so.
-func (n Node) stores(is func(api.LogVerdict) bool) []string {
 	paths := []string{}
 	if n.Status.Engine.Stores != nil {
 		for _, s := range n.Status.Engine.Stores.Stores {
-			if is(s.Failover.Verdict()) {
+			if s.Failover.Verdict().State == api.LogFailedOver {
 				paths = append(paths, s.Path)
 			}
 		}
@@ -238,22 +218,6 @@ func (ns Nodes) Keys() int64 {
 		all += most
 	}
 	return all
-}
-
-// Quarantine returns an error if the node has stopped serving a partition because its data has diverged.
-func (n Node) Quarantine() error {
-	if n.Status.Engine.Stores == nil {
-		return nil
-	}
-	for _, s := range n.Status.Engine.Stores.Stores {
-		for _, p := range s.Partitions {
-			if p.Quarantined() {
-				return fmt.Errorf("node %s is quarantined because its data in partition %s differs from the majority: "+
-					"set replace_store = %q for this node and apply", n.Name, p.Name, s.ID)
-			}
-		}
-	}
-	return nil
 }
 
 // EngineError says that an engine ends by itself each time it is started.

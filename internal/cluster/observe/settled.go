@@ -34,16 +34,9 @@ func Settled(ctx context.Context, p platform.Platform, names []string) Nodes {
 	nodes := Agents(ctx, p, names)
 	deadline := time.Now().Add(settling)
 
-	// An agent waits less than a second for its engine, which is too short to call it hung.
 	probing, stop := context.WithCancel(ctx)
 	defer stop()
-	probes := map[string]func() bool{}
-	for name, n := range nodes {
-		if n.starting() {
-			probes[name] = probe(probing, p.Node(name), n.Status.Engine.HTTPAddress)
-		}
-	}
-	first := maps.Clone(nodes)
+	probes, first := nodes.probe(probing, p), maps.Clone(nodes)
 
 	for again := nodes.unsettled(); len(again) > 0 && time.Now().Before(deadline); again = nodes.unsettled() {
 		select {
@@ -64,6 +57,24 @@ func Settled(ctx context.Context, p platform.Platform, names []string) Nodes {
 		}
 	}
 	return nodes
+}
+
+// Unresponsive returns those of the named nodes whose engine is hung. It waits only if there is a candidate.
+func Unresponsive(ctx context.Context, p platform.Platform, names []string) []string {
+	probes := Agents(ctx, p, names).probe(ctx, p)
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(probes)), func(name string) bool { return !probes[name]() })
+}
+
+// probe probes the engines that did not respond to their agent. An agent waits for less than a second, which is too
+// short to call an engine hung.
+func (ns Nodes) probe(ctx context.Context, p platform.Platform) map[string]func() bool {
+	probes := map[string]func() bool{}
+	for name, n := range ns {
+		if n.starting() {
+			probes[name] = probe(ctx, p.Node(name), n.Status.Engine.HTTPAddress)
+		}
+	}
+	return probes
 }
 
 func (n Node) starting() bool {

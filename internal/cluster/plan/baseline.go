@@ -34,6 +34,8 @@ type NodeBaseline struct {
 	// Responds is set if the agent responded, and Running if the engine's process exists.
 	Responds bool `json:"responds,omitempty"`
 	Running  bool `json:"running,omitempty"`
+	// Hung is set if the engine accepts connections and does not respond.
+	Hung bool `json:"hung,omitempty"`
 	// Version and Binary identify the agent's binary.
 	Version string `json:"version,omitempty"`
 	Binary  string `json:"binary,omitempty"`
@@ -89,6 +91,7 @@ func (b Baseline) node(n observe.Node, want *agentapi.Spec, pending agentapi.Pen
 	st := n.Status
 	is := NodeBaseline{Responds: true, Running: EngineIsThere(st.Engine.State), Version: st.Agent.Version, Binary: st.Agent.SHA256,
 		Backend: BackendOnDisk(st), NoSpec: st.Spec == nil, RestartRequired: st.Engine.RestartRequired}
+	is.Hung = st.Engine.State == observe.EngineUnresponsive
 	for _, s := range st.Stores {
 		is.StoreIDs = append(is.StoreIDs, s.ID)
 	}

@@ -28,7 +28,7 @@ func TestQuarantinedServer(t *testing.T) {
 		t.Errorf("ready nodes: %v", got)
 	}
 	want := clustertest.ThreeNodes()
-	if why := MayStop(Nodes(want, nodes), "b"); !strings.HasPrefix(why, "node c is quarantined") {
+	if why := MayStop(Nodes(want, nodes), "b"); !strings.HasPrefix(why, "node c: the server is quarantined") {
 		t.Errorf("stopping a healthy voter: %q", why)
 	}
 	if refusal := MayRepair(want, []string{"c"}, Nodes(want, nodes)); refusal != nil {

@@ -42,6 +42,13 @@ func HealthWarnings(v health.Verdict) []problem.Error {
 	return all
 }
 
+// RestartsHung returns the operation that restarts an unresponsive engine. The restart also applies the pending changes
+// of the given attributes.
+func RestartsHung(name string, pending ...string) Operation {
+	return Operation{Kind: KindRestartHung, Node: name, Text: "restart engine (it does not respond)", Effect: EffectRestart,
+		Reasons: append([]string{"unresponsive"}, pending...)}
+}
+
 // Unrepairable names the nodes that are not ready for reasons that an apply cannot change, such as a network
 // partition or a quarantine. Their absence is a warning, and not a change to plan.
 func Unrepairable(v health.Verdict, names []string) []string {

@@ -42,6 +42,7 @@ const (
 	KindSpec         Kind = "spec"
 	KindHost         Kind = "host" // a change that an agent makes to its host
 	KindStartEngine  Kind = "start-engine"
+	KindRestartHung  Kind = "restart-hung" // not gated: the engine serves nothing, and the others may need it for a quorum
 	KindJoin         Kind = "join"
 	KindWait         Kind = "wait"
 	KindRestart      Kind = "restart"
@@ -63,6 +64,7 @@ var stages = map[Kind]Stage{
 	KindSpec:         StageSpecs,
 	KindHost:         StageSpecs,
 	KindStartEngine:  StageSpecs,
+	KindRestartHung:  StageSpecs,
 	KindJoin:         StageSpecs,
 	KindWait:         StageReady,
 	KindRestart:      StageRestart,

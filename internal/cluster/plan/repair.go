@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
@@ -50,7 +51,7 @@ func MayRepair(want spec.Cluster, repairs []string, nodes []Node) *problem.Error
 		return refuse(fmt.Sprintf("without %s the others are no majority, and nobody else may have what was acknowledged", name),
 			"Restore a snapshot into a new cluster, or put back the files from a copy of this disk that was made after the engine had ended.")
 	}
-	if slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == name && n.Running && n.Quarantine == nil }) {
+	if slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == name && n.Running && n.problemOf(health.Quarantined) == "" }) {
 		return refuse(fmt.Sprintf("the engine of %s runs: its store can be used", name), "Leave replace_store out.")
 	}
 	if why := MayStop(nodes, name); why != "" {

@@ -4,6 +4,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"testing"
@@ -23,40 +24,33 @@ func TestMayRepair(t *testing.T) {
 			}
 		}
 	}
-	well := func(name string) Node {
-		return Node{Name: name, Voter: true, Running: true, Partitions: []Partition{{Name: "default", Leader: name == "a", Applied: 9000, Commit: 9000}}}
-	}
 	for name, tc := range map[string]struct {
 		want  func(*spec.Cluster)
-		nodes func([]Node)
+		nodes string // as in TestRestarts
 		why   string // empty: it may begin
 	}{
 		"nothing is given up":   {want: func(*spec.Cluster) {}},
-		"one that does not run": {want: gives("b"), nodes: func(all []Node) { all[1].Running = false }},
+		"one that does not run": {want: gives("b"), nodes: "a leader\nb down\nc"},
 		"one that runs":         {want: gives("b"), why: "the engine of b runs"},
-		"two at once":           {want: gives("b", "c"), nodes: func(all []Node) { all[1].Running, all[2].Running = false, false }, why: "the stores of b, c would be replaced in one apply"},
-		"another is down":       {want: gives("b"), nodes: func(all []Node) { all[1].Running, all[2].Running = false, false }, why: "voter c does not run"},
-		"another is behind":     {want: gives("b"), nodes: func(all []Node) { all[1].Running, all[2].Partitions[0].Applied = false, 10 }, why: "voter c is 8990 entries behind"},
+		"two at once":           {want: gives("b", "c"), nodes: "a leader\nb down\nc down", why: "the stores of b, c would be replaced in one apply"},
+		"another is down":       {want: gives("b"), nodes: "a leader\nb down\nc down", why: "node c: the engine is not running"},
+		"another is behind":     {want: gives("b"), nodes: "a leader applied=9000 commit=9000\nb down\nc applied=10", why: "node c: the server lags in partition default: it is 8990 entries behind"},
 		"one of two": {want: func(d *spec.Cluster) { gives("b")(d); delete(d.Nodes, "c") },
-			nodes: func(all []Node) { all[1].Running = false }, why: "without b the others are no majority"},
+			nodes: "a leader\nb down", why: "without b the others are no majority"},
 		"one that has no vote, beside one": {want: func(d *spec.Cluster) {
 			gives("b")(d)
 			clustertest.SetNode(d, "b", func(n *spec.Node) { n.Voter = false })
 			delete(d.Nodes, "c")
-		}, nodes: func(all []Node) { all[1].Running, all[1].Voter = false, false }},
+		}, nodes: "a leader\nb down nonvoter"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := clustertest.ThreeNodes()
 			tc.want(&d)
 			seen := observe.Nodes{}
-			var nodes []Node
 			for _, name := range d.Names() {
-				nodes = append(nodes, well(name))
 				seen[name] = observe.Node{Name: name, Status: agentapi.Status{Stores: []agentapi.StoreStatus{{ID: "store " + name}}}}
 			}
-			if tc.nodes != nil {
-				tc.nodes(nodes)
-			}
+			nodes := parseNodes(t, cmp.Or(tc.nodes, "a leader\nb\nc"))
 			p := MayRepair(d, Repairs(d, seen), nodes)
 			switch {
 			case p == nil && tc.why != "":

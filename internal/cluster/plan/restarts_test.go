@@ -12,15 +12,17 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
 // TestRestarts reads clusters and shows the order of their restarts, or what keeps one from
 // beginning or from counting as done. A node is a line:
 //
-//	NAME [client [alone]] [leader] [nonvoter] [down] [starting] [applied=N] [commit=N] [hung=STORE] [restart=ATTRIBUTE]…
+//	NAME [client] [alone] [leader] [nonvoter] [down] [starting] [applied=N] [commit=N] [hung=STORE] [restart=ATTRIBUTE]…
 //
 // leader, applied and commit are of the partition default, p2:leader and so on of p2,
 // which a node has only where it is named.
@@ -28,7 +30,7 @@ import (
 // Commands: plan; gate node=NAME; after node=NAME; reads node=NAME.
 func TestRestarts(t *testing.T) {
 	datadriven.RunTest(t, "testdata/restarts", func(t *testing.T, d *datadriven.TestData) string {
-		nodes := parseNodes(t, d)
+		nodes := parseNodes(t, d.Input)
 		var name string
 		d.MaybeScanArgs(t, "node", &name)
 		switch d.Cmd {
@@ -66,59 +68,67 @@ func orElse(s, nothing string) string {
 	return s
 }
 
-func parseNodes(t *testing.T, d *datadriven.TestData) []Node {
+// parseNodes returns the nodes whose agents report what the lines say.
+func parseNodes(t *testing.T, input string) []Node {
 	t.Helper()
-	var nodes []Node
-	for line := range strings.Lines(d.Input) {
+	d, seen, leaders := spec.Cluster{Nodes: map[string]spec.Node{}}, observe.Nodes{}, map[string]string{}
+	for line := range strings.Lines(input) {
 		words := strings.Fields(line)
-		n := Node{Name: words[0], Voter: true, Running: true, Partitions: []Partition{{Name: "default"}}}
-		for _, w := range words[1:] {
-			name, value, _ := strings.Cut(w, "=")
-			var p *Partition
-			if !n.Client {
-				p = &n.Partitions[0]
-			}
-			if rest, ok := strings.CutPrefix(name, "p2:"); ok {
-				if name = rest; len(n.Partitions) == 1 {
-					n.Partitions = append(n.Partitions, Partition{Name: "p2"})
+		name, role := words[0], spec.Node{Voter: true}
+		stores := []api.Store{{Path: "/data", Partitions: []api.Partition{{Name: "default"}}}}
+		st := agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineRunning, Leader: "known"}}
+		for _, word := range words[1:] {
+			key, value, _ := strings.Cut(word, "=")
+			key, second := strings.CutPrefix(key, "p2:")
+			s := &stores[0]
+			if second {
+				if len(stores) == 1 {
+					stores = append(stores, api.Store{Path: "/data2", Partitions: []api.Partition{{Name: "p2"}}})
 				}
-				p = &n.Partitions[1]
+				s = &stores[1]
 			}
-			number := func() uint64 {
-				v, err := strconv.ParseUint(value, 10, 64)
-				if err != nil {
-					d.Fatalf(t, "%v", err)
-				}
-				return v
-			}
-			switch name {
+			p := &s.Partitions[0]
+			number, _ := strconv.ParseUint(value, 10, 64)
+			switch key {
 			case "leader":
-				p.Leader = true
+				p.State, leaders[p.Name] = "Leader", name
 			case "nonvoter":
-				n.Voter = false
+				role.Voter = false
 			case "client":
-				n.Voter, n.Client, n.Partitions = false, true, nil
+				role, st.Spec = spec.Node{Client: true}, &agentapi.Spec{Node: name, Clients: []agentapi.ClientNode{{Name: name}}}
 			case "alone":
-				n.Alone = "it reaches no leader"
+				st.Engine.Leader, p.State = "", "Candidate"
 			case "down":
-				n.Running = false
+				st.Engine.State = agentapi.EngineStopped
 			case "starting":
-				n.Running, n.Starting = false, true
+				st.Engine.State = agentapi.EngineStarting
 			case "applied":
-				p.Applied = number()
+				p.AppliedIndex = number
 			case "commit":
-				p.Commit = number()
+				p.CommitIndex = number
 			case "hung":
-				n.Hung = append(n.Hung, value)
+				s.Path, s.Failover.HungNS = value, int64(2*time.Second)
 			case "side":
-				n.OnSide = append(n.OnSide, value)
+				s.Path, s.Failover.Active = value, api.Secondary
 			case "restart":
-				n.Restart = append(n.Restart, value)
+				st.Engine.RestartRequired = append(st.Engine.RestartRequired, agentapi.Change{Attribute: value, From: "1", To: "2"})
 			default:
-				d.Fatalf(t, "%q is not known", w)
+				t.Fatalf("unknown word %q", word)
 			}
 		}
-		nodes = append(nodes, n)
+		if !role.Client {
+			st.Engine.Stores = &api.NodeStores{Stores: stores}
+		}
+		d.Nodes[name], seen[name] = role, observe.Node{Name: name, Status: st}
 	}
-	return nodes
+	for _, n := range seen {
+		if report := n.Status.Engine.Stores; report != nil {
+			for _, s := range report.Stores {
+				if p := &s.Partitions[0]; p.State != "Candidate" {
+					p.Leader = leaders[p.Name]
+				}
+			}
+		}
+	}
+	return Nodes(d, seen)
 }

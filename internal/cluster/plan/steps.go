@@ -85,6 +85,8 @@ func (b Baseline) nodeOperations(old, want spec.Cluster, name string, changes []
 	case !n.Responds || newMachine:
 	case n.NoSpec:
 		add(Operation{Kind: KindStartEngine, Text: "send its spec, and start engine", Effect: EffectStart})
+	case n.Hung:
+		add(RestartsHung(name, restart.Reasons...))
 	case !n.Running:
 		start := StartsEngine(name)
 		start.Reasons = restart.Reasons // its supervisor may start it first, with the old spec

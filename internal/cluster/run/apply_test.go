@@ -78,13 +78,13 @@ func TestWaitEndsWithTheCause(t *testing.T) {
 			want: "node b: the engine does not stay up: killed", engine: true,
 		},
 		"an engine with much data that has ended once": {
-			b:    &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineStarting, LastExit: "killed"}, Stores: []agentapi.StoreStatus{{ReadSeconds: 9}}},
+			b:    &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineStarting, LastExit: "killed", Restarts: 1}, Stores: []agentapi.StoreStatus{{ReadSeconds: 9}}},
 			want: "node b: the engine does not stay up: killed", engine: true, most: patience + 9*time.Second,
 		},
 		"a quarantined server": {
 			b: &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineRunning, Stores: &api.NodeStores{Stores: []api.Store{
 				{Partitions: []api.Partition{{Name: "default", StateHash: &api.StateHash{Quarantined: true}}}}}}}},
-			want: "node b is quarantined",
+			want: "node b: the server is quarantined",
 		},
 		"a node with a problem": {
 			b:    &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineNone}, Problems: []agentapi.Problem{{What: "the store cannot be made", Why: "no space", Next: "Make room."}}},
@@ -146,7 +146,8 @@ func TestWaitSeesWhoWasGivenUp(t *testing.T) {
 		b := &clustertest.Agent{State: engine("Follower", "")}
 		p := &clustertest.Platform{Agents: map[string]*clustertest.Agent{"a": {State: engine("Leader", "a")}, "b": b, "c": {State: engine("Follower", "a")}}}
 		p.Serve(t)
-		if err := notReady(observe.Agents(t.Context(), p, []string{"a", "b", "c"})); err == nil || !strings.HasPrefix(err.Error(), "node b: ") {
+		nodes := observe.Agents(t.Context(), p, []string{"a", "b", "c"})
+		if err := notReady(nodes, nodes.Health()); err == nil || !strings.HasPrefix(err.Error(), "node b: ") {
 			t.Errorf("it counts as ready: %v", err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
@@ -255,11 +256,11 @@ func TestNoLeaderNamesFirewall(t *testing.T) {
 	}
 }
 
-// TestWaitBesideProblem: what does not keep an engine from running is no trouble of one that starts.
+// TestWaitBesideProblem: neither a harmless problem nor an orderly exit is blamed for a slow start.
 func TestWaitBesideProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		running := agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineRunning}}
-		b := &clustertest.Agent{State: agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineStarting},
+		b := &clustertest.Agent{State: agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineStarting, LastExit: "pid 7 exited with code 0"},
 			Problems: []agentapi.Problem{{What: "the side disk is slow", Beside: true}}}}
 		p := &clustertest.Platform{Agents: map[string]*clustertest.Agent{"a": {State: running}, "b": b, "c": {State: running}}}
 		p.Serve(t)

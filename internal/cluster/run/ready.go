@@ -10,8 +10,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
 // waitReady waits until every engine runs, a leader is known and a read through a
@@ -25,7 +28,8 @@ func (w *Apply) waitReady(ctx context.Context) error {
 	var last error // why it was not ready when it was last looked at
 	for {
 		nodes := observe.Agents(ctx, w.Platform, w.Want.Names())
-		why := notReady(nodes)
+		verdict := nodes.Health()
+		why := notReady(nodes, verdict)
 		if why == nil {
 			if why = nodes.Linearizable(ctx, w.Platform); why == nil {
 				w.Step("ready: node %s leads", nodes.Leader())
@@ -51,9 +55,9 @@ func (w *Apply) waitReady(ctx context.Context) error {
 					w.Step("node %s: it is no full member of the cluster yet: %s", name, waits)
 				}
 			}
-			err := trouble(n)
+			err := trouble(n, verdict)
 			if err == nil {
-				if n.Follows() { // else it may end again
+				if !slices.ContainsFunc(n.Partitions(), func(p api.Partition) bool { return p.Leader == "" }) { // a server that was removed runs briefly, too
 					delete(since, name)
 				}
 				continue
@@ -93,49 +97,43 @@ func (w *Apply) apart(why error) error {
 		why, w.Want.Ports.Server, w.Want.Ports.Server)
 }
 
-// notReady is the first reason why the cluster cannot serve, by node name.
-func notReady(nodes observe.Nodes) error {
+// notReady returns the first reason why the cluster cannot serve. A node's own problem takes precedence.
+func notReady(nodes observe.Nodes, verdict health.Verdict) error {
 	for _, name := range nodes.Names() {
-		n := nodes[name]
-		switch {
+		n, findings := nodes[name], verdict.Of(name)
+		switch i := slices.IndexFunc(findings, health.Finding.NotReady); {
 		case !n.Reachable():
 			return fmt.Errorf("node %s: %w", name, n.Err)
 		case n.Status.Converging != nil:
 			return fmt.Errorf("node %s: %w", name, busy(n.Status.Converging))
-		case !n.EngineRunning():
-			return fmt.Errorf("node %s: the engine is %s", name, n.Status.Engine.State)
-		case n.Quarantine() != nil:
-			return n.Quarantine()
-		case n.Waiting() != "":
-			return fmt.Errorf("node %s is no full member of the cluster yet: %s", name, n.Waiting())
+		case i >= 0:
+			return errors.New(findings[i].Problem())
 		}
 	}
-	for _, p := range nodes.Partitions() {
-		switch {
-		case nodes.LeaderOf(p) != "":
-		case p == observe.DefaultPartition:
-			return errNoLeader
-		default:
-			return fmt.Errorf("the partition %s has no leader yet", p)
-		}
+	if verdict.Leaders[observe.DefaultPartition] == "" {
+		return errNoLeader
 	}
-	for _, name := range nodes.Names() {
-		if !nodes[name].Follows() {
-			return fmt.Errorf("node %s: its engine has heard from no leader yet", name)
-		}
+	if findings := verdict.Of(""); len(findings) > 0 {
+		return errors.New(findings[0].Problem())
 	}
 	return nil
 }
 
-// trouble is what a person has to know of a node that is not on its way.
-func trouble(n observe.Node) error {
-	switch {
+// trouble returns why a node is not on its way to being ready, or nil.
+func trouble(n observe.Node, verdict health.Verdict) error {
+	switch engine := n.Status.Engine; {
 	case !n.Reachable():
 		return fmt.Errorf("node %s: %w", n.Name, n.Err)
 	case n.EngineRunning():
-		return n.Quarantine()
-	case n.Status.Engine.LastExit != "" && n.Status.Engine.State != agentapi.EngineHeld:
-		return &observe.EngineError{Node: n.Name, LastExit: n.Status.Engine.LastExit}
+		for _, f := range verdict.Of(n.Name) {
+			if f.Kind == health.Quarantined {
+				return &problem.Cause{What: f.Problem(), Next: f.Remedy}
+			}
+		}
+		return nil
+	case engine.State == agentapi.EngineStarting && engine.Restarts == 0: // its predecessor was stopped on request
+	case engine.LastExit != "" && engine.State != agentapi.EngineHeld:
+		return &observe.EngineError{Node: n.Name, LastExit: engine.LastExit}
 	}
 	var passes error                                       // told where nothing else hinders it
 	for _, p := range slices.Backward(n.Status.Problems) { // the newest first

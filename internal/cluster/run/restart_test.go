@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/step"
 )
@@ -46,16 +47,24 @@ func (s *simulated) Observe(context.Context) ([]plan.Node, error) {
 			n.Running, n.Restart = true, nil
 			delete(s.until, n.Name)
 		}
-		n.Starting = time.Now().Before(s.until[n.Name])
+		n.Findings = nil
+		if !n.Running {
+			f := health.Finding{Kind: health.EngineStopped, Node: n.Name, Summary: "the engine is not running"}
+			if time.Now().Before(s.until[n.Name]) {
+				f.Kind, f.Summary = health.EngineStarting, "the engine is starting"
+			}
+			if !n.Voter {
+				f.Role = health.NonVoter
+			}
+			n.Findings = []health.Finding{f}
+		}
 		if end, ok := s.verified[n.Name]; ok && time.Now().After(end) {
 			n.Unverified = false
 		}
 	}
-	if !slices.ContainsFunc(s.nodes, func(n plan.Node) bool {
-		return slices.ContainsFunc(n.Partitions, func(p plan.Partition) bool { return p.Leader })
-	}) {
+	if !slices.ContainsFunc(s.nodes, func(n plan.Node) bool { return n.Leads > 0 }) {
 		if i := slices.IndexFunc(s.nodes, func(n plan.Node) bool { return n.Voter && n.Running }); i >= 0 {
-			s.nodes[i].Partitions = leads
+			s.nodes[i].Leads = 1
 		}
 	}
 	return slices.Clone(s.nodes), nil
@@ -81,7 +90,7 @@ func (s *simulated) Restart(_ context.Context, name string) error {
 		return s.refuses
 	}
 	i := slices.IndexFunc(s.nodes, func(n plan.Node) bool { return n.Name == name })
-	s.nodes[i].Running, s.nodes[i].Partitions = false, follows
+	s.nodes[i].Running, s.nodes[i].Leads = false, 0
 	s.until[name] = time.Now().Add(s.back)
 	s.done = append(s.done, name)
 	voters, run := 0, 0
@@ -98,9 +107,6 @@ func (s *simulated) Restart(_ context.Context, name string) error {
 	}
 	return nil
 }
-
-// The one partition of these clusters, on its leader and on the others.
-var leads, follows = []plan.Partition{{Name: "default", Leader: true}}, []plan.Partition{{Name: "default"}}
 
 // approved is a plan that allows the restart of every node.
 func (s *simulated) approved() (ops plan.Operations) {
@@ -123,10 +129,10 @@ func TestUnapprovedRestart(t *testing.T) {
 
 func cluster(t *testing.T) *simulated {
 	return &simulated{t: t, back: 2 * time.Second, until: map[string]time.Time{}, verified: map[string]time.Time{}, nodes: []plan.Node{
-		{Name: "a", Voter: true, Running: true, Partitions: leads, Restart: []string{"x"}},
-		{Name: "b", Voter: true, Running: true, Partitions: follows, Restart: []string{"x"}},
-		{Name: "c", Voter: true, Running: true, Partitions: follows, Restart: []string{"x"}},
-		{Name: "d", Running: true, Partitions: follows, Restart: []string{"x"}},
+		{Name: "a", Voter: true, Running: true, Leads: 1, Restart: []string{"x"}},
+		{Name: "b", Voter: true, Running: true, Restart: []string{"x"}},
+		{Name: "c", Voter: true, Running: true, Restart: []string{"x"}},
+		{Name: "d", Running: true, Restart: []string{"x"}},
 	}}
 }
 
@@ -159,15 +165,15 @@ func TestRestartsStop(t *testing.T) {
 	}{
 		"a node does not come back": {
 			change: func(s *simulated) { s.never = "b" },
-			done:   1, tried: []string{"d", "b"}, why: "it did not end well: voter b does not run", is: context.DeadlineExceeded,
+			done:   1, tried: []string{"d", "b"}, why: "it did not end well: node b: the engine is not running", is: context.DeadlineExceeded,
 		},
 		"a non-voter does not come back": {
 			change: func(s *simulated) { s.never = "d" },
-			tried:  []string{"d"}, why: "it did not end well: the engine of d does not run", is: context.DeadlineExceeded,
+			tried:  []string{"d"}, why: "it did not end well: node d: the engine is not running", is: context.DeadlineExceeded,
 		},
 		"a voter is down before it begins": {
 			change: func(s *simulated) { s.nodes[2].Running = false },
-			why:    "it may not begin: voter c does not run", is: context.DeadlineExceeded,
+			why:    "it may not begin: node c: the engine is not running", is: context.DeadlineExceeded,
 		},
 		"a restart is refused": {
 			change: func(s *simulated) { s.refuses = broken },
@@ -224,7 +230,7 @@ func TestLongRestarts(t *testing.T) {
 			if took := time.Since(began).Truncate(time.Minute); (err == nil) != (tc.done == 4) || len(s.done) != tc.done || took != tc.took {
 				t.Errorf("%s: restarted %v in %v: %v", name, s.done, took, err)
 			}
-			if slices.Contains(said, "node d: its engine still reads its data") != (tc.took > 2*time.Minute) {
+			if slices.Contains(said, "node d: the engine is starting") != (tc.took > 2*time.Minute) {
 				t.Errorf("%s: said %q", name, said)
 			}
 		})

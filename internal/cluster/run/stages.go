@@ -16,7 +16,7 @@ var executors = [plan.Stages]func(*Apply, context.Context) error{
 	plan.StageCertificates: (*Apply).certify, // no engine gets a certificate before its CA is on every node
 	plan.StageLeave:        (*Apply).leave,
 	plan.StageRepair:       func(w *Apply, ctx context.Context) error { return w.repair(ctx, w.made) },
-	plan.StageSpecs:        func(w *Apply, ctx context.Context) error { return w.putSpecs(ctx, w.made) },
+	plan.StageSpecs:        (*Apply).specs,
 	plan.StageReady:        (*Apply).ready,
 	plan.StageRestart:      (*Apply).restart,
 	plan.StageLevel:        (*Apply).raiseLevel,

@@ -24,7 +24,7 @@ func computedAttributes() map[string]schema.Attribute {
 		},
 		"ready_nodes": schema.ListAttribute{
 			ElementType: types.StringType, Computed: true,
-			MarkdownDescription: "Names, in order, of the nodes whose agent answers, whose engine runs, and whose server is a full member. If one is missing, the plan shows it, and an apply restores it.",
+			MarkdownDescription: "Sorted names of the nodes whose agent responds, and whose engine runs, is a full member and knows the leader. If an apply can make a missing node ready, the plan shows a change. Otherwise, as after a network partition or a quarantine, it shows a warning.",
 		},
 		"pending": schema.ListAttribute{
 			ElementType: types.StringType, Computed: true,
@@ -50,7 +50,7 @@ func effectiveAttributes() map[string]schema.Attribute {
 			MarkdownDescription: "`running`, or `unreachable` if no agent answered; the node's other values are then the last ones observed."},
 		"agent_version": schema.StringAttribute{Computed: true, MarkdownDescription: "Version of the host agent."},
 		"engine": schema.StringAttribute{Computed: true,
-			MarkdownDescription: "`running`, `starting`, `stopped` (somebody asked for it), `failed` (it exited and is started again), `held` (killed, held in the kernel by a disk) or `none`."},
+			MarkdownDescription: "`running`, `starting`, `unresponsive` (an apply restarts it), `stopped` (somebody asked for it), `failed` (it exited and is started again), `held` (killed, held in the kernel by a disk) or `none`."},
 		"raft_logstore": effectiveLogStore(),
 		"wal_failover": schema.SingleNestedAttribute{Computed: true, MarkdownDescription: "Failover of the node's logs. Whether a side is healthy or in use changes by itself, and is in `holdfast_stores`.",
 			Attributes: map[string]schema.Attribute{

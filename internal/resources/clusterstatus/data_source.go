@@ -8,8 +8,9 @@ package clusterstatus
 
 import (
 	"context"
-	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"strconv"
 	"time"
 
@@ -19,8 +20,11 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
 // DataSource is holdfast_cluster_status.
@@ -38,6 +42,7 @@ type model struct {
 	Name      types.String     `tfsdk:"name"`
 	ID        types.String     `tfsdk:"id"`
 	Leader    types.String     `tfsdk:"leader"`
+	verdict
 	// OnSecondary are the nodes with a disk that hangs, in order.
 	OnSecondary []string        `tfsdk:"on_secondary"`
 	Nodes       map[string]node `tfsdk:"nodes"`
@@ -78,7 +83,7 @@ func (d *DataSource) Schema(_ context.Context, _ datasource.SchemaRequest, resp 
 		return schema.Int64Attribute{Computed: true, MarkdownDescription: s}
 	}
 	resp.Schema = schema.Schema{
-		MarkdownDescription: "The current state of every node of a cluster: its agent and engine, the leader, and how far each node is. " +
+		MarkdownDescription: "The health of a cluster and the current state of every node: its agent and engine, the leader, and its indexes. " +
 			"All of it changes by itself, so an output of it makes `terraform plan` report a change after an election. It is read before an apply changes the cluster; with `depends_on = [holdfast_cluster.NAME]`, after that.",
 		Attributes: map[string]schema.Attribute{
 			"local":      env.LocalAttribute(),
@@ -87,6 +92,20 @@ func (d *DataSource) Schema(_ context.Context, _ datasource.SchemaRequest, resp 
 			"name":       text("Name of the cluster."),
 			"id":         text("UUID of the cluster."),
 			"leader":     text("Name of the node that leads the partition `default`; empty if none does."),
+			"health": text("`healthy`; `degraded` if every partition has a leader but a finding is above `notice`; `unavailable` if a partition has no leader; " +
+				"`not_observed` if the machines or the cloud's API did not respond. In that case the other attributes may be empty."),
+			"failure_tolerance": number("How many more voters can fail before a partition loses its quorum. A voter that could not be observed counts as failed."),
+			"findings": schema.ListNestedAttribute{
+				Computed: true, MarkdownDescription: "The cluster's problems, the most urgent first. The [operations guide](../guides/operations.md#check-its-health) lists the kinds.",
+				NestedObject: schema.NestedAttributeObject{Attributes: map[string]schema.Attribute{
+					"kind":      text("Class of the problem, such as `no_leader`, `cut_off` or `backup`."),
+					"severity":  text("`critical`, `warning` or `notice`."),
+					"node":      text("Name of the node; empty for a problem of the whole cluster."),
+					"partition": text("Name of the partition; empty unless the problem is limited to one."),
+					"message":   text("What is wrong, including the node's name."),
+					"remedy":    text("What to do about it."),
+				}},
+			},
 			"on_secondary": schema.ListAttribute{ElementType: types.StringType, Computed: true,
 				MarkdownDescription: "Names, in order, of the nodes where a log writes to its side because its disk hangs. Empty if no disk hangs."},
 			"nodes": schema.MapNestedAttribute{
@@ -94,7 +113,7 @@ func (d *DataSource) Schema(_ context.Context, _ datasource.SchemaRequest, resp 
 				NestedObject: schema.NestedAttributeObject{Attributes: map[string]schema.Attribute{
 					"agent":               text("`running` or `unreachable`."),
 					"agent_version":       text("Version of the host agent."),
-					"engine":              text("`running`, `starting`, `stopped`, `failed`, `held`, `none`; `unknown` if the agent does not answer."),
+					"engine":              text("`running`, `starting`, `unresponsive`, `stopped`, `failed`, `held`, `none`; `unknown` if the agent does not answer."),
 					"engine_version":      text("Version of the engine."),
 					"engine_restarts":     number("How often the engine was started again after it ended by itself, since the agent started."),
 					"last_exit":           text("How the engine's previous process ended, with the end of its log; empty if there was none."),
@@ -109,7 +128,7 @@ func (d *DataSource) Schema(_ context.Context, _ datasource.SchemaRequest, resp 
 					"on_secondary":        schema.ListAttribute{ElementType: types.StringType, Computed: true, MarkdownDescription: "Directories of the stores whose log writes to its side because the store's disk hangs. `holdfast_stores` says more."},
 					"certificate_expires": text("When the node's certificate expires, in RFC 3339; empty if it has none. The agent renews it before."),
 					"ca_expires":          text("When the newest CA that the node trusts expires, in RFC 3339; empty if it has none. Change the cluster's `tls.ca_rotation` to replace it."),
-					"problems":            schema.ListAttribute{ElementType: types.StringType, Computed: true, MarkdownDescription: "What fails on the node, newest last. Empty on a healthy one."},
+					"problems":            schema.ListAttribute{ElementType: types.StringType, Computed: true, MarkdownDescription: "The `findings` about this node, without their remedies. Empty on a healthy node."},
 				}},
 			},
 		},
@@ -129,15 +148,30 @@ func (d *DataSource) Read(ctx context.Context, req datasource.ReadRequest, resp 
 		return
 	}
 	c, err := d.env.ReachWhere(ctx, m.Local, m.Location, m.ClusterID.ValueString())
+	m.Nodes, m.OnSecondary = map[string]node{}, []string{}
+	if err != nil && run.Unanswered(err) {
+		p := problem.From("The cluster could not be observed", err, "Check that the machines and the cloud's API are reachable.")
+		resp.Diagnostics.Append(diags.Warning(p))
+		m.Name, m.ID, m.Leader = types.StringValue(""), types.StringValue(m.ClusterID.ValueString()), types.StringValue("")
+		m.verdict = verdictOf(health.Unobserved(p.Why, p.Next))
+		resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
+		return
+	}
 	if err != nil {
 		resp.Diagnostics.Append(diags.Error(env.Unread("The cluster's status could not be read", err)))
 		return
 	}
-	nodes := c.Nodes(ctx)
-	m.Name, m.ID, m.Leader = types.StringValue(c.Name), types.StringValue(c.ID), types.StringValue(nodes.Leader())
-	m.Nodes, m.OnSecondary = map[string]node{}, []string{}
+	nodes := observe.Settled(ctx, c.Platform, slices.Sorted(maps.Keys(c.Machines)))
+	result := nodes.WithMissing().Health()
+	m.Name, m.ID, m.Leader = types.StringValue(c.Name), types.StringValue(c.ID), types.StringValue(result.Leaders[health.DefaultPartition])
+	m.verdict = verdictOf(result)
 	for _, name := range nodes.Names() {
-		m.Nodes[name] = describe(nodes[name], c.Machines[name])
+		n := describe(nodes[name], c.Machines[name])
+		for _, f := range result.Of(name) {
+			f.Node = ""
+			n.Problems = append(n.Problems, f.Problem())
+		}
+		m.Nodes[name] = n
 		if len(m.Nodes[name].OnSecondary) > 0 {
 			m.OnSecondary = append(m.OnSecondary, name)
 		}
@@ -147,7 +181,7 @@ func (d *DataSource) Read(ctx context.Context, req datasource.ReadRequest, resp 
 
 func describe(n observe.Node, machine platform.Machine) node {
 	if !n.Reachable() {
-		return node{Agent: "unreachable", Engine: "unknown", Address: machine.Address, OnSecondary: []string{}, Problems: []string{n.Err.Error()}}
+		return node{Agent: "unreachable", Engine: "unknown", Address: machine.Address, OnSecondary: []string{}, Problems: []string{}}
 	}
 	st := n.Status
 	d := node{
@@ -177,12 +211,6 @@ func describe(n observe.Node, machine platform.Machine) node {
 	if p, ok := n.Partition(observe.DefaultPartition); ok {
 		d.State, d.Keys = p.State, p.Keys
 		d.Term, d.CommitIndex, d.AppliedIndex = int64(p.Term), int64(p.CommitIndex), int64(p.AppliedIndex)
-		if p.Error != "" {
-			d.Problems = append(d.Problems, "partition "+p.Name+": "+p.Error)
-		}
-	}
-	for _, p := range st.Problems {
-		d.Problems = append(d.Problems, fmt.Sprintf("%s: %s", p.What, p.Why))
 	}
 	return d
 }

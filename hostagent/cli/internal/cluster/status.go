@@ -11,13 +11,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/manage"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 var clusterStatusCommand = command.Command{
 	Synopsis: "Show the status of a cluster's nodes",
 	Usage:    "[options] FILE",
-	Help: `Asks the agent of every node, and shows what it says of its engine. It needs no engine that runs;
-holdfast status shows more of those that do.
+	Help: `Queries the agent of every node, and shows the state of its engine, the cluster's health, and each
+problem with its remedy. It also works while no engine runs. For stores and indexes, see holdfast status.
 
   $ holdfast cluster status cluster.hcl`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -35,20 +36,21 @@ holdfast status shows more of those that do.
 			if s.ID == "" {
 				return &agentapi.Error{What: "there is no cluster", Why: "nothing is in " + c.Want.Location.String(), Next: "Make one: holdfast cluster apply " + args[0]}
 			}
-			nodes := c.Status(s)
+			nodes, verdict := c.Status(s)
 			if o.asJSON {
 				return command.PrintJSON(env.Stdout, struct {
 					Cluster string              `json:"cluster"`
 					ID      string              `json:"id"`
 					Nodes   []manage.NodeStatus `json:"nodes"`
-				}{c.Want.Name, s.ID, nodes})
+					Health  health.Verdict      `json:"health"`
+				}{c.Want.Name, s.ID, nodes, verdict})
 			}
-			return printAgents(env, nodes)
+			return printAgents(env, nodes, verdict)
 		}
 	},
 }
 
-func printAgents(env *command.Env, nodes []manage.NodeStatus) error {
+func printAgents(env *command.Env, nodes []manage.NodeStatus, verdict health.Verdict) error {
 	w := command.NewTable(env.Stdout)
 	fmt.Fprintln(w, "NODE\tAGENT\tENGINE\tROLE\tLOG\tHTTP")
 	for _, n := range nodes {
@@ -57,12 +59,5 @@ func printAgents(env *command.Env, nodes []manage.NodeStatus) error {
 	if err := w.Flush(); err != nil {
 		return err
 	}
-	for _, n := range nodes {
-		for _, p := range n.Problems {
-			if _, err := fmt.Fprintf(env.Stdout, "\n%s\n", p); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return command.PrintHealth(env.Stdout, verdict)
 }

@@ -15,9 +15,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 )
 
-// nearBehind is how many entries a server may lack and still stand in for another one.
-const nearBehind = 256
-
 var convertLogCommand = command.Command{
 	Synopsis: "Convert this node's raft log to the configured backend",
 	Usage:    "[options]",
@@ -81,20 +78,16 @@ func othersServe(ctx context.Context, t *command.Target, node string) error {
 	if err != nil {
 		return err
 	}
-	nodes := judge(t.Addrs(), lookAround(ctx, t.Addrs(), cfg))
+	nodes := lookAround(ctx, t.Addrs(), cfg)
 	refuse := func(why string) error {
 		return &agentapi.Error{What: "nothing was changed", Why: why, Next: "Wait until `holdfast node status` shows all others live and 0 behind. Where nodes have certificates, give their https addresses and a client's certificate. With -force it is done all the same."}
 	}
-	if !slices.ContainsFunc(nodes, func(n nodeLive) bool { return n.Name == node }) {
+	if !slices.ContainsFunc(nodes, func(n nodeStatus) bool { return n.Name == node }) {
 		return refuse("whether the others serve is not known: no node of the cluster answers at " + fmt.Sprint(t.Addrs()))
 	}
-	for _, n := range nodes {
-		switch {
-		case n.Name == node || n.Raft != nil && !n.Raft.Voter:
-		case !n.Live:
-			return refuse(fmt.Sprintf("%s is not live: %s", n.called(), n.Reason))
-		case n.Raft != nil && n.Raft.Behind > nearBehind:
-			return refuse(fmt.Sprintf("%s is %d entries behind", n.called(), n.Raft.Behind))
+	for _, f := range verdictOf(t.Addrs(), nodes).Findings {
+		if f.BlocksStop(node) {
+			return refuse(f.Problem())
 		}
 	}
 	return nil

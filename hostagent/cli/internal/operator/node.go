@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 var nodeStatusCommand = command.Command{
@@ -124,18 +125,15 @@ func printNodes(out io.Writer, nodes []nodeLive, now time.Time) error {
 	}
 	var ours []nodeStatus
 	for _, n := range nodes {
-		if n.Raft != nil { // of this cluster
+		if n.Raft != nil || n.Live && slices.ContainsFunc(n.Partitions(), func(p api.Partition) bool { return p.Waiting != "" }) { // of this cluster
 			ours = append(ours, n.nodeStatus)
 		}
 	}
-	if err := printLeaderless(out, ours); err != nil {
+	if err := printFindings(out, verdictOf(nil, ours), health.NoLeader, health.Joining); err != nil {
 		return err
 	}
 	for _, n := range nodes {
 		if n.Live {
-			if err := printWaiting(out, []nodeStatus{n.nodeStatus}); err != nil {
-				return err
-			}
 			continue
 		}
 		if _, err := fmt.Fprintf(out, "\n%s is not live: %s\n", n.called(), n.Detail); err != nil {

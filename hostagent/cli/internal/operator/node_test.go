@@ -92,8 +92,7 @@ b is not live: nothing listens at b:8500, so no engine serves there. See its log
 a  no: no answer within 2s  -          -  yes  -  -        -  -
 b  yes                      candidate  -  yes  -  primary  2  12ms
 
-The partition default has no leader, and takes no writes: fewer than a majority of its voters reach each other, or they are about to elect one.
-Bring missing servers back with their disks as they are. If a majority is gone for good, see holdfast operator recover.
+partition default has no leader and accepts no writes: voters without a leader: b; voters that are down or unreachable: a. Check that a majority of the voters run and reach each other on the server port. Restart missing servers with their disks unchanged. If a majority is permanently lost, see ` + "`holdfast operator recover`" + `.
 
 a is not live: a:8500 does not answer: its machine or the network is down, or the process is stopped or held by the kernel. No leader answers; b counts it as a voter.
 `},

@@ -10,7 +10,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -23,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 // nodeBound is how long one node may take to answer for the status.
@@ -31,13 +31,14 @@ const nodeBound = 2 * time.Second
 var statusCommand = command.Command{
 	Synopsis: "Show nodes, stores, leaders and indexes of a cluster",
 	Usage:    "[options]",
-	Help: `Asks every node that is named, and those that their raft configurations name beside
-them, which are expected on the same HTTP port. One that does not answer is shown as such. The
-command fails if no node responds, or if any node reports that the servers' data differs.
+	Help: `Queries the named nodes and the other servers in their raft configurations, which are expected
+on the same HTTP port. Below the table, it shows the cluster's health (healthy, degraded,
+unavailable or not_observed), its failure tolerance, and each problem with its remedy.
 
-Below the table stand the newest backup, where the cluster is backed up by itself, and what the
-disks of this machine's node were measured to take, where its agent answers, which takes root, and
-the node has a side disk.
+It also shows the newest scheduled backup and, as root on a node with a side disk, the measured
+speed of that node's disks.
+
+The command fails if no node responds, or if any node reports that the servers' data differs.
 
   $ holdfast status
   $ holdfast status -http-addr 127.0.0.2:8500 -json
@@ -65,10 +66,14 @@ the node has a side disk.
 			if err != nil && *socket != units.DefaultSocket { // without one there, there is nothing to say
 				fmt.Fprintf(env.Stderr, "the agent at %s does not answer: %v\n", *socket, err)
 			}
+			verdict := verdictOf(t.Addrs(), nodes)
 			if *asJSON {
-				return cmp.Or(command.PrintJSON(env.Stdout, clusterStatus{Leaders: leaders(nodes), Nodes: nodes, Backup: lastBackup(nodes), Rates: rates}), checkReplicas(nodes))
+				return cmp.Or(command.PrintJSON(env.Stdout, clusterStatus{Leaders: leaders(nodes), Nodes: nodes, Backup: lastBackup(nodes), Rates: rates, Health: verdict}), checkReplicas(nodes))
 			}
 			if err := printStatus(env.Stdout, nodes); err != nil {
+				return err
+			}
+			if err := command.PrintHealth(env.Stdout, verdict); err != nil {
 				return err
 			}
 			if err := printBackup(env.Stdout, lastBackup(nodes), time.Now()); err != nil {
@@ -97,6 +102,7 @@ type clusterStatus struct {
 	// of the nodes knows one.
 	Leaders map[string]string `json:"leaders"`
 	Nodes   []nodeStatus      `json:"nodes"`
+	Health  health.Verdict    `json:"health"`
 	// Backup is that of the node that knows the newest one.
 	Backup *api.Backup `json:"backup,omitempty"`
 	// Rates are those of this machine's node, where its agent tells them.
@@ -269,63 +275,7 @@ func printStatus(out io.Writer, nodes []nodeStatus) error {
 			}
 		}
 	}
-	if err := w.Flush(); err != nil {
-		return err
-	}
-	if err := printLeaderless(out, nodes); err != nil {
-		return err
-	}
-	if err := printWaiting(out, nodes); err != nil {
-		return err
-	}
-	for _, n := range nodes {
-		if n.NodeStores == nil {
-			continue
-		}
-		for _, p := range n.Problems {
-			if _, err := fmt.Fprintf(out, "\n%s: %s.\n", n.Name, p); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// printLeaderless says which partitions have no leader, and what to do about it.
-func printLeaderless(out io.Writer, nodes []nodeStatus) error {
-	led := leaders(nodes)
-	for _, n := range nodes {
-		for _, p := range n.Partitions() {
-			if p.Waiting != "" || p.Quarantined() && len(nodes) == 1 { // told below
-				delete(led, p.Name)
-			}
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(led)) {
-		if led[name] != "" {
-			continue
-		}
-		if _, err := fmt.Fprintf(out, "\nThe partition %s has no leader, and takes no writes: fewer than a majority of its voters reach each other, or they are about to elect one.\n"+
-			"Bring missing servers back with their disks as they are. If a majority is gone for good, see holdfast operator recover.\n", name); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// printWaiting says what servers wait for that are no full members of their cluster yet.
-func printWaiting(out io.Writer, nodes []nodeStatus) error {
-	for _, n := range nodes {
-		for _, p := range n.Partitions() {
-			if p.Waiting == "" {
-				continue
-			}
-			if _, err := fmt.Fprintf(out, "\n%s is no full member of the partition %s yet: %s.\n", n.Name, p.Name, p.Waiting); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return w.Flush()
 }
 
 // role is what a server is in a partition.

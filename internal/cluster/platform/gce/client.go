@@ -38,6 +38,7 @@ type client struct {
 	once   sync.Once
 	failed error // of open
 	http   *http.Client
+	outage outage
 	apis
 }
 
@@ -169,8 +170,12 @@ func (c *client) repeat(ctx context.Context, call, name string, each time.Durati
 	if err := c.open(ctx); err != nil {
 		return classify(call, name, err)
 	}
-	give := time.Now().Add(c.api.RetryFor)
+	began := time.Now()
+	give := c.outage.deadline(began, c.api.RetryFor)
 	for pause := c.first; ; pause = min(pause*2, 30*time.Second) {
+		if each < waitTimeout { // a call that hangs must not overrun the retry period
+			each = min(each, max(time.Until(give), probeTimeout))
+		}
 		attempt, cancel := context.WithTimeout(ctx, each)
 		err := f(attempt)
 		cancel()
@@ -178,7 +183,14 @@ func (c *client) repeat(ctx context.Context, call, name string, each time.Durati
 			err = &credentialsError{err}
 		}
 		err = classify(call, name, err)
-		if ctx.Err() != nil || !errors.Is(err, ErrTemporary) || time.Now().Add(pause).After(give) {
+		switch now := time.Now(); {
+		case ctx.Err() != nil:
+			return err
+		case !errors.Is(err, ErrTemporary):
+			c.outage.responded(now)
+			return err
+		case now.Add(pause).After(give):
+			c.outage.exhausted(began, now, c.api.RetryFor)
 			return err
 		}
 		// Many that were refused at once do not come back at once.

@@ -1,0 +1,71 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package provider_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
+)
+
+// TestAccDriftCheck runs examples/drift-check against a healthy cluster, a hung engine, and failing backups.
+func TestAccDriftCheck(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, os.Geteuid() != 0) // the built provider decides: as root, loop devices
+	tf := newWorkdir(s)
+	tf.env = append(tf.env, "TF_VAR_directory="+s.dir)
+	example := func(name string) string {
+		b, err := os.ReadFile(filepath.Join("../../examples/drift-check", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(b)
+	}
+	tf.file("main.tf", example("main.tf"))
+	tf.file("health.tf", example("health.tf"))
+	check := []string{"plan", "-lock=false", "-detailed-exitcode", "-var", "require_healthy=true"}
+	expect := func(out string, warnings int, texts ...string) {
+		t.Helper()
+		if got := strings.Count(out, "Warning:") - strings.Count(out, "Warning: Provider development overrides"); got != warnings {
+			t.Errorf("%d warnings, want %d:\n%s", got, warnings, out)
+		}
+		for _, text := range texts {
+			if !strings.Contains(strings.Join(strings.Fields(out), " "), text) {
+				t.Errorf("%q is missing:\n%s", text, out)
+			}
+		}
+	}
+
+	tf.must(0, "apply", "-auto-approve")
+	expect(tf.must(0, check...), 0)
+
+	hung := s.status("c").Engine.PID
+	if err := syscall.Kill(hung, syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	expect(tf.must(2, append(check, "-out=plan")...), 1, "node c: the engine does not respond", `"node c: restart engine (it does not respond)"`)
+	tf.must(0, "apply", "plan")
+	if pid := s.status("c").Engine.PID; pid == hung {
+		t.Error("the hung engine was not restarted")
+	}
+
+	missing := filepath.Join(tf.dir, "missing")
+	tf.file("backup_override.tf", `resource "holdfast_cluster" "this" {
+  backup = { destination = "file://`+missing+`" }
+}`)
+	tf.must(0, "apply", "-auto-approve")
+	s.eventually(30*time.Second, func() error {
+		if !s.nodes().Health().Has(health.Backup) {
+			return errors.New("no backup has failed yet")
+		}
+		return nil
+	})
+	expect(tf.must(1, check...), 1, "Warning: Backups are failing", "The cluster's health is degraded.", missing)
+}
