@@ -35,6 +35,7 @@ type bucket struct {
 
 	mu      sync.Mutex
 	objects map[string][]byte
+	first   map[string][]byte // the objects at the first loss
 }
 
 func newBucket(t *testing.T) *bucket {
@@ -89,6 +90,16 @@ func (b *bucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		_, _ = w.Write(b.objects[name]) // as above
 	}
+}
+
+// keepFirstCluster deletes the backups of restored clusters. With them, a second restore would need a prefix to choose by.
+func (b *bucket) keepFirstCluster() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.first == nil {
+		b.first = b.objects
+	}
+	b.objects = maps.Clone(b.first)
 }
 
 // hasBackup reports whether a backup was uploaded.

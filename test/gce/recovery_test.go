@@ -70,6 +70,7 @@ resource "holdfast_cluster" "this" {
 // disaster is a cluster with backups, and what it must have again after a total loss.
 type disaster struct {
 	*cloud
+	bucket          *bucket
 	backup, restore string // attributes
 	addresses       map[string]string
 }
@@ -77,7 +78,7 @@ type disaster struct {
 // prepareDisaster enables ACLs, adds a token and keys, and waits for a backup. The cluster has the key kept and a service account.
 func (c *cloud) prepareDisaster(t *testing.T) *disaster {
 	b := newBucket(t)
-	d := &disaster{cloud: c, restore: fmt.Sprintf("\nrestore_from = %q", b.destination), backup: fmt.Sprintf(`
+	d := &disaster{cloud: c, bucket: b, restore: fmt.Sprintf("\nrestore_from = %q", b.destination), backup: fmt.Sprintf(`
   backup    = { destination = %q }
   provision = [{ name = "trust", file = { path = "/etc/ssl/certs/bucket.pem", content = %q } }]`, b.destination, b.certificate)}
 	c.tf.File(t, "app.tf", app)
@@ -114,6 +115,7 @@ func (d *disaster) strike(t *testing.T) {
 			d.done(d.disks.Delete(ctx, &computepb.DeleteDiskRequest{Project: d.project, Zone: zone, Disk: name + role}))
 		}
 	}
+	d.bucket.keepFirstCluster()
 }
 
 // recovered checks keys, token, default policy and addresses, and that the next plan is empty.

@@ -6,6 +6,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -51,24 +52,48 @@ func findLoss(ctx context.Context, p platform.Platform, m *model, d spec.Cluster
 	return nil
 }
 
+// withNewHostKeys repeats the part of the refresh that failed because every machine has a new host key. The refresh knows
+// only the keys in the state, and the plan those in the configuration.
+func (r *Resource) withNewHostKeys(ctx context.Context, id string, old, want spec.Cluster, mine *held) {
+	sameMachine := func(a, b spec.Machine) bool { return a.Address == b.Address && a.Port == b.Port }
+	if mine.Unseen == nil || old.Location.String() == want.Location.String() || want.Location.Machines == nil ||
+		!maps.EqualFunc(old.Location.Machines, want.Location.Machines, sameMachine) {
+		return
+	}
+	p, err := r.open(want)
+	if err != nil {
+		return
+	}
+	if loss, _ := platform.LossOf(ctx, p, id); loss != nil { // after an error, the plan reports the refresh's
+		mine.Unseen, mine.Loss = nil, &totalLoss{Clients: loss.Clients}
+	} else if hold, _ := p.Hold(ctx, id); hold.Rebuilding(mine.Word) {
+		mine.Unseen, mine.Loss = nil, &totalLoss{Resumes: true}
+	} else if hold != nil {
+		mine.Unseen = nil
+	}
+}
+
 // planRebuild plans a cluster that has lost all of its data.
 func (r *Resource) planRebuild(ctx context.Context, m, was *model, loss totalLoss, resp *resource.ModifyPlanResponse) {
 	ds := &resp.Diagnostics
 	old, _ := was.desired(ctx, ds)
 	want, known := m.desired(ctx, ds)
+	m.Location = types.StringUnknown()
+	if where, ok := m.place(ctx, ds); ok {
+		m.Location = types.StringValue(where.String())
+	}
 	if m.RestoreFrom.IsNull() {
 		// Terraform plans before it destroys, so an error would block the destroy. The difference in ready_nodes leads to rebuild, which refuses.
 		ds.Append(diags.Warning(dataLost(old, loss)))
+		location := m.Location
 		m.asWas(was)
+		m.Location = location
 		m.ReadyNodes = listOf(ctx, old.Names(), ds)
 		ds.Append(resp.Plan.Set(ctx, m)...)
 		return
 	}
-	m.Location, m.Endpoints, m.Effective = types.StringUnknown(), types.MapUnknown(types.StringType), types.MapUnknown(effectiveType.ElemType)
+	m.Endpoints, m.Effective = types.MapUnknown(types.StringType), types.MapUnknown(effectiveType.ElemType)
 	m.ReadyNodes, m.Pending, m.PlannedOperations = types.ListUnknown(types.StringType), types.ListUnknown(types.StringType), types.ListUnknown(types.StringType)
-	if where, ok := m.place(ctx, ds); ok {
-		m.Location = types.StringValue(where.String())
-	}
 	if known && !ds.HasError() {
 		for _, p := range plan.Refusals(old, want, nil) {
 			ds.Append(diags.Error(p))

@@ -71,6 +71,9 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if resp.Diagnostics.HasError() {
 		return
 	}
+	if ok && known {
+		r.withNewHostKeys(ctx, m.ID.ValueString(), old, want, &mine)
+	}
 	if mine.Loss.complete() || mine.Loss != nil && (!known || !lowers(old, want)) {
 		r.planRebuild(ctx, &m, &was, *mine.Loss, resp)
 		return
