@@ -7,6 +7,7 @@ package gce
 
 import (
 	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
@@ -45,7 +46,7 @@ func newBucket(t *testing.T) *bucket {
 		t.Fatal(err)
 	}
 	template := &x509.Certificate{IPAddresses: []net.IP{net.ParseIP(metadata.Gateway)}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour)}
-	der, err := x509.CreateCertificate(nil, template, template, public, private)
+	der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -33,6 +33,7 @@ resource "holdfast_kv" "kept" {
 func TestLife(t *testing.T) {
 	c := newCloud(t, ofContainers)
 	c.tf.File(t, "kept.tf", kept)
+	c.configure("labels", `{ team = "sales" }`)
 	if c.server != nil {
 		c.tf.File(t, "account_override.tf", withAccount)
 	}
@@ -68,8 +69,9 @@ func TestLife(t *testing.T) {
 
 // testDrift: what somebody did to the cluster's machines is in the plan, by node, and an apply mends it.
 func (c *cloud) testDrift(t *testing.T) {
+	nightly(t)
 	ctx := t.Context()
-	for i, tc := range []struct {
+	for _, tc := range []struct {
 		do   func()
 		want []string // in the plan
 	}{
@@ -84,9 +86,6 @@ func (c *cloud) testDrift(t *testing.T) {
 			c.done(c.instances.DetachDisk(ctx, &computepb.DetachDiskInstanceRequest{Project: c.project, Zone: c.zones["c"], Instance: c.name + "-c", DeviceName: "side"}))
 		}, []string{"gce: attach disk " + c.name + "-c"}},
 	} {
-		if i > 0 && testing.Short() { // TestImage replaces a machine too
-			break
-		}
 		tc.do()
 		out := c.plan()
 		for _, want := range tc.want {
@@ -110,7 +109,7 @@ func (c *cloud) testInPlace(t *testing.T) {
 	if out := c.tf.Must(t, 1, "apply", "-input=false", "saved"); !strings.Contains(terraform.Unwrap(out), "Plan again") || c.instance("a").GetLabels()["team"] != "" {
 		t.Errorf("a stale plan:\n%s", out)
 	}
-	if out := c.plan(); !strings.Contains(out, "label machine "+c.name+"-a (team: (none) → orders)") || strings.Contains(out, "stop machine") {
+	if out := c.plan(); !strings.Contains(out, "label machine "+c.name+"-a (team: sales → orders)") || strings.Contains(out, "stop machine") {
 		t.Errorf("the plan:\n%s", out)
 	}
 	c.tf.Apply(t)

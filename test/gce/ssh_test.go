@@ -43,7 +43,7 @@ func TestRecoveryOverSSH(t *testing.T) {
 		t.Skip("it needs the emulator's addresses")
 	}
 	c := newCloud(t, ofContainers)
-	c.zones = map[string]string{"a": "us-central1-a", "web": "us-central1-a"}
+	c.zones = map[string]string{"a": "us-east4-a", "web": "us-east4-a"}
 	server, client := c.blankMachine(t, "a"), c.blankMachine(t, "web")
 	configure := func(restoreFrom string) {
 		c.tf.File(t, "ssh_override.tf", fmt.Sprintf(overSSH, server, client, restoreFrom))
