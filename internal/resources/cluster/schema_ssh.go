@@ -99,7 +99,7 @@ func deviceAttributes() map[string]schema.Attribute {
 func tlsAttribute() schema.Attribute {
 	return schema.SingleNestedAttribute{
 		Optional: true,
-		MarkdownDescription: "The cluster's certificates, which the nodes make themselves. The CA's key is on every node and nowhere else; a node's own key never leaves it. " +
+		MarkdownDescription: "The cluster's certificates, which the nodes make themselves. The CA's key is on every node's boot disk and data disks, and nowhere else; a node's own key never leaves it. " +
 			"Nodes with other addresses than loopback always have certificates, also without this block. With `local` there are none.",
 		Attributes: map[string]schema.Attribute{
 			"hosts": schema.ListAttribute{ElementType: types.StringType, Optional: true,
