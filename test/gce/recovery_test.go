@@ -84,7 +84,7 @@ func (c *cloud) prepareDisaster(t *testing.T) *disaster {
 	c.tf.File(t, "app.tf", app)
 	d.set(t, "")
 	c.tf.Apply(t)
-	c.sees(t, "a", "holdfast kv put -token "+appToken+" unmanaged saved")
+	c.sees(t, "a", "HOLDFAST_HTTP_TOKEN="+appToken+" holdfast kv put unmanaged saved")
 	d.set(t, d.backup)
 	c.tf.Apply(t)
 	wait.Within(t, time.Minute, "the bucket has a backup", b.hasBackup)
@@ -121,7 +121,7 @@ func (d *disaster) strike(t *testing.T) {
 // recovered checks keys, token, default policy and addresses, and that the next plan is empty.
 func (d *disaster) recovered(t *testing.T) {
 	t.Helper()
-	const get = "holdfast kv get -token " + appToken
+	const get = "HOLDFAST_HTTP_TOKEN=" + appToken + " holdfast kv get"
 	if got := d.sees(t, "a", get+" unmanaged; "+get+" kept; holdfast kv get kept >/dev/null 2>&1 || echo denied"); got != "saved\nhere\ndenied\n" {
 		t.Errorf("the unmanaged key, the managed one, and a read without a token: %q", got)
 	}
