@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/env"
@@ -70,6 +71,11 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 		resp.Diagnostics.Append(diags.Warning(problem.Error{What: "The cluster is gone", Why: d.Location.String() + " holds no cluster any more", Next: "It is taken out of the state; an apply creates a new one, which is empty unless restore_from is set."}))
 		resp.State.RemoveResource(ctx)
 		return
+	case id != m.ID.ValueString() && name == d.Name && unfinished(ctx, p, id):
+		resp.Diagnostics.Append(diags.Warning(problem.Error{What: "The cluster is gone", Why: d.Location.String() + " holds a new cluster of this name, whose creation was interrupted",
+			Next: "The old cluster is removed from the state; an apply completes the new one."}))
+		resp.State.RemoveResource(ctx)
+		return
 	case id != m.ID.ValueString():
 		resp.Diagnostics.Append(diags.Error(problem.Error{What: "Another cluster is in its place",
 			Why:  d.Location.String() + " holds the cluster " + name + " with the id " + id + ", not " + m.ID.ValueString(),
@@ -112,4 +118,11 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	m.Location = types.StringValue(d.Location.String())
 	resp.Diagnostics.Append(v.set(ctx, &m)...)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
+}
+
+// unfinished reports whether the creation of a cluster was interrupted. A killed apply does not write the state, which then
+// still has the cluster that it was replacing.
+func unfinished(ctx context.Context, p platform.Platform, id string) bool {
+	hold, err := p.Hold(ctx, id)
+	return err == nil && hold != nil && hold.Unfinished
 }
