@@ -52,11 +52,11 @@ func findLoss(ctx context.Context, p platform.Platform, m *model, d spec.Cluster
 	return nil
 }
 
-// withNewHostKeys repeats the part of the refresh that failed because every machine has a new host key. The refresh knows
+// withNewHostKeys repeats the part of the refresh that failed because machines have new host keys. The refresh knows
 // only the keys in the state, and the plan those in the configuration.
 func (r *Resource) withNewHostKeys(ctx context.Context, id string, old, want spec.Cluster, mine *held) {
 	sameMachine := func(a, b spec.Machine) bool { return a.Address == b.Address && a.Port == b.Port }
-	if mine.Unseen == nil || old.Location.String() == want.Location.String() || want.Location.Machines == nil ||
+	if mine.Loss != nil || old.Location.String() == want.Location.String() || want.Location.Machines == nil ||
 		!maps.EqualFunc(old.Location.Machines, want.Location.Machines, sameMachine) {
 		return
 	}
