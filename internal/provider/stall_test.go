@@ -151,7 +151,12 @@ func (s *site) armed(*terraform.State) error {
 // called, or the test ends. It freezes a loop device of this test and nothing else.
 func (s *site) freeze(node string) (thaw func()) {
 	s.t.Helper()
-	st := s.status(node).Stores[0]
+	return s.freezeAt(s.status(node).Stores[0])
+}
+
+// freezeAt is freeze for any directory of a node.
+func (s *site) freezeAt(st agentapi.StoreStatus) (thaw func()) {
+	s.t.Helper()
 	if !strings.HasPrefix(st.Mountpoint, s.dir+"/") || !strings.HasPrefix(st.Device, "/dev/loop") {
 		s.t.Fatalf("%s is no disk of this test: %s at %s", st.Path, st.Device, st.Mountpoint)
 	}

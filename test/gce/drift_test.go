@@ -1,0 +1,75 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package gce
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"cloud.google.com/go/compute/apiv1/computepb"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
+)
+
+const withMOTD = `
+resource "holdfast_cluster" "this" {
+  provision = [{ name = "motd", file = { path = "/etc/motd", content = "orders\n" } }]
+}
+`
+
+// TestMachineDrift changes a machine and a firewall rule by hand. The plan shows each change, and the apply does what the plan
+// shows. TestAccDrift of internal/provider covers the changes that need no systemd.
+func TestMachineDrift(t *testing.T) {
+	nightly(t)
+	c := newCloud(t, ofContainers)
+	c.zones = map[string]string{"a": c.zones["a"]}
+	c.configure("zones", fmt.Sprintf(`{ a = %q }`, c.zones["a"]))
+	c.tf.File(t, "motd_override.tf", withMOTD)
+	c.tf.Apply(t)
+
+	const (
+		unit   = "/etc/systemd/system/holdfast-engine.service"
+		dropIn = unit + ".d/extra.conf"
+	)
+	onMachine := func(script string) func() {
+		return func() { c.sees(t, "a", "sudo sh -ec '"+script+"'") }
+	}
+	for _, tc := range []struct {
+		name   string
+		change func()
+		shows  []string
+		undo   func() // if no apply repairs it
+	}{
+		{name: "a provisioned file is edited", change: onMachine("echo other >/etc/motd"), shows: []string{"node a: provision:", "motd"}},
+		{name: "the unit is edited", change: onMachine("echo Nice=1 >>" + unit + "; systemctl daemon-reload"),
+			shows: []string{"holdfast-engine.service", "restart engine"}},
+		{name: "the unit is disabled", change: onMachine("systemctl disable holdfast-engine"), shows: []string{"enable holdfast-engine"}},
+		{name: "the side disk is unmounted", change: onMachine("systemctl stop holdfast-engine; umount /srv/holdfast/side"), shows: []string{"mount", "/srv/holdfast/side"}},
+		{name: "the firewall rule gets another source", change: func() {
+			c.done(c.firewalls.Patch(t.Context(), &computepb.PatchFirewallRequest{Project: c.project, Firewall: "holdfast-" + c.name + "-nodes",
+				FirewallResource: &computepb.Firewall{SourceTags: []string{"everybody"}}}))
+		}, shows: []string{"firewall rule holdfast-" + c.name + "-nodes", "everybody"}},
+		{name: "a drop-in adds a configuration file",
+			change: onMachine(`echo "{\"raft_logstore\": {\"disable_log_cache\": true}}" >/etc/holdfast/extra.json; mkdir -p ` + unit + `.d; ` +
+				`printf "[Service]\nExecStart=\n%s -config-file /etc/holdfast/extra.json\n" "$(grep ^ExecStart= ` + unit + `)" >` + dropIn +
+				`; systemctl daemon-reload; systemctl restart holdfast-engine`),
+			shows: []string{"/etc/holdfast/extra.json overrides", "raft_logstore.disable_log_cache", dropIn},
+			undo:  onMachine("rm " + dropIn + "; systemctl daemon-reload")},
+	} {
+		tc.change()
+		_, out := c.tf.Run(t, "plan", "-input=false")
+		for _, want := range tc.shows {
+			if !strings.Contains(terraform.Unwrap(out), want) {
+				t.Errorf("%s: the plan lacks %q:\n%s", tc.name, want, out)
+			}
+		}
+		if tc.undo != nil {
+			tc.undo()
+		}
+		c.tf.Apply(t)
+		c.tf.Settles(t)
+	}
+	c.tf.Must(t, 0, "destroy", "-auto-approve", "-input=false")
+}
