@@ -188,20 +188,20 @@ test: build deps terraform $(BIN)/testreport ## lint, unit, compat and a short a
 
 .PHONY: test-all
 test-all: deps-all test ## make test in full, then race, testgce, testacc, testclients and testpackage; as root for all of it
-	@$(TEST) -short -timeout 15m $(GCE) | $(REPORT)
-	@$(MAKE) $(SUBMAKE) -j2 race-engine testgce
+	@$(UNIT) -short $(SWEEPS) | $(REPORT)
+	@$(MAKE) $(SUBMAKE) -j2 race-engine testgce SHORT=1
 	@$(MAKE) $(SUBMAKE) race-disks testacc testclients testpackage ACC_SKIP='$(ACC_SHORT)'
 	@$(MAKE) $(SUBMAKE) skipped
 
 .PHONY: nightly
-nightly: ## the long runs: testsweeps, testupgrade, testkilled, testvault, monitoring, fuzz, fault and testvm-short; continues after a failure
-	@$(MAKE) --no-print-directory --keep-going testsweeps testupgrade testkilled testvault monitoring fuzz fault testvm-short
+nightly: ## the long runs: testsweeps, testgce, testupgrade, testkilled, testvault, monitoring, fuzz, fault and testvm-short; continues after a failure
+	@$(MAKE) --no-print-directory --keep-going testsweeps testgce testupgrade testkilled testvault monitoring fuzz fault testvm-short
 
 .PHONY: testsweeps
 testsweeps: $(BIN)/testreport ## the exhaustive searches of the failover log and of faults on Compute Engine
 	@$(UNIT) $(SWEEPS) | $(REPORT)
-	@# Not part of make race, because Google's client takes minutes to compile for the race detector.
-	@$(RACE) $(GCE)/... | $(REPORT)
+	@# Too slow for make race. Its cluster tests run the state machine and the logs under the race detector.
+	@$(RACE) $(GCE)/... ./engine/failover/... ./engine/kv/... ./engine/logstore/... | $(REPORT)
 
 .PHONY: check
 check: ## a first look: the tests of engine and agent that need neither root nor Terraform, without the long ones
@@ -243,8 +243,8 @@ testkilled: build ## applies that change a cluster under writes are killed at ea
 	HOLDFAST_TEST_KILLED=1 TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) HOLDFAST_BINARY=$(BIN)/holdfast CHECKPOINT_DISABLE=1 $(GO) test -count=1 -v -run '^TestAccKilled(Steps|Recovery)$$' ./internal/provider
 
 # Packages with concurrency. The race detector runs all tests of RACE_WHOLE, and the short form of RACE_SHORT.
-RACE_SHORT  := ./engine/console/... ./engine/failover/... ./engine/verify/...
-RACE_ENGINE := ./test/cluster/... ./engine/node/... ./engine/kv/... ./engine/logstore/... ./hostagent/supervise/... ./test/gcefake/metadata/... \
+RACE_SHORT  := ./engine/console/... ./engine/verify/...
+RACE_ENGINE := ./test/cluster/... ./engine/node/... ./hostagent/supervise/... ./test/gcefake/metadata/... \
   $(addsuffix ...,$(filter-out $(patsubst %,./engine/internal/%/,acl backup distance gossip names prepared seal),$(wildcard ./engine/internal/*/)))
 # These mount disks, which the containers of testgce would keep busy, so the two never run at once.
 RACE_DISKS  := ./hostagent/drill/...
@@ -287,9 +287,8 @@ endif
 .PHONY: testacc testacc-short
 ACC       = TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -timeout 25m -count=1
 ACC_SHORT := ^TestAccLifePlain
-# One test more than there are processors: half of the time they wait.
 testacc: build deps terraform $(BIN)/testreport ## acceptance tests with a real terraform
-	@$(ACC) -parallel $$(($$(nproc) + 1)) -run '^TestAcc[A-Z]' -skip '$(ACC_SKIP)' ./internal/provider | $(REPORT)
+	@$(ACC) -parallel $(JOBS) -run '^TestAcc[A-Z]' -skip '$(ACC_SKIP)' ./internal/provider | $(REPORT)
 
 testacc-short: build terraform $(BIN)/testreport ## one of them: a cluster is created, used, changed and destroyed
 	@$(ACC) -run '$(ACC_SHORT)' ./internal/provider | $(REPORT)
@@ -307,8 +306,8 @@ testpackage: package deps-tests deps-containers terraform $(BIN)/testreport ## i
 	@HOLDFAST_RELEASE=$(BIN)/release TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -count=1 -timeout 5m ./test/packages/ | $(REPORT)
 
 .PHONY: testgce
-testgce: build deps-containers terraform $(BIN)/testreport ## as root: the whole life of a cluster on an emulated Compute Engine, whose machines are containers
-	@$(ACC) -p 1 ./test/gcefake/containers ./test/gce | $(REPORT)
+testgce: build deps-containers terraform $(BIN)/testreport ## as root: the whole life of a cluster on an emulated Compute Engine, whose machines are containers (SHORT=1: its main path)
+	@$(ACC) $(if $(SHORT),-short,-timeout 90m) -p 1 ./test/gcefake/containers ./test/gce | $(REPORT)
 
 .PHONY: capture
 capture: ## as root: record this machine's block devices as a test case; look at it before you share it (OUT=FILE.txtar)
