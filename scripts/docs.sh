@@ -22,6 +22,8 @@ cp "$root/examples/provider/provider.tf" "$work/schema/"
 # In a copy: the real examples/ may hold a cluster, and --check changes nothing.
 cp -r "$root/templates" "$work/provider/"
 cp -r "$root"/examples/{provider,resources,data-sources} "$work/provider/examples/"
+mkdir "$work/provider/examples/drift-check"
+cp "$root"/examples/drift-check/*.tf "$work/provider/examples/drift-check/"
 "$tfplugindocs" generate --provider-dir "$work/provider" --provider-name holdfast \
   --providers-schema "$work/schema.json" >"$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
 

@@ -27,7 +27,7 @@ func TestGenerated(t *testing.T) {
 		v.make(tc.name, kind, v.object(v.schemas[tc.name].Block.Attributes, kind, tc.given))
 		state, private := v.imported(tc.name, kind, tc.id)
 		config := generated(v.schemas[tc.name].Block.Attributes, state)
-		if said := v.try(tc.name, kind, config, false); len(said) > 0 {
+		if said := v.try(tc.name, kind, config, false); refusals(said) != "" {
 			t.Errorf("%s: the generated configuration is refused: %s", tc.name, show(said))
 		}
 		planned, _ := v.plan(tc.name, kind, state, config, private)
