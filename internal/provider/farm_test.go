@@ -42,6 +42,7 @@ type farm struct {
 	access    provider.Access         // that was opened last
 	opened    map[string]spec.Machine // likewise
 	preflight error
+	outage    error // what Adopt returns
 	settings  map[string]string
 	unset     bool // no setting is taken
 	keys      map[string]api.KVPair
@@ -108,7 +109,7 @@ func (p *overFarm) Preflight(context.Context, platform.Cluster) error { return p
 func (p *overFarm) Adopt(context.Context) (name, id string, ok bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.cluster.Name, p.cluster.ID, p.cluster.ID != "" && !p.dying, nil
+	return p.cluster.Name, p.cluster.ID, p.cluster.ID != "" && !p.dying, p.outage
 }
 
 func (p *overFarm) Hold(context.Context, string) (*platform.Hold, error) {

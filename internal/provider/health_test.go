@@ -12,7 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
 // TestAccDriftCheck runs examples/drift-check against a healthy cluster, a hung engine, and failing backups.
@@ -68,4 +71,30 @@ func TestAccDriftCheck(t *testing.T) {
 		return nil
 	})
 	expect(tf.must(1, check...), 1, "Warning: Backups are failing", "The cluster's health is degraded.", missing)
+}
+
+// TestAccNotObserved: examples/drift-check fails while the machines cannot be reached, although the plan is empty.
+func TestAccNotObserved(t *testing.T) {
+	t.Parallel()
+	f := newMachines(t)
+	check, err := os.ReadFile("../../examples/drift-check/health.tf")
+	if err != nil {
+		t.Fatal(err)
+	}
+	outage := func(err error) func() {
+		return func() {
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			f.outage = err
+		}
+	}
+	checked := overSSH("") + strings.NewReplacer("holdfast_cluster.this", address, "var.require_healthy", "true").Replace(string(check))
+	resource.Test(t, resource.TestCase{
+		ProtoV6ProviderFactories: f.providers(),
+		Steps: []resource.TestStep{
+			{Config: checked, Check: resource.TestCheckResourceAttr("data.holdfast_cluster_status.drift_check.0", "failure_tolerance", "1")},
+			{PreConfig: outage(problem.NoAnswer("no machine responds")), Config: checked, PlanOnly: true, ExpectError: says("health is not_observed", "no machine responds")},
+			{PreConfig: outage(nil), Config: checked, PlanOnly: true},
+		},
+	})
 }
