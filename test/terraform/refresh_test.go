@@ -27,12 +27,12 @@ func BenchmarkRefresh(b *testing.B) {
 		case i < 5:
 			node = map[string]bool{"voter": false}
 		default:
-			node = map[string]bool{"client": true}
+			node = map[string]bool{"server": false}
 		}
 		nodes[fmt.Sprintf("n%02d", i)] = node
 	}
 	tf.JSON(b, "nodes_override.tf.json", map[string]any{"resource": map[string]any{"holdfast_cluster": map[string]any{"this": map[string]any{
-		"nodes": nodes, "timeouts": map[string]string{"create": "10m"},
+		"nodes": nodes, "timeouts": map[string]string{"create": "4m"},
 	}}}})
 	dir, err := os.MkdirTemp("", "refresh") //nolint:usetesting // the agents' sockets need a short path
 	if err != nil {
