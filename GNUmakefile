@@ -239,8 +239,9 @@ $(BIN)/released/%:
 	$(GO) build -o $@ $$([ -d cmd/holdfast ] && echo ./cmd/holdfast || echo ./hostagent)
 
 .PHONY: testkilled
-testkilled: build ## applies that change a cluster under writes are killed at each of their steps
-	HOLDFAST_TEST_KILLED=1 TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) HOLDFAST_BINARY=$(BIN)/holdfast CHECKPOINT_DISABLE=1 $(GO) test -count=1 -v -run '^TestAccKilled(Steps|Recovery)$$' ./internal/provider
+testkilled: build terraform deps-containers ## applies that change or restore a cluster are killed at each of their steps
+	HOLDFAST_TEST_KILLED=1 TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) HOLDFAST_BINARY=$(BIN)/holdfast CHECKPOINT_DISABLE=1 $(GO) test -count=1 -timeout 60m -v -p 1 \
+	  -run '^Test(AccKilledSteps|AccKilledRecovery|AccTotalLoss|KilledRecovery)$$' ./internal/provider ./test/gce
 
 # Packages with concurrency. The race detector runs all tests of RACE_WHOLE, and the short form of RACE_SHORT.
 RACE_SHORT  := ./engine/console/... ./engine/verify/...

@@ -14,7 +14,6 @@ import (
 	"github.com/hashicorp/terraform-plugin-testing/tfjsonpath"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
 // TestAccKilled kills engines and agents. What was acknowledged stays; an engine comes
@@ -98,16 +97,6 @@ func TestAccKilled(t *testing.T) {
 			},
 		}},
 	})
-}
-
-// spec checks one attribute of the spec that is in force on a node.
-func (s *site) spec(node string, attribute func(*agentapi.Spec) any, want any) resource.TestCheckFunc {
-	return func(*terraform.State) error {
-		if got := attribute(s.status(node).Spec); got != want {
-			return fmt.Errorf("node %s has %v, not %v", node, got, want)
-		}
-		return nil
-	}
 }
 
 // leader names who leads, and its term.

@@ -176,7 +176,7 @@ func TestAccRecovery(t *testing.T) {
 		t.Errorf("before the restore: %v", err)
 	}
 	d.awaitBackups(len(old))
-	d.ok(os.Remove(filepath.Join(d.workdir.dir, "terraform.tfstate")))
+	d.ok(os.Remove(filepath.Join(d.dir, "terraform.tfstate")))
 	d.must(0, "import", "holdfast_cluster.c", "local:"+d.site.dir)
 
 	d.configure(fmt.Sprintf(`restore_from = "file://%s"`, d.backups))
