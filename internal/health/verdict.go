@@ -64,13 +64,6 @@ func Judge(nodes []Node, now time.Time) Verdict {
 	return v
 }
 
-// Unobserved returns the verdict on a cluster whose nodes could not even be listed.
-func Unobserved(reason, remedy string) Verdict {
-	return Verdict{Status: NotObserved, Leaders: map[string]string{}, Ready: []string{}, Findings: []Finding{
-		{Kind: Unreachable, Severity: Critical, Summary: "the cluster could not be observed", Detail: reason, Remedy: remedy},
-	}}
-}
-
 // Of returns the findings about the named node, or about the whole cluster for the empty string.
 func (v Verdict) Of(node string) []Finding {
 	return slices.DeleteFunc(slices.Clone(v.Findings), func(f Finding) bool { return f.Node != node })

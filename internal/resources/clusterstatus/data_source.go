@@ -20,11 +20,9 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
 // DataSource is holdfast_cluster_status.
@@ -93,7 +91,7 @@ func (d *DataSource) Schema(_ context.Context, _ datasource.SchemaRequest, resp 
 			"id":         text("UUID of the cluster."),
 			"leader":     text("Name of the node that leads the partition `default`; empty if none does."),
 			"health": text("`healthy`; `degraded` if every partition has a leader but a finding is above `notice`; `unavailable` if a partition has no leader; " +
-				"`not_observed` if the machines or the cloud's API did not respond. In that case the other attributes may be empty."),
+				"`not_observed` if too few nodes responded to tell. If no machine or the cloud's API can be reached, reading the data source fails."),
 			"failure_tolerance": number("How many more voters can fail before a partition loses its quorum. A voter that could not be observed counts as failed."),
 			"findings": schema.ListNestedAttribute{
 				Computed: true, MarkdownDescription: "The cluster's problems, the most urgent first. The [operations guide](../guides/operations.md#check-its-health) lists the kinds.",
@@ -149,14 +147,6 @@ func (d *DataSource) Read(ctx context.Context, req datasource.ReadRequest, resp 
 	}
 	c, err := d.env.ReachWhere(ctx, m.Local, m.Location, m.ClusterID.ValueString())
 	m.Nodes, m.OnSecondary = map[string]node{}, []string{}
-	if err != nil && run.Unanswered(err) {
-		p := problem.From("The cluster could not be observed", err, "Check that the machines and the cloud's API are reachable.")
-		resp.Diagnostics.Append(diags.Warning(p))
-		m.Name, m.ID, m.Leader = types.StringValue(""), types.StringValue(m.ClusterID.ValueString()), types.StringValue("")
-		m.verdict = verdictOf(health.Unobserved(p.Why, p.Next))
-		resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
-		return
-	}
 	if err != nil {
 		resp.Diagnostics.Append(diags.Error(env.Unread("The cluster's status could not be read", err)))
 		return

@@ -82,6 +82,6 @@ func (o *onFile) planOf(ctx context.Context, args []string) (*manage.Cluster, *m
 		return nil, nil, err
 	}
 	p := c.Plan(ctx)
-	p.Warnings = slices.Concat([]problem.Error{}, cautions, p.Warnings)
+	p.Warnings = slices.Insert(p.Warnings, 0, cautions...)
 	return c, p, nil
 }
