@@ -152,6 +152,8 @@ func (v *values) object(attributes []*tfprotov6.SchemaAttribute, kind tftypes.Ob
 				elements[key] = v.object(a.NestedType.Attributes, of.(tftypes.Map).ElementType.(tftypes.Object), inner.(map[string]any))
 			}
 			all[a.Name] = tftypes.NewValue(of, elements)
+		case !ok && of.Is(tftypes.List{}):
+			all[a.Name] = tftypes.NewValue(of, []tftypes.Value{tftypes.NewValue(tftypes.String, v.sample(a.Name))})
 		case !ok:
 			all[a.Name] = tftypes.NewValue(of, v.sample(a.Name))
 		default:
@@ -183,7 +185,8 @@ func parts(object tftypes.Value) (all map[string]tftypes.Value) {
 func (v *values) attribute(name string, kind tftypes.Type, a *tfprotov6.SchemaAttribute, at *tftypes.AttributePath, now tftypes.Value, in func(tftypes.Value) tftypes.Value) {
 	is := a.ValueType()
 	if where := name + " " + place(at); !v.done[where] {
-		v.done[where] = v.values(name, kind, a, at, is, in)
+		omit := testing.Short() && len(v.done)%5 != 0 // the short form tries every fifth attribute
+		v.done[where] = omit || v.values(name, kind, a, at, is, in)
 	}
 	if a.NestedType == nil {
 		return

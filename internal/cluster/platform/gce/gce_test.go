@@ -116,7 +116,7 @@ func TestNameTaken(t *testing.T) {
 	if err := c.open().Destroy(t.Context(), testID, nil); err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"firewall holdfast-orders-ssh:  from 0.0.0.0/0", "disk us-east4-a/orders-a-side:  of node , pd-ssd, 50 GB, with nobody", "disk us-east4-a/orders-b:  of node , pd-ssd, 50 GB, with nobody"}
+	want := []string{"firewall holdfast-orders-ssh: all from 0.0.0.0/0", "disk us-east4-a/orders-a-side:  of node , pd-ssd, 50 GB, with nobody", "disk us-east4-a/orders-b:  of node , pd-ssd, 50 GB, with nobody"}
 	if diff := cmp.Diff(want, c.project().summary()); diff != "" {
 		t.Error(diff)
 	}

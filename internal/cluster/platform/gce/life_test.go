@@ -156,7 +156,7 @@ func TestDrift(t *testing.T) {
 				zone, name := at("c")
 				return g.instances.SetDiskAutoDelete(ctx, &computepb.SetDiskAutoDeleteInstanceRequest{Project: testProject, Zone: zone, Instance: name, RequestId: id, DeviceName: "side", AutoDelete: true})
 			})
-		}, "node c: keep disk orders-c (orders-c-side)"},
+		}, "node c: keep disk orders-c (orders-c-side, auto-delete: true → false)"},
 		{"a rule deleted", func() {
 			g("rule", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
 				return g.firewalls.Delete(ctx, &computepb.DeleteFirewallRequest{Project: testProject, Firewall: "holdfast-orders-nodes", RequestId: id})
