@@ -190,12 +190,12 @@ test: build deps terraform $(BIN)/testreport ## lint, unit, compat and a short a
 test-all: deps-all test ## make test in full, then race, testgce, testacc, testclients and testpackage; as root for all of it
 	@$(UNIT) -short $(SWEEPS) | $(REPORT)
 	@$(MAKE) $(SUBMAKE) -j2 race-engine testgce SHORT=1
-	@$(MAKE) $(SUBMAKE) race-disks testacc testclients testpackage ACC_SKIP='$(ACC_SHORT)'
+	@$(MAKE) $(SUBMAKE) race-disks testacc testclients testpackage ACC_SKIP='$(ACC_SHORT)|$(ACC_LONG)'
 	@$(MAKE) $(SUBMAKE) skipped
 
 .PHONY: nightly
-nightly: ## the long runs: testsweeps, testgce, testupgrade, testkilled, testvault, monitoring, fuzz, fault and testvm-short; continues after a failure
-	@$(MAKE) --no-print-directory --keep-going testsweeps testgce testupgrade testkilled testvault monitoring fuzz fault testvm-short
+nightly: ## the long runs: testsweeps, testacc, testgce, testupgrade, testkilled, testvault, monitoring, fuzz, fault and testvm-short; continues after a failure
+	@$(MAKE) --no-print-directory --keep-going testsweeps testacc testgce testupgrade testkilled testvault monitoring fuzz fault testvm-short
 
 .PHONY: testsweeps
 testsweeps: $(BIN)/testreport ## the exhaustive searches of the failover log and of faults on Compute Engine
@@ -288,6 +288,8 @@ endif
 .PHONY: testacc testacc-short
 ACC       = TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -timeout 25m -count=1
 ACC_SHORT := ^TestAccLifePlain
+# make test-all leaves these to make nightly: variations, and applies that fail or are interrupted.
+ACC_LONG  := ^TestAcc(AmongStores|Backend|BrokenNode|Drifted|DriftCheck|Killed|KilledApply|Life|MachinesFail|QuarantinedStore|Replaced|RestoreFrom|SideDisk|TwoStates|WayOut)$$$$
 testacc: build deps terraform $(BIN)/testreport ## acceptance tests with a real terraform
 	@$(ACC) -parallel $(JOBS) -run '^TestAcc[A-Z]' -skip '$(ACC_SKIP)' ./internal/provider | $(REPORT)
 

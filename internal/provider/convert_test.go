@@ -18,7 +18,9 @@ import (
 func TestAccBackend(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, true)
-	failover := `wal_failover = { mode = "side-disk" }`
+	// A plan refuses to convert a log that writes to its side disk. With the default threshold, a busy machine causes that.
+	failover := `wal_failover = { mode = "side-disk" }
+settings = { "storage.wal_failover.unhealthy_op_threshold" = "20s" }`
 	canary := func(backend string) string {
 		return fmt.Sprintf("nodes = { a = {}, b = {}, c = { raft_logstore = { backend = %q } } }", backend)
 	}

@@ -4,6 +4,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"go/ast"
 	"go/constant"
@@ -170,8 +171,14 @@ func rehoused(now *types.Package, moved map[*types.TypeName]string, all map[stri
 	if err != nil {
 		return nil, err
 	}
-	conf := types.Config{Importer: today(all), IgnoreFuncBodies: true}
-	return conf.Check(now.Path(), fset, []*ast.File{file}, nil)
+	var hard []error
+	conf := types.Config{Importer: today(all), IgnoreFuncBodies: true, Error: func(err error) {
+		if e, ok := errors.AsType[types.Error](err); !ok || !e.Soft { // a generic function without a body is a soft error
+			hard = append(hard, err)
+		}
+	}}
+	p, _ := conf.Check(now.Path(), fset, []*ast.File{file}, nil) // each error went to conf.Error
+	return p, errors.Join(hard...)
 }
 
 // formats are the struct tags with names that people and programs write. Which of them a name is in does
