@@ -42,7 +42,7 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 		loss, err = platform.LossOf(ctx, p, m.ID.ValueString())
 	}
 	switch {
-	case err != nil || hold == nil:
+	case err != nil:
 	case hold.Foreign(mine.Word):
 		mine.Lost = true
 		mine.keep(ctx, resp.Private, &resp.Diagnostics)
@@ -52,7 +52,7 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 			"in the same place. Leave create_before_destroy out, also of what depends on the cluster, and replace it again."
 		resp.Diagnostics.Append(diags.Error(p))
 		return
-	case hold.Protected && loss == nil:
+	case protected(m.DeletionProtection.ValueBool() && !mine.Dying, hold, loss):
 		resp.Diagnostics.Append(diags.Error(plan.Protected(m.Name.ValueString())))
 		return
 	}
@@ -66,4 +66,10 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 	if err != nil {
 		resp.Diagnostics.Append(diags.Error(problem.From("The cluster could not be destroyed", err, "Destroy it again: what is gone already is no obstacle.")))
 	}
+}
+
+// protected reports whether deletion protection forbids a destroy. inState is the protection in the state; hold is nil for
+// a cluster that records none. Only a loss that was observed just now lifts it.
+func protected(inState bool, hold *platform.Hold, loss *platform.Loss) bool {
+	return loss == nil && (inState || hold != nil && hold.Protected)
 }
