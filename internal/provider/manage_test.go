@@ -71,7 +71,7 @@ nodes = {
 deletion_protection = false`), "deletion_protection: true → false", "certificates: replace the CA of the cluster (cannot be undone)", "node c: disks: grow the ext4 of /dev/nvme1n1")
 
 	f.with("b", func(m *machine) { m.silent = true })
-	apply(read("deletion_protection = false"), "node b: reconnect to its agent or start it, and restart the engine if it is out of date")
+	apply(read("deletion_protection = false"), "node b: reconnect to its agent or start it, and restart the engine if it is out of date or hung")
 
 	f.with("b", func(m *machine) { m.program = "0000" })
 	if p := read("deletion_protection = false").Plan(t.Context()); len(p.Changes) != 3 || !strings.HasPrefix(p.Changes[0], "node b: program: test → another one") ||

@@ -61,7 +61,7 @@ func (b Baseline) nodeOperations(old, want spec.Cluster, name string, changes []
 	})
 	if !n.Responds && !newMachine {
 		add(Operation{Kind: KindStartAgent, Effect: EffectRestart, Conditional: true,
-			Text: "reconnect to its agent or start it, and restart the engine if it is out of date"})
+			Text: "reconnect to its agent or start it, and restart the engine if it is out of date or hung"})
 	}
 	upgrade := ""
 	if n.Version != "" || n.Responds {

@@ -45,7 +45,7 @@ func (o Observation) silence(name string) {
 
 func TestFor(t *testing.T) {
 	const (
-		reconnect = "reconnect to its agent or start it, and restart the engine if it is out of date"
+		reconnect = "reconnect to its agent or start it, and restart the engine if it is out of date or hung"
 		raise     = "allow new formats in the partition default, if all engines know them (cannot be undone)"
 		noCache   = "raft_logstore.disable_log_cache: false → true"
 	)
