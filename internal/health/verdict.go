@@ -69,11 +69,6 @@ func (v Verdict) Of(node string) []Finding {
 	return slices.DeleteFunc(slices.Clone(v.Findings), func(f Finding) bool { return f.Node != node })
 }
 
-// Has reports whether there is a finding of one of the kinds.
-func (v Verdict) Has(kinds ...Kind) bool {
-	return slices.ContainsFunc(v.Findings, func(f Finding) bool { return slices.Contains(kinds, f.Kind) })
-}
-
 // observed reports whether the state of a majority of the voters is known.
 func observed(nodes []Node) bool {
 	voters, known := 0, 0

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -65,7 +66,7 @@ func TestAccDriftCheck(t *testing.T) {
 }`)
 	tf.must(0, "apply", "-auto-approve")
 	s.eventually(30*time.Second, func() error {
-		if !s.nodes().Health().Has(health.Backup) {
+		if !slices.ContainsFunc(s.nodes().Health().Findings, func(f health.Finding) bool { return f.Kind == health.Backup }) {
 			return errors.New("no backup has failed yet")
 		}
 		return nil

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
@@ -33,7 +34,7 @@ func (w *Apply) Rebuild(ctx context.Context, word string) error {
 	case was.Rebuilding(word): // the disks are those of the interrupted rebuild
 		w.Adopted = true
 	default:
-		return &problem.Error{What: "The saved plan is stale", Why: "it restores a lost cluster, but a server may have its data again", Err: err, Next: "Plan again. Nothing was changed."}
+		return &problem.Error{What: plan.StaleSummary, Why: "the plan restores a lost cluster, but a server may have its data again", Err: err, Next: "Plan again. Nothing was changed."}
 	}
 	if err := w.Platform.Preflight(ctx, asked); err != nil {
 		return err

@@ -5,7 +5,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 
@@ -47,22 +46,9 @@ type private interface {
 
 // heldIn reads the private state; ok is false where it has nothing, as that of the first release.
 func heldIn(ctx context.Context, from private, ds *diag.Diagnostics) (h held, ok bool) {
-	b, d := from.GetKey(ctx, heldKey)
-	ds.Append(d...)
-	if b == nil {
-		return h, false
-	}
-	if err := json.Unmarshal(b, &h); err != nil {
-		ds.AddError("The state cannot be read", "What it knows of its hold on the cluster is damaged: "+err.Error())
-	}
-	return h, true
+	return load[held](ctx, from, heldKey, ds)
 }
 
 func (h held) keep(ctx context.Context, in private, ds *diag.Diagnostics) {
-	b, err := json.Marshal(h)
-	if err != nil {
-		ds.AddError("The state cannot be written", err.Error())
-		return
-	}
-	ds.Append(in.SetKey(ctx, heldKey, b)...)
+	store(ctx, in, heldKey, h, ds)
 }

@@ -61,8 +61,7 @@ type model struct {
 // decode reads a value that must be wholly known into a Go value; ok is false
 // where it is not, or not there.
 func decode[T any](ctx context.Context, v attr.Value, diags *diag.Diagnostics) (t T, ok bool) {
-	raw, err := v.ToTerraformValue(ctx)
-	if err != nil || v.IsNull() || !raw.IsFullyKnown() {
+	if v.IsNull() || !fullyKnown(ctx, v) {
 		return t, false
 	}
 	var ds diag.Diagnostics

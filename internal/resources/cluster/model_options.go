@@ -49,8 +49,7 @@ func (v optionValues) options(ctx context.Context, ds *diag.Diagnostics) (o agen
 	values := map[string]attr.Value{}
 	known = true
 	for name, value := range v.attributes() {
-		raw, err := value.ToTerraformValue(ctx)
-		if complete := err == nil && raw.IsFullyKnown(); !complete || value.IsNull() {
+		if complete := fullyKnown(ctx, value); !complete || value.IsNull() {
 			known = known && (complete || value.IsNull())
 			t := optionsType.AttrTypes[name]
 			value, _ = t.ValueFromTerraform(ctx, tftypes.NewValue(t.TerraformType(ctx), nil)) // null is valid for every type

@@ -146,7 +146,6 @@ func (d *DataSource) Read(ctx context.Context, req datasource.ReadRequest, resp 
 		return
 	}
 	c, err := d.env.ReachWhere(ctx, m.Local, m.Location, m.ClusterID.ValueString())
-	m.Nodes, m.OnSecondary = map[string]node{}, []string{}
 	if err != nil {
 		resp.Diagnostics.Append(diags.Error(env.Unread("The cluster's status could not be read", err)))
 		return
@@ -154,7 +153,7 @@ func (d *DataSource) Read(ctx context.Context, req datasource.ReadRequest, resp 
 	nodes := observe.Settled(ctx, c.Platform, slices.Sorted(maps.Keys(c.Machines)))
 	result := nodes.WithMissing().Health()
 	m.Name, m.ID, m.Leader = types.StringValue(c.Name), types.StringValue(c.ID), types.StringValue(result.Leaders[health.DefaultPartition])
-	m.verdict = verdictOf(result)
+	m.verdict, m.Nodes, m.OnSecondary = verdictOf(result), map[string]node{}, []string{}
 	for _, name := range nodes.Names() {
 		n := describe(nodes[name], c.Machines[name])
 		for _, f := range result.Of(name) {
