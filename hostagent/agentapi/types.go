@@ -17,8 +17,6 @@ import (
 // Spec is what a node should be. The provider sends it; a person may write it
 // by hand. Unknown fields are refused.
 type Spec struct {
-	Options
-
 	Version int     `json:"version"` // 1
 	Cluster Cluster `json:"cluster"`
 	Node    string  `json:"node"`
@@ -52,6 +50,8 @@ type Spec struct {
 	// difference between two specs: a running engine adopts it at its next start. If it is empty, the agent keeps the
 	// previous one.
 	DefaultLocality string `json:"default_locality,omitempty"`
+
+	Options
 
 	// What follows is said by one PUT of what it is to do. It is no part of what the node
 	// is, and of no difference between two specs.

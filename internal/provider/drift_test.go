@@ -67,7 +67,7 @@ resource "holdfast_acl_token" "admin" {
 func TestAccDrift(t *testing.T) {
 	t.Parallel()
 	root := os.Geteuid() == 0
-	if root && !inOwnNetwork(t) {
+	if root && os.Getenv("TF_ACC") != "" && !inOwnNetwork(t) { // newSite skips the test without TF_ACC
 		return
 	}
 	tf := newWorkdir(newSite(t, !root))
@@ -229,7 +229,7 @@ func (tf *workdir) faults(backups string) []drift {
 		root:   true,
 		change: func() { cutOff(tf.follower()) },
 		undo:   connect,
-		shows:  []string{`Warning: A node is cut off from the leader`},
+		shows:  []string{`Warning: A node is cut off from the leader`, `node [ab]: the server has no contact with [abc], the leader`},
 	}, {
 		name:   "there is no leader",
 		root:   true,
@@ -317,9 +317,6 @@ func (s *site) transferLeadership() {
 func inOwnNetwork(t *testing.T) bool {
 	t.Helper()
 	const inside = "HOLDFAST_TEST_NETNS"
-	if os.Getenv("TF_ACC") == "" {
-		t.Skip("`make testacc` runs this")
-	}
 	if os.Getenv(inside) != "" {
 		ip(t, "link", "set", "lo", "up")
 		// Rules of lower preference than the local table never see loopback traffic.

@@ -4,6 +4,7 @@
 package provider_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
@@ -27,7 +28,9 @@ func TestGenerated(t *testing.T) {
 		v.make(tc.name, kind, v.object(v.schemas[tc.name].Block.Attributes, kind, tc.given))
 		state, private := v.imported(tc.name, kind, tc.id)
 		config := generated(v.schemas[tc.name].Block.Attributes, state)
-		if said := v.try(tc.name, kind, config, false); refusals(said) != "" {
+		// A generated configuration sets side_disk, which nothing uses while failover is disabled.
+		unusedSideDisk := func(d *tfprotov6.Diagnostic) bool { return d.Summary == "The side disk is not used" }
+		if said := slices.DeleteFunc(v.try(tc.name, kind, config, false), unusedSideDisk); len(said) > 0 {
 			t.Errorf("%s: the generated configuration is refused: %s", tc.name, show(said))
 		}
 		planned, _ := v.plan(tc.name, kind, state, config, private)
