@@ -34,7 +34,7 @@ func (c *Client) OwnACLToken(ctx context.Context) (ACLToken, error) {
 	return getACL[ACLToken](ctx, c, "token/self", nil)
 }
 
-// ACLTokenBySecret reads the token that has a secret. It returns ErrNoACL if there is none.
+// ACLTokenBySecret reads the token that has a secret. It returns ErrNoACL if no token has it.
 func (c *Client) ACLTokenBySecret(ctx context.Context, secret string) (t ACLToken, err error) {
 	if secret == "" {
 		return t, errors.New("api: the secret is empty")

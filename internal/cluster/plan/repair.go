@@ -97,5 +97,5 @@ func RepairNotice(old, want spec.Cluster, nodes observe.Nodes) []problem.Error {
 
 // Replaces returns the operation that replaces a server's damaged store with an empty one.
 func Replaces(name string) Operation {
-	return Operation{Kind: KindReplaceStore, Node: name, Text: "put its damaged store aside, and join the cluster anew", Effect: EffectRemove, Irreversible: true}
+	return Operation{Kind: KindReplaceStore, Node: name, Text: "replace its damaged store with an empty one, and rejoin the cluster", Effect: EffectRemove, Irreversible: true}
 }

@@ -186,7 +186,7 @@ func TestFor(t *testing.T) {
 				clustertest.SetNode(d, "a", func(n *spec.Node) { n.ReplaceStore = "store-a" })
 				clustertest.SetNode(d, "b", func(n *spec.Node) { n.ReplaceStore = "mistyped" })
 			},
-			want: []string{"node a: put its damaged store aside, and join the cluster anew (cannot be undone)"},
+			want: []string{"node a: replace its damaged store with an empty one, and rejoin the cluster (cannot be undone)"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

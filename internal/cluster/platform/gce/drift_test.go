@@ -29,7 +29,7 @@ var notCompared = map[string]string{
 	"Disk.labels that identify a boot disk":           "without them the disk is not found; it is deleted with its machine anyway",
 	"Disk.name":                                       "immutable; a disk is identified by its labels",
 	"Address.name":                                    "immutable; a reservation is identified by its description",
-	"Address.description":                             "immutable; whoever has reserved the node's address, it is safe",
+	"Address.description":                             "immutable; any reservation protects the node's address",
 	"Address.address_type":                            "immutable; only internal addresses are listed",
 	"Address.purpose":                                 "immutable; a machine can use no address with another purpose",
 }

@@ -157,7 +157,7 @@ func (p *Platform) Pending(ctx context.Context, c platform.Cluster) (platform.Pe
 	want := p.cfg.want(c, network)
 	todo, err := planFor(want, have)
 	if errors.Is(err, errDestroys) {
-		return platform.Pending{"": {{Text: "end the destruction of cluster " + strings.Join(have.doomed(), ", ") + ", and make it anew", Irreversible: true}}}, nil
+		return platform.Pending{"": {{Text: "finish destroying cluster " + strings.Join(have.doomed(), ", ") + ", and create it again", Irreversible: true}}}, nil
 	}
 	if err == nil {
 		err = p.able(ctx, c, todo, have)

@@ -67,7 +67,7 @@ func (v volume) remakes(kept string) (bool, error) {
 			filepath.Join(filepath.Dir(v.point), "agent.sock"), v.point))
 	}
 	if kept != "" {
-		return false, v.lost(v.image, "Put it back. It is not made anew: "+kept+". "+platform.RestoreAdvice+" "+giveUp)
+		return false, v.lost(v.image, "Put it back. It is not recreated: "+kept+". "+platform.RestoreAdvice+" "+giveUp)
 	}
 	return true, nil
 }
