@@ -344,7 +344,7 @@ func TestBrowserUnreachable(t *testing.T) {
 	// What changes is read aloud, once, and the page is not another one.
 	run(p, chromedp.Evaluate[bool](`window.same = true`))
 	h.set(rename(first, console.StartFixture(t, "failed-over")))
-	p.until(`document.getElementById("announce").textContent.includes("writes to its side:") && window.same`)
+	p.until(`document.getElementById("announce").textContent.includes("writes to the side disk") && window.same`)
 	p.until(`document.querySelector(".badge").textContent.endsWith("secondary") && document.getElementById("icon").href.includes("icon-warn")`)
 	h.set(console.StartFixture(t, "no-leader"))
 	p.until(`window.same === undefined && document.title === "● orders / a: no leader"`)

@@ -233,7 +233,7 @@ func TestDestructionIsEnded(t *testing.T) {
 	if seen, err := c.open().Observe(t.Context()); len(seen) > 0 || err != nil {
 		t.Errorf("observed %v %v", seen, err)
 	}
-	if pending, err := c.open().Pending(t.Context(), testCluster()); err != nil || len(pending) != 1 || !strings.HasPrefix(strings.Join(pending.Lines(), ""), "end the destruction") {
+	if pending, err := c.open().Pending(t.Context(), testCluster()); err != nil || len(pending) != 1 || !strings.HasPrefix(strings.Join(pending.Lines(), ""), "finish destroying cluster") {
 		t.Errorf("pending %v %v", pending, err)
 	}
 	next := testCluster()
