@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/boltstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/walstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // backends open the real stores in a directory of a real file system.
@@ -44,11 +45,8 @@ type faults struct {
 	fail  int           // so many mutations from now on
 	after bool          // and they happen all the same
 	hang  chan struct{} // mutations wait until it is closed; nil: they do not
-	delay atomic.Int64  // appends that took longer than late
+	piece atomic.Uint64 // the number of entries that the first DeleteRange removed
 }
-
-// late is what an append may take before a hedge is its own doing.
-const late = 8 * time.Millisecond
 
 func (f *faults) set(fail int, after bool) {
 	f.mu.Lock()
@@ -78,15 +76,10 @@ func (f *faults) mutate(do func() error) error {
 }
 
 func (s *faulty) StoreLogs(l []*raft.Log) error {
-	begin := time.Now()
-	defer func() {
-		if time.Since(begin) > late {
-			s.delay.Add(1)
-		}
-	}()
 	return s.mutate(func() error { return s.Store.StoreLogs(l) })
 }
 func (s *faulty) DeleteRange(a, b uint64) error {
+	s.piece.CompareAndSwap(0, b-a+1)
 	return s.mutate(func() error { return s.Store.DeleteRange(a, b) })
 }
 func (s *faulty) Set(k, v []byte) error { return s.mutate(func() error { return s.Store.Set(k, v) }) }
@@ -271,11 +264,9 @@ func TestBackendFailover(t *testing.T) {
 	}
 }
 
-// TestBackendCompaction: point 15. 100,000 entries of boltdb are compacted under a load of appends,
-// with reads, status and metrics beside it (run it with -race): no hedge that is not an
-// append's own slowness, and no entry that should be there is missing.
-//
-// Seen to fail with the whole range removed by one call: a hedge that no append explains (boltdb, not -short).
+// TestBackendCompaction compacts 100,000 entries of each backend during appends, reads and status requests (run it
+// with -race). The backend deletes them in pieces, and no other entry is lost. TestCompactionIsNotLate checks on
+// virtual time that slow pieces cause no hedge.
 func TestBackendCompaction(t *testing.T) {
 	const entries = 100_000
 	for backend := range backends {
@@ -291,7 +282,7 @@ func TestBackendCompaction(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			before, slow := r.Status().Hedges, r.delay.Load()
+			r.piece.Store(0)
 			if err := r.DeleteRange(1, n-100); err != nil {
 				t.Fatal(err)
 			}
@@ -324,8 +315,9 @@ func TestBackendCompaction(t *testing.T) {
 			}
 			close(stop)
 			readers.Wait()
-			if got := r.Status().Hedges - before; got > uint64(r.delay.Load()-slow) { //nolint:gosec // a count
-				t.Errorf("%d hedges, and %d appends that were slow themselves", got, r.delay.Load()-slow)
+			wait.Within(t, time.Minute, "the compaction to start", func() bool { return r.piece.Load() > 0 })
+			if got := r.piece.Load(); got != failover.DefaultPiece {
+				t.Errorf("the first call deleted %d entries, want %d", got, failover.DefaultPiece)
 			}
 			if first, _ := r.FirstIndex(); first != n-99 {
 				t.Errorf("the first index is %d", first)
