@@ -8,6 +8,8 @@ package main
 import (
 	"flag"
 	"log"
+	"os"
+	runtimedebug "runtime/debug"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/protocol"
@@ -17,9 +19,15 @@ import (
 // version is set by the linker where make builds it.
 var version string
 
+// gcPercent trades memory for time: the framework allocates a great deal for each attribute, and little of it stays live.
+const gcPercent = 400
+
 func main() {
 	debug := flag.Bool("debug", false, "serve until interrupted, for a debugger: prints TF_REATTACH_PROVIDERS")
 	flag.Parse()
+	if os.Getenv("GOGC") == "" {
+		runtimedebug.SetGCPercent(gcPercent)
+	}
 	if err := protocol.Serve("registry.terraform.io/holdfastdb/holdfast", provider.New(build.Version(version)), *debug); err != nil {
 		log.Fatal(err)
 	}

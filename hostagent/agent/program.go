@@ -5,16 +5,13 @@ package agent
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
-	"io"
-	"os"
 	"path/filepath"
 	"strconv"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/build"
 )
 
 // programDir is where the engine's program is kept: beside the agent's own on a whole machine, where programs are
@@ -140,15 +137,4 @@ func (a *Agent) judgeAgain(ctx context.Context) {
 }
 
 // ownSum is the SHA-256 sum of the program that runs, whatever has its name now; empty where it cannot be read.
-func ownSum() string {
-	f, err := os.Open("/proc/self/exe")
-	if err != nil {
-		return ""
-	}
-	defer func() { _ = f.Close() }() // it was only read
-	h := sha256.New()
-	if _, err := io.Copy(h, f); err != nil {
-		return ""
-	}
-	return hex.EncodeToString(h.Sum(nil))
-}
+func ownSum() string { return build.Sum("/proc/self/exe") }

@@ -7,7 +7,9 @@
 package protocol
 
 import (
+	"cmp"
 	"context"
+	"os"
 
 	"github.com/hashicorp/terraform-plugin-framework/provider"
 	"github.com/hashicorp/terraform-plugin-framework/providerserver"
@@ -17,11 +19,23 @@ import (
 
 // Serve serves the provider to the Terraform that started this process, until that ends.
 func Serve(address string, p func() provider.Provider, debug bool) error {
+	if err := quietSDK(); err != nil {
+		return err
+	}
 	var opts []tf6server.ServeOpt
 	if debug {
 		opts = append(opts, tf6server.WithManagedDebug())
 	}
 	return tf6server.Serve(address, func() tfprotov6.ProviderServer { return New(p()) }, opts...)
+}
+
+// quietSDK disables the SDK's log unless Terraform would show it. By default, the SDK encodes several trace lines for
+// every attribute, which Terraform then parses and discards.
+func quietSDK() error {
+	if cmp.Or(os.Getenv("TF_LOG"), os.Getenv("TF_LOG_PROVIDER"), os.Getenv("TF_LOG_SDK"), os.Getenv("TF_LOG_PATH")) != "" {
+		return nil
+	}
+	return os.Setenv("TF_LOG_SDK", "off")
 }
 
 // New returns the provider as Terraform speaks to it.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -39,6 +40,7 @@ var run = filepath.Join(places, strconv.Itoa(os.Getpid()))
 const sitePrefix = "site-"
 
 func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // as in main.go: the provider runs in this process
 	if os.Getenv("TF_ACC") == "" {
 		os.Exit(m.Run())
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
@@ -190,7 +191,7 @@ func (c *Cluster) operations(ctx context.Context, p *Plan) plan.Operations {
 	if !c.Want.Location.Remote() && len(p.Changes) == 0 && len(plan.For(s.ID, is, c.Want, base)) == 0 {
 		return nil // a local cluster gets a new binary with its next change
 	}
-	base.Binary = run.Sum(c.Binary)
+	base.Binary = build.Sum(c.Binary)
 	return plan.For(s.ID, is, c.Want, base)
 }
 

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
@@ -53,5 +53,5 @@ func (r *Resource) program(d spec.Cluster) string {
 	if err != nil {
 		return "" // of a missing one the plan says so
 	}
-	return run.Sum(path)
+	return build.Sum(path)
 }

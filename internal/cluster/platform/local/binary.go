@@ -6,8 +6,6 @@
 package local
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -52,19 +50,19 @@ func installTo(dir, src string) (path string, err error) {
 		return "", err
 	}
 	defer func() { _ = in.Close() }() // it was only read
-	hash := sha256.New()
-	size, err := io.Copy(hash, in)
+	sum, err := build.SumOf(in)
 	if err != nil {
 		return "", err
 	}
-	path = filepath.Join(dir, binaryPrefix+hex.EncodeToString(hash.Sum(nil))[:12])
-	if fi, err := os.Stat(path); err == nil && fi.Size() == size {
+	source, err := in.Stat()
+	if err != nil {
+		return "", err
+	}
+	path = filepath.Join(dir, binaryPrefix+sum[:12])
+	if fi, err := os.Stat(path); err == nil && fi.Size() == source.Size() {
 		return path, nil
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return "", err
-	}
-	if _, err := in.Seek(0, io.SeekStart); err != nil {
 		return "", err
 	}
 	out, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o755)
