@@ -191,7 +191,7 @@ func (tf *workdir) repairableDrifts() []drift {
 			tf.check(err)
 			tf.check(syscall.Unmount(tf.status("b").Side.Mountpoint, syscall.MNT_DETACH))
 		},
-		shows: []string{`node b: mount side_disk again`},
+		shows: []string{`side_disk is not mounted`, `node b: mount side_disk again`},
 	}}
 }
 

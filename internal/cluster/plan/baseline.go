@@ -97,11 +97,11 @@ func (b Baseline) node(n observe.Node, want *agentapi.Spec, pending agentapi.Pen
 	}
 	if st.Spec != nil && want != nil {
 		for _, c := range agentapi.Diff(st.Spec, want) {
-			disk, isDevice := strings.CutSuffix(c.Attribute, ".device")
+			disk, unmounted := Unmounted(c)
 			name, isPeer := peerOf(c)
 			_, hasMachine := b.Machines[name]
 			switch {
-			case isDevice && c.To == "": // the platform reports no device for an unmounted disk
+			case unmounted:
 				is.Pending = append(is.Pending, Operation{Kind: KindPlatform, Node: n.Name, Effect: EffectRestart, Reasons: []string{c.Attribute}, Conditional: true,
 					Text: "mount " + disk + " again, and restart the engine if its device changes"})
 			case isPeer && !hasMachine && c.From != "" && c.To != "": // its address is unknown
@@ -118,6 +118,13 @@ func (b Baseline) node(n observe.Node, want *agentapi.Spec, pending agentapi.Pen
 		is.Pending = append(is.Pending, op)
 	}
 	return is
+}
+
+// Unmounted returns the disk that a change is about, if the change only means that the disk is not mounted. The platform
+// reports no device for such a disk.
+func Unmounted(c agentapi.Change) (disk string, ok bool) {
+	disk, ok = strings.CutSuffix(c.Attribute, ".device")
+	return disk, ok && c.To == ""
 }
 
 // Specs returns the specs that want means for the nodes whose machines are known. The baseline is relative to old.

@@ -170,12 +170,15 @@ func differences(have, want *agentapi.Spec) []string {
 		return []string{"the agent has no spec"}
 	}
 	var all []agentapi.Change
+	var unmounted []string
 	for _, c := range agentapi.Diff(have, want) {
-		if !strings.HasPrefix(c.Attribute, "raft_logstore.") && c.Attribute != "wal_failover.mode" {
+		if disk, ok := plan.Unmounted(c); ok {
+			unmounted = append(unmounted, disk+" is not mounted")
+		} else if !strings.HasPrefix(c.Attribute, "raft_logstore.") && c.Attribute != "wal_failover.mode" {
 			all = append(all, c)
 		}
 	}
-	return plan.Changes(all)
+	return append(plan.Changes(all), unmounted...)
 }
 
 // planned is what a node will be after an apply that succeeds. What no
