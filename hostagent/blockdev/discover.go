@@ -55,6 +55,9 @@ type scan struct {
 // disk reads a device of /sys/block and its partitions.
 func (s *scan) disk(name string) {
 	n := node{sys: s.roots.Sys, dir: path.Join("block", name), disk: path.Join("block", name)}
+	if skipped(n) {
+		return
+	}
 	d, ok := s.device(n, name)
 	if !ok {
 		return
@@ -64,9 +67,6 @@ func (s *scan) disk(name string) {
 	d.Removable = n.flag("removable")
 	d.Transport = n.transport(name)
 	d.BackingFile = n.text("loop/backing_file")
-	if skipped(&d) {
-		return
-	}
 	if stacked := len(d.Parents) > 0; stacked {
 		d.Model, d.Serial = "", ""
 	} else {
@@ -93,9 +93,10 @@ func (s *scan) disk(name string) {
 	s.devices[slot].Partitions = kept
 }
 
-// skipped are devices that lsblk leaves out.
-func skipped(d *Device) bool {
-	return d.Major == majorRAM || d.Major == majorLoop && d.Size == 0 && d.BackingFile == ""
+// skipped reports whether lsblk omits a device. It reads little, because a machine may have hundreds of unused loop devices.
+func skipped(n node) bool {
+	major, _, _ := n.devNumber()
+	return major == majorRAM || major == majorLoop && n.number("size") == 0 && n.text("loop/backing_file") == ""
 }
 
 func (s *scan) partition(disk node, parent Device, name string) bool {
