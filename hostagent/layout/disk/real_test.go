@@ -4,10 +4,11 @@
 package disk
 
 import (
+	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
 	"os/exec"
@@ -167,11 +168,25 @@ func sum(t *testing.T, l loop) string {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	h := sha256.New()
-	if _, err := io.Copy(h, f); err != nil {
-		t.Fatal(err)
+	// The image is mostly holes, so only blocks that are not zero count, each with its offset.
+	h, block, zero := crc32.NewIEEE(), make([]byte, 64<<10), make([]byte, 64<<10)
+	for at := int64(0); ; at += int64(len(block)) {
+		data, err := f.Seek(at, unix.SEEK_DATA)
+		if errors.Is(err, unix.ENXIO) {
+			return fmt.Sprintf("%x", h.Sum(nil))
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		at = data - data%int64(len(block))
+		n, err := f.ReadAt(block, at)
+		if err != nil && !errors.Is(err, io.EOF) {
+			t.Fatal(err)
+		}
+		if !bytes.Equal(block[:n], zero[:n]) {
+			h.Write(fmt.Append(nil, at))
+			h.Write(block[:n])
+		}
 	}
-	return fmt.Sprintf("%x", h.Sum(nil))
 }
 
 var sizes = map[string]int64{Ext4: 64 * mib, XFS: 320 * mib}
