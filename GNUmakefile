@@ -154,6 +154,9 @@ bench-conversion: build deps ## errors and latency of a plain HTTP client while 
 # results and failures, and adds skipped tests to SKIPPED.
 SKIPPED := $(BIN)/skipped.txt
 TEST     = $(GO) test -vet=off -json
+# As root, packages that run side by side each get a mount namespace. Otherwise a test that creates a namespace or a
+# container would keep a copy of the other packages' mounts, and their disks could not be released.
+ISOLATED := $(shell unshare --mount true 2>/dev/null && echo "-exec 'unshare --mount'")
 REPORT   = $(BIN)/testreport $(SKIPPED)
 # Most tests wait more than they compute, so more of them run at once than there are processors.
 JOBS    ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
@@ -182,22 +185,23 @@ endif
 test: build deps terraform $(BIN)/testreport ## lint, unit, compat and a short acceptance test; needs no root
 	@: > $(SKIPPED)
 	@$(MAKE) $(SUBMAKE) -j2 lint unit $(UNIT_ARGS)
-	@$(MAKE) $(SUBMAKE) compat testacc-short
+	@$(MAKE) $(SUBMAKE) -j2 testacc-short compat unit-modules $(UNIT_ARGS)
 	@$(MAKE) $(SUBMAKE) skipped
 	@echo "make test passed."$(if $(filter SHORT=1,$(UNIT_ARGS))," Long tests ran in their short form. make test-all runs them in full and adds the race detector and all end-to-end tests.")
 
 .PHONY: test-all
 test-all: deps-all test ## make test in full, then race, testgce, testacc, testclients and testpackage; as root for all of it
-	@$(UNIT) -short $(SWEEPS) | $(REPORT)
-	@$(MAKE) $(SUBMAKE) -j2 race-engine testgce SHORT=1
-	@$(MAKE) $(SUBMAKE) race-disks testacc testclients testpackage ACC_SKIP='$(ACC_SHORT)|$(ACC_LONG)'
+	@$(MAKE) $(SUBMAKE) -j2 race testgce testclients testpackage testsweeps-short SHORT=1
+	@$(MAKE) $(SUBMAKE) testacc ACC_SKIP='$(ACC_SHORT)|$(ACC_LONG)'
 	@$(MAKE) $(SUBMAKE) skipped
 
 .PHONY: nightly
 nightly: ## the long runs: testsweeps, testacc, testgce, testupgrade, testkilled, testvault, monitoring, fuzz, fault and testvm-short; continues after a failure
 	@$(MAKE) --no-print-directory --keep-going testsweeps testacc testgce testupgrade testkilled testvault monitoring fuzz fault testvm-short
 
-.PHONY: testsweeps
+.PHONY: testsweeps testsweeps-short
+testsweeps-short: $(BIN)/testreport
+	@$(UNIT) -short $(SWEEPS) | $(REPORT)
 testsweeps: $(BIN)/testreport ## the exhaustive searches of the failover log and of faults on Compute Engine
 	@$(UNIT) $(SWEEPS) | $(REPORT)
 	@# Too slow for make race. Its cluster tests run the state machine and the logs under the race detector.
@@ -207,16 +211,19 @@ testsweeps: $(BIN)/testreport ## the exhaustive searches of the failover log and
 check: ## a first look: the tests of engine and agent that need neither root nor Terraform, without the long ones
 	$(GO) test -short -timeout 15m ./engine/... ./hostagent/...
 
-# As root, these create mount namespaces. A namespace keeps a copy of every mount that other tests have at that
-# moment, so that their unmounts do not release the disk. They therefore run alone.
-NAMESPACES := ./hostagent/blockdev ./internal/cluster/platform/local ./internal/cluster/platform/ssh
-UNIT        = $(TEST) $(if $(SHORT),-short) -parallel $(JOBS) -timeout 25m
+# The slowest packages start first, so that none of them runs alone at the end.
+SLOWEST := ./internal/cluster/platform/local ./hostagent/cli ./hostagent/agent ./internal/cluster/platform/ssh
+# This one compares all block devices of the machine with what lsblk reports, so it runs when no others come and go.
+ALONE   := ./hostagent/blockdev
+UNIT     = $(TEST) $(ISOLATED) $(if $(SHORT),-short) -parallel $(JOBS) -timeout 25m
 
-.PHONY: unit
+.PHONY: unit unit-modules
 # ELSEWHERE lists packages that another target of the same run tests. The containers are part of testgce.
 unit: $(BIN)/testreport ## unit, story, model and cluster tests (SHORT=1: fewer random cases, no browser, few real disks)
-	@$(UNIT) -p $(JOBS) $$($(GO) list ./... | grep -vxF "$$($(GO) list ./test/gcefake/containers $(NAMESPACES) $(ELSEWHERE))") | $(REPORT)
-	@$(UNIT) -p 1 $(NAMESPACES) | $(REPORT)
+	@$(UNIT) -p $(JOBS) $$($(GO) list $(SLOWEST) ./... | grep -vxF "$$($(GO) list ./test/gcefake/containers $(ALONE) $(ELSEWHERE))") | $(REPORT)
+	@$(UNIT) $(ALONE) | $(REPORT)
+
+unit-modules: $(BIN)/testreport ## the same for the benchmarks and the bucket tests, which are separate modules
 	@for module in test/bench $(if $(SHORT),,engine/internal/backup/destination/buckets); do \
 	  (cd $$module && $(GO) vet ./... && $(TEST) -timeout 5m ./... | $(REPORT)); done
 
@@ -245,19 +252,13 @@ testkilled: build terraform deps-containers ## applies that change or restore a 
 
 # Packages with concurrency. The race detector runs all tests of RACE_WHOLE, and the short form of RACE_SHORT.
 RACE_SHORT  := ./engine/console/... ./engine/verify/...
-RACE_ENGINE := ./test/cluster/... ./engine/node/... ./hostagent/supervise/... ./test/gcefake/metadata/... \
+RACE_WHOLE  := ./test/cluster/... ./engine/node/... ./hostagent/drill/... ./hostagent/supervise/... ./test/gcefake/metadata/... \
   $(addsuffix ...,$(filter-out $(patsubst %,./engine/internal/%/,acl backup distance gossip names prepared seal),$(wildcard ./engine/internal/*/)))
-# These mount disks, which the containers of testgce would keep busy, so the two never run at once.
-RACE_DISKS  := ./hostagent/drill/...
-RACE_WHOLE  := $(RACE_ENGINE) $(RACE_DISKS)
-RACE         = CGO_ENABLED=1 $(TEST) -race -short -timeout 25m
+RACE         = CGO_ENABLED=1 $(TEST) $(ISOLATED) -race -short -timeout 25m
 
-.PHONY: race race-engine race-disks
-race: race-engine race-disks ## the tests of concurrent packages under the race detector
-race-engine: $(BIN)/testreport
-	@$(RACE) $(RACE_ENGINE) $(RACE_SHORT) | $(REPORT)
-race-disks: $(BIN)/testreport
-	@$(RACE) $(RACE_DISKS) | $(REPORT)
+.PHONY: race
+race: $(BIN)/testreport ## the tests of concurrent packages under the race detector
+	@$(RACE) $(RACE_WHOLE) $(RACE_SHORT) | $(REPORT)
 
 .PHONY: script
 script: ## the command line, feature by feature, as a user runs it (make unit has it, too)
@@ -298,7 +299,7 @@ testacc-short: build terraform $(BIN)/testreport ## one of them: a cluster is cr
 
 .PHONY: testclients
 testclients: deps-tests terraform $(BIN)/testreport ## clients that people have for Consul: its own for Go, Terraform's backend, consul-template, Patroni
-	@cd test/clients && $(GO) vet ./... && TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -timeout 5m ./... | $(REPORT)
+	@cd test/clients && $(GO) vet ./... && TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) $(ISOLATED) -timeout 10m ./... | $(REPORT)
 
 .PHONY: testvault
 testvault: ## Vault's storage for Consul, with a token; builds some minutes the first time
@@ -306,7 +307,7 @@ testvault: ## Vault's storage for Consul, with a token; builds some minutes the 
 
 .PHONY: testpackage
 testpackage: package deps-tests deps-containers terraform $(BIN)/testreport ## install a release: .deb and .rpm, and the life of a cluster by its files alone, far from the source
-	@HOLDFAST_RELEASE=$(BIN)/release TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -count=1 -timeout 5m ./test/packages/ | $(REPORT)
+	@HOLDFAST_RELEASE=$(BIN)/release TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) $(ISOLATED) -count=1 -timeout 10m ./test/packages/ | $(REPORT)
 
 .PHONY: testgce
 testgce: build deps-containers terraform $(BIN)/testreport ## as root: the whole life of a cluster on an emulated Compute Engine, whose machines are containers (SHORT=1: its main path)
