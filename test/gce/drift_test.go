@@ -44,12 +44,17 @@ func TestMachineDrift(t *testing.T) {
 	}{
 		{name: "a provisioned file is edited", change: onMachine("echo other >/etc/motd"), shows: []string{"node a: provision:", "motd"}},
 		{name: "the unit is edited", change: onMachine("echo Nice=1 >>" + unit + "; systemctl daemon-reload"),
-			shows: []string{"holdfast-engine.service", "restart engine"}},
-		{name: "the unit is disabled", change: onMachine("systemctl disable holdfast-engine"), shows: []string{"enable holdfast-engine"}},
+			shows: []string{"write " + unit + ": Nice differs"}},
+		{name: "the engine runs from an edited unit", change: onMachine("echo Nice=1 >>" + unit + "; systemctl daemon-reload; systemctl restart holdfast-engine"),
+			shows: []string{"write " + unit + ": Nice differs", "restart engine"}},
+		{name: "the unit is disabled, and the agent enables it",
+			change: onMachine(`systemctl disable holdfast-engine; timeout 50 sh -c "until systemctl -q is-enabled holdfast-engine; do sleep 0.2; done"`),
+			shows:  []string{"No changes"}},
 		{name: "the side disk is unmounted", change: onMachine("systemctl stop holdfast-engine; umount /srv/holdfast/side"), shows: []string{"mount", "/srv/holdfast/side"}},
 		{name: "the firewall rule gets another source", change: func() {
-			c.done(c.firewalls.Patch(t.Context(), &computepb.PatchFirewallRequest{Project: c.project, Firewall: "holdfast-" + c.name + "-nodes",
-				FirewallResource: &computepb.Firewall{SourceTags: []string{"everybody"}}}))
+			rule := "holdfast-" + c.name + "-nodes"
+			c.done(c.firewalls.Patch(t.Context(), &computepb.PatchFirewallRequest{Project: c.project, Firewall: rule,
+				FirewallResource: &computepb.Firewall{Name: &rule, SourceTags: []string{"everybody"}}}))
 		}, shows: []string{"firewall rule holdfast-" + c.name + "-nodes", "everybody"}},
 		{name: "a drop-in adds a configuration file",
 			change: onMachine(`echo "{\"raft_logstore\": {\"disable_log_cache\": true}}" >/etc/holdfast/extra.json; mkdir -p ` + unit + `.d; ` +
