@@ -61,6 +61,8 @@ type Apply struct {
 	Notices []problem.Error
 	Step    func(format string, args ...any)
 	told    told
+	// rebuilds is set by Rebuild.
+	rebuilds bool
 	// made are the machines, once StageMachines has run.
 	made map[string]platform.Machine
 }

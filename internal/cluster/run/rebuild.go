@@ -19,7 +19,7 @@ func (w *Apply) Rebuild(ctx context.Context, word string) error {
 	if err != nil {
 		return err
 	}
-	w.Known, w.Restore, w.Hold = nil, true, new(platform.RebuildHold(word, was))
+	w.Known, w.Restore, w.rebuilds, w.Hold = nil, true, true, new(platform.RebuildHold(word, was))
 	asked := w.Want.Platform(w.ID, w.Binary, nil)
 	asked.Hold = w.Hold
 	err = platform.ErrDataRemains
@@ -44,4 +44,12 @@ func (w *Apply) Rebuild(ctx context.Context, word string) error {
 	}
 	w.Hold.Word, w.Hold.Protected = word, w.Want.Protected
 	return w.Finished(ctx)
+}
+
+// withoutData says how to give up a restore that fails. A rebuild never leaves a cluster empty under its old ID.
+func (w *Apply) withoutData() string {
+	if w.rebuilds {
+		return "run terraform destroy to give the cluster up"
+	}
+	return "remove restore_from to open the cluster without the data"
 }

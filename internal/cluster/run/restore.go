@@ -58,7 +58,7 @@ func (w *Apply) restore(ctx context.Context) error {
 		w.Step("%s", plan.Restores(w.Want))
 		if err := w.resend(ctx, func() error { return w.restoreOnce(ctx, closed) }); err != nil {
 			return &problem.Error{Field: "restore_from", What: "The restore failed", Why: fmt.Sprintf("%s: %v", w.Want.RestoreFrom, err), Err: err,
-				Next: "The cluster accepts no clients until it succeeds. Fix the cause and apply again, or remove restore_from to open the cluster without the data."}
+				Next: "The cluster accepts no clients until it succeeds. Fix the cause and apply again, or " + w.withoutData() + "."}
 		}
 	case w.Restore:
 		return w.restoreOpen(ctx)
