@@ -24,6 +24,7 @@ type Options struct {
 	Addresses        Addresses         `json:"addresses,omitzero" tfsdk:"addresses" doc:"Listen addresses, for clusters with 'ssh' or 'gce'."`
 	VerifyIncoming   *bool             `json:"verify_incoming,omitempty" tfsdk:"verify_incoming" default:"true" doc:"Require a client certificate for HTTPS. With 'false', enable ACLs: otherwise anyone who can connect has full access. Nodes always verify each other."`
 	Performance      Performance       `json:"performance,omitzero" tfsdk:"performance" doc:"Raft timing and request handling."`
+	Limits           Limits            `json:"limits,omitzero" tfsdk:"limits" doc:"Limits on memory, data, connections and request rates."`
 
 	RaftSnapshotThreshold int    `json:"raft_snapshot_threshold,omitempty" tfsdk:"raft_snapshot_threshold" default:"8192" min:"1" on:"servers" doc:"Number of log entries between two raft snapshots."`
 	RaftSnapshotInterval  string `json:"raft_snapshot_interval,omitempty" tfsdk:"raft_snapshot_interval" default:"2m" is:"duration" min:"5ms" on:"servers" doc:"How often raft checks whether a snapshot is due."`

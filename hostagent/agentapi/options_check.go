@@ -36,6 +36,8 @@ var formats = map[string]format{
 		"a positive duration", "Use a number and a unit, such as 30s or 5m."},
 	"size": {func(v string) bool { _, err := ParseSize(v); return err == nil },
 		"a size", "Use a number and a unit, such as 10MiB."},
+	"memory":   {sizeFrom(128 << 20), "a size of at least 128MiB", "Use a number and a unit, such as 4GiB."},
+	"quota":    {sizeFrom(1 << 20), "a size of at least 1MiB", "Use a number and a unit, such as 2GiB."},
 	"loopback": {isLoopback, "a loopback address", "Use an address in 127.0.0.0/8, and let a resolver on the machine forward the domain to it."},
 	"hostport": {isHostPort, "host:port", "Use a host and a port, such as 10.1.0.1:8501."},
 	"path":     {cleanPath, "a clean absolute path", "Start it with /, and omit . and .. elements."},

@@ -77,6 +77,9 @@ func (f *File) client() (*Config, error) {
 	if c.Times, err = f.times(); err != nil {
 		return nil, err
 	}
+	if err := f.limits(c); err != nil {
+		return nil, err
+	}
 	c.Gossip = f.gossip(c)
 	return c, nil
 }

@@ -175,6 +175,9 @@ func (f *File) Config() (*Config, error) {
 	if c.Locality, err = f.locality(); err != nil {
 		return nil, err
 	}
+	if err := f.limits(c); err != nil {
+		return nil, err
+	}
 	c.Gossip = f.gossip(c)
 	f.deadServers(c)
 	return c, nil

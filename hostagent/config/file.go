@@ -67,7 +67,8 @@ type File struct {
 	RaftSnapshotInterval  string `json:"raft_snapshot_interval,omitempty"`
 	RaftTrailingLogs      int    `json:"raft_trailing_logs,omitempty"`
 
-	Performance Performance `json:"performance,omitzero"`
+	Performance Performance     `json:"performance,omitzero"`
+	Limits      agentapi.Limits `json:"limits,omitzero"`
 	// SessionTTLMin, DefaultQueryTime and MaxQueryTime bound what clients may ask for.
 	SessionTTLMin    string `json:"session_ttl_min,omitempty"`
 	DefaultQueryTime string `json:"default_query_time,omitempty"`

@@ -30,6 +30,7 @@ type optionValues struct {
 	Addresses             types.Object `tfsdk:"addresses"`
 	VerifyIncoming        types.Bool   `tfsdk:"verify_incoming"`
 	Performance           types.Object `tfsdk:"performance"`
+	Limits                types.Object `tfsdk:"limits"`
 	RaftSnapshotThreshold types.Int64  `tfsdk:"raft_snapshot_threshold"`
 	RaftSnapshotInterval  types.String `tfsdk:"raft_snapshot_interval"`
 	RaftTrailingLogs      types.Int64  `tfsdk:"raft_trailing_logs"`

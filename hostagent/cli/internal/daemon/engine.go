@@ -69,6 +69,8 @@ Flags of "consul agent" stand for the keys that they have there, and win over fi
   log_level, log_config_file
   raft_snapshot_threshold, raft_snapshot_interval, raft_trailing_logs
   performance { raft_multiplier, rpc_hold_timeout, http_fast_path }
+  limits { memory, data_quota, http_max_conns, http_max_conns_per_client, http_body_timeout,
+    request_limits { mode, read_rate, write_rate, client_read_rate, client_write_rate } }
   session_ttl_min, default_query_time, max_query_time
   leave_on_terminate, skip_leave_on_interrupt = false, rejoin_after_leave      see below
   encrypt, retry_interval, reconnect_timeout                                   of the gossip
