@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
 )
 
@@ -212,7 +213,7 @@ func (i *identities) define(flags *flag.FlagSet) {
 // field prints a line of what is shown of one thing; nothing for an empty value.
 func field(w io.Writer, name, value string) {
 	if value != "" {
-		fmt.Fprintf(w, "%-18s %s\n", name+":", value)
+		printable.Fprintf(w, "%-18s %s\n", name+":", value)
 	}
 }
 

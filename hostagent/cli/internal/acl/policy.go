@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
 )
 
 const aclPolicyHelp = `Policies are rules with a name. Rules are in HCL or JSON, as Consul has them:
@@ -35,7 +36,7 @@ func printPolicy(env *command.Env, asJSON bool, p *api.ACLPolicy) error {
 	field(env.Stdout, "Description", p.Description)
 	field(env.Stdout, "Datacenters", strings.Join(p.Datacenters, ", "))
 	if p.Rules != "" {
-		fmt.Fprintf(env.Stdout, "Rules:\n%s\n", strings.TrimSpace(p.Rules))
+		fmt.Fprintf(env.Stdout, "Rules:\n%s\n", printable.Text(strings.TrimSpace(p.Rules)))
 	}
 	return nil
 }
@@ -171,9 +172,9 @@ var aclPolicyListCommand = command.Command{
 		t.Define(env, flags)
 		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) ([]api.ACLPolicy, error) { return c.ACLPolicies(ctx) }, func(all []api.ACLPolicy) error {
 			w := command.NewTable(env.Stdout)
-			fmt.Fprintln(w, "NAME\tID\tDESCRIPTION")
+			w.Row("NAME", "ID", "DESCRIPTION")
 			for _, p := range all {
-				fmt.Fprintf(w, "%s\t%s\t%s\n", p.Name, p.ID, command.OrDash(p.Description))
+				w.Printf("%s\t%s\t%s\n", p.Name, p.ID, command.OrDash(p.Description))
 			}
 			return w.Flush()
 		})

@@ -179,9 +179,9 @@ var aclRoleListCommand = command.Command{
 		t.Define(env, flags)
 		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) ([]api.ACLRole, error) { return c.ACLRoles(ctx) }, func(all []api.ACLRole) error {
 			w := command.NewTable(env.Stdout)
-			fmt.Fprintln(w, "NAME\tID\tPOLICIES\tDESCRIPTION")
+			w.Row("NAME", "ID", "POLICIES", "DESCRIPTION")
 			for _, r := range all {
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.Name, r.ID, command.OrDash(namesOf(r.Policies)), command.OrDash(r.Description))
+				w.Printf("%s\t%s\t%s\t%s\n", r.Name, r.ID, command.OrDash(namesOf(r.Policies)), command.OrDash(r.Description))
 			}
 			return w.Flush()
 		})

@@ -224,10 +224,10 @@ var aclTokenListCommand = command.Command{
 		t.Define(env, flags)
 		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) ([]api.ACLToken, error) { return c.ACLTokens(ctx) }, func(all []api.ACLToken) error {
 			w := command.NewTable(env.Stdout)
-			fmt.Fprintln(w, "ACCESSOR ID\tDESCRIPTION\tPOLICIES\tROLES\tEXPIRES")
+			w.Row("ACCESSOR ID", "DESCRIPTION", "POLICIES", "ROLES", "EXPIRES")
 			for i := range all {
 				one := &all[i]
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", one.AccessorID, command.OrDash(one.Description), command.OrDash(namesOf(one.Policies)), command.OrDash(namesOf(one.Roles)), command.OrDash(timeOf(one.ExpirationTime)))
+				w.Printf("%s\t%s\t%s\t%s\t%s\n", one.AccessorID, command.OrDash(one.Description), command.OrDash(namesOf(one.Policies)), command.OrDash(namesOf(one.Roles)), command.OrDash(timeOf(one.ExpirationTime)))
 			}
 			return w.Flush()
 		})

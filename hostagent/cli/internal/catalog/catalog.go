@@ -70,17 +70,17 @@ are is in holdfast status.
 			return nodes, err
 		}, func(all []api.Node) error {
 			w := command.NewTable(env.Stdout)
-			heading := "NODE\tID\tADDRESS\tDC"
+			heading := []string{"NODE", "ID", "ADDRESS", "DC"}
 			if *detailed {
-				heading += "\tTAGGED ADDRESSES\tMETA"
+				heading = append(heading, "TAGGED ADDRESSES", "META")
 			}
-			fmt.Fprintln(w, heading)
+			w.Row(heading...)
 			for _, n := range all {
 				if !*detailed {
-					fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", n.Node, command.OrDash(n.ID[:min(8, len(n.ID))]), command.OrDash(n.Address), n.Datacenter)
+					w.Printf("%s\t%s\t%s\t%s\n", n.Node, command.OrDash(n.ID[:min(8, len(n.ID))]), command.OrDash(n.Address), n.Datacenter)
 					continue
 				}
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", n.Node, command.OrDash(n.ID), command.OrDash(n.Address), n.Datacenter, command.OrDash(pairsOf(n.TaggedAddresses)), command.OrDash(pairsOf(n.Meta)))
+				w.Printf("%s\t%s\t%s\t%s\t%s\t%s\n", n.Node, command.OrDash(n.ID), command.OrDash(n.Address), n.Datacenter, command.OrDash(pairsOf(n.TaggedAddresses)), command.OrDash(pairsOf(n.Meta)))
 			}
 			return w.Flush()
 		})
@@ -124,9 +124,9 @@ var catalogServicesCommand = command.Command{
 			w := command.NewTable(env.Stdout)
 			for _, name := range slices.Sorted(maps.Keys(all)) {
 				if *tags {
-					fmt.Fprintf(w, "%s\t%s\n", name, strings.Join(all[name], ","))
+					w.Printf("%s\t%s\n", name, strings.Join(all[name], ","))
 				} else {
-					fmt.Fprintln(w, name)
+					w.Row(name)
 				}
 			}
 			return w.Flush()

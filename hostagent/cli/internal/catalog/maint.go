@@ -6,10 +6,10 @@ package catalog
 import (
 	"context"
 	"flag"
-	"fmt"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
 )
 
 var maintCommand = command.Command{
@@ -33,9 +33,9 @@ keys. Ask the node itself. Without -enable and -disable it shows what is in main
 		show := command.Show(&t, flags, func(ctx context.Context, c *api.Client) ([]api.HealthCheck, error) { return c.Maintenance(ctx) }, func(all []api.HealthCheck) error {
 			for _, check := range all {
 				if check.ServiceID == "" {
-					fmt.Fprintf(env.Stdout, "Node:\n  Name:   %s\n  Reason: %s\n\n", check.Node, check.Notes)
+					printable.Fprintf(env.Stdout, "Node:\n  Name:   %s\n  Reason: %s\n\n", check.Node, check.Notes)
 				} else {
-					fmt.Fprintf(env.Stdout, "Service:\n  ID:     %s\n  Reason: %s\n\n", check.ServiceID, check.Notes)
+					printable.Fprintf(env.Stdout, "Service:\n  ID:     %s\n  Reason: %s\n\n", check.ServiceID, check.Notes)
 				}
 			}
 			return nil
@@ -62,9 +62,9 @@ keys. Ask the node itself. Without -enable and -disable it shows what is in main
 				state = "enabled"
 			}
 			if *service == "" {
-				fmt.Fprintf(env.Stdout, "Node maintenance is now %s\n", state)
+				printable.Fprintf(env.Stdout, "Node maintenance is now %s\n", state)
 			} else {
-				fmt.Fprintf(env.Stdout, "Service maintenance is now %s for %q\n", state, *service)
+				printable.Fprintf(env.Stdout, "Service maintenance is now %s for %q\n", state, *service)
 			}
 			return nil
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
 )
 
 const queryHelp = `Keep questions for the healthy instances of a service in the cluster, so that clients ask them by a
@@ -53,14 +54,14 @@ var queryListCommand = command.Command{
 			return all, err
 		}, func(all []api.PreparedQuery) error {
 			w := command.NewTable(env.Stdout)
-			fmt.Fprintln(w, "NAME\tID\tSERVICE\tENDS WITH SESSION")
+			w.Row("NAME", "ID", "SERVICE", "ENDS WITH SESSION")
 			for i := range all {
 				q := &all[i]
 				name := q.Name
 				if q.Template.Type != "" {
 					name += "*"
 				}
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", command.OrDash(name), q.ID, q.Service.Service, command.OrDash(q.Session))
+				w.Printf("%s\t%s\t%s\t%s\n", command.OrDash(name), q.ID, q.Service.Service, command.OrDash(q.Session))
 			}
 			return w.Flush()
 		})
@@ -161,14 +162,14 @@ func printInstances(out io.Writer, r api.QueryResult) error {
 		return fmt.Errorf("no instance of %q is as the query wants it; other datacenters that were asked: %d", r.Service, r.Failovers)
 	}
 	w := command.NewTable(out)
-	fmt.Fprintln(w, "NODE\tADDRESS\tSERVICE\tTAGS\tDC")
+	w.Row("NODE", "ADDRESS", "SERVICE", "TAGS", "DC")
 	for i := range r.Nodes {
 		e := &r.Nodes[i]
 		address := cmp.Or(e.Service.Address, e.Node.Address)
 		if e.Service.Port > 0 {
 			address = net.JoinHostPort(address, strconv.Itoa(e.Service.Port))
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", e.Node.Node, address, e.Service.ID, command.OrDash(strings.Join(e.Service.Tags, ",")), r.Datacenter)
+		w.Printf("%s\t%s\t%s\t%s\t%s\n", e.Node.Node, address, e.Service.ID, command.OrDash(strings.Join(e.Service.Tags, ",")), r.Datacenter)
 	}
 	return w.Flush()
 }
@@ -255,7 +256,7 @@ var queryDeleteCommand = command.Command{
 			}
 			return q, err
 		}, func(w io.Writer, q api.PreparedQuery) error {
-			fmt.Fprintf(w, "Deleted query: %s\n", cmp.Or(q.Name, q.ID))
+			printable.Fprintf(w, "Deleted query: %s\n", cmp.Or(q.Name, q.ID))
 			return nil
 		})
 	},

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile/hcltext"
 )
@@ -95,7 +96,7 @@ var servicesRegisterCommand = command.Command{
 				if err := c.RegisterServiceJSON(ctx, one.text); err != nil {
 					return err
 				}
-				fmt.Fprintf(env.Stdout, "Registered service: %s\n", one.name)
+				printable.Fprintf(env.Stdout, "Registered service: %s\n", one.name)
 			}
 			return nil
 		}
@@ -134,7 +135,7 @@ var servicesDeregisterCommand = command.Command{
 				if err := c.DeregisterService(ctx, id); err != nil {
 					return err
 				}
-				fmt.Fprintf(env.Stdout, "Deregistered service: %s\n", id)
+				printable.Fprintf(env.Stdout, "Deregistered service: %s\n", id)
 			}
 			return nil
 		}

@@ -44,9 +44,9 @@ long it is valid, and what would keep it from being used.
 				return command.PrintJSON(env.Stdout, list)
 			}
 			w := command.NewTable(env.Stdout)
-			fmt.Fprintln(w, "FILE\tROLE\tNAME\tCA\tADDRESSES\tVALID UNTIL\tPROBLEM")
+			w.Row("FILE", "ROLE", "NAME", "CA", "ADDRESSES", "VALID UNTIL", "PROBLEM")
 			for _, c := range list {
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", c.File, c.Role, command.OrDash(c.Name), command.OrDash(c.CA),
+				w.Printf("%s\t%s\t%s\t%s\t%s\t%s\t%s\n", c.File, c.Role, command.OrDash(c.Name), command.OrDash(c.CA),
 					command.OrDash(strings.Join(c.Addresses, ",")), date(c.NotAfter), command.OrDash(c.Problem))
 			}
 			return w.Flush()

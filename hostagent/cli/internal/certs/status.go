@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -96,10 +95,10 @@ func (c *clusterNodes) tlsStatus(ctx context.Context) ([]nodeTLS, error) {
 func printTLS(out io.Writer, nodes []nodeTLS) error {
 	short := func(fingerprint string) string { return fingerprint[:min(len(fingerprint), 8)] }
 	w := command.NewTable(out)
-	fmt.Fprintln(w, "NODE\tCAS\tCA KEY\tCA EXPIRES\tCERTIFICATE\tBY\tEXPIRES\tPROBLEM")
+	w.Row("NODE", "CAS", "CA KEY", "CA EXPIRES", "CERTIFICATE", "BY", "EXPIRES", "PROBLEM")
 	for _, n := range nodes {
 		if n.PKI == nil {
-			fmt.Fprintf(w, "%s\t-\t-\t-\t-\t-\t-\t%s\n", n.Name, n.Error)
+			w.Printf("%s\t-\t-\t-\t-\t-\t-\t%s\n", n.Name, n.Error)
 			continue
 		}
 		var cas []string
@@ -117,7 +116,7 @@ func printTLS(out io.Writer, nodes []nodeTLS) error {
 		if c := n.PKI.Certificate; c != nil {
 			own, by, end = short(c.Fingerprint), short(c.Issuer), date(c.NotAfter)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.Name, command.OrDash(strings.Join(cas, ", ")), key, command.OrDash(caEnd), command.OrDash(own), command.OrDash(by), command.OrDash(end), command.OrDash(n.PKI.Behind))
+		w.Printf("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.Name, command.OrDash(strings.Join(cas, ", ")), key, command.OrDash(caEnd), command.OrDash(own), command.OrDash(by), command.OrDash(end), command.OrDash(n.PKI.Behind))
 	}
 	return w.Flush()
 }

@@ -88,9 +88,9 @@ func (o *onFile) apply(ctx context.Context, c *manage.Cluster, p *manage.Plan) e
 	}
 	fmt.Fprintln(o.env.Stdout)
 	w := command.NewTable(o.env.Stdout)
-	fmt.Fprintln(w, "NODE\tHTTP")
+	w.Row("NODE", "HTTP")
 	for _, name := range slices.Sorted(maps.Keys(endpoints)) {
-		fmt.Fprintf(w, "%s\t%s\n", name, endpoints[name])
+		w.Printf("%s\t%s\n", name, endpoints[name])
 	}
 	return w.Flush()
 }

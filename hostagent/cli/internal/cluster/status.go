@@ -6,7 +6,6 @@ package cluster
 import (
 	"context"
 	"flag"
-	"fmt"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
@@ -52,9 +51,9 @@ problem with its remedy. It also works while no engine runs. For stores and inde
 
 func printAgents(env *command.Env, nodes []manage.NodeStatus, verdict health.Verdict) error {
 	w := command.NewTable(env.Stdout)
-	fmt.Fprintln(w, "NODE\tAGENT\tENGINE\tROLE\tLOG\tHTTP")
+	w.Row("NODE", "AGENT", "ENGINE", "ROLE", "LOG", "HTTP")
 	for _, n := range nodes {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", n.Name, n.Agent, command.OrDash(n.Engine), command.OrDash(n.Role), command.OrDash(n.Backend), command.OrDash(n.HTTP))
+		w.Printf("%s\t%s\t%s\t%s\t%s\t%s\n", n.Name, n.Agent, command.OrDash(n.Engine), command.OrDash(n.Role), command.OrDash(n.Backend), command.OrDash(n.HTTP))
 	}
 	if err := w.Flush(); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
@@ -18,6 +19,6 @@ func PrintHealth(out io.Writer, v health.Verdict) error {
 	for _, f := range v.Findings {
 		fmt.Fprintf(&b, "\n%s: %s\n", f.Severity, f)
 	}
-	_, err := io.WriteString(out, b.String())
+	_, err := io.WriteString(out, printable.Text(b.String()))
 	return err
 }

@@ -9,6 +9,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
 )
 
 // output is standard output. It remembers the first error, so that no command ends well whose answer
@@ -37,20 +39,33 @@ func (o *output) complete(stderr io.Writer, code int) int {
 	return ExitFailed
 }
 
-// TerminalWidth is that of the terminal behind a writer, 0 where there is none.
+// TerminalWidth returns the width of the terminal behind a writer, or 0.
 func TerminalWidth(w io.Writer) int {
+	width, _ := terminal(w)
+	return width
+}
+
+// Pair returns a key and its value as standard output should get them: escaped for a terminal, and unchanged for a program.
+func (env *Env) Pair(key, value string) (shownKey, shownValue string) {
+	if _, ok := terminal(env.Stdout); !ok {
+		return key, value
+	}
+	return printable.Line(key), printable.Text(value)
+}
+
+func terminal(w io.Writer) (width int, ok bool) {
 	if o, ok := w.(*output); ok {
 		w = o.Writer
 	}
 	f, ok := w.(*os.File)
 	if !ok {
-		return 0
+		return 0, false
 	}
 	size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
 	if err != nil {
-		return 0
+		return 0, false
 	}
-	return int(size.Col)
+	return int(size.Col), true
 }
 
 // RawStdout returns standard output without error tracking. A child process needs the file itself: with a

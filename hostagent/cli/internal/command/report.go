@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
@@ -68,7 +69,9 @@ func (env *Env) report(name string, err error) int {
 }
 
 // PrintError writes p to standard error.
-func (env *Env) PrintError(p problem.Error) { fmt.Fprint(env.Stderr, problem.Text("Error", p)) }
+func (env *Env) PrintError(p problem.Error) {
+	fmt.Fprint(env.Stderr, printable.Text(problem.Text("Error", p)))
+}
 
 // advice returns the remedy for an error of an API client, in terms of flags and commands.
 func advice(err error) string {

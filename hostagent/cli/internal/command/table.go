@@ -10,27 +10,41 @@ import (
 	"strings"
 	"text/tabwriter"
 	"unicode/utf8"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
 )
 
 // gap is between columns.
 const gap = 2
 
-// table is a table whose cells are ended by tabs and whose first row are the headings. On a terminal that it is too
-// wide for, it is broken into several below each other. Each begins with the first column. Elsewhere it is
-// always whole, for the programs that read it.
+// A table's first row has the headings. If it is wider than the terminal, it is split into several tables that each start
+// with the first column. Output that is not a terminal is never split.
+//
+// It is not an io.Writer, so that no value reaches it with its control characters unescaped.
 type table struct {
-	bytes.Buffer
-
+	text  bytes.Buffer // cells are separated by tabs, and rows by line feeds
 	out   io.Writer
 	width int // 0 for none
 }
 
 func NewTable(out io.Writer) *table { return &table{out: out, width: TerminalWidth(out)} }
 
-// Flush prints what was written.
+// Row adds a row.
+func (t *table) Row(cells ...string) {
+	escaped := make([]string, len(cells))
+	for i, cell := range cells {
+		escaped[i] = printable.Line(cell)
+	}
+	t.text.WriteString(strings.Join(escaped, "\t") + "\n")
+}
+
+// Printf adds cells. In the format, a tab ends a cell and a line feed ends a row. In the arguments they are escaped.
+func (t *table) Printf(format string, args ...any) { printable.Fprintf(&t.text, format, args...) }
+
+// Flush prints the table.
 func (t *table) Flush() error {
 	var rows [][]string
-	for line := range strings.Lines(t.String()) {
+	for line := range strings.Lines(t.text.String()) {
 		rows = append(rows, strings.Split(strings.TrimSuffix(line, "\n"), "\t"))
 	}
 	for i, columns := range broken(rows, t.width) {

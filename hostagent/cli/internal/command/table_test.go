@@ -4,7 +4,6 @@
 package command
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -17,9 +16,9 @@ func TestTable(t *testing.T) {
 		var out strings.Builder
 		w := NewTable(&out)
 		w.width = width
-		fmt.Fprintln(w, "NODE\tHTTP\tSTATE\tKEYS")
-		fmt.Fprintln(w, "a\t127.0.0.1:8500\tleader\t12")
-		fmt.Fprintln(w, "b\t127.0.0.2:8500\tunreachable\t-")
+		w.Row("NODE", "HTTP", "STATE", "KEYS")
+		w.Row("a", "127.0.0.1:8500", "leader", "12")
+		w.Row("b", "127.0.0.2:8500", "unreachable", "-")
 		if err := w.Flush(); err != nil {
 			t.Fatal(err)
 		}
@@ -54,5 +53,24 @@ b     -
 		if diff := cmp.Diff(want, "\n"+printed(width)); diff != "" {
 			t.Errorf("%d columns: %s", width, diff)
 		}
+	}
+}
+
+func TestTableEscapesCells(t *testing.T) {
+	var out strings.Builder
+	w := NewTable(&out)
+	w.Row("NAME", "TAGS")
+	w.Row("a\tb", "\x1b[2J")
+	w.Printf("%s\t%v\n", "c\nd", []string{"\r"})
+	if err := w.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	const want = `
+NAME    TAGS
+"a\tb"  "\x1b[2J"
+"c\nd"  "[\r]"
+`
+	if diff := cmp.Diff(want, "\n"+out.String()); diff != "" {
+		t.Error(diff)
 	}
 }

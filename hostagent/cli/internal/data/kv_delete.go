@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
 )
 
 var kvDeleteCommand = command.Command{
@@ -75,9 +76,9 @@ func (o *kvDelete) run(ctx context.Context, args []string) error {
 		return err
 	}
 	if o.recurse {
-		fmt.Fprintf(o.Env.Stdout, "Success! Deleted keys with prefix: %s\n", args[0])
+		printable.Fprintf(o.Env.Stdout, "Success! Deleted keys with prefix: %s\n", args[0])
 	} else {
-		fmt.Fprintf(o.Env.Stdout, "Success! Deleted key: %s\n", args[0])
+		printable.Fprintf(o.Env.Stdout, "Success! Deleted key: %s\n", args[0])
 	}
 	return nil
 }

@@ -15,12 +15,14 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
 )
 
 var kvGetCommand = command.Command{
 	Synopsis: "Read a key, or all keys with a prefix",
 	Usage:    "[options] KEY",
-	Help: `Prints the value of a key, and a line feed after it unless -raw is given.
+	Help: `Prints the value of a key, and a line feed after it unless -raw is given. On a terminal, control
+characters are escaped. A pipe, a file and -raw get the exact bytes.
 
   $ holdfast kv get config/greeting
   $ holdfast kv get -raw certificate > cert.pem
@@ -82,7 +84,8 @@ func (o *kvGet) run(ctx context.Context, args []string) error {
 			return command.PrintJSON(out, append([]string{}, names...))
 		}
 		for _, n := range names {
-			fmt.Fprintln(out, n)
+			name, _ := o.Env.Pair(n, "")
+			fmt.Fprintln(out, name)
 		}
 		return nil
 	case o.recurse:
@@ -97,7 +100,7 @@ func (o *kvGet) run(ctx context.Context, args []string) error {
 			if o.detailed && i > 0 {
 				fmt.Fprintln(out)
 			}
-			o.print(out, p, p.Key+":")
+			o.print(out, p)
 		}
 		return nil
 	}
@@ -115,21 +118,25 @@ func (o *kvGet) run(ctx context.Context, args []string) error {
 		_, err := out.Write(p.Value)
 		return err
 	}
-	o.print(out, p, "")
+	o.print(out, p)
 	return nil
 }
 
-func (o *kvGet) print(out io.Writer, p api.KVPair, prefix string) {
+func (o *kvGet) print(out io.Writer, p api.KVPair) {
 	value := string(p.Value)
 	if o.base64 {
 		value = base64.StdEncoding.EncodeToString(p.Value)
 	}
+	key, value := o.Env.Pair(p.Key, value)
 	if !o.detailed {
-		fmt.Fprintf(out, "%s%s\n", prefix, value)
+		if o.recurse {
+			value = key + ":" + value
+		}
+		fmt.Fprintln(out, value)
 		return
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 6, ' ', 0)
 	fmt.Fprintf(w, "CreateIndex\t%d\nFlags\t%d\nKey\t%s\nLockIndex\t%d\nModifyIndex\t%d\nSession\t%s\nValue\t%s\n",
-		p.CreateIndex, p.Flags, p.Key, p.LockIndex, p.ModifyIndex, command.OrDash(p.Session), value)
+		p.CreateIndex, p.Flags, printable.Line(p.Key), p.LockIndex, p.ModifyIndex, command.OrDash(p.Session), value)
 	_ = w.Flush() // standard output; nobody is left to tell
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
 )
 
 var kvPutCommand = command.Command{
@@ -93,7 +94,7 @@ func (o *kvPut) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(o.Env.Stdout, "Success! %s: %s\n", did, args[0])
+	printable.Fprintf(o.Env.Stdout, "Success! %s: %s\n", did, args[0])
 	if slashed(args[0]) != "" {
 		fmt.Fprintln(o.Env.Stderr, slashed(args[0]))
 	}

@@ -127,9 +127,9 @@ session holds.
 // printSessions prints a table of sessions, with the keys that they hold where those are asked for.
 func printSessions(ctx context.Context, t *command.Target, c *api.Client, all []api.Session, withKeys bool) error {
 	w := command.NewTable(t.Env.Stdout)
-	heading, keys := "ID\tNODE\tTTL\tBEHAVIOR\tLOCK DELAY\tNAME", map[string][]string{}
+	heading, keys := []string{"ID", "NODE", "TTL", "BEHAVIOR", "LOCK DELAY", "NAME"}, map[string][]string{}
 	if withKeys {
-		heading += "\tKEYS"
+		heading = append(heading, "KEYS")
 		pairs, _, err := c.List(ctx, "", api.Read{Partition: t.Partition})
 		if err != nil {
 			return err
@@ -138,13 +138,13 @@ func printSessions(ctx context.Context, t *command.Target, c *api.Client, all []
 			keys[p.Session] = append(keys[p.Session], p.Key)
 		}
 	}
-	fmt.Fprintln(w, heading)
+	w.Row(heading...)
 	for _, s := range all {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%v\t%s", s.ID, s.Node, command.OrDash(s.TTL), s.Behavior, s.LockDelay, command.OrDash(s.Name))
+		w.Printf("%s\t%s\t%s\t%s\t%v\t%s", s.ID, s.Node, command.OrDash(s.TTL), s.Behavior, s.LockDelay, command.OrDash(s.Name))
 		if withKeys {
-			fmt.Fprintf(w, "\t%s", command.OrDash(strings.Join(keys[s.ID], ", ")))
+			w.Printf("\t%s", command.OrDash(strings.Join(keys[s.ID], ", ")))
 		}
-		fmt.Fprintln(w)
+		w.Printf("\n")
 	}
 	return w.Flush()
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
 )
 
 var txnCommand = command.Command{
@@ -87,14 +88,15 @@ func txn(ctx context.Context, t *command.Target, file string, asJSON bool) error
 	}
 	if ok {
 		for _, e := range refused.Errors {
-			fmt.Fprintf(t.Env.Stderr, "Error: operation %d: %s\n", e.OpIndex, e.What)
+			printable.Fprintf(t.Env.Stderr, "Error: operation %d: %s\n", e.OpIndex, e.What)
 		}
 		fmt.Fprintln(t.Env.Stderr, "Nothing was done.")
 		return command.ExitCode(command.ExitFailed)
 	}
 	for _, p := range pairs {
 		if p.Value != nil {
-			fmt.Fprintf(t.Env.Stdout, "%s:%s\n", p.Key, p.Value)
+			key, value := t.Env.Pair(p.Key, string(p.Value))
+			fmt.Fprintf(t.Env.Stdout, "%s:%s\n", key, value)
 		}
 	}
 	fmt.Fprintf(t.Env.Stderr, "Success! Operations done: %d\n", len(ops))

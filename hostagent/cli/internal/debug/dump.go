@@ -84,7 +84,7 @@ func dumpLog(ctx context.Context, env *command.Env, path string, from, to uint64
 	lines := json.NewEncoder(env.Stdout)
 	lines.SetEscapeHTML(false)
 	if !asJSON {
-		fmt.Fprintln(w, "INDEX\tTERM\tTYPE\tBYTES\tWHAT")
+		w.Row("INDEX", "TERM", "TYPE", "BYTES", "WHAT")
 	}
 	for i := max(from, first); i <= min(to, last); i++ {
 		if err := ctx.Err(); err != nil {
@@ -94,7 +94,7 @@ func dumpLog(ctx context.Context, env *command.Env, path string, from, to uint64
 		if asJSON {
 			err = lines.Encode(e)
 		} else {
-			_, err = fmt.Fprintf(w, "%d\t%d\t%s\t%d\t%s\n", e.Index, e.Term, e.Type, e.Bytes, e.short())
+			w.Printf("%d\t%d\t%s\t%d\t%s\n", e.Index, e.Term, e.Type, e.Bytes, e.short())
 		}
 		if err != nil {
 			return err

@@ -120,7 +120,7 @@ func sidesNote(sides []string) string {
 
 func (v *verifiedLog) print(out io.Writer) error {
 	w := command.NewTable(out)
-	row := func(name, format string, args ...any) { fmt.Fprintf(w, name+"\t"+format+"\n", args...) }
+	row := func(name, format string, args ...any) { w.Printf(name+"\t"+format+"\n", args...) }
 	row("Log", "%s (%s)", v.Path, v.Backend)
 	if l := &v.Log; l.First == 0 {
 		row("Entries", "none")

@@ -34,10 +34,10 @@ var autopilotStateCommand = command.Command{
 		}, func(s api.AutopilotState) error {
 			fmt.Fprintf(env.Stdout, "Healthy: %t\nMore voters that may be lost: %d\n\n", s.Healthy, s.FailureTolerance)
 			w := command.NewTable(env.Stdout)
-			fmt.Fprintln(w, "SERVER\tSTATUS\tNODE\tHEALTHY\tLAST CONTACT\tADDRESS")
+			w.Row("SERVER", "STATUS", "NODE", "HEALTHY", "LAST CONTACT", "ADDRESS")
 			for _, id := range slices.Sorted(maps.Keys(s.Servers)) {
 				m := s.Servers[id]
-				fmt.Fprintf(w, "%s\t%s\t%s\t%t\t%s\t%s\n", id, m.Status, m.NodeStatus, m.Healthy, m.LastContact, m.Address)
+				w.Printf("%s\t%s\t%s\t%t\t%s\t%s\n", id, m.Status, m.NodeStatus, m.Healthy, m.LastContact, m.Address)
 			}
 			return w.Flush()
 		})

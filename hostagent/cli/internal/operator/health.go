@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
@@ -56,7 +57,7 @@ func printFindings(out io.Writer, v health.Verdict, kinds ...health.Kind) error 
 		if !slices.Contains(kinds, f.Kind) {
 			continue
 		}
-		if _, err := fmt.Fprintf(out, "\n%s\n", f); err != nil {
+		if _, err := fmt.Fprintf(out, "\n%s\n", printable.Text(f.String())); err != nil {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
 )
 
 var infoCommand = command.Command{
@@ -27,9 +28,9 @@ state of the whole cluster, see holdfast status.
 		t.Define(env, flags)
 		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) (map[string]map[string]string, error) { return c.Stats(ctx) }, func(stats map[string]map[string]string) error {
 			for _, group := range slices.Sorted(maps.Keys(stats)) {
-				fmt.Fprintf(env.Stdout, "%s:\n", group)
+				printable.Fprintf(env.Stdout, "%s:\n", group)
 				for _, name := range slices.Sorted(maps.Keys(stats[group])) {
-					fmt.Fprintf(env.Stdout, "\t%s = %s\n", name, stats[group][name])
+					printable.Fprintf(env.Stdout, "\t%s = %s\n", name, stats[group][name])
 				}
 			}
 			return nil

@@ -156,9 +156,9 @@ func listEvents(ctx context.Context, env *command.Env, c *api.Client, name strin
 		return err
 	}
 	w := command.NewTable(env.Stdout)
-	fmt.Fprintln(w, "Name\tPayload\tID")
+	w.Row("Name", "Payload", "ID")
 	for _, e := range events {
-		fmt.Fprintf(w, "%s\t%q\t%s\n", e.Name, e.Payload, e.ID)
+		w.Printf("%s\t%q\t%s\n", e.Name, e.Payload, e.ID)
 	}
 	return w.Flush()
 }

@@ -66,7 +66,7 @@ func level(ctx context.Context, t *command.Target, raise, asJSON bool) error {
 		return command.PrintJSON(t.Env.Stdout, all)
 	}
 	w := command.NewTable(t.Env.Stdout)
-	fmt.Fprintln(w, "PARTITION\tLEVEL\tSERVER\tKNOWS")
+	w.Row("PARTITION", "LEVEL", "SERVER", "KNOWS")
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		level := "unknown"
 		if l := all[name].Level; l > 0 {
@@ -77,7 +77,7 @@ func level(ctx context.Context, t *command.Target, raise, asJSON bool) error {
 			if k := all[name].Servers[id]; k > 0 {
 				knows = fmt.Sprint(k)
 			}
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", name, level, id, knows)
+			w.Printf("%s\t%s\t%s\t%s\n", name, level, id, knows)
 		}
 	}
 	return w.Flush()

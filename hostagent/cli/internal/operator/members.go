@@ -7,13 +7,13 @@ import (
 	"cmp"
 	"context"
 	"flag"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
 )
 
 var membersCommand = command.Command{
@@ -69,7 +69,7 @@ with what to do about it.
 				return err
 			}
 			for _, d := range differences {
-				fmt.Fprintf(env.Stdout, "\n%s: %s.\n  %s.\n", d.What, d.Why, strings.TrimSuffix(d.Next, "."))
+				printable.Fprintf(env.Stdout, "\n%s: %s.\n  %s.\n", d.What, d.Why, strings.TrimSuffix(d.Next, "."))
 			}
 			return nil
 		}
@@ -100,14 +100,14 @@ func kindOf(m *api.Member) string {
 func printMembers(env *command.Env, members []api.Member, servers []api.RaftServer, detailed bool) error {
 	w := command.NewTable(env.Stdout)
 	if detailed {
-		fmt.Fprintln(w, "Node\tAddress\tStatus\tRaft\tTags")
+		w.Row("Node", "Address", "Status", "Raft", "Tags")
 	} else {
-		fmt.Fprintln(w, "Node\tAddress\tStatus\tType\tRaft\tBuild\tDC")
+		w.Row("Node", "Address", "Status", "Type", "Raft", "Build", "DC")
 	}
 	for i := range members {
 		m := &members[i]
 		if !detailed {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.Address(), m.StatusText(), kindOf(m), vote(servers, m.Name), cmp.Or(m.Tags["build"], "-"), m.Tags["dc"])
+			w.Printf("%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.Address(), m.StatusText(), kindOf(m), vote(servers, m.Name), cmp.Or(m.Tags["build"], "-"), m.Tags["dc"])
 			continue
 		}
 		var tags []string
@@ -115,7 +115,7 @@ func printMembers(env *command.Env, members []api.Member, servers []api.RaftServ
 			tags = append(tags, k+"="+v)
 		}
 		slices.Sort(tags)
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", m.Name, m.Address(), m.StatusText(), vote(servers, m.Name), strings.Join(tags, ","))
+		w.Printf("%s\t%s\t%s\t%s\t%s\n", m.Name, m.Address(), m.StatusText(), vote(servers, m.Name), strings.Join(tags, ","))
 	}
 	return w.Flush()
 }

@@ -103,7 +103,7 @@ func allLive(nodes []nodeLive) error {
 
 func printNodes(out io.Writer, nodes []nodeLive, now time.Time) error {
 	w := command.NewTable(out)
-	fmt.Fprintln(w, "NODE\tADDRESS\tHTTP\tLIVE\tSTARTED\tUP\tVERSION\tROLE\tLEADER\tVOTER\tBEHIND\tLOG ON\tSWITCHES\tLAST CONTACT")
+	w.Row("NODE", "ADDRESS", "HTTP", "LIVE", "STARTED", "UP", "VERSION", "ROLE", "LEADER", "VOTER", "BEHIND", "LOG ON", "SWITCHES", "LAST CONTACT")
 	for _, n := range nodes {
 		live := "yes"
 		if !n.Live {
@@ -118,7 +118,7 @@ func printNodes(out io.Writer, nodes []nodeLive, now time.Time) error {
 				command.OrDash(n.roles()), command.OrDash(n.leaders()), n.Raft.voter(), n.Raft.behind(),
 				command.OrDash(n.logs()), fmt.Sprint(n.switches()), n.lastContact())
 		}
-		fmt.Fprintln(w, strings.Join(row, "\t"))
+		w.Row(row...)
 	}
 	if err := w.Flush(); err != nil {
 		return err

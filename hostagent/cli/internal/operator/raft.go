@@ -276,7 +276,7 @@ func listPeers(ctx context.Context, t *command.Target, asJSON bool) error {
 		}
 	}
 	w := command.NewTable(t.Env.Stdout)
-	fmt.Fprintln(w, "Node\tID\tAddress\tState\tVoter\tRaftProtocol\tCommit Index\tTrails Leader By")
+	w.Row("Node", "ID", "Address", "State", "Voter", "RaftProtocol", "Commit Index", "Trails Leader By")
 	for _, s := range conf.Servers {
 		state, trails, index := "follower", "-", "-"
 		if s.Leader {
@@ -288,7 +288,7 @@ func listPeers(ctx context.Context, t *command.Target, asJSON bool) error {
 				trails = fmt.Sprintf("%d commits", leaderIndex-s.LastIndex)
 			}
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%t\t%s\t%s\t%s\n", s.Node, s.ID, s.Address, state, s.Voter, s.ProtocolVersion, index, trails)
+		w.Printf("%s\t%s\t%s\t%s\t%t\t%s\t%s\t%s\n", s.Node, s.ID, s.Address, state, s.Voter, s.ProtocolVersion, index, trails)
 	}
 	return w.Flush()
 }

@@ -166,11 +166,11 @@ func (r *recovery) survivors(node *api.NodeStores, p *api.Partition, servers []a
 	fmt.Fprintf(r.Env.Stdout, "The partition %s of the cluster %s has no leader. %s has its log up to entry %d, %d of them applied, and %d keys.\n\n",
 		p.Name, node.Cluster, node.Node, p.LastIndex, p.AppliedIndex, p.Keys)
 	w := command.NewTable(r.Env.Stdout)
-	fmt.Fprintln(w, "SERVER\tADDRESS\tVOTES\tANSWERS")
+	w.Row("SERVER", "ADDRESS", "VOTES", "ANSWERS")
 	word := map[bool]string{true: "yes", false: "no"}
 	for _, s := range servers {
 		there := answers[s.ID] > 0
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", s.ID, s.Address, word[s.Voter], word[there])
+		w.Printf("%s\t%s\t%s\t%s\n", s.ID, s.Address, word[s.Voter], word[there])
 		if s.Voter {
 			voters++
 		}

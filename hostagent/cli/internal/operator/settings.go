@@ -63,13 +63,13 @@ func settingsGet(ctx context.Context, t *command.Target, args []string, asJSON b
 		return command.PrintJSON(t.Env.Stdout, s)
 	}
 	w := command.NewTable(t.Env.Stdout)
-	fmt.Fprintln(w, "SETTING\tVALUE\tORIGIN")
+	w.Row("SETTING", "VALUE", "ORIGIN")
 	for _, name := range slices.Sorted(maps.Keys(s.Settings)) {
 		origin := "default"
 		if slices.Contains(s.Set, name) {
 			origin = "set"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\n", name, s.Settings[name], origin)
+		w.Printf("%s\t%s\t%s\n", name, s.Settings[name], origin)
 	}
 	return w.Flush()
 }

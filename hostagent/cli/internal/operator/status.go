@@ -251,14 +251,14 @@ func told(nodes []nodeStatus) (all []*api.NodeStores) {
 
 func printStatus(out io.Writer, nodes []nodeStatus) error {
 	w := command.NewTable(out)
-	fmt.Fprintln(w, "NODE\tHTTP\tSTORE\tDEVICE\tBACKEND\tFAILOVER\tPARTITION\tSTATE\tLEADER\tTERM\tINDEX\tKEYS")
+	w.Row("NODE", "HTTP", "STORE", "DEVICE", "BACKEND", "FAILOVER", "PARTITION", "STATE", "LEADER", "TERM", "INDEX", "KEYS")
 	for _, n := range nodes {
 		if n.NodeStores == nil {
-			fmt.Fprintf(w, "%s\t%s\t-\t-\t-\t-\t-\tunreachable\t-\t-\t-\t-\n", command.OrDash(n.Name), n.Address)
+			w.Printf("%s\t%s\t-\t-\t-\t-\t-\tunreachable\t-\t-\t-\t-\n", command.OrDash(n.Name), n.Address)
 			continue
 		}
 		if len(n.Stores) == 0 {
-			fmt.Fprintf(w, "%s\t%s\t-\t-\t-\t-\t-\tclient\t-\t-\t-\t-\n", n.Name, n.Address)
+			w.Printf("%s\t%s\t-\t-\t-\t-\t-\tclient\t-\t-\t-\t-\n", n.Name, n.Address)
 		}
 		for _, s := range n.Stores {
 			backend := s.EffectiveBackend
@@ -270,7 +270,7 @@ func printStatus(out io.Writer, nodes []nodeStatus) error {
 				if p.Error != "" {
 					state += " (" + p.Error + ")"
 				}
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%d\n", n.Name, n.Address, s.Path, command.OrDash(s.Device),
+				w.Printf("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%d\n", n.Name, n.Address, s.Path, command.OrDash(s.Device),
 					command.OrDash(backend), command.OrDash(failoverCell(s.Failover)), p.Name, state, command.OrDash(p.Leader), p.Term, p.Index, p.Keys)
 			}
 		}

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -108,10 +107,10 @@ func (o *backupFiles) list(ctx context.Context) error {
 	if o.json {
 		return command.PrintJSON(o.Env.Stdout, append([]api.BackupFile{}, all...))
 	}
-	w := tabwriter.NewWriter(o.Env.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NAME\tBEGUN\tSIZE")
+	w := command.NewTable(o.Env.Stdout)
+	w.Row("NAME", "BEGUN", "SIZE")
 	for _, f := range all {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", f.Name, f.At.Format(time.RFC3339), command.FormatBytes(f.SizeBytes))
+		w.Printf("%s\t%s\t%s\n", f.Name, f.At.Format(time.RFC3339), command.FormatBytes(f.SizeBytes))
 	}
 	return w.Flush()
 }

@@ -10,13 +10,12 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 	"text/tabwriter"
-	"unicode"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
 )
 
 var snapshotInspectCommand = command.Command{
@@ -125,8 +124,8 @@ func (o *snapshotInspect) count(folders map[string]*amount, name string, size in
 func (i *inspected) print(out io.Writer, details bool) error {
 	m := i.Meta
 	w := tabwriter.NewWriter(out, 8, 8, 6, ' ', 0)
-	fmt.Fprintf(w, " ID\t%s\n Size\t%d\n Index\t%d\n Term\t%d\n Version\t%d\n", m.ID, m.Size, m.Index, m.Term, m.Version)
-	fmt.Fprintf(w, " Cluster\t%s (%s)\n Node\t%s\n Created\t%s\n", m.Cluster, m.ClusterID, m.Node, m.Created.Format("2006-01-02 15:04:05 MST"))
+	printable.Fprintf(w, " ID\t%s\n Size\t%d\n Index\t%d\n Term\t%d\n Version\t%d\n", m.ID, m.Size, m.Index, m.Term, m.Version)
+	printable.Fprintf(w, " Cluster\t%s (%s)\n Node\t%s\n Created\t%s\n", m.Cluster, m.ClusterID, m.Node, m.Created.Format("2006-01-02 15:04:05 MST"))
 	if err := w.Flush(); err != nil {
 		return err
 	}
@@ -152,11 +151,7 @@ func printAmounts(out io.Writer, what string, all []amount, total int64) error {
 	w := tabwriter.NewWriter(out, 8, 8, 6, ' ', 0)
 	fmt.Fprintf(w, "\n %s\tCount\tSize\n ----\t----\t----\n", what)
 	for _, a := range all {
-		name := a.Name
-		if strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }) {
-			name = strconv.Quote(name) // as it is it could write anywhere on the screen
-		}
-		fmt.Fprintf(w, " %s\t%d\t%s\n", name, a.Count, command.FormatBytes(a.Sum))
+		printable.Fprintf(w, " %s\t%d\t%s\n", a.Name, a.Count, command.FormatBytes(a.Sum))
 	}
 	fmt.Fprintf(w, " ----\t----\t----\n Total\t\t%s\n", command.FormatBytes(total))
 	return w.Flush()
