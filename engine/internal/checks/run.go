@@ -7,11 +7,13 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -98,8 +100,17 @@ func probe(ctx context.Context, d *Definition) (status, output string) {
 	}
 	method := cmp.Or(d.Method, http.MethodGet)
 	r, err := http.NewRequestWithContext(ctx, method, d.HTTP, strings.NewReader(d.Body))
+	if _, invalid := errors.AsType[*url.Error](err); invalid { // its text may contain parts of a password
+		return api.HealthCritical, "the URL of the check is invalid"
+	}
 	if err != nil {
 		return api.HealthCritical, err.Error()
+	}
+	shown := d.HTTP
+	if r.URL.User != nil {
+		public := *r.URL
+		public.User = nil
+		shown = public.String()
 	}
 	for name, values := range d.Header {
 		r.Header[http.CanonicalHeaderKey(name)] = values
@@ -112,12 +123,15 @@ func probe(ctx context.Context, d *Definition) (status, output string) {
 		TLSClientConfig:   &tls.Config{ServerName: d.TLSServerName, InsecureSkipVerify: d.TLSSkipVerify, MinVersion: tls.VersionTLS12}, //nolint:gosec // as the client asks
 	}}
 	resp, err := client.Do(r)
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		failed.URL = shown // net/http keeps the user name, which may be a token
+	}
 	if err != nil {
 		return api.HealthCritical, err.Error()
 	}
 	defer func() { _ = resp.Body.Close() }()                    // it was only read
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxOutput)) // what came of it is told
-	output = fmt.Sprintf("HTTP %s %s: %s Output: %s", method, d.HTTP, resp.Status, body)
+	output = fmt.Sprintf("HTTP %s %s: %s Output: %s", method, shown, resp.Status, body)
 	switch {
 	case resp.StatusCode >= 200 && resp.StatusCode < 300:
 		return api.HealthPassing, output
