@@ -5,10 +5,11 @@ package httpapi
 
 import (
 	"context"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -29,7 +30,7 @@ func (g *guard) Catalog(ctx context.Context, partition string, c Consistency) (a
 func mayCatalog(id *acl.Identity, state kv.Catalog, about *kv.About, access acl.Access) error {
 	service := func(of string) string {
 		for _, s := range state.ServicesOf(about.Node) {
-			if strings.EqualFold(s.ID, of) {
+			if checks.SameID(s.ID, of) {
 				return s.Service
 			}
 		}
@@ -43,9 +44,15 @@ func mayCatalog(id *acl.Identity, state kv.Catalog, about *kv.About, access acl.
 	}
 	switch about.Table {
 	case kv.VerbSetNode:
-		was, there := state.Node(about.Node)
-		if next, ok := about.Next.(api.Node); ok && there && (about.IfNew || sameNode(was, next)) {
+		was, found := state.Node(about.Node) // it also finds a node by its ID
+		next, writes := about.Next.(api.Node)
+		if writes && found && checks.SameID(was.Node, about.Node) && (about.IfNew || sameNode(was, next)) {
 			return nil // it changes nothing
+		}
+		if other, taken := nodeWithID(state, next.ID); taken { // the registration deletes that node
+			if err := id.Check(acl.Node, other.Node, access); err != nil {
+				return err
+			}
 		}
 		return id.Check(acl.Node, about.Node, access)
 	case kv.VerbSetService:
@@ -63,17 +70,37 @@ func mayCatalog(id *acl.Identity, state kv.Catalog, about *kv.About, access acl.
 		if err := owner(service(next.ServiceID)); err != nil {
 			return err
 		}
+		if checks.SameID(about.ID, contract.SerfHealth) { // the node's sessions depend on it, even while it is missing
+			if err := owner(""); err != nil {
+				return err
+			}
+		}
 	}
 	for _, was := range state.ChecksOf(about.Node) {
-		if strings.EqualFold(was.CheckID, about.ID) {
+		if checks.SameID(was.CheckID, about.ID) {
 			return owner(was.ServiceName)
 		}
 	}
 	return nil
 }
 
+func nodeWithID(state kv.Catalog, id string) (api.Node, bool) {
+	if id == "" {
+		return api.Node{}, false
+	}
+	if n, found := state.Node(id); !found || checks.SameID(n.ID, id) {
+		return n, found
+	}
+	for _, n := range state.Nodes() { // another node has the ID as its name
+		if checks.SameID(n.ID, id) {
+			return n, true
+		}
+	}
+	return api.Node{}, false
+}
+
 func sameNode(a, b api.Node) bool {
-	same := a.ID == b.ID && strings.EqualFold(a.Node, b.Node) && a.Address == b.Address && len(a.Meta) == len(b.Meta) && len(a.TaggedAddresses) == len(b.TaggedAddresses)
+	same := a.ID == b.ID && checks.SameID(a.Node, b.Node) && a.Address == b.Address && len(a.Meta) == len(b.Meta) && len(a.TaggedAddresses) == len(b.TaggedAddresses)
 	for k, v := range a.Meta {
 		same = same && b.Meta[k] == v
 	}

@@ -4,13 +4,16 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/http"
+	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 // own are the services and checks of this node, for who asks. Its methods are those of checks.Agent.
@@ -79,48 +82,76 @@ func (o own) Checks() map[string]api.HealthCheck {
 	return all
 }
 
-func (o own) AddService(ctx context.Context, s api.NodeService, defs []checks.Definition, replace bool) error {
-	if err := o.id.Check(acl.Service, s.Service, acl.Write); err != nil {
-		return err
-	}
-	id := s.ID
-	if id == "" {
-		id = s.Service
-	}
-	if services, _ := o.agent.Services(); services[id].Service != "" {
-		if err := o.owner(id, acl.Write); err != nil {
+// mayReplaceService requires write on each service whose catalog entry has this ID.
+func (o own) mayReplaceService(id string) error {
+	if checks.SameID(id, contract.ServersName) {
+		if err := o.id.Check(acl.Service, contract.ServersName, acl.Write); err != nil {
 			return err
 		}
+	}
+	services, _ := o.agent.Services()
+	for other, s := range services {
+		if checks.SameID(other, id) {
+			if err := o.id.Check(acl.Service, s.Service, acl.Write); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// mayReplaceChecks requires write on the owner of each check whose catalog entry has one of these IDs, or may get it.
+func (o own) mayReplaceChecks(ids ...string) error {
+	if o.id == nil {
+		return nil
+	}
+	owners := map[string]bool{} // IDs of services, and the empty string for the node
+	existing := o.agent.Checks()
+	for _, id := range ids {
+		if service, reserved := checks.MaintenanceOf(id); reserved || checks.SameID(id, contract.SerfHealth) {
+			owners[service] = true
+		}
+		for other, c := range existing {
+			if checks.SameID(other, id) {
+				owners[c.ServiceID] = true
+			}
+		}
+	}
+	for _, service := range slices.Sorted(maps.Keys(owners)) {
+		if err := o.owner(service, acl.Write); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (o own) AddService(ctx context.Context, s api.NodeService, defs []checks.Definition, replace bool) error {
+	id, checkIDs := cmp.Or(s.ID, s.Service), make([]string, len(defs))
+	for i := range defs {
+		checkIDs[i] = checks.CheckID(id, defs, i)
+	}
+	if err := cmp.Or(o.id.Check(acl.Service, s.Service, acl.Write), o.mayReplaceService(id), o.mayReplaceChecks(checkIDs...)); err != nil {
+		return err
 	}
 	return o.agent.AddService(ctx, s, defs, replace)
 }
 
 func (o own) RemoveService(ctx context.Context, id string) error {
-	if err := o.owner(id, acl.Write); err != nil {
+	if err := cmp.Or(o.owner(id, acl.Write), o.mayReplaceService(id)); err != nil {
 		return err
 	}
 	return o.agent.RemoveService(ctx, id)
 }
 
 func (o own) AddCheck(ctx context.Context, d checks.Definition) error {
-	err := o.owner(d.ServiceID, acl.Write)
-	if err == nil {
-		id := d.CheckID
-		if id == "" {
-			id = d.Name
-		}
-		if _, there := o.agent.Checks()[id]; there {
-			err = o.ownerOfCheck(id)
-		}
-	}
-	if err != nil {
+	if err := cmp.Or(o.owner(d.ServiceID, acl.Write), o.mayReplaceChecks(cmp.Or(d.CheckID, d.Name))); err != nil {
 		return err
 	}
 	return o.agent.AddCheck(ctx, d)
 }
 
 func (o own) RemoveCheck(ctx context.Context, id string) error {
-	if err := o.ownerOfCheck(id); err != nil {
+	if err := cmp.Or(o.ownerOfCheck(id), o.mayReplaceChecks(id)); err != nil {
 		return err
 	}
 	return o.agent.RemoveCheck(ctx, id)

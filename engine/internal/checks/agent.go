@@ -135,13 +135,7 @@ func (a *Agent) AddService(ctx context.Context, s api.NodeService, defs []Defini
 	}
 	for i := range defs {
 		d := &defs[i]
-		d.ServiceID = s.ID
-		if d.CheckID == "" {
-			d.CheckID = "service:" + s.ID
-			if len(defs) > 1 {
-				d.CheckID += fmt.Sprintf(":%d", i+1)
-			}
-		}
+		d.ServiceID, d.CheckID = s.ID, CheckID(s.ID, defs, i)
 		d.Name = cmp.Or(d.Name, fmt.Sprintf("Service '%s' check", s.Service))
 		if err := d.validate(); err != nil {
 			return err
