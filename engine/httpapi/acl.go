@@ -113,6 +113,9 @@ func (h *handler) aclBootstrap(w http.ResponseWriter, r *http.Request, p *params
 	}
 	was, _ := c.Object(kv.ACL, acl.BootstrapName)
 	reset, done := acl.BootstrapResetIndex(c)
+	if !done && h.restrictions.ACL.InitialManagementToken != "" { // the server is about to create it
+		return fmt.Errorf("%w: ACL bootstrap no longer allowed: acl.tokens.initial_management is configured", acl.ErrDenied)
+	}
 	again, forget := h.access.Again()
 	_, _, repeated := tokenAt(c, newID(ctx)) // an earlier attempt of this request created it
 	if done && !repeated && again != reset {

@@ -98,8 +98,10 @@ func (h *handler) aclSelf(w http.ResponseWriter, r *http.Request, p *params) err
 	if on, _ := h.access.On(); !on {
 		return errACLsOff
 	}
-	if _, err := h.who(r.Context()); err != nil {
+	if id, err := h.who(r.Context()); err != nil {
 		return err
+	} else if id != nil && id.Accessor == acl.RecoveryName {
+		return acl.ErrUnknown // it is not a token of the cluster
 	}
 	c, err := h.aclState(as(r.Context(), acl.Manager("self")))
 	if err != nil {

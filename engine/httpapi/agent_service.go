@@ -71,6 +71,9 @@ func (h *handler) agentService(w http.ResponseWriter, r *http.Request, p *params
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(wait + writeTimeout)) // else not a connection, but a test
 	over := time.NewTimer(wait)
 	defer over.Stop()
+	ctx, revoke := context.WithCancelCause(r.Context())
+	defer revoke(nil)
+	defer h.afterRevocation(ctx, revoke)()
 	for last := false; ; {
 		services, changed := a.Services()
 		s, ok := services[p.rest]
@@ -93,8 +96,12 @@ func (h *handler) agentService(w http.ResponseWriter, r *http.Request, p *params
 			last = true
 		case <-h.stopping:
 			last = true
-		case <-r.Context().Done():
-			return r.Context().Err()
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+		h.expireToken(r)
+		if a, err = h.local(ctx); err != nil {
+			return err
 		}
 	}
 }

@@ -50,6 +50,9 @@ func (h *handler) members(w http.ResponseWriter, r *http.Request, p *params) (*M
 			if err := wait.wait(r.Context()); err != nil {
 				return nil, err
 			}
+			if _, err := h.who(r.Context()); err != nil {
+				return nil, err
+			}
 		}
 	}
 }

@@ -6,11 +6,14 @@ package httpapi
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"net/http"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 )
 
 const (
@@ -45,7 +48,7 @@ func (b *backlog) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// agentMonitor sends the log until the client goes.
+// agentMonitor sends the log until the client disconnects or loses its permission.
 func (h *handler) agentMonitor(w http.ResponseWriter, r *http.Request, p *params) error {
 	level := hclog.LevelFromString(cmp.Or(p.logLevel, "info"))
 	if level == hclog.NoLevel {
@@ -66,6 +69,11 @@ func (h *handler) agentMonitor(w http.ResponseWriter, r *http.Request, p *params
 	log.RegisterSink(sink)
 	defer log.DeregisterSink(sink)
 
+	node := h.backend.Stores().Node
+	authorize := func(ctx context.Context) error { return h.check(ctx, acl.Agent, node, acl.Read) }
+	ctx, stop := h.whileAuthorized(r, authorize)
+	defer stop()
+
 	header := w.Header()
 	header["Content-Type"], header["X-Content-Type-Options"] = textType, nosniff
 	conn := http.NewResponseController(w)
@@ -75,6 +83,9 @@ func (h *handler) agentMonitor(w http.ResponseWriter, r *http.Request, p *params
 	for {
 		select {
 		case line := <-b.lines:
+			if h.relay == nil && authorize(ctx) != nil { // a client node would have to wait for the servers
+				return nil
+			}
 			b.size.Add(-int64(len(line)))
 			_ = conn.SetWriteDeadline(time.Now().Add(monitorWrite)) // else not a connection, but a test
 			if lost := b.lost.Swap(0); lost > 0 {
@@ -86,7 +97,7 @@ func (h *handler) agentMonitor(w http.ResponseWriter, r *http.Request, p *params
 			if len(b.lines) == 0 && conn.Flush() != nil {
 				return nil
 			}
-		case <-r.Context().Done():
+		case <-ctx.Done():
 			return nil
 		case <-h.stopping:
 			return nil

@@ -167,6 +167,9 @@ func (h *handler) settings(w http.ResponseWriter, r *http.Request, p *params) er
 	if err := cmd.Validate(); err != nil {
 		return err
 	}
+	if err := h.keepConfigured(change.Settings); err != nil {
+		return err
+	}
 	// Settings live in "default" whatever partition the caller had in mind.
 	res, err := h.data.Apply(r.Context(), "default", cmd)
 	if err == nil {

@@ -47,6 +47,17 @@ var (
 	eventRight    = right{kind: ofName, resource: acl.Event}
 )
 
+// access is the access that a request needs.
+func (needs right) access(r *http.Request) acl.Access {
+	switch {
+	case needs.always != acl.Unsaid:
+		return needs.always
+	case r.Method == http.MethodGet:
+		return acl.Read
+	}
+	return acl.Write
+}
+
 // admit refuses a request whose sender lacks the right that its route asks for.
 func (h *handler) admit(r *http.Request, route *route, p *params) error {
 	needs := route.right
@@ -55,6 +66,9 @@ func (h *handler) admit(r *http.Request, route *route, p *params) error {
 	}
 	if on, _ := h.access.On(); !on {
 		return nil
+	}
+	if r.Method != http.MethodGet && !isHeartbeat(route.path) {
+		h.expireToken(r)
 	}
 	switch needs.kind {
 	case open:
@@ -66,12 +80,6 @@ func (h *handler) admit(r *http.Request, route *route, p *params) error {
 		}
 		return err
 	}
-	access := needs.always
-	if access == acl.Unsaid {
-		if access = acl.Write; r.Method == http.MethodGet {
-			access = acl.Read
-		}
-	}
 	name := ""
 	switch needs.kind {
 	case ofNode:
@@ -81,7 +89,7 @@ func (h *handler) admit(r *http.Request, route *route, p *params) error {
 	case closed:
 		return acl.ErrDenied
 	}
-	err := h.check(r.Context(), needs.resource, name, access)
+	err := h.check(r.Context(), needs.resource, name, needs.access(r))
 	if errors.Is(err, ErrNotReady) && secretOf(r) == "" { // the provider sends the owner token only after a 403
 		return fmt.Errorf("%w: the node's owner token is required because %s", acl.ErrDenied, err.Error())
 	}

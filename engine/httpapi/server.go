@@ -17,8 +17,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/prepared"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/revocation"
 )
 
 // Config is what the handlers need.
@@ -53,6 +55,8 @@ type Config struct {
 	Stopping <-chan struct{}
 	// Access says who may do what; everybody may everything where it is nil.
 	Access Access
+	// Restrictions apply in addition to Access.
+	Restrictions Restrictions
 	// Times bound what clients may ask for.
 	Times Times
 }
@@ -111,6 +115,7 @@ func NewHandler(cfg Config) http.Handler {
 		times: cfg.Times.withDefaults(), hosts: slices.Clone(cfg.Hosts), anyHost: slices.Contains(cfg.Hosts, "*"),
 		services: cfg.Services, datacenter: strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")), autopilot: cfg.Autopilot, reload: cfg.Reload, stop: cfg.Stop, datacenters: cfg.Datacenters, relay: cfg.Relay, own: slices.Clone(cfg.Local),
 		monitors: make(chan struct{}, maxMonitors), stopping: cfg.Stopping,
+		restrictions: cfg.Restrictions, authorities: authoritiesOf(cfg.Datacenters),
 		others: prepared.NewOthers(cfg.Datacenters),
 	}
 }
@@ -122,6 +127,9 @@ type handler struct {
 	backend             about
 	access              Access
 	starting            startingAccess // access, if it implements that
+	restrictions        Restrictions
+	revocations         revocation.Watcher[watchKey]
+	authorities         map[string]*acl.Authority // by other datacenter
 	audit               *audit
 	data                *guard // the one way to keys, sessions, services and all else that clients write
 	lists               *gate
@@ -205,9 +213,16 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fail(w, http.StatusForbidden, "a page of another site may not write here: "+err.Error())
 		return
 	}
+	r, err := h.restrict(r)
+	if err != nil {
+		h.refuse(w, r, err)
+		return
+	}
 	path := r.URL.Path
 	if there := h.elsewhere(r.URL.RawQuery); there != nil {
-		there.ServeHTTP(w, r)
+		if err := h.forward(w, r, there); err != nil {
+			h.refuse(w, r, err)
+		}
 		return
 	}
 	if h.relay != nil && h.relayed(r) {

@@ -4,6 +4,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -24,6 +25,7 @@ const (
 
 // A patience is for one request that waits for a change, from one look at the answer to the next. nil waits for nothing.
 type patience struct {
+	handler   *handler
 	waiter    Waiter
 	replica   Replica // nil if the request needs no leader
 	partition string
@@ -68,19 +70,19 @@ func (h *handler) patienceOf(w http.ResponseWriter, p *params, waiter Waiter, q 
 	if _, events := waiter.(news); !events && p.consistency() != Stale { // events arrive by gossip
 		replica = h.data.replica
 	}
-	return &patience{waiter: waiter, replica: replica, partition: p.partition, q: q, after: after, seen: after, until: until}, nil
+	return &patience{handler: h, waiter: waiter, replica: replica, partition: p.partition, q: q, after: after, seen: after, until: until}, nil
 }
 
 // enough tells whether an answer of an index is to be sent.
 func (p *patience) enough(index uint64) bool { return p == nil || p.over || index > p.after }
 
-// wait returns when it is time for another look. The error is that of a client that is gone, or ErrNoLeader:
+// wait returns when it is time for another look. The error is that of a client that is gone, of a revoked token, or ErrNoLeader:
 // a node that is cut off sees no changes, and silence would tell a lock holder that it still has the lock.
 func (p *patience) wait(ctx context.Context) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	defer p.handler.afterRevocation(ctx, fail)()
 	if p.replica != nil {
-		var fail context.CancelCauseFunc
-		ctx, fail = context.WithCancelCause(ctx)
-		defer fail(nil)
 		defer p.replica.AfterLeaderLoss(p.partition, func() { fail(ErrNoLeader) })()
 	}
 	bound, cancel := context.WithDeadline(ctx, p.until)
@@ -90,7 +92,7 @@ func (p *patience) wait(ctx context.Context) error {
 		return ErrNoLeader
 	}
 	if ctx.Err() != nil {
-		return ctx.Err()
+		return cmp.Or(revoked(ctx), ctx.Err())
 	}
 	p.seen = max(p.seen, seen)
 	p.over = err != nil // the time is, or the node stops: the client gets what is there

@@ -107,6 +107,10 @@ type Config struct {
 	// OwnerToken reports whether a token is the secret of the machine's owner, who has every permission on this node. It is
 	// called for each request with a token. If it is nil, there is no owner token.
 	OwnerToken func(secret string) bool
+	// Restrictions limit what clients may do, in addition to the cluster's ACL settings.
+	Restrictions httpapi.Restrictions
+	// ConfigProblems are reported unchanged in /_status/stores.
+	ConfigProblems []api.Problem
 	// Times limit the durations that clients may request.
 	Times httpapi.Times
 	// Timing holds raft's timeouts.
@@ -456,6 +460,7 @@ func (c *Config) frontend() frontend.Options {
 		Node: c.Node, NodeID: c.NodeID, ClusterID: c.ClusterID, Version: c.Version, Datacenter: c.Datacenter, Servers: c.Servers,
 		ServerAddress: c.serverAddress(), AdvertiseAddress: c.AdvertiseAddress, HTTPAddress: c.HTTPAddress, HTTPSAddress: c.HTTPSAddress,
 		HTTPHosts: c.HTTPHosts, DisableFastPath: c.DisableHTTPFastPath, DNSAddress: c.DNSAddress, Domain: c.Domain,
+		Restrictions: c.Restrictions, ConfigProblems: c.ConfigProblems,
 		Gossip: c.Gossip, Network: c.Network, ListenHTTP: c.ListenHTTP, Security: c.Security, Times: c.Times, Reload: c.Reload, Stop: c.Stop, Logger: c.Logger,
 	}
 }

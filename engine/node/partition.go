@@ -129,7 +129,7 @@ func (n *Node) connect(log *stores.Log, snapshots raft.SnapshotStore) *partition
 	if isDefault {
 		n.access = auth.New(r, auth.Options{
 			Datacenter: cfg.datacenter(), Dir: log.StorePath, CachedSettings: n.stores.CachedSettings(), LeaderPolicy: p.members.LeaderACLPolicy,
-			OwnerToken: cfg.OwnerToken, Logger: n.log,
+			OwnerToken: cfg.OwnerToken, Node: cfg.Node, Config: cfg.Restrictions.ACL, SetupPending: n.SetupPending, Logger: n.log,
 		})
 		r.Use(n.access.Hooks())
 		n.gate = n.newGate(r)

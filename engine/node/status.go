@@ -61,6 +61,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 	add(health.Placement, placement)
 	found = append(found, n.front.Problems(now)...)
 	found = append(found, n.differences.Problems()...)
+	add(health.Unenforced, n.access.Problem())
 	add(health.Backup, n.backups.Problem())
 	add(health.SetupPending, n.gate.Problem())
 	return found

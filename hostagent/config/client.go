@@ -81,6 +81,9 @@ func (f *File) client() (*Config, error) {
 		return nil, err
 	}
 	c.Gossip = f.gossip(c)
+	if err := f.security(c); err != nil {
+		return nil, err
+	}
 	return c, nil
 }
 

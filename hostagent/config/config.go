@@ -37,6 +37,10 @@ type Config struct {
 	DNSAddress, Domain string
 	// TLS is nil where there are no certificates.
 	TLS *TLS
+	// Access restricts clients.
+	Access Access
+	// Unenforced are the security keys that the engine cannot obey. Only an engine that listens on loopback alone has any.
+	Unenforced []Unenforced
 	// Snapshots is what the files say of raft's snapshots.
 	Snapshots Snapshots
 	// Locality is where the server stands, as KEY=VALUE,KEY=VALUE.
@@ -97,7 +101,8 @@ func (c *Config) Hash() string {
 		Datacenter, DNS, Domain string            `json:",omitempty"`
 		Datacenters             []OtherDatacenter `json:",omitempty"`
 		Gossip                  Gossip            `json:",omitzero"`
-	}{s, c.HTTPAddress, c.TLS, c.Snapshots, c.Times, c.Locality, c.DisableHTTPFastPath, c.Datacenter, c.DNSAddress, c.Domain, c.Datacenters, c.Gossip})
+		Access                  Access            `json:",omitzero"`
+	}{s, c.HTTPAddress, c.TLS, c.Snapshots, c.Times, c.Locality, c.DisableHTTPFastPath, c.Datacenter, c.DNSAddress, c.Domain, c.Datacenters, c.Gossip, c.Access})
 	if err != nil {
 		panic(fmt.Sprintf("config: a spec does not encode: %v", err)) // strings, numbers and booleans only
 	}
@@ -180,6 +185,9 @@ func (f *File) Config() (*Config, error) {
 	}
 	c.Gossip = f.gossip(c)
 	f.deadServers(c)
+	if err := f.security(c); err != nil {
+		return nil, err
+	}
 	return c, nil
 }
 

@@ -29,6 +29,7 @@ bootstrap_expect = 3
 retry_join       = ["127.0.9.3", "127.0.9.1", "127.0.9.2:8300"]
 encrypt          = "4P2TBBhYwMrokTdj0KIzXL/4VXU5/9lhxCrvEI83Q5A="
 acl { enabled = true }
+ui = true
 ports { http = 8501 dns = 8600 }
 raft_logstore {
   backend = "boltdb"
@@ -57,7 +58,7 @@ func decode(t *testing.T, texts ...string) (*File, []string) {
 
 func TestConsulConfiguration(t *testing.T) {
 	f, unknown := decode(t, consul)
-	if diff := cmp.Diff([]string{"acl"}, sorted(unknown)); diff != "" {
+	if diff := cmp.Diff([]string{"ui"}, sorted(unknown)); diff != "" {
 		t.Error(diff)
 	}
 	c, err := f.Config()

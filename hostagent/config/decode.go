@@ -40,6 +40,7 @@ func decodeTree(f *File, tree map[string]any) (unknown []string, err error) {
 	if err := rename(tree); err != nil {
 		return nil, err
 	}
+	ignored := f.takeSecurityKeys(tree)
 	if v, ok := tree["leave_on_terminate"]; ok {
 		f.StaysOnTerminate = fmt.Sprint(v) == "false"
 	}
@@ -63,7 +64,7 @@ func decodeTree(f *File, tree map[string]any) (unknown []string, err error) {
 		return nil, plain(err)
 	}
 	f.RetryJoin = append(join, f.RetryJoin...) // as Consul does
-	return md.Unused, nil
+	return append(md.Unused, ignored...), nil
 }
 
 // plain says of what kind a value has to be. It names the key and not the value.

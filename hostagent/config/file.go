@@ -46,6 +46,11 @@ type File struct {
 	VerifyIncoming      *bool `json:"verify_incoming,omitempty"`
 	VerifyIncomingHTTPS *bool `json:"verify_incoming_https,omitempty"`
 
+	ACL        ACL        `json:"acl,omitzero"`
+	HTTPConfig HTTPConfig `json:"http_config,omitzero"`
+	// OtherSecurityKeys are the values, by path, of the security keys that have no field. Config checks that each is satisfied.
+	OtherSecurityKeys map[string]string `json:"-"`
+
 	Server          *bool    `json:"server,omitempty"`
 	Bootstrap       bool     `json:"bootstrap,omitempty"`
 	BootstrapExpect int      `json:"bootstrap_expect,omitempty"`

@@ -19,13 +19,13 @@ type Gossip struct {
 // leastReconnect is Consul's: a node that is down for a night is not forgotten.
 const leastReconnect = 8 * time.Hour
 
-// gossip reads the keys. What cannot be meant is passed over with a warning, as all of them were before there was gossip.
+// gossip reads the keys. Invalid durations are ignored with a warning, because releases without gossip accepted them.
 func (f *File) gossip(c *Config) (g Gossip) {
 	warn := func(key, why string) { c.Warnings = append(c.Warnings, key+" is ignored: "+why) }
 	if f.Encrypt != "" {
 		key, err := base64.StdEncoding.DecodeString(f.Encrypt)
 		if err != nil || len(key) != 16 && len(key) != 24 && len(key) != 32 {
-			warn("encrypt", "it is no key; make one with `holdfast keygen`, and give it to all nodes")
+			c.unenforced("encrypt", "it is not 16, 24 or 32 bytes in base64", "Generate a key with `holdfast keygen`, and set it on all nodes")
 		} else {
 			g.Key = key
 		}

@@ -125,7 +125,11 @@ func meant(key string) string {
 		if len(path) == 1 {
 			return nearest.Of(path[0], names)
 		}
-		t, path = fields[path[0]].Type, path[1:] // it is known: the last one alone is not
+		field, ok := fields[path[0]]
+		if !ok {
+			return ""
+		}
+		t, path = field.Type, path[1:]
 	}
 }
 

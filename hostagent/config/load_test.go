@@ -27,7 +27,7 @@ func write(t *testing.T, name, text string) string {
 
 // TestLoad: both forms are read as Windows saves them, and what may be a mistake is told with its place.
 func TestLoad(t *testing.T) {
-	hcl := write(t, "engine.hcl", "\ufeff# ours\r\nnode_name = \"a\"\r\nlog_levl = \"debug\"\r\nstores { path = \"/d/1\" }\r\nstores { pth = \"/d/2\" }\r\nacl { }\r\n")
+	hcl := write(t, "engine.hcl", "\ufeff# ours\r\nnode_name = \"a\"\r\nlog_levl = \"debug\"\r\nstores { path = \"/d/1\" }\r\nstores { pth = \"/d/2\" }\r\nconnect { }\r\n")
 	json := write(t, "engine.json", "\ufeff{\"node_name\": \"b\",\r\n \"ports\": {\"htp\": 1},\r\n\"node_name\": \"c\"}\r\n")
 	s, err := Load([]string{hcl, json}, nil)
 	if err != nil {
@@ -44,7 +44,7 @@ func TestLoad(t *testing.T) {
 	}, s.Warnings); diff != "" {
 		t.Error(diff)
 	}
-	if diff := cmp.Diff([]string{"acl", "log_levl", "ports.htp", "stores[1].pth"}, s.Unknown); diff != "" {
+	if diff := cmp.Diff([]string{"connect", "log_levl", "ports.htp", "stores[1].pth"}, s.Unknown); diff != "" {
 		t.Error(diff)
 	}
 }

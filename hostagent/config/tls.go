@@ -120,7 +120,7 @@ func (f *File) tls(c *Config) error {
 		return refuse("ports.https", strconv.Itoa(port), "the same as ports.server", "Give each listener a port of its own.")
 	}
 	t.HTTPSAddress = net.JoinHostPort(host, strconv.Itoa(port))
-	if t.AnyClient && !loopback(host) {
+	if denies := f.ACL.Enabled != nil && *f.ACL.Enabled && f.ACL.DefaultPolicy == "deny"; t.AnyClient && !denies && !loopback(host) {
 		c.Warnings = append(c.Warnings, fmt.Sprintf(
 			"verify_incoming is false: whoever reaches %s may read and write everything", t.HTTPSAddress))
 	}

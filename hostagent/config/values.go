@@ -25,6 +25,7 @@ var attributeOf = map[string]string{
 func (f *File) Values() map[string]string {
 	g := *f
 	g.ConvertLog, g.WALFailover, g.RaftLogStore = false, "", f.RaftLogStore.WithDefaults()
+	g.ACL.Tokens = f.ACL.Tokens.hidden()
 	g.Stores = slices.Clone(f.Stores)
 	for i := range g.Stores {
 		g.Stores[i].ID = ""

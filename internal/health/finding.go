@@ -49,6 +49,7 @@ const (
 	Lagging            Kind = "lagging"
 	Backup             Kind = "backup"
 	Certificate        Kind = "certificate"
+	Unenforced         Kind = "security_not_enforced"
 	Overridden         Kind = "configuration_overridden"
 	Other              Kind = "other"
 	FailoverOff        Kind = "failover_off"
@@ -101,6 +102,7 @@ var kinds = []kindInfo{
 	{Lagging, noQuorum, "A server lags behind the leader"},
 	{Backup, 0, "Backups are failing"},
 	{Certificate, 0, "A certificate is expiring"},
+	{Unenforced, 0, "A security setting is not enforced"},
 	{Overridden, 0, "A systemd drop-in overrides the configuration"},
 	{Other, 0, "A node reports a problem"},
 	{FailoverOff, 0, "A log cannot fail over to its side disk"},

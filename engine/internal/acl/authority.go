@@ -78,13 +78,14 @@ func (a *Authority) Holder(c kv.Catalog, alias string, allows bool) (*Identity, 
 		id = a.identityLocked(c, &token, allows)
 		a.mu.known[alias] = id
 	}
-	if id.expired(time.Now()) {
+	if id.Expired(time.Now()) {
 		return nil, ErrUnknown
 	}
 	return id, nil
 }
 
-func (i *Identity) expired(now time.Time) bool { return !i.Expires.IsZero() && !now.Before(i.Expires) }
+// Expired reports whether the identity's token has expired.
+func (i *Identity) Expired(now time.Time) bool { return !i.Expires.IsZero() && !now.Before(i.Expires) }
 
 // TokenOf is the token of a secret's hash; an empty one is that of the anonymous token, which is always there.
 func TokenOf(c kv.Catalog, alias string) (api.ACLToken, bool) {
@@ -144,7 +145,9 @@ func IdentityOf(t *api.ACLToken, policies []api.ACLPolicy, allows bool) *Identit
 	var all [][]Rule
 	for i := range policies {
 		if policies[i].ID == ManagementID {
-			return Manager(t.AccessorID)
+			id := Manager(t.AccessorID)
+			id.Expires = expiry(t)
+			return id
 		}
 		rules, err := Parse(policies[i].Rules)
 		if err != nil {

@@ -39,7 +39,11 @@ type Options struct {
 	LeaderPolicy func(context.Context) (policy string, ok bool)
 	// OwnerToken reports whether a secret is that of the machine's owner. It may be nil.
 	OwnerToken func(secret string) bool
-	Logger     hclog.Logger
+	// Node is this server's name, and Config its acl block. With Config.Enabled, SetupPending is required.
+	Node         string
+	Config       acl.Config
+	SetupPending func() bool
+	Logger       hclog.Logger
 }
 
 // Resolver implements httpapi.Access for a server, from the default partition.
@@ -49,6 +53,8 @@ type Resolver struct {
 	authority acl.Authority
 	cached    accessMode                 // from the settings that the last run cached
 	reported  atomic.Pointer[accessMode] // by the leader after the start; nil until then
+
+	unreplicated atomic.Pointer[error] // why Options.Config is not in the cluster's state
 }
 
 type accessMode struct{ on, allows bool }
@@ -59,11 +65,18 @@ func modeOf(set map[string]string) accessMode {
 
 // New returns the resolver for the replica of the default partition. The caller must install its Hooks.
 func New(r feature.Replica, o Options) *Resolver {
-	return &Resolver{replica: r, opts: o, authority: acl.Authority{Datacenter: o.Datacenter}, cached: modeOf(o.CachedSettings)}
+	a := &Resolver{replica: r, opts: o, authority: acl.Authority{Datacenter: o.Datacenter}}
+	a.cached = a.restrict(modeOf(o.CachedSettings))
+	return a
 }
 
 // Hooks returns the hooks to install in the replica.
-func (a *Resolver) Hooks() feature.Hooks { return feature.Hooks{Run: a.askLeader, Lead: a.expire} }
+func (a *Resolver) Hooks() feature.Hooks {
+	return feature.Hooks{Lead: a.expire, Run: func(ctx context.Context) {
+		a.askLeader(ctx)
+		a.replicateConfig(ctx)
+	}}
+}
 
 // DefaultPolicy returns "allow" or "deny", or the empty string if ACLs are disabled.
 func DefaultPolicy(state *kv.StateMachine) string {
@@ -82,7 +95,7 @@ func (a *Resolver) state() kv.Catalog { return a.replica.State().Catalog() }
 // they are not if the log, the cache or the leader suggests newer ones. ACLs then count as enabled if any of these says so.
 func (a *Resolver) mode() (m accessMode, usable bool) {
 	s := a.replica.Status() // before the settings are read
-	m = modeOf(a.replica.State().Settings().Set)
+	m = a.restrict(modeOf(a.replica.State().Settings().Set))
 	if s.CaughtUp {
 		return m, true
 	}
@@ -164,6 +177,12 @@ func (a *Resolver) Who(ctx context.Context, secret string) (*acl.Identity, error
 		if id, err := a.authority.Who(a.state(), secret, m.allows); err == nil {
 			return id, nil
 		}
+		if a.opts.Config.IsInitialManagement(secret) && a.initialTokenMissing() { // the level may not allow tokens yet
+			return acl.Manager("initial management"), nil
+		}
+	}
+	if id := a.opts.Config.Recovery(a.opts.Node, secret); id != nil {
+		return id, nil
 	}
 	if owner := a.opts.OwnerToken; owner != nil && secret != "" && owner(secret) {
 		return acl.Manager(acl.OwnerName), nil

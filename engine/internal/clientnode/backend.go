@@ -52,7 +52,7 @@ func (c *Client) Settings() api.Settings { return api.Settings{} }
 func (c *Client) Stores() api.NodeStores {
 	out := api.NodeStores{
 		Node: c.cfg.Node, NodeID: c.cfg.NodeID, Cluster: c.cfg.Cluster, ClusterID: c.front.Mux().ClusterID(), Version: c.cfg.Version, StartedAt: c.started,
-		ConfigHash: c.cfg.ConfigHash, Stores: []api.Store{}, Problems: c.front.Problems(time.Now()),
+		ConfigHash: c.cfg.ConfigHash, Stores: []api.Store{}, Problems: append(c.front.Problems(time.Now()), c.access.problems()...),
 	}
 	if c.cfg.RunningConfig != nil {
 		out.Config = c.cfg.RunningConfig()

@@ -22,7 +22,7 @@ import (
 // openServices starts DNS, and the health checks of the services that are registered with this node.
 func (c *Client) openServices() error {
 	cluster := []string{"cluster:8500"} // the relay chooses the server
-	anonymous, err := api.New(api.Config{Addresses: cluster, HTTPClient: &http.Client{Transport: c.relay}})
+	anonymous, err := api.New(api.Config{Addresses: cluster, HTTPClient: &http.Client{Transport: dnsRequests{c.access}}})
 	if err != nil {
 		return err
 	}

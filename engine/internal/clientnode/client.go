@@ -91,7 +91,7 @@ func (c *Client) start() error {
 	if err := c.front.ListenPeers(); err != nil {
 		return err
 	}
-	c.access = &tokenCache{owner: c.cfg.OwnerToken}
+	c.access = &tokenCache{owner: c.cfg.OwnerToken, node: c.cfg.Node, config: c.cfg.Restrictions.ACL}
 	c.servers = &relay.Members{Seeds: c.seeds, Gossiped: c.gossipedServers}
 	c.relay = &relay.Relay{
 		Context: c.ctx, Servers: c.servers.List, Window: c.cfg.RetryWindow, Number: c.number, Observe: c.access.observe, Logger: c.log.Named("relay"),

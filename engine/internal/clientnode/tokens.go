@@ -28,7 +28,10 @@ import (
 type tokenCache struct {
 	relay *relay.Relay
 	owner func(secret string) bool // may be nil
-	mu    struct {
+	// node is this node's name, and config its acl block.
+	node   string
+	config acl.Config
+	mu     struct {
 		sync.Mutex
 		mode  aclMode
 		seen  [aclOff]time.Time   // when a server last reported each stricter mode
@@ -59,6 +62,9 @@ type resolved struct {
 }
 
 const (
+	// tokenTime is how long a token is used without consulting the servers.
+	tokenTime = time.Second
+	// resolvedTime is the same for the response that ACLs are disabled, and for a token while no server responds.
 	resolvedTime = 10 * time.Second
 	maxResolved  = 10_000
 )
@@ -67,7 +73,7 @@ const (
 func (a *tokenCache) On() (on, allows bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return !time.Now().Before(a.mu.off), a.mu.mode != aclDeny
+	return a.config.Deny || !time.Now().Before(a.mu.off), !a.config.Deny && a.mu.mode != aclDeny
 }
 
 // Settled implements httpapi.Access.
@@ -117,11 +123,18 @@ func (a *tokenCache) learn(ctx context.Context) {
 	}
 }
 
-// Who implements httpapi.Access.
-func (a *tokenCache) Who(ctx context.Context, secret string) (*acl.Identity, error) {
-	if a.owner != nil && secret != "" && a.owner(secret) {
-		return acl.Manager(acl.OwnerName), nil
+// Expire makes the next use of a token consult the servers.
+func (a *tokenCache) Expire(secret string) {
+	hash := acl.HashSecret(secret)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if was, ok := a.mu.known[hash]; ok {
+		a.mu.known[hash] = resolved{id: was.id}
 	}
+}
+
+// lookUp returns a token's identity from the cache or the servers.
+func (a *tokenCache) lookUp(ctx context.Context, secret string) (*acl.Identity, error) {
 	hash, timeout := acl.HashSecret(secret), peernet.HandshakeTimeout
 	a.mu.Lock()
 	was, known := a.mu.known[hash]
@@ -129,7 +142,7 @@ func (a *tokenCache) Who(ctx context.Context, secret string) (*acl.Identity, err
 		timeout = max(timeout, a.relay.Window)
 	}
 	a.mu.Unlock()
-	if known && time.Now().Before(was.until) {
+	if known && time.Now().Before(was.until) && !was.id.Expired(time.Now()) {
 		return was.id, nil
 	}
 	bound, cancel := context.WithTimeout(ctx, timeout)
@@ -146,7 +159,10 @@ func (a *tokenCache) Who(ctx context.Context, secret string) (*acl.Identity, err
 		return nil, err
 	case ctx.Err() != nil: // a caller must not get an expired entry by closing its connection
 		return nil, ctx.Err()
-	case known:
+	case known && was.id.Expired(time.Now()):
+		return nil, acl.ErrUnknown
+	case known && !a.config.DenyWhenDown:
+		a.mu.known[hash] = resolved{was.id, time.Now().Add(resolvedTime)} // so that not every request waits for the timeout
 		return was.id, nil
 	case !a.mu.off.IsZero():
 		a.mu.off = time.Now().Add(time.Second)
@@ -179,15 +195,15 @@ func (a *tokenCache) adopt(secret string, id *acl.Identity, mode aclMode, confir
 		}
 	}
 	a.setModeLocked(mode)
-	switch until := time.Now().Add(resolvedTime); {
+	switch now := time.Now(); {
 	case !cache:
 	case mode == aclOff:
-		a.mu.off = until
+		a.mu.off = now.Add(resolvedTime)
 	default:
 		if a.mu.known == nil || len(a.mu.known) > maxResolved {
 			a.mu.known = map[string]resolved{}
 		}
-		a.mu.known[acl.HashSecret(secret)] = resolved{id, until}
+		a.mu.known[acl.HashSecret(secret)] = resolved{id, now.Add(tokenTime)}
 	}
 	return true
 }

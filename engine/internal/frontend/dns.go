@@ -33,7 +33,7 @@ func (f *Frontend) LocalNames(r feature.Replica, closed func() error, access htt
 	return localNames{f, r, closed, access, prepared.NewOthers(datacenters)}
 }
 
-// view returns the catalog as the anonymous token sees it, because DNS queries carry no token.
+// view returns the catalog as the configured DNS token sees it, or else the anonymous token.
 func (s localNames) view(ctx context.Context) (acl.View, error) {
 	if err := s.closed(); err != nil {
 		return acl.View{}, err
@@ -47,7 +47,7 @@ func (s localNames) view(ctx context.Context) (acl.View, error) {
 		return v, nil
 	}
 	var err error
-	v.ID, err = s.access.Who(ctx, "")
+	v.ID, err = s.access.Who(ctx, s.f.opts.Restrictions.ACL.DNSToken)
 	return v, err
 }
 

@@ -44,6 +44,9 @@ type Options struct {
 	ListenHTTP func(address string) (net.Listener, error) // nil for TCP
 	Security   peernet.Security                           // nil without TLS
 
+	Restrictions   httpapi.Restrictions
+	ConfigProblems []api.Problem // for Problems
+
 	// Times, Reload and Stop are as in httpapi.Config.
 	Times  httpapi.Times
 	Reload func(context.Context) error
@@ -129,6 +132,7 @@ func (f *Frontend) Every(interval time.Duration, fn func(now time.Time)) {
 
 // Problems returns the limits that the front end is approaching. It reads memory only.
 func (f *Frontend) Problems(now time.Time) (found []api.Problem) {
+	found = append(found, f.opts.ConfigProblems...)
 	if p := f.limiter.problem(now); p != nil {
 		found = append(found, *p)
 	}

@@ -70,6 +70,7 @@ func (f *Frontend) newHTTP(cfg httpapi.Config, secured bool) *http.Server {
 	o, metrics := &f.opts, telemetry.Process()
 	cfg.Logger, cfg.Metrics, cfg.Prometheus = f.log.Named("http"), metrics.JSON(), metrics.Prometheus()
 	cfg.Datacenter, cfg.Times, cfg.Reload, cfg.Stop, cfg.Stopping = o.Datacenter, o.Times, o.Reload, o.Stop, f.Draining().Done()
+	cfg.Restrictions = o.Restrictions
 	cfg.Hosts = append(httpapi.LoopbackNames(), o.HTTPHosts...)
 	if secured {
 		cfg.Hosts = []string{"*"} // TLS proves to the client that the name is this node's

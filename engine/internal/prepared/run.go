@@ -86,7 +86,7 @@ func (r *Runner) Run(ctx context.Context, c acl.View, a *Ask) (*api.QueryResult,
 		distance.Sort(found, from, r.Where(), func(e *api.ServiceEntry) string { return e.Node.Node })
 	}
 	result := &api.QueryResult{Service: q.Service.Service, Nodes: limited(found, a.Limit), DNS: q.DNS, Datacenter: r.Datacenter}
-	if len(found) > 0 {
+	if len(found) > 0 || !c.ID.May(acl.Service, q.Service.Service, acl.Read) { // another datacenter may have no ACLs
 		return result, nil
 	}
 	f := &q.Service.Failover
@@ -96,6 +96,7 @@ func (r *Runner) Run(ctx context.Context, c acl.View, a *Ask) (*api.QueryResult,
 		if err != nil {
 			continue // the next one may answer
 		}
+		all = acl.Visible(all, c.Hidden, func(e *api.ServiceEntry) bool { return c.ID.May(acl.Node, e.Node.Node, acl.Read) })
 		if found = Choose(&q.Service, all); len(found) > 0 {
 			rand.Shuffle(len(found), func(i, j int) { found[i], found[j] = found[j], found[i] })
 			result.Nodes, result.Datacenter = limited(found, a.Limit), name

@@ -52,6 +52,16 @@ var notDeclared = map[string]string{
 	"stores.id":        "the agent generates and records it",
 	"convert_log":      "an apply converts a log when raft_logstore.backend changes",
 
+	"acl.enabled":                       "settings enables ACLs for the whole cluster",
+	"acl.default_policy":                "as acl.enabled",
+	"acl.down_policy":                   "it belongs to the acl block, which exists for Consul's configuration files",
+	"acl.tokens.initial_management":     "holdfast_acl_token creates tokens without a secret in a file",
+	"acl.tokens.default":                "the policies of the anonymous token apply to requests without a token",
+	"acl.tokens.dns":                    "as acl.tokens.default",
+	"acl.tokens.agent_recovery":         "the agent has an owner token",
+	"http_config.block_endpoints":       "the agent and the provider need the whole API; ACLs restrict other clients",
+	"http_config.allow_write_http_from": "as http_config.block_endpoints",
+
 	"autopilot.cleanup_dead_servers": "it has no effect; it is accepted for Consul's configuration files",
 }
 

@@ -45,7 +45,8 @@ var engineCommand = command.Command{
 	Help: `Runs one engine in the foreground until SIGINT or SIGTERM. Configuration is HCL or
 JSON; later files win over earlier ones, and files of a directory are read by name.
 A Consul server's own configuration works too: keys that are known are honoured, the
-others are named in one warning.
+others are named in one warning. A security key that cannot be enforced prevents the
+start, unless the engine listens on loopback only.
 
   $ holdfast engine -config-file /etc/holdfast/engine.hcl
   $ holdfast engine -config-dir /etc/consul.d
@@ -64,6 +65,8 @@ Flags of "consul agent" stand for the keys that they have there, and win over fi
   convert_log = true                 see below
   wal_failover = "among-stores" | "path=P" | "disabled", each with any number of ",prev_path=Q"
   certs_dir, or ca_file, cert_file and key_file; verify_incoming, verify_incoming_https
+  acl { enabled, default_policy, down_policy, tokens { initial_management, default, dns, agent_recovery } }
+  http_config { block_endpoints, allow_write_http_from }
   backup { destination = "file:///DIR"|"gs://BUCKET/PREFIX"|"s3://BUCKET/PREFIX", interval, retain_count,
     retain_age, credentials_file }   the leader saves all keys there at intervals
   log_level, log_config_file
@@ -141,6 +144,9 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 	log := sinks.Logger()
 	for _, w := range c.Warnings {
 		log.Warn(w)
+	}
+	for _, p := range unenforcedKeys(c) {
+		log.Error(p.What, "why", p.Why, "next", p.Next)
 	}
 	pacing, endPacing := context.WithCancel(ctx)
 	defer endPacing()
@@ -346,6 +352,9 @@ func reload(c *config.Config, n running, sinks *logs.Logs, load func() (*config.
 			names = append(names, fmt.Sprintf("%s %q → %q", ch.Attribute, ch.From, ch.To))
 		}
 	}
+	if c.Access.Tokens != next.Access.Tokens { // the running configuration does not have their values
+		names = append(names, "acl.tokens")
+	}
 	if len(names) > 0 {
 		log.Warn("reload: these take effect after a restart only", "changes", strings.Join(names, ", "))
 	}
@@ -466,6 +475,7 @@ func nodeConfig(c *config.Config, version string, log hclog.Logger) node.Config 
 	}
 	n.Timing.SnapshotThreshold, n.Timing.SnapshotInterval, n.Timing.TrailingLogs = c.Snapshots.Threshold, c.Snapshots.Interval, c.Snapshots.Trailing
 	n.RetryWindow, n.Times = c.Times.Hold, httpapi.Times{SessionTTLMin: c.Times.SessionTTLMin, Wait: c.Times.Wait, MaxWait: c.Times.MaxWait}
+	n.Restrictions, n.ConfigProblems = restrictionsOf(c.Access), unenforcedKeys(c)
 	n.DisableHTTPFastPath = c.DisableHTTPFastPath
 	n.Locality, n.DNSAddress, n.Domain = c.Locality, c.DNSAddress, c.Domain
 	n.Gossip = &node.Gossip{

@@ -1,0 +1,65 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+)
+
+// Restrictions are the security settings of one node's configuration. The zero value restricts nothing.
+type Restrictions struct {
+	ACL ACLConfig
+	// BlockedPaths are prefixes of the paths that the node refuses.
+	BlockedPaths []string
+	// WritesFrom are the networks that may send requests other than reads. If it is empty, all may.
+	WritesFrom []netip.Prefix
+}
+
+// ACLConfig is the acl block of a node's configuration.
+type ACLConfig = acl.Config
+
+// restrict applies the Restrictions to a request of this node's own clients, and returns it with the default token if
+// it has none. A client node applies its own before it relays a request.
+func (h *handler) restrict(r *http.Request) (*http.Request, error) {
+	c := &h.restrictions
+	if !c.ACL.Enabled && len(c.BlockedPaths) == 0 && len(c.WritesFrom) == 0 || originOf(r.Context()) != nil {
+		return r, nil
+	}
+	if slices.ContainsFunc(c.BlockedPaths, func(prefix string) bool { return strings.HasPrefix(r.URL.Path, prefix) }) {
+		return r, fmt.Errorf("%w: Endpoint is blocked by agent configuration (http_config.block_endpoints)", acl.ErrDenied)
+	}
+	if len(c.WritesFrom) > 0 && r.Method != http.MethodGet && r.Method != http.MethodHead && r.Method != http.MethodOptions {
+		from, _ := netip.ParseAddrPort(r.RemoteAddr) // no network contains an invalid address
+		if !slices.ContainsFunc(c.WritesFrom, func(n netip.Prefix) bool { return n.Contains(from.Addr().Unmap().WithZone("")) }) {
+			return r, fmt.Errorf("%w: Access is restricted: writes from this address are not allowed (http_config.allow_write_http_from)", acl.ErrDenied)
+		}
+	}
+	if c.ACL.Deny && h.relay != nil && h.relayed(r) && !strings.HasPrefix(r.URL.Path, "/v1/status/") {
+		if _, err := h.access.Who(r.Context(), ""); err != nil { // it fails unless the servers deny by default
+			return r, err
+		}
+	}
+	if c.ACL.DefaultToken != "" && secretOf(r) == "" {
+		r = r.Clone(r.Context())
+		r.Header.Set("X-Consul-Token", c.ACL.DefaultToken)
+	}
+	return r, nil
+}
+
+// keepConfigured refuses a change of settings that contradicts the node's acl block, because the node would revert it.
+func (h *handler) keepConfigured(change map[string]*string) error {
+	for name, required := range h.restrictions.ACL.Settings() {
+		if value, ok := change[name]; ok && (value == nil || *value != required) {
+			return &statusError{http.StatusConflict, fmt.Sprintf(
+				"the configuration of this server requires %s = %s: change the acl block on all servers and restart them first", name, required)}
+		}
+	}
+	return nil
+}

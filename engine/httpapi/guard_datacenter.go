@@ -1,0 +1,217 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package httpapi
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// viaEntry marks a forwarded request in the Via header (RFC 9110, 7.6.3). Unlike the Holdfast- headers, it passes client nodes.
+const viaEntry = "1.1 holdfast-datacenter"
+
+// forward sends a request to another datacenter. The node presents its own certificate there, and that cluster may have
+// no ACLs, so the request must be authorized here first.
+func (h *handler) forward(w http.ResponseWriter, r *http.Request, there Elsewhere) error {
+	p, err := parseParams(r.URL.RawQuery)
+	switch {
+	case err != nil:
+		return err
+	case slices.ContainsFunc(r.Header.Values("Via"), func(via string) bool { return strings.Contains(via, viaEntry) }):
+		return &statusError{http.StatusLoopDetected, fmt.Sprintf(
+			"a request for the datacenter %q was forwarded to a node of %q: correct the addresses in other_datacenters", p.dc, h.datacenter)}
+	case h.setup != nil && h.setup.SetupPending():
+		return contract.ErrSetupPending
+	}
+	r = h.identify(w, r)
+	out := r.Clone(r.Context())
+	out.Header.Add("Via", viaEntry)
+	var txn []byte
+	if r.URL.Path == "/v1/txn" {
+		if txn, err = readBody(w, r, kv.MaxValueBytes); err != nil {
+			return err
+		}
+		out.Body = io.NopCloser(bytes.NewReader(txn))
+	}
+	authorize := func(ctx context.Context) error {
+		id, err := h.identityIn(ctx, &p, secretOf(r))
+		if err != nil || id == nil {
+			return err
+		}
+		return mayForward(id, r, &p, txn)
+	}
+	if err := authorize(r.Context()); err != nil {
+		return err
+	}
+	if r.Method != http.MethodGet {
+		there.ServeHTTP(w, out)
+		return nil
+	}
+	ctx, stop := h.whileAuthorized(r, authorize)
+	defer stop()
+	guarded := &reauthorizing{ResponseWriter: w, authorize: func() error { return authorize(r.Context()) }}
+	there.ServeHTTP(guarded, out.WithContext(ctx))
+	return guarded.err
+}
+
+// identityIn returns a token's identity with the policies that apply to the datacenter of a request. Tokens that belong
+// to this node alone, such as the owner token, are unknown.
+func (h *handler) identityIn(ctx context.Context, p *params, secret string) (*acl.Identity, error) {
+	if id, err := h.data.identity(ctx, p.consistency()); err != nil || id == nil {
+		return nil, err
+	}
+	state, _, err := h.data.Catalog(ctx, "default", Stale)
+	if err != nil {
+		return nil, err
+	}
+	_, allows := h.access.On()
+	return h.authorities[strings.ToLower(p.dc)].Who(state.All, secret, allows)
+}
+
+func authoritiesOf(datacenters map[string]Elsewhere) map[string]*acl.Authority {
+	all := map[string]*acl.Authority{}
+	for name := range datacenters {
+		all[name] = &acl.Authority{Datacenter: name}
+	}
+	return all
+}
+
+// reauthorizing discards the response to a request that is no longer authorized when the response starts.
+type reauthorizing struct {
+	http.ResponseWriter
+	authorize func() error
+	started   bool
+	err       error
+}
+
+// WriteHeader implements http.ResponseWriter.
+func (w *reauthorizing) WriteHeader(status int) {
+	w.started = true
+	if w.err = w.authorize(); w.err != nil {
+		clear(w.Header())
+		return
+	}
+	w.ResponseWriter.WriteHeader(status)
+}
+
+// Write implements http.ResponseWriter.
+func (w *reauthorizing) Write(b []byte) (int, error) {
+	if !w.started {
+		w.WriteHeader(http.StatusOK)
+	}
+	if w.err != nil {
+		return 0, w.err
+	}
+	return w.ResponseWriter.Write(b)
+}
+
+// FlushError is for http.ResponseController.
+func (w *reauthorizing) FlushError() error {
+	if w.err != nil {
+		return w.err
+	}
+	return http.NewResponseController(w.ResponseWriter).Flush()
+}
+
+// Unwrap is for http.ResponseController.
+func (w *reauthorizing) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// mayForward authorizes a request for another datacenter. This node has neither that cluster's state nor a way to filter
+// its response, so it requires permission on everything that the request could read or change.
+func mayForward(id *acl.Identity, r *http.Request, p *params, txn []byte) error {
+	route := findRoute(r.URL.Path)
+	if route == nil {
+		return id.Check(acl.ACL, "", acl.Write) // it may exist in a later version
+	}
+	path, rest, access := route.path, r.URL.Path[len(route.path):], route.right.access(r)
+	under := func(prefixes ...string) bool {
+		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
+	}
+	switch {
+	case access == acl.Write && under("/v1/acl/bootstrap", "/v1/operator/settings", setupPath):
+		return mayAll(id, acl.Write, acl.ACL, acl.Operator)
+	case route.right.kind == open:
+		return nil
+	case route.right.kind == ofName:
+		return id.Check(route.right.resource, rest, access)
+	case route.right.kind == ofAll, route.right.kind == ofNode:
+		return mayAll(id, access, route.right.resource)
+	case path == kvPath && r.Method != http.MethodPut && (p.recurse || p.keys):
+		return id.CheckAll(acl.Key, rest, access)
+	case path == kvPath:
+		return id.Check(acl.Key, rest, access)
+	case path == "/v1/txn":
+		return mayForwardTxn(id, txn)
+	case under("/v1/session/"):
+		return mayAll(id, access, acl.Session)
+	case under("/v1/event/"):
+		return mayAll(id, access, acl.Event)
+	case path == "/v1/query/" && r.Method == http.MethodGet && strings.HasSuffix(rest, "/execute"):
+		return mayAll(id, access, acl.Service, acl.Node)
+	case under("/v1/query"):
+		return mayAll(id, access, acl.Query)
+	case under("/v1/catalog/service/", "/v1/health/service/", "/v1/health/checks/"):
+		if err := id.Check(acl.Service, rest, access); err != nil {
+			return err
+		}
+		return mayAll(id, access, acl.Node)
+	case under("/v1/catalog/nodes", "/v1/coordinate/", "/v1/agent/members"):
+		return mayAll(id, access, acl.Node)
+	case under("/v1/catalog/", "/v1/health/", "/v1/agent/"):
+		return mayAll(id, access, acl.Service, acl.Node)
+	}
+	return id.Check(acl.ACL, "", acl.Write)
+}
+
+// mayAll requires an access to all names of the resources.
+func mayAll(id *acl.Identity, access acl.Access, resources ...acl.Resource) error {
+	for _, resource := range resources {
+		if err := id.CheckAll(resource, "", access); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func mayForwardTxn(id *acl.Identity, body []byte) error {
+	var ops []txnOp
+	if err := json.Unmarshal(body, &ops); err != nil {
+		return badRequest("Failed to parse body: %v", err)
+	}
+	for _, o := range ops {
+		var verb kv.Verb
+		if o.KV != nil {
+			verb = kv.VerbOf(o.KV.Verb)
+		} else if op, _, err := o.row(""); err == nil {
+			verb = op.Verb
+		}
+		access := acl.Read
+		if verb == 0 || verb.Writes() {
+			access = acl.Write
+		}
+		var err error
+		switch {
+		case o.KV == nil:
+			err = mayAll(id, access, acl.Service, acl.Node)
+		case verb == 0, verb == kv.VerbGetTree, verb == kv.VerbDeleteTree:
+			err = id.CheckAll(acl.Key, o.KV.Key, access)
+		default:
+			err = id.Check(acl.Key, o.KV.Key, access)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

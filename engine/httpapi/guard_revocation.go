@@ -1,0 +1,74 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package httpapi
+
+import (
+	"context"
+	"net/http"
+	"strings"
+)
+
+// cachingAccess is an Access that caches tokens.
+type cachingAccess interface {
+	// Expire makes the next use of a token consult the servers.
+	Expire(secret string)
+}
+
+// expireToken makes the next check of the request's token as recent as the servers' state.
+func (h *handler) expireToken(r *http.Request) {
+	if cache, ok := h.access.(cachingAccess); ok {
+		cache.Expire(secretOf(r))
+	}
+}
+
+// isHeartbeat reports whether a route updates a TTL check. These are too frequent to consult the servers for each.
+func isHeartbeat(path string) bool {
+	action, ok := strings.CutPrefix(path, "/v1/agent/check/")
+	return ok && (action == "pass/" || action == "warn/" || action == "fail/" || action == "update/")
+}
+
+// watchKey identifies requests that remain authorized under the same condition.
+type watchKey struct {
+	secret  string
+	request *http.Request // nil if the token only has to exist
+}
+
+// onlyDenied drops other errors: an outage is not a revocation.
+func onlyDenied(err error) error {
+	if deniedStatus(err) == 0 {
+		return nil
+	}
+	return err
+}
+
+// afterRevocation calls revoke once the token of a request is deleted or has expired.
+func (h *handler) afterRevocation(ctx context.Context, revoke func(error)) (stop func()) {
+	c, _ := ctx.Value(callerKey{}).(*caller)
+	if c == nil || c.secret == "" {
+		return func() {}
+	}
+	secret := c.secret
+	return h.revocations.Watch(watchKey{secret: secret}, func(ctx context.Context) error {
+		if on, _ := h.access.On(); !on {
+			return nil
+		}
+		_, err := h.access.Who(ctx, secret)
+		return onlyDenied(err)
+	}, revoke)
+}
+
+// whileAuthorized returns a context that is canceled once authorize denies the request. Its cause is that error.
+func (h *handler) whileAuthorized(r *http.Request, authorize func(context.Context) error) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(r.Context())
+	stop := h.revocations.Watch(watchKey{request: r}, func(context.Context) error { return onlyDenied(authorize(ctx)) }, cancel)
+	return ctx, func() {
+		stop()
+		cancel(nil)
+	}
+}
+
+// revoked returns the denial that canceled a context, or nil.
+func revoked(ctx context.Context) error {
+	return onlyDenied(context.Cause(ctx))
+}

@@ -1,0 +1,60 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package acl
+
+import (
+	"crypto/subtle"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// Config is the acl block of a node's configuration. It is a lower bound: the cluster's settings may be stricter. The
+// zero value requires nothing, and the other fields apply only with Enabled.
+type Config struct {
+	Enabled bool
+	// Deny requires the default policy "deny".
+	Deny bool
+	// DenyWhenDown makes a client node refuse cached tokens while no server responds.
+	DenyWhenDown bool
+
+	// InitialManagementToken is the secret of a management token that a server creates once.
+	InitialManagementToken string
+	// DefaultToken is used for this node's HTTP requests without a token, and DNSToken for its DNS queries.
+	DefaultToken, DNSToken string
+	// RecoveryToken may use this node's agent endpoints, even without a leader.
+	RecoveryToken string
+}
+
+// Settings returns the cluster settings that the configuration requires.
+func (c *Config) Settings() map[string]string {
+	required := map[string]string{}
+	if c.Enabled {
+		required[kv.SettingACL] = "true"
+		if c.Deny {
+			required[kv.SettingACLDefault] = "deny"
+		}
+	}
+	return required
+}
+
+// RecoveryName is the accessor of Config.RecoveryToken.
+const RecoveryName = "agent recovery"
+
+// Recovery returns the identity of RecoveryToken on a node, or nil for any other secret.
+func (c *Config) Recovery(node, secret string) *Identity {
+	if !sameSecret(c.RecoveryToken, secret) {
+		return nil
+	}
+	rules := []Rule{{Resource: Agent, Name: Agent.Fold(node), Access: Write}, {Resource: Node, Prefix: true, Access: Read}}
+	return NewIdentity(RecoveryName, Merge(rules), false)
+}
+
+// IsInitialManagement reports whether a secret is InitialManagementToken.
+func (c *Config) IsInitialManagement(secret string) bool {
+	return sameSecret(c.InitialManagementToken, secret)
+}
+
+func sameSecret(configured, secret string) bool {
+	return configured != "" && subtle.ConstantTimeCompare([]byte(configured), []byte(secret)) == 1
+}

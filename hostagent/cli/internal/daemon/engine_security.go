@@ -1,0 +1,26 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package daemon
+
+import (
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
+)
+
+func restrictionsOf(a config.Access) httpapi.Restrictions {
+	return httpapi.Restrictions{BlockedPaths: a.BlockedPaths, WritesFrom: a.WritesFrom, ACL: httpapi.ACLConfig{
+		Enabled: a.ACLs, Deny: a.Deny, DenyWhenDown: a.DenyWhenDown,
+		InitialManagementToken: a.Tokens.InitialManagement, DefaultToken: a.Tokens.Default, DNSToken: a.Tokens.DNS, RecoveryToken: a.Tokens.AgentRecovery,
+	}}
+}
+
+// unenforcedKeys describes the security keys that an engine on loopback starts without.
+func unenforcedKeys(c *config.Config) (all []api.Problem) {
+	for _, u := range c.Unenforced {
+		all = append(all, api.Problem{Kind: string(health.Unenforced), What: "the security setting " + u.Key + " is not enforced", Why: u.Why, Next: u.Next})
+	}
+	return all
+}

@@ -1,0 +1,185 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package config
+
+import (
+	"cmp"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+)
+
+// Access is how the configuration restricts the engine's clients.
+type Access struct {
+	// ACLs are enabled, and Deny makes deny their default policy. DenyWhenDown forbids cached tokens while no server responds.
+	ACLs, Deny, DenyWhenDown bool
+	Tokens                   ACLTokens `json:"-"` // the hash of a configuration is public
+	// BlockedPaths are prefixes of paths of the HTTP API.
+	BlockedPaths []string
+	// WritesFrom are the networks that may send requests other than reads. If it is empty, all may.
+	WritesFrom []netip.Prefix
+}
+
+// An Unenforced is a security key that the engine cannot obey. Its texts contain no value, which may be a secret.
+type Unenforced struct {
+	Key, Why, Next string
+}
+
+// security fills in Access and Unenforced. It refuses a configuration with an unenforced key if other machines can reach the engine.
+func (f *File) security(c *Config) error {
+	f.acl(c)
+	f.httpConfig(c)
+	if c.TLS == nil && (f.VerifyIncoming != nil && *f.VerifyIncoming || f.VerifyIncomingHTTPS != nil && *f.VerifyIncomingHTTPS) {
+		c.unenforced("verify_incoming", noCertificates, addCertificates)
+	}
+	for _, key := range slices.Sorted(maps.Keys(f.OtherSecurityKeys)) {
+		if why, next := c.obstacle(key, f.OtherSecurityKeys[key]); why != "" {
+			c.unenforced(key, why, next)
+		}
+	}
+	address := c.publicAddress()
+	if len(c.Unenforced) == 0 || address == "" {
+		return nil
+	}
+	var why, next []string
+	for _, u := range c.Unenforced {
+		why = append(why, u.Key+" cannot be enforced: "+u.Why)
+		if !slices.Contains(next, u.Next) {
+			next = append(next, u.Next)
+		}
+	}
+	return &agentapi.Error{
+		What: "the configuration is refused", Why: strings.Join(why, "; ") + "; and other machines can reach this engine at " + address,
+		Next: strings.Join(next, ". ") + ".", Field: c.Unenforced[0].Key,
+	}
+}
+
+func (c *Config) unenforced(key, why, next string) {
+	c.Unenforced = append(c.Unenforced, Unenforced{key, why, next})
+}
+
+// publicAddress returns the host of a listener that is not on loopback, or the empty string.
+func (c *Config) publicAddress() string {
+	addresses := []string{net.JoinHostPort(c.BindAddress, "0"), c.HTTPAddress, c.DNSAddress}
+	if c.TLS != nil {
+		addresses = append(addresses, c.TLS.HTTPSAddress)
+	}
+	for _, address := range addresses {
+		if host, _, err := net.SplitHostPort(address); err == nil && !loopback(host) {
+			return host
+		}
+	}
+	return ""
+}
+
+func (f *File) acl(c *Config) {
+	a := &f.ACL
+	if a.Enabled == nil && (a.DefaultPolicy == "deny" || a.Tokens != ACLTokens{}) {
+		c.unenforced("acl", "it has a default policy or tokens, but does not enable ACLs", "Set acl.enabled to true or false")
+	}
+	if a.Enabled == nil || !*a.Enabled {
+		return
+	}
+	c.Access.ACLs, c.Access.Deny, c.Access.DenyWhenDown, c.Access.Tokens = true, a.DefaultPolicy == "deny", a.DownPolicy == "deny", a.Tokens
+	c.Access.Tokens.DNS = cmp.Or(a.Tokens.DNS, a.Tokens.Default)
+	if !slices.Contains([]string{"", "allow", "deny"}, a.DefaultPolicy) {
+		c.unenforced("acl.default_policy", invalidValue, `Use "allow" or "deny"`)
+	}
+	switch a.DownPolicy {
+	case "", "deny", "extend-cache", "async-cache":
+	case "allow":
+		c.Warnings = append(c.Warnings, `acl.down_policy = "allow" is treated as "extend-cache": unknown tokens are refused while no server responds`)
+	default:
+		c.unenforced("acl.down_policy", invalidValue, `Use "extend-cache" or "deny"`)
+	}
+}
+
+func (f *File) httpConfig(c *Config) {
+	for _, prefix := range f.HTTPConfig.BlockEndpoints {
+		if !strings.HasPrefix(prefix, "/") {
+			c.unenforced("http_config.block_endpoints", "an entry does not start with a slash", `Use prefixes of paths, such as "/v1/snapshot"`)
+			continue
+		}
+		c.Access.BlockedPaths = append(c.Access.BlockedPaths, prefix)
+	}
+	for _, text := range f.HTTPConfig.AllowWriteHTTPFrom {
+		network, err := netip.ParsePrefix(text)
+		if err != nil {
+			c.unenforced("http_config.allow_write_http_from", "an entry is not a network", `Use CIDR notation, such as "10.0.0.0/8"`)
+			continue
+		}
+		c.Access.WritesFrom = append(c.Access.WritesFrom, network)
+	}
+}
+
+const (
+	invalidValue    = "its value is invalid"
+	noCertificates  = "the engine has no certificates"
+	addCertificates = "Set certs_dir, or ca_file, cert_file and key_file"
+)
+
+// satisfiedKeys have no value that would make Consul stricter than the engine is.
+var satisfiedKeys = []string{
+	"acl.tokens.agent", "acl.tokens.replication", "acl.tokens.config_file_service_registration", // nodes authenticate with certificates
+	"acl.enable_token_persistence", "acl.enable_token_replication", "acl.disabled_ttl", "acl_enforce_version_8",
+	"encrypt_verify_incoming", "encrypt_verify_outgoing", // always verified
+	"tls.grpc", // there is no such listener
+	"auto_encrypt.allow_tls", "auto_encrypt.dns_san", "auto_encrypt.ip_san",
+}
+
+// tokenCacheTime is how long a client node uses a token without consulting a server.
+const tokenCacheTime = time.Second
+
+// obstacle returns why the engine does not do what a key of File.OtherSecurityKeys requires, and the remedy. why is empty if it does.
+func (c *Config) obstacle(key, value string) (why, next string) {
+	if inGroup(key, satisfiedKeys) {
+		return "", ""
+	}
+	name := key
+	for _, block := range []string{"tls.defaults.", "tls.https.", "tls.internal_rpc."} {
+		name = strings.TrimPrefix(name, block)
+	}
+	on, err := strconv.ParseBool(value)
+	off := value == "" || err == nil && !on
+	var files TLS
+	if c.TLS != nil {
+		files = *c.TLS
+	}
+	unless := func(satisfied bool, why, next string) (string, string) {
+		if satisfied {
+			return "", ""
+		}
+		return why, next
+	}
+	switch {
+	case name == "verify_outgoing", name == "verify_server_hostname", name == "verify_incoming_rpc", key == "tls.internal_rpc.verify_incoming":
+		return unless(off || c.TLS != nil, noCertificates, addCertificates) // nodes with certificates always verify each other
+	case name == "tls_min_version":
+		known := []string{"", "TLS_AUTO", "TLSv1_0", "TLSv1_1", "TLSv1_2", "TLSv1_3", "tls10", "tls11", "tls12", "tls13"}
+		return unless(slices.Contains(known, value), invalidValue, `Use "TLSv1_3", the only version that the engine accepts`)
+	case name == "tls_cipher_suites", name == "tls_prefer_server_cipher_suites":
+		return "", "" // they concern versions before TLS 1.3
+	case name != key && (name == "ca_file" || name == "cert_file" || name == "key_file"):
+		inUse := map[string]string{"ca_file": files.CA, "cert_file": files.Cert, "key_file": files.Key}[name]
+		return unless(value == "" || value == inUse, "all listeners use the same certificates", "Set the files in tls.defaults")
+	case name == "ca_path":
+		return unless(value == "", "directories of CA certificates are not supported", "Concatenate the certificates into ca_file, and remove ca_path")
+	case key == "auto_encrypt.tls", key == "auto_config.enabled":
+		return unless(off || c.TLS != nil, "servers do not issue certificates to nodes that join", addCertificates)
+	case key == "acl.token_ttl", key == "acl.policy_ttl", key == "acl.role_ttl":
+		ttl, err := time.ParseDuration(value)
+		return unless(c.Client == nil || err == nil && ttl >= tokenCacheTime, "a client node caches tokens for 1s", "Use 1s or more")
+	case key == "acl.enable_key_list_policy":
+		return unless(off, "a token may list all keys that it may read", "Remove the key")
+	case key == "acl.enabled":
+		return invalidValue, "Use true or false"
+	}
+	return "the key is not supported", "Check the spelling of the key, or remove it"
+}
