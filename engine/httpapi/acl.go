@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/aclrules"
 )
 
 // errACLsOff is Consul's answer to everything below /v1/acl while nobody is asked who it is.
@@ -256,7 +257,7 @@ func (h *handler) aclPolicy(w http.ResponseWriter, r *http.Request, p *params) e
 	if err := checkName("Policy", policy.Name); err != nil {
 		return err
 	}
-	if _, err := acl.Parse(policy.Rules); err != nil {
+	if err := aclrules.Validate(policy.Rules); err != nil {
 		return badRequest("%v", err)
 	}
 	if policy.ID = p.rest; policy.ID == "" {

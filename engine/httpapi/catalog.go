@@ -29,7 +29,7 @@ const maxRegistration = 512 << 10
 
 // catalog is the state for an answer to q, once there is something newer than the client has.
 func (h *handler) catalog(w http.ResponseWriter, r *http.Request, p *params, q kv.Query) (acl.View, error) {
-	if _, err := newFilter(p.filter); err != nil { // before anybody waits
+	if err := p.filter.parse(); err != nil {
 		return acl.View{}, err
 	}
 	wait, err := h.waits(w, p, q)
@@ -145,7 +145,7 @@ func (h *handler) catalogServices(w http.ResponseWriter, r *http.Request, p *par
 		return err
 	}
 	nodes := map[string]*api.Node{}
-	if len(p.nodeMeta) > 0 || p.filter != "" { // else nobody asks for them
+	if len(p.nodeMeta) > 0 || p.filter.text != "" { // else nobody asks for them
 		for _, n := range c.Nodes() {
 			nodes[strings.ToLower(n.Node)] = &n
 		}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"net/url"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -239,4 +240,15 @@ func TestRestrictions(t *testing.T) {
 		limited.expect("PUT /v1/kv/k", g.first, "v", status, "")
 		limited.expect("GET /v1/kv/k", g.first, "", http.StatusOK, "")
 	}
+}
+
+func TestExpressionsAreBounded(t *testing.T) {
+	g := startGuarded(t, "deny")
+	g.do("PUT /v1/agent/service/register", `{"Name": "web", "Tags": ["a", "b", "c", "d", "e", "f", "g", "h"]}`)
+	costly := url.QueryEscape(strings.Repeat("any Tags as t { ", 8) + "t == x" + strings.Repeat(" }", 8))
+	g.expect("GET /v1/agent/services?filter="+costly, g.first, "", http.StatusBadRequest, "steps per element")
+	g.expect("GET /v1/agent/services?filter=a+in+Tags", g.first, "", http.StatusOK, `"web"`)
+	g.expect("GET /v1/agent/services?filter=x+in+Tags", g.first, "", http.StatusOK, "{}")
+	g.expect("GET /v1/catalog/nodes?index=1000&filter="+strings.Repeat("(", 30_000), "", "", http.StatusBadRequest, "remove parentheses")
+	g.expect("PUT /v1/acl/policy", g.first, `{"Name": "p", "Rules": "`+strings.Repeat("a {", 30_000)+`"}`, http.StatusBadRequest, "levels deep")
 }

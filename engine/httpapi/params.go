@@ -27,7 +27,7 @@ type params struct {
 	keepACLs                    bool
 	id, address                 string
 	index, wait, ns, peer, form string
-	filter                      string
+	filter                      filterParam
 	nodeMeta, tags              []string // each that was given
 	passing, logLevel           string
 	hasPassing, wan, logJSON    bool
@@ -144,7 +144,7 @@ func (p *params) set(name, value string) error {
 	case "address":
 		first(&p.address)
 	case "filter":
-		first(&p.filter)
+		first(&p.filter.text)
 	case "node-meta":
 		p.nodeMeta = append(p.nodeMeta, value)
 	case "tag":

@@ -258,6 +258,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.failErr(w, err)
 		return
 	}
+	h.bindFilter(r, &p)
 	if strings.HasSuffix(route.path, "/") {
 		p.rest = path[len(route.path):]
 	}

@@ -110,6 +110,20 @@ func Parse(text string) ([]Rule, error) {
 	return rules, nil
 }
 
+// Validate checks rules before they are stored. Unlike Parse, which must accept what earlier versions stored, it refuses
+// text that is costly to parse.
+func Validate(text string) error {
+	if len(text) <= MaxRules { // Parse reports the length, and an invalid encoding
+		if decoded, err := textfile.Text([]byte(text)); err == nil {
+			if err := hcltext.CheckShape(decoded); err != nil {
+				return wrong("%w: write each rule as TYPE \"NAME\" { policy = \"read\" }", err)
+			}
+		}
+	}
+	_, err := Parse(text)
+	return err
+}
+
 // decode reads a policy. It rejects repeated attributes, because the ignored one may be the one that was meant.
 func decode(text []byte) (map[string]any, error) {
 	text, err := textfile.Text(text)

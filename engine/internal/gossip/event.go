@@ -15,6 +15,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/hashicorp/serf/serf"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/pattern"
 )
 
 // An Event is what somebody told all nodes. There is no order, no promise, and nothing on disk.
@@ -57,7 +59,7 @@ func (p *Pool) Fire(e Event) (Event, error) {
 		if len(f) > maxFilter {
 			return e, fmt.Errorf("%w: Invalid filter: it has more than %d bytes", ErrEvent, maxFilter)
 		}
-		if _, err := regexp.Compile(f); err != nil {
+		if _, err := pattern.Compile(f); err != nil {
 			return e, fmt.Errorf("%w: Invalid filter: %w", ErrEvent, err)
 		}
 	}
@@ -109,7 +111,7 @@ func (e *Event) isFor(cfg *Config) bool {
 	var filters [3]*regexp.Regexp
 	for i, text := range []string{e.NodeFilter, e.ServiceFilter, e.TagFilter} {
 		var err error
-		if filters[i], err = regexp.Compile(text); err != nil {
+		if filters[i], err = pattern.Compile(text); err != nil {
 			return false
 		}
 	}

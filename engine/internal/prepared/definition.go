@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"regexp/syntax"
 	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/pattern"
 )
 
 const (
@@ -19,9 +19,6 @@ const (
 	MaxDefinition = 64 << 10
 	// MaxName is the longest name of a query. DNS has room for less.
 	MaxName = 512
-	// maxRegexp and maxSteps bound a regular expression, which every execution reads anew: its text, and what that stands for.
-	maxRegexp = 4 << 10
-	maxSteps  = 10_000
 
 	prefixMatch = "name_prefix_match"
 )
@@ -95,31 +92,12 @@ func checkTemplate(q *api.PreparedQuery) error {
 	return nil
 }
 
+// checkRegexp applies to new definitions only: stored ones keep working.
 func checkRegexp(text string) error {
-	bad := func(why any) error { return fmt.Errorf("Bad Regexp: %v", why) } //nolint:staticcheck // Consul's text
-	if len(text) > maxRegexp {
-		return bad(fmt.Sprintf("it has %d bytes, the limit is %d", len(text), maxRegexp))
-	}
-	re, err := syntax.Parse(text, syntax.Perl)
-	if err != nil {
-		return bad(err)
-	}
-	if n := steps(re); n > maxSteps {
-		return bad(fmt.Sprintf("its repetitions stand for more than %d steps", maxSteps))
+	if _, err := new(pattern.Budget).Add(text); err != nil {
+		return fmt.Errorf("Bad Regexp: %w", err) //nolint:staticcheck // Consul's text
 	}
 	return nil
-}
-
-// steps is about how long a program the expression becomes, up to somewhat more than maxSteps.
-func steps(re *syntax.Regexp) int {
-	n := 1 + len(re.Rune)
-	for _, sub := range re.Sub {
-		n = min(n+steps(sub), maxSteps+1)
-	}
-	if re.Op == syntax.OpRepeat {
-		n *= max(re.Min, re.Max, 1)
-	}
-	return n
 }
 
 // everything is the alias of the template for every name, which has none itself. No name is like it.

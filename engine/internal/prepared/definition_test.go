@@ -44,7 +44,7 @@ func TestCheck(t *testing.T) {
 		{`{"Name": "q", "Template": {"Type": "other"}, "Service": {"Service": "web"}}`, "Bad Template.Type 'other'"},
 		{`{"Name": "q", "Template": {"Regexp": "x"}, "Service": {"Service": "web"}}`, "it has no Template.Type"},
 		{`{"Name": "q", ` + template + `, "Regexp": "("}, "Service": {"Service": "web"}}`, "failed compiling template: Bad Regexp: error parsing regexp: missing closing )"},
-		{`{"Name": "q", ` + template + `, "Regexp": "` + strings.Repeat("x", maxRegexp+1) + `"}, "Service": {"Service": "web"}}`, "the limit is 4096"},
+		{`{"Name": "q", ` + template + `, "Regexp": "` + strings.Repeat("x", 4097) + `"}, "Service": {"Service": "web"}}`, "the limit is 4096"},
 		{`{"Name": "q", ` + template + `, "Regexp": "` + strings.Repeat("x{1000}", 500) + `"}, "Service": {"Service": "web"}}`, "stand for more than 10000 steps"},
 		{`{"Name": "q", ` + template + `}, "Service": {"Service": "${name}"}}`, "Bad format '${name}' in Service"},
 		{`{"Name": "q", ` + template + `}, "Service": {"Service": "web", "NodeMeta": {"a": "${match(1)"}}}`, "${ without its }"},

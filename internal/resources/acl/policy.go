@@ -77,7 +77,7 @@ func (rules) ValidateString(_ context.Context, req validator.StringRequest, resp
 	if req.ConfigValue.IsNull() || req.ConfigValue.IsUnknown() {
 		return
 	}
-	if _, err := aclrules.Parse(req.ConfigValue.ValueString()); err != nil {
+	if err := aclrules.Validate(req.ConfigValue.ValueString()); err != nil {
 		resp.Diagnostics.AddAttributeError(req.Path, "Invalid rules", fmt.Sprintf("%s: %s.", req.Path, strings.TrimPrefix(err.Error(), aclrules.ErrRules.Error()+": ")))
 	}
 }

@@ -1,0 +1,196 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package filter
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/hashicorp/go-bexpr/grammar"
+	"github.com/mitchellh/pointerstructure"
+)
+
+// DefaultMaxCost is the default for the average number of steps per element. A step is about one comparison.
+const DefaultMaxCost = 2000
+
+const (
+	// initialElements is for how many elements an evaluation has steps in advance, so that a few large ones pass.
+	initialElements = 5
+	// A comparison takes one more step for so many bytes of a string times instructions of a regular expression, or
+	// for so many elements of a list.
+	bytesPerStep    = 256
+	elementsPerStep = 32
+)
+
+// ErrTooCostly means that an evaluation has used up its steps.
+var ErrTooCostly = errors.New("the filter is too costly")
+
+// A Matcher applies a filter to the elements of one response.
+type Matcher[T any] struct{ evaluation }
+
+// NewMatcher returns a Matcher that stops with ctx's error when ctx is done, and with ErrTooCostly when it has taken
+// more than maxCost steps per element; 0 selects DefaultMaxCost. It returns an error for a selector that no element can have.
+func NewMatcher[T any](ctx context.Context, f *Filter, maxCost int) (*Matcher[T], error) {
+	m := &Matcher[T]{evaluation{Filter: f, ctx: ctx, maxCost: cmp.Or(maxCost, DefaultMaxCost), lists: map[string]bool{}}}
+	m.steps = initialElements * m.maxCost
+	if t := reflect.TypeFor[T](); t.Kind() == reflect.Struct {
+		for _, field := range reflect.VisibleFields(t) {
+			m.lists[field.Name] = field.Type.Kind() == reflect.Slice && field.Type.Elem().Kind() == reflect.Struct
+		}
+	}
+	var zero T
+	_, err := m.Match(zero)
+	return m, err
+}
+
+// Match reports whether the filter selects an element.
+func (m *Matcher[T]) Match(element T) (bool, error) {
+	m.element = element
+	m.steps += m.maxCost
+	return m.evaluate(m.root)
+}
+
+type evaluation struct {
+	*Filter
+	ctx     context.Context //nolint:containedctx // the request's
+	maxCost int
+	steps   int             // that remain
+	lists   map[string]bool // fields of the element that are lists of structs
+
+	element   any
+	variables []variable // of the enclosing any and all, innermost last
+}
+
+type variable struct {
+	name  string
+	value any
+}
+
+func (e *evaluation) spend(steps int) error {
+	if e.steps -= steps; e.steps < 0 {
+		return fmt.Errorf("%w: it takes more than %d steps per element", ErrTooCostly, e.maxCost)
+	}
+	return e.ctx.Err()
+}
+
+func (e *evaluation) evaluate(expression grammar.Expression) (bool, error) {
+	switch x := expression.(type) {
+	case *grammar.UnaryExpression:
+		ok, err := e.evaluate(x.Operand)
+		return !ok, err
+	case *grammar.BinaryExpression:
+		ok, err := e.evaluate(x.Left)
+		if err != nil || ok == (x.Operator == grammar.BinaryOpOr) {
+			return ok, err
+		}
+		return e.evaluate(x.Right)
+	case *grammar.CollectionExpression:
+		return e.quantify(x)
+	case *grammar.MatchExpression:
+		return e.match(x)
+	}
+	return false, fmt.Errorf("unsupported expression %T", expression)
+}
+
+// scope returns the value that a selector starts from, and the rest of its path.
+func (e *evaluation) scope(path []string) (from any, rest []string, isVariable bool) {
+	for _, v := range slices.Backward(e.variables) {
+		if v.name != "" && v.name == path[0] {
+			return v.value, path[1:], true
+		}
+	}
+	return e.element, path, false
+}
+
+// get follows a path. A missing key of a map is no error.
+func (e *evaluation) get(from any, path []string) (value any, present bool, err error) {
+	if err := e.spend(1); err != nil {
+		return nil, false, err
+	}
+	pointer := pointerstructure.Pointer{Parts: path, Config: pointerstructure.Config{TagName: "bexpr"}}
+	if value, err = pointer.Get(from); err == nil {
+		return value, true, nil
+	}
+	if errors.Is(err, pointerstructure.ErrNotFound) {
+		pointer.Parts = path[:len(path)-1]
+		if parent, _ := pointer.Get(from); reflect.ValueOf(parent).Kind() == reflect.Map {
+			return nil, false, nil
+		}
+	}
+	return nil, false, fmt.Errorf("error finding value in datum: %w", err)
+}
+
+func (e *evaluation) match(x *grammar.MatchExpression) (bool, error) {
+	from, path, isVariable := e.scope(x.Selector.Path)
+	if isVariable || len(path) < 2 || !e.lists[path[0]] {
+		return e.compare(x, from, path)
+	}
+	list, _, err := e.get(from, path[:1]) // Checks.Status means the Status of any of the Checks, as in Consul
+	if err != nil {
+		return false, err
+	}
+	for _, one := range reflect.ValueOf(list).Seq2() {
+		if ok, err := e.compare(x, one.Interface(), path[1:]); ok || err != nil {
+			return ok, err
+		}
+	}
+	return false, nil
+}
+
+func (e *evaluation) compare(x *grammar.MatchExpression, from any, path []string) (ok bool, err error) {
+	value, present, err := e.get(from, path)
+	if !present {
+		return x.Operator.NotPresentDisposition(), err
+	}
+	c := e.comparisons[x]
+	switch v := reflect.Indirect(reflect.ValueOf(value)); {
+	case v.Kind() == reflect.String, v.Kind() == reflect.Slice && c.regexpSize > 0:
+		err = e.spend(v.Len() * max(c.regexpSize, 1) / bytesPerStep)
+	case v.Kind() == reflect.Slice:
+		err = e.spend(v.Len() / elementsPerStep)
+	}
+	if err != nil {
+		return false, err
+	}
+	defer func() {
+		if recover() != nil { // go-bexpr panics for "is empty" on a number, for example
+			ok, err = false, fmt.Errorf("%q cannot be applied to %s", operatorText[x.Operator], x.Selector)
+		}
+	}()
+	if ok, err = c.Evaluate(operand{value}); err != nil {
+		return false, fmt.Errorf("%s: %w", x.Selector, err)
+	}
+	return ok, nil
+}
+
+// quantify evaluates any and all.
+func (e *evaluation) quantify(x *grammar.CollectionExpression) (bool, error) {
+	all := x.Op == grammar.CollectionOpAll
+	from, path, _ := e.scope(x.Selector.Path)
+	value, present, err := e.get(from, path)
+	if !present {
+		return all, err
+	}
+	collection, names, outer := reflect.ValueOf(value), x.NameBinding, len(e.variables)
+	switch collection.Kind() {
+	case reflect.Map:
+		names.Index = cmp.Or(names.Index, names.Default)
+	case reflect.Slice, reflect.Array:
+		names.Value = cmp.Or(names.Value, names.Default)
+	default:
+		return false, fmt.Errorf("%s is not a list or a map", x.Selector)
+	}
+	defer func() { e.variables = e.variables[:outer] }()
+	for index, one := range collection.Seq2() {
+		e.variables = append(e.variables[:outer], variable{names.Index, index.Interface()}, variable{names.Value, one.Interface()})
+		if ok, err := e.evaluate(x.Inner); ok != all || err != nil {
+			return ok, err
+		}
+	}
+	return all, nil
+}
