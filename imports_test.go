@@ -33,7 +33,7 @@ func matchesAny(list, pkg string) bool {
 
 // layers is the picture in ARCHITECTURE.md, from the top. A package belongs to the layer with its longest pattern.
 var layers = []struct{ name, packages string }{
-	{"tests", "test/... docs/... examples/..."},
+	{"tests", "test/... docs/... examples/... internal/testca"},
 	{"programs", ". cmd/... hostagent internal/packaging"},
 	{"provider and command line", "internal/provider internal/resources/... internal/env internal/diags internal/protocol internal/progress hostagent/cli/..."},
 	{"cluster", "internal/cluster/..."},

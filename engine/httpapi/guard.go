@@ -179,6 +179,9 @@ func mayDo(id *acl.Identity, state kv.Catalog, op *kv.TxnOp) error {
 	case kv.VerbSetQuery:
 		return mayQuery(id, state, op.Key, about.Alias)
 	}
+	if err := id.CheckEntriesOf(about.Node, access); err != nil {
+		return err
+	}
 	return mayCatalog(id, state, &about, access)
 }
 

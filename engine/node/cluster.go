@@ -78,7 +78,15 @@ func (n *Node) updateServers(time.Time) {
 	if err != nil || len(config.Servers) == 0 {
 		return
 	}
-	found, changed := discovery.Update(p.members.Servers(), config, n.front.GossipMembers(), n.cfg.Node)
+	current := p.members.Servers()
+	members := discovery.Verified(current, n.front.GossipMembers(), func(node, address string) error {
+		err := n.front.Mux().VerifyServer(n.front.Draining(), node, address)
+		if err != nil {
+			n.log.Debug("ignoring a node that claims to be a server", "node", node, "address", address, "error", err)
+		}
+		return err
+	})
+	found, changed := discovery.Update(current, config, members, n.cfg.Node)
 	if !changed {
 		return
 	}

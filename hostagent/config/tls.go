@@ -20,6 +20,8 @@ type TLS struct {
 	AnyClient bool
 	// HTTPSAddress is host:port of the HTTP API over TLS.
 	HTTPSAddress string
+	// Domain is part of the names in certificates of an external CA. It is not in the configuration's hash.
+	Domain string `json:"-"`
 }
 
 // defaultHTTPSPort is Consul's.

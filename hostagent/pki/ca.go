@@ -73,6 +73,15 @@ func NewCA(cluster string, now time.Time, lifetime time.Duration) (*CA, error) {
 // nothing from whoever holds the key. hosts are IP addresses and DNS names that
 // a node is reached by. It ends with the CA if lifetime is longer.
 func (ca *CA) Sign(pub crypto.PublicKey, id Identity, hosts []string, now time.Time, lifetime time.Duration) (*x509.Certificate, error) {
+	return ca.sign(pub, id, string(id.Role), hosts, now, lifetime)
+}
+
+// SignClientNode is like Sign, for a node that must never be a server.
+func (ca *CA) SignClientNode(pub crypto.PublicKey, name string, hosts []string, now time.Time, lifetime time.Duration) (*x509.Certificate, error) {
+	return ca.sign(pub, Identity{Cluster: ca.Cluster, Role: Node, Name: name}, clientNodeUnit, hosts, now, lifetime)
+}
+
+func (ca *CA) sign(pub crypto.PublicKey, id Identity, unit string, hosts []string, now time.Time, lifetime time.Duration) (*x509.Certificate, error) {
 	if err := id.check(); err != nil {
 		return nil, err
 	}
@@ -80,7 +89,7 @@ func (ca *CA) Sign(pub crypto.PublicKey, id Identity, hosts []string, now time.T
 		return nil, fmt.Errorf("the CA is that of cluster %s, the certificate would be for %s", ca.Cluster, id.Cluster)
 	}
 	template := &x509.Certificate{
-		Subject:   pkix.Name{Organization: []string{"Holdfast"}, OrganizationalUnit: []string{string(id.Role)}, CommonName: id.Name},
+		Subject:   pkix.Name{Organization: []string{"Holdfast"}, OrganizationalUnit: []string{unit}, CommonName: id.Name},
 		NotBefore: now.Add(-backdate), NotAfter: now.Add(lifetime),
 		URIs:        []*url.URL{id.uri()},
 		KeyUsage:    x509.KeyUsageDigitalSignature,

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -44,11 +45,15 @@ type Options struct {
 	// AnyClient lets clients of HTTPS in without a certificate. Servers always
 	// need one.
 	AnyClient bool
-	Logger    hclog.Logger
-	now       func() time.Time // of the clock; time.Now by default
+	// Server refuses a client node's certificate.
+	Server bool
+	// Scope assigns roles to certificates of external CAs.
+	Scope  Scope
+	Logger hclog.Logger
+	now    func() time.Time // of the clock; time.Now by default
 }
 
-// Open loads the certificates. It fails where Load does.
+// Open loads the certificates. It fails where Scope.Load does.
 func Open(paths Paths, want Identity, options Options) (*Certs, error) {
 	if options.Logger == nil {
 		options.Logger = hclog.NewNullLogger()
@@ -58,13 +63,22 @@ func Open(paths Paths, want Identity, options Options) (*Certs, error) {
 	}
 	c := &Certs{paths: paths, want: want, options: options, wake: make(chan struct{}, 1)}
 	seen := stampOf(paths)
-	b, err := Load(paths, want, options.now())
+	b, err := c.load()
 	if err != nil {
 		return nil, err
 	}
 	c.current.Store(b)
 	c.mu.seen = seen
 	return c, nil
+}
+
+func (c *Certs) load() (*Bundle, error) {
+	b, err := c.options.Scope.Load(c.paths, c.want, c.options.now())
+	if err == nil && c.options.Server && b.ClientNode {
+		return nil, &Refusal{File: c.paths.Cert, Field: "role", Have: "client node", Want: "that of a server",
+			Next: "Set server = false, or issue a server's certificate for this node."}
+	}
+	return b, err
 }
 
 // Current is what was loaded last.
@@ -79,7 +93,7 @@ func (c *Certs) Reload() error {
 }
 
 func (c *Certs) reloadLocked(seen stamp) error {
-	b, err := Load(c.paths, c.want, c.options.now())
+	b, err := c.load()
 	if err != nil {
 		return err // seen stays: the next poll tries again
 	}
@@ -175,7 +189,7 @@ func (c *Certs) Server() *tls.Config {
 	return c.follow(func(b *Bundle) *tls.Config {
 		cfg := b.config(rpcProtocol)
 		cfg.ClientAuth, cfg.ClientCAs = tls.RequireAndVerifyClientCert, b.pool
-		cfg.VerifyConnection = func(s tls.ConnectionState) error { _, err := b.node(s); return err }
+		cfg.VerifyConnection = func(s tls.ConnectionState) error { _, _, err := b.node(s); return err }
 		return cfg
 	})
 }
@@ -186,7 +200,7 @@ func (c *Certs) HTTPS() *tls.Config {
 		cfg := b.config("http/1.1")
 		if !c.options.AnyClient {
 			cfg.ClientAuth, cfg.ClientCAs = tls.RequireAndVerifyClientCert, b.pool
-			cfg.VerifyConnection = func(s tls.ConnectionState) error { _, err := b.peer(s); return err }
+			cfg.VerifyConnection = func(s tls.ConnectionState) error { _, _, err := b.peer(s); return err }
 		}
 		return cfg
 	})
@@ -206,38 +220,44 @@ func (c *Certs) follow(of func(*Bundle) *tls.Config) *tls.Config {
 func (c *Certs) Dial(node string) *tls.Config {
 	b := c.current.Load()
 	cfg := b.config(rpcProtocol)
-	cfg.RootCAs = b.pool
-	if node == "" {
-		cfg.InsecureSkipVerify = true // of the name alone: the certificate is verified below
-		cfg.VerifyConnection = b.anyNode
-		return cfg
-	}
-	cfg.ServerName = Identity{Cluster: b.Self.Cluster, Role: Node, Name: node}.DNSName()
-	cfg.VerifyConnection = func(s tls.ConnectionState) error {
-		name, err := b.node(s)
-		if err == nil && name != node {
-			err = fmt.Errorf("it is node %q, %q was looked for", name, node)
-		}
-		return err
-	}
+	b.expect(cfg, node)
 	return cfg
 }
 
-// Node is the name of the node at the other end of a connection of Server or
-// Dial.
-func (c *Certs) Node(s tls.ConnectionState) (string, error) { return c.current.Load().node(s) }
-
-// anyNode verifies that a node of the cluster is at the other end, whatever its name.
-func (b *Bundle) anyNode(s tls.ConnectionState) error {
-	if _, err := b.node(s); err != nil {
+// expect makes a client's configuration accept only the named node, or any node if the name is empty.
+func (b *Bundle) expect(cfg *tls.Config, node string) {
+	cfg.RootCAs = b.pool
+	if node == "" || slices.ContainsFunc(b.CAs, isExternal) {
+		cfg.InsecureSkipVerify = true // there is no single host name to check; the chain is verified below
+	} else {
+		cfg.ServerName = Identity{Cluster: b.Self.Cluster, Role: Node, Name: node}.DNSName()
+	}
+	cfg.VerifyConnection = func(s tls.ConnectionState) error {
+		name, _, err := b.node(s)
+		switch {
+		case err != nil:
+			return err
+		case node != "" && name != "" && name != node:
+			return fmt.Errorf("it is node %q, %q was looked for", name, node)
+		case len(s.VerifiedChains) > 0:
+			return nil
+		}
+		_, err = s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: b.pool, Intermediates: poolOf(s.PeerCertificates[1:]), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}})
 		return err
 	}
-	between := x509.NewCertPool()
-	for _, c := range s.PeerCertificates[1:] {
-		between.AddCert(c)
-	}
-	_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: b.pool, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}})
-	return err
+}
+
+// Node returns the name of the node at the other end of a connection of Server or Dial. It is empty if a certificate of
+// an external CA is valid for any node.
+func (c *Certs) Node(s tls.ConnectionState) (string, error) {
+	name, _, err := c.current.Load().node(s)
+	return name, err
+}
+
+// MayServe reports whether the certificate at the other end of such a connection allows its node to be a server.
+func (c *Certs) MayServe(s tls.ConnectionState) bool {
+	_, clientNode, err := c.current.Load().node(s)
+	return err == nil && !clientNode
 }
 
 func (b *Bundle) config(protocol string) *tls.Config {
@@ -247,22 +267,27 @@ func (b *Bundle) config(protocol string) *tls.Config {
 	}
 }
 
-// peer is who is at the other end. The chain was verified.
-func (b *Bundle) peer(s tls.ConnectionState) (Identity, error) {
+// peer identifies the other end. It does not verify the chain.
+func (b *Bundle) peer(s tls.ConnectionState) (id Identity, clientNode bool, err error) {
 	if len(s.PeerCertificates) == 0 {
-		return Identity{}, errors.New("the other end has no certificate")
+		return id, false, errors.New("the other end has no certificate")
 	}
-	id, err := IdentityOf(s.PeerCertificates[0])
+	leaf := s.PeerCertificates[0]
+	if hasExternalIssuer(leaf, b.CAs) {
+		id, clientNode = b.scope.identify(leaf)
+		return id, clientNode, nil
+	}
+	id, err = IdentityOf(leaf)
 	if err == nil && id.Cluster != b.Self.Cluster {
 		err = fmt.Errorf("the other end is of cluster %s, this node of %s", id.Cluster, b.Self.Cluster)
 	}
-	return id, err
+	return id, IsClientNode(leaf), err
 }
 
-func (b *Bundle) node(s tls.ConnectionState) (string, error) {
-	id, err := b.peer(s)
+func (b *Bundle) node(s tls.ConnectionState) (name string, clientNode bool, err error) {
+	id, clientNode, err := b.peer(s)
 	if err == nil && id.Role != Node {
 		err = fmt.Errorf("the other end is the %s %q, and no node", id.Role, id.Name)
 	}
-	return id.Name, err
+	return id.Name, clientNode, err
 }

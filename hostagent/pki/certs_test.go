@@ -152,7 +152,7 @@ func TestClusterBesideChain(t *testing.T) {
 	cert := a.Current().Leaf
 	b := *a.Current()
 	b.Self.Cluster = theirs
-	if _, err := b.peer(tls.ConnectionState{PeerCertificates: append(a.Current().CAs[:0:0], cert)}); err == nil {
+	if _, _, err := b.peer(tls.ConnectionState{PeerCertificates: append(a.Current().CAs[:0:0], cert)}); err == nil {
 		t.Error("a certificate of another cluster passed")
 	}
 }

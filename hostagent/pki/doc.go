@@ -18,6 +18,9 @@
 // when it is read, so it cannot be trusted by mistake. Names and addresses
 // beside the URI are for clients that know a server by its address.
 //
+// A client node's certificate has the organizational unit "client-node". Every other node certificate allows its node to
+// be a server. Certificates of an external CA carry their role in a DNS name instead: see Scope.
+//
 // # On disk
 //
 // A directory of mode 0700 with files of mode 0600, named as CockroachDB does.
@@ -43,7 +46,7 @@
 //
 // Nothing is loaded that would not work or that others could read or replace:
 // a Refusal names the file, the field, what it is, what it must be, and what to
-// do. Keys are ECDSA P-256, TLS is 1.3, sessions are not resumed: a connection
+// do. Generated keys are ECDSA P-256, TLS is 1.3, sessions are not resumed: a connection
 // is as fresh as the files. Connections that are open go on when certificates
 // change.
 //

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -95,4 +96,13 @@ func IdentityOf(cert *x509.Certificate) (Identity, error) {
 		return Identity{}, fmt.Errorf("the certificate of %q has %d URIs: one says whom it speaks for", cert.Subject, len(cert.URIs))
 	}
 	return ParseIdentity(cert.URIs[0].String())
+}
+
+// clientNodeUnit is the organizational unit of a client node's certificate. The restriction is not part of the URI, so
+// that engines of earlier releases accept the certificate during an upgrade.
+const clientNodeUnit = "client-node"
+
+// IsClientNode reports whether a certificate of the cluster's own CA forbids its node to be a server.
+func IsClientNode(cert *x509.Certificate) bool {
+	return slices.Contains(cert.Subject.OrganizationalUnit, clientNodeUnit)
 }

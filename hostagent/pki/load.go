@@ -4,11 +4,13 @@
 package pki
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 )
 
@@ -17,43 +19,41 @@ type Paths struct{ CA, Cert, Key string }
 
 // Bundle is what the files said at one time. It is never changed.
 type Bundle struct {
-	Self   Identity
-	Leaf   *x509.Certificate
-	CAs    []*x509.Certificate // those that are valid, as in the file
-	pool   *x509.CertPool
-	pair   tls.Certificate
-	signer *x509.Certificate // the one of CAs that Leaf comes from
+	Self Identity
+	// ClientNode means that the certificate does not allow the node to be a server.
+	ClientNode bool
+	Leaf       *x509.Certificate
+	CAs        []*x509.Certificate // those that are valid, as in the file
+	pool       *x509.CertPool
+	pair       tls.Certificate
+	signer     *x509.Certificate // the CA in Leaf's chain that expires first
+	scope      Scope
 }
 
-// Load reads and checks the files. want says whose they must be; what is empty
+// Load reads and checks files of the cluster's own CA. want says whose they must be; what is empty
 // in it may be anything.
 func Load(p Paths, want Identity, now time.Time) (*Bundle, error) {
-	for _, path := range []string{p.CA, p.Key} {
-		if err := checkDir(filepath.Dir(path)); err != nil {
-			return nil, err
-		}
+	if _, err := LoadCAs(p.CA, want.Cluster, now); err != nil {
+		return nil, cmp.Or(p.checkDirs(), err)
 	}
-	cas, err := LoadCAs(p.CA, want.Cluster, now)
-	if err != nil {
-		return nil, err
-	}
-	leaves, err := ReadCerts(p.Cert)
-	if err != nil {
-		return nil, err
-	}
+	return Scope{}.Load(p, want, now)
+}
+
+func (p Paths) checkDirs() error {
+	return cmp.Or(checkDir(filepath.Dir(p.CA)), checkDir(filepath.Dir(p.Key)))
+}
+
+// loadOwn checks a certificate of the cluster's own CA.
+func loadOwn(p Paths, trust Trust, leaf *x509.Certificate, want Identity, now time.Time) (*Bundle, error) {
 	key, err := ReadKey(p.Key)
 	if err != nil {
 		return nil, err
 	}
-	b := &Bundle{Leaf: leaves[0], CAs: cas, pool: x509.NewCertPool()}
-	for _, c := range cas {
-		b.pool.AddCert(c)
-	}
+	b := &Bundle{Leaf: leaf, ClientNode: IsClientNode(leaf), CAs: trust.CAs, pool: trust.Pool()}
 	if b.Self, err = IdentityOf(b.Leaf); err != nil {
 		return nil, &Refusal{File: p.Cert, Field: "the URI", Have: fmt.Sprint(b.Leaf.URIs), Want: "holdfast://<cluster id>/<role>/<name>", Next: "Make the certificate with holdfast cert.", Err: err}
 	}
-	id, _ := IdentityOf(cas[0]) // LoadCAs read it
-	if want.Cluster = id.Cluster; want.Cluster != b.Self.Cluster {
+	if want.Cluster = trust.Cluster; want.Cluster != b.Self.Cluster {
 		return nil, &Refusal{File: p.Cert, Field: "cluster", Have: b.Self.Cluster, Want: fmt.Sprintf("%q, that of %s", want.Cluster, p.CA), Next: "Use the certificates of one cluster."}
 	}
 	for _, f := range []struct{ field, have, want string }{
@@ -71,20 +71,29 @@ func Load(p Paths, want Identity, now time.Time) (*Bundle, error) {
 		return nil, &Refusal{File: p.Key, Field: "the key", Have: "of another certificate", Want: "that of " + p.Cert,
 			Next: "Copy both files from one place, or make both anew with holdfast cert and -overwrite."}
 	}
-	usages := []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
-	if b.Self.Role == Node {
-		usages = append(usages, x509.ExtKeyUsageServerAuth)
-	}
-	for _, u := range usages {
-		chains, err := b.Leaf.Verify(x509.VerifyOptions{Roots: b.pool, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{u}})
-		if err != nil {
-			return nil, &Refusal{File: p.Cert, Field: "the CA", Have: b.Leaf.Issuer.CommonName, Want: "one of " + p.CA,
-				Next: "Sign the certificate anew with the CA of this cluster, or add the CA that signed it.", Err: err}
-		}
-		b.signer = chains[0][len(chains[0])-1]
+	if err := b.verify(nil, b.Self.Role == Node, now); err != nil {
+		return nil, &Refusal{File: p.Cert, Field: "the CA", Have: b.Leaf.Issuer.CommonName, Want: "one of " + p.CA,
+			Next: "Sign the certificate anew with the CA of this cluster, or add the CA that signed it.", Err: err}
 	}
 	b.pair = tls.Certificate{Certificate: [][]byte{b.Leaf.Raw}, PrivateKey: key, Leaf: b.Leaf}
 	return b, nil
+}
+
+// verify checks the chain of the bundle's own certificate, and sets signer. A node also accepts connections with it.
+func (b *Bundle) verify(intermediates []*x509.Certificate, node bool, now time.Time) error {
+	usages := []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+	if node {
+		usages = append(usages, x509.ExtKeyUsageServerAuth)
+	}
+	for _, u := range usages {
+		chains, err := b.Leaf.Verify(x509.VerifyOptions{Roots: b.pool, Intermediates: poolOf(intermediates), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{u}})
+		if err != nil {
+			return err
+		}
+		issuers := chains[0][min(1, len(chains[0])-1):] // the leaf itself, if it is a trusted CA
+		b.signer = slices.MinFunc(issuers, func(x, y *x509.Certificate) int { return x.NotAfter.Compare(y.NotAfter) })
+	}
+	return nil
 }
 
 // LoadCAs reads the CAs of a cluster, any one's where none is named, and
@@ -99,30 +108,13 @@ func LoadCAs(path, cluster string, now time.Time) ([]*x509.Certificate, error) {
 
 // checkCAs is what LoadCAs takes of the certificates that path had.
 func checkCAs(path string, all []*x509.Certificate, cluster string, now time.Time) ([]*x509.Certificate, error) {
-	var cas []*x509.Certificate
-	var first error
 	for _, c := range all {
-		id, err := IdentityOf(c)
-		if err != nil || id.Role != Authority || !c.IsCA {
+		if id, err := IdentityOf(c); err != nil || id.Role != Authority || !c.IsCA {
 			return nil, &Refusal{File: path, Field: "a certificate", Have: c.Subject.String(), Want: "a CA of Holdfast's", Next: "Leave it out; make CAs with holdfast cert create-ca.", Err: err}
 		}
-		if cluster == "" {
-			cluster = id.Cluster
-		}
-		if id.Cluster != cluster {
-			return nil, &Refusal{File: path, Field: "cluster", Have: id.Cluster, Want: fmt.Sprintf("%q", cluster), Next: "Use the CA of this cluster, and no other beside it."}
-		}
-		switch err := valid(path, c, now); {
-		case err == nil:
-			cas = append(cas, c)
-		case first == nil:
-			first = err
-		}
 	}
-	if len(cas) == 0 {
-		return nil, first
-	}
-	return cas, nil
+	trust, err := checkTrust(path, all, cluster, now)
+	return trust.CAs, err
 }
 
 func valid(path string, c *x509.Certificate, now time.Time) error {

@@ -26,7 +26,7 @@ func Probe(ctx context.Context, address string, b *Bundle) (InUse, error) {
 	var u InUse
 	asked := false
 	cfg := b.config("http/1.1")
-	cfg.RootCAs, cfg.ServerName = b.pool, b.Self.DNSName()
+	b.expect(cfg, b.Self.Name)
 	cfg.GetClientCertificate = func(r *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		asked, u.names = true, r.AcceptableCAs
 		return &b.pair, nil

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 // IDs and names that every cluster has.
@@ -23,6 +25,7 @@ type Identity struct {
 	rules    *Set
 	manages  bool // everything
 	allows   bool // what no rule is about
+	confined bool // it needs access to a node for that node's services and checks
 }
 
 // Manager may everything.
@@ -87,12 +90,23 @@ func (i *Identity) Denied(r Resource, name string, a Access) error {
 	return fmt.Errorf("%w: token with AccessorID '%s' lacks permission '%v:%v'%s", ErrDenied, i.Accessor, r, a, on)
 }
 
-// OwnNode is a node of the cluster that speaks for itself: it has proved its name, and checked what its programs register.
+// OwnNode returns the identity of a client node that acts for itself. The node has proved its name, and has authorized
+// the registrations of its local applications. It may register any service, but only on its own node.
 func OwnNode(name string) *Identity {
-	return NewIdentity("node "+name, Merge([]Rule{
+	id := NewIdentity("node "+name, Merge([]Rule{
 		{Resource: Node, Name: Node.Fold(name), Access: Write}, {Resource: Session, Name: Session.Fold(name), Access: Write}, {Resource: Service, Prefix: true, Access: Write},
-		{Resource: Node, Prefix: true, Access: Read}, {Resource: Query, Prefix: true, Access: Read},
+		{Resource: Service, Name: contract.ServersName, Access: Read}, {Resource: Node, Prefix: true, Access: Read}, {Resource: Query, Prefix: true, Access: Read},
 	}), false)
+	id.confined = true
+	return id
+}
+
+// CheckEntriesOf returns an error if the identity is confined to the catalog entries of another node.
+func (i *Identity) CheckEntriesOf(node string, a Access) error {
+	if i == nil || !i.confined {
+		return nil
+	}
+	return i.Check(Node, node, a)
 }
 
 // OwnerName is the accessor of who owns the machine of a node (Authority does not know it).

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -162,7 +163,7 @@ func (r *Registrar) due(m *kv.StateMachine, servers []contract.Member, members [
 		add(kv.Register(&reg))
 	}
 	for i := range members {
-		if members[i].Tags["role"] == "consul" {
+		if members[i].Tags["role"] == "consul" || usurps(m.Catalog(), &members[i], servers) {
 			continue
 		}
 		switch reg := ClientRegistration(&members[i], r.opts.Datacenter); members[i].Status {
@@ -183,6 +184,26 @@ func (r *Registrar) due(m *kv.StateMachine, servers []contract.Member, members [
 		}
 	}
 	return cmds
+}
+
+// usurps reports whether a gossip member claims the name of a server, or the ID of another node that has not failed. Registering it
+// would replace that node in the catalog. A renamed node is registered once its old name has failed or left.
+func usurps(catalog kv.Catalog, m *gossip.Member, servers []contract.Member) bool {
+	id := m.Tags["id"]
+	if slices.ContainsFunc(servers, func(s contract.Member) bool {
+		return strings.EqualFold(s.Node, m.Name) || id != "" && strings.EqualFold(s.NodeID, id)
+	}) {
+		return true
+	}
+	if id == "" || m.Status == gossip.Left {
+		return false
+	}
+	owner, taken := catalog.Node(id)
+	if !taken || strings.EqualFold(owner.Node, m.Name) {
+		return false
+	}
+	check, _ := SerfHealth(catalog.ChecksOf(owner.Node))
+	return check.Status != api.HealthCritical
 }
 
 // removeAfter is how long a node may lack a server before it is deregistered, with its sessions. A lost store is replaced

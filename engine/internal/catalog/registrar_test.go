@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -69,6 +70,40 @@ func TestRegistrarWaits(t *testing.T) {
 		waits := r.gracePeriod(now.Add(tc.after))
 		if tc.asked && waits("b") != tc.waits {
 			t.Errorf("after %v: %v", tc.after, !tc.waits)
+		}
+	}
+}
+
+// A gossip member cannot replace or remove another node by claiming its name or ID.
+func TestGossipDoesNotUsurp(t *testing.T) {
+	const serverID, webID, newID = "00000000-0000-4000-8000-00000000000a", "00000000-0000-4000-8000-00000000000b", "00000000-0000-4000-8000-00000000000c"
+	servers := []contract.Member{{Node: "a", NodeID: serverID, Address: "127.0.0.1:8300", Voter: true, Alive: true}}
+	member := func(name, id string, status gossip.Status) gossip.Member {
+		return gossip.Member{Name: name, Address: "127.0.0.2:8300", Status: status, Tags: map[string]string{"role": "node", "id": id}}
+	}
+	for _, tc := range []struct {
+		name    string
+		web     gossip.Status
+		claim   gossip.Member
+		applied bool
+	}{
+		{"a new node", gossip.Alive, member("new", newID, gossip.Alive), true},
+		{"a server's name", gossip.Alive, member("A", newID, gossip.Alive), false},
+		{"a server's departure", gossip.Alive, member("a", newID, gossip.Left), false},
+		{"a server's ID", gossip.Alive, member("new", serverID, gossip.Alive), false},
+		{"a live node's ID", gossip.Alive, member("new", webID, gossip.Alive), false},
+		{"a renamed node", gossip.Failed, member("new", webID, gossip.Alive), true},
+	} {
+		r, m := &Registrar{opts: Options{Datacenter: "dc1"}}, kv.New()
+		for _, status := range []gossip.Status{gossip.Alive, tc.web} {
+			if cmds := r.due(m, servers, []gossip.Member{member("web", webID, status)}, nil); len(cmds) > 0 {
+				if _, err := m.Apply(kv.AppendBatch(nil, cmds...)); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		if cmds := r.due(m, servers, []gossip.Member{tc.claim}, nil); len(cmds) > 0 != tc.applied {
+			t.Errorf("%s: %d commands", tc.name, len(cmds))
 		}
 	}
 }

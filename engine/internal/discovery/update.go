@@ -13,7 +13,7 @@ import (
 )
 
 // Update returns the list of servers that follows from the current one, raft's configuration and gossip, and whether
-// it differs from the current one.
+// it differs from the current one. members must be Verified.
 func Update(current []contract.Server, config api.RaftConfiguration, members []gossip.Member, self string) (_ []contract.Server, changed bool) {
 	var others []contract.Server
 	for _, s := range config.Servers {
@@ -38,7 +38,7 @@ func merged(now, raft []contract.Server, members []gossip.Member, self string) [
 		}
 	}
 	for _, m := range members {
-		if m.Tags["role"] == "consul" && m.Status == gossip.Alive && m.Name != self {
+		if isLiveServer(m) && m.Name != self {
 			all[m.Name] = contract.Server{Name: m.Name, Address: m.Address, Voter: true}
 		}
 	}

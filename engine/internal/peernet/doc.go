@@ -4,7 +4,7 @@
 // Package peernet connects the nodes of a cluster. All their protocols share the server port: a Mux authenticates
 // each connection, reads its preamble, and passes it to the handler for its kind and partition.
 //
-// Before a handler sees a byte, the Mux has checked the caller's certificate, the cluster ID, the server ID that the
+// Before a handler sees a byte, the Mux has checked the caller's certificate and role, the cluster ID, the server ID that the
 // caller expects and, through a Fence, that both logs have the same lineage. The package also has the two encodings
 // that the protocols share: checksummed frames and JSON messages.
 package peernet

@@ -258,17 +258,20 @@ func (m *Mux) authenticate(conn net.Conn, p *preamble) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrImpostor, err)
-	case name != p.from:
+	case name != "" && name != p.from:
 		return fmt.Errorf("%w: the certificate is that of node %q, the caller says it is %q", ErrImpostor, name, p.from)
-	case p.kind.open():
-		return nil
 	}
+	server := c.MayServe()
 	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.mu.nodes[name] {
-		return nil
+	listed := m.mu.nodes[p.from]
+	m.mu.Unlock()
+	switch {
+	case !server && (!p.kind.forClientNodes() || listed && name == ""): // a shared certificate cannot use a server's name
+		return fmt.Errorf("%w: node %q: %w", ErrImpostor, p.from, errClientNode)
+	case !listed && !p.kind.open():
+		return fmt.Errorf("%w: node %q is not in the list of servers of node %q", ErrImpostor, p.from, m.node)
 	}
-	return fmt.Errorf("%w: node %q is not in the list of servers of node %q", ErrImpostor, name, m.node)
+	return nil
 }
 
 func (m *Mux) admit(p *preamble) (func(net.Conn, string), error) {
@@ -319,7 +322,7 @@ func (m *Mux) Dial(ctx context.Context, to Peer, r Route) (net.Conn, error) {
 		return nil, err
 	}
 	if m.security != nil {
-		if conn, err = secure(ctx, conn, m.security, NodeOf(to.ID)); err != nil {
+		if conn, err = secure(ctx, conn, m.security, NodeOf(to.ID), r.Kind); err != nil {
 			return nil, fmt.Errorf("TLS with node %s at %s: %w", NodeOf(to.ID), to.Addr, err)
 		}
 	}

@@ -54,7 +54,10 @@ const (
 	KindAppend    Kind = 8
 )
 
-// open reports whether any node of the cluster may use the kind, including client nodes, and may address the peer without
+// forClientNodes reports whether a client node may use the kind.
+func (k Kind) forClientNodes() bool { return k == KindGossip || k == KindAPI }
+
+// open reports whether a node that is not in the list of servers may use the kind, and may address the peer without
 // knowing its ID.
 func (k Kind) open() bool { return k == KindGossip || k.anonymous() }
 

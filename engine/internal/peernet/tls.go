@@ -18,13 +18,23 @@ type Security interface {
 	Server() *tls.Config
 	// Dial configures one connection to the named node, or to any node of the cluster if the name is empty.
 	Dial(node string) *tls.Config
-	// Node returns the name of the node at the other end of either kind of connection.
+	// Node returns the name of the node at the other end of either kind of connection. An empty name means that its
+	// certificate is valid for any node.
 	Node(state tls.ConnectionState) (string, error)
 	// HTTPS configures the listener of the HTTP API. It does not offer HTTP/2.
 	HTTPS() *tls.Config
 	// Expirations returns when the certificates in use expire, by name.
 	Expirations() map[string]time.Time
 }
+
+// Roles is a Security whose certificates distinguish servers from client nodes. Without it, any node may be a server.
+type Roles interface {
+	// MayServe reports whether the node at the other end of a connection may be a server.
+	MayServe(state tls.ConnectionState) bool
+}
+
+// errClientNode means that a node acts as a server without a server's certificate.
+var errClientNode = errors.New("its certificate is that of a client node, which cannot be a server")
 
 // ErrImpostor means that a caller is not the node that it claims to be, or is not an expected server.
 var ErrImpostor = errors.New("the caller is refused")
@@ -34,17 +44,40 @@ var ErrImpostor = errors.New("the caller is refused")
 // 1.4 ms on a busy machine (BenchmarkHandshake in hostagent/pki). Peers reuse their connections.
 
 // authenticated is a connection that knows its peer's node after the first read.
-type authenticated interface{ Node() (string, error) }
+type authenticated interface {
+	Node() (string, error)
+	MayServe() bool
+}
 
 // secure performs the TLS handshake on a dialed connection. It closes the connection unless the peer proves to be node
-// before ctx is done.
-func secure(ctx context.Context, raw net.Conn, s Security, node string) (net.Conn, error) {
-	conn := tls.Client(raw, s.Dial(node))
-	if err := conn.HandshakeContext(ctx); err != nil {
+// before ctx is done, and to have a role that may accept the kind.
+func secure(ctx context.Context, raw net.Conn, s Security, node string, kind Kind) (net.Conn, error) {
+	conn := &securedConn{tls.Client(raw, s.Dial(node)), s}
+	err := conn.HandshakeContext(ctx)
+	if err == nil && kind != KindGossip && !conn.MayServe() {
+		err = errClientNode
+	}
+	if err != nil {
 		_ = raw.Close() // the handshake's error is returned
 		return nil, err
 	}
-	return &securedConn{conn, s}, nil
+	return conn, nil
+}
+
+// VerifyServer checks that the named node is at an address and has a server's certificate. It does nothing without TLS.
+func (m *Mux) VerifyServer(ctx context.Context, node, address string) error {
+	if m.security == nil {
+		return nil
+	}
+	conn, err := m.Dial(ctx, Peer{node, address}, Route{Kind: KindGossip})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }() // only the handshake was needed
+	if c, ok := conn.(authenticated); !ok || !c.MayServe() {
+		return errClientNode
+	}
+	return nil
 }
 
 // securedListener adds TLS to accepted connections. The handshake happens in the first read, under the reader's deadline.
@@ -70,6 +103,12 @@ type securedConn struct {
 
 // Node implements authenticated.
 func (c *securedConn) Node() (string, error) { return c.security.Node(c.ConnectionState()) }
+
+// MayServe implements authenticated.
+func (c *securedConn) MayServe() bool {
+	roles, ok := c.security.(Roles)
+	return !ok || roles.MayServe(c.ConnectionState())
+}
 
 // Close implements net.Conn. It skips the close_notify alert, on which tls.Conn blocks for up to 5 s if the peer does not
 // read. A node that exits because of a hung disk must disappear immediately, and every protocol above delimits its own

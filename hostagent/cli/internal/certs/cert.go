@@ -52,6 +52,7 @@ and bring ca.crt once more. Running engines take each over by themselves.`
 type certFiles struct {
 	dir, caKey, hostKey string
 	overwrite           bool
+	clientNode          bool
 	lifetime            time.Duration
 }
 
@@ -234,6 +235,10 @@ var certCreateNodeCommand = command.Command{
 that clients reach it by. With -csr the key stays on the node: holdfast cert request made
 it there, and the certificate is written beside the request.
 
+Use --client-node for every node with server = false. Without it, whoever holds the
+certificate can join the cluster as a server and receive all data.
+
+  $ holdfast cert create-node web-1 10.0.1.1 --client-node --certs-dir=certs
   $ holdfast cert create-node a 10.0.0.1 db1.example.com --certs-dir=certs
   $ holdfast cert create-node a 10.0.0.1 --certs-dir=certs --csr=from-a/node.csr`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -242,6 +247,7 @@ it there, and the certificate is written beside the request.
 		f.defineCA(flags)
 		f.defineNew(flags, pki.LeafLifetime)
 		csr := flags.String("csr", "", "a `request` that the node made")
+		flags.BoolVar(&f.clientNode, "client-node", false, "issue it for a client node, which can never be a server")
 		return func(_ context.Context, args []string) error {
 			if len(args) == 0 {
 				return command.Usage("the node's name is needed: create-node NAME [ADDRESS…]")
@@ -312,7 +318,13 @@ func (f *certFiles) sign(env *command.Env, ca *pki.CA, id pki.Identity, hosts []
 		}
 		pub = key.Public()
 	}
-	cert, err := ca.Sign(pub, id, hosts, time.Now(), f.lifetime)
+	var cert *x509.Certificate
+	var err error
+	if f.clientNode {
+		cert, err = ca.SignClientNode(pub, id.Name, hosts, time.Now(), f.lifetime)
+	} else {
+		cert, err = ca.Sign(pub, id, hosts, time.Now(), f.lifetime)
+	}
 	if err != nil {
 		return command.Usage("%w", err)
 	}
@@ -324,7 +336,7 @@ func (f *certFiles) sign(env *command.Env, ca *pki.CA, id pki.Identity, hosts []
 	if err := pki.WriteCerts(to.Cert, cert); err != nil {
 		return err
 	}
-	fmt.Fprintf(env.Stdout, "%s: %s %s, valid until %s\n", to.Cert, id.Role, id.Name, date(cert.NotAfter))
+	fmt.Fprintf(env.Stdout, "%s: %s %s, valid until %s\n", to.Cert, roleOf(cert, id), id.Name, date(cert.NotAfter))
 	return nil
 }
 

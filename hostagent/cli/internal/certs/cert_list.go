@@ -113,11 +113,19 @@ func describeCert(file string, cert *x509.Certificate) listedCert {
 	if err != nil {
 		c.Problem = err.Error()
 	} else {
-		c.Role, c.Name, c.Cluster = string(id.Role), id.Name, id.Cluster
+		c.Role, c.Name, c.Cluster = roleOf(cert, id), id.Name, id.Cluster
 	}
 	for _, ip := range cert.IPAddresses {
 		c.Addresses = append(c.Addresses, ip.String())
 	}
 	c.Addresses = append(c.Addresses, cert.DNSNames...)
 	return c
+}
+
+// roleOf returns the role that is shown for a certificate of the cluster's own CA.
+func roleOf(cert *x509.Certificate, id pki.Identity) string {
+	if pki.IsClientNode(cert) {
+		return "client-node"
+	}
+	return string(id.Role)
 }

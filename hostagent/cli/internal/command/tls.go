@@ -5,7 +5,6 @@ package command
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"flag"
 	"time"
 
@@ -40,20 +39,17 @@ func (c *clientCerts) config() (*tls.Config, error) {
 	case c.cert != "" && c.ca == "":
 		return nil, Usage("-client-cert needs -ca-file, the cluster's ca.crt")
 	case c.cert != "":
-		b, err := pki.Load(pki.Paths{CA: c.ca, Cert: c.cert, Key: c.key}, pki.Identity{}, time.Now())
+		b, err := pki.Scope{}.Load(pki.Paths{CA: c.ca, Cert: c.cert, Key: c.key}, pki.Identity{}, time.Now())
 		if err != nil {
 			return nil, err
 		}
 		cfg.RootCAs, cfg.Certificates = b.Pool(), []tls.Certificate{b.Certificate()}
 	case c.ca != "":
-		cas, err := pki.LoadCAs(c.ca, "", time.Now())
+		trust, err := pki.LoadTrust(c.ca, "", time.Now())
 		if err != nil {
 			return nil, err
 		}
-		cfg.RootCAs = x509.NewCertPool()
-		for _, ca := range cas {
-			cfg.RootCAs.AddCert(ca)
-		}
+		cfg.RootCAs = trust.Pool()
 	}
 	return cfg, nil
 }

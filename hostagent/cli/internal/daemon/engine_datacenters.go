@@ -19,7 +19,7 @@ func datacenters(all []config.OtherDatacenter) (out []node.Datacenter, err error
 	for _, d := range all {
 		to := node.Datacenter{Name: d.Name, Addresses: d.Addresses}
 		if d.CAFile != "" || d.CertFile != "" || d.KeyFile != "" {
-			b, err := pki.Load(pki.Paths{CA: d.CAFile, Cert: d.CertFile, Key: d.KeyFile}, pki.Identity{}, time.Now())
+			b, err := pki.Scope{}.Load(pki.Paths{CA: d.CAFile, Cert: d.CertFile, Key: d.KeyFile}, pki.Identity{}, time.Now())
 			if err != nil {
 				return nil, &agentapi.Error{What: "the configuration is refused", Why: fmt.Sprintf("other_datacenters %q: %v", d.Name, err),
 					Next: "Give ca_file, cert_file and key_file of a client of that cluster: holdfast cert create-client there.", Field: "other_datacenters"}

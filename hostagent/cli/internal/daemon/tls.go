@@ -12,30 +12,33 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 )
 
-// complete makes a configuration of its keys. A cluster that nobody gave an id
-// has that of its CA.
+// complete builds the configuration. A cluster without a configured ID takes the one in its CA, if that has one.
 func complete(f *config.File) (*config.Config, error) {
 	if ca, _, _ := f.CertFiles(); ca != "" && f.Cluster.ID == "" {
-		cas, err := pki.LoadCAs(ca, "", time.Now())
+		trust, err := pki.LoadTrust(ca, "", time.Now())
 		if err != nil {
 			return nil, err
 		}
-		id, err := pki.IdentityOf(cas[0])
-		if err != nil {
-			return nil, err
-		}
-		f.Cluster.ID = id.Cluster
+		f.Cluster.ID = trust.Cluster
 	}
-	return f.Config()
+	c, err := f.Config()
+	if err == nil && c.TLS != nil {
+		c.TLS.Domain = f.Domain
+	}
+	return c, err
 }
 
-// openCerts opens an engine's certificates, nil where it has none. They must be
-// those of the node and the cluster of the configuration.
+// openCerts opens an engine's certificates, or returns nil without TLS. They must match the node, its role and its cluster.
 func openCerts(c *config.Config, log hclog.Logger) (*pki.Certs, error) {
 	if c.TLS == nil {
 		return nil, nil
 	}
-	return pki.Open(pki.Paths{CA: c.TLS.CA, Cert: c.TLS.Cert, Key: c.TLS.Key},
+	certs, err := pki.Open(pki.Paths{CA: c.TLS.CA, Cert: c.TLS.Cert, Key: c.TLS.Key},
 		pki.Identity{Cluster: c.Cluster.ID, Role: pki.Node, Name: c.Node},
-		pki.Options{AnyClient: c.TLS.AnyClient, Logger: log.Named("tls")})
+		pki.Options{AnyClient: c.TLS.AnyClient, Server: c.Client == nil, Scope: pki.Scope{Datacenter: c.Datacenter, Domain: c.TLS.Domain}, Logger: log.Named("tls")})
+	if err == nil && c.Client != nil && !certs.Current().ClientNode {
+		log.Warn("the certificate of this client node also allows it to join as a server and receive all data",
+			"next", "issue one with holdfast cert create-node --client-node, and then rotate the CA")
+	}
+	return certs, err
 }

@@ -1,0 +1,169 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package pki
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Scope selects the DNS names that assign roles in certificates of an external CA, as in Consul:
+//
+//	server.<datacenter>.<domain>   a server
+//	client.<datacenter>.<domain>   a client node
+//
+// An additional name <node>.server.… or <node>.client.… restricts the certificate to that node. Any other certificate of
+// the CA is an API client's. The defaults are dc1 and consul.
+type Scope struct{ Datacenter, Domain string }
+
+func (s Scope) name(role string) string {
+	return strings.ToLower(role + "." + cmp.Or(s.Datacenter, "dc1") + "." + cmp.Or(strings.Trim(s.Domain, "."), "consul"))
+}
+
+// identify returns the role and node name in a certificate of an external CA. Wildcards grant no role.
+func (s Scope) identify(cert *x509.Certificate) (id Identity, clientNode bool) {
+	for _, role := range []string{"server", "client"} {
+		grants := func(name string) bool { return strings.EqualFold(name, s.name(role)) }
+		if !slices.ContainsFunc(cert.DNSNames, grants) {
+			continue
+		}
+		id.Role = Node
+		for _, name := range cert.DNSNames {
+			if node, rest, _ := strings.Cut(name, "."); grants(rest) && node != "*" {
+				id.Name = node
+				break
+			}
+		}
+		return id, role == "client"
+	}
+	return Identity{Role: Client, Name: cert.Subject.CommonName}, false
+}
+
+// Trust is the content of a CA file that may have external CAs, the cluster's own, or both.
+type Trust struct {
+	// CAs are the ones that are currently valid.
+	CAs []*x509.Certificate
+	// Cluster is the ID in the cluster's own CAs. It is empty if all CAs are external.
+	Cluster string
+}
+
+// LoadTrust is like LoadCAs, but also accepts external CAs.
+func LoadTrust(path, cluster string, now time.Time) (Trust, error) {
+	all, err := ReadCerts(path)
+	if err != nil {
+		return Trust{}, err
+	}
+	return checkTrust(path, all, cluster, now)
+}
+
+func checkTrust(path string, all []*x509.Certificate, cluster string, now time.Time) (t Trust, err error) {
+	var invalid error
+	for _, c := range all {
+		if !c.IsCA {
+			return t, &Refusal{File: path, Field: "a certificate", Have: c.Subject.String(), Want: "a CA", Next: "Remove it from the CA file."}
+		}
+		if id, own := authorityOf(c); own {
+			if t.Cluster = cmp.Or(t.Cluster, cluster, id.Cluster); id.Cluster != t.Cluster {
+				return t, &Refusal{File: path, Field: "cluster", Have: id.Cluster, Want: fmt.Sprintf("%q", t.Cluster), Next: "Use the CA of this cluster, and no other beside it."}
+			}
+		}
+		if err := valid(path, c, now); err != nil {
+			invalid = cmp.Or(invalid, err)
+			continue
+		}
+		t.CAs = append(t.CAs, c)
+	}
+	if len(t.CAs) == 0 {
+		return t, invalid
+	}
+	return t, nil
+}
+
+// authorityOf returns the identity of a CA that NewCA created. own is false for an external CA.
+func authorityOf(c *x509.Certificate) (id Identity, own bool) {
+	id, err := IdentityOf(c)
+	return id, err == nil && id.Role == Authority
+}
+
+func isExternal(ca *x509.Certificate) bool {
+	_, own := authorityOf(ca)
+	return !own
+}
+
+// Pool returns the CAs as a pool.
+func (t Trust) Pool() *x509.CertPool { return poolOf(t.CAs) }
+
+func poolOf(certs []*x509.Certificate) *x509.CertPool {
+	pool := x509.NewCertPool()
+	for _, c := range certs {
+		pool.AddCert(c)
+	}
+	return pool
+}
+
+// hasExternalIssuer reports whether a leaf has to be verified against, and identified by the rules of, an external CA.
+func hasExternalIssuer(leaf *x509.Certificate, cas []*x509.Certificate) bool {
+	return slices.ContainsFunc(cas, isExternal) && Issuer(leaf, slices.DeleteFunc(slices.Clone(cas), isExternal)) == nil
+}
+
+// Load is like the function Load, but also accepts external CAs and their certificates. The certificate file may have
+// intermediates after the leaf, and the key may be RSA, ECDSA or Ed25519.
+func (s Scope) Load(p Paths, want Identity, now time.Time) (*Bundle, error) {
+	if err := p.checkDirs(); err != nil {
+		return nil, err
+	}
+	trust, err := LoadTrust(p.CA, want.Cluster, now)
+	if err != nil {
+		return nil, err
+	}
+	chain, err := ReadCerts(p.Cert)
+	if err != nil {
+		return nil, err
+	}
+	if !hasExternalIssuer(chain[0], trust.CAs) {
+		b, err := loadOwn(p, trust, chain[0], want, now)
+		if err == nil {
+			b.scope = s
+		}
+		return b, err
+	}
+	key, err := read(p.Key, true)
+	if err != nil {
+		return nil, err
+	}
+	return s.external(p, trust, chain, key, want, now)
+}
+
+// external checks a certificate of an external CA. p names the sources in errors.
+func (s Scope) external(p Paths, trust Trust, chain []*x509.Certificate, key []byte, want Identity, now time.Time) (*Bundle, error) {
+	b := &Bundle{Leaf: chain[0], CAs: trust.CAs, pool: trust.Pool(), scope: s}
+	b.Self, b.ClientNode = s.identify(b.Leaf)
+	b.Self.Cluster, b.Self.Name = cmp.Or(trust.Cluster, want.Cluster), cmp.Or(b.Self.Name, want.Name)
+	switch {
+	case want.Role == Node && b.Self.Role != Node:
+		return nil, &Refusal{File: p.Cert, Field: "the list of DNS names", Have: strings.Join(b.Leaf.DNSNames, ", "),
+			Want: fmt.Sprintf("one with %s for a server, or %s for a client node", s.name("server"), s.name("client")),
+			Next: "Issue the certificate with that name, or correct datacenter and domain."}
+	case want.Name != "" && b.Self.Name != want.Name:
+		return nil, &Refusal{File: p.Cert, Field: "name", Have: b.Self.Name, Want: fmt.Sprintf("%q", want.Name), Next: "Use the certificate of this node, or correct node_name."}
+	}
+	if err := valid(p.Cert, b.Leaf, now); err != nil {
+		return nil, err
+	}
+	var err error
+	if b.pair, err = tls.X509KeyPair(EncodeCerts(chain...), key); err != nil { // the error may quote the file
+		return nil, &Refusal{File: p.Key, Field: "the key", Have: "invalid, or of another certificate", Want: "the unencrypted PEM key of " + p.Cert,
+			Next: "Use the key that the certificate was issued for, and put the certificate before its intermediates."}
+	}
+	if err := b.verify(chain[1:], want.Role == Node, now); err != nil {
+		return nil, &Refusal{File: p.Cert, Field: "the CA", Have: b.Leaf.Issuer.CommonName, Want: "one of " + p.CA + ", or an intermediate that follows the certificate",
+			Next: "Append all intermediates to the certificate. A node's certificate must allow both server and client authentication.", Err: err}
+	}
+	return b, nil
+}
