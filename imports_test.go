@@ -49,11 +49,11 @@ var layers = []struct{ name, packages string }{
 	{"server port", "engine/internal/peernet"},
 	{"contracts", "engine/internal/feature engine/internal/contract"},
 	{"components", `engine/kv engine/failover engine/logstore/... engine/verify engine/store engine/vfs/... engine/mountinfo engine/options
-		engine/telemetry engine/internal/acl engine/internal/backup/... engine/internal/brief engine/internal/checks engine/internal/distance
+		engine/telemetry engine/internal/acl engine/internal/admission engine/internal/backup/... engine/internal/brief engine/internal/checks engine/internal/distance
 		engine/internal/divergence engine/internal/gossip engine/internal/lineage engine/internal/names engine/internal/prepared
 		engine/internal/filter engine/internal/pattern engine/internal/quorum engine/internal/readiness engine/internal/relay engine/internal/revocation engine/internal/socket engine/internal/stdlog`},
 	{"base", `engine/api engine/internal/direct engine/internal/seal
-		internal/aclrules internal/build internal/health internal/nearest internal/step internal/textfile/...`},
+		internal/aclrules internal/build internal/health internal/memlimit internal/nearest internal/step internal/textfile/...`},
 }
 
 // layerOf returns the index of a package's layer, or -1.

@@ -10,8 +10,8 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -188,18 +188,10 @@ func readBody(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, erro
 	if n == 0 {
 		return nil, nil
 	}
-	if n < 0 || n > 4096 {
-		// What fits a packet has come with the header. For the rest a client
-		// has bodyTimeout, so that many slow ones cannot hold memory for long.
-		rc := http.NewResponseController(w)
-		if rc.SetReadDeadline(time.Now().Add(bodyTimeout)) == nil { // else not a connection, but a test
-			defer func() { _ = rc.SetReadDeadline(time.Time{}) }() // as it was; a broken connection shows by itself
-		}
-	}
 	if n < 0 {
 		b, err := io.ReadAll(io.LimitReader(r.Body, limit+1))
 		if err != nil {
-			return nil, bodyError(err)
+			return nil, bodyError(w, err)
 		}
 		if int64(len(b)) > limit {
 			return nil, tooLarge(int64(len(b)), limit)
@@ -208,13 +200,15 @@ func readBody(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, erro
 	}
 	b := make([]byte, n)
 	if _, err := io.ReadFull(r.Body, b); err != nil {
-		return nil, bodyError(err)
+		return nil, bodyError(w, err)
 	}
 	return b, nil
 }
 
-func bodyError(err error) error {
-	return &statusError{http.StatusBadRequest, fmt.Sprintf("the body did not arrive: %v", err)}
+func bodyError(w http.ResponseWriter, err error) error {
+	w.Header().Set("Connection", "close") // the rest of the body must not be read as a request
+	status, text := admission.BodyError(err)
+	return &statusError{status, text}
 }
 
 func tooLarge(n, limit int64) error {

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -52,6 +53,9 @@ func fail(w http.ResponseWriter, status int, text string) {
 	h := w.Header()
 	h["Content-Type"] = textType
 	h["X-Content-Type-Options"] = nosniff
+	if status == http.StatusTooManyRequests {
+		h.Set("Retry-After", "1")
+	}
 	w.WriteHeader(status)
 	_, _ = w.Write([]byte(text)) // a client that left is no news
 }
@@ -67,11 +71,16 @@ func (h *handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 // failErr turns an error into an answer, by its class.
 func (h *handler) failErr(w http.ResponseWriter, err error) {
 	var se *statusError
+	var limited *admission.Refusal
 	switch {
 	case deniedStatus(err) != 0:
 		fail(w, deniedStatus(err), err.Error())
 	case errors.As(err, &se):
 		fail(w, se.status, se.text)
+	case errors.As(err, &limited):
+		limited.Respond(w)
+	case errors.Is(err, admission.ErrQuota):
+		fail(w, http.StatusInsufficientStorage, err.Error())
 	case errors.Is(err, ErrNotReady):
 		w.Header()[NotReadyHeader] = yes
 		if errors.Is(err, contract.ErrSetupPending) {

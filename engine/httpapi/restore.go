@@ -36,7 +36,7 @@ func (h *handler) restore(w http.ResponseWriter, r *http.Request, p *params) err
 		o.Partition = p.partition
 	}
 	rc := http.NewResponseController(w)
-	err := h.restoreOne(r, rc, o)
+	err := h.restoreOne(r, o)
 	_ = rc.SetWriteDeadline(time.Now().Add(archiveTime)) // that of the whole answer may be over
 	if err == nil || rc.EnableFullDuplex() != nil {
 		return err
@@ -51,11 +51,11 @@ func (h *handler) restore(w http.ResponseWriter, r *http.Request, p *params) err
 }
 
 // restoreOne restores while no other restore is under way here.
-func (h *handler) restoreOne(r *http.Request, rc *http.ResponseController, o RestoreOptions) error {
+func (h *handler) restoreOne(r *http.Request, o RestoreOptions) error {
 	select {
 	case h.restoring <- struct{}{}:
 		defer func() { <-h.restoring }()
-		return h.restorer.Restore(r.Context(), &patientBody{r.Body, rc}, o)
+		return h.restorer.Restore(r.Context(), r.Body, o)
 	default:
 		return errRestoring
 	}
@@ -76,20 +76,4 @@ func (w *atOnce) Write(b []byte) (int, error) {
 	w.Header().Set("Content-Length", strconv.Itoa(len(b)))
 	w.ResponseWriter.WriteHeader(w.status)
 	return w.ResponseWriter.Write(b)
-}
-
-// patientBody bounds the time of each read.
-type patientBody struct {
-	r  io.Reader
-	rc *http.ResponseController
-}
-
-func (p *patientBody) Read(b []byte) (int, error) {
-	_ = p.rc.SetReadDeadline(time.Now().Add(archiveTime)) // what has no deadline is a test
-	n, err := p.r.Read(b)
-	if err != nil {
-		// The server reads on, to notice a client that leaves: a deadline would look like one.
-		_ = p.rc.SetReadDeadline(time.Time{})
-	}
-	return n, err
 }

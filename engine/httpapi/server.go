@@ -18,6 +18,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/prepared"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/revocation"
@@ -59,6 +60,8 @@ type Config struct {
 	Restrictions Restrictions
 	// Times bound what clients may ask for.
 	Times Times
+	// Admission limits clients; nil imposes no limits. The type is internal, so setting it from another module is not supported.
+	Admission *admission.Controller
 }
 
 // Times are how long clients may ask for something to last. Zero is Consul's default.
@@ -76,7 +79,6 @@ func (t Times) withDefaults() Times {
 // writeTimeout, which bounds a slow reader of a large list.
 const (
 	readHeaderTimeout = 10 * time.Second
-	bodyTimeout       = 30 * time.Second
 	writeTimeout      = 5 * time.Minute
 	idleTimeout       = 2 * time.Minute
 	maxHeaderBytes    = 64 << 10
@@ -88,9 +90,14 @@ func NewServer(cfg Config) *http.Server {
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
 	}
+	bodyTimeout := admission.DefaultBodyTimeout
+	if cfg.Admission != nil {
+		bodyTimeout = cfg.Admission.BodyTimeout()
+	}
 	return &http.Server{
 		Handler:           NewHandler(cfg),
 		ReadHeaderTimeout: readHeaderTimeout,
+		ReadTimeout:       bodyTimeout, // it ends with the body, so it does not affect blocking queries
 		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
@@ -99,7 +106,9 @@ func NewServer(cfg Config) *http.Server {
 }
 
 // NewHandler returns the whole API as one handler.
-func NewHandler(cfg Config) http.Handler {
+func NewHandler(cfg Config) http.Handler { return newHandler(cfg).limited(cfg.Admission) }
+
+func newHandler(cfg Config) *handler {
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
 	}

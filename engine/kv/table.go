@@ -98,6 +98,7 @@ type table struct {
 	txn     *iradix.Txn[*row]  // of the entry that is being applied, if it changes a row
 	changed uint64             // index of the last change
 	loaded  uint64             // that of the newest load: of rows whose own is 0
+	bytes   int64              // the sum of rowBytes
 }
 
 // of is an index of a row, as view.of is one of a key.
@@ -135,12 +136,15 @@ func (t *table) put(name, value []byte, index uint64) {
 	r := &row{value: buf[len(name):], create: index, modify: index}
 	if old, existed := t.begin().Insert(buf[:len(name):len(name)], r); existed {
 		r.create = old.create
+		t.bytes -= rowBytes(name, old.value)
 	}
+	t.bytes += rowBytes(name, value)
 	t.changed = index
 }
 
 func (t *table) delete(name []byte, index uint64) {
-	if _, existed := t.begin().Delete(name); existed {
+	if old, existed := t.begin().Delete(name); existed {
+		t.bytes -= rowBytes(name, old.value)
 		t.changed = index
 	}
 }
@@ -196,7 +200,10 @@ func (r *reader) row() (t tableID, name []byte, one *row, err error) {
 // restore puts a row where a snapshot had it.
 func (t *table) restore(name []byte, r *row) {
 	buf := append(append(make([]byte, 0, len(name)+len(r.value)), name...), r.value...)
-	t.begin().Insert(buf[:len(name):len(name)], &row{value: buf[len(name):], create: r.create, modify: r.modify})
+	if old, existed := t.begin().Insert(buf[:len(name):len(name)], &row{value: buf[len(name):], create: r.create, modify: r.modify}); existed {
+		t.bytes -= rowBytes(name, old.value)
+	}
+	t.bytes += rowBytes(name, r.value)
 	t.changed = max(t.changed, r.modify)
 }
 

@@ -4,6 +4,7 @@
 package node
 
 import (
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/auth"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/clientnode"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
@@ -39,6 +40,10 @@ type (
 	Datacenter = frontend.Datacenter
 	// Timing holds raft's timeouts. The defaults suit a LAN.
 	Timing = contract.Timing
+	// Limits restrict memory, data, connections and request rates. The zero value sets no data quota.
+	Limits = admission.Limits
+	// Rate is a limit in requests per second.
+	Rate = admission.Rate
 )
 
 type (

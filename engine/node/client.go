@@ -26,7 +26,7 @@ func StartClient(cfg Config, dir string) (*Client, error) {
 		return nil, err
 	}
 	return clientnode.Start(clientnode.Options{
-		Options: cfg.frontend(), Cluster: cfg.Cluster, ConfigHash: cfg.ConfigHash, Dir: dir, RetryWindow: cfg.RetryWindow, OwnerToken: cfg.OwnerToken,
+		Options: cfg.frontend(), Cluster: cfg.Cluster, ConfigHash: cfg.ConfigHash, Dir: dir, OwnerToken: cfg.OwnerToken,
 		RunningConfig: cfg.RunningConfig,
 	})
 }

@@ -113,6 +113,8 @@ type Config struct {
 	ConfigProblems []api.Problem
 	// Times limit the durations that clients may request.
 	Times httpapi.Times
+	// Limits restrict memory, data, connections and request rates.
+	Limits Limits
 	// Timing holds raft's timeouts.
 	Timing Timing
 	// Gossip configures the node's membership in the gossip pool; nil disables gossip.
@@ -162,6 +164,7 @@ func (c *Config) setDefaults() {
 	setDefault(&c.Failover.Mode, FailoverDisabled)
 	setDefault(&c.RetryWindow, 7*time.Second)
 	setDefault(&c.OpenTimeout, 40*time.Second)
+	c.Limits = c.Limits.WithDefaults()
 	t := &c.Timing
 	setDefault(&t.HeartbeatTimeout, time.Second)
 	setDefault(&t.ElectionTimeout, t.HeartbeatTimeout)
@@ -459,6 +462,7 @@ func (c *Config) frontend() frontend.Options {
 	return frontend.Options{
 		Node: c.Node, NodeID: c.NodeID, ClusterID: c.ClusterID, Version: c.Version, Datacenter: c.Datacenter, Servers: c.Servers,
 		ServerAddress: c.serverAddress(), AdvertiseAddress: c.AdvertiseAddress, HTTPAddress: c.HTTPAddress, HTTPSAddress: c.HTTPSAddress,
+		Limits: c.Limits, RetryWindow: c.RetryWindow,
 		HTTPHosts: c.HTTPHosts, DisableFastPath: c.DisableHTTPFastPath, DNSAddress: c.DNSAddress, Domain: c.Domain,
 		Restrictions: c.Restrictions, ConfigProblems: c.ConfigProblems,
 		Gossip: c.Gossip, Network: c.Network, ListenHTTP: c.ListenHTTP, Security: c.Security, Times: c.Times, Reload: c.Reload, Stop: c.Stop, Logger: c.Logger,

@@ -4,6 +4,7 @@
 package node
 
 import (
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/membership"
@@ -13,6 +14,8 @@ import (
 var (
 	// ErrBusy is returned by Apply and Read if a queue is full. The request had no effect.
 	ErrBusy = contract.ErrBusy
+	// ErrQuota is returned by Apply for a command that would add data beyond Limits.DataQuota. It had no effect.
+	ErrQuota = admission.ErrQuota
 	// ErrStopping is returned for requests that a shutdown interrupts.
 	ErrStopping = contract.ErrStopping
 	// ErrLogDamaged is returned by Start if an entry of the log cannot be read.

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/console"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/auth"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/live"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/catalog"
@@ -38,6 +39,7 @@ type Node struct {
 	origin  uint64 // of the IDs of this process's writes
 	front   *frontend.Frontend
 	backups *live.Backups
+	quota   *admission.Quota
 
 	// Set by start, in this order. Constant afterwards.
 	stores     *stores.Set
@@ -70,6 +72,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		cfg: cfg, log: cfg.Logger, started: time.Now(),
 		origin: rand.Uint64() | 1, // random, and never 0
 		front:  frontend.New(cfg.frontend()),
+		quota:  admission.NewQuota(cfg.Limits.DataQuota, cfg.Logger),
 	}
 	n.backups = n.newBackups()
 	clock := stores.NewDeadline(cfg.OpenTimeout)

@@ -106,6 +106,7 @@ func (n *Node) connect(log *stores.Log, snapshots raft.SnapshotStore) *partition
 	o := replica.Options{
 		Node: cfg.Node, Address: cfg.AdvertiseAddress, Log: log, Endpoint: endpoint, Timing: cfg.Timing, LogStore: cfg.RaftLogStore,
 		RetryWindow: cfg.RetryWindow, Origin: n.origin, OnWrite: n.writes.Add, OnFail: n.front.Fail, Logger: n.log,
+		Quota: n.quota, Memory: cfg.Limits.Memory / int64(len(cfg.Stores)),
 	}
 	if isDefault {
 		o.OnSettings = n.onSettings

@@ -58,6 +58,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 		add(health.Other, p.Log().Problem(), p.members.Problem(), p.DiskFull())
 		placement = cmp.Or(placement, p.members.PlacementProblem())
 	}
+	add(health.DataQuota, n.quota.Problem())
 	add(health.Placement, placement)
 	found = append(found, n.front.Problems(now)...)
 	found = append(found, n.differences.Problems()...)
@@ -111,6 +112,7 @@ func (n *Node) Host() httpapi.Host {
 // measure sets the gauges, and compares raft's servers with gossip's. It reads memory only, so it continues while every disk hangs.
 func (n *Node) measure(now time.Time) {
 	n.backups.Measure()
+	n.quota.Measure()
 	for _, p := range n.partitions {
 		p.Log().Measure(p.DiskFull() != nil)
 		p.hashes.Measure()

@@ -57,6 +57,8 @@ var catalogue = []Description{
 	{"kv.retries", "counter", perPartition, "Attempts of a write after its first one."},
 
 	// Disks and the failover log.
+	{"storage.data.quota", "gauge", nil, "Size of the data at which writes that add data are refused, in bytes."},
+	{"storage.data.size", "gauge", nil, "Estimated memory of the data of all partitions, in bytes."},
 	{"storage.disk.free", "gauge", perStore, "Free bytes of the data disk."},
 	{"storage.disk.full", "gauge", perStore, "1 while the data disk is too full for new keys."},
 	{"storage.disk.size", "gauge", perStore, "Size of the data disk's file system in bytes."},
@@ -90,7 +92,8 @@ var catalogue = []Description{
 	{"backup.last.time", "gauge", nil, "When the newest backup was begun, in seconds since 1970, 0 where there is none."},
 
 	// Clients, certificates and the engine's own log.
-	{"http.connections.refused", "counter", nil, "Connections of clients that were closed because all others were busy."},
+	{"http.connections.refused", "counter", nil, "Connections of clients that were refused because all others were busy."},
+	{"http.requests.limited", "counter", []string{"limit"}, "Requests that exceeded a limit, including those that the permissive mode allowed."},
 	{"log.buffered.bytes", "gauge", perSink, "Bytes of log lines that wait for the sink."},
 	{"log.messages.dropped", "counter", perSink, "Log lines that were dropped because the sink's buffer was full."},
 	{"log.sink.errors", "counter", perSink, "Writes to the sink that failed."},

@@ -191,13 +191,33 @@ groups:
             not the store's, or enlarge the disk: the engine goes on by itself.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdiskfull
 
+      - alert: HoldfastDataQuotaFilling
+        expr: storage_data_size{job="holdfast"} / (storage_data_quota{job="holdfast"} > 0) >= 0.8 < 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the data uses {{ $value | humanizePercentage }} of its quota"
+          description: >-
+            At the quota, writes that add data are refused. Delete data, give the servers more memory, or raise limits.data_quota.
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdataquotafilling
+
+      - alert: HoldfastDataQuotaExceeded
+        expr: storage_data_size{job="holdfast"} / (storage_data_quota{job="holdfast"} > 0) >= 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the data quota is exceeded"
+          description: >-
+            While this server leads, writes that add data fail with status 507. Reads, deletes and renewals succeed. Delete data, give the servers
+            more memory, or raise limits.data_quota.
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdataquotaexceeded
+
       - alert: HoldfastClientsTurnedAway
         expr: increase(http_connections_refused{job="holdfast"}[5m]) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: {{ $value | humanize }} clients were turned away in five minutes"
           description: >-
-            Clients have as many busy connections as the limit of open files leaves for them. The engine's log has the figures. Raise LimitNOFILE, or find the
+            Clients have as many busy connections as the node allows. The engine's log has the figures. Raise LimitNOFILE or limits.http_max_conns, or find the
             client that opens a connection per request.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastclientsturnedaway
 

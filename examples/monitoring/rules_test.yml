@@ -113,6 +113,27 @@ tests:
         eval_time: 45m
         exp_samples: []
 
+  - name: the data reaches its quota, and some is deleted
+    interval: 1m
+    input_series:
+      - {series: 'storage_data_size{job="holdfast",cluster="c",node="a"}', values: '79x9 80x9 101x9 50x9'}
+      - {series: 'storage_data_quota{job="holdfast",cluster="c",node="a"}', values: '100x39'}
+      - {series: 'storage_data_size{job="holdfast",cluster="c",node="b"}', values: '500x39'}
+      - {series: 'storage_data_quota{job="holdfast",cluster="c",node="b"}', values: '0x39'}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="HoldfastDataQuotaFilling",severity="warning",node="a"}', value: 1}]
+      - expr: *firing
+        eval_time: 25m
+        exp_samples: [{labels: '{alertname="HoldfastDataQuotaExceeded",severity="critical",node="a"}', value: 1}]
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: []
+
   - name: a client opens a connection per request
     interval: 1m
     input_series:

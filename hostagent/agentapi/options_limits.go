@@ -24,6 +24,12 @@ type RequestLimits struct {
 	ClientWriteRate int    `json:"client_write_rate,omitempty" tfsdk:"client_write_rate" min:"1" doc:"Writes of one token. Requests without a token are counted by IP address or client node."`
 }
 
+// The modes of RequestLimits in which the rates apply.
+const (
+	PermissiveMode = "permissive"
+	EnforcingMode  = "enforcing"
+)
+
 // sizeFrom returns a check for sizes of at least the given number of bytes.
 func sizeFrom(least int64) func(string) bool {
 	return func(v string) bool {

@@ -47,6 +47,8 @@ const (
 	SetupPending       Kind = "setup_pending"
 	Joining            Kind = "joining"
 	Lagging            Kind = "lagging"
+	DataQuota          Kind = "data_quota"
+	Overloaded         Kind = "overloaded"
 	Backup             Kind = "backup"
 	Certificate        Kind = "certificate"
 	Unenforced         Kind = "security_not_enforced"
@@ -100,6 +102,8 @@ var kinds = []kindInfo{
 	{SetupPending, repairable, "The cluster does not accept clients yet"},
 	{Joining, down | repairable, "A server is not a full member of the cluster yet"},
 	{Lagging, noQuorum, "A server lags behind the leader"},
+	{DataQuota, 0, "The data is near or above its quota"},
+	{Overloaded, 0, "A node refuses requests because it is overloaded"},
 	{Backup, 0, "Backups are failing"},
 	{Certificate, 0, "A certificate is expiring"},
 	{Unenforced, 0, "A security setting is not enforced"},

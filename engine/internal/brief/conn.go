@@ -36,6 +36,8 @@ type Conn struct {
 	// idle is since when it waits for a request, in nanoseconds since 1970:
 	// inUse while there is one, gone when the connection is not served here.
 	idle atomic.Int64
+	// partial is since when the headers of a request are incomplete, in the same unit, or 0.
+	partial atomic.Int64
 
 	buf  []byte // what was read: buf[from:to] is not used yet
 	from int
@@ -71,6 +73,12 @@ const (
 func (c *Conn) Idle() (since time.Time, ok bool) {
 	ns := c.idle.Load()
 	return time.Unix(0, ns), ns > 0
+}
+
+// Receiving reports whether the client has sent only a part of a request's headers, and since when.
+func (c *Conn) Receiving() (since time.Time, ok bool) {
+	ns := c.partial.Load()
+	return time.Unix(0, ns), ns != 0
 }
 
 // Here tells whether the connection is served here.
@@ -160,6 +168,7 @@ func (c *Conn) greet(ctx context.Context) *http.Request {
 func (c *Conn) loop() bool {
 	for {
 		head, err := c.head()
+		c.partial.Store(0)
 		if err != nil {
 			return false
 		}
@@ -226,6 +235,7 @@ func isOdd(head []byte) bool {
 
 // hurry has the rest of a head come soon, once its first bytes are there.
 func (c *Conn) hurry() error {
+	c.partial.CompareAndSwap(0, time.Now().UnixNano())
 	if c.again && c.idle.Load() != inUse {
 		c.setRead(c.server.ReadHeaderTimeout)
 	}

@@ -81,6 +81,8 @@ type Agent struct {
 		dirty    map[string]bool             // IDs of services that the catalog may lack; empty for the node's own checks
 		gone     []api.CatalogDeregistration // that it may still have
 		unsaved  map[string]bool             // IDs of services whose file has an older status
+
+		overQuota error // why the catalog refused a registration in the last round, or nil
 	}
 }
 
@@ -142,6 +144,10 @@ func (a *Agent) AddService(ctx context.Context, s api.NodeService, defs []Defini
 		}
 	}
 	a.mu.Lock()
+	if err := a.admitLocked(s.ID, defs...); err != nil {
+		a.mu.Unlock()
+		return err
+	}
 	a.mu.services[s.ID] = s
 	for id, c := range a.mu.checks {
 		if replace && c.def.ServiceID == s.ID && !slices.ContainsFunc(defs, func(d Definition) bool { return d.CheckID == id }) {
@@ -186,6 +192,10 @@ func (a *Agent) AddCheck(ctx context.Context, d Definition) error {
 	if _, ok := a.mu.services[d.ServiceID]; d.ServiceID != "" && !ok {
 		a.mu.Unlock()
 		return unknown("ServiceID %q does not exist", d.ServiceID)
+	}
+	if err := a.admitLocked(d.ServiceID, d); err != nil {
+		a.mu.Unlock()
+		return err
 	}
 	a.startLocked(d, "", "")
 	a.touchLocked(d.ServiceID)

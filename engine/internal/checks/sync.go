@@ -134,14 +134,7 @@ func (a *Agent) tell(all bool) error {
 			return err
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(dirty)) {
-		for _, r := range a.registrations(id) {
-			if err := a.cfg.Catalog.Register(ctx, r); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return a.register(ctx, slices.Sorted(maps.Keys(dirty)))
 }
 
 func (a *Agent) has(d *api.CatalogDeregistration) bool {

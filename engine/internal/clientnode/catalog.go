@@ -5,12 +5,14 @@ package clientnode
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
@@ -74,6 +76,9 @@ func (c *remoteCatalog) Register(ctx context.Context, r api.CatalogRegistration)
 		return err
 	}
 	if err := c.servers.Register(ctx, r, ""); err != nil {
+		if e, ok := errors.AsType[*api.Error](err); ok && e.Status == http.StatusInsufficientStorage {
+			return admission.ParseQuotaError(e.Body)
+		}
 		return err
 	}
 	return applyTo(known, cmd)

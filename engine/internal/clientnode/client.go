@@ -49,8 +49,7 @@ type Options struct {
 	// RunningConfig, if set, returns the configuration for /_status/stores.
 	RunningConfig func() *api.RunningConfig
 	// Dir is where the node keeps its services and the members that it knows, or empty.
-	Dir         string
-	RetryWindow time.Duration
+	Dir string
 	// OwnerToken reports whether a secret is that of the machine's owner. It may be nil.
 	OwnerToken func(secret string) bool
 }
@@ -79,6 +78,7 @@ type Client struct {
 
 // Start returns when the node's listeners are open, whether or not a server has responded.
 func Start(o Options) (*Client, error) {
+	o.Relays = true
 	c := &Client{cfg: o, log: o.Logger, started: time.Now(), front: frontend.New(o.Options), origin: rand.Uint64() | 1, window: forward.NewWindow()}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if err := c.start(); err != nil {

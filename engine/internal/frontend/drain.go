@@ -46,7 +46,7 @@ func (d *drainer) drain(clients *connLimiter) {
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 	start := time.Now()
-	for clients.count() > 0 && time.Since(start) < drainLimit {
+	for clients.hasClients() && time.Since(start) < drainLimit {
 		if now := <-tick.C; now.Sub(start) >= drainQuiet && clients.quiet(now.Add(-drainQuiet)) {
 			return
 		}

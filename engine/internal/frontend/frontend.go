@@ -4,6 +4,7 @@
 package frontend
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,10 +17,12 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/names"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 // ErrFailed wraps the background failure that stopped a node.
@@ -39,6 +42,12 @@ type Options struct {
 	// DNSAddress is empty if the node serves no DNS.
 	DNSAddress, Domain string
 	Gossip             *Gossip // nil without gossip
+
+	// Limits must have their defaults. Relays means that the node relays requests to servers.
+	Limits admission.Limits
+	Relays bool
+	// RetryWindow is how long a write waits for its turn.
+	RetryWindow time.Duration
 
 	Network    peernet.Network
 	ListenHTTP func(address string) (net.Listener, error) // nil for TCP
@@ -61,6 +70,7 @@ type Frontend struct {
 	sockets peernet.ConnSet
 	mux     *peernet.Mux
 	limiter *connLimiter
+	admit   *admission.Controller
 	gossip  atomic.Pointer[gossip.Pool]
 
 	// Set during the start.
@@ -80,9 +90,15 @@ type Frontend struct {
 
 // New returns a Frontend that listens nowhere yet. The caller must call Drain and Close, inside Stop.
 func New(o Options) *Frontend {
-	f := &Frontend{opts: o, log: o.Logger, limiter: newConnLimiter(o.Logger), done: make(chan struct{})}
+	files := divideDescriptors(maxFiles(), o.Relays)
+	o.Limits.MaxConns = min(cmp.Or(o.Limits.MaxConns, files.clients), files.clients)
+	f := &Frontend{
+		opts: o, log: o.Logger, done: make(chan struct{}),
+		limiter: newConnLimiter(o.Limits, files.excess, o.Logger), admit: admission.NewController(o.Limits, o.RetryWindow, o.Logger),
+	}
 	f.mux = peernet.NewMux(peernet.Options{
 		Node: o.Node, ClusterID: o.ClusterID, Servers: o.Servers, Network: f.sockets.Network(o.Network), Security: o.Security, Logger: o.Logger,
+		MaxHandshakes: files.handshakes,
 	})
 	f.drainer.ctx, f.drainer.cancel = context.WithCancel(context.Background())
 	return f
@@ -133,8 +149,11 @@ func (f *Frontend) Every(interval time.Duration, fn func(now time.Time)) {
 // Problems returns the limits that the front end is approaching. It reads memory only.
 func (f *Frontend) Problems(now time.Time) (found []api.Problem) {
 	found = append(found, f.opts.ConfigProblems...)
-	if p := f.limiter.problem(now); p != nil {
-		found = append(found, *p)
+	for _, p := range []*api.Problem{f.limiter.problem(now), f.admit.Problem(now)} {
+		if p != nil {
+			p.Kind = string(health.Overloaded)
+			found = append(found, *p)
+		}
 	}
 	for _, c := range f.certificates() {
 		if p := expiryProblem(c.name, c.cert, now); p != nil {

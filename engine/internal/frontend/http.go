@@ -35,7 +35,7 @@ func (f *Frontend) ServeAPI(cfg httpapi.Config) error {
 	}
 	serve := func(ln net.Listener, secured bool) string {
 		s := f.newHTTP(cfg, secured)
-		s.ConnState = f.limiter.state
+		f.limiter.attach(s, false)
 		if cfg.Relay != nil { // it streams responses and uses requests after the handler returns, which the fast path does not allow
 			f.serve(s, ln)
 		} else {
@@ -75,6 +75,7 @@ func (f *Frontend) newHTTP(cfg httpapi.Config, secured bool) *http.Server {
 	if secured {
 		cfg.Hosts = []string{"*"} // TLS proves to the client that the name is this node's
 	}
+	cfg.Admission = f.admit
 	s := httpapi.NewServer(cfg)
 	s.Handler = f.drainer.wrap(s.Handler)
 	return s

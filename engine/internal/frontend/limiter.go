@@ -4,12 +4,15 @@
 package frontend
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -17,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/brief"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
@@ -26,159 +30,287 @@ const (
 	// store has about 30 open.
 	reservedShare = 8
 	minReserved   = 32
-	// refusalWindow is how long the status shows a refusal, and the minimum time between log lines.
-	refusalWindow = time.Minute
+	// stalledAfter is how long a connection must be idle, or its request make no progress, before a new one may replace
+	// it. A connection that is in use is likely to send a write just as it is closed.
+	stalledAfter = 250 * time.Millisecond
 )
 
-// connLimiter keeps client connections below the process's limit of open files, so that descriptors remain for logs, peers
-// and diagnosis. At the limit, a new client replaces the connection that has been idle the longest, which HTTP allows at
-// any time. If all are busy, the new connection is closed.
+// descriptors is the division of a process's file descriptors. A quarter of the reserve remains for disks and raft.
+type descriptors struct {
+	clients    int // connections of clients
+	excess     int // connections above a limit, which serve one request
+	handshakes int // connections to the server port that have not authenticated yet
+}
+
+// divideDescriptors divides a limit of open files. A node that relays needs two descriptors for each connection.
+func divideDescriptors(files int, relays bool) descriptors {
+	reserved := max(minReserved, files/reservedShare)
+	d := descriptors{clients: files - reserved, excess: reserved / 4, handshakes: reserved / 2}
+	if relays {
+		d.clients /= 2
+	}
+	d.clients = max(d.clients, 1)
+	return d
+}
+
+// maxFiles returns the process's limit of open files.
+func maxFiles() int {
+	var files unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &files); err != nil || files.Cur > math.MaxInt32 {
+		return math.MaxInt32
+	}
+	return int(files.Cur)
+}
+
+// connLimiter limits the connections of clients and client nodes. At the limit, a new connection replaces the one that has
+// been idle or stalled the longest. If all are busy it is an excess connection, which serves an operator's request or
+// receives status 429.
 type connLimiter struct {
-	limit int
-	log   hclog.Logger
+	limit, perAddress int // perAddress is 0 if unlimited
+	maxExcess         int
+	log               hclog.Logger
+	crowded           atomic.Bool // at least half of limit is used
 
 	mu struct {
 		sync.Mutex
-		open   map[net.Conn]clientConn
-		full   time.Time // when a client was last refused, or a listener had no descriptor
-		logged time.Time // when that was last logged
+		conns     map[net.Conn]*clientConn // by the connection that the listener returned
+		admitted  int
+		byAddress map[string]int // the admitted connections that are not relayed
+		excess    []*clientConn  // oldest first
+		full      time.Time      // when a client was last refused, or a listener had no descriptor
+		logged    time.Time      // when that was last logged
 	}
 }
 
-// clientConn is the state of a client's connection, and when it entered that state.
+// standing is how a connection is counted.
+type standing int
+
+const (
+	accepted standing = iota // not yet
+	admitted
+	excess
+	evicted // no longer: it was closed, and its server has not noticed yet
+)
+
+// clientConn is a connection of a client or a client node. The limiter's mutex guards it.
 type clientConn struct {
-	state http.ConnState
-	since time.Time
+	admission.Conn
+	conn     net.Conn
+	fast     *brief.Conn // nil without the fast path
+	relayed  bool
+	standing standing
+	state    http.ConnState
+	since    time.Time // when it entered that state
 }
 
 // current returns the up-to-date state. The fast path tracks the state of its connections itself, so that its requests do
 // not contend for the limiter's mutex.
-func (cc clientConn) current(conn net.Conn) clientConn {
-	b, ok := conn.(*brief.Conn)
-	if !ok || !b.Here() {
-		return cc
+func (cc *clientConn) current() (http.ConnState, time.Time) {
+	if cc.fast == nil || !cc.fast.Here() {
+		return cc.state, cc.since
 	}
-	if since, idle := b.Idle(); idle {
-		return clientConn{http.StateIdle, since}
+	if since, idle := cc.fast.Idle(); idle {
+		return http.StateIdle, since
 	}
-	return clientConn{http.StateActive, cc.since}
+	return http.StateActive, cc.since
 }
 
-func newConnLimiter(log hclog.Logger) *connLimiter {
-	c := &connLimiter{limit: math.MaxInt, log: log}
-	var files unix.Rlimit
-	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &files); err == nil && files.Cur < math.MaxInt32 {
-		c.limit = max(1, int(files.Cur)-max(minReserved, int(files.Cur)/reservedShare))
+// replaceable reports whether the connection has been waiting for its client for stalledAfter, and since when.
+func (cc *clientConn) replaceable(now time.Time) (since time.Time, ok bool) {
+	state, since := cc.current()
+	if ok = state != http.StateActive; !ok {
+		since, ok = cc.Receiving()
 	}
-	c.mu.open = make(map[net.Conn]clientConn)
+	if !ok && cc.fast != nil {
+		since, ok = cc.fast.Receiving()
+	}
+	return since, ok && now.Sub(since) >= stalledAfter
+}
+
+// retire reports whether a replaceable connection may be closed, because it has not started a request meanwhile, which
+// could be a write. Only the fast path can guarantee that; http.Server cannot.
+func (cc *clientConn) retire(now time.Time) bool {
+	if cc.fast == nil || !cc.fast.Here() || cc.fast.Leave() {
+		return true
+	}
+	_, idle := cc.fast.Idle()
+	_, stalled := cc.replaceable(now)
+	return stalled && !idle
+}
+
+func newConnLimiter(limits admission.Limits, maxExcess int, log hclog.Logger) *connLimiter {
+	c := &connLimiter{limit: limits.MaxConns, perAddress: limits.MaxConnsPerClient, maxExcess: maxExcess, log: log}
+	c.mu.conns, c.mu.byAddress = map[net.Conn]*clientConn{}, map[string]int{}
 	return c
 }
 
-// state is the http.Server.ConnState of the listeners for clients.
-func (c *connLimiter) state(conn net.Conn, s http.ConnState) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	switch s {
-	case http.StateNew:
-		if _, known := c.mu.open[conn]; !known && len(c.mu.open) >= c.limit && !c.evictLocked(conn) {
-			return // it is closed, and must not be mistaken for an idle connection
+// attach makes the limiter count the connections of a server. relayed means that they come from client nodes.
+func (c *connLimiter) attach(s *http.Server, relayed bool) {
+	next := s.ConnContext
+	s.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
+		if next != nil {
+			ctx = next(ctx, conn)
 		}
-		c.mu.open[conn] = clientConn{s, time.Now()}
-	case http.StateActive, http.StateIdle:
-		c.mu.open[conn] = clientConn{s, time.Now()}
-	case http.StateClosed, http.StateHijacked:
-		delete(c.mu.open, conn)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return admission.WithConn(ctx, &c.findLocked(conn, relayed).Conn)
+	}
+	s.ConnState = func(conn net.Conn, state http.ConnState) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		cc := c.findLocked(conn, relayed)
+		cc.state, cc.since = state, time.Now()
+		switch {
+		case state == http.StateClosed || state == http.StateHijacked:
+			c.uncountLocked(cc)
+			delete(c.mu.conns, cc.conn)
+		case cc.standing == accepted:
+			c.admitLocked(cc)
+		}
 	}
 }
 
-// quiet reports whether no open connection has had a request since the given time.
-func (c *connLimiter) quiet(since time.Time) bool {
+// findLocked returns the record of a connection, and creates it if necessary. The two servers call their hooks in
+// different orders.
+func (c *connLimiter) findLocked(conn net.Conn, relayed bool) *clientConn {
+	fast, _ := conn.(*brief.Conn)
+	if fast != nil {
+		conn = fast.Conn
+	}
+	cc := c.mu.conns[conn]
+	if cc == nil {
+		cc = &clientConn{conn: conn, fast: fast, relayed: relayed}
+		cc.Address, _, _ = net.SplitHostPort(conn.RemoteAddr().String()) // other networks have one, empty, address
+		cc.Crowded = &c.crowded
+		c.mu.conns[conn] = cc
+	}
+	return cc
+}
+
+// admitLocked decides the standing of a new connection.
+func (c *connLimiter) admitLocked(cc *clientConn) {
+	switch {
+	case !cc.relayed && c.perAddress > 0 && c.mu.byAddress[cc.Address] >= c.perAddress:
+		cc.Refusal = &admission.Refusal{
+			Limit: admission.MaxConnsPerClient, Why: fmt.Sprintf("%s has reached the limit of %d connections per client", cc.Address, c.perAddress),
+			Next: "Close or share connections, or raise limits.http_max_conns_per_client",
+		}
+	case c.mu.admitted >= c.limit && !c.replaceLocked(cc.since):
+		cc.Refusal = &admission.Refusal{Limit: admission.MaxConns, Why: fmt.Sprintf("all %d connections of the node are busy", c.limit), Next: admission.RaiseMaxConns}
+		c.mu.full = cc.since
+		telemetry.Process().Counter("http.connections.refused").Add(1)
+		c.logLocked(hclog.Error, "a client was refused: all connections are busy, and the other file descriptors are for disks and peers", nil)
+	default:
+		cc.standing = admitted
+		c.countLocked(cc, 1)
+		return
+	}
+	if len(c.mu.excess) >= c.maxExcess {
+		c.evictLocked(c.mu.excess[0])
+	}
+	cc.standing, c.mu.excess = excess, append(c.mu.excess, cc)
+}
+
+func (c *connLimiter) countLocked(cc *clientConn, delta int) {
+	c.mu.admitted += delta
+	c.crowded.Store(c.mu.admitted >= c.limit/2)
+	if cc.relayed {
+		return
+	}
+	if c.mu.byAddress[cc.Address] += delta; c.mu.byAddress[cc.Address] == 0 {
+		delete(c.mu.byAddress, cc.Address)
+	}
+}
+
+func (c *connLimiter) uncountLocked(cc *clientConn) {
+	switch cc.standing {
+	case admitted:
+		c.countLocked(cc, -1)
+	case excess:
+		c.mu.excess = slices.DeleteFunc(c.mu.excess, func(other *clientConn) bool { return other == cc })
+	case accepted, evicted:
+	}
+	cc.standing = evicted
+}
+
+// replaceLocked closes the connection that has been replaceable the longest. It returns false if all are busy.
+func (c *connLimiter) replaceLocked(now time.Time) bool {
+	for {
+		var victim *clientConn
+		var oldest time.Time
+		for _, cc := range c.mu.conns {
+			if since, ok := cc.replaceable(now); ok && cc.standing == admitted && (victim == nil || since.Before(oldest)) {
+				victim, oldest = cc, since
+			}
+		}
+		if victim == nil {
+			return false
+		}
+		if victim.retire(now) {
+			c.evictLocked(victim)
+			c.logLocked(hclog.Warn, "clients keep more connections open than this node allows or has file descriptors for: idle and stalled ones are closed", nil)
+			return true
+		}
+	}
+}
+
+func (c *connLimiter) evictLocked(cc *clientConn) {
+	c.uncountLocked(cc)
+	conn := cc.conn
+	for { // closing a TLS connection could block on close_notify
+		wrapper, ok := conn.(interface{ NetConn() net.Conn })
+		if !ok {
+			break
+		}
+		conn = wrapper.NetConn()
+	}
+	_ = conn.Close() // its user sees the error
+}
+
+// quiet reports whether no connection of a client has had a request since the given time. Client nodes do not count.
+func (c *connLimiter) quiet(after time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for conn, cc := range c.mu.open {
-		cc = cc.current(conn)
-		if cc.state == http.StateActive || cc.since.After(since) {
+	for _, cc := range c.mu.conns {
+		if state, since := cc.current(); !cc.relayed && (state == http.StateActive || since.After(after)) {
 			return false
 		}
 	}
 	return true
 }
 
-// count returns the number of open connections.
-func (c *connLimiter) count() int {
+// hasClients reports whether a client is connected. Client nodes do not count.
+func (c *connLimiter) hasClients() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.mu.open)
-}
-
-// evictLocked closes an idle connection in favor of conn. If none is idle, it closes conn and returns false.
-func (c *connLimiter) evictLocked(conn net.Conn) bool {
-	idle := c.idlestLocked()
-	for idle != nil && !c.retireLocked(idle) {
-		idle = c.idlestLocked()
-	}
-	if idle != nil {
-		conn = idle
-		delete(c.mu.open, conn)
-		c.logLocked(hclog.Warn, "clients keep more connections open than this process has file descriptors for: those that are idle the longest are closed", nil)
-	} else {
-		c.mu.full = time.Now()
-		telemetry.Process().Counter("http.connections.refused").Add(1)
-		c.logLocked(hclog.Error, "a client was turned away: all connections are busy, and the other file descriptors are for disks and peers", nil)
-	}
-	if t, ok := conn.(interface{ NetConn() net.Conn }); ok {
-		conn = t.NetConn() // closing the TLS connection could block on close_notify
-	}
-	_ = conn.Close() // its user sees the error
-	return idle != nil
-}
-
-// idlestLocked returns the connection that has been idle the longest, or nil if all are busy.
-func (c *connLimiter) idlestLocked() (conn net.Conn) {
-	var oldest time.Time
-	for other, cc := range c.mu.open {
-		cc = cc.current(other)
-		if cc.state == http.StateIdle && (conn == nil || cc.since.Before(oldest)) {
-			conn, oldest = other, cc.since
-		}
-	}
-	return conn
-}
-
-// retireLocked reports whether an idle connection may be closed, because it has not started a request meanwhile, which
-// could be a write. Only the fast path can guarantee that; http.Server cannot.
-func (c *connLimiter) retireLocked(conn net.Conn) bool {
-	b, ok := conn.(*brief.Conn)
-	return !ok || c.mu.open[conn].state == http.StateIdle || b.Leave()
+	return len(c.mu.byAddress) > 0
 }
 
 // logLocked logs at most one line a minute.
 func (c *connLimiter) logLocked(level hclog.Level, what string, err error) {
 	now := time.Now()
-	if now.Sub(c.mu.logged) < refusalWindow {
+	if now.Sub(c.mu.logged) < admission.ReportWindow {
 		return
 	}
 	c.mu.logged = now
-	args := []any{"connections", len(c.mu.open), "limit", c.limit, "next", raiseLimit}
+	args := []any{"connections", c.mu.admitted, "limit", c.limit, "next", admission.RaiseMaxConns}
 	if err != nil {
 		args = append(args, "error", err)
 	}
 	c.log.Log(level, what, args...)
 }
 
-const raiseLimit = "Raise the limit of open files (ulimit -n, LimitNOFILE of systemd), or have clients share connections"
-
-// problem returns the status entry if a client was refused within refusalWindow, or nil.
+// problem returns the status entry if a client was recently refused, or nil.
 func (c *connLimiter) problem(now time.Time) *api.Problem {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.mu.full.IsZero() || now.Sub(c.mu.full) > refusalWindow {
+	if c.mu.full.IsZero() || now.Sub(c.mu.full) > admission.ReportWindow {
 		return nil
 	}
 	return &api.Problem{
-		What: "clients are turned away for want of file descriptors",
-		Why:  fmt.Sprintf("%d connections are open, and %d is the most that the limit of open files leaves for clients", len(c.mu.open), c.limit),
-		Next: raiseLimit, Failing: true,
+		What: "clients are refused because the node has no connections or file descriptors left",
+		Why:  fmt.Sprintf("%d connections are open, and the limit is %d", c.mu.admitted, c.limit),
+		Next: admission.RaiseMaxConns, Failing: true,
 	}
 }
 

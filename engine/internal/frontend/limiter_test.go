@@ -5,81 +5,183 @@ package frontend
 
 import (
 	"bufio"
-	"bytes"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/brief"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
-// Clients that kept their connections took every descriptor of the process: new
-// ones waited for ever, and the log was silent.
-func TestNewClientsFindRoom(t *testing.T) {
-	var log bytes.Buffer
-	c := newConnLimiter(hclog.New(&hclog.LoggerOptions{Output: &log}))
-	c.limit = 3
-	busy, release := make(chan struct{}), make(chan struct{})
-	idle := make(chan struct{}, 10)
-	state := func(conn net.Conn, s http.ConnState) {
-		if c.state(conn, s); s == http.StateIdle {
-			idle <- struct{}{}
+func TestDivideDescriptors(t *testing.T) {
+	for _, tc := range []struct {
+		files  int
+		relays bool
+		want   descriptors
+	}{
+		{65536, false, descriptors{57344, 2048, 4096}},
+		{1024, false, descriptors{896, 32, 64}},
+		{1024, true, descriptors{448, 32, 64}},
+		{20, true, descriptors{1, 8, 16}},
+	} {
+		if got := divideDescriptors(tc.files, tc.relays); got != tc.want {
+			t.Errorf("%d files, relays %t: got %+v, want %+v", tc.files, tc.relays, got, tc.want)
 		}
 	}
-	server := &http.Server{ReadHeaderTimeout: time.Minute, ConnState: state, Handler: http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
-		if req.URL.Path == "/long" {
-			busy <- struct{}{}
-			<-release
+}
+
+const (
+	short    = "GET /v1/kv/k HTTP/1.1\r\nHost: h\r\n\r\n"
+	long     = "GET /long HTTP/1.1\r\nHost: h\r\n\r\n"
+	operator = "GET /_status/stores HTTP/1.1\r\nHost: h\r\n\r\n"
+)
+
+// limitedServer is a server on in-memory connections. Requests for /long wait until release is closed.
+type limitedServer struct {
+	t       *testing.T
+	limiter *connLimiter
+	ln      *peernet.Listener
+	release chan struct{}
+	log     strings.Builder
+}
+
+// withBothServers runs a test on virtual time, with and without the fast path.
+func withBothServers(t *testing.T, limits admission.Limits, test func(*testing.T, *limitedServer)) {
+	t.Helper()
+	for _, fast := range []bool{true, false} {
+		t.Run(fmt.Sprint("fast=", fast), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := &limitedServer{t: t, ln: peernet.NewListener(peernet.Addr("node")), release: make(chan struct{})}
+				s.limiter = newConnLimiter(limits, 2, hclog.New(&hclog.LoggerOptions{Output: &s.log}))
+				handler := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+					if _, err := io.ReadAll(r.Body); err == nil && r.URL.Path == "/long" {
+						<-s.release
+					}
+				})
+				controller := admission.NewController(limits, time.Second, hclog.NewNullLogger())
+				standard := &http.Server{ReadHeaderTimeout: time.Minute, Handler: controller.Handler(handler, nil)}
+				s.limiter.attach(standard, false)
+				var server webServer = standard
+				if fast {
+					server = brief.New(standard, func(*http.Request) bool { return true })
+				}
+				go func() { _ = server.Serve(s.ln) }() // its error is that it was closed
+				test(t, s)
+				close(s.release)
+				_ = server.Close()
+				time.Sleep(time.Second) // net/http lingers before it closes a connection
+				if len(s.limiter.mu.conns)+len(s.limiter.mu.excess)+s.limiter.mu.admitted != 0 || s.limiter.hasClients() {
+					t.Error("closed connections are still counted")
+				}
+			})
+		})
+	}
+}
+
+// A testClient records what its connection receives: the status codes, and "closed".
+type testClient struct{ events chan string }
+
+// send opens a connection, sends text, and waits until the server has reacted.
+func (s *limitedServer) send(text string) testClient {
+	client, server := net.Pipe()
+	s.t.Cleanup(func() { _ = client.Close() })
+	s.ln.Offer(server, "")
+	c := testClient{make(chan string, 4)}
+	go func() {
+		for r := bufio.NewReader(client); ; {
+			resp, err := http.ReadResponse(r, nil)
+			if err != nil {
+				c.events <- "closed"
+				return
+			}
+			_, _ = io.Copy(io.Discard, resp.Body)
+			_ = resp.Body.Close()
+			c.events <- fmt.Sprint(resp.StatusCode)
 		}
-	})}
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	}()
+	if text != "" {
+		_, _ = io.WriteString(client, text) // the events show a closed connection
 	}
-	served := make(chan struct{})
-	go func() { _ = server.Serve(c.watch(ln)); close(served) }() // its error is that it was closed
-	defer func() { close(release); _ = server.Close(); <-served }()
-	ask := func(path string) (net.Conn, *bufio.Reader) {
-		conn, err := net.Dial("tcp", ln.Addr().String())
-		if err != nil {
-			t.Fatal(err)
+	synctest.Wait()
+	return c
+}
+
+func (c testClient) expect(t *testing.T, want string) {
+	t.Helper()
+	var got []string
+	for len(c.events) > 0 {
+		got = append(got, <-c.events)
+	}
+	if text := strings.Join(got, " "); text != want {
+		t.Errorf("the client received %q, want %q", text, want)
+	}
+}
+
+func TestIdleAndStalledConnectionsAreReplaced(t *testing.T) {
+	for name, tc := range map[string]struct{ request, want string }{
+		"idle":               {short, "200 closed"},
+		"silent":             {"", "closed"},
+		"incomplete headers": {"GET /v1/kv/k HTTP/1.1\r\nHo", "closed"},
+		"incomplete body":    {"PUT /v1/kv/k HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\n\r\n1234", "closed"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withBothServers(t, admission.Limits{MaxConns: 3}, func(t *testing.T, s *limitedServer) {
+				busy := s.send("PUT /long HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\n\r\n1")
+				oldest := s.send(tc.request)
+				time.Sleep(time.Second)
+				newer := s.send(short)
+				time.Sleep(time.Second)
+				s.send(short).expect(t, "200")
+				oldest.expect(t, tc.want)
+				newer.expect(t, "200")
+				busy.expect(t, "")
+				if p := s.limiter.problem(time.Now()); p != nil {
+					t.Errorf("the status has %v", p)
+				}
+			})
+		})
+	}
+}
+
+func TestOperatorIsServedWhenAllConnectionsAreBusy(t *testing.T) {
+	withBothServers(t, admission.Limits{MaxConns: 2}, func(t *testing.T, s *limitedServer) {
+		busy := s.send(long)
+		time.Sleep(time.Second)
+		inUse := s.send(short)
+		s.send(short).expect(t, "429 closed")
+		silent := s.send("")
+		s.send("")
+		s.send(operator).expect(t, "200 closed")
+		silent.expect(t, "closed") // excess connections are limited too
+		busy.expect(t, "")
+		inUse.expect(t, "200")
+
+		if p := s.limiter.problem(time.Now()); p == nil || !p.Failing {
+			t.Errorf("the status has %v", p)
 		}
-		t.Cleanup(func() { _ = conn.Close() })
-		_, _ = io.WriteString(conn, "GET "+path+" HTTP/1.1\r\nHost: h\r\n\r\n") // one that is closed shows in the answer
-		return conn, bufio.NewReader(conn)
-	}
-	answered := func(r *bufio.Reader) bool {
-		line, err := r.ReadString('\n')
-		return err == nil && strings.Contains(line, "200 OK")
-	}
-	for i := range 10 { // and all stay open
-		if _, r := ask("/"); !answered(r) {
-			t.Fatalf("client %d got no answer", i+1)
+		if p := s.limiter.problem(time.Now().Add(2 * admission.ReportWindow)); p != nil {
+			t.Errorf("the status still has %v", p)
 		}
-		<-idle
-	}
-	if c.problem(time.Now()) != nil {
-		t.Error("the status says that clients are turned away")
-	}
-	for range 3 {
-		ask("/long")
-		<-busy
-	}
-	if _, r := ask("/"); answered(r) {
-		t.Error("a client was let in that there was no room for")
-	}
-	if p := c.problem(time.Now()); p == nil || !p.Failing {
-		t.Errorf("the status has %v", p)
-	}
-	if c.problem(time.Now().Add(2*refusalWindow)) != nil {
-		t.Error("the status still has it, although nobody was turned away for long")
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if n := strings.Count(log.String(), "file descriptors"); n != 1 {
-		t.Errorf("the log names it %d times a minute:\n%s", n, log.String())
-	}
+		if n := strings.Count(s.log.String(), "file descriptors"); n != 1 {
+			t.Errorf("the log has %d lines about it:\n%s", n, s.log.String())
+		}
+	})
+}
+
+func TestConnectionsPerClient(t *testing.T) {
+	withBothServers(t, admission.Limits{MaxConns: 100, MaxConnsPerClient: 2}, func(t *testing.T, s *limitedServer) {
+		s.send(long)
+		s.send("GET / HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n").expect(t, "200 closed")
+		s.send(short).expect(t, "200")
+		s.send(short).expect(t, "429 closed")
+		s.send(operator).expect(t, "200 closed")
+	})
 }

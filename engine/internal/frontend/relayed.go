@@ -40,12 +40,13 @@ func parseWriteNumber(text string) kv.ID {
 	return id
 }
 
-// ServeRelayed serves the HTTP API to client nodes. Their connections do not count against the limit for clients.
+// ServeRelayed serves the HTTP API to client nodes. Their connections count against the same limit as those of clients.
 // lineageOf returns the lineage of the default partition.
 func (f *Frontend) ServeRelayed(cfg httpapi.Config, lineageOf func() lineage.ID) {
 	s := f.newHTTP(cfg, true)
 	api := s.Handler
 	s.ConnContext = peernet.ConnContext
+	f.limiter.attach(s, true)
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id, _ := json.Marshal(lineageOf()) // strings only
 		w.Header().Set(LineageHeader, string(id))

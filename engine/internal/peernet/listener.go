@@ -56,6 +56,9 @@ type callerConn struct {
 	from string
 }
 
+// NetConn returns the underlying connection.
+func (c *callerConn) NetConn() net.Conn { return c.Conn }
+
 type callerKey struct{}
 
 // ConnContext is the http.Server.ConnContext that makes Caller work.

@@ -5,6 +5,7 @@ package peernet
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -83,13 +84,15 @@ type Options struct {
 	Network   Network
 	Security  Security // nil without TLS
 	Logger    hclog.Logger
+	// MaxHandshakes, if it is not 0, lowers the limit on concurrent handshakes.
+	MaxHandshakes int
 }
 
 // NewMux returns a Mux that can dial. It accepts connections after Listen and Serve.
 func NewMux(o Options) *Mux {
 	m := &Mux{
 		network: o.Network, node: o.Node, security: o.Security, log: o.Logger.Named("server"),
-		slots: make(chan struct{}, maxHandshakes),
+		slots: make(chan struct{}, min(cmp.Or(o.MaxHandshakes, maxHandshakes), maxHandshakes)),
 	}
 	m.mu.clusterID = o.ClusterID
 	m.SetServers(o.Servers)

@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
 )
 
 // writeTime is how long a client may take to read one piece of a response.
@@ -61,7 +63,9 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 	}
 	req, err := r.prepare(in)
 	if err != nil {
-		respond(w, http.StatusBadRequest, err.Error())
+		status, text := admission.BodyError(err)
+		w.Header().Set("Connection", "close")
+		respond(w, status, text)
 		return
 	}
 	conn := http.NewResponseController(w)

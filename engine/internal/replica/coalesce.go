@@ -18,6 +18,9 @@ import (
 // coalescer builds log entries on the leader. Commands that arrive while the maximum number of entries is in flight wait,
 // and share the next entry.
 //
+// Behind a backlog, commands that are much smaller than the waiting ones share an express entry, which alternates with the
+// others. Waiting commands are concurrent, so any order is correct.
+//
 // It adds no goroutine to the write path: a submitter that finds a free slot passes the entry to raft, and the state
 // machine, after applying one, passes on the next and replies. The reaper only handles entries that raft has abandoned.
 type coalescer struct {
@@ -30,6 +33,9 @@ type coalescer struct {
 		sync.Mutex
 		waiting   []*entry   // oldest first; only the last one grows
 		bytes     int        // of waiting
+		commands  int        // of waiting
+		express   *entry     // nil if no command is in it
+		overtook  bool       // the last entry that was launched was an express entry
 		inFlight  []*entry   // passed to raft, not completed
 		futures   []proposal // for listen
 		launching bool       // a submitter is about to call launchLocked
@@ -56,24 +62,13 @@ func newCoalescer(apply func([]byte) raft.ApplyFuture, limit int, stats *stats) 
 // submit queues a copy of an encoded command. The sink receives the reply, unless submit returns an error.
 func (c *coalescer) submit(cmd []byte, s forward.Sink) error {
 	c.mu.Lock()
-	switch {
-	case c.mu.closed:
+	e, err := c.entryLocked(len(cmd))
+	if err != nil {
 		c.mu.Unlock()
-		return contract.ErrStopping
-	case c.mu.bytes+len(cmd) > contract.MaxQueuedBytes:
-		c.mu.Unlock()
-		return contract.ErrBusy
+		return err
 	}
-	n := len(c.mu.waiting)
-	if n == 0 || len(c.mu.waiting[n-1].data)+len(cmd) > contract.MaxEntryBytes {
-		// Raft keeps this buffer in its log cache, so it is never reused.
-		c.mu.waiting = append(c.mu.waiting, &entry{data: kv.AppendBatchHeader(make([]byte, 0, max(512, len(cmd)+16)))})
-		n++
-	}
-	e := c.mu.waiting[n-1]
 	e.data = append(e.data, cmd...)
 	e.sinks = append(e.sinks, s)
-	c.mu.bytes += len(cmd)
 	if c.mu.launching || len(c.mu.inFlight) >= c.limit {
 		c.mu.Unlock()
 		return nil
@@ -88,18 +83,66 @@ func (c *coalescer) submit(cmd []byte, s forward.Sink) error {
 	return nil
 }
 
+// A command overtakes a backlog of at least backlogBytes whose commands are on average expressRatio times as large.
+const (
+	backlogBytes = 256 << 10
+	expressRatio = 8
+)
+
+// entryLocked returns the entry to which a command of the given size must be appended.
+func (c *coalescer) entryLocked(size int) (*entry, error) {
+	switch {
+	case c.mu.closed:
+		return nil, contract.ErrStopping
+	case c.mu.bytes >= backlogBytes && size*expressRatio <= c.mu.bytes/c.mu.commands && (c.mu.express == nil || c.mu.express.fits(size)):
+		if c.mu.express == nil {
+			c.mu.express = newEntry(size)
+		}
+		return c.mu.express, nil
+	case c.mu.bytes+size > contract.MaxQueuedBytes:
+		return nil, contract.ErrBusy
+	}
+	if n := len(c.mu.waiting); n == 0 || !c.mu.waiting[n-1].fits(size) {
+		c.mu.waiting = append(c.mu.waiting, newEntry(size))
+	}
+	c.mu.bytes += size
+	c.mu.commands++
+	return c.mu.waiting[len(c.mu.waiting)-1], nil
+}
+
+// newEntry returns an entry with capacity for a command. Raft keeps its buffer in the log cache, so it is never reused.
+func newEntry(size int) *entry {
+	return &entry{data: kv.AppendBatchHeader(make([]byte, 0, max(512, size+16)))}
+}
+
+func (e *entry) fits(size int) bool { return len(e.data)+size <= contract.MaxEntryBytes }
+
+// nextLocked removes the entry that is launched next. It returns nil if no command waits.
+func (c *coalescer) nextLocked() *entry {
+	if e := c.mu.express; e != nil && (!c.mu.overtook || len(c.mu.waiting) == 0) {
+		c.mu.express, c.mu.overtook = nil, true
+		return e
+	}
+	if len(c.mu.waiting) == 0 {
+		return nil
+	}
+	e := c.mu.waiting[0]
+	c.mu.waiting[0] = nil
+	c.mu.waiting, c.mu.overtook = c.mu.waiting[1:], false
+	c.mu.bytes -= len(e.data)
+	if c.mu.commands -= len(e.sinks); c.mu.commands == 0 {
+		c.mu.waiting, c.mu.bytes = nil, 0
+	}
+	return e
+}
+
 // launchLocked passes waiting entries to raft, up to the limit.
 func (c *coalescer) launchLocked() {
 	c.mu.launching = false
-	for len(c.mu.waiting) > 0 && len(c.mu.inFlight) < c.limit && !c.mu.closed {
-		e := c.mu.waiting[0]
-		c.mu.waiting[0] = nil
-		if c.mu.waiting = c.mu.waiting[1:]; len(c.mu.waiting) == 0 {
-			c.mu.waiting = nil
-		}
-		c.mu.bytes -= len(e.data)
-		if len(c.mu.waiting) == 0 {
-			c.mu.bytes = 0
+	for len(c.mu.inFlight) < c.limit && !c.mu.closed {
+		e := c.nextLocked()
+		if e == nil {
+			break
 		}
 		c.mu.inFlight = append(c.mu.inFlight, e)
 		c.mu.futures = append(c.mu.futures, proposal{e, c.apply(e.data)})
@@ -222,7 +265,10 @@ func (c *coalescer) close() {
 	c.mu.Lock()
 	c.mu.closed = true
 	waiting := c.mu.waiting
-	c.mu.waiting, c.mu.bytes = nil, 0
+	if c.mu.express != nil {
+		waiting = append(waiting, c.mu.express)
+	}
+	c.mu.waiting, c.mu.express, c.mu.bytes, c.mu.commands = nil, nil, 0, 0
 	c.mu.Unlock()
 	for _, e := range waiting {
 		e.fail(forward.NotLeader)

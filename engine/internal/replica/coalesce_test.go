@@ -63,3 +63,34 @@ func TestReapAfterRaft(t *testing.T) {
 		close(never)
 	})
 }
+
+// Small commands overtake a backlog of large ones, but cannot starve it.
+func TestExpressEntries(t *testing.T) {
+	co := newCoalescer(nil, 1, nil)
+	queue := func(sizes ...int) {
+		for _, size := range sizes {
+			e, err := co.entryLocked(size)
+			if err != nil {
+				t.Fatal(err)
+			}
+			e.data, e.sinks = append(e.data, make([]byte, size)...), append(e.sinks, forward.Sink{})
+		}
+	}
+	expect := func(commands, bytes int) {
+		t.Helper()
+		if e := co.nextLocked(); len(e.sinks) != commands || len(e.data)-len(kv.AppendBatchHeader(nil)) != bytes {
+			t.Fatalf("an entry of %d commands and %d bytes, want %d and %d", len(e.sinks), len(e.data), commands, bytes)
+		}
+	}
+	queue(50_000, 10)
+	expect(2, 50_010) // without a backlog, all share one entry
+	queue(400_000, 400_000, 400_000, 10, 20)
+	expect(2, 30)
+	queue(40)
+	expect(2, 800_000)
+	expect(1, 40)
+	expect(1, 400_000)
+	if co.nextLocked() != nil || co.mu.bytes != 0 {
+		t.Error("the queue is not empty")
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/forward"
@@ -34,6 +35,10 @@ type Options struct {
 	Endpoint *peernet.Endpoint
 	Timing   contract.Timing
 	LogStore options.RaftLogStore
+	// Quota is shared by the partitions of a node; nil is unlimited. Memory is the partition's share of the node's memory,
+	// or 0 if that is unknown.
+	Quota  *admission.Quota
+	Memory int64
 	// RetryWindow is how long a request waits for a leader and is retried across elections.
 	RetryWindow time.Duration
 	// Origin identifies this process in the IDs of its writes. It must be random and not 0.
@@ -111,6 +116,9 @@ var _ feature.Replica = (*Replica)(nil)
 // New returns a replica that refuses requests until Start. The caller must call Shutdown.
 func New(o Options, snapshots raft.SnapshotStore) *Replica {
 	name := o.Log.Partition
+	if o.Quota == nil {
+		o.Quota = admission.NewQuota(0, o.Logger)
+	}
 	r := &Replica{
 		opts: o, name: name, log: o.Logger.With("partition", name), stats: newStats(telemetry.Process(), name), started: time.Now(),
 		machine: kv.New(), snapshots: snapshots, window: forward.NewWindow(), claimed: make(chan struct{}, 1),
@@ -119,6 +127,7 @@ func New(o Options, snapshots raft.SnapshotStore) *Replica {
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.compactor = raftlog.NewCompactor(o.Log.Dir, o.Log.QuerySize, r.log)
 	r.hooks.apply = r.machine.Apply
+	o.Quota.Add(r.machine)
 	r.fresh.init(r.leaderLossTimeout())
 	r.confirmer = &confirmer{r: r}
 	r.coalescer = newCoalescer(func(data []byte) raft.ApplyFuture { return r.raft.Apply(data, 0) }, o.Timing.EntriesInFlight, r.stats)

@@ -6,8 +6,10 @@ package replica
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/forward"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
@@ -33,7 +35,7 @@ type Relayed struct {
 // command with the same ID, so that it is applied once.
 //
 // Errors: contract.ErrNoLeader if no leader received it within the retry window, ErrOutcomeUnknown if one did and never
-// responded, ErrBusy, ErrStopping, kv.ErrInvalid, or ctx's error, after which the command may still be applied.
+// responded, ErrBusy, ErrStopping, admission.ErrQuota, kv.ErrInvalid, or ctx's error, after which the command may still be applied.
 func (r *Replica) Write(ctx context.Context, cmd kv.Command, relayed Relayed) (kv.Result, error) {
 	if err := r.serving(ctx, contract.Default); err != nil {
 		return kv.Result{}, err
@@ -177,7 +179,7 @@ func (r *Replica) deliver(ctx context.Context, c *forward.Call, maybeApplied boo
 			return forward.Reply{}, contract.ErrBusy
 		case forward.Refused:
 			c.Release()
-			return forward.Reply{}, fmt.Errorf("the leader refused the request: %s", reply.Text)
+			return forward.Reply{}, refusal(reply.Text)
 		case forward.Unknown:
 			maybeApplied = true
 		}
@@ -186,6 +188,15 @@ func (r *Replica) deliver(ctx context.Context, c *forward.Call, maybeApplied boo
 			return forward.Reply{}, err
 		}
 	}
+}
+
+// refusal returns the error for the outcome Refused. Older servers reject outcomes that they do not know, so the class of a
+// quota error travels as the prefix of the text.
+func refusal(text string) error {
+	if strings.HasPrefix(text, admission.ErrQuota.Error()) {
+		return admission.ParseQuotaError(text)
+	}
+	return fmt.Errorf("the leader refused the request: %s", text)
 }
 
 // send starts an attempt.

@@ -51,6 +51,10 @@ func (r *Replica) write(cmd []byte, to forward.Sink) {
 		to.Send(&forward.Reply{Outcome: forward.Refused, Text: why})
 		return
 	}
+	if err := r.opts.Quota.Check(r.machine, cmd); err != nil {
+		to.Send(&forward.Reply{Outcome: forward.Refused, Text: err.Error()})
+		return
+	}
 	if r.refusesLoad(cmd) {
 		to.Send(&forward.Reply{Outcome: forward.Busy})
 		return

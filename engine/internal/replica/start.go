@@ -17,8 +17,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftnet"
 )
 
-// logCacheEntries is small because an entry may hold a MiB. A follower that lags further is served from the log.
-const logCacheEntries = 128
+// logCacheEntries returns the length of the log cache, whose largest entries must fit a sixteenth of the memory. A follower
+// that lags further is served from the log.
+func logCacheEntries(memory int64) int {
+	const least, most = 8, 128
+	if memory == 0 {
+		return most
+	}
+	return int(min(max(memory/16/contract.MaxEntryBytes, least), most))
+}
 
 // Peers is what a replica needs to know from other servers outside of raft. Package membership implements it.
 type Peers interface {
@@ -71,7 +78,7 @@ func (r *Replica) Start(id string, peers Peers) error {
 // startRaft puts the cache and the guard on top of a log and starts raft. It returns the log below the guard.
 func (r *Replica) startRaft(entries raft.LogStore) (_ raft.LogStore, err error) {
 	if !r.opts.LogStore.DisableLogCache {
-		if entries, err = raft.NewLogCache(logCacheEntries, entries); err != nil {
+		if entries, err = raft.NewLogCache(logCacheEntries(r.opts.Memory), entries); err != nil {
 			return nil, err
 		}
 	}

@@ -33,6 +33,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/memlimit"
 )
 
 // shutdownBound is how long an engine takes to stop by itself. The host agent
@@ -150,7 +151,8 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 	}
 	pacing, endPacing := context.WithCancel(ctx)
 	defer endPacing()
-	go paceCollector(pacing, env)
+	memory := memoryOf(c.Spec, memlimit.Detect(os.DirFS("/")))
+	go paceCollector(pacing, env, memory.Bytes)
 	// From here on a signal is an orderly end, also while stores are opened.
 	signals := make(chan os.Signal, 4) // from the runtime; more than that in a moment are the same wish
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
@@ -167,6 +169,9 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 		}
 	}
 	cfg := nodeConfig(c, env.Version, log)
+	if cfg.Limits = limitsOf(c.Limits, memory.Bytes); c.Client == nil {
+		log.Info("memory limits", "memory_mib", memory.Bytes>>20, "source", string(memory.Source), "data_quota_mib", cfg.Limits.DataQuota>>20)
+	}
 	var report atomic.Pointer[api.RunningConfig]
 	report.Store(c.Running)
 	cfg.OwnerToken, cfg.RunningConfig = owner, report.Load

@@ -28,19 +28,34 @@ func gcPercent(live uint64) int {
 	return int(min(max(100*garbageBytes/max(live, 1)/step*step, leastGCPercent), mostGCPercent))
 }
 
-// paceCollector keeps the garbage collector's pace in line with the heap until ctx ends, unless somebody has set it.
-func paceCollector(ctx context.Context, env *command.Env) {
-	if env.Getenv("GOGC") != "" || env.Getenv("GOMEMLIMIT") != "" {
+// softLimit returns the memory limit for Go's runtime, which leaves a margin for what the runtime does not count. It stays
+// above the live heap: below it the collector would run continuously, and a server whose data exceeds its quota must work
+// well enough to delete some.
+func softLimit(memory, live int64) int64 {
+	const step = 16 << 20 // each change stops the program for a moment
+	margin := max(memory/10, min(memory/4, 128<<20))
+	return max(memory-margin, (live+live/8)/step*step+step)
+}
+
+// paceCollector adjusts the garbage collector to the heap and to the available memory until ctx is done. It does not
+// override GOGC or GOMEMLIMIT. memory is 0 if it is unknown.
+func paceCollector(ctx context.Context, env *command.Env, memory int64) {
+	if env.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	for set := 0; ; {
-		metrics.Read(live)
-		if percent := gcPercent(live[0].Value.Uint64()); percent != set {
+	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	for percent, limit := 0, int64(0); ; {
+		metrics.Read(sample)
+		live := sample[0].Value.Uint64()
+		if next := gcPercent(live); next != percent && env.Getenv("GOGC") == "" {
+			percent = next
 			debug.SetGCPercent(percent)
-			set = percent
+		}
+		if next := softLimit(memory, int64(live)); next != limit && memory > 0 { //nolint:gosec // the size of a heap
+			limit = next
+			debug.SetMemoryLimit(limit)
 		}
 		select {
 		case <-tick.C:

@@ -27,6 +27,7 @@ var allowedErrors = []allowedError{
 	{http.StatusInternalServerError, "the outcome of the write is unknown", unknown},
 	{http.StatusInternalServerError, "No cluster leader", rejected},
 	{http.StatusInternalServerError, "the node is overloaded", rejected},
+	{http.StatusTooManyRequests, "too many requests", rejected},
 	{http.StatusInternalServerError, "is nearly full and takes no new data", rejected},
 	{http.StatusServiceUnavailable, "this node is not ready", rejected},
 	{http.StatusServiceUnavailable, "the node is stopping", unknown},

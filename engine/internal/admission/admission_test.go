@@ -1,0 +1,240 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package admission
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+func TestDefaults(t *testing.T) {
+	for _, tc := range []struct {
+		limits Limits
+		quota  int64
+		conns  int
+	}{
+		{Limits{}, 0, 0},
+		{Limits{Memory: 256 << 20}, 32 << 20, 8192},
+		{Limits{Memory: 512 << 20}, 128 << 20, 16384},
+		{Limits{Memory: 16 << 30}, 8064 << 20, 524288},
+		{Limits{Memory: 512 << 20, DataQuota: 300 << 20, MaxConns: 50}, 300 << 20, 50},
+	} {
+		if got := tc.limits.WithDefaults(); got.DataQuota != tc.quota || got.MaxConns != tc.conns {
+			t.Errorf("%+v: got %+v, want quota %d and %d connections", tc.limits, got, tc.quota, tc.conns)
+		}
+	}
+}
+
+func newController(l Limits) *Controller {
+	return NewController(l.WithDefaults(), 7*time.Second, hclog.NewNullLogger())
+}
+
+func TestBudgetKeepsAReserve(t *testing.T) {
+	b := newController(Limits{Memory: 512 << 20}).queries
+	fill := func(client Client) (n int64) {
+		for b.take(client, 1) {
+			n++
+		}
+		return n
+	}
+	first, second := fill(1), fill(2)
+	if first != 13440 || second != 240 {
+		t.Errorf("the first client has %d blocking queries and the second %d", first, second)
+	}
+	b.release(1, first)
+	b.release(2, second)
+	if b.mu.total != 0 || len(b.mu.held) != 0 {
+		t.Errorf("%d are still held by %d clients", b.mu.total, len(b.mu.held))
+	}
+}
+
+// limited returns a function that sends a request as a client, and returns the response. Client 0 is a client node.
+func limited(c *Controller, next http.HandlerFunc) func(client Client, request string, length int64) *httptest.ResponseRecorder {
+	return func(client Client, request string, length int64) *httptest.ResponseRecorder {
+		method, target, _ := strings.Cut(request, " ")
+		w, r := httptest.NewRecorder(), httptest.NewRequest(method, target, http.NoBody)
+		r.ContentLength = length
+		c.Handler(next, func(*http.Request) (Client, bool) { return client, client == 0 }).ServeHTTP(w, r)
+		return w
+	}
+}
+
+func TestRates(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limits := Limits{Read: Rate{PerClient: 1}, Write: Rate{Total: 3, PerClient: 2}}
+		c := newController(limits)
+		enforcing := limited(c, func(http.ResponseWriter, *http.Request) {})
+		limits.Permissive = true
+		permissive := limited(newController(limits), func(http.ResponseWriter, *http.Request) {})
+		for i, step := range []struct {
+			after   time.Duration
+			client  Client
+			request string
+			refused Limit
+		}{
+			{0, 1, "PUT /v1/kv/k", ""},
+			{0, 1, "DELETE /v1/kv/k", ""},
+			{0, 1, "PUT /v1/kv/k", ClientWriteRate},
+			{0, 1, "PUT /v1/session/renew/s", ClientWriteRate},
+			{0, 2, "PUT /v1/kv/k", ""},
+			{0, 2, "PUT /v1/kv/k", WriteRate},
+			{0, 2, "PUT /v1/session/renew/s", ""},
+			{0, 0, "PUT /v1/catalog/register", ""},
+			{0, 1, "PUT /v1/operator/settings", ""},
+			{0, 1, "GET /v1/kv/k", ""},
+			{0, 1, "GET /v1/kv/k", ClientReadRate},
+			{0, 1, "GET /_status/stores", ""},
+			{time.Second / 2, 1, "PUT /v1/kv/k", ""},
+			{0, 1, "PUT /v1/kv/k", ClientWriteRate},
+			{time.Minute, 3, "PUT /v1/kv/k", ""},
+		} {
+			time.Sleep(step.after)
+			w := enforcing(step.client, step.request, 0)
+			named := w.Code == http.StatusTooManyRequests && w.Header().Get("Retry-After") == "1" && strings.HasSuffix(w.Body.String(), "limits.request_limits."+string(step.refused))
+			if step.refused == "" && w.Code != http.StatusOK || step.refused != "" && !named {
+				t.Errorf("step %d: %d %s, want a refusal by %q", i, w.Code, w.Body, step.refused)
+			}
+			if w := permissive(step.client, step.request, 0); w.Code != http.StatusOK {
+				t.Errorf("step %d: the permissive mode responded %d", i, w.Code)
+			}
+		}
+		if n := len(c.writes.mu.clients); n != 1 {
+			t.Errorf("%d clients are remembered", n)
+		}
+		if p := c.Problem(time.Now()); p != nil {
+			t.Errorf("the status has %v", p)
+		}
+	})
+}
+
+func TestDemand(t *testing.T) {
+	c := newController(Limits{Memory: 512 << 20})
+	for _, tc := range []struct {
+		request         string
+		length          int64
+		queries, bodies int64
+	}{
+		{"GET /v1/kv/k", 0, 0, 0},
+		{"GET /v1/kv/k?index=0", 0, 0, 0},
+		{"GET /v1/kv/k?index=7", 0, 1, 0},
+		{"GET /v1/kv/k?%69ndex=7", 0, 1, 0},
+		{"GET /v1/agent/service/s?hash=a", 0, 1, 0},
+		{"PUT /v1/kv/k", largeBytes, 0, 0},
+		{"PUT /v1/kv/k", 500_000, 0, 500_000},
+		{"PUT /v1/kv/k", -1, 0, maxBuffered},
+		{"PUT /v1/snapshot", 1 << 40, 0, maxBuffered},
+	} {
+		queries, bodies := int64(-1), int64(-1)
+		limited(c, func(http.ResponseWriter, *http.Request) { queries, bodies = c.queries.mu.total, c.bodies.mu.total })(1, tc.request, tc.length)
+		if queries != tc.queries || bodies != tc.bodies {
+			t.Errorf("%s with %d bytes holds %d queries and %d bytes", tc.request, tc.length, queries, bodies)
+		}
+	}
+	c.bodies.take(1, 56<<20)
+	send := limited(c, func(http.ResponseWriter, *http.Request) {})
+	if w := send(1, "PUT /v1/kv/k", 500_000); w.Code != http.StatusTooManyRequests || !strings.Contains(w.Body.String(), "limits.memory") || c.Problem(time.Now()) == nil {
+		t.Errorf("a client above its share: %d %s; the status has %v", w.Code, w.Body, c.Problem(time.Now()))
+	}
+	if w := send(2, "PUT /v1/kv/k", 500_000); w.Code != http.StatusOK {
+		t.Errorf("another client: %d %s", w.Code, w.Body)
+	}
+}
+
+func TestWritesAreShared(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newController(Limits{})
+		tickets, errs := map[Client]chan Ticket{1: make(chan Ticket, 64), 2: make(chan Ticket, 64)}, make(chan error, 64)
+		write := func(ctx context.Context, client Client, partition string, size, count int) {
+			for range count {
+				go func() {
+					if ticket, err := c.Write(ctx, partition, size, func() Client { return client }); err == nil {
+						tickets[client] <- ticket
+					} else {
+						errs <- err
+					}
+				}()
+			}
+		}
+		expect := func(what string, first, second int) {
+			t.Helper()
+			if synctest.Wait(); len(tickets[1]) != first || len(tickets[2]) != second {
+				t.Fatalf("%s: %d and %d writes are in flight, want %d and %d", what, len(tickets[1]), len(tickets[2]), first, second)
+			}
+		}
+		write(t.Context(), 1, "default", 500_000, 20)
+		expect("one client has the whole window", 4, 0)
+		ctx, cancel := context.WithCancel(t.Context())
+		write(ctx, 2, "default", 500_000, 3)
+		expect("a second client does not wait for the first", 4, 2)
+		for range 4 {
+			(<-tickets[1]).Release()
+		}
+		expect("they share the window", 2, 2)
+		write(t.Context(), 1, "default", 100, 1)
+		write(t.Context(), 1, "p2", 500_000, 1)
+		expect("small writes and other partitions do not wait", 4, 2)
+
+		if cancel(); !errors.Is(<-errs, context.Canceled) {
+			t.Error("a canceled write returned another error")
+		}
+		for range 14 {
+			if refusal, ok := errors.AsType[*Refusal](<-errs); !ok || refusal.Limit != WriteQueue {
+				t.Fatalf("a write that waited too long: %v", refusal)
+			}
+		}
+		for _, held := range tickets {
+			for len(held) > 0 {
+				(<-held).Release()
+			}
+		}
+		if q := &c.queue; len(q.mu.flows)+len(q.mu.lanes) != 0 || q.free.Load() != 0 {
+			t.Error("the idle queue is not empty")
+		}
+	})
+}
+
+// slowBody returns one chunk per pause, or fails if that exceeds the deadline.
+type slowBody struct {
+	chunk, left int
+	pause       time.Duration
+	deadline    time.Time
+}
+
+var errDeadline = errors.New("deadline exceeded")
+
+func (b *slowBody) Read([]byte) (int, error) {
+	if time.Sleep(b.pause); time.Now().After(b.deadline) {
+		return 0, errDeadline
+	}
+	if b.left -= b.chunk; b.left < 0 {
+		return 0, io.EOF
+	}
+	return b.chunk, nil
+}
+
+func TestPacedBody(t *testing.T) {
+	for chunk, want := range map[int]error{progressBytes / 2: io.EOF, progressBytes / 8: errDeadline} {
+		synctest.Test(t, func(t *testing.T) {
+			slow := &slowBody{chunk: chunk, left: 10 * progressBytes, pause: 10 * time.Second}
+			body := &pacedBody{ReadCloser: io.NopCloser(slow), timeout: 30 * time.Second, setDeadline: func(d time.Time) error { slow.deadline = d; return nil }}
+			var err error
+			for buf := make([]byte, progressBytes); err == nil; time.Sleep(time.Hour) { // the node's own delays do not count
+				_, err = body.Read(buf)
+			}
+			// A restore continues after the end of its body.
+			if !errors.Is(err, want) || slow.deadline.IsZero() != errors.Is(want, io.EOF) {
+				t.Errorf("chunks of %d bytes: %v with the deadline %v, want %v", chunk, err, slow.deadline, want)
+			}
+		})
+	}
+}

@@ -1,0 +1,105 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package admission
+
+import (
+	"fmt"
+	"hash/maphash"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+)
+
+// ReportWindow is how long the status shows a refusal, and the minimum time between log lines about one limit.
+const ReportWindow = time.Minute
+
+// A Client identifies the sender of requests. It is a hash, so that no token is retained.
+type Client uint64
+
+// A ClientKind is what identifies a client.
+type ClientKind uint64
+
+// The kinds of client.
+const (
+	ByAddress ClientKind = iota
+	ByToken
+	ByRelay // the applications of a client node that send no token
+	ByNode  // a client node itself
+)
+
+// A Controller applies the limits of one node to its requests. It is safe for concurrent use, and starts no goroutine.
+type Controller struct {
+	limits Limits
+	log    hclog.Logger
+	seed   maphash.Seed
+
+	reads, writes   *rateLimiter // nil if unlimited
+	queries, bodies *budget      // likewise
+	queue           writeQueue
+
+	mu struct {
+		sync.Mutex
+		logged   map[Limit]time.Time
+		overload *Refusal // the last refusal for lack of capacity
+		at       time.Time
+	}
+}
+
+// NewController returns a controller for limits that have their defaults. A write waits at most maxWait for its turn.
+func NewController(l Limits, maxWait time.Duration, log hclog.Logger) *Controller {
+	c := &Controller{limits: l, log: log, seed: maphash.MakeSeed(), queue: writeQueue{maxWait: maxWait}}
+	c.mu.logged = map[Limit]time.Time{}
+	c.reads, c.writes = newRateLimiter(l.Read, ReadRate, ClientReadRate), newRateLimiter(l.Write, WriteRate, ClientWriteRate)
+
+	queries := l.MaxConns - l.MaxConns/16 // the other connections remain for short requests
+	c.queries = newBudget(int64(queries), &Refusal{
+		Limit: BlockingQueries, Why: fmt.Sprintf("the node serves at most %d blocking queries, and this client has used its share", queries), Next: RaiseMaxConns,
+	})
+	bodies := l.Memory / 8
+	c.bodies = newBudget(bodies, &Refusal{
+		Limit: RequestBodies, Why: fmt.Sprintf("the node holds at most %s of request bodies, and this client has used its share", mebibytes(bodies)),
+		Next: "Send fewer large requests concurrently, or give the node more memory (limits.memory)",
+	})
+	return c
+}
+
+// BodyTimeout returns Limits.BodyTimeout.
+func (c *Controller) BodyTimeout() time.Duration { return c.limits.BodyTimeout }
+
+// Client returns the identity of a token, an address or a node.
+func (c *Controller) Client(kind ClientKind, name string) Client {
+	return Client(maphash.String(c.seed, name) + uint64(kind))
+}
+
+// record counts a request that exceeded a limit, and logs each limit once per ReportWindow.
+func (c *Controller) record(r *Refusal) {
+	telemetry.Process().Counter("http.requests.limited", telemetry.Label{Name: "limit", Value: string(r.Limit)}).Add(1)
+	now := time.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r.Limit == BlockingQueries || r.Limit == RequestBodies || r.Limit == WriteQueue {
+		c.mu.overload, c.mu.at = r, now
+	}
+	if now.Sub(c.mu.logged[r.Limit]) >= ReportWindow {
+		c.mu.logged[r.Limit] = now
+		c.log.Warn("a request exceeded a limit", "limit", string(r.Limit), "why", r.Why, "next", r.Next)
+	}
+}
+
+// Problem returns a status entry if a request was recently refused for lack of capacity, or nil. Rates and limits per
+// address are a policy, so reaching them is not a problem of the node.
+func (c *Controller) Problem(now time.Time) *api.Problem {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.mu.overload == nil || now.Sub(c.mu.at) > ReportWindow {
+		return nil
+	}
+	return &api.Problem{What: "the node refuses requests of a client that overloads it", Why: c.mu.overload.Why, Next: c.mu.overload.Next}
+}
+
+func mebibytes(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }

@@ -1,0 +1,134 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package admission
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"time"
+)
+
+var (
+	// operatorPaths are prefixes of the routes that must work while a node is overloaded.
+	operatorPaths = []string{"/_status/", "/v1/status/", "/v1/operator/", "/v1/agent/self", "/v1/agent/members", "/v1/agent/metrics"}
+	// renewalPaths are prefixes of the routes that keep sessions and checks alive.
+	renewalPaths = []string{"/v1/session/renew/", "/v1/agent/check/pass/", "/v1/agent/check/warn/", "/v1/agent/check/fail/", "/v1/agent/check/update/"}
+)
+
+const (
+	snapshotPath = "/v1/snapshot"
+	// maxBuffered is the largest body that a route reads into memory. It is assumed for a body of unknown length.
+	maxBuffered = 512 << 10
+)
+
+// An Identify function returns the client of a request, and whether that is a client node acting for itself.
+type Identify func(*http.Request) (client Client, node bool)
+
+// Handler applies the limits before next sees a request. The server must set ReadTimeout to BodyTimeout. identify is
+// called only for a request that a limit applies to.
+func (c *Controller) Handler(next http.Handler, identify Identify) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		conn := ConnOf(r.Context())
+		r = c.watchBody(w, r, conn)
+		resource, amount := c.demand(r)
+		refusal := c.checkRate(r, identify)
+		if conn != nil && conn.Refusal != nil {
+			w.Header().Set("Connection", "close")
+			if !hasPrefix(r.URL.Path, operatorPaths) {
+				refusal = conn.Refusal
+			}
+		}
+		if refusal == nil && resource != nil {
+			if client, _ := identify(r); resource.take(client, amount) {
+				defer resource.release(client, amount)
+			} else {
+				refusal = resource.refusal
+				w.Header().Set("Connection", "close") // a client that retries must not hold connections instead
+			}
+		}
+		if refusal == nil {
+			next.ServeHTTP(w, r)
+			return
+		}
+		c.record(refusal)
+		refusal.Respond(w)
+	})
+}
+
+// watchBody returns the request with a body that reports its progress, if that is necessary.
+func (c *Controller) watchBody(w http.ResponseWriter, r *http.Request, conn *Conn) *http.Request {
+	if conn != nil {
+		conn.receiving.Store(0) // the previous request may have left its body unread
+	}
+	tracked, paced := conn != nil && conn.Crowded.Load(), r.URL.Path == snapshotPath
+	if r.ContentLength == 0 || !tracked && !paced {
+		return r
+	}
+	r = r.WithContext(r.Context()) // a copy: net/http inspects the original body
+	if tracked {
+		conn.receiving.Store(time.Now().UnixNano())
+		r.Body = &trackedBody{ReadCloser: r.Body, conn: conn, length: r.ContentLength}
+	}
+	if paced {
+		r.Body = &pacedBody{ReadCloser: r.Body, setDeadline: http.NewResponseController(w).SetReadDeadline, timeout: c.limits.BodyTimeout}
+	}
+	return r
+}
+
+// demand returns the resource that a request holds while it is served, or nil.
+func (c *Controller) demand(r *http.Request) (*budget, int64) {
+	switch {
+	case r.Method == http.MethodGet:
+		if blocking(r) {
+			return c.queries, 1
+		}
+	case r.ContentLength < 0:
+		return c.bodies, maxBuffered
+	case r.ContentLength > largeBytes:
+		return c.bodies, min(r.ContentLength, maxBuffered)
+	}
+	return nil, 0
+}
+
+// blocking reports whether a read may wait for a change.
+func blocking(r *http.Request) bool {
+	if raw := r.URL.RawQuery; !strings.Contains(raw, "index") && !strings.Contains(raw, "hash") && !strings.Contains(raw, "%") {
+		return false // without parsing the query
+	}
+	query := r.URL.Query()
+	return strings.TrimLeft(query.Get("index"), "0") != "" || query.Get("hash") != ""
+}
+
+func (c *Controller) checkRate(r *http.Request, identify Identify) *Refusal {
+	limiter := c.writes
+	if r.Method == http.MethodGet {
+		limiter = c.reads
+	}
+	if limiter == nil || hasPrefix(r.URL.Path, operatorPaths) {
+		return nil
+	}
+	client, node := identify(r)
+	refusal := limiter.take(client, node || hasPrefix(r.URL.Path, renewalPaths), time.Now())
+	if refusal != nil && c.limits.Permissive {
+		c.record(refusal)
+		return nil
+	}
+	return refusal
+}
+
+func hasPrefix(path string, prefixes []string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
+}
+
+// BodyError returns the response to an error of reading a request's body.
+func BodyError(err error) (status int, text string) {
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return http.StatusRequestTimeout, "the request body did not arrive in time. Send it faster, or raise limits.http_body_timeout"
+	}
+	return http.StatusBadRequest, fmt.Sprintf("the request body could not be read: %v", err)
+}

@@ -1,0 +1,160 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package admission
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// largeBytes is the size above which a body or a write is large.
+	largeBytes = 16 << 10
+	// windowBytes is how much the clients of a lane have in flight together. Two log entries keep the leader busy.
+	windowBytes = 2 << 20
+	// freeBytes is how much small writes may have in flight before their clients are distinguished.
+	freeBytes = 256 << 10
+	// writeOverhead is added to the size of a write, for the work that does not depend on its size.
+	writeOverhead = 1 << 10
+)
+
+// writeQueue gives each client an equal share of the writes that are in flight to the leader. A client's other writes wait
+// here, and not on the connection to the leader or in its queue, where they would delay everyone.
+type writeQueue struct {
+	maxWait time.Duration
+	free    atomic.Int64 // in flight without a flow
+
+	mu struct {
+		sync.Mutex
+		flows map[flowKey]*flow // those with a write in flight
+		lanes map[lane]int64    // the number of those flows
+	}
+}
+
+// A lane is the small or the large writes of a partition. Clients that share an address are thus still not delayed by each
+// other's large writes.
+type lane struct {
+	partition string
+	large     bool
+}
+
+type flowKey struct {
+	lane
+	client Client
+}
+
+// A flow is the writes of one client in one lane.
+type flow struct {
+	key      flowKey
+	inFlight int64
+	waiting  []*waiter // oldest first. Invariant: empty unless inFlight is positive
+}
+
+type waiter struct {
+	cost     int64
+	admitted chan struct{} // closed under the queue's mutex
+}
+
+// A Ticket is the permission for one write.
+type Ticket struct {
+	queue *writeQueue
+	flow  *flow // nil for a free write
+	cost  int64
+}
+
+// Write waits for the turn of a write of size bytes. It calls client only under load. The caller must release the ticket
+// when the write has completed. The error is a *Refusal or that of ctx.
+func (c *Controller) Write(ctx context.Context, partition string, size int, client func() Client) (Ticket, error) {
+	q := &c.queue
+	t, large := Ticket{queue: q, cost: int64(size) + writeOverhead}, size > largeBytes
+	if !large {
+		if q.free.Add(t.cost) <= freeBytes {
+			return t, nil
+		}
+		q.free.Add(-t.cost)
+	}
+	w := &waiter{cost: t.cost, admitted: make(chan struct{})}
+	t.flow = q.enter(flowKey{lane{partition, large}, client()}, w)
+	timeout := time.NewTimer(q.maxWait)
+	defer timeout.Stop()
+	select {
+	case <-w.admitted:
+		return t, nil
+	case <-ctx.Done():
+	case <-timeout.C:
+	}
+	if !q.leave(t.flow, w) {
+		return t, nil
+	}
+	if err := ctx.Err(); err != nil {
+		return Ticket{}, err
+	}
+	refusal := &Refusal{
+		Limit: WriteQueue, Why: fmt.Sprintf("the write waited %v for earlier writes of the same client, and was not applied", q.maxWait),
+		Next: "Send fewer writes concurrently, or raise performance.rpc_hold_timeout",
+	}
+	c.record(refusal)
+	return Ticket{}, refusal
+}
+
+// Release admits the client's next writes.
+func (t Ticket) Release() {
+	q, f := t.queue, t.flow
+	if f == nil {
+		q.free.Add(-t.cost)
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	f.inFlight -= t.cost
+	if q.admitLocked(f); f.inFlight > 0 {
+		return
+	}
+	delete(q.mu.flows, f.key)
+	if q.mu.lanes[f.key.lane]--; q.mu.lanes[f.key.lane] == 0 {
+		delete(q.mu.lanes, f.key.lane)
+	}
+}
+
+func (q *writeQueue) enter(key flowKey, w *waiter) *flow {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.mu.flows == nil {
+		q.mu.flows, q.mu.lanes = map[flowKey]*flow{}, map[lane]int64{}
+	}
+	f := q.mu.flows[key]
+	if f == nil {
+		f = &flow{key: key}
+		q.mu.flows[key] = f
+		q.mu.lanes[key.lane]++
+	}
+	f.waiting = append(f.waiting, w)
+	q.admitLocked(f)
+	return f
+}
+
+// leave removes a waiter. It returns false if the waiter was admitted in the meantime.
+func (q *writeQueue) leave(f *flow, w *waiter) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	i := slices.Index(f.waiting, w)
+	if i >= 0 {
+		f.waiting = slices.Delete(f.waiting, i, i+1)
+	}
+	return i >= 0
+}
+
+// admitLocked admits the writes that fit the flow's share, and always one if none is in flight.
+func (q *writeQueue) admitLocked(f *flow) {
+	share := windowBytes / q.mu.lanes[f.key.lane]
+	for len(f.waiting) > 0 && (f.inFlight == 0 || f.inFlight+f.waiting[0].cost <= share) {
+		f.inFlight += f.waiting[0].cost
+		close(f.waiting[0].admitted)
+		f.waiting = f.waiting[1:]
+	}
+}

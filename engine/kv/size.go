@@ -1,0 +1,74 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package kv
+
+import (
+	"bytes"
+	"slices"
+)
+
+// rowBytes is approximately the memory of a row, including its nodes in the radix tree.
+func rowBytes(name, value []byte) int64 { return int64(len(name)+len(value)) + 400 }
+
+// checkBytes is the size to which the row of an existing check may always grow. It fits the output of any check that a
+// node runs.
+const checkBytes = 8 << 10
+
+// Bytes returns approximately the memory of all keys and rows. It is not part of the replicated state.
+func (m *StateMachine) Bytes() int64 {
+	v := m.view.Load()
+	return v.bytes + tableBytes(&v.tables) + v.held.bytes + v.links.bytes
+}
+
+// LoadBytes is Bytes for the restore in progress, or 0.
+func (m *StateMachine) LoadBytes() int64 {
+	l := m.view.Load().load
+	if l == nil {
+		return 0
+	}
+	return l.bytes + tableBytes(&l.tables)
+}
+
+func tableBytes(all *[tables]table) (total int64) {
+	for i := range all {
+		total += all[i].bytes
+	}
+	return total
+}
+
+// Grows reports whether an encoded command may increase Bytes, so that a leader at its quota must refuse it. Unlike
+// AddsData, it is false for an overwrite that is not larger. It is also false for releases and updates of existing checks,
+// whose growth is bounded.
+func (m *StateMachine) Grows(cmd []byte) bool {
+	var f frame
+	if _, err := f.decode(cmd); err != nil {
+		return true
+	}
+	v := m.view.Load()
+	switch f.op {
+	case OpPut, OpCAS:
+		return v.grows(txnOp{verb: VerbSet, key: f.key, value: f.value})
+	case OpLock:
+		return v.grows(txnOp{verb: VerbLock, key: f.key, value: f.value, session: f.session})
+	case OpTxn, OpCatalog, OpObjects:
+		ops, err := decodeTxn(f.value, maxVerb)
+		return err != nil || slices.ContainsFunc(ops, v.grows)
+	}
+	return m.AddsData(cmd)
+}
+
+func (v *view) grows(o txnOp) bool {
+	table, act, isRow := o.verb.catalog()
+	switch {
+	case isRow && (act == actSet || act == actCAS):
+		old := v.tables[table].get(o.key)
+		return old == nil || len(o.value) > len(old.value) && o.flags&flagIfNew == 0 && (table != tableChecks || len(o.value) > checkBytes)
+	case o.verb == VerbLock && !bytes.Equal(v.holder(o.key), o.session):
+		return true
+	case o.verb == VerbSet || o.verb == VerbCAS || o.verb == VerbLock:
+		old, exists := v.tree.get(o.key)
+		return !exists || len(o.value) > len(old.value)
+	}
+	return v.addsData(o)
+}
