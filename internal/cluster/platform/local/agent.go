@@ -105,7 +105,7 @@ func (l *Local) startAgent(ctx context.Context, node, binary string, say say) er
 	defer bound.Stop()
 	poll := time.NewTicker(10 * time.Millisecond)
 	defer poll.Stop()
-	for !l.answers(ctx, node, time.Second) {
+	for !l.answers(ctx, node, readyBound) { // fails immediately until the agent listens
 		select {
 		case err := <-ended:
 			return &problem.Cause{What: "the agent of node " + node + " cannot be started",
