@@ -41,6 +41,7 @@ func TestMachineDrift(t *testing.T) {
 		change func()
 		shows  []string
 		undo   func() // if no apply repairs it
+		unless string // a command that succeeds if the agent has repaired it by itself
 	}{
 		{name: "a provisioned file is edited", change: onMachine("echo other >/etc/motd"), shows: []string{"node a: provision:", "motd"}},
 		{name: "the unit is edited", change: onMachine("echo Nice=1 >>" + unit + "; systemctl daemon-reload"),
@@ -50,7 +51,8 @@ func TestMachineDrift(t *testing.T) {
 		{name: "the unit is disabled, and the agent enables it",
 			change: onMachine(`systemctl disable holdfast-engine; timeout 50 sh -c "until systemctl -q is-enabled holdfast-engine; do sleep 0.2; done"`),
 			shows:  []string{"No changes"}},
-		{name: "the side disk is unmounted", change: onMachine("systemctl stop holdfast-engine; umount /srv/holdfast/side"), shows: []string{"mount", "/srv/holdfast/side"}},
+		{name: "the side disk is unmounted", change: onMachine("systemctl stop holdfast-engine; umount /srv/holdfast/side"), shows: []string{"mount", "/srv/holdfast/side"},
+			unless: "mountpoint -q /srv/holdfast/side"},
 		{name: "the firewall rule gets another source", change: func() {
 			rule := "holdfast-" + c.name + "-nodes"
 			c.done(c.firewalls.Patch(t.Context(), &computepb.PatchFirewallRequest{Project: c.project, Firewall: rule,
@@ -65,6 +67,10 @@ func TestMachineDrift(t *testing.T) {
 	} {
 		tc.change()
 		_, out := c.tf.Run(t, "plan", "-input=false")
+		if tc.unless != "" && strings.Contains(c.sees(t, "a", tc.unless+" && echo repaired || true"), "repaired") {
+			t.Logf("%s: the agent repaired it", tc.name)
+			tc.shows = nil
+		}
 		for _, want := range tc.shows {
 			if !strings.Contains(terraform.Unwrap(out), want) {
 				t.Errorf("%s: the plan lacks %q:\n%s", tc.name, want, out)
