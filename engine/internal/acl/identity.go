@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"time"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
 // IDs and names that every cluster has.
@@ -90,12 +88,15 @@ func (i *Identity) Denied(r Resource, name string, a Access) error {
 	return fmt.Errorf("%w: token with AccessorID '%s' lacks permission '%v:%v'%s", ErrDenied, i.Accessor, r, a, on)
 }
 
+// serversService is the service under which the leader registers the servers.
+const serversService = "consul"
+
 // OwnNode returns the identity of a client node that acts for itself. The node has proved its name, and has authorized
 // the registrations of its local applications. It may register any service, but only on its own node.
 func OwnNode(name string) *Identity {
 	id := NewIdentity("node "+name, Merge([]Rule{
 		{Resource: Node, Name: Node.Fold(name), Access: Write}, {Resource: Session, Name: Session.Fold(name), Access: Write}, {Resource: Service, Prefix: true, Access: Write},
-		{Resource: Service, Name: contract.ServersName, Access: Read}, {Resource: Node, Prefix: true, Access: Read}, {Resource: Query, Prefix: true, Access: Read},
+		{Resource: Service, Name: serversService, Access: Read}, {Resource: Node, Prefix: true, Access: Read}, {Resource: Query, Prefix: true, Access: Read},
 	}), false)
 	id.confined = true
 	return id
