@@ -22,7 +22,7 @@ import (
 
 // caCopies returns the keyrings on the data disks that the agent mounts.
 func caCopies(spec *agentapi.Spec) []*pki.Keyring {
-	if spec == nil || spec.TLS == nil {
+	if spec == nil || spec.TLS == nil || spec.TLS.ExternalCA != "" {
 		return nil
 	}
 	var all []*pki.Keyring

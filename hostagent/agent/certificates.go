@@ -50,6 +50,8 @@ func (a *Agent) certificatesLocked(ctx context.Context, spec *agentapi.Spec) []a
 func (a *Agent) certifyLocked(ctx context.Context, spec *agentapi.Spec, held pki.Held) error {
 	const what = "the node has no certificate"
 	switch {
+	case a.isExternal(spec):
+		return a.certifyExternalLocked(ctx, spec)
 	case len(held.CAs) == 0:
 		return &agentapi.Error{What: what, Why: "the cluster's CA is not on this node", Next: noCANext}
 	case held.Cluster != spec.Cluster.ID:
@@ -58,9 +60,13 @@ func (a *Agent) certifyLocked(ctx context.Context, spec *agentapi.Spec, held pki
 	case held.Node != spec.Node:
 		return &agentapi.Error{What: what, Why: fmt.Sprintf("its CA was given to node %q, the spec is for %q", held.Node, spec.Node),
 			Next: "Put " + string(a.keyring.Dir()) + " aside, and let the cluster's servers hand over theirs.", Field: "node"}
+	case needsSigner(spec, held) && held.Leaf == nil:
+		return &agentapi.Error{What: what, Why: "a server must sign the certificate of a client node: " + due(spec, held, time.Now()), Next: "Apply the cluster, or run holdfast tls rotate."}
+	case !spec.IsClient() && !held.CAKey && held.Leaf != nil && pki.IsClientNode(held.Leaf):
+		return &agentapi.Error{What: what, Why: "the spec is that of a server, but the node has the certificate of a client node and no CA key", Next: noCANext}
 	}
 	now := time.Now()
-	if why := due(spec, held, now); why != "" {
+	if why := due(spec, held, now); why != "" && !needsSigner(spec, held) {
 		a.log.Info("making key and certificate anew", "why", why)
 		if err := a.keyring.Issue(certificateHosts(spec), spec.TLS.Rotation, now); err != nil {
 			return err
@@ -76,9 +82,7 @@ func (a *Agent) certifyLocked(ctx context.Context, spec *agentapi.Spec, held pki
 // certificateHosts are the names and addresses that a node's certificate is for, beside
 // the name that nodes dial it by.
 func certificateHosts(spec *agentapi.Spec) []string {
-	hosts := append([]string{spec.Node, spec.BindAddress, "127.0.0.1", "::1", "localhost"}, spec.TLS.Hosts...)
-	slices.Sort(hosts)
-	return slices.Compact(hosts)
+	return spec.TLS.CertificateHosts(spec.Node, spec.BindAddress)
 }
 
 // due says why a node's certificate is to be made anew, empty where it is not.
@@ -93,17 +97,13 @@ func due(spec *agentapi.Spec, held pki.Held, now time.Time) string {
 		return held.Unfit.Error()
 	case leaf == nil:
 		return "there is none"
+	case pki.IsClientNode(leaf) && !spec.IsClient():
+		return "it is that of a client node"
 	case leaf.CheckSignatureFrom(held.CAs[0]) != nil:
 		return ""
 	}
-	// As Sign writes them, so that a differing notation is no difference.
 	want := []string{pki.Identity{Cluster: held.Cluster, Role: pki.Node, Name: held.Node}.DNSName()}
-	for _, h := range certificateHosts(spec) {
-		if ip := net.ParseIP(h); ip != nil {
-			h = ip.String()
-		}
-		want = append(want, h)
-	}
+	want = append(want, certificateHosts(spec)...)
 	slices.Sort(want)
 	if have := hostsOf(leaf); !slices.Equal(have, slices.Compact(want)) {
 		return fmt.Sprintf("it is for %s, and shall be for %s", strings.Join(have, ", "), strings.Join(want, ", "))
@@ -111,7 +111,7 @@ func due(spec *agentapi.Spec, held pki.Held, now time.Time) string {
 	if held.Rotation != spec.TLS.Rotation {
 		return fmt.Sprintf("rotation is %q, and shall be %q", held.Rotation, spec.TLS.Rotation)
 	}
-	if life := leaf.NotAfter.Sub(leaf.NotBefore); now.After(leaf.NotAfter.Add(-life / 3)) {
+	if life := leaf.NotAfter.Sub(leaf.NotBefore); now.After(leaf.NotAfter.Add(-life/3)) && !pki.IsClientNode(leaf) { // that one ends with its CA
 		return fmt.Sprintf("it ends at %s, and is in the last third of its life", leaf.NotAfter.UTC().Format(time.RFC3339))
 	}
 	return ""
@@ -142,11 +142,11 @@ func (a *Agent) pendingCertificates(spec *agentapi.Spec) []agentapi.Operation {
 	if spec.TLS == nil {
 		return nil
 	}
-	held, err := a.keyring.Held(time.Now())
+	held, err := a.held()
 	if err != nil || len(held.CAs) == 0 {
 		return nil // certificatesLocked says what is wrong
 	}
-	if why := due(spec, held, time.Now()); why != "" {
+	if why := due(spec, held, time.Now()); why != "" && !needsSigner(spec, held) && !a.isExternal(spec) {
 		return []agentapi.Operation{{Part: agentapi.PartCertificates, Field: "tls", Text: "make the node's key and certificate anew: " + why}}
 	}
 	at, err := a.place()
@@ -178,56 +178,64 @@ func (a *Agent) handCertificates(ctx context.Context, spec *agentapi.Spec) error
 	return nil
 }
 
-// installed are the files of an engine's certificates, in the order in which they are
-// replaced: a CA is trusted before a certificate of it is used. One that is forgotten
-// signed none of the node's any more. Between key and certificate there is a pair that
-// does not fit: an engine that runs keeps what it had, one that starts then is started
-// again.
-func (a *Agent) installed() []string {
-	n := a.keyring.Dir().Node()
-	return []string{n.CA, n.Key, n.Cert}
+// A certFile is one of the engine's certificate files.
+type certFile struct {
+	path string
+	text []byte
 }
 
-// installCertificates brings the engine's copies up to date. It says whether any was not.
+// outdatedCopies returns the engine's files that differ from the keyring, in the order in which to replace them: a CA is
+// trusted before its certificate is used. Between key and certificate the pair does not match. A running engine then keeps
+// the previous pair, and one that is starting is started again.
+func (a *Agent) outdatedCopies(at place) ([]certFile, error) {
+	files, err := a.keyring.Files()
+	if err != nil {
+		return nil, err
+	}
+	to := pki.Dir(at.certs()).Node()
+	all := []certFile{{to.CA, files.CA}, {to.Key, files.Key}, {to.Cert, files.Cert}}
+	return slices.DeleteFunc(all, func(f certFile) bool { return at.same(f.path, f.text) }), nil
+}
+
+// installCertificates updates the engine's copies, and reports whether any has changed.
 func (a *Agent) installCertificates(at place) (changed bool, err error) {
 	if err := at.makeCerts(); err != nil {
 		return false, err
 	}
-	if _, err := a.keyring.Load(time.Now()); err != nil {
-		return false, err // a copy of what cannot be used would spoil what can
-	}
-	for _, path := range a.installed() {
-		to := filepath.Join(at.certs(), filepath.Base(path))
-		b, err := os.ReadFile(path)
-		if err != nil {
-			return changed, err
+	if !a.keyring.IsExternal() { // those were checked when they arrived
+		if _, err := a.keyring.Load(time.Now()); err != nil {
+			return false, err // keep the copies, which may still work
 		}
-		if at.same(to, b) {
-			continue
-		}
-		if err := at.replace(to, b); err != nil {
-			return changed, fmt.Errorf("install %s: %w", to, err)
-		}
-		changed = true
 	}
-	if changed {
-		a.log.Info("installed certificates for the engine", "dir", at.certs())
+	outdated, err := a.outdatedCopies(at)
+	if err != nil || len(outdated) == 0 {
+		return false, err
 	}
-	return changed, nil
+	for _, f := range outdated {
+		if err := at.replace(f.path, f.text); err != nil {
+			return true, fmt.Errorf("install %s: %w", f.path, err)
+		}
+	}
+	a.log.Info("installed certificates for the engine", "dir", at.certs())
+	return true, nil
 }
 
-// copiesDiffer names the copies that are not what the node holds.
+// copiesDiffer returns the names of the outdated copies.
 func (a *Agent) copiesDiffer(at place) (names []string, err error) {
-	for _, path := range a.installed() {
-		b, err := os.ReadFile(path)
-		if err != nil {
-			return nil, err
-		}
-		if !at.same(filepath.Join(at.certs(), filepath.Base(path)), b) {
-			names = append(names, filepath.Base(path))
-		}
+	outdated, err := a.outdatedCopies(at)
+	for _, f := range outdated {
+		names = append(names, filepath.Base(f.path))
 	}
-	return names, nil
+	return names, err
+}
+
+// engineCertificates loads the engine's copies.
+func (a *Agent) engineCertificates(spec *agentapi.Spec) (*pki.Bundle, error) {
+	at, err := a.place()
+	if err != nil {
+		return nil, err
+	}
+	return scopeOf(spec).Load(pki.Dir(at.certs()).Node(), pki.Identity{Cluster: spec.Cluster.ID, Role: pki.Node, Name: spec.Node}, time.Now())
 }
 
 // makeCerts makes the directory. Where the engine is another user's, it is the agent's
@@ -279,15 +287,15 @@ func (a *Agent) running(spec *agentapi.Spec) *agentapi.Spec {
 	return spec // it has not said yet
 }
 
-// probe asks the engine what it uses.
+// probe asks the engine what it uses, on the server port: HTTPS may not request a certificate.
 func (a *Agent) probe(ctx context.Context, spec *agentapi.Spec) (pki.InUse, error) {
 	ctx, cancel := context.WithTimeout(ctx, askBound)
 	defer cancel()
-	b, err := a.keyring.Load(time.Now())
+	b, err := a.engineCertificates(spec)
 	if err != nil {
 		return pki.InUse{}, err
 	}
-	return pki.Probe(ctx, net.JoinHostPort(spec.BindAddress, strconv.Itoa(spec.Ports.HTTPS)), b)
+	return pki.Probe(ctx, net.JoinHostPort(spec.BindAddress, strconv.Itoa(spec.Ports.Server)), b)
 }
 
 // behind says what of the node's certificates the engine does not use: see agentapi.PKI.
@@ -308,6 +316,9 @@ func (a *Agent) behind(ctx context.Context, spec *agentapi.Spec, held pki.Held) 
 	running := a.running(spec)
 	if running == nil || running.TLS == nil {
 		return "" // one that starts reads the copies
+	}
+	if _, err := a.engineCertificates(running); err != nil && a.keyring.IsExternal() {
+		return "" // its chain has expired: the node is cut off already, and must not delay new certificates
 	}
 	in, err := a.probe(ctx, running)
 	switch {

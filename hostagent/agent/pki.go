@@ -128,7 +128,7 @@ func (a *Agent) handAgain(ctx context.Context) error {
 	a.mu.Lock()
 	spec := a.mu.spec
 	a.mu.Unlock()
-	held, err := a.keyring.Held(time.Now())
+	held, err := a.held()
 	if err != nil || spec == nil || spec.TLS == nil || held.Leaf == nil {
 		return err
 	}
@@ -159,13 +159,14 @@ func (a *Agent) lookPKI() (agentapi.PKI, pki.Held, error) {
 	if err != nil {
 		return agentapi.PKI{}, pki.Held{}, err
 	}
-	held, err := a.keyring.Held(time.Now())
+	held, err := a.held()
 	if err != nil {
 		return agentapi.PKI{}, held, err
 	}
 	p := agentapi.PKI{
 		Cluster: agentapi.Cluster{Name: held.ClusterName, ID: held.Cluster}, Node: held.Node, Recipient: recipient,
 		CAs: []agentapi.Certificate{}, CAKey: held.CAKey, CARotation: held.CARotation, Rotation: held.Rotation,
+		Exposed: held.Exposed, External: a.keyring.IsExternal(), SupportsRoles: true,
 	}
 	for _, c := range held.CAs {
 		p.CAs = append(p.CAs, describe(c, held.CAs))
@@ -197,7 +198,7 @@ const caWarning = 90 * 24 * time.Hour
 // endingCA is what is wrong with the CAs that the node needs, where one ends soon: the newest, and,
 // in the middle of a rotation, the one that its own certificate is of.
 func endingCA(p *agentapi.PKI, now time.Time) []agentapi.Problem {
-	if p == nil || len(p.CAs) == 0 {
+	if p == nil || len(p.CAs) == 0 || p.External { // the engine reports the expiry of external CAs
 		return nil
 	}
 	end, next := p.CAs[0].NotAfter, "Give the cluster another word in tls.ca_rotation, or run `holdfast tls rotate -ca`; all of it serves meanwhile."
@@ -224,7 +225,7 @@ func describe(c *x509.Certificate, cas []*x509.Certificate) agentapi.Certificate
 		d.Issuer = pki.Fingerprint(issuer)
 	}
 	if !c.IsCA {
-		d.Hosts = hostsOf(c)
+		d.Hosts, d.ClientNode = hostsOf(c), pki.IsClientNode(c)
 	}
 	return d
 }

@@ -180,6 +180,7 @@ func (a *Agent) operations(ctx context.Context, spec *agentapi.Spec, stores stor
 		}
 	}
 	ops = append(ops, a.pendingCertificates(spec)...)
+	ops = append(ops, a.pendingSignature(spec)...)
 	if a.opts.Systemd {
 		plan, err := a.servicePlan(ctx, spec, mounts)
 		if e, ok := errors.AsType[*agentapi.Error](err); ok {

@@ -71,6 +71,7 @@ func (a *Agent) Status(ctx context.Context) agentapi.Status {
 	problems = append(problems, more...)
 	problems = append(problems, sharedDevices(spec, &st, a.started)...)
 	problems = append(problems, endingCA(st.PKI, time.Now())...)
+	problems = append(problems, exposedCA(st.PKI, a.started)...)
 	for _, err := range slices.Concat(errs, sideErrs) {
 		switch {
 		case err == nil, errors.Is(err, os.ErrNotExist) && (st.Converging != nil || len(a.problemsNow()) > 0):

@@ -78,6 +78,7 @@ func Handler(b Backend) http.Handler {
 		answer(w, p, err)
 	})
 	handlePKI(mux, b)
+	handleSigner(mux, b)
 	if c, ok := b.(Applies); ok {
 		mux.HandleFunc("POST /v1/apply", with(c.Apply))
 	}

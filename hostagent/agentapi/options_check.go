@@ -125,7 +125,7 @@ func (d OtherDatacenter) check(at string, taken []string) *Error {
 	if !slices.Contains(files, "") {
 		return nil
 	}
-	const next = "Set ca_file, cert_file and key_file. Run holdfast cert create-client on a node of that cluster to issue them."
+	const next = "Set ca_file, cert_file and key_file. Run holdfast cert create-client on a server of that cluster to issue them."
 	if strings.Join(files, "") != "" {
 		return bad(at+"name", d.Name, "its certificate files are incomplete", next)
 	}

@@ -16,6 +16,12 @@ type PKI struct {
 	CAs []Certificate `json:"cas"`
 	// CAKey says that the node has the key of the newest CA, and can sign.
 	CAKey bool `json:"ca_key"`
+	// Exposed means that this client node once had the key of one of CAs, which should therefore be rotated.
+	Exposed bool `json:"exposed,omitempty"`
+	// External means that the certificates come from an external CA, and that the node issues none.
+	External bool `json:"external,omitempty"`
+	// SupportsRoles means that the agent implements Signer.
+	SupportsRoles bool `json:"supports_roles,omitempty"`
 	// CACopy is the state of the CA's copies on the node's data disks. It is empty if the node keeps no copies.
 	CACopy CACopy `json:"ca_copy,omitempty"`
 	// CARotation is the word that the newest CA was asked for with.
@@ -50,6 +56,8 @@ type Certificate struct {
 	NotBefore time.Time `json:"not_before"`
 	NotAfter  time.Time `json:"not_after"`
 	Hosts     []string  `json:"hosts,omitempty"`
+	// ClientNode means that the certificate does not allow its node to be a server.
+	ClientNode bool `json:"client_node,omitempty"`
 }
 
 // NewCA is the body of POST /v1/pki/ca. A node without a CA makes the cluster's first.

@@ -78,6 +78,9 @@ type TLS struct {
 	Hosts []string `json:"hosts,omitempty"`
 	// Rotation is any word: with another one, key and certificate are made anew.
 	Rotation string `json:"rotation,omitempty"`
+	// ExternalCA, if set, identifies the external CAs that the node's certificate comes from. The node then issues no
+	// certificates: it gets them through Client.SetExternalCertificates.
+	ExternalCA string `json:"external_ca,omitempty"`
 }
 
 // Cluster names a cluster. The ID is a UUID made once, at creation; no store

@@ -32,6 +32,8 @@ import (
 //	a certificate         node.key, node.crt, pki.json with its rotation. A pair that
 //	                      does not fit, or has another rotation, is made anew by
 //	                      whoever wanted it.
+//	a signed request      pki.json has the certificate as "next_leaf"; request.key becomes
+//	                      node.key, and node.crt follows. It is completed like "next".
 //	CAs forgotten         one write of ca.crt.
 type Keyring struct {
 	fsys vfs.FS
@@ -59,6 +61,8 @@ type Held struct {
 	CAs        []*x509.Certificate
 	CAKey      bool // the key of the newest is here
 	CARotation string
+	// Exposed means that this client node once had the key of one of CAs.
+	Exposed bool
 	// Leaf is the node's certificate, nil where none can be used; Unfit says why one
 	// that is there cannot.
 	Leaf     *x509.Certificate
@@ -73,9 +77,12 @@ const keyringFormat = 1
 type keyringRecord struct {
 	Format int `json:"format"`
 	Owner
-	CARotation string  `json:"ca_rotation"`
-	Rotation   string  `json:"rotation"`
-	Next       *nextCA `json:"next,omitempty"`
+	CARotation string    `json:"ca_rotation"`
+	Rotation   string    `json:"rotation"`
+	Next       *nextCA   `json:"next,omitempty"`
+	NextLeaf   *nextLeaf `json:"next_leaf,omitempty"`
+	// ExposedCA is the fingerprint of the last CA whose key Trust has deleted.
+	ExposedCA string `json:"exposed_ca,omitempty"`
 }
 
 // nextCA is a CA that is being put in place.
@@ -121,6 +128,7 @@ func (k *Keyring) heldLocked(now time.Time) (Held, error) {
 		return h, err
 	}
 	h.CAKey = k.signs(now)
+	h.Exposed = slices.ContainsFunc(h.CAs, func(c *x509.Certificate) bool { return Fingerprint(c) == rec.ExposedCA })
 	if !Exists(k.dir.Node().Cert) {
 		return h, nil
 	}
@@ -407,7 +415,8 @@ func (k *Keyring) recordLocked() (keyringRecord, error) {
 	if rec.Format != keyringFormat {
 		return rec, &Refusal{File: path, Field: "format", Have: fmt.Sprint(rec.Format), Want: fmt.Sprint(keyringFormat), Next: "Use the holdfast binary that wrote it, or a newer one."}
 	}
-	return rec, k.finishLocked(&rec)
+	err = errors.Join(k.finishLocked(&rec), k.finishLeafLocked(&rec))
+	return rec, err
 }
 
 func (k *Keyring) saveLocked(rec keyringRecord) error {

@@ -13,7 +13,7 @@ import (
 	"slices"
 )
 
-// InUse is what a listener of HTTPS uses at a time.
+// InUse is what a listener uses at a time.
 type InUse struct {
 	Leaf *x509.Certificate
 	// names are those of the CAs that it trusts.
@@ -26,6 +26,7 @@ func Probe(ctx context.Context, address string, b *Bundle) (InUse, error) {
 	var u InUse
 	asked := false
 	cfg := b.config("http/1.1")
+	cfg.NextProtos = append(cfg.NextProtos, rpcProtocol) // either listener
 	b.expect(cfg, b.Self.Name)
 	cfg.GetClientCertificate = func(r *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		asked, u.names = true, r.AcceptableCAs

@@ -27,6 +27,8 @@ type Want struct {
 	// and clients can be given it before a server's certificate is of it. Without Hold,
 	// the next run goes on.
 	Hold bool
+	// Clients are the client nodes, by name. All other nodes are servers.
+	Clients map[string]ClientNode
 	// Silent are nodes that did not answer. Run fills it in.
 	Silent []string
 }
@@ -41,13 +43,15 @@ const (
 	Await  Do = "await"  // that the engine uses what the node holds
 	Issue  Do = "issue"  // the node's certificate
 	Forget Do = "forget" // older CAs
+	Trust  Do = "trust"  // the CA without its key, on a client node
+	Sign   Do = "sign"   // the certificate of a client node, by a server
 )
 
 // Step is one thing to be done on one node.
 type Step struct {
 	Do       Do     `json:"do"`
 	Node     string `json:"node"`
-	From     string `json:"from,omitempty"` // of Import: who hands it over
+	From     string `json:"from,omitempty"` // the server of Import, Trust and Sign
 	CA       string `json:"ca,omitempty"`   // fingerprint, Unmade where an earlier step makes it
 	Rotation string `json:"rotation,omitempty"`
 }
@@ -66,6 +70,10 @@ func (s Step) String() string {
 		return fmt.Sprintf("%s: make a CA", s.Node)
 	case Import:
 		return fmt.Sprintf("%s: take %s and its key from %s", s.Node, ca, s.From)
+	case Trust:
+		return fmt.Sprintf("%s: trust %s from %s, without its key", s.Node, ca, s.From)
+	case Sign:
+		return fmt.Sprintf("%s: have %s sign a client node certificate with %s", s.Node, s.From, ca)
 	case Await:
 		return fmt.Sprintf("%s: wait until the engine uses its certificates", s.Node)
 	case Issue:
@@ -126,25 +134,37 @@ func next(nodes map[string]agentapi.PKI, want Want) (*Step, error) {
 	if err := foreign(names, nodes, want.Cluster); err != nil || len(names) == 0 {
 		return nil, err
 	}
-	newest, err := newestCA(names, nodes)
+	servers, holders, keyless := split(names, nodes, want)
+	if len(servers) == 0 {
+		return nil, fmt.Errorf("%w: no server responds", ErrNoKey)
+	}
+	newest, err := newestCA(holders, nodes)
 	if err != nil {
 		return nil, err
 	}
 	if newest == "" {
-		if i := slices.IndexFunc(names, func(n string) bool { return nodes[n].CACopy == agentapi.CACopyUnread }); i >= 0 {
-			return nil, fmt.Errorf("%w: %s. Fix the problems that its agent reports, and try again", ErrUnread, names[i])
+		if i := slices.IndexFunc(holders, func(n string) bool { return nodes[n].CACopy == agentapi.CACopyUnread }); i >= 0 {
+			return nil, fmt.Errorf("%w: %s. Fix the problems that its agent reports, and try again", ErrUnread, holders[i])
 		}
-		return alone(want, &Step{Do: Make, Node: names[0], Rotation: want.CARotation})
+		return alone(want, &Step{Do: Make, Node: servers[0], Rotation: want.CARotation})
 	}
 	isNewest := func(p agentapi.PKI) bool { return len(p.CAs) > 0 && p.CAs[0].Fingerprint == newest }
-	at := slices.IndexFunc(names, func(n string) bool { return isNewest(nodes[n]) && nodes[n].CAKey })
+	at := slices.IndexFunc(holders, func(n string) bool { return isNewest(nodes[n]) && nodes[n].CAKey })
 	if at < 0 {
 		return nil, fmt.Errorf("%w: it is that of %s", ErrNoKey, short(newest))
 	}
-	source := names[at]
-	for _, n := range names {
+	source := holders[at]
+	for _, n := range holders {
 		if !isNewest(nodes[n]) || !nodes[n].CAKey {
 			return &Step{Do: Import, Node: n, From: source, CA: newest}, nil
+		}
+	}
+	if len(keyless) > 0 { // all holders have the key by now
+		source = holders[slices.IndexFunc(holders, func(n string) bool { return nodes[n].SupportsRoles })]
+	}
+	for _, n := range keyless {
+		if s, err := provide(n, nodes[n], want.Clients[n], newest, source); s != nil || err != nil {
+			return s, err
 		}
 	}
 	// From here on each step relies on all nodes.
@@ -164,6 +184,9 @@ func next(nodes map[string]agentapi.PKI, want Want) (*Step, error) {
 func rely(names []string, nodes map[string]agentapi.PKI, want Want, newest, source string) *Step {
 	for _, n := range names {
 		if c := nodes[n].Certificate; c != nil && (c.Issuer != newest || slices.Contains(want.Replace, c.Fingerprint)) {
+			if !nodes[n].CAKey {
+				return &Step{Do: Sign, Node: n, From: source, CA: newest}
+			}
 			return &Step{Do: Issue, Node: n, CA: newest}
 		}
 	}
@@ -190,6 +213,8 @@ func foreign(names []string, nodes map[string]agentapi.PKI, c agentapi.Cluster) 
 	for _, n := range names {
 		p := nodes[n]
 		switch {
+		case p.External:
+			return fmt.Errorf("%w: %s. Replace them through tls.ca_certificates and tls_certificates", ErrExternal, n)
 		case p.Cluster.ID != "" && p.Cluster.ID != c.ID:
 			return fmt.Errorf("%w: %s has certificates of cluster %s %s, and %s %s was meant", ErrForeign, n, p.Cluster.Name, p.Cluster.ID, c.Name, c.ID)
 		case p.Node != "" && p.Node != n:
@@ -235,7 +260,7 @@ func after(nodes map[string]agentapi.PKI, want Want, s Step) agentapi.PKI {
 	case Make:
 		p.CAs = append([]agentapi.Certificate{{Fingerprint: Unmade}}, p.CAs...)
 		p.CAKey, p.CARotation, p.Cluster, p.Node = true, s.Rotation, want.Cluster, s.Node
-	case Import:
+	case Import, Trust:
 		from := nodes[s.From]
 		cas := slices.Clone(from.CAs)
 		for _, c := range p.CAs {
@@ -246,11 +271,14 @@ func after(nodes map[string]agentapi.PKI, want Want, s Step) agentapi.PKI {
 		if len(p.CAs) > 0 && p.CAs[0].Fingerprint == s.CA {
 			cas = p.CAs // it lacked the key alone
 		}
-		p.CAs, p.CAKey, p.CARotation, p.Cluster, p.Node = cas, true, from.CARotation, want.Cluster, s.Node
+		p.CAs, p.CAKey, p.CARotation, p.Cluster, p.Node = cas, s.Do == Import, from.CARotation, want.Cluster, s.Node
 	case Await:
 		p.Behind = ""
 	case Issue:
 		p.Certificate = &agentapi.Certificate{Issuer: s.CA}
+	case Sign:
+		c := want.Clients[s.Node]
+		p.Certificate, p.Rotation = &agentapi.Certificate{Issuer: s.CA, ClientNode: true, Hosts: append([]string{""}, c.Hosts...)}, c.Rotation
 	case Forget:
 		p.CAs = p.CAs[:1]
 	}

@@ -38,7 +38,7 @@ const (
 )
 
 // Run brings the nodes to want, one step at a time; tell, which may be nil, is told of
-// each once it is done, as the Step that is the format's one argument. nodes are all servers of the cluster. Called again after an
+// each once it is done, as the Step that is the format's one argument. nodes are all nodes of the cluster. Called again after an
 // error or an end at any point, it goes on.
 func Run(ctx context.Context, nodes map[string]Agent, want Want, tell func(format string, args ...any)) error {
 	var last Step
@@ -126,6 +126,8 @@ func take(ctx context.Context, nodes map[string]Agent, said map[string]agentapi.
 		}
 		b.Node = s.Node
 		_, err = n.ImportPKI(ctx, b)
+	case Trust, Sign:
+		err = takeAsClientNode(ctx, nodes, want, s)
 	case Await:
 		err = await(ctx, n)
 	case Issue:

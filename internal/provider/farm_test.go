@@ -64,6 +64,7 @@ type machine struct {
 	secrets          map[string]string // a copy: nothing hides it
 	puts, dry        int               // specs that it was sent, and dry runs
 	pki              agentapi.PKI
+	external         agentapi.ExternalCertificates
 	pending          []agentapi.Operation
 	problems         []agentapi.Problem // of pending
 	working          []agentapi.Operation
@@ -293,7 +294,7 @@ func (m *machine) PutSpec(_ context.Context, spec *agentapi.Spec, secrets agenta
 	}
 	m.working = append([]agentapi.Operation{{Part: agentapi.PartDisks, Text: "look at disks"}}, m.pending...)
 	m.pending = nil
-	if spec.TLS != nil && (m.pki.Certificate == nil || m.pki.Rotation != spec.TLS.Rotation) {
+	if spec.TLS != nil && spec.TLS.ExternalCA == "" && (m.pki.Certificate == nil || m.pki.Rotation != spec.TLS.Rotation) {
 		m.pki.Certificate = &agentapi.Certificate{Issuer: m.pki.CAs[0].Fingerprint, NotAfter: time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)}
 		m.pki.Rotation = spec.TLS.Rotation
 	}
@@ -346,6 +347,11 @@ func (m *machine) IssueCertificate(context.Context) (agentapi.PKI, error) {
 
 func (m *machine) ForgetCAs(context.Context) (agentapi.PKI, error) {
 	return m.certified(func() { m.pki.CAs = m.pki.CAs[:1] })
+}
+
+func (m *machine) SetExternalCertificates(_ context.Context, e agentapi.ExternalCertificates) (agentapi.ExternalResult, error) {
+	_, err := m.certified(func() { m.external = e })
+	return agentapi.ExternalResult{}, err
 }
 
 func (m *machine) Start(context.Context) error { return nil }

@@ -524,6 +524,24 @@ provider "holdfast" {
 			Config:           config(`provision_secrets_version = 3`),
 			ConfigPlanChecks: before(plancheck.ExpectResourceAction(address, plancheck.ResourceActionUpdate)),
 			Check:            told(4),
+		}, {
+			Config:      config(`tls = { ca_certificates = "the CA" }`),
+			ExpectError: says(`tls_certificates has no entry for a, b, c`),
+		}, {
+			Config: config(`tls = { ca_certificates = "the CA" }
+  tls_certificates = { for n in ["a", "b", "c"] : n => { certificate = "for ${n}", private_key = "${var.token} ${n}" } }`),
+			ConfigPlanChecks: before(plancheck.ExpectResourceAction(address, plancheck.ResourceActionUpdate), notInPlan{token}),
+			Check: resource.ComposeAggregateTestCheckFunc(told(5), func(*terraform.State) error {
+				for _, name := range f.names() {
+					f.with(name, func(m *machine) {
+						want := agentapi.KeyPair{Certificate: "for " + name, PrivateKey: token + " " + name}
+						if e := m.external; e.Stage != agentapi.ExternalComplete || e.CAs != "the CA" || e.KeyPair != want {
+							t.Errorf("node %s received %+v", name, e)
+						}
+					})
+				}
+				return nil
+			}),
 		}},
 	})
 }

@@ -36,7 +36,7 @@ resource "holdfast_cluster" "this" {
 `
 
 // TestRecoveryOverSSH restores a cluster on a blank machine that took the place of its only server: first with a
-// surviving client, which keeps the CA, and then without one.
+// surviving client node, which has no CA key, and then without one.
 func TestRecoveryOverSSH(t *testing.T) {
 	nightly(t)
 	if os.Getenv(projectVariable) != "" {
@@ -53,6 +53,9 @@ func TestRecoveryOverSSH(t *testing.T) {
 	c.tf.Apply(t)
 	const readCA = "sudo cat /var/lib/holdfast/pki/ca.crt"
 	ca := c.sees(t, "a", readCA)
+	if files := c.sees(t, "web", "sudo ls /var/lib/holdfast/pki"); strings.Contains(files, "ca.key") {
+		t.Errorf("the client node has %s", files)
+	}
 	c.tf.File(t, "backup.snap", c.sees(t, "a", "holdfast kv put unmanaged saved >/dev/null && holdfast snapshot save /tmp/b.snap >/dev/null && cat /tmp/b.snap"))
 	restored := func() {
 		t.Helper()
@@ -72,8 +75,8 @@ func TestRecoveryOverSSH(t *testing.T) {
 	configure("null")
 	c.tf.Refused(t, "restore_from")
 	restored()
-	if c.sees(t, "a", readCA) != ca {
-		t.Error("the CA was replaced although the client had it")
+	if c.sees(t, "a", readCA) == ca {
+		t.Error("the CA survived on the client node")
 	}
 
 	server, client = replace("a"), replace("web")

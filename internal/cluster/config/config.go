@@ -90,6 +90,7 @@ type (
 		Hosts               []string `tfsdk:"hosts"`
 		CertificateRotation *string  `tfsdk:"certificate_rotation"`
 		CARotation          *string  `tfsdk:"ca_rotation"`
+		CACertificates      *string  `tfsdk:"ca_certificates"`
 	}
 	// Ports are those of every node.
 	Ports struct {

@@ -43,6 +43,9 @@ func (c Cluster) Spec() (spec.Cluster, error) {
 		secured := deref(c.TLS)
 		d.TLS = &agentapi.TLS{Hosts: secured.Hosts, Rotation: deref(secured.CertificateRotation)}
 		d.CARotation = deref(secured.CARotation)
+		if cas := secured.CACertificates; cas != nil {
+			d.ExternalCAs, d.TLS.ExternalCA = *cas, spec.ExternalCA(*cas)
+		}
 		d.Ports.HTTPS = int(deref(c.Ports.HTTPS))
 	}
 	for _, s := range c.Stores {

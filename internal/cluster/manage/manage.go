@@ -29,6 +29,8 @@ type Cluster struct {
 	// Binary is the path of the program that the nodes run.
 	Binary  string
 	Secrets agentapi.Secrets
+	// Certificates are those of an external CA, by node.
+	Certificates map[string]agentapi.KeyPair
 	// Open returns the platform of a place. It is asked for the place of Want, and for the same with
 	// nodes that Want has no more.
 	Open func(spec.Location) (platform.Platform, error)

@@ -39,6 +39,9 @@ func Refusals(old, want spec.Cluster, known map[string]Known) []problem.Error {
 	changed("ports.server", old.Ports.Server, want.Ports.Server, "the servers know each other by it")
 	changed("ports.http", old.Ports.HTTP, want.Ports.HTTP, "clients and endpoints depend on it")
 	changed("ports.https", old.Ports.HTTPS, want.Ports.HTTPS, "clients and endpoints depend on it")
+	if old.TLS != nil && !old.HasOwnCA() && want.HasOwnCA() {
+		refuse("tls.ca_certificates", "the cluster uses an external CA, and cannot return to a CA of its own", "Keep tls.ca_certificates. You can replace it with another external CA.")
+	}
 	changed("tls", old.TLS != nil, want.TLS != nil, "the servers speak to each other with certificates or without")
 	if !remote {
 		changed("side_disk.size_gb", old.SideDiskGB, want.SideDiskGB, "disks are not resized yet")

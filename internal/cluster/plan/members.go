@@ -46,7 +46,7 @@ func leaveNotice(old, want spec.Cluster) *problem.Error {
     2. the others, who have everything that it has, take it out of the cluster
     3. its disks are deleted
 %d voters survive the loss of %d; now it is %d.`, strings.Join(removed, ", "), is, (is-1)/2, (was-1)/2)}
-	if want.TLS != nil {
+	if want.HasOwnCA() {
 		p.Next = "A machine that somebody keeps had the key of the cluster's CA: give tls.ca_rotation another value afterwards."
 	}
 	return &p

@@ -6,11 +6,9 @@ package run
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/rotation"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
@@ -45,6 +43,8 @@ type Apply struct {
 	// Plan is the approved plan. The apply stops a server only for an operation in it.
 	Plan    plan.Operations
 	Secrets agentapi.Secrets // of the provisioning steps
+	// Certificates are those of an external CA, by node. Each node receives only its own.
+	Certificates map[string]agentapi.KeyPair
 	// Known are the nodes that were made before, and hold data.
 	Known map[string]bool
 	// Adopted says that the cluster is there, and that nothing is known of it.
@@ -102,21 +102,4 @@ func (w *Apply) Converge(ctx context.Context) error {
 		return cause
 	}
 	return err
-}
-
-// certify gives every node the cluster's CA, and replaces it where another one is wanted.
-func (w *Apply) certify(ctx context.Context) error {
-	if w.Want.TLS == nil {
-		return nil
-	}
-	agents := map[string]rotation.Agent{}
-	for _, name := range w.Want.Names() {
-		agents[name] = w.Platform.Node(name).Agent()
-	}
-	want := rotation.Want{Cluster: agentapi.Cluster{Name: w.Want.Name, ID: w.ID}, CARotation: w.Want.CARotation}
-	err := rotation.Run(ctx, agents, want, func(format string, args ...any) { w.Step("certificates: "+format, args...) })
-	if err != nil {
-		return fmt.Errorf("certificates: %w", err)
-	}
-	return nil
 }

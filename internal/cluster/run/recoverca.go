@@ -15,17 +15,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// recoverCA lets the agents import the CA from their data disks when all machines of an existing cluster are new. An agent
+// recoverCA lets the agents import the CA from their data disks when all servers of an existing cluster are new. An agent
 // mounts its disks only once it has a spec, so in this one case specs are sent before certificates.
 func (w *Apply) recoverCA(ctx context.Context, machines map[string]platform.Machine) error {
 	existed := slices.Contains(slices.Collect(maps.Values(w.Known)), true)
 	mounts := slices.ContainsFunc(slices.Collect(maps.Values(machines)), func(m platform.Machine) bool { return m.SideDisk.Disk != nil })
-	if w.Want.TLS == nil || !mounts || !existed && !w.Adopted || !caIsMissing(observe.Agents(ctx, w.Platform, w.Want.Names())) {
+	if !w.Want.HasOwnCA() || !mounts || !existed && !w.Adopted || !caIsMissing(observe.Agents(ctx, w.Platform, w.Want.Servers())) {
 		return nil
 	}
 	err := w.putSpecs(ctx, machines)
 	err = errors.Join(err, w.rest(ctx))
-	nodes := observe.Agents(ctx, w.Platform, w.Want.Names())
+	nodes := observe.Agents(ctx, w.Platform, w.Want.Servers())
 	if !caIsMissing(nodes) {
 		return nil // the later steps report what still fails
 	}
@@ -39,12 +39,12 @@ func (w *Apply) recoverCA(ctx context.Context, machines map[string]platform.Mach
 		}
 	}
 	if err == nil && existed {
-		w.Notices = append(w.Notices, plan.NewCA("no machine and no data disk has the cluster's CA"))
+		w.Notices = append(w.Notices, plan.NewCA("no server and no data disk has the cluster's CA"))
 	}
 	return err
 }
 
-// caIsMissing reports whether no node has a CA, other than because TLS is being enabled only now.
+// caIsMissing reports whether none of the servers has a CA, other than because TLS is being enabled only now.
 func caIsMissing(nodes observe.Nodes) bool {
 	for _, n := range nodes {
 		if st := n.Status; st.PKI != nil || st.Spec != nil && st.Spec.TLS == nil {

@@ -55,7 +55,9 @@ type Cluster struct {
 	// cluster's newest CA is asked for with.
 	TLS        *agentapi.TLS
 	CARotation string
-	Provision  []agentapi.Step
+	// ExternalCAs are the external CAs that TLS.ExternalCA identifies, in PEM. Only a configuration has them.
+	ExternalCAs string
+	Provision   []agentapi.Step
 	// Protected is deletion_protection; true while that is not known.
 	Protected bool
 	// KeepLevel: what the previous version cannot read is not written yet.

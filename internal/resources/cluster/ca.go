@@ -32,17 +32,20 @@ func noteCACopy(ctx context.Context, nodes observe.Nodes, in private, ds *diag.D
 
 // warnOfNewCA warns if the CA was on boot disks alone and none of them is left. machines is nil if they could not be observed.
 func warnOfNewCA(ctx context.Context, want spec.Cluster, known map[string]bool, machines map[string]platform.Machine, in private, ds *diag.Diagnostics) {
-	if copied, _ := load[bool](ctx, in, caCopiedKey, ds); want.TLS != nil && !copied && bootDisksLost(want, known, machines) {
-		ds.Append(diags.Warning(plan.NewCA("all machines are new, and their agents never reported a copy of the CA on a data disk")))
+	if copied, _ := load[bool](ctx, in, caCopiedKey, ds); want.HasOwnCA() && !copied && bootDisksLost(want, known, machines) {
+		ds.Append(diags.Warning(plan.NewCA("all servers are new, and their agents never reported a copy of the CA on a data disk")))
 	}
 }
 
-// bootDisksLost reports whether the cluster had nodes and none of their systems is left. A reinstalled machine is
+// bootDisksLost reports whether the cluster had servers and none of their systems is left. A reinstalled machine is
 // listed without stores, and so is a stopped one on Compute Engine.
 func bootDisksLost(want spec.Cluster, known map[string]bool, machines map[string]platform.Machine) bool {
 	existed := false
 	for name, n := range want.Nodes {
-		if m, exists := machines[name]; exists && (want.Cloud != nil || n.Client || len(m.Stores) > 0) {
+		if n.Client { // it has no CA key
+			continue
+		}
+		if m, exists := machines[name]; exists && (want.Cloud != nil || len(m.Stores) > 0) {
 			return false
 		}
 		existed = existed || known[name]

@@ -132,7 +132,7 @@ func (l totalLoss) notices(want spec.Cluster) []problem.Error {
 	if len(l.Remains) > 0 {
 		restored.Why += ". What remains of the servers is deleted first: " + strings.Join(l.Remains, ", ")
 	}
-	if want.TLS == nil || len(l.Clients) > 0 {
+	if !want.HasOwnCA() {
 		return []problem.Error{restored}
 	}
 	return []problem.Error{restored, plan.NewCA("the cluster's CA was lost with its disks, and backups do not contain it")}

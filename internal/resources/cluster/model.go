@@ -42,7 +42,8 @@ type model struct {
 	Provision    types.List   `tfsdk:"provision"`
 	// ProvisionSecrets is in a configuration alone: plans and states never have it.
 	ProvisionSecrets   types.Map      `tfsdk:"provision_secrets"`
-	GossipKey          types.String   `tfsdk:"gossip_key"` // likewise
+	GossipKey          types.String   `tfsdk:"gossip_key"`       // likewise
+	TLSCertificates    types.Map      `tfsdk:"tls_certificates"` // likewise
 	SecretsVersion     types.String   `tfsdk:"provision_secrets_version"`
 	DeletionProtection types.Bool     `tfsdk:"deletion_protection"`
 	Binary             types.String   `tfsdk:"binary"`

@@ -80,7 +80,7 @@ func (r *Resource) ValidateConfig(ctx context.Context, req resource.ValidateConf
 		return
 	}
 	d := m.sketch(ctx)
-	for _, p := range slices.Concat(spec.Contradictions(d), m.placeProblems(), m.clientProblems(), m.provisionProblems(ctx), m.gossipKeyProblems()) {
+	for _, p := range slices.Concat(spec.Contradictions(d), m.placeProblems(), m.clientProblems(), m.provisionProblems(ctx), m.gossipKeyProblems(), m.certificateProblems(ctx)) {
 		resp.Diagnostics.Append(diags.Error(p))
 	}
 	for _, p := range append(spec.Cautions(d), m.backupAccess()...) {
@@ -128,6 +128,7 @@ func (r *Resource) work(ctx context.Context, m *model, config tfsdk.Config, ds *
 	ds.Append(config.GetAttribute(ctx, path.Root("provision_secrets"), &given)...)
 	var key types.String
 	ds.Append(config.GetAttribute(ctx, path.Root("gossip_key"), &key)...)
+	ds.Append(config.GetAttribute(ctx, path.Root("tls_certificates"), &w.Certificates)...)
 	secrets := spec.WithGossipKey(secretsOf(ctx, given, ds), key.ValueString())
 	if ds.HasError() {
 		return nil

@@ -115,9 +115,10 @@ func clusterSchema(ctx context.Context) schema.Schema {
 				"skip_leave_on_interrupt": boolAttribute(true, "Do not leave the cluster on SIGINT."),
 				"rejoin_after_leave":      boolAttribute(true, "Join again at the start after a leave."),
 			}),
-			"gossip_key": gossipKeyAttribute(),
-			"tls":        tlsAttribute(),
-			"provision":  provisionAttribute(),
+			"gossip_key":       gossipKeyAttribute(),
+			"tls":              tlsAttribute(),
+			"tls_certificates": tlsCertificatesAttribute(),
+			"provision":        provisionAttribute(),
 			"deletion_protection": schema.BoolAttribute{
 				Optional: true, Computed: true, Default: booldefault.StaticBool(true),
 				MarkdownDescription: "While `true`, the default, a plan or apply that would destroy the cluster is an error. It is stored with the cluster and holds for every Terraform state. To destroy the cluster with all its data, set `false`, apply, then destroy.",

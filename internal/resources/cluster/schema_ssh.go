@@ -99,14 +99,16 @@ func deviceAttributes() map[string]schema.Attribute {
 func tlsAttribute() schema.Attribute {
 	return schema.SingleNestedAttribute{
 		Optional: true,
-		MarkdownDescription: "The cluster's certificates, which the nodes make themselves. The CA's key is on every node's boot disk and data disks, and nowhere else; a node's own key never leaves it. " +
+		MarkdownDescription: "The cluster's certificates. Unless `ca_certificates` is set, the nodes issue them: the CA key is only on the servers' boot and data disks, and a node's own key never leaves it. " +
 			"Nodes with other addresses than loopback always have certificates, also without this block. With `local` there are none.",
 		Attributes: map[string]schema.Attribute{
 			"hosts": schema.ListAttribute{ElementType: types.StringType, Optional: true,
 				MarkdownDescription: "More names and addresses for the certificate of every node, such as those of a load balancer. It always has the node's name, its `cluster_address` and loopback.",
 				Validators:          []validator.List{listvalidator.ValueStringsAre(tlsHost())}},
 			"certificate_rotation": schema.StringAttribute{Optional: true,
-				MarkdownDescription: "Any word. When it changes, every node makes a new key and certificate, which its engine takes over without a restart."},
+				MarkdownDescription: "Arbitrary string. When it changes, every node gets a new key and certificate, or those in `tls_certificates`. Engines reload them without a restart."},
+			"ca_certificates": schema.StringAttribute{Optional: true,
+				MarkdownDescription: "Certificates of your own CA, in PEM. Requires `tls_certificates`. Setting or changing it causes no restart, but it cannot be removed again. See [TLS and certificates](../guides/tls.md#in-terraform)."},
 			"ca_rotation": schema.StringAttribute{Optional: true,
 				MarkdownDescription: "Any word. When it changes, the cluster gets a new CA, and every node a certificate of it, while the cluster serves. Clients need the new `ca.crt` and new certificates afterwards; to give them theirs first, use `holdfast tls rotate -ca -hold`."},
 		},

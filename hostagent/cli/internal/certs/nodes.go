@@ -88,6 +88,7 @@ func through(name, where string, command ...string) reach {
 type clusterNodes struct {
 	cluster agentapi.Cluster
 	agents  map[string]rotation.Agent
+	clients map[string]rotation.ClientNode
 	silent  error    // of those that were named and do not answer
 	missing []string // servers of the specs that nobody named
 	plain   []string // nodes whose spec has no TLS
@@ -148,7 +149,33 @@ func meet(ctx context.Context, list []reach) (*clusterNodes, error) {
 	if c.cluster.ID == "" {
 		return nil, c.silent
 	}
-	return c, nil
+	var err error
+	c.clients, err = clientNodes(answers)
+	return c, err
+}
+
+// clientNodes returns the client nodes as the servers' specs describe them. It fails if specs disagree about a node's
+// role, so that a client node cannot obtain the CA key by reporting that it is a server.
+func clientNodes(all []agentapi.Status) (map[string]rotation.ClientNode, error) {
+	clients, roles := map[string]rotation.ClientNode{}, map[string]bool{}
+	all = slices.DeleteFunc(slices.Clone(all), func(st agentapi.Status) bool { return st.Spec == nil })
+	for _, st := range all {
+		for _, n := range st.Spec.Clients {
+			roles[n.Name] = true
+		}
+	}
+	for _, st := range all {
+		if i := slices.IndexFunc(st.Spec.Servers, func(s agentapi.Server) bool { return roles[s.Name] }); i >= 0 {
+			return nil, refuseNodes(fmt.Sprintf("%s is a server in the spec of %s, and a client node in another", st.Spec.Servers[i].Name, st.Node), "Apply the cluster first.")
+		}
+		for _, n := range st.Spec.Clients {
+			if _, known := clients[n.Name]; st.Spec.TLS != nil && (!known || !roles[st.Node]) {
+				host, _, _ := net.SplitHostPort(n.Address) // the agent has validated it
+				clients[n.Name] = rotation.ClientNode{Hosts: st.Spec.TLS.CertificateHosts(n.Name, host), Rotation: st.Spec.TLS.Rotation}
+			}
+		}
+	}
+	return clients, nil
 }
 
 func refuseNodes(why, next string) error {

@@ -6,6 +6,8 @@ package certs
 import (
 	"strings"
 	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
 // TestCommandEnds: a program that ends without an answer says why, to who writes as to who reads.
@@ -32,5 +34,23 @@ func TestCommandEnds(t *testing.T) {
 	}
 	if err := c.Close(); err != nil {
 		t.Error(err)
+	}
+}
+
+// A client node that reports itself as a server is not given the CA key.
+func TestClientNodes(t *testing.T) {
+	honest := &agentapi.Spec{Servers: []agentapi.Server{{Name: "a"}}, Clients: []agentapi.ClientNode{{Name: "web", Address: "10.0.1.1:8300"}}, TLS: &agentapi.TLS{}}
+	otherHosts, server := *honest, *honest
+	otherHosts.TLS = &agentapi.TLS{Hosts: []string{"10.0.0.1"}}
+	server.Servers, server.Clients = []agentapi.Server{{Name: "a"}, {Name: "web"}}, nil
+	a, web := agentapi.Status{Node: "a", Spec: honest}, agentapi.Status{Node: "web", Spec: &otherHosts}
+	for _, all := range [][]agentapi.Status{{a, web}, {web, a}} {
+		clients, err := clientNodes(all)
+		if got := strings.Join(clients["web"].Hosts, " "); err != nil || got != "10.0.1.1 127.0.0.1 ::1 localhost web" {
+			t.Errorf("hosts %s: %v", got, err)
+		}
+	}
+	if _, err := clientNodes([]agentapi.Status{a, {Node: "web", Spec: &server}}); err == nil {
+		t.Error("the conflict was accepted")
 	}
 }

@@ -28,7 +28,8 @@ var tlsRotateCommand = command.Command{
 and then those. Nothing pauses: engines take them over while they run. A CA is first trusted
 by every node, then every certificate is made anew by it, then the old one is forgotten; no
 step is taken before every engine uses what the step before brought. Interrupted, the same
-command goes on. Every server of the cluster has to be named.
+command goes on. Every node of the cluster has to be named. Client nodes never receive the CA
+key: a server signs their certificates.
 
 Clients have certificates of their own, made on any server: sudo holdfast cert create-client
 root --certs-dir=/var/lib/holdfast/pki. They end with the CA that made them. So that no client
@@ -155,7 +156,7 @@ func (r *rotateRun) clients() string {
 // want is what the flags come to. A rotation of the CA that is under way is gone on with,
 // and no other one is begun.
 func (r *rotateRun) want(said map[string]agentapi.PKI, silent []string) rotation.Want {
-	want := rotation.Want{Cluster: r.nodes.cluster, Silent: silent, Hold: r.hold}
+	want := rotation.Want{Cluster: r.nodes.cluster, Clients: r.nodes.clients, Silent: silent, Hold: r.hold}
 	if !r.ca {
 		for _, p := range said {
 			if p.Certificate != nil {

@@ -66,7 +66,7 @@ func (o *onFile) read(args []string) (*manage.Cluster, []problem.Error, error) {
 	if f.Spec.Cloud != nil {
 		return nil, nil, &agentapi.Error{What: args[0] + ": gce is given", Why: "this command makes no machines on Compute Engine", Next: "Use Terraform for that, or ssh for machines that are there."}
 	}
-	c := &manage.Cluster{Want: f.Spec, Binary: f.Spec.Binary, Secrets: f.Secrets, Open: o.access.open(), Create: f.Create, Update: f.Update, Delete: f.Delete}
+	c := &manage.Cluster{Want: f.Spec, Binary: f.Spec.Binary, Secrets: f.Secrets, Certificates: f.Certificates, Open: o.access.open(), Create: f.Create, Update: f.Update, Delete: f.Delete}
 	if c.Binary == "" {
 		if c.Binary, err = os.Executable(); err != nil {
 			return nil, nil, fmt.Errorf("find the path of this program: %w", err)

@@ -49,6 +49,7 @@ func (f *filler) check(d *document, c *Cluster) {
 		}
 	}
 	add(spec.CheckGossipKey(d.GossipKey, d.GossipKeyVersion))
+	f.problems = append(f.problems, spec.CheckCertificates(meant, slices.Collect(maps.Keys(d.Certificates)))...)
 	var secrets []string
 	if d.Secrets != nil {
 		secrets = append([]string{}, slices.Sorted(maps.Keys(d.Secrets))...)

@@ -30,6 +30,8 @@ type Cluster struct {
 	Spec spec.Cluster
 	// Secrets are those of the provisioning steps, and the gossip key.
 	Secrets agentapi.Secrets
+	// Certificates are those of an external CA, by node.
+	Certificates map[string]agentapi.KeyPair
 	// Create, Update and Delete are how long each may take; 0 is the default.
 	Create, Update, Delete time.Duration
 	// Cautions are what the file warns of.
@@ -40,11 +42,12 @@ type Cluster struct {
 type document struct {
 	config.Cluster
 
-	Version        int64             `tfsdk:"version"`
-	Secrets        map[string]string `tfsdk:"provision_secrets"`
-	SecretsVersion *string           `tfsdk:"provision_secrets_version"` // agents see which secrets changed
-	GossipKey      string            `tfsdk:"gossip_key"`
-	Timeouts       timeouts          `tfsdk:"timeouts"`
+	Version        int64                       `tfsdk:"version"`
+	Secrets        map[string]string           `tfsdk:"provision_secrets"`
+	SecretsVersion *string                     `tfsdk:"provision_secrets_version"` // agents see which secrets changed
+	GossipKey      string                      `tfsdk:"gossip_key"`
+	Certificates   map[string]agentapi.KeyPair `tfsdk:"tls_certificates"`
+	Timeouts       timeouts                    `tfsdk:"timeouts"`
 }
 
 type timeouts struct {
@@ -114,7 +117,7 @@ func Parse(text []byte, dir string) (*Cluster, error) {
 	if d.Binary != "" && !filepath.IsAbs(d.Binary) {
 		d.Binary = filepath.Join(dir, d.Binary)
 	}
-	c := &Cluster{Secrets: spec.WithGossipKey(d.Secrets, d.GossipKey)}
+	c := &Cluster{Secrets: spec.WithGossipKey(d.Secrets, d.GossipKey), Certificates: d.Certificates}
 	if len(f.problems) == 0 {
 		f.check(&d, c)
 	}

@@ -1,0 +1,72 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package run
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/rotation"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+)
+
+// certify gives the nodes their CAs and certificates, and rotates them if the configuration asks for that. It restarts no engine.
+func (w *Apply) certify(ctx context.Context) (err error) {
+	progress := func(format string, args ...any) { w.Step("certificates: "+format, args...) }
+	switch {
+	case w.Want.HasOwnCA():
+		err = w.rotate(ctx, progress)
+	case w.Want.TLS != nil:
+		err = w.installExternal(ctx, progress)
+	}
+	if err != nil {
+		return fmt.Errorf("certificates: %w", err)
+	}
+	return nil
+}
+
+func (w *Apply) rotate(ctx context.Context, progress func(string, ...any)) error {
+	agents, clients := map[string]rotation.Agent{}, map[string]rotation.Agent{}
+	want := rotation.Want{Cluster: agentapi.Cluster{Name: w.Want.Name, ID: w.ID}, CARotation: w.Want.CARotation, Clients: map[string]rotation.ClientNode{}}
+	for name, n := range w.Want.Nodes {
+		agents[name] = w.Platform.Node(name).Agent()
+		if n.Client {
+			want.Clients[name] = rotation.ClientNode{Hosts: w.Want.TLS.CertificateHosts(name, w.made[name].Address), Rotation: w.Want.TLS.Rotation}
+		}
+	}
+	err := rotation.Run(ctx, agents, want, func(format string, args ...any) {
+		if s, ok := args[0].(rotation.Step); ok && s.Do == rotation.Trust {
+			clients[s.Node] = agents[s.Node]
+		}
+		progress(format, args...)
+	})
+	if err != nil {
+		return err
+	}
+	states, _, _ := rotation.Ask(ctx, clients) // their status repeats the advice
+	var exposed []string
+	for name, p := range states {
+		if p.Exposed {
+			exposed = append(exposed, name)
+		}
+	}
+	if slices.Sort(exposed); len(exposed) > 0 {
+		w.Notices = append(w.Notices, plan.ExposedCA(exposed))
+	}
+	return nil
+}
+
+func (w *Apply) installExternal(ctx context.Context, progress func(string, ...any)) error {
+	agents, want := map[string]rotation.ExternalAgent{}, map[string]agentapi.ExternalCertificates{}
+	for name, n := range w.Want.Nodes {
+		agents[name] = w.Platform.Node(name).Agent()
+		want[name] = agentapi.ExternalCertificates{
+			Cluster: agentapi.Cluster{Name: w.Want.Name, ID: w.ID}, Node: name, ClientNode: n.Client,
+			Datacenter: w.Want.Options.Datacenter, Domain: w.Want.Options.Domain, CAs: w.Want.ExternalCAs, KeyPair: w.Certificates[name],
+		}
+	}
+	return rotation.Install(ctx, agents, want, progress)
+}
