@@ -233,14 +233,21 @@ func (c *connLimiter) uncountLocked(cc *clientConn) {
 	cc.standing = evicted
 }
 
-// replaceLocked closes the connection that has been replaceable the longest. It returns false if all are busy.
+// replaceLocked closes the connection that has been replaceable the longest. It prefers a stalled one, because the client of
+// an idle one may be about to send a write. It returns false if all are busy.
 func (c *connLimiter) replaceLocked(now time.Time) bool {
 	for {
 		var victim *clientConn
 		var oldest time.Time
+		victimIdle := true
 		for _, cc := range c.mu.conns {
-			if since, ok := cc.replaceable(now); ok && cc.standing == admitted && (victim == nil || since.Before(oldest)) {
-				victim, oldest = cc, since
+			since, ok := cc.replaceable(now)
+			if !ok || cc.standing != admitted {
+				continue
+			}
+			state, _ := cc.current()
+			if idle := state == http.StateIdle; victim == nil || victimIdle && !idle || victimIdle == idle && since.Before(oldest) {
+				victim, oldest, victimIdle = cc, since, idle
 			}
 		}
 		if victim == nil {

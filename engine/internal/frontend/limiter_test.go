@@ -151,6 +151,18 @@ func TestIdleAndStalledConnectionsAreReplaced(t *testing.T) {
 	}
 }
 
+func TestStalledConnectionsAreReplacedFirst(t *testing.T) {
+	withBothServers(t, admission.Limits{MaxConns: 2}, func(t *testing.T, s *limitedServer) {
+		idle := s.send(short)
+		time.Sleep(time.Second)
+		stalled := s.send("PUT /v1/kv/k HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\n\r\n1234")
+		time.Sleep(time.Second)
+		s.send(short).expect(t, "200")
+		stalled.expect(t, "closed")
+		idle.expect(t, "200")
+	})
+}
+
 func TestOperatorIsServedWhenAllConnectionsAreBusy(t *testing.T) {
 	withBothServers(t, admission.Limits{MaxConns: 2}, func(t *testing.T, s *limitedServer) {
 		busy := s.send(long)
