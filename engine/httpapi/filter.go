@@ -25,7 +25,7 @@ type filterParam struct {
 
 // bindFilter ties the evaluation of ?filter to a request and to the node's limit.
 func (h *handler) bindFilter(r *http.Request, p *params) {
-	p.filter.ctx = r.Context()
+	p.filter.ctx, p.filter.maxCost = r.Context(), h.restrictions.FilterMaxCost
 }
 
 // parse checks the filter, if there is one. Call it before a blocking query waits.
@@ -44,7 +44,7 @@ func filterError(err error) error {
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return err
 	case errors.Is(err, filter.ErrTooCostly):
-		return badRequest("Failed to filter: %v: use fewer nested any and all, or shorter regular expressions", err)
+		return badRequest("Failed to filter: %v: simplify it, or raise limits.filter_max_cost", err)
 	}
 	return badRequest("Failed to filter: %v", err)
 }

@@ -13,13 +13,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 )
 
-// Restrictions are the security settings of one node's configuration. The zero value restricts nothing.
+// Restrictions are the security settings of one node's configuration. The zero value adds no restriction.
 type Restrictions struct {
 	ACL ACLConfig
 	// BlockedPaths are prefixes of the paths that the node refuses.
 	BlockedPaths []string
 	// WritesFrom are the networks that may send requests other than reads. If it is empty, all may.
 	WritesFrom []netip.Prefix
+	// FilterMaxCost is the average number of steps that ?filter may take per element; 0 selects the default.
+	FilterMaxCost int
 }
 
 // ACLConfig is the acl block of a node's configuration.

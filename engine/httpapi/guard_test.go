@@ -247,6 +247,8 @@ func TestExpressionsAreBounded(t *testing.T) {
 	g.do("PUT /v1/agent/service/register", `{"Name": "web", "Tags": ["a", "b", "c", "d", "e", "f", "g", "h"]}`)
 	costly := url.QueryEscape(strings.Repeat("any Tags as t { ", 8) + "t == x" + strings.Repeat(" }", 8))
 	g.expect("GET /v1/agent/services?filter="+costly, g.first, "", http.StatusBadRequest, "steps per element")
+	strict := g.with(httpapi.Config{Restrictions: httpapi.Restrictions{FilterMaxCost: 1}})
+	strict.expect("GET /v1/acl/policies?filter="+strings.Repeat("Name==x+or+", 20)+"Name==x", g.first, "", http.StatusBadRequest, "limits.filter_max_cost")
 	g.expect("GET /v1/agent/services?filter=a+in+Tags", g.first, "", http.StatusOK, `"web"`)
 	g.expect("GET /v1/agent/services?filter=x+in+Tags", g.first, "", http.StatusOK, "{}")
 	g.expect("GET /v1/catalog/nodes?index=1000&filter="+strings.Repeat("(", 30_000), "", "", http.StatusBadRequest, "remove parentheses")

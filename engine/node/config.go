@@ -109,6 +109,8 @@ type Config struct {
 	OwnerToken func(secret string) bool
 	// Restrictions limit what clients may do, in addition to the cluster's ACL settings.
 	Restrictions httpapi.Restrictions
+	// TTLChecksOnly forbids HTTP and TCP checks on a server.
+	TTLChecksOnly bool
 	// ConfigProblems are reported unchanged in /_status/stores.
 	ConfigProblems []api.Problem
 	// Times limit the durations that clients may request.

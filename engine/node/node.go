@@ -161,6 +161,7 @@ func (n *Node) openServices() (err error) {
 	local := catalog.Local{Replica: n.partitions[0], Node: n.cfg.Node, Datacenter: n.cfg.datacenter()}
 	n.services, err = checks.Open(checks.Config{
 		Node: n.cfg.Node, Dir: filepath.Join(n.cfg.Stores[0].Path, checks.DirName), Catalog: local, Generation: local.Generation, Logger: n.log.Named("services"),
+		TTLOnly: n.cfg.TTLChecksOnly,
 	})
 	return err
 }

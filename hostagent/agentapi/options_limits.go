@@ -12,6 +12,9 @@ type Limits struct {
 	HTTPMaxConnsPerClient int    `json:"http_max_conns_per_client,omitempty" tfsdk:"http_max_conns_per_client" min:"1" doc:"Maximum number of HTTP connections from one IP address to a node. Unlimited by default."`
 	HTTPBodyTimeout       string `json:"http_body_timeout,omitempty" tfsdk:"http_body_timeout" default:"30s" is:"duration" min:"1s" doc:"Time in which a client must send a request body, or each 64 KiB of a snapshot."`
 
+	FilterMaxCost int    `json:"filter_max_cost,omitempty" tfsdk:"filter_max_cost" default:"2000" min:"1" max:"1000000" doc:"Average number of steps that '?filter' may take per element of a response. A step is about one comparison."`
+	ServerChecks  string `json:"server_checks,omitempty" tfsdk:"server_checks" default:"all" oneof:"all ttl" on:"servers" doc:"Health checks that can be registered with a server. 'ttl' forbids HTTP and TCP checks, with which a client can send requests from the server and read the responses."`
+
 	RequestLimits RequestLimits `json:"request_limits,omitzero" tfsdk:"request_limits" on:"servers" doc:"Rate limits of each server, in requests per second. A rate that is omitted is unlimited."`
 }
 

@@ -61,6 +61,8 @@ type Config struct {
 	Generation func(context.Context) (uint64, error)
 	Logger     hclog.Logger
 	Probe      func(context.Context, *Definition) (status, output string) // nil: probe
+	// TTLOnly refuses HTTP and TCP checks. Those in the files become critical, and are not run.
+	TTLOnly bool
 }
 
 // Agent has the services and checks of one node. Safe for concurrent use.
@@ -103,6 +105,9 @@ func Open(cfg Config) (*Agent, error) {
 	if a.cfg.Probe == nil {
 		a.cfg.Probe = probe
 	}
+	if a.cfg.TTLOnly {
+		a.cfg.Probe = func(context.Context, *Definition) (string, string) { return api.HealthCritical, probesForbidden }
+	}
 	a.mu.services, a.mu.checks, a.mu.changed, a.mu.dirty = map[string]api.NodeService{}, map[string]*check{}, make(chan struct{}), map[string]bool{}
 	a.mu.unsaved = map[string]bool{}
 	if err := a.load(); err != nil {
@@ -139,7 +144,7 @@ func (a *Agent) AddService(ctx context.Context, s api.NodeService, defs []Defini
 		d := &defs[i]
 		d.ServiceID, d.CheckID = s.ID, CheckID(s.ID, defs, i)
 		d.Name = cmp.Or(d.Name, fmt.Sprintf("Service '%s' check", s.Service))
-		if err := d.validate(); err != nil {
+		if err := a.admit(d); err != nil {
 			return err
 		}
 	}
@@ -160,6 +165,16 @@ func (a *Agent) AddService(ctx context.Context, s api.NodeService, defs []Defini
 	a.touchLocked(s.ID)
 	a.mu.Unlock()
 	return a.save(ctx, s.ID)
+}
+
+const probesForbidden = `this server runs no HTTP or TCP checks (limits.server_checks = "ttl"): use a TTL check, or register with a client node`
+
+// admit validates a new check.
+func (a *Agent) admit(d *Definition) error {
+	if a.cfg.TTLOnly && (d.HTTP != "" || d.TCP != "") {
+		return refuse("Invalid check: %s", probesForbidden)
+	}
+	return d.validate()
 }
 
 // RemoveService takes a service out, with its checks.
@@ -185,7 +200,7 @@ func (a *Agent) RemoveService(ctx context.Context, id string) error {
 // AddCheck registers a check of the node, or of the service that it names.
 func (a *Agent) AddCheck(ctx context.Context, d Definition) error {
 	d.CheckID = cmp.Or(d.CheckID, d.Name)
-	if err := d.validate(); err != nil {
+	if err := a.admit(&d); err != nil {
 		return err
 	}
 	a.mu.Lock()

@@ -89,6 +89,11 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
+		if err := CheckShape(text); err != nil {
+			if e, ok := errors.AsType[*textfile.Error](err); !ok || e.Line < 1 {
+				t.Fatalf("CheckShape: %T: %v", err, err)
+			}
+		}
 		m, mapErr := Map(text)
 		tree, err := Parse(text)
 		if err != nil {

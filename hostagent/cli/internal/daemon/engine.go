@@ -74,6 +74,7 @@ Flags of "consul agent" stand for the keys that they have there, and win over fi
   raft_snapshot_threshold, raft_snapshot_interval, raft_trailing_logs
   performance { raft_multiplier, rpc_hold_timeout, http_fast_path }
   limits { memory, data_quota, http_max_conns, http_max_conns_per_client, http_body_timeout,
+    filter_max_cost, server_checks,
     request_limits { mode, read_rate, write_rate, client_read_rate, client_write_rate } }
   session_ttl_min, default_query_time, max_query_time
   leave_on_terminate, skip_leave_on_interrupt = false, rejoin_after_leave      see below
@@ -480,7 +481,8 @@ func nodeConfig(c *config.Config, version string, log hclog.Logger) node.Config 
 	}
 	n.Timing.SnapshotThreshold, n.Timing.SnapshotInterval, n.Timing.TrailingLogs = c.Snapshots.Threshold, c.Snapshots.Interval, c.Snapshots.Trailing
 	n.RetryWindow, n.Times = c.Times.Hold, httpapi.Times{SessionTTLMin: c.Times.SessionTTLMin, Wait: c.Times.Wait, MaxWait: c.Times.MaxWait}
-	n.Restrictions, n.ConfigProblems = restrictionsOf(c.Access), unenforcedKeys(c)
+	n.Restrictions, n.ConfigProblems = restrictionsOf(c), unenforcedKeys(c)
+	n.TTLChecksOnly = c.Limits.ServerChecks == "ttl"
 	n.DisableHTTPFastPath = c.DisableHTTPFastPath
 	n.Locality, n.DNSAddress, n.Domain = c.Locality, c.DNSAddress, c.Domain
 	n.Gossip = &node.Gossip{

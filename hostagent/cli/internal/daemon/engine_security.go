@@ -10,11 +10,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
-func restrictionsOf(a config.Access) httpapi.Restrictions {
-	return httpapi.Restrictions{BlockedPaths: a.BlockedPaths, WritesFrom: a.WritesFrom, ACL: httpapi.ACLConfig{
-		Enabled: a.ACLs, Deny: a.Deny, DenyWhenDown: a.DenyWhenDown,
-		InitialManagementToken: a.Tokens.InitialManagement, DefaultToken: a.Tokens.Default, DNSToken: a.Tokens.DNS, RecoveryToken: a.Tokens.AgentRecovery,
-	}}
+func restrictionsOf(c *config.Config) httpapi.Restrictions {
+	a := &c.Access
+	return httpapi.Restrictions{
+		BlockedPaths: a.BlockedPaths, WritesFrom: a.WritesFrom, FilterMaxCost: c.Limits.FilterMaxCost,
+		ACL: httpapi.ACLConfig{
+			Enabled: a.ACLs, Deny: a.Deny, DenyWhenDown: a.DenyWhenDown,
+			InitialManagementToken: a.Tokens.InitialManagement, DefaultToken: a.Tokens.Default, DNSToken: a.Tokens.DNS, RecoveryToken: a.Tokens.AgentRecovery,
+		},
+	}
 }
 
 // unenforcedKeys describes the security keys that an engine on loopback starts without.
