@@ -52,10 +52,13 @@ func (r *Restored) HasACL(modifyIndex uint64) bool { return r != nil && modifyIn
 
 // BackupRestore is the request to restore a backup into a cluster whose setup is pending.
 type BackupRestore struct {
-	// From is a backup destination. A last path element that ends in ".snap" selects one archive, and one that ends in
-	// "*" the archives whose names start with it.
+	// From is a backup destination. A last path element that ends in ".snap" or ".snap.age" selects one archive, and one
+	// that ends in "*" the archives whose names start with it.
 	From     string `json:"from"`
 	KeepACLs bool   `json:"keep_acls,omitempty"`
+	// FileKeys are the age file keys of encrypted archives, by name. If it is nil, an encrypted archive is an error.
+	// Otherwise a missing key is requested with BackupRestored.Encrypted.
+	FileKeys map[string][]byte `json:"file_keys,omitzero"`
 }
 
 // BackupRestored is the result of a BackupRestore.
@@ -63,6 +66,15 @@ type BackupRestored struct {
 	Archive BackupFile `json:"archive"`
 	// Skipped are the newer archives that are damaged.
 	Skipped []SkippedBackup `json:"skipped,omitempty"`
+	// Encrypted, if set, means that nothing was restored yet: repeat the request with the file key of this archive.
+	Encrypted *EncryptedBackup `json:"encrypted,omitempty"`
+}
+
+// EncryptedBackup is an archive whose file key a server needs. The client decrypts the key from the header, so that no
+// server receives an identity.
+type EncryptedBackup struct {
+	Name   string `json:"name"`
+	Header []byte `json:"header"`
 }
 
 // SkippedBackup is an archive that failed verification.

@@ -136,6 +136,10 @@ type Backup struct {
 	// since one did not.
 	Error    string    `json:"error,omitempty"`
 	FailedAt time.Time `json:"failed_at,omitzero"`
+	// RetentionError is why this node could not delete expired archives after its last backup.
+	RetentionError string `json:"retention_error,omitempty"`
+	// Encrypted means that this node encrypts the backups that it takes.
+	Encrypted bool `json:"encrypted,omitempty"`
 }
 
 // BackupFile is an archive at the destination of backups.

@@ -55,20 +55,7 @@ func (h *handler) changeACL(ctx context.Context, taken string, ops ...kv.TxnOp) 
 	default:
 		return errChanged
 	}
-	names := make([]string, len(ops))
-	for i := range ops {
-		names[i] = ops[i].Key
-	}
-	id, _ := h.who(ctx) // it was there a moment ago
-	h.audit.log.Info("who may do what was changed", "by", accessor(id), "changed", names)
 	return nil
-}
-
-func accessor(id *acl.Identity) string {
-	if id == nil {
-		return ""
-	}
-	return id.Accessor
 }
 
 // object is the operation that writes something, if it is still what was read at index.
@@ -131,6 +118,7 @@ func (h *handler) aclBootstrap(w http.ResponseWriter, r *http.Request, p *params
 			return err
 		}
 	}
+	auditDetail(ctx, "accessor", t.AccessorID)
 	marker, err := object("", acl.BootstrapName, "", map[string]any{"Time": t.CreateTime}, was.ModifyIndex)
 	if err != nil {
 		return err
@@ -242,6 +230,7 @@ func (h *handler) aclPolicy(w http.ResponseWriter, r *http.Request, p *params) e
 	case p.rest == acl.ManagementID:
 		return failed("Delete or change operation not permitted on the builtin " + acl.ManagementName + " policy")
 	case r.Method == http.MethodDelete:
+		auditDetail(r.Context(), "name", was.Name)
 		if err := h.changeACL(r.Context(), "", kv.ACL.Delete(acl.PolicyPrefix+p.rest)); err != nil {
 			return err
 		}
@@ -265,6 +254,8 @@ func (h *handler) aclPolicy(w http.ResponseWriter, r *http.Request, p *params) e
 	}
 	policy.Hash, policy.CreateIndex, policy.ModifyIndex = "", 0, 0
 	policy.Hash = hashOf(policy)
+	auditDetail(r.Context(), "policy", policy.ID)
+	auditDetail(r.Context(), "name", policy.Name)
 	taken := fmt.Sprintf("Invalid Policy: A Policy with Name %q already exists", policy.Name)
 	if policy.Name == acl.ManagementName {
 		return failed(taken)

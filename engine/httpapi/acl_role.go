@@ -69,6 +69,7 @@ func (h *handler) aclRole(w http.ResponseWriter, r *http.Request, p *params) err
 		was.Policies = current(c, was.Policies, policyName)
 		return writeJSON(w, was, p.pretty)
 	case r.Method == http.MethodDelete:
+		auditDetail(r.Context(), "name", was.Name)
 		if err := h.changeACL(r.Context(), "", append(closeBootstrapForRole(c, p.rest, was.Policies), kv.ACL.Delete(acl.RolePrefix+p.rest))...); err != nil {
 			return err
 		}
@@ -102,6 +103,9 @@ func (h *handler) aclRole(w http.ResponseWriter, r *http.Request, p *params) err
 	}
 	role.Hash, role.CreateIndex, role.ModifyIndex = "", 0, 0
 	role.Hash = hashOf(role)
+	auditDetail(r.Context(), "role", role.ID)
+	auditDetail(r.Context(), "name", role.Name)
+	auditLinks(r.Context(), "policies", role.Policies)
 	op, err := object(acl.RolePrefix, role.ID, roleAlias(role.Name), role, was.ModifyIndex)
 	if err == nil {
 		ops := append(closeBootstrapForRole(c, role.ID, slices.Concat(was.Policies, role.Policies)), op)

@@ -285,7 +285,7 @@ func TestAudit(t *testing.T) {
 		g.wants("GET /v1/kv/a?token="+token, "", "", http.StatusForbidden, "Permission denied")
 	}
 	text := out.String()
-	if n := strings.Count(text, "a request was refused"); n < 50 || n > 500 || !strings.Contains(text, "lacks permission 'key:read'") || !strings.Contains(text, "path=/v1/kv/a") || !strings.Contains(text, "who may do what was changed: by=") {
+	if n := strings.Count(text, "a request was refused"); n < 50 || n > 500 || !strings.Contains(text, "lacks permission 'key:read'") || !strings.Contains(text, "path=/v1/kv/a") || !strings.Contains(text, "action=acl.token.create by=") {
 		t.Errorf("%d lines: %.2000s", n, text)
 	}
 	for _, secret := range []string{token, g.first} {

@@ -266,6 +266,9 @@ func expire(t *api.ACLToken, ttl any) error {
 
 // writeToken writes a token and answers with it, and with its secret where it is new.
 func (h *handler) writeToken(w http.ResponseWriter, r *http.Request, p *params, c kv.Catalog, t *api.ACLToken, index uint64, hash string) error {
+	auditDetail(r.Context(), "accessor", t.AccessorID)
+	auditLinks(r.Context(), "policies", t.Policies)
+	auditLinks(r.Context(), "roles", t.Roles)
 	op, err := tokenOp(t, hash, index)
 	if err == nil {
 		was, _, _ := tokenAt(c, t.AccessorID)

@@ -4,47 +4,215 @@
 package httpapi
 
 import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
 	"net/http"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 )
 
-// audit tells who was refused, and who changed rights. The engine's log waits for no disk.
+// An endpoint is a method and the path of a route.
+type endpoint struct{ method, path string }
+
+// auditedActions names the administrative actions. Log pipelines match these names, so they must not change.
+var auditedActions = map[endpoint]string{
+	{"DELETE", "/v1/operator/raft/peer"}:            "raft.remove_peer",
+	{"POST", "/v1/operator/raft/transfer-leader"}:   "raft.transfer_leader",
+	{"PUT", "/v1/operator/autopilot/configuration"}: "autopilot.configure",
+	{"PUT", "/v1/operator/level"}:                   "level.raise",
+	{"PUT", "/v1/operator/settings"}:                "settings.update",
+	{"PUT", setupPath}:                              "setup.complete",
+	{"PUT", setupRestorePath}:                       "setup.restore",
+	{"GET", "/v1/snapshot"}:                         "snapshot.save",
+	{"PUT", "/v1/snapshot"}:                         "snapshot.restore",
+	{"PUT", "/v1/agent/reload"}:                     "agent.reload",
+	{"PUT", "/v1/agent/join/"}:                      "agent.join",
+	{"PUT", "/v1/agent/leave"}:                      "agent.leave",
+	{"PUT", "/v1/agent/force-leave/"}:               "agent.force_leave",
+	{"PUT", "/v1/agent/maintenance"}:                "agent.maintenance",
+	{"PUT", "/v1/agent/service/maintenance/"}:       "service.maintenance",
+	{"PUT", "/v1/acl/bootstrap"}:                    "acl.bootstrap",
+	{"PUT", "/v1/acl/token"}:                        "acl.token.create",
+	{"PUT", "/v1/acl/token/"}:                       "acl.token.update",
+	{"DELETE", "/v1/acl/token/"}:                    "acl.token.delete",
+	{"PUT", "/v1/acl/policy"}:                       "acl.policy.create",
+	{"PUT", "/v1/acl/policy/"}:                      "acl.policy.update",
+	{"DELETE", "/v1/acl/policy/"}:                   "acl.policy.delete",
+	{"PUT", "/v1/acl/role"}:                         "acl.role.create",
+	{"PUT", "/v1/acl/role/"}:                        "acl.role.update",
+	{"DELETE", "/v1/acl/role/"}:                     "acl.role.delete",
+}
+
+// auditedParams are the query parameters that are logged. Any other one may be a secret.
+var auditedParams = []string{"partition", "id", "address", "prune", "enable", "reason", "stale", "other-cluster", "only-empty", "keep-acls"}
+
+const (
+	// auditLines is how many lines per second requests without any permission can cause.
+	auditLines = 50
+	// auditValueBytes is the length at which a value is truncated.
+	auditValueBytes = 512
+)
+
+// audit logs denied requests and administrative actions. Logging does not wait for a disk.
 type audit struct {
 	log hclog.Logger
 	mu  struct {
 		sync.Mutex
-		second time.Time // that lines are counted in
-		lines  int
-		untold int // refusals since the last line
+		second  time.Time // in which lines are counted
+		lines   int
+		dropped int // since the last line
 	}
 }
 
-// auditLines is how many refusals are told in a second: somebody may be refused as fast as he can ask.
-const auditLines = 50
-
-// denied tells of a request that was refused for want of a right.
+// denied logs a request that lacked a permission. The error names the token's accessor.
 func (a *audit) denied(r *http.Request, err error) {
+	if dropped, ok := a.allow(); ok {
+		a.write(hclog.Warn, "a request was refused", r, dropped, []string{"why", err.Error()})
+	}
+}
+
+// allow applies auditLines. dropped is the number of lines that were not allowed since the last one that was.
+func (a *audit) allow() (dropped int, ok bool) {
 	a.mu.Lock()
+	defer a.mu.Unlock()
 	if now := time.Now().Truncate(time.Second); !now.Equal(a.mu.second) {
 		a.mu.second, a.mu.lines = now, 0
 	}
 	if a.mu.lines++; a.mu.lines > auditLines {
-		a.mu.untold++
-		a.mu.Unlock()
-		return
+		a.mu.dropped++
+		return 0, false
 	}
-	untold := a.mu.untold
-	a.mu.untold = 0
-	a.mu.Unlock()
-	args := []any{"why", err, "method", r.Method, "path", r.URL.Path, "from", r.RemoteAddr}
+	dropped, a.mu.dropped = a.mu.dropped, 0
+	return dropped, true
+}
+
+// write logs fields, which are alternating keys and values, and the source of the request.
+func (a *audit) write(level hclog.Level, message string, r *http.Request, dropped int, fields []string) {
+	fields = append(fields, "method", r.Method, "path", r.URL.Path, "from", r.RemoteAddr)
 	if o := originOf(r.Context()); o != nil {
-		args = append(args, "node", o.Node)
+		fields = append(fields, "node", o.Node)
+	} else if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
+		fields = append(fields, "certificate", r.TLS.VerifiedChains[0][0].Subject.CommonName)
 	}
-	if untold > 0 {
-		args = append(args, "more_before", untold)
+	args := make([]any, 0, len(fields)+2)
+	for _, s := range fields {
+		if len(s) > auditValueBytes {
+			s = fmt.Sprintf("%s... (%d bytes)", strings.ToValidUTF8(s[:auditValueBytes], ""), len(s))
+		}
+		args = append(args, s)
 	}
-	a.log.Warn("a request was refused", args...)
+	if dropped > 0 {
+		args = append(args, "more_before", dropped)
+	}
+	a.log.Log(level, message, args...)
+}
+
+// An auditEntry is the line of an action in progress. Only the goroutine of its request uses it.
+type auditEntry struct {
+	details []string // alternating keys and values
+	failure error    // that the handler has already responded with
+}
+
+type auditEntryKey struct{}
+
+// auditDetail adds a field to the audit line of the request, if it has one. The value must not be a secret.
+func auditDetail(ctx context.Context, key, value string) {
+	if e, ok := ctx.Value(auditEntryKey{}).(*auditEntry); ok && value != "" {
+		e.details = append(e.details, key, value)
+	}
+}
+
+// auditFailure records an error that the handler does not return. err may be nil.
+func auditFailure(ctx context.Context, err error) {
+	if e, ok := ctx.Value(auditEntryKey{}).(*auditEntry); ok {
+		e.failure = err
+	}
+}
+
+// auditSettings adds changed settings to the audit line, each as its own field, so that truncation cannot hide one.
+func auditSettings(ctx context.Context, settings map[string]*string) {
+	const most = 32 // more than there are: the request has not been validated
+	for _, name := range slices.Sorted(maps.Keys(settings))[:min(most, len(settings))] {
+		value := "(default)"
+		if v := settings[name]; v != nil {
+			value = *v
+		}
+		auditDetail(ctx, "setting."+strings.Map(settingNameRune, name), value)
+	}
+}
+
+// settingNameRune keeps a client from forging fields with the name of a setting.
+func settingNameRune(r rune) rune {
+	if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' || r == '.' {
+		return r
+	}
+	return '_'
+}
+
+// auditLinks adds the names of a token's or role's policies or roles to the audit line.
+func auditLinks(ctx context.Context, key string, links []api.ACLLink) {
+	names := make([]string, len(links))
+	for i, l := range links {
+		names[i] = cmp.Or(l.Name, l.ID)
+	}
+	auditDetail(ctx, key, strings.Join(names, ","))
+}
+
+var errAborted = errors.New("the response was aborted")
+
+// serveAudited serves an admitted request, and logs it if it is an administrative action.
+func (h *handler) serveAudited(route *route, w http.ResponseWriter, r *http.Request, p *params) error {
+	action, audited := auditedActions[endpoint{r.Method, route.path}]
+	if !audited {
+		return route.serve(h, w, r, p)
+	}
+	if action == "acl.token.update" && strings.HasSuffix(p.rest, "/clone") {
+		action = "acl.token.clone"
+	}
+	fields := []string{"action", action, "by", h.actor(r)} // now, because the action may delete the token or disable ACLs
+	query := r.URL.Query()
+	for _, name := range auditedParams {
+		if query.Has(name) {
+			fields = append(fields, name, cmp.Or(query.Get(name), "true"))
+		}
+	}
+	entry, err := &auditEntry{}, errAborted // which remains if the handler panics
+	defer func() {
+		fields = append(fields, entry.details...)
+		switch failure := cmp.Or(entry.failure, err); {
+		case failure == nil:
+			h.audit.write(hclog.Info, "administrative action", r, 0, append(fields, "result", "success"))
+		case deniedStatus(err) == 0: // refuse logs the others
+			dropped, ok := 0, true
+			if route.right.kind == open || route.right.kind == ofData { // no permission has been checked
+				dropped, ok = h.audit.allow()
+			}
+			if ok {
+				h.audit.write(hclog.Info, "administrative action", r, dropped, append(fields, "result", "failure", "error", failure.Error()))
+			}
+		}
+	}()
+	err = route.serve(h, w, r.WithContext(context.WithValue(r.Context(), auditEntryKey{}, entry)), p)
+	return err
+}
+
+// actor names the sender of a request: the accessor ID of its token, or the node's owner.
+func (h *handler) actor(r *http.Request) string {
+	switch id, err := h.who(r.Context()); {
+	case err == nil && id != nil:
+		return id.Accessor
+	case h.setup != nil && h.setup.IsOwner(secretOf(r)):
+		return acl.OwnerName
+	}
+	return "unauthenticated"
 }

@@ -163,6 +163,7 @@ func (h *handler) settings(w http.ResponseWriter, r *http.Request, p *params) er
 	if d.More() {
 		return badRequest("the body does not parse: something follows the JSON object")
 	}
+	auditSettings(r.Context(), change.Settings)
 	cmd := kv.Command{Op: kv.OpSettings, Settings: change.Settings}
 	if err := cmd.Validate(); err != nil {
 		return err

@@ -37,6 +37,7 @@ func (h *handler) restore(w http.ResponseWriter, r *http.Request, p *params) err
 	}
 	rc := http.NewResponseController(w)
 	err := h.restoreOne(r, o)
+	auditFailure(r.Context(), err)
 	_ = rc.SetWriteDeadline(time.Now().Add(archiveTime)) // that of the whole answer may be over
 	if err == nil || rc.EnableFullDuplex() != nil {
 		return err

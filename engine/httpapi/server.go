@@ -272,7 +272,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.rest = path[len(route.path):]
 	}
 	if err = h.admit(r, route, &p); err == nil {
-		err = route.serve(h, w, r, &p)
+		err = h.serveAudited(route, w, r, &p)
 	}
 	if err != nil {
 		h.refuse(w, r, err)

@@ -5,6 +5,7 @@ package httpapi
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -83,6 +84,7 @@ func (h *handler) serveSetup(w http.ResponseWriter, r *http.Request, p *params) 
 	if err := readJSON(w, r, &change); err != nil {
 		return err
 	}
+	auditSettings(r.Context(), change.Settings)
 	res, err := h.setup.CompleteSetup(r.Context(), change.Settings)
 	if err == nil {
 		err = resultError(res)
@@ -115,6 +117,11 @@ func (h *handler) restoreBackup(w http.ResponseWriter, r *http.Request, p *param
 	_ = rc.SetWriteDeadline(time.Now().Add(archiveTime))
 	if err != nil {
 		return err
+	}
+	auditDetail(r.Context(), "source", req.From) // it is valid, so it has no credentials
+	auditDetail(r.Context(), "archive", done.Archive.Name)
+	if done.Encrypted != nil {
+		auditFailure(r.Context(), errors.New("the file key of "+done.Encrypted.Name+" was requested"))
 	}
 	return writeJSON(w, done, p.pretty)
 }

@@ -50,6 +50,7 @@ const (
 	DataQuota          Kind = "data_quota"
 	Overloaded         Kind = "overloaded"
 	Backup             Kind = "backup"
+	BackupRetention    Kind = "backup_retention"
 	Certificate        Kind = "certificate"
 	Unenforced         Kind = "security_not_enforced"
 	Overridden         Kind = "configuration_overridden"
@@ -105,6 +106,7 @@ var kinds = []kindInfo{
 	{DataQuota, 0, "The data is near or above its quota"},
 	{Overloaded, 0, "A node refuses requests because it is overloaded"},
 	{Backup, 0, "Backups are failing"},
+	{BackupRetention, 0, "Expired backups cannot be deleted"},
 	{Certificate, 0, "A certificate is expiring"},
 	{Unenforced, 0, "A security setting is not enforced"},
 	{Overridden, 0, "A systemd drop-in overrides the configuration"},
