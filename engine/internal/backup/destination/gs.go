@@ -4,6 +4,7 @@
 package destination
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -11,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -92,14 +94,22 @@ func (g *gsBucket) List(ctx context.Context) (files []File, _ error) {
 			} `json:"items"`
 			Next string `json:"nextPageToken"`
 		}
-		resp, err := g.do(ctx, http.MethodGet, g.url("/storage/v1", "", q), nil, nil)
+		err := withRetries(ctx, func() error {
+			resp, err := g.do(ctx, http.MethodGet, g.url("/storage/v1", "", q), nil, nil)
+			if err != nil {
+				return err
+			}
+			defer func() { _ = resp.Body.Close() }() // it was only read
+			text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+			if err != nil {
+				err = transientError{err}
+			} else if err = json.Unmarshal(text, &page); err == nil {
+				return nil
+			}
+			return fmt.Errorf("the list of the bucket %s: %w", g.bucket, err)
+		})
 		if err != nil {
 			return nil, err
-		}
-		err = json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&page)
-		_ = resp.Body.Close() // it was only read
-		if err != nil {
-			return nil, fmt.Errorf("the list of the bucket %s: %w", g.bucket, err)
 		}
 		for _, o := range page.Items {
 			files = append(files, File{strings.TrimPrefix(o.Name, g.prefix), o.Size})
@@ -121,24 +131,39 @@ func (g *gsBucket) Write(ctx context.Context, name string, fill func(io.Writer) 
 
 // Read implements Store.
 func (g *gsBucket) Read(ctx context.Context, name string, take func(io.Reader) error) error {
-	resp, err := g.do(ctx, http.MethodGet, g.url("/storage/v1", name, url.Values{"alt": {"media"}}), nil, nil)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = resp.Body.Close() }() // it was only read
-	return take(resp.Body)
+	return readObject(ctx, func(offset int64) (body io.ReadCloser, _ error) {
+		header := http.Header{}
+		if offset > 0 {
+			header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
+		}
+		err := withRetries(ctx, func() error {
+			resp, err := g.do(ctx, http.MethodGet, g.url("/storage/v1", name, url.Values{"alt": {"media"}}), header, nil)
+			if err != nil {
+				return err
+			}
+			if offset > 0 && resp.StatusCode != http.StatusPartialContent {
+				return errors.Join(errNoRange, resp.Body.Close())
+			}
+			body = resp.Body
+			return nil
+		})
+		return body, err
+	}, take)
 }
 
 // Remove implements Store.
 func (g *gsBucket) Remove(ctx context.Context, name string) error {
-	resp, err := g.do(ctx, http.MethodDelete, g.url("/storage/v1", name, nil), nil, nil)
-	if err != nil {
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
+	err := withRetries(ctx, func() error {
+		resp, err := g.do(ctx, http.MethodDelete, g.url("/storage/v1", name, nil), nil, nil)
+		if err != nil {
+			return err
 		}
-		return err
+		return resp.Body.Close()
+	})
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
-	return resp.Body.Close()
+	return err
 }
 
 // Close implements Store.
@@ -156,25 +181,37 @@ func (g *gsBucket) url(api, name string, q url.Values) string {
 	return u + "?" + q.Encode()
 }
 
-// do sends a request. An answer that is an error is returned as one.
+// do sends a request once, and converts an error status to an error. The error never contains the URL: that of an upload
+// session is a credential, and errors appear in the status, which needs no token.
 func (g *gsBucket) do(ctx context.Context, method, target string, header http.Header, body io.Reader) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, target, body)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("the bucket %s returned an invalid upload URL", g.bucket) // all others are built here
 	}
-	for name, values := range header {
-		req.Header[name] = values
-	}
-	if method == http.MethodDelete {
-		req.Header["Idempotency-Key"] = nil // is not sent: net/http may repeat it where the server closed an idle connection
-	}
+	maps.Copy(req.Header, header)
 	resp, err := g.http.Do(req)
-	if err != nil || resp.StatusCode < http.StatusBadRequest {
-		return resp, err
+	if err != nil {
+		if e, ok := errors.AsType[*url.Error](err); ok {
+			err = fmt.Errorf("%s request to the bucket %s at %s: %w", method, g.bucket, req.URL.Host, e.Err)
+		}
+		if e, ok := errors.AsType[*oauth2.RetrieveError](err); ok && !transientStatus(e.Response.StatusCode) {
+			return nil, err // the credentials are rejected
+		}
+		return nil, transientError{err}
+	}
+	if resp.StatusCode < http.StatusBadRequest {
+		return resp, nil
 	}
 	defer func() { _ = resp.Body.Close() }() // it was only read
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
-	return nil, newGSError(g.bucket, resp.StatusCode, text)
+	if id := req.URL.Query().Get("upload_id"); id != "" { // a proxy's error page may quote the URL
+		text = bytes.ReplaceAll(text, []byte(id), []byte("REDACTED"))
+	}
+	err = newGSError(g.bucket, resp.StatusCode, text)
+	if transientStatus(resp.StatusCode) {
+		err = transientError{err}
+	}
+	return nil, err
 }
 
 // gsError is an answer of Cloud Storage that is an error.
@@ -202,6 +239,3 @@ func (e *gsError) Error() string {
 func (e *gsError) Is(target error) bool {
 	return target == fs.ErrNotExist && e.status == http.StatusNotFound
 }
-
-// passing tells whether the same request may do better a little later.
-func (e *gsError) passing() bool { return e.status == http.StatusTooManyRequests || e.status >= 500 }

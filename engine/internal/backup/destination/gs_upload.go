@@ -6,14 +6,16 @@ package destination
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
-	"time"
 )
 
 // upload is one upload to Cloud Storage, in parts: a session that the server gives an address, and which takes a part
@@ -22,15 +24,13 @@ import (
 type upload struct {
 	bucket  *gsBucket
 	session string
-	sent    int64 // that the server has
+	sent    int64  // that the server has
+	crc     uint32 // CRC-32C of all parts so far
 }
-
-// retries is how often a part is sent again, after 1, 2, 4 … seconds.
-const retries = 4
 
 func (u *upload) all(ctx context.Context, name string, body io.Reader) error {
 	target := u.bucket.url("/upload/storage/v1", "", url.Values{"uploadType": {"resumable"}, "name": {name}})
-	err := again(ctx, func() error {
+	err := withRetries(ctx, func() error {
 		resp, err := u.bucket.do(ctx, http.MethodPost, target, nil, nil)
 		if err != nil {
 			return err
@@ -57,11 +57,14 @@ func (u *upload) all(ctx context.Context, name string, body io.Reader) error {
 // part sends a part until the server has all of it.
 func (u *upload) part(ctx context.Context, b []byte, last bool) error {
 	end, total := u.sent+int64(len(b)), "*"
-	if last {
+	u.crc = crc32.Update(u.crc, crc32.MakeTable(crc32.Castagnoli), b)
+	header := http.Header{}
+	if last { // the server creates the object only if the checksum matches
 		total = strconv.FormatInt(end, 10)
+		header.Set("X-Goog-Hash", "crc32c="+base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, u.crc)))
 	}
 	unsure := false // how much of it the server has
-	return again(ctx, func() error {
+	return withRetries(ctx, func() error {
 		for {
 			rest := b[int64(len(b))-(end-u.sent):]
 			which := "*/" + total
@@ -72,7 +75,8 @@ func (u *upload) part(ctx context.Context, b []byte, last bool) error {
 			}
 			asks := unsure
 			unsure = true
-			resp, err := u.bucket.do(ctx, http.MethodPut, u.session, http.Header{"Content-Range": {"bytes " + which}}, bytes.NewReader(rest))
+			header.Set("Content-Range", "bytes "+which)
+			resp, err := u.bucket.do(ctx, http.MethodPut, u.session, header, bytes.NewReader(rest))
 			if err != nil {
 				return err
 			}
@@ -99,20 +103,4 @@ func taken(header string) (int64, error) {
 	}
 	last, err := strconv.ParseInt(strings.TrimPrefix(header, "bytes=0-"), 10, 64)
 	return last + 1, err
-}
-
-// again calls f until it succeeds, or fails for a reason that stays.
-func again(ctx context.Context, f func() error) error {
-	for n := 0; ; n++ {
-		err := f()
-		answer, answered := errors.AsType[*gsError](err)
-		if _, broke := errors.AsType[*url.Error](err); n == retries || !broke && (!answered || !answer.passing()) {
-			return err
-		}
-		select {
-		case <-time.After(time.Second << n):
-		case <-ctx.Done():
-			return err
-		}
-	}
 }

@@ -29,7 +29,10 @@ func writeObject(ctx context.Context, s Store, name string, fill func(io.Writer)
 	filled := make(chan error, 1) // one result, whether somebody waits or not
 	go func() {
 		err := fill(w)
-		_ = w.CloseWithError(err) // never fails; io.EOF for nil
+		if err != nil {
+			_ = w.CloseWithError(errIncomplete) // put would complete the upload after an error that wraps io.EOF
+		}
+		_ = w.Close() // never fails, and keeps an earlier error
 		filled <- err
 	}()
 	err := put(ctx, r)
@@ -43,6 +46,9 @@ func writeObject(ctx context.Context, s Store, name string, fill func(io.Writer)
 	if err = s.Read(ctx, name, check); err == nil {
 		return nil
 	}
+	if isTransient(err) && ctx.Err() == nil {
+		return fmt.Errorf("%s was uploaded and is kept, but could not be read back: %w", name, err)
+	}
 	clean, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanTime)
 	defer cancel()
 	if left := s.Remove(clean, name); left != nil {
@@ -51,4 +57,7 @@ func writeObject(ctx context.Context, s Store, name string, fill func(io.Writer)
 	return err
 }
 
-var errGivenUp = errors.New("the destination takes no more")
+var (
+	errGivenUp    = errors.New("the destination takes no more")
+	errIncomplete = errors.New("the file is incomplete")
+)

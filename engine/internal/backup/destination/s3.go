@@ -13,11 +13,15 @@ import (
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
 	"github.com/aws/aws-sdk-go-v2/feature/s3/transfermanager"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go"
+	"github.com/aws/smithy-go/middleware"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
@@ -57,16 +61,43 @@ func openS3(ctx context.Context, d options.Destination, credentialsFile string) 
 	asking, cancel := context.WithTimeout(ctx, findTime)
 	defer cancel()
 	if _, err := cfg.Credentials.Retrieve(asking); err != nil { // which cfg keeps
+		if _, ok := errors.AsType[*processcreds.ProviderError](err); ok { // it quotes the output of the process
+			err = errors.New("credential_process failed, or its output is invalid")
+		}
 		return nil, errNone(options.S3, err)
 	}
+	return newS3(cfg, d), nil
+}
+
+// s3Retryables adds the statuses that the SDK does not retry by default, such as the 429 of other servers.
+var s3Retryables = append(retry.IsErrorRetryables{retry.NoRetryCanceledError{}, retry.IsErrorRetryableFunc(func(err error) aws.Ternary {
+	if e, ok := errors.AsType[*smithyhttp.ResponseError](err); ok && transientStatus(e.HTTPStatusCode()) {
+		return aws.TrueTernary
+	}
+	return aws.UnknownTernary
+})}, retry.DefaultRetryables...)
+
+// addContentMD5 makes the server verify uploads. A bucket with Object Lock refuses uploads without a checksum.
+func addContentMD5(stack *middleware.Stack) error {
+	if id := stack.ID(); id != "PutObject" && id != "UploadPart" {
+		return nil
+	}
+	return smithyhttp.AddContentChecksumMiddleware(stack)
+}
+
+func newS3(cfg aws.Config, d options.Destination) *s3Bucket {
 	s := &s3Bucket{bucket: d.Bucket, prefix: d.Path}
 	s.client = s3.NewFromConfig(cfg, func(o *s3.Options) {
 		o.Region = cmp.Or(d.Region, cfg.Region, defaultRegion)
+		o.Retryer = retry.NewStandard(func(r *retry.StandardOptions) { r.MaxAttempts, r.Retryables = attempts, s3Retryables })
 		if d.Endpoint != "" {
 			o.BaseEndpoint, o.UsePathStyle = &d.Endpoint, true
-			// Other servers do not all know Amazon's newer checksums. Files are read back anyway.
+			// Other servers do not all know Amazon's newer checksums.
 			o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 			o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
+		}
+		if o.RequestChecksumCalculation == aws.RequestChecksumCalculationWhenRequired {
+			o.APIOptions = append(o.APIOptions, addContentMD5)
 		}
 	})
 	s.uploads = transfermanager.New(s.client, func(o *transfermanager.Options) {
@@ -74,7 +105,7 @@ func openS3(ctx context.Context, d options.Destination, credentialsFile string) 
 		o.FailTimeout = cleanTime // to remove the parts of what was cut off
 		o.RequestChecksumCalculation = s.client.Options().RequestChecksumCalculation
 	})
-	return s, nil
+	return s
 }
 
 // List implements Store.
@@ -102,12 +133,23 @@ func (s *s3Bucket) Write(ctx context.Context, name string, fill func(io.Writer) 
 
 // Read implements Store.
 func (s *s3Bucket) Read(ctx context.Context, name string, take func(io.Reader) error) error {
-	o, err := s.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &s.bucket, Key: aws.String(s.prefix + name)})
-	if err != nil {
-		return s.told(err)
-	}
-	defer func() { _ = o.Body.Close() }() // it was only read
-	return take(o.Body)
+	return readObject(ctx, func(offset int64) (io.ReadCloser, error) {
+		in := &s3.GetObjectInput{Bucket: &s.bucket, Key: aws.String(s.prefix + name)}
+		if offset > 0 {
+			in.Range = aws.String(fmt.Sprintf("bytes=%d-", offset))
+		}
+		o, err := s.client.GetObject(ctx, in)
+		if err != nil {
+			if s3Retryables.IsErrorRetryable(err).Bool() {
+				return nil, transientError{s.told(err)}
+			}
+			return nil, s.told(err)
+		}
+		if offset > 0 && o.ContentRange == nil {
+			return nil, errors.Join(errNoRange, o.Body.Close())
+		}
+		return o.Body, nil
+	}, take)
 }
 
 // Remove implements Store.
