@@ -206,6 +206,17 @@ func (h *handler) serveAudited(route *route, w http.ResponseWriter, r *http.Requ
 	return err
 }
 
+// auditForwarded logs an administrative action for another datacenter, whose own log has the result but not the client's address.
+func (h *handler) auditForwarded(r *http.Request, datacenter string) {
+	route := findRoute(r.URL.Path)
+	if route == nil {
+		return
+	}
+	if action, audited := auditedActions[endpoint{r.Method, route.path}]; audited {
+		h.audit.write(hclog.Info, "administrative action", r, 0, []string{"action", action, "by", h.actor(r), "datacenter", datacenter, "result", "forwarded"})
+	}
+}
+
 // actor names the sender of a request: the accessor ID of its token, or the node's owner.
 func (h *handler) actor(r *http.Request) string {
 	switch id, err := h.who(r.Context()); {

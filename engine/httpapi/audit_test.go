@@ -22,11 +22,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 )
 
+// accepting is a datacenter that accepts every request.
+type accepting struct{ httpapi.Elsewhere }
+
+func (accepting) ServeHTTP(http.ResponseWriter, *http.Request) {}
+
 // audited returns a guarded API, and a function that returns the audit lines since its last call.
 func audited(t *testing.T) (g *guarded, lines func() []map[string]string) {
 	g = startGuarded(t, "deny")
 	var out strings.Builder
-	g.Handler = httpapi.NewHandler(httpapi.Config{Backend: g.access.Memory, Access: g.access, Logger: hclog.New(&hclog.LoggerOptions{Output: &out, JSONFormat: true})})
+	g.Handler = httpapi.NewHandler(httpapi.Config{Backend: g.access.Memory, Access: g.access, Datacenters: map[string]httpapi.Elsewhere{"west": accepting{}},
+		Logger: hclog.New(&hclog.LoggerOptions{Output: &out, JSONFormat: true})})
 	return g, func() (all []map[string]string) {
 		t.Helper()
 		for text := range strings.Lines(out.String()) {
@@ -108,6 +114,9 @@ func TestAuditDetails(t *testing.T) {
 	logged("action", "acl.token.clone")
 	g.call("DELETE /v1/acl/token/"+token.AccessorID, token.SecretID, "")
 	logged("action", "acl.token.delete", "by", token.AccessorID, "result", "success")
+
+	g.do("PUT /v1/operator/level?dc=west", "")
+	logged("action", "level.raise", "datacenter", "west", "result", "forwarded")
 
 	g.call("GET /v1/kv/"+strings.Repeat("k", 60_000), "", "")
 	if got := lines(); len(got) != 1 || len(fmt.Sprint(got)) > 2000 || !strings.HasSuffix(got[0]["path"], "k... (60007 bytes)") {

@@ -54,6 +54,7 @@ func (h *handler) forward(w http.ResponseWriter, r *http.Request, there Elsewher
 	if err := authorize(r.Context()); err != nil {
 		return err
 	}
+	h.auditForwarded(r, p.dc)
 	if r.Method != http.MethodGet {
 		there.ServeHTTP(w, out)
 		return nil

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
 )
 
 // ErrNoBackup means that the destination has no such archive.
@@ -47,8 +48,27 @@ func Backups(ctx context.Context, b options.Backup, cluster, clusterID string) (
 	return all, nil
 }
 
-// FetchBackup downloads the named archive to a file, as SaveArchive does. It needs no node.
+// FetchBackup downloads the named archive to a file, as SaveArchive does. It needs no node, and fails for an encrypted archive.
 func FetchBackup(ctx context.Context, b options.Backup, name, file string) (*ArchiveMeta, error) {
+	return fetchBackup(ctx, b, name, file, backup.Verify)
+}
+
+// FetchEncryptedBackup is FetchBackup for an archive that may be encrypted, and stays so. identity is the text of an age
+// identity file. If it is empty, an encrypted archive is not verified, and its metadata is nil.
+func FetchEncryptedBackup(ctx context.Context, b options.Backup, name, file, identity string) (*ArchiveMeta, error) {
+	return fetchBackup(ctx, b, name, file, func(r io.Reader) (*ArchiveMeta, error) {
+		plain, err := backupcrypt.Decrypt(r, backupcrypt.Identity(identity))
+		switch {
+		case errors.Is(err, backupcrypt.ErrNoIdentity):
+			return nil, nil //nolint:nilnil // as documented
+		case err != nil:
+			return nil, err
+		}
+		return backup.Verify(plain)
+	})
+}
+
+func fetchBackup(ctx context.Context, b options.Backup, name, file string, verify func(io.Reader) (*ArchiveMeta, error)) (*ArchiveMeta, error) {
 	if strings.Contains(name, "/") {
 		return nil, fmt.Errorf("%w: %q has a slash, and is no name of one", ErrNoBackup, name)
 	}
@@ -57,7 +77,7 @@ func FetchBackup(ctx context.Context, b options.Backup, name, file string) (*Arc
 		return nil, err
 	}
 	defer func() { _ = store.Close() }() // it was only read
-	return SaveArchive(ctx, file, func(w io.Writer) error {
+	return destination.SaveArchive(ctx, file, verify, func(w io.Writer) error {
 		err := store.Read(ctx, name, func(r io.Reader) error {
 			_, err := io.Copy(w, r)
 			return err
@@ -75,7 +95,23 @@ type ArchiveMeta = backup.Meta
 // SaveArchive replaces a file with an archive once that is completely on disk and was verified by reading it back. Until
 // then it has a temporary name. If the process is killed, the next one removes that file.
 func SaveArchive(ctx context.Context, name string, fill func(io.Writer) error) (m *ArchiveMeta, err error) {
-	return destination.SaveArchive(ctx, name, fill)
+	return SaveEncryptedArchive(ctx, name, nil, fill)
+}
+
+// SaveEncryptedArchive is SaveArchive with encryption to age recipients, if there are any. No plaintext reaches the disk.
+func SaveEncryptedArchive(ctx context.Context, name string, recipients []string, fill func(io.Writer) error) (*ArchiveMeta, error) {
+	crypt, err := backupcrypt.NewEncrypter(recipients)
+	if err != nil {
+		return nil, err
+	}
+	verify := func(r io.Reader) (*ArchiveMeta, error) {
+		plain, err := crypt.Decrypt(r)
+		if err != nil {
+			return nil, err
+		}
+		return backup.Verify(plain)
+	}
+	return destination.SaveArchive(ctx, name, verify, func(w io.Writer) error { return crypt.Encrypt(w, fill) })
 }
 
 // ReadArchive reads and verifies a whole archive, without a node. Unless key is nil, it is called with the name and encoded

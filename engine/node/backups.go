@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
@@ -14,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
 )
 
 func (n *Node) newBackups() *live.Backups {
@@ -39,11 +41,24 @@ func (n *Node) backupPrefix() string {
 func (n *Node) SetBackup(b options.Backup) error {
 	if b.Destination != "" {
 		b = b.WithDefaults()
-		if refused := b.Validate(); refused != nil {
-			return fmt.Errorf("%w: %w", ErrConfig, refused)
-		}
+	}
+	if err := validateBackup(b); err != nil {
+		return err
 	}
 	n.backups.Schedule(b)
+	return nil
+}
+
+func validateBackup(b options.Backup) error {
+	if b.Destination == "" {
+		return nil
+	}
+	if refused := b.WithDefaults().Validate(); refused != nil {
+		return fmt.Errorf("%w: %w", ErrConfig, refused)
+	}
+	if err := backupcrypt.CheckRecipients(strings.Fields(b.Recipients)); err != nil {
+		return fmt.Errorf("%w: backup.recipients: %w", ErrConfig, err)
+	}
 	return nil
 }
 

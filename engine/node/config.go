@@ -354,8 +354,8 @@ func (c *Config) validateLog() error {
 	if refused := c.RaftLogStore.Validate(); refused != nil {
 		return fmt.Errorf("%w: %w", ErrConfig, refused)
 	}
-	if refused := c.Backup.WithDefaults().Validate(); refused != nil && c.Backup.Destination != "" {
-		return fmt.Errorf("%w: %w", ErrConfig, refused)
+	if err := validateBackup(c.Backup); err != nil {
+		return err
 	}
 	return c.validateFailover()
 }

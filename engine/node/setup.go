@@ -49,7 +49,7 @@ func (n *Node) RestoreBackup(ctx context.Context, r api.BackupRestore) (api.Back
 	if err := n.gate.Require(ctx); err != nil {
 		return api.BackupRestored{}, err
 	}
-	return n.backups.ReadNewest(ctx, r.From, func(archive io.Reader) error {
+	return n.backups.ReadNewest(ctx, r, func(archive io.Reader) error {
 		return n.restoreDuringSetup(ctx, archive, httpapi.RestoreOptions{OtherCluster: true, OnlyEmpty: true, KeepACLs: r.KeepACLs})
 	})
 }

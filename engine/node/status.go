@@ -64,6 +64,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 	found = append(found, n.differences.Problems()...)
 	add(health.Unenforced, n.access.Problem())
 	add(health.Backup, n.backups.Problem())
+	add(health.BackupRetention, n.backups.RetentionProblem())
 	add(health.SetupPending, n.gate.Problem())
 	return found
 }

@@ -27,6 +27,9 @@ type Backup struct {
 	// CredentialsFile is a file on each node: a service account's key for gs://, a shared credentials file for
 	// s3://. Without one the machine's own service account is used, or the engine's environment.
 	CredentialsFile string `json:"credentials_file,omitempty" tfsdk:"credentials_file"`
+	// Recipients are the age public keys that archives are encrypted to, separated by spaces. Empty disables encryption.
+	// It is not a slice, so that Backup stays comparable.
+	Recipients string `json:"recipients,omitempty" tfsdk:"recipients"`
 }
 
 const (
@@ -81,6 +84,10 @@ func (b Backup) Validate() *Error {
 	}
 	if f := b.CredentialsFile; f != "" && (!path.IsAbs(f) || path.Clean(f) != f) {
 		return refuse("backup.credentials_file", f, "not an absolute path in its shortest form", "Give the path of a file that is on each node.")
+	}
+	keys := strings.Fields(b.Recipients)
+	if b.Recipients != "" && (len(keys) == 0 || slices.ContainsFunc(keys, func(k string) bool { return !strings.HasPrefix(k, "age1") })) {
+		return refuse("backup.recipients", "…", "not a list of age public keys", "Use the keys that `age-keygen -y` prints, which start with age1.") // it may be a secret key
 	}
 	return nil
 }

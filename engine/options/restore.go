@@ -24,7 +24,7 @@ func IsRestoreSource(s string) bool { return strings.Contains(s, "://") }
 func ParseRestoreSource(s string) (RestoreSource, *Error) {
 	src := RestoreSource{Destination: s}
 	if u, err := url.Parse(s); err == nil {
-		if dir, name := path.Split(u.Path); strings.HasSuffix(name, ".snap") || strings.HasSuffix(name, "*") {
+		if dir, name := path.Split(u.Path); strings.HasSuffix(name, ".snap") || strings.HasSuffix(name, ".snap.age") || strings.HasSuffix(name, "*") {
 			u.Path, u.RawPath = dir, ""
 			src.Destination, src.Prefix = u.String(), strings.TrimSuffix(name, "*")
 		}

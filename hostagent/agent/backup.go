@@ -8,10 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
 )
 
 // backupDirectory is the directory that a node keeps the cluster's backups in, empty where it keeps none, or elsewhere.
@@ -24,6 +26,17 @@ func backupDirectory(spec *agentapi.Spec) string {
 		return ""
 	}
 	return d.Path
+}
+
+// checkRecipients refuses keys that would keep the engine from starting. Package agentapi cannot parse them.
+func checkRecipients(spec *agentapi.Spec) error {
+	if spec.Backup == nil {
+		return nil
+	}
+	if err := backupcrypt.CheckRecipients(strings.Fields(spec.Backup.Recipients)); err != nil {
+		return &agentapi.Error{What: "the node spec is refused", Why: "backup.recipients: " + err.Error(), Next: "Correct the key.", Field: "backup.recipients"}
+	}
+	return nil
 }
 
 // lookAtBackups finds what is wrong with the directory of a spec's backups before an engine does.

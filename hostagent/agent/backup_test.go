@@ -4,6 +4,7 @@
 package agent
 
 import (
+	"errors"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -11,6 +12,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
+
+func TestInvalidRecipientIsRefused(t *testing.T) {
+	spec := twoStores()
+	spec.Cluster.ID, spec.BindAddress = ordersID, "127.0.0.1"
+	spec.Servers = []agentapi.Server{{Name: "a", Address: "127.0.0.1:8300", Voter: true}}
+	spec.Backup = &options.Backup{Destination: "s3://backups", Recipients: "age1mistyped"}
+	_, err := idle(Options{Dir: t.TempDir()}).PutSpec(t.Context(), spec, nil, true)
+	if e, ok := errors.AsType[*agentapi.Error](err); !ok || e.Field != "backup.recipients" {
+		t.Errorf("got %v", err)
+	}
+}
 
 // What is wrong with a directory of backups is told by a dry run, so that a plan has it. Seen to fail without the call in
 // acceptLocked.

@@ -26,6 +26,9 @@ func (a *Agent) PutSpec(ctx context.Context, spec *agentapi.Spec, secrets agenta
 	if err := spec.Validate(); err != nil {
 		return agentapi.SpecResult{}, err
 	}
+	if err := checkRecipients(spec); err != nil {
+		return agentapi.SpecResult{}, err
+	}
 	if err := checkSteps(spec, secrets); err != nil {
 		return agentapi.SpecResult{}, err
 	}

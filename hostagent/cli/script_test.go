@@ -21,6 +21,7 @@ import (
 	"testing"
 	"time"
 
+	"filippo.io/age"
 	"github.com/hashicorp/consul/sdk/freeport"
 	"github.com/rogpeppe/go-internal/testscript"
 
@@ -82,6 +83,7 @@ func TestScripts(t *testing.T) {
 		},
 		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){
 			"agent":   agentRequest,
+			"agekey":  ageKey,
 			"until":   until,
 			"getjson": getJSON,
 			"put":     put,
@@ -96,6 +98,14 @@ func TestScripts(t *testing.T) {
 			"saved":    consulSnapshot,
 		},
 	})
+}
+
+// ageKey is agekey VARIABLE FILE: it writes a new age identity to the file, and its recipient to the variable.
+func ageKey(ts *testscript.TestScript, _ bool, args []string) {
+	id, err := age.GenerateX25519Identity()
+	ts.Check(err)
+	ts.Setenv(args[0], id.Recipient().String())
+	ts.Check(os.WriteFile(ts.MkAbs(args[1]), []byte(id.String()+"\n"), 0o600))
 }
 
 // setFreePort gives a script a port, until it ends. No other program is given it

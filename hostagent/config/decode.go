@@ -124,6 +124,11 @@ func rename(tree map[string]any) error {
 	if skip, ok := tree["skip_leave_on_interrupt"]; ok { // it counts where it is written alone
 		tree["leave_on_interrupt"] = fmt.Sprint(skip) == "false"
 	}
+	if backup, ok := tree["backup"].(map[string]any); ok {
+		if list, ok := backup["recipients"].([]any); ok {
+			backup["recipients"] = strings.TrimSuffix(fmt.Sprintln(list...), "\n") // separated by spaces
+		}
+	}
 	if place, ok := tree["locality"].(map[string]any); ok {
 		var parts []string
 		for _, key := range []string{"region", "zone"} {

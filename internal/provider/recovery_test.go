@@ -65,19 +65,31 @@ resource "holdfast_acl_token" "anonymous" {
 type disaster struct {
 	*workdir
 	nodes, backups string
-	accessor       string // of appSecret
+	accessor       string     // of appSecret
+	key            *backupKey // nil if backups are not encrypted
 }
 
 func (d *disaster) configure(more string) {
+	recipients := "null"
+	if d.key != nil {
+		recipients = fmt.Sprintf("[%q]", d.key.recipient)
+	}
 	d.configureNodes(d.nodes, fmt.Sprintf(`settings = { "acl.enabled" = "true", "acl.default_policy" = "deny" }
-backup = { destination = "file://%s" }
-%s`, d.backups, more))
+backup = { destination = "file://%s", recipients = %s }
+%s`, d.backups, recipients, more))
+}
+
+func (d *disaster) suffix() string {
+	if d.key != nil {
+		return ".snap.age"
+	}
+	return ".snap"
 }
 
 // newDisaster creates the cluster. Its newest intact backup has an unmanaged key, and other values than the configuration.
-func newDisaster(t *testing.T, nodes string) *disaster {
+func newDisaster(t *testing.T, nodes string, key *backupKey) *disaster {
 	t.Helper()
-	d := &disaster{workdir: newWorkdir(newSite(t, os.Geteuid() != 0)), nodes: nodes, backups: t.TempDir()}
+	d := &disaster{workdir: newWorkdir(newSite(t, os.Geteuid() != 0)), nodes: nodes, backups: t.TempDir(), key: key}
 	d.configure("")
 	d.file("data.tf", managedData)
 	d.file("anonymous.tf", anonymousToken)
@@ -96,8 +108,12 @@ func newDisaster(t *testing.T, nodes string) *disaster {
 	var archive strings.Builder
 	d.ok(c.SaveSnapshot(ctx, &archive, api.Read{}))
 	first := d.awaitBackups(1)[0]
-	for i, content := range []string{archive.String(), archive.String()[:archive.Len()-10]} {
-		at := time.Now().Add(time.Duration(i+1) * time.Minute).UTC().Format("-20060102T150405Z.snap")
+	whole := archive.String()
+	if key != nil {
+		whole = key.encrypt(t, whole)
+	}
+	for i, content := range []string{whole, whole[:len(whole)-10]} {
+		at := time.Now().Add(time.Duration(i+1)*time.Minute).UTC().Format("-20060102T150405Z") + d.suffix()
 		d.ok(os.WriteFile(first[:strings.LastIndexByte(first, '-')]+at, []byte(content), 0o600))
 	}
 	return d
@@ -113,7 +129,7 @@ func (d *disaster) ok(errs ...error) {
 func (d *disaster) awaitBackups(n int) (files []string) {
 	d.t.Helper()
 	d.eventually(time.Minute, func() (err error) {
-		if files, err = filepath.Glob(filepath.Join(d.backups, "*.snap")); err == nil && len(files) != n {
+		if files, err = filepath.Glob(filepath.Join(d.backups, "*"+d.suffix())); err == nil && len(files) != n {
 			err = fmt.Errorf("backups: %v, want %d", files, n)
 		}
 		return err
@@ -147,7 +163,11 @@ func (d *disaster) recovered(old []string) string {
 		d.t.Errorf("the token is %+v, want accessor %s: %v", token, d.accessor, err)
 	}
 	own := slices.DeleteFunc(d.awaitBackups(len(old)+1), func(name string) bool { return slices.Contains(old, name) })
-	if out, err := exec.CommandContext(ctx, os.Getenv("HOLDFAST_BINARY"), "snapshot", "verify", own[0]).CombinedOutput(); err != nil || !strings.Contains(string(out), ": 2 keys") {
+	verify := []string{"snapshot", "verify", own[0]}
+	if d.key != nil {
+		verify = append(verify, "-identity-file", filepath.Join(d.dir, "key.txt"))
+	}
+	if out, err := exec.CommandContext(ctx, os.Getenv("HOLDFAST_BINARY"), verify...).CombinedOutput(); err != nil || !strings.Contains(string(out), ": 2 keys") {
 		d.t.Errorf("the first backup after the restore: %s, %v", out, err)
 	}
 	return own[0]
@@ -162,10 +182,10 @@ func (d *disaster) expect(out string, texts ...string) {
 	}
 }
 
-// TestAccRecovery loses a cluster whose resources are still in the state, and restores it from its backup destination.
+// TestAccRecovery loses a cluster whose resources are still in the state, and restores it from its encrypted backups.
 func TestAccRecovery(t *testing.T) {
 	t.Parallel()
-	d := newDisaster(t, "nodes = { a = {} }")
+	d := newDisaster(t, "nodes = { a = {} }", newBackupKey(t))
 	ctx, old := t.Context(), d.awaitBackups(3)
 	d.ok(destroy(d.site.dir))
 
@@ -179,8 +199,15 @@ func TestAccRecovery(t *testing.T) {
 	d.ok(os.Remove(filepath.Join(d.dir, "terraform.tfstate")))
 	d.must(0, "import", "holdfast_cluster.c", "local:"+d.site.dir)
 
-	d.configure(fmt.Sprintf(`restore_from = "file://%s"`, d.backups))
-	d.expect(d.must(0, "apply", "-auto-approve"), "restore the keys of", "A damaged backup was skipped", "A restored key was overwritten", "A restored policy was overwritten")
+	d.configure(fmt.Sprintf(`restore_from = "file://%s"`, d.backups) + d.restoreIdentity(newBackupKey(t)))
+	_, out := d.run("apply", "-auto-approve")
+	d.expect(out, "not encrypted to this identity", "Set restore_identity")
+	d.restoreIdentity(d.key)
+	out = d.must(0, "apply", "-auto-approve")
+	d.expect(out, "restore the keys of", "A damaged backup was skipped", "A restored key was overwritten", "A restored policy was overwritten")
+	if state, err := os.ReadFile(filepath.Join(d.dir, "terraform.tfstate")); err != nil || strings.Contains(out+string(state), d.key.identity) {
+		t.Errorf("the output or the state contains the identity: %v", err)
+	}
 	d.recovered(old)
 	d.expect(d.must(0, "plan", "-detailed-exitcode"), "ACL bootstrap is open")
 
@@ -223,7 +250,7 @@ resource "holdfast_acl_token" "admin" {
 	d.must(0, "apply", "-auto-approve")
 	d.ok(c.DeleteACLToken(ctx, "0e1b7c1e-0000-4000-8000-000000000001")) // as the leader does once it has expired
 	d.env = append(d.env, "HOLDFAST_HTTP_TOKEN=wrong")
-	out := d.must(1, "plan")
+	out = d.must(1, "plan")
 	d.expect(out, "The cluster refused Terraform's token", "A token has expired")
 	if strings.Contains(out, "ACL bootstrap is open") {
 		t.Errorf("after a management token:\n%s", out)
@@ -236,7 +263,7 @@ func TestAccKilledRecovery(t *testing.T) {
 	if os.Getenv("HOLDFAST_TEST_KILLED") == "" {
 		t.Skip("`make testkilled` runs this: it takes minutes")
 	}
-	d := newDisaster(t, threeNodes)
+	d := newDisaster(t, threeNodes, nil)
 	old := d.awaitBackups(3)
 	d.configure(fmt.Sprintf(`restore_from = "file://%s"`, d.backups))
 	for _, step := range []string{"node a: create", "spec: its first", "wait for a leader", "restore the keys", "restored acc-", "open the cluster"} {

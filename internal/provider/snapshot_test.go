@@ -4,6 +4,7 @@
 package provider_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-testing/terraform"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
 )
 
 // TestAccSnapshot saves a cluster before it is changed, and only when that is asked for. Before the first apply there is
@@ -21,15 +23,16 @@ import (
 func TestAccSnapshot(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, true)
-	dir := t.TempDir()
+	dir, key := t.TempDir(), newBackupKey(t)
 	cfg := func(trigger, level string) string {
 		return fmt.Sprintf(`
 resource "holdfast_snapshot" "before" {
   location = "local:%s"
   file     = "%s/saved/%s.snap"
   triggers = { why = %q }
+  recipients = [%q]
 }
-`, s.dir, dir, trigger, trigger) + s.withNodes("nodes = { a = {} }", fmt.Sprintf(`log = { level = %q }
+`, s.dir, dir, trigger, trigger, key.recipient) + s.withNodes("nodes = { a = {} }", fmt.Sprintf(`log = { level = %q }
   depends_on = [holdfast_snapshot.before]`, level))
 	}
 	const snapshot = "holdfast_snapshot.before"
@@ -40,7 +43,14 @@ resource "holdfast_snapshot" "before" {
 				return err
 			}
 			defer func() { _ = f.Close() }() // it was only read
-			info, err := api.CheckSnapshot(f)
+			if _, err := backupcrypt.DecryptFile(f, backupcrypt.Identity("")); err == nil {
+				return errors.New("it is not encrypted")
+			}
+			plain, err := backupcrypt.Decrypt(f, backupcrypt.Identity(key.identity))
+			if err != nil {
+				return err
+			}
+			info, err := api.CheckSnapshot(plain)
 			if err == nil && info.Keys != keys {
 				err = fmt.Errorf("it has %d keys, not %d", info.Keys, keys)
 			}

@@ -29,5 +29,5 @@
 //
 // # What it does not do
 //
-// It opens no file and knows no cluster. An archive is not encrypted: it has every value as it is.
+// It opens no file and knows no cluster. It does not encrypt: package backupcrypt wraps an archive.
 package backup

@@ -21,8 +21,10 @@ import (
 // The bootstrap is omitted if a version without lineages created the cluster, and the recovery if there was none.
 const (
 	// Suffix is what their names end with.
-	Suffix     = ".snap"
-	timeInName = "20060102T150405Z"
+	Suffix = ".snap"
+	// EncryptedSuffix follows Suffix if the archive is encrypted.
+	EncryptedSuffix = ".age"
+	timeInName      = "20060102T150405Z"
 )
 
 // NamePrefix is what the names of a cluster's archives begin with, and those of no other's.
@@ -61,7 +63,7 @@ func Name(prefix string, begun time.Time) string {
 // Begun is when the archive of a name was begun; ok is false where it is none of prefix. Where prefix is empty it is any
 // cluster's.
 func Begun(prefix, name string) (begun time.Time, ok bool) {
-	at, ok := strings.CutSuffix(name, Suffix)
+	at, ok := strings.CutSuffix(strings.TrimSuffix(name, EncryptedSuffix), Suffix)
 	if !ok || !strings.HasPrefix(at, prefix) {
 		return time.Time{}, false
 	}

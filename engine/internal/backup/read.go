@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/seal"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
 )
 
 // maxSmallFile bounds meta.json and SHA256SUMS.
@@ -32,6 +33,14 @@ type Visitor struct {
 // Read reads an archive to its end and checks all of it. Its errors, but for those of
 // r and v, are ErrForeign, ErrVersion and ErrDamaged.
 func Read(r io.Reader, v Visitor) (*Meta, error) {
+	switch encrypted, whole, err := backupcrypt.Detect(r); {
+	case err != nil:
+		return nil, fmt.Errorf("reading the archive: %w", err)
+	case encrypted:
+		return nil, fmt.Errorf("%w until it is decrypted: pass -identity-file to holdfast snapshot, or run age -d", ErrForeign)
+	default:
+		r = whole
+	}
 	u := seal.NewReader(r)
 	zip, err := gzip.NewReader(u)
 	if err != nil {
@@ -51,6 +60,9 @@ func Read(r io.Reader, v Visitor) (*Meta, error) {
 	}
 	return m, nil
 }
+
+// Verify is Read without a visitor.
+func Verify(r io.Reader) (*Meta, error) { return Read(r, Visitor{}) }
 
 // ReadFile is Read for a file, of which it looks at the end first: one that was cut off is
 // refused at once, however long it is.

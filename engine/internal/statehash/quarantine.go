@@ -58,7 +58,7 @@ func (c *Checker) saveState() error {
 		Cluster: c.cfg.Cluster, ClusterID: c.cfg.ClusterID, Node: c.cfg.Node, Created: time.Now().UTC(), Stale: true,
 		Partitions: []backup.Partition{{Name: r.Name(), Term: r.Raft().Load().CurrentTerm()}},
 	}
-	_, err := destination.SaveArchive(r.Context(), filepath.Join(r.Log().Dir, quarantineArchive), func(w io.Writer) error {
+	_, err := destination.SaveArchive(r.Context(), filepath.Join(r.Log().Dir, quarantineArchive), backup.Verify, func(w io.Writer) error {
 		return backup.Write(w, meta, []*kv.Export{export})
 	})
 	return err

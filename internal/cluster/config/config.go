@@ -33,6 +33,7 @@ type Cluster struct {
 	Binary             string                `tfsdk:"binary"`
 	Rollout            *Rollout              `tfsdk:"rollout"`
 	RestoreFrom        string                `tfsdk:"restore_from"`
+	RestoreIdentity    string                `tfsdk:"restore_identity"`
 	RestoreKeepACLs    bool                  `tfsdk:"restore_keep_acls"`
 }
 
@@ -120,11 +121,12 @@ type (
 	}
 	// Backup is how the engines back the cluster up by themselves.
 	Backup struct {
-		Destination     string  `tfsdk:"destination"`
-		Interval        string  `tfsdk:"interval"`
-		RetainCount     int64   `tfsdk:"retain_count"`
-		RetainAge       *string `tfsdk:"retain_age"`
-		CredentialsFile *string `tfsdk:"credentials_file"`
+		Destination     string   `tfsdk:"destination"`
+		Interval        string   `tfsdk:"interval"`
+		RetainCount     int64    `tfsdk:"retain_count"`
+		RetainAge       *string  `tfsdk:"retain_age"`
+		CredentialsFile *string  `tfsdk:"credentials_file"`
+		Recipients      []string `tfsdk:"recipients"`
 	}
 	// Log is that of the engines.
 	Log struct {

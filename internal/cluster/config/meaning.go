@@ -9,9 +9,11 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
@@ -34,7 +36,7 @@ func (c Cluster) Spec() (spec.Cluster, error) {
 			LeaveOnInterrupt: !c.Server.SkipLeaveOnInterrupt,
 		},
 		Settings: c.Settings, Protected: c.DeletionProtection, KeepLevel: deref(c.Rollout).KeepLevel,
-		RestoreFrom: c.RestoreFrom, RestoreKeepACLs: c.RestoreKeepACLs,
+		RestoreFrom: c.RestoreFrom, RestoreIdentity: backupcrypt.Identity(c.RestoreIdentity), RestoreKeepACLs: c.RestoreKeepACLs,
 	}
 	if d.Settings == nil {
 		d.Settings = map[string]string{}
@@ -127,12 +129,14 @@ func (b *Backup) spec() *options.Backup {
 	if b == nil {
 		return nil
 	}
-	return &options.Backup{Destination: b.Destination, Interval: b.Interval, RetainCount: int(b.RetainCount), RetainAge: deref(b.RetainAge), CredentialsFile: deref(b.CredentialsFile)}
+	return &options.Backup{Destination: b.Destination, Interval: b.Interval, RetainCount: int(b.RetainCount), RetainAge: deref(b.RetainAge), CredentialsFile: deref(b.CredentialsFile),
+		Recipients: strings.Join(b.Recipients, " ")}
 }
 
 // BackupOf is the opposite: the backup as the configuration has it.
 func BackupOf(b options.Backup) Backup {
-	return Backup{Destination: b.Destination, Interval: b.Interval, RetainCount: int64(b.RetainCount), RetainAge: own(b.RetainAge, ""), CredentialsFile: own(b.CredentialsFile, "")}
+	return Backup{Destination: b.Destination, Interval: b.Interval, RetainCount: int64(b.RetainCount), RetainAge: own(b.RetainAge, ""), CredentialsFile: own(b.CredentialsFile, ""),
+		Recipients: slices.Collect(strings.FieldsSeq(b.Recipients))}
 }
 
 func (o Log) spec() agentapi.Log {

@@ -43,7 +43,7 @@ func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, bina
 	const what = "The cluster cannot be made here"
 	all := Findings{Want: want}
 	if want.RestoreFrom != "" {
-		if p := CheckSnapshot(want.RestoreFrom); p != nil {
+		if p := CheckSnapshot(want); p != nil {
 			all.refuse(*p)
 		}
 	}

@@ -7,19 +7,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
 // CheckSnapshot validates a value of restore_from. It verifies a file completely. Of a backup destination it checks only
 // the syntax, because the credentials may be on the servers alone.
-func CheckSnapshot(from string) *problem.Error {
+func CheckSnapshot(want spec.Cluster) *problem.Error {
+	from := want.RestoreFrom
 	p := problem.Error{Field: "restore_from", What: "The snapshot cannot be restored"}
 	if options.IsRestoreSource(from) {
 		_, refused := options.ParseRestoreSource(from)
@@ -32,16 +36,29 @@ func CheckSnapshot(from string) *problem.Error {
 	f, err := os.Open(from)
 	if err == nil {
 		defer func() { _ = f.Close() }() // it was only read
-		_, err = api.CheckSnapshot(f)
+		var plain io.Reader
+		if plain, err = backupcrypt.Decrypt(f, want.RestoreIdentity); err == nil {
+			_, err = api.CheckSnapshot(plain)
+		}
 	}
 	if err == nil {
 		return nil
 	}
+	if needsIdentity(err) {
+		p.Why, p.Next = from+": "+err.Error(), setIdentity+" Nothing was changed."
+		return &p
+	}
 	p.Why, p.Next = err.Error(), "Specify a file that `holdfast snapshot save` wrote, or a backup destination. Nothing was changed."
-	if errors.Is(err, api.ErrNoSnapshot) {
+	if errors.Is(err, api.ErrNoSnapshot) || errors.Is(err, backupcrypt.ErrDamaged) {
 		p.Why = from + ": " + p.Why
 	}
 	return &p
+}
+
+const setIdentity = "Set restore_identity to the age identity of one of its recipients."
+
+func needsIdentity(err error) bool {
+	return errors.Is(err, backupcrypt.ErrNoIdentity) || errors.Is(err, backupcrypt.ErrWrongIdentity)
 }
 
 // restore restores restore_from into a new cluster, and never replaces keys. The servers record whether a restore is due, so
@@ -57,8 +74,11 @@ func (w *Apply) restore(ctx context.Context) error {
 	case len(closed) > 0:
 		w.Step("%s", plan.Restores(w.Want))
 		if err := w.resend(ctx, func() error { return w.restoreOnce(ctx, closed) }); err != nil {
-			return &problem.Error{Field: "restore_from", What: "The restore failed", Why: fmt.Sprintf("%s: %v", w.Want.RestoreFrom, err), Err: err,
-				Next: "The cluster accepts no clients until it succeeds. Fix the cause and apply again, or " + w.withoutData() + "."}
+			next := "The cluster accepts no clients until it succeeds. Fix the cause and apply again, or " + w.withoutData() + "."
+			if needsIdentity(err) {
+				next = setIdentity + " " + next
+			}
+			return &problem.Error{Field: "restore_from", What: "The restore failed", Why: fmt.Sprintf("%s: %v", w.Want.RestoreFrom, err), Err: err, Next: next}
 		}
 	case w.Restore:
 		return w.restoreOpen(ctx)
@@ -127,16 +147,28 @@ func (w *Apply) restoreOnce(ctx context.Context, nodes observe.Nodes) error {
 		return err
 	}
 	defer func() { _ = f.Close() }() // it was only read
-	info, err := f.Stat()
+	plain, err := backupcrypt.DecryptFile(f, w.Want.RestoreIdentity)
 	if err != nil {
 		return err
 	}
-	return c.RestoreSnapshot(ctx, f, info.Size(), api.Restore{OtherCluster: true, OnlyEmpty: true, KeepACLs: w.Want.RestoreKeepACLs})
+	return c.RestoreSnapshot(ctx, plain, plain.Size(), api.Restore{OtherCluster: true, OnlyEmpty: true, KeepACLs: w.Want.RestoreKeepACLs})
 }
 
-// restoreBackup makes a server restore the newest intact backup.
+// restoreBackup makes a server restore the newest intact backup. The server gets the file keys that it asks for, and never
+// the identity. An archive that the identity cannot decrypt is an error, not a reason to restore an older one.
 func (w *Apply) restoreBackup(ctx context.Context, c *api.Client) error {
-	done, err := c.RestoreBackup(ctx, api.BackupRestore{From: w.Want.RestoreFrom, KeepACLs: w.Want.RestoreKeepACLs})
+	req := api.BackupRestore{From: w.Want.RestoreFrom, KeepACLs: w.Want.RestoreKeepACLs, FileKeys: map[string][]byte{}}
+	done, err := c.RestoreBackup(ctx, req)
+	for err == nil && done.Encrypted != nil {
+		name := done.Encrypted.Name
+		if req.FileKeys[name] != nil {
+			return fmt.Errorf("%s: the server did not accept the file key", name)
+		}
+		if req.FileKeys[name], err = w.Want.RestoreIdentity.FileKey(done.Encrypted.Header); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		done, err = c.RestoreBackup(ctx, req)
+	}
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 )
@@ -64,6 +65,8 @@ type Cluster struct {
 	KeepLevel bool
 	// RestoreFrom is the file whose keys a new cluster begins with; empty for none.
 	RestoreFrom string
+	// RestoreIdentity decrypts RestoreFrom. It is a secret, and is sent to no node.
+	RestoreIdentity backupcrypt.Identity `json:"-"`
 	// RestoreKeepACLs ignores the tokens, policies and roles in RestoreFrom.
 	RestoreKeepACLs bool
 	// Cloud, where set, is what machines on Compute Engine are made of.

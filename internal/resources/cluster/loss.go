@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
+	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
@@ -74,7 +75,7 @@ func (r *Resource) withNewHostKeys(ctx context.Context, id string, old, want spe
 }
 
 // planRebuild plans a cluster that has lost all of its data.
-func (r *Resource) planRebuild(ctx context.Context, m, was *model, loss totalLoss, resp *resource.ModifyPlanResponse) {
+func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, m, was *model, loss totalLoss, resp *resource.ModifyPlanResponse) {
 	ds := &resp.Diagnostics
 	old, _ := was.desired(ctx, ds)
 	want, known := m.desired(ctx, ds)
@@ -98,8 +99,10 @@ func (r *Resource) planRebuild(ctx context.Context, m, was *model, loss totalLos
 		for _, p := range plan.Refusals(old, want, nil) {
 			ds.Append(diags.Error(p))
 		}
-		if p := run.CheckSnapshot(want.RestoreFrom); p != nil {
-			ds.Append(obstacle(*p, old, want))
+		if restoring := want; withRestoreIdentity(ctx, config, &restoring, ds) {
+			if p := run.CheckSnapshot(restoring); p != nil {
+				ds.Append(obstacle(*p, old, want))
+			}
 		}
 		if _, placed, err := r.placed(ctx, old, want, m.ID.ValueString(), nil); err == nil && len(placed.Unplaced()) == 0 {
 			m.PlannedOperations = listOf(ctx, plan.ForNew(placed).Lines(), ds)

@@ -49,6 +49,7 @@ type model struct {
 	Binary             types.String   `tfsdk:"binary"`
 	Rollout            types.Object   `tfsdk:"rollout"`
 	RestoreFrom        types.String   `tfsdk:"restore_from"`
+	RestoreIdentity    types.String   `tfsdk:"restore_identity"` // only in a configuration
 	RestoreKeepACLs    types.Bool     `tfsdk:"restore_keep_acls"`
 	Timeouts           timeouts.Value `tfsdk:"timeouts"`
 	Location           types.String   `tfsdk:"location"`

@@ -75,7 +75,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		r.withNewHostKeys(ctx, m.ID.ValueString(), old, want, &mine)
 	}
 	if mine.Loss.complete() || mine.Loss != nil && (!known || !lowers(old, want)) {
-		r.planRebuild(ctx, &m, &was, *mine.Loss, resp)
+		r.planRebuild(ctx, req.Config, &m, &was, *mine.Loss, resp)
 		return
 	}
 	if !ok || !known {

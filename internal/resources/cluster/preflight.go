@@ -59,6 +59,9 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 		resp.Diagnostics.Append(diags.Error(problem.From("The machines cannot be reached", err, "")))
 		return
 	}
+	if !withRestoreIdentity(ctx, req.Config, &want, &resp.Diagnostics) {
+		return
+	}
 	found := run.Preflight(ctx, p, want, binary)
 	steps(found.Want)
 	for _, p := range found.Refused {

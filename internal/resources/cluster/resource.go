@@ -120,6 +120,7 @@ func (r *Resource) work(ctx context.Context, m *model, config tfsdk.Config, ds *
 		return nil
 	}
 	w := &run.Apply{Binary: binary, Want: d}
+	withRestoreIdentity(ctx, config, &w.Want, ds)
 	if w.Platform, err = r.open(d); err != nil {
 		ds.Append(diags.Error(problem.From("The cluster's place cannot be used", err, "")))
 		return nil

@@ -135,6 +135,7 @@ func clusterSchema(ctx context.Context) schema.Schema {
 					"The cluster accepts no clients until the restore is complete, and the next apply resumes an interrupted one. Existing keys are never replaced. See [disaster recovery](../guides/backup.md#disaster-recovery).",
 				Validators: []validator.String{stringvalidator.LengthAtLeast(1)},
 			},
+			"restore_identity": restoreIdentityAttribute(),
 			"restore_keep_acls": schema.BoolAttribute{
 				Optional:            true,
 				MarkdownDescription: "Ignore the ACL tokens, policies and roles in `restore_from`, so that the source cluster's tokens do not work in this one. By default they are restored. In both cases, only `settings` enables ACLs.",

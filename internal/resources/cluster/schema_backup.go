@@ -8,12 +8,19 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/terraform-plugin-framework-validators/int64validator"
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/int64default"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/stringdefault"
 	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
+	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
+	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/env"
 )
 
 // backupAttribute is backup. Left out, nothing is backed up.
@@ -45,12 +52,43 @@ func backupAttribute() schema.Attribute {
 				MarkdownDescription: "Older backups are kept too while they are younger than this: `720h` are 30 days.",
 				Validators:          []validator.String{backupValue(func(b *options.Backup, v string) { b.RetainAge = v })},
 			},
+			"recipients": env.RecipientsAttribute("Encrypt backups to these [age](../guides/backup.md#encryption) public keys. Any one of their identities can restore them. By default backups are not encrypted."),
 			"credentials_file": schema.StringAttribute{
 				Optional:            true,
 				MarkdownDescription: "Path of a file on every node that has the credentials for the destination. By default the machine's own service account is used, or the engine's environment.",
 				Validators:          []validator.String{backupValue(func(b *options.Backup, v string) { b.CredentialsFile = v })},
 			},
 		},
+	}
+}
+
+func restoreIdentityAttribute() schema.Attribute {
+	return schema.StringAttribute{Optional: true, Sensitive: true, WriteOnly: true, Validators: []validator.String{identityValue{}},
+		MarkdownDescription: "The age identity that decrypts `restore_from`: the contents of a file from `age-keygen`, with one or more keys. " +
+			"It is in no plan or state, is sent to no node, and may be ephemeral. Requires Terraform 1.11 or OpenTofu 1.11."}
+}
+
+// withRestoreIdentity copies restore_identity, which no plan has, from the configuration. It returns false while that is unknown.
+func withRestoreIdentity(ctx context.Context, config tfsdk.Config, want *spec.Cluster, ds *diag.Diagnostics) (known bool) {
+	var id types.String
+	ds.Append(config.GetAttribute(ctx, path.Root("restore_identity"), &id)...)
+	want.RestoreIdentity = backupcrypt.Identity(id.ValueString())
+	return !id.IsUnknown()
+}
+
+// identityValue validates an age identity without quoting it.
+type identityValue struct{}
+
+func (identityValue) Description(context.Context) string { return "an age identity" }
+
+func (v identityValue) MarkdownDescription(ctx context.Context) string { return v.Description(ctx) }
+
+func (identityValue) ValidateString(_ context.Context, req validator.StringRequest, resp *validator.StringResponse) {
+	if req.ConfigValue.IsNull() || req.ConfigValue.IsUnknown() {
+		return
+	}
+	if err := backupcrypt.Identity(req.ConfigValue.ValueString()).Check(); err != nil {
+		resp.Diagnostics.AddAttributeError(req.Path, "Invalid identity", fmt.Sprintf("%s: %v.", req.Path, err))
 	}
 }
 

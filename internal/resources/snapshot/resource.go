@@ -38,6 +38,7 @@ type model struct {
 	Endpoints  types.Map    `tfsdk:"endpoints"`
 	File       types.String `tfsdk:"file"`
 	Partition  types.String `tfsdk:"partition"`
+	Recipients types.List   `tfsdk:"recipients"`
 	Triggers   types.Map    `tfsdk:"triggers"`
 	SnapshotID types.String `tfsdk:"snapshot_id"`
 	Created    types.String `tfsdk:"created"`
@@ -73,7 +74,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 
 // another tells whether the configuration asks for another snapshot than it did.
 func (m *model) another(was *model) bool {
-	return !m.Triggers.Equal(was.Triggers) || !m.File.Equal(was.File) || !m.Partition.Equal(was.Partition)
+	return !m.Triggers.Equal(was.Triggers) || !m.File.Equal(was.File) || !m.Partition.Equal(was.Partition) || !m.Recipients.Equal(was.Recipients)
 }
 
 // Create implements resource.Resource.
@@ -107,7 +108,8 @@ func (r *Resource) Delete(context.Context, resource.DeleteRequest, *resource.Del
 
 // save saves the cluster and fills in what the snapshot is. Without a cluster it warns.
 func (r *Resource) save(ctx context.Context, m *model, ds *diag.Diagnostics) {
-	if ds.HasError() {
+	var recipients []string
+	if ds.Append(m.Recipients.ElementsAs(ctx, &recipients, false)...); ds.HasError() {
 		return
 	}
 	m.SnapshotID, m.Created, m.Index, m.Keys = types.StringNull(), types.StringNull(), types.Int64Null(), types.Int64Null()
@@ -122,7 +124,7 @@ func (r *Resource) save(ctx context.Context, m *model, ds *diag.Diagnostics) {
 	var info api.SnapshotInfo
 	if err == nil {
 		defer c.Close()
-		info, err = save(ctx, c, m.Partition.ValueString(), m.File.ValueString())
+		info, err = save(ctx, c, m.Partition.ValueString(), m.File.ValueString(), recipients)
 	}
 	if err != nil {
 		p := problem.From("The cluster could not be saved", fmt.Errorf("%s: %w", m.File.ValueString(), err), "")

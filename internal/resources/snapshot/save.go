@@ -11,10 +11,15 @@ import (
 	"path/filepath"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
 )
 
 // save puts a snapshot in the place of the file once it is whole, on the disk and checked.
-func save(ctx context.Context, c *api.Client, partition, file string) (info api.SnapshotInfo, err error) {
+func save(ctx context.Context, c *api.Client, partition, file string, recipients []string) (info api.SnapshotInfo, err error) {
+	crypt, err := backupcrypt.NewEncrypter(recipients)
+	if err != nil {
+		return info, err
+	}
 	dir := filepath.Dir(file)
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return info, err
@@ -28,14 +33,18 @@ func save(ctx context.Context, c *api.Client, partition, file string) (info api.
 			err = errors.Join(err, os.Remove(f.Name()))
 		}
 	}()
-	if err = c.SaveSnapshot(ctx, f, api.Read{Partition: partition}); err == nil {
+	if err = crypt.Encrypt(f, func(w io.Writer) error { return c.SaveSnapshot(ctx, w, api.Read{Partition: partition}) }); err == nil {
 		err = f.Sync()
 	}
 	if err == nil {
 		_, err = f.Seek(0, io.SeekStart)
 	}
+	var plain io.Reader
 	if err == nil {
-		info, err = api.CheckSnapshot(f)
+		plain, err = crypt.Decrypt(f)
+	}
+	if err == nil {
+		info, err = api.CheckSnapshot(plain)
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
 		return info, err

@@ -23,7 +23,7 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "A file with all keys of a cluster, saved and checked while writes go on, each time that `triggers` change. " +
 			"For a snapshot before a change of the cluster: the cluster `depends_on` it, so that it is saved first.\n\n" +
-			"The file is as confidential as the data. It is never deleted by Terraform, also not when the resource is destroyed. For regular backups, let the cluster [back itself up](../guides/backup.md).",
+			"Without `recipients`, the file is as confidential as the data. It is never deleted by Terraform, also not when the resource is destroyed. For regular backups, let the cluster [back itself up](../guides/backup.md).",
 		Attributes: map[string]schema.Attribute{
 			"location": schema.StringAttribute{
 				Optional: true,
@@ -43,9 +43,10 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 			"partition": schema.StringAttribute{
 				Optional: true, Validators: notEmpty, MarkdownDescription: "The one partition to save. Default: all.",
 			},
+			"recipients": env.RecipientsAttribute("Encrypt the file to these [age](../guides/backup.md#encryption) public keys. No plaintext is written to the disk."),
 			"triggers": schema.MapAttribute{
 				ElementType: types.StringType, Optional: true,
-				MarkdownDescription: "Any values. If one changes, or `file` or `partition`, the next apply saves anew.",
+				MarkdownDescription: "Any values. If one changes, or `file`, `partition` or `recipients`, the next apply saves a new snapshot.",
 			},
 			"snapshot_id": schema.StringAttribute{Computed: true, MarkdownDescription: "ID of the newest snapshot, as `holdfast snapshot inspect` shows it. Null while nothing was saved."},
 			"created":     schema.StringAttribute{Computed: true, MarkdownDescription: "When it was saved, in RFC 3339."},

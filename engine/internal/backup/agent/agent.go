@@ -9,8 +9,9 @@
 //
 // # What it guarantees
 //
-// What is at the destination decides when the next backup is due, so that a new leader goes on where the last one was. A
-// backup counts once it was read back from there. Old ones are removed only then, so that the last good one stays.
+// What is at the destination decides when the next backup is due, so that a new leader goes on where the last one was. Old
+// backups are deleted only after a new one was read back and verified, so the last good one stays. An encrypted one is
+// verified with its file key, which is in memory until then.
 //
 // # What it does not do
 //
@@ -23,11 +24,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
@@ -81,6 +85,8 @@ type Status struct {
 	// Failure is why the last attempt of this node failed, nil since one did not.
 	Failure  error
 	FailedAt time.Time
+	// Retention is why expired archives could not be deleted after the last backup. It is nil on followers.
+	Retention error
 }
 
 // New returns an agent that does nothing before Run.
@@ -137,6 +143,9 @@ func (a *Agent) turn(ctx context.Context, leads bool, changed <-chan struct{}) (
 	if prefix := a.cfg.Prefix(); prefix != a.prefix {
 		a.prefix, a.made = prefix, Kept{}
 	}
+	if !leads {
+		a.change(func(s *Status) { s.Retention = nil }) // the leader reports it
+	}
 	store, err := a.cfg.Open(ctx)
 	if err != nil {
 		return 0, err
@@ -156,9 +165,10 @@ func (a *Agent) turn(ctx context.Context, leads bool, changed <-chan struct{}) (
 			return 0, nil
 		}
 		a.made = made
-		if err := a.tidy(ctx, store, made); err != nil {
-			return 0, fmt.Errorf("the backup %s was made, and older ones cannot be removed: %w", made.Name, err)
+		if err = a.tidy(ctx, store, made); err != nil && ctx.Err() == nil {
+			a.cfg.Logger.Warn("expired backups cannot be deleted", "destination", a.cfg.Options.Destination, "error", err)
 		}
+		a.change(func(s *Status) { s.Retention = err })
 		next = a.next(nil)
 	}
 	a.change(func(s *Status) { s.Next = next })
@@ -171,6 +181,9 @@ func (a *Agent) turn(ctx context.Context, leads bool, changed <-chan struct{}) (
 // next is when the next backup is due.
 func (a *Agent) next(all []Kept) time.Time {
 	every := a.cfg.Options.Every()
+	if a.cfg.Options.Recipients != "" { // the first encrypted backup is due immediately
+		all = slices.DeleteFunc(slices.Clone(all), func(k Kept) bool { return !strings.HasSuffix(k.Name, backup.EncryptedSuffix) })
+	}
 	if a.made.Name != "" { // some destinations list a file late
 		all = append([]Kept{a.made}, all...)
 	}

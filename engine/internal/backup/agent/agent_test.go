@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +22,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
+
+	"filippo.io/age"
 )
 
 // shelf is a destination in memory.
@@ -31,6 +35,7 @@ type shelf struct {
 	damage bool          // what is written reads back otherwise
 	hangs  chan struct{} // writes wait for it, or for the end of their context
 	writes int
+	locked string // a file that cannot be deleted
 }
 
 func (s *shelf) List(context.Context) (files []destination.File, _ error) {
@@ -77,6 +82,9 @@ func (s *shelf) Read(context.Context, string, func(io.Reader) error) error {
 func (s *shelf) Remove(_ context.Context, name string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if name == s.locked {
+		return fs.ErrPermission
+	}
 	delete(s.files, name)
 	return s.err
 }
@@ -235,6 +243,65 @@ func TestGivenUp(t *testing.T) {
 		close(c.shelf.hangs)
 		if n := c.after(2 * time.Minute); n != 1 {
 			t.Errorf("%d backups soon after it answered again", n)
+		}
+	})
+}
+
+func TestEncryptedBackups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		id, err := age.GenerateX25519Identity()
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := newCluster(t, options.Backup{RetainCount: 2, Recipients: id.Recipient().String()})
+		plain := backup.Name("c-1-", time.Now().Add(-time.Minute))
+		c.shelf.set(func(s *shelf) { s.files[plain] = nil })
+		c.lead(0)
+		if n := c.after(time.Second); n != 2 {
+			t.Fatalf("a recent unencrypted backup delays the first encrypted one: %v", c.shelf.names())
+		}
+		c.lead(1)
+		c.after(time.Hour)
+		good := c.shelf.names()
+		if len(good) != 2 || c.shelf.writes != 2 {
+			t.Fatalf("after %d backups there are %v", c.shelf.writes, good)
+		}
+		for _, name := range good {
+			file := c.shelf.files[name]
+			if _, err := backup.Read(bytes.NewReader(file), backup.Visitor{}); !errors.Is(err, backup.ErrForeign) || !strings.HasSuffix(name, ".snap.age") {
+				t.Errorf("%s is not encrypted: %v", name, err)
+			}
+			r, err := backupcrypt.Decrypt(bytes.NewReader(file), backupcrypt.Identity(id.String()))
+			if err == nil {
+				_, err = backup.Read(r, backup.Visitor{})
+			}
+			if err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+		// The servers have no identity, and still detect damage before they delete anything.
+		c.shelf.set(func(s *shelf) { s.damage = true })
+		c.after(3 * time.Hour)
+		if s := c.agents[1].Status(); !errors.Is(s.Failure, backupcrypt.ErrDamaged) || !slices.Equal(c.shelf.names(), good) {
+			t.Errorf("after damage there are %v, and the status is %+v", c.shelf.names(), s)
+		}
+	})
+}
+
+func TestRefusedDeleteIsNotAFailedBackup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, options.Backup{RetainCount: 1})
+		locked, older := backup.Name("c-1-", time.Now().Add(-2*time.Hour)), backup.Name("c-1-", time.Now().Add(-3*time.Hour))
+		c.shelf.set(func(s *shelf) { s.files[locked], s.files[older], s.locked = nil, nil, locked })
+		c.lead(0)
+		for _, wait := range []time.Duration{time.Second, 30 * time.Minute} {
+			if n, s := c.after(wait), c.agents[0].Status(); n != 2 || s.Failure != nil || !errors.Is(s.Retention, fs.ErrPermission) {
+				t.Errorf("there are %v, and the status is %+v", c.shelf.names(), s)
+			}
+		}
+		c.shelf.set(func(s *shelf) { s.locked = "" })
+		if n, s := c.after(time.Hour), c.agents[0].Status(); n != 1 || s.Retention != nil {
+			t.Errorf("after the lock has expired there are %v, and the status is %+v", c.shelf.names(), s)
 		}
 	})
 }

@@ -5,13 +5,17 @@ package agent
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
 )
 
 // look lists the cluster's archives at the destination.
@@ -34,6 +38,10 @@ func (a *Agent) look(ctx context.Context, store destination.Store) ([]Kept, erro
 
 // backUp makes an archive and reads it back. It ends when this node does not lead any more.
 func (a *Agent) backUp(ctx context.Context, store destination.Store, changed <-chan struct{}) (Kept, error) {
+	crypt, err := backupcrypt.NewEncrypter(strings.Fields(a.cfg.Options.Recipients))
+	if err != nil {
+		return Kept{}, err
+	}
 	w, ctx := a.watch(ctx)
 	defer w.stop()
 	go func() {
@@ -51,17 +59,24 @@ func (a *Agent) backUp(ctx context.Context, store destination.Store, changed <-c
 	}()
 	begun := time.Now()
 	made := Kept{Name: backup.Name(a.prefix, begun), Begun: begun}
+	if a.cfg.Options.Recipients != "" {
+		made.Name += backup.EncryptedSuffix
+	}
 	a.change(func(s *Status) { s.Running = begun })
 	defer a.change(func(s *Status) { s.Running = time.Time{} })
 	fill := func(to io.Writer) error {
 		out := bufio.NewWriterSize(&counted{to, w, &made.Size}, 256<<10) // an encoder writes little at a time
-		if err := a.cfg.Save(ctx, out); err != nil {
+		if err := crypt.Encrypt(out, func(w io.Writer) error { return a.cfg.Save(ctx, w) }); err != nil {
 			return err
 		}
 		return out.Flush()
 	}
 	check := func(from io.Reader) error {
-		m, err := backup.Read(&heard{from, w}, backup.Visitor{})
+		plain, err := crypt.Decrypt(&heard{from, w})
+		if err != nil {
+			return err
+		}
+		m, err := backup.Read(plain, backup.Visitor{})
 		if err == nil {
 			a.cfg.Logger.Info("the cluster is backed up", "name", made.Name, "bytes", made.Size, "index", m.Index, "took", time.Since(begun))
 		}
@@ -82,15 +97,20 @@ func (a *Agent) tidy(ctx context.Context, store destination.Store, made Kept) er
 	}
 	w, ctx := a.watch(ctx)
 	defer w.stop()
+	var refused error // one locked archive must not keep the others
 	for _, old := range expired(all, a.cfg.Options.RetainCount, a.cfg.Options.KeepFor(), made.Name, time.Now()) {
 		if err := store.Remove(ctx, old.Name); err != nil {
-			return w.why(err)
+			refused = cmp.Or(refused, fmt.Errorf("%s: %w", old.Name, w.why(err)))
+			if ctx.Err() != nil {
+				break
+			}
+			continue
 		}
 		w.heard()
 		a.cfg.Logger.Info("an old backup is removed", "name", old.Name)
 		a.change(func(s *Status) { s.Count-- })
 	}
-	return nil
+	return refused
 }
 
 // watch ends a context once a destination does nothing.

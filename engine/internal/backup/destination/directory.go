@@ -48,7 +48,9 @@ func (d directory) List(context.Context) ([]File, error) {
 
 // Write implements Store.
 func (d directory) Write(ctx context.Context, name string, fill func(io.Writer) error, check func(io.Reader) error) error {
-	removeAbandoned(string(d), func(name string) bool { return strings.Contains(name, backup.Suffix+partial) })
+	removeAbandoned(string(d), func(name string) bool {
+		return strings.Contains(name, backup.Suffix+partial) || strings.Contains(name, backup.Suffix+backup.EncryptedSuffix+partial)
+	})
 	return WriteFile(ctx, filepath.Join(string(d), name), fill, check)
 }
 

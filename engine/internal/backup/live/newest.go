@@ -16,14 +16,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
 )
 
 // ReadNewest passes the newest intact backup at a source (options.ParseRestoreSource) to read. It ignores this cluster's
 // own backups. Only damage makes it fall back to an older archive: a failed download or a newer format is an error.
 //
+// If the archive is encrypted and the request lacks its file key, nothing is read, and done.Encrypted asks for that key.
+//
 // Each archive is verified before it is passed on, which downloads it twice but needs no space on the node.
-func (bs *Backups) ReadNewest(ctx context.Context, from string, read func(io.Reader) error) (done api.BackupRestored, err error) {
-	src, refused := options.ParseRestoreSource(from)
+func (bs *Backups) ReadNewest(ctx context.Context, req api.BackupRestore, read func(io.Reader) error) (done api.BackupRestored, err error) {
+	src, refused := options.ParseRestoreSource(req.From)
 	if refused != nil {
 		return done, fmt.Errorf("%w: %s. %s", contract.ErrRefused, refused.Why, refused.Next)
 	}
@@ -37,20 +40,29 @@ func (bs *Backups) ReadNewest(ctx context.Context, from string, read func(io.Rea
 		return done, err
 	}
 	for _, file := range candidates {
-		err := store.Read(ctx, file.Name, func(r io.Reader) error {
+		key := req.FileKeys[file.Name]
+		err := readDecrypted(ctx, store, file.Name, key, func(r io.Reader) error {
 			m, err := backup.Read(r, backup.Visitor{})
 			if err == nil {
 				file.At = m.Created
 			}
 			return err
 		})
-		if errors.Is(err, backup.ErrDamaged) || errors.Is(err, backup.ErrForeign) {
+		if errors.Is(err, backupcrypt.ErrNoIdentity) {
+			if req.FileKeys == nil {
+				return done, fmt.Errorf("%w: %s is encrypted, and the request has no file_keys", contract.ErrRefused, file.Name)
+			}
+			if done.Encrypted, err = readHeader(ctx, store, file.Name); err == nil {
+				return done, nil
+			}
+		}
+		if errors.Is(err, backup.ErrDamaged) || errors.Is(err, backup.ErrForeign) || errors.Is(err, backupcrypt.ErrDamaged) {
 			bs.opts.Logger.Warn("skipping a damaged backup", "name", file.Name, "error", err)
 			done.Skipped = append(done.Skipped, api.SkippedBackup{Name: file.Name, Error: err.Error()})
 			continue
 		}
 		if err == nil {
-			err = store.Read(ctx, file.Name, read)
+			err = readDecrypted(ctx, store, file.Name, key, read)
 		}
 		if err != nil {
 			return done, fmt.Errorf("%s: %w", file.Name, err)
@@ -61,6 +73,29 @@ func (bs *Backups) ReadNewest(ctx context.Context, from string, read func(io.Rea
 	}
 	newest := done.Skipped[0]
 	return done, fmt.Errorf("%w: no backup is intact (%d checked): %s: %s", contract.ErrBadArchive, len(done.Skipped), newest.Name, newest.Error)
+}
+
+// readDecrypted passes the plaintext of an archive to read. key is empty if it is not known.
+func readDecrypted(ctx context.Context, store destination.Store, name string, key backupcrypt.FileKey, read func(io.Reader) error) error {
+	return store.Read(ctx, name, func(r io.Reader) error {
+		plain, err := backupcrypt.Decrypt(r, key)
+		if err != nil {
+			return err
+		}
+		return read(plain)
+	})
+}
+
+func readHeader(ctx context.Context, store destination.Store, name string) (*api.EncryptedBackup, error) {
+	found := &api.EncryptedBackup{Name: name}
+	err := store.Read(ctx, name, func(r io.Reader) (err error) {
+		found.Header, err = backupcrypt.Header(r)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return found, nil
 }
 
 // candidates lists the archives whose names start with prefix, at least one, in the order of backup.Candidates.

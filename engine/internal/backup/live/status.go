@@ -17,7 +17,10 @@ func (bs *Backups) Status() *api.Backup {
 		return nil
 	}
 	o, s := now.options, now.agent.Status()
-	out := &api.Backup{Destination: o.Destination, Interval: o.Interval, CredentialsFile: o.CredentialsFile, Count: s.Count, NextAt: s.Next, RunningSince: s.Running}
+	out := &api.Backup{Destination: o.Destination, Interval: o.Interval, CredentialsFile: o.CredentialsFile, Count: s.Count, NextAt: s.Next, RunningSince: s.Running, Encrypted: o.Recipients != ""}
+	if s.Retention != nil {
+		out.RetentionError = s.Retention.Error()
+	}
 	if s.Last != nil {
 		out.Last = &api.BackupFile{Name: s.Last.Name, At: s.Last.Begun, SizeBytes: s.Last.Size}
 	}
@@ -40,6 +43,18 @@ func (bs *Backups) Problem() *api.Problem {
 	return &api.Problem{
 		What: "the cluster is not backed up", Why: b.Error + " (" + last + ")",
 		Next: "Mend the destination or this node's credentials for it: the node tries again by itself",
+	}
+}
+
+// RetentionProblem returns why expired backups were not deleted, or nil.
+func (bs *Backups) RetentionProblem() *api.Problem {
+	b := bs.Status()
+	if b == nil || b.RetentionError == "" {
+		return nil
+	}
+	return &api.Problem{
+		What: "backups succeed, but expired ones cannot be deleted", Why: b.RetentionError,
+		Next: "Allow the servers to delete objects, or set backup.retain_age above the bucket's retention period. The next backup tries again",
 	}
 }
 

@@ -69,7 +69,7 @@ Flags of "consul agent" stand for the keys that they have there, and win over fi
   acl { enabled, default_policy, down_policy, tokens { initial_management, default, dns, agent_recovery } }
   http_config { block_endpoints, allow_write_http_from }
   backup { destination = "file:///DIR"|"gs://BUCKET/PREFIX"|"s3://BUCKET/PREFIX", interval, retain_count,
-    retain_age, credentials_file }   the leader saves all keys there at intervals
+    retain_age, credentials_file, recipients }   the leader saves all keys there at intervals
   log_level, log_config_file
   raft_snapshot_threshold, raft_snapshot_interval, raft_trailing_logs
   performance { raft_multiplier, rpc_hold_timeout, http_fast_path }

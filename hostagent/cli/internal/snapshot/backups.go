@@ -45,7 +45,8 @@ var snapshotFetchCommand = command.Command{
 	Synopsis: "Download a backup of a cluster",
 	Usage:    "[options] [NAME] FILE",
 	Help: `Puts the backup NAME into FILE, or without NAME the newest. As with holdfast snapshot save, FILE is there only
-once all of it was written and checked.
+once all of it was written and checked. An encrypted backup stays encrypted, and is verified only
+with -identity-file.
 
 ` + backupsHelp + `
   $ holdfast snapshot fetch backup.snap && holdfast snapshot restore backup.snap
@@ -53,6 +54,7 @@ once all of it was written and checked.
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var o backupFiles
 		o.define(env, flags)
+		o.identity.define(flags)
 		return o.fetch
 	},
 }
@@ -62,6 +64,7 @@ type backupFiles struct {
 	command.Target
 	from, credentials string
 	json              bool
+	identity          identityFile
 }
 
 func (o *backupFiles) define(env *command.Env, flags *flag.FlagSet) {
@@ -119,6 +122,10 @@ func (o *backupFiles) fetch(ctx context.Context, args []string) error {
 	if len(args) != 1 && len(args) != 2 {
 		return command.Usage("one FILE is needed, and before it the NAME of a backup where it is not the newest: %d given", len(args))
 	}
+	id, err := o.identity.read()
+	if err != nil {
+		return err
+	}
 	b, all, err := o.find(ctx)
 	if err != nil {
 		return err
@@ -130,12 +137,18 @@ func (o *backupFiles) fetch(ctx context.Context, args []string) error {
 		}
 	}
 	m, err := untilInterrupted(ctx, func(ctx context.Context) (*node.ArchiveMeta, error) {
-		return node.FetchBackup(ctx, b, name, args[len(args)-1])
+		return node.FetchEncryptedBackup(ctx, b, name, args[len(args)-1], string(id))
 	})
 	if err != nil {
 		return err
 	}
-	if o.json {
+	switch {
+	case m == nil && o.json:
+		return command.PrintJSON(o.Env.Stdout, struct{ Encrypted, Verified bool }{Encrypted: true})
+	case m == nil:
+		fmt.Fprintf(o.Env.Stdout, "Fetched %s. It is encrypted, and was not verified without -identity-file.\n", name)
+		return nil
+	case o.json:
 		return command.PrintJSON(o.Env.Stdout, m)
 	}
 	fmt.Fprintf(o.Env.Stdout, "Fetched and verified %s to index %d\n", name, m.Index)

@@ -33,6 +33,7 @@ var snapshotInspectCommand = command.Command{
 		flags.StringVar(&o.filter, "kvfilter", "", "with -kvdetails: only keys that begin with this `text`")
 		flags.StringVar(&o.format, "format", "pretty", "pretty or json: the `form` of the output")
 		flags.BoolVar(&o.json, "json", false, "print JSON, as -format json does")
+		o.identity.define(flags)
 		return o.run
 	},
 }
@@ -42,6 +43,7 @@ type snapshotInspect struct {
 	details, json  bool
 	depth          int
 	filter, format string
+	identity       identityFile
 }
 
 // inspected is what is printed, with the names that Consul has in its JSON.
@@ -73,7 +75,7 @@ func (o *snapshotInspect) run(ctx context.Context, args []string) error {
 	if o.details {
 		key = func(name string, size int) { o.count(folders, name, size) }
 	}
-	m, err := readSnapshot(ctx, args, key)
+	m, err := readSnapshot(ctx, args, o.identity, key)
 	if err != nil {
 		return err
 	}

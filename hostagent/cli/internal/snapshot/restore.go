@@ -28,6 +28,7 @@ holder loses cannot be acquired until its lock delay has expired.
 
 The cluster keeps serving, and each partition changes atomically. Indexes only rise. Servers and cluster
 settings, including acl.enabled, do not change. The file is verified before anything changes.
+An encrypted file is decrypted here, in memory: the servers never receive the identity.
 
   $ holdfast snapshot restore backup.snap
   $ holdfast snapshot restore -partition p2 backup.snap
@@ -41,6 +42,7 @@ settings, including acl.enabled, do not change. The file is verified before anyt
 		flags.BoolVar(&o.keepACLs, "keep-acls", false, "keep the cluster's ACL tokens, policies and roles, and ignore those in FILE")
 		flags.BoolVar(&o.dryRun, "dry-run", false, "verify FILE and print the effects on tokens and locks, without restoring")
 		flags.BoolVar(&o.json, "json", false, "print JSON")
+		o.identity.define(flags)
 		return o.run
 	},
 }
@@ -48,6 +50,7 @@ settings, including acl.enabled, do not change. The file is verified before anyt
 type snapshotRestore struct {
 	command.Target
 	otherCluster, onlyEmpty, keepACLs, dryRun, json bool
+	identity                                        identityFile
 }
 
 func (o *snapshotRestore) run(ctx context.Context, args []string) error {
@@ -64,11 +67,7 @@ func (o *snapshotRestore) run(ctx context.Context, args []string) error {
 		return err
 	}
 	defer func() { _ = f.Close() }() // it was only read
-	m, err := checkSnapshot(ctx, f, nil)
-	if err != nil {
-		return err
-	}
-	info, err := f.Stat()
+	m, plain, err := checkSnapshot(ctx, f, o.identity, nil)
 	if err != nil {
 		return err
 	}
@@ -81,7 +80,7 @@ func (o *snapshotRestore) run(ctx context.Context, args []string) error {
 		return nil
 	}
 	fmt.Fprintln(o.Env.Stderr, strings.Join(effects, "\n"))
-	err = c.RestoreSnapshot(ctx, f, info.Size(), api.Restore{Partition: o.Partition, OtherCluster: o.otherCluster, OnlyEmpty: o.onlyEmpty, KeepACLs: o.keepACLs})
+	err = c.RestoreSnapshot(ctx, plain, plain.Size(), api.Restore{Partition: o.Partition, OtherCluster: o.otherCluster, OnlyEmpty: o.onlyEmpty, KeepACLs: o.keepACLs})
 	if errors.Is(err, api.ErrOutcomeUnknown) {
 		return fmt.Errorf("the connection to the node broke, and the keys may be the old ones or those of %s: %w", args[0], err)
 	}

@@ -26,17 +26,19 @@ var snapshotSaveCommand = command.Command{
 by the node that is asked, from its memory: ask one that does not lead, and the leader has
 nothing to do for it. Writes go on meanwhile, and a disk that hangs does not matter.
 
-The file is written beside FILE, read back and checked, and only then put in its place. It can be
-read by its owner alone, and has all values as they are: keep it like the data itself.
+FILE is replaced only after the snapshot was written, read back and verified. Only its owner can
+read it. It is not encrypted unless you specify an age recipient.
 
   $ holdfast snapshot save backup.snap
   $ holdfast snapshot save -stale backup.snap   (what the node has, also without a leader)
-  $ holdfast snapshot save -partition p2 backup-p2.snap`,
+  $ holdfast snapshot save -partition p2 backup-p2.snap
+  $ holdfast snapshot save -recipients-file recipients.txt backup.snap.age`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var o snapshotSave
 		o.Define(env, flags)
 		flags.StringVar(&o.Partition, "partition", "", "`name` of the one partition to save; without it all are")
 		flags.BoolVar(&o.stale, "stale", false, "save what the node that is asked has, leader or not, and say how old that is")
+		o.recipients.define(flags)
 		flags.BoolVar(&o.json, "json", false, "print JSON")
 		return o.run
 	},
@@ -45,11 +47,16 @@ read by its owner alone, and has all values as they are: keep it like the data i
 type snapshotSave struct {
 	command.Target
 	stale, json bool
+	recipients  recipientFlags
 }
 
 func (o *snapshotSave) run(ctx context.Context, args []string) error {
 	if len(args) != 1 {
 		return command.Usage("one FILE is needed, %d given", len(args))
+	}
+	recipients, err := o.recipients.read()
+	if err != nil {
+		return err
 	}
 	c, _, done, err := o.Client(ctx)
 	if err != nil {
@@ -61,7 +68,7 @@ func (o *snapshotSave) run(ctx context.Context, args []string) error {
 		read.Consistency = api.Stale
 	}
 	m, err := untilInterrupted(ctx, func(ctx context.Context) (*node.ArchiveMeta, error) {
-		return node.SaveArchive(ctx, args[0], func(w io.Writer) error { return c.SaveSnapshot(ctx, w, read) })
+		return node.SaveEncryptedArchive(ctx, args[0], recipients, func(w io.Writer) error { return c.SaveSnapshot(ctx, w, read) })
 	})
 	if err != nil {
 		return err

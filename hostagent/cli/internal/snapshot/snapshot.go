@@ -5,6 +5,7 @@ package snapshot
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/consuldata"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
 )
 
 const snapshotHelp = `Save all keys of a cluster in a file, look at such files, and restore them.
@@ -34,8 +36,10 @@ var snapshotVerifyCommand = command.Command{
   $ holdfast snapshot verify backup.snap`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		asJSON := flags.Bool("json", false, "print JSON")
+		var identity identityFile
+		identity.define(flags)
 		return func(ctx context.Context, args []string) error {
-			m, err := readSnapshot(ctx, args, nil)
+			m, err := readSnapshot(ctx, args, identity, nil)
 			if err != nil {
 				return err
 			}
@@ -55,7 +59,7 @@ var snapshotVerifyCommand = command.Command{
 
 // readSnapshot reads the one FILE of a command to its end and checks it. key, where
 // it is not nil, gets each key and its size.
-func readSnapshot(ctx context.Context, args []string, key func(name string, size int)) (*node.ArchiveMeta, error) {
+func readSnapshot(ctx context.Context, args []string, identity identityFile, key func(name string, size int)) (*node.ArchiveMeta, error) {
 	if len(args) != 1 {
 		return nil, command.Usage("one FILE is needed, %d given", len(args))
 	}
@@ -64,19 +68,32 @@ func readSnapshot(ctx context.Context, args []string, key func(name string, size
 		return nil, err
 	}
 	defer func() { _ = f.Close() }() // it was only read
-	return checkSnapshot(ctx, f, key)
+	m, _, err := checkSnapshot(ctx, f, identity, key)
+	return m, err
 }
 
-func checkSnapshot(ctx context.Context, f *os.File, key func(name string, size int)) (*node.ArchiveMeta, error) {
-	file := command.Interruptible(ctx, f)
-	m, err := node.ReadArchive(file, key)
-	if err != nil && ofConsul(file) {
-		return nil, &agentapi.Error{What: f.Name() + " cannot be read", Why: "it is a snapshot of Consul", Next: "`holdfast import` takes over its keys.", Err: err}
+// checkSnapshot verifies a file, and returns its plaintext.
+func checkSnapshot(ctx context.Context, f *os.File, identity identityFile, key func(name string, size int)) (*node.ArchiveMeta, *io.SectionReader, error) {
+	id, err := identity.read()
+	if err != nil {
+		return nil, nil, err
+	}
+	plain, err := backupcrypt.DecryptFile(f, id)
+	if errors.Is(err, backupcrypt.ErrNoIdentity) {
+		return nil, nil, &agentapi.Error{What: f.Name() + " cannot be read", Why: err.Error(), Next: "Specify its age identity with -identity-file.", Err: err}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", f.Name(), err)
+		return nil, nil, fmt.Errorf("%s: %w", f.Name(), err)
 	}
-	return m, nil
+	file := command.Interruptible(ctx, plain)
+	m, err := node.ReadArchive(file, key)
+	if err != nil && ofConsul(file) {
+		return nil, nil, &agentapi.Error{What: f.Name() + " cannot be read", Why: "it is a snapshot of Consul", Next: "`holdfast import` takes over its keys.", Err: err}
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", f.Name(), err)
+	}
+	return m, plain, nil
 }
 
 // ofConsul tells whether a file is a snapshot of Consul.

@@ -16,6 +16,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config/steps"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
@@ -48,6 +49,7 @@ func (f *filler) check(d *document, c *Cluster) {
 			add(p)
 		}
 	}
+	f.backupKeys(d)
 	add(spec.CheckGossipKey(d.GossipKey, d.GossipKeyVersion))
 	f.problems = append(f.problems, spec.CheckCertificates(meant, slices.Collect(maps.Keys(d.Certificates)))...)
 	var secrets []string
@@ -74,6 +76,21 @@ func (f *filler) check(d *document, c *Cluster) {
 	c.Cautions = spec.Cautions(meant)
 	if _, set := f.lines["side_disk"]; set {
 		c.Cautions = append(c.Cautions, spec.UnusedSideDisk(meant.FailoverMode)...)
+	}
+}
+
+// backupKeys checks the age keys. Its messages do not quote them.
+func (f *filler) backupKeys(d *document) {
+	check := func(field string, err error) {
+		if err != nil {
+			f.problems = append(f.problems, problem.Error{Field: field, What: "Invalid value", Why: field + ": " + err.Error(), Next: "Generate a key pair with age-keygen."})
+		}
+	}
+	if d.Backup != nil {
+		check("backup.recipients", backupcrypt.CheckRecipients(d.Backup.Recipients))
+	}
+	if d.RestoreIdentity != "" {
+		check("restore_identity", backupcrypt.Identity(d.RestoreIdentity).Check())
 	}
 }
 

@@ -4,9 +4,11 @@
 package file
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
+	"filippo.io/age"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -50,5 +52,27 @@ gossip_key_version = 1
 		if err == nil || !strings.Contains(err.Error(), tc[2]) || strings.Contains(err.Error(), key[:8]) {
 			t.Errorf("with %q: %v", tc[1], err)
 		}
+	}
+}
+
+func TestBackupKeys(t *testing.T) {
+	id, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	secret, public := id.String(), id.Recipient().String()
+	parse := func(recipient, identity string) (*Cluster, error) {
+		return Parse(fmt.Appendf(nil, `name = "orders"
+local = { directory = "/srv/orders" }
+nodes = { a = {} }
+backup = { destination = "file:///backup", recipients = [%q] }
+restore_identity = %q`, recipient, identity), "/")
+	}
+	if c, err := parse(public, secret); err != nil || c.Spec.Backup.Recipients != public || string(c.Spec.RestoreIdentity) != secret {
+		t.Errorf("%+v, %v", c, err)
+	}
+	_, err = parse(secret, secret+"X")
+	if text := fmt.Sprint(err); !strings.Contains(text, "line 4: backup.recipients") || !strings.Contains(text, "line 5: restore_identity") || strings.Contains(text, secret[20:]) {
+		t.Errorf("with invalid keys: %v", err)
 	}
 }
