@@ -44,7 +44,7 @@ var loads = []load{
 	})},
 	{"large", 64, false, 10 * time.Millisecond, put(func(int) (string, string) { return "/v1/kv/flood", padding })},
 	{"unfinished", 3 * 1100, false, time.Second, unfinished},
-	{"watches", 2000, true, time.Second, func(ctx context.Context, c *cluster, _ int) (int, error) {
+	{"watches", 3000, true, time.Second, func(ctx context.Context, c *cluster, _ int) (int, error) {
 		status, _, err := c.flooder.send(ctx, http.MethodGet, c.address(servers)+"/v1/catalog/services?index=999999999", "")
 		return status, err
 	}},

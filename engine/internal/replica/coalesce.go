@@ -36,6 +36,7 @@ type coalescer struct {
 		commands  int        // of waiting
 		express   *entry     // nil if no command is in it
 		overtook  bool       // the last entry that was launched was an express entry
+		contended int        // how many more entries are launched before new ones have their full size again
 		inFlight  []*entry   // passed to raft, not completed
 		futures   []proposal // for listen
 		launching bool       // a submitter is about to call launchLocked
@@ -89,12 +90,15 @@ const (
 	expressRatio = 8
 )
 
+// An express entry still waits for the entry in flight, so the next contendedEntries are limited to half the size.
+const contendedEntries = 16
+
 // entryLocked returns the entry to which a command of the given size must be appended.
 func (c *coalescer) entryLocked(size int) (*entry, error) {
 	switch {
 	case c.mu.closed:
 		return nil, contract.ErrStopping
-	case c.mu.bytes >= backlogBytes && size*expressRatio <= c.mu.bytes/c.mu.commands && (c.mu.express == nil || c.mu.express.fits(size)):
+	case c.mu.bytes >= backlogBytes && size*expressRatio <= c.mu.bytes/c.mu.commands && (c.mu.express == nil || c.mu.express.fits(size, contract.MaxEntryBytes)):
 		if c.mu.express == nil {
 			c.mu.express = newEntry(size)
 		}
@@ -102,7 +106,11 @@ func (c *coalescer) entryLocked(size int) (*entry, error) {
 	case c.mu.bytes+size > contract.MaxQueuedBytes:
 		return nil, contract.ErrBusy
 	}
-	if n := len(c.mu.waiting); n == 0 || !c.mu.waiting[n-1].fits(size) {
+	limit := contract.MaxEntryBytes
+	if c.mu.contended > 0 {
+		limit /= 2
+	}
+	if n := len(c.mu.waiting); n == 0 || !c.mu.waiting[n-1].fits(size, limit) {
 		c.mu.waiting = append(c.mu.waiting, newEntry(size))
 	}
 	c.mu.bytes += size
@@ -115,12 +123,12 @@ func newEntry(size int) *entry {
 	return &entry{data: kv.AppendBatchHeader(make([]byte, 0, max(512, size+16)))}
 }
 
-func (e *entry) fits(size int) bool { return len(e.data)+size <= contract.MaxEntryBytes }
+func (e *entry) fits(size, limit int) bool { return len(e.data)+size <= limit }
 
 // nextLocked removes the entry that is launched next. It returns nil if no command waits.
 func (c *coalescer) nextLocked() *entry {
 	if e := c.mu.express; e != nil && (!c.mu.overtook || len(c.mu.waiting) == 0) {
-		c.mu.express, c.mu.overtook = nil, true
+		c.mu.express, c.mu.overtook, c.mu.contended = nil, true, contendedEntries
 		return e
 	}
 	if len(c.mu.waiting) == 0 {
@@ -128,7 +136,7 @@ func (c *coalescer) nextLocked() *entry {
 	}
 	e := c.mu.waiting[0]
 	c.mu.waiting[0] = nil
-	c.mu.waiting, c.mu.overtook = c.mu.waiting[1:], false
+	c.mu.waiting, c.mu.overtook, c.mu.contended = c.mu.waiting[1:], false, max(c.mu.contended-1, 0)
 	c.mu.bytes -= len(e.data)
 	if c.mu.commands -= len(e.sinks); c.mu.commands == 0 {
 		c.mu.waiting, c.mu.bytes = nil, 0

@@ -90,6 +90,15 @@ func TestExpressEntries(t *testing.T) {
 	expect(2, 800_000)
 	expect(1, 40)
 	expect(1, 400_000)
+	for range contendedEntries/2 - 1 { // entries are smaller for a while
+		queue(400_000, 400_000)
+		expect(1, 400_000)
+		expect(1, 400_000)
+	}
+	queue(400_000)
+	expect(1, 400_000)
+	queue(400_000, 400_000)
+	expect(2, 800_000)
 	if co.nextLocked() != nil || co.mu.bytes != 0 {
 		t.Error("the queue is not empty")
 	}
