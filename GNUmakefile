@@ -140,6 +140,10 @@ bench-growth: build deps ## one node with ten million keys, 5 GB of values, 1,00
 bench-snapshots: build ## how long it takes to save and to restore a million keys, and what clients see of it (BENCH_ARGS=…)
 	@$(GO) run ./test/snapshots -holdfast $(BIN)/holdfast $(BENCH_ARGS)
 
+.PHONY: bench-overload
+bench-overload: build ## three servers with 512 MiB and 1,024 descriptors under one abusive client (BENCH_ARGS="-duration 30s -loads keys")
+	@$(GO) run ./test/overload -holdfast $(BIN)/holdfast $(BENCH_ARGS)
+
 .PHONY: bench-refresh
 bench-refresh: build terraform ## how long terraform plan takes for a local cluster of 50 nodes (BENCH_ARGS="-nodes 20")
 	@$(GO) test ./test/terraform -run '^$$' -bench Refresh -benchtime 5x -timeout 20m $(BENCH_ARGS)
