@@ -33,10 +33,10 @@ func (f *filterParam) parse() (err error) {
 	if f.text == "" || f.parsed != nil {
 		return nil
 	}
-	if f.parsed, err = filter.Parse(f.text); err != nil {
+	if f.parsed, err = filter.Parse(f.ctx, f.text); err != nil && f.ctx.Err() == nil {
 		return badRequest("Failed to create boolean expression evaluator: %v", err)
 	}
-	return nil
+	return err
 }
 
 func filterError(err error) error {

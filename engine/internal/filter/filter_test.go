@@ -22,7 +22,7 @@ var entry = api.ServiceEntry{
 }
 
 func apply[T any](ctx context.Context, text string, maxCost int, element T) (bool, error) {
-	f, err := Parse(text)
+	f, err := Parse(ctx, text)
 	if err != nil {
 		return false, err
 	}
@@ -66,7 +66,7 @@ func FuzzMatch(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		parsed, err := Parse(text)
+		parsed, err := Parse(t.Context(), text)
 		if err != nil {
 			return
 		}
@@ -121,6 +121,22 @@ func TestLimits(t *testing.T) {
 	}
 	if _, err := apply(t.Context(), nestedAny(2), 10, crowded); !errors.Is(err, ErrTooCostly) {
 		t.Errorf("with a lower limit: %v", err)
+	}
+}
+
+func TestOneLargeFilterIsParsedAtATime(t *testing.T) {
+	slowParse <- struct{}{}
+	defer func() { <-slowParse }()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := Parse(ctx, `Port == 80`); err != nil {
+		t.Errorf("a small filter: %v", err)
+	}
+	if _, err := Parse(ctx, join(`Port == 80`, "or", 200)); !errors.Is(err, context.Canceled) {
+		t.Errorf("a large filter did not wait: %v", err)
+	}
+	if _, err := Parse(ctx, join(`ID matches "a{1000}"`, "or", 200)); err == nil || errors.Is(err, context.Canceled) {
+		t.Errorf("oversized regular expressions were not refused before parsing: %v", err)
 	}
 }
 

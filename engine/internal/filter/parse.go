@@ -8,6 +8,7 @@
 package filter
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"strings"
@@ -32,6 +33,12 @@ const (
 // maxParserSteps stops the parser where the weight underestimates its work.
 const maxParserSteps = 2 << 20
 
+// slowWeight is the weight from which parsing takes milliseconds. The process parses one such filter at a time, so that
+// they cannot occupy more than one CPU.
+const slowWeight = 1 << 10
+
+var slowParse = make(chan struct{}, 1)
+
 // A Filter is a parsed expression. It is not safe for concurrent use.
 type Filter struct {
 	root        grammar.Expression
@@ -46,10 +53,19 @@ type comparison struct {
 
 type operand struct{ V any }
 
-// Parse returns an error if the text is invalid or exceeds a limit.
-func Parse(text string) (*Filter, error) {
-	if err := checkShape(text); err != nil {
+// Parse returns an error if the text is invalid or exceeds a limit, or if ctx is done while a large filter waits for its turn.
+func Parse(ctx context.Context, text string) (*Filter, error) {
+	weight, err := checkShape(text)
+	if err != nil {
 		return nil, err
+	}
+	if weight >= slowWeight {
+		select {
+		case slowParse <- struct{}{}:
+			defer func() { <-slowParse }()
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
 	}
 	root, err := grammar.Parse("", []byte(text), grammar.MaxExpressions(maxParserSteps))
 	if err != nil {
@@ -63,21 +79,26 @@ func Parse(text string) (*Filter, error) {
 	return f, nil
 }
 
-// checkShape applies the limits in one pass over the text. It skips strings as the grammar does: they have no escapes for their quote.
-func checkShape(text string) error {
+// checkShape applies the limits in one pass over the text, and returns its weight.
+// It skips strings as the grammar does: they have no escapes for their quote.
+func checkShape(text string) (weight int, err error) {
 	if len(text) > maxBytes {
-		return fmt.Errorf("the filter has %d bytes, the fixed limit is %d: split it into several requests", len(text), maxBytes)
+		return 0, fmt.Errorf("the filter has %d bytes, the fixed limit is %d: split it into several requests", len(text), maxBytes)
 	}
 	var quote byte
-	parentheses, braces, operators, weight := 0, 0, 0, 0
+	var regexps pattern.Budget
+	opened, parentheses, braces, operators := 0, 0, 0, 0
 	for i := range len(text) {
 		switch c := text[i]; {
 		case quote != 0:
 			if c == quote {
 				quote = 0
+				if err := checkLiteral(text[:opened], text[opened:i+1], &regexps); err != nil {
+					return 0, err
+				}
 			}
 		case c == '"', c == '`':
-			quote = c
+			quote, opened = c, i
 		case c == '(':
 			parentheses++
 		case c == ')':
@@ -92,14 +113,34 @@ func checkShape(text string) error {
 		weight += 1 << (2 * parentheses)
 		switch {
 		case parentheses+braces > maxDepth:
-			return fmt.Errorf("the filter is nested more than %d levels deep, which is a fixed limit: remove parentheses or braces", maxDepth)
+			return 0, fmt.Errorf("the filter is nested more than %d levels deep, which is a fixed limit: remove parentheses or braces", maxDepth)
 		case operators > maxOperators:
-			return fmt.Errorf("the filter has more than %d logical operators, which is a fixed limit: split it into several requests", maxOperators)
+			return 0, fmt.Errorf("the filter has more than %d logical operators, which is a fixed limit: split it into several requests", maxOperators)
 		case weight > maxWeight:
-			return fmt.Errorf("the filter exceeds the fixed limit of %d bytes when each level of parentheses counts four times: remove parentheses", maxWeight)
+			return 0, fmt.Errorf("the filter exceeds the fixed limit of %d bytes when each level of parentheses counts four times: remove parentheses", maxWeight)
 		}
 	}
-	return nil
+	return weight, nil
+}
+
+// checkLiteral adds a quoted string to the budget if it follows the operator matches.
+func checkLiteral(before, quoted string, regexps *pattern.Budget) error {
+	if !strings.HasSuffix(strings.TrimRight(before, " \t\r\n"), "matches") {
+		return nil
+	}
+	text, err := strconv.Unquote(quoted)
+	if err != nil {
+		return nil //nolint:nilerr // the parser reports it
+	}
+	_, err = addRegexp(regexps, text)
+	return err
+}
+
+func addRegexp(regexps *pattern.Budget, text string) (size int, err error) {
+	if size, err = regexps.Add(text); err != nil {
+		return 0, fmt.Errorf("regular expression (the fixed limits apply to all of a filter together): %w", err)
+	}
+	return size, nil
 }
 
 func startsWithOperator(text string) bool {
@@ -134,8 +175,8 @@ func (f *Filter) compile(e grammar.Expression, regexps *pattern.Budget) (err err
 	case *grammar.MatchExpression:
 		var c comparison
 		if e.Operator == grammar.MatchMatches || e.Operator == grammar.MatchNotMatches {
-			if c.regexpSize, err = regexps.Add(e.Value.Raw); err != nil {
-				return fmt.Errorf("regular expression (the fixed limits apply to all of a filter together): %w", err)
+			if c.regexpSize, err = addRegexp(regexps, e.Value.Raw); err != nil {
+				return err
 			}
 		}
 		text := "V " + operatorText[e.Operator]
