@@ -182,7 +182,11 @@ func (n NodeResult) keys(acknowledged int) string {
 
 // Short prints a duration with three digits.
 func Short(d time.Duration) string {
-	switch {
+	unit := time.Microsecond
+	for d >= 1000*unit && unit < time.Second {
+		unit *= 10
+	}
+	switch d = d.Round(unit); { // first, because rounding may add a digit
 	case d >= 100*time.Second:
 		return fmt.Sprintf("%.0fs", d.Seconds())
 	case d >= 10*time.Second:

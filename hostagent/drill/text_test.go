@@ -148,6 +148,7 @@ func TestShort(t *testing.T) {
 	for d, want := range map[time.Duration]string{
 		178 * time.Microsecond: "178µs", 2346 * time.Microsecond: "2.35ms", 23456 * time.Microsecond: "23.5ms",
 		234 * time.Millisecond: "234ms", 2346 * time.Millisecond: "2.35s", 23 * time.Second: "23.0s", 4 * time.Minute: "240s",
+		999_700 * time.Microsecond: "1.00s", 9_997 * time.Microsecond: "10.0ms",
 	} {
 		if got := Short(d); got != want {
 			t.Errorf("Short(%v) = %q, want %q", d, got, want)
