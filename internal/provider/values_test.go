@@ -380,7 +380,7 @@ func (v *values) try(name string, kind tftypes.Type, config tftypes.Value, plan 
 	proposed := config
 	for _, a := range v.schemas[name].Block.Attributes {
 		if a.WriteOnly {
-			proposed = with(proposed, a.Name, tftypes.NewValue(a.Type, nil))
+			proposed = with(proposed, a.Name, tftypes.NewValue(a.ValueType(), nil))
 		}
 	}
 	planned, err := v.server.PlanResourceChange(ctx, &tfprotov6.PlanResourceChangeRequest{TypeName: name, Config: as,
