@@ -6,15 +6,25 @@ package main
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"golang.org/x/tools/go/packages"
 )
 
-// load returns the packages of the module in dir, and the others that are named.
+// load returns the packages of the module in dir, those that its public packages import, and the others that are named.
 func load(dir string, others ...string) (module string, all map[string]*packages.Package, err error) {
-	list, err := packages.Load(&packages.Config{
+	list, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedImports | packages.NeedModule}, "./...")
+	if err != nil {
+		return "", nil, err
+	}
+	for _, p := range list {
+		if p.Module != nil && promised(p.Module.Path, p.PkgPath) {
+			others = slices.AppendSeq(others, maps.Keys(p.Imports))
+		}
+	}
+	list, err = packages.Load(&packages.Config{
 		Dir:  dir,
 		Mode: packages.NeedName | packages.NeedTypes | packages.NeedModule,
 	}, append([]string{"./..."}, others...)...)
