@@ -24,7 +24,7 @@ func TestAskRates(t *testing.T) {
 	}
 	st := agentapi.Status{Node: "a", Spec: &agentapi.Spec{Cluster: agentapi.Cluster{ID: "c1"}},
 		Rates: &agentapi.Rates{At: time.Unix(0, 0), Enough: true, Verdict: "the side disk takes 500 writes"}}
-	srv := &http.Server{ReadHeaderTimeout: time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	srv := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(st)
 	})}
 	done := make(chan error, 1) // one result
