@@ -291,7 +291,7 @@ func TestRotation(t *testing.T) {
 		}
 		settle(step)
 	})
-	third := s.collect()
+	third := s.collectAnswered()
 	for name, p := range third {
 		if len(p.CAs) != 1 || p.CAs[0].Fingerprint == first[name].CAs[0].Fingerprint || p.Certificate.Issuer != p.CAs[0].Fingerprint || p.CARotation != "2" || p.Behind != "" {
 			t.Errorf("%s after a new CA: %+v", name, p)
@@ -329,6 +329,21 @@ func (s *secured) collect() map[string]agentapi.PKI {
 		s.t.Fatal(silent, err)
 	}
 	return said
+}
+
+// collectAnswered is collect, repeated while an engine does not answer its agent's probe,
+// which has less than a second. An engine that answers with old certificates is not waited for.
+func (s *secured) collectAnswered() map[string]agentapi.PKI {
+	s.t.Helper()
+	for end := time.Now().Add(bound); ; time.Sleep(10 * time.Millisecond) {
+		said, silent := s.collect(), false
+		for _, p := range said {
+			silent = silent || strings.HasPrefix(p.Behind, "the engine does not say")
+		}
+		if !silent || time.Now().After(end) {
+			return said
+		}
+	}
 }
 
 // secrets looks for the nodes' keys, and the CA's, where they must not be.
@@ -475,7 +490,7 @@ func TestCertificates(t *testing.T) {
 	if want := net.JoinHostPort("127.0.0.1", strconv.Itoa(n.spec.Ports.HTTP)); engine.HTTPAddress != want {
 		t.Errorf("the agent asks at %s", engine.HTTPAddress)
 	}
-	was := s.collect()["a"]
+	was := s.collectAnswered()["a"]
 	if was.Certificate == nil || !slices.Equal(was.Certificate.Hosts, []string{"127.0.0.1", "::1", "a", "a." + n.spec.Cluster.ID + ".holdfast", "localhost"}) || was.Rotation != "1" || was.Behind != "" {
 		t.Fatalf("%+v", was)
 	}
