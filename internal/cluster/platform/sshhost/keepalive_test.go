@@ -26,6 +26,7 @@ func TestSilentPeer(t *testing.T) {
 	wantError(t, err, ErrConnectionLost)
 	wantError(t, err, ErrSilent)
 
+	h.cfg.Keepalive.Dead = time.Minute // the next connection must outlast a pause of this process
 	r.Silent.Store(false)
 	if got := output(t, h, "echo again"); got != "again" {
 		t.Errorf("got %q", got)
