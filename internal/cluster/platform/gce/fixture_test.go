@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -312,9 +313,15 @@ func (c *cloud) behind(call string, begin func(g *client, ctx context.Context, i
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 // newSlow is another way to the project, on which every call takes a time.
-func newSlow(t *testing.T, c *cloud, latency time.Duration) string {
+func newSlow(t *testing.T, c *cloud, latency time.Duration) (endpoint string, overlapped *atomic.Bool) {
 	t.Helper()
+	overlapped = new(atomic.Bool) // set once two requests for guest attributes are under way at once
+	var asking atomic.Int32
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		counted := strings.HasSuffix(r.URL.Path, "/getGuestAttributes")
+		if counted && asking.Add(1) > 1 {
+			overlapped.Store(true)
+		}
 		timer := time.NewTimer(latency)
 		defer timer.Stop()
 		select {
@@ -322,10 +329,13 @@ func newSlow(t *testing.T, c *cloud, latency time.Duration) string {
 		case <-r.Context().Done():
 			return
 		}
+		if counted {
+			asking.Add(-1)
+		}
 		c.ServeHTTP(w, r)
 	}))
 	t.Cleanup(web.Close)
-	return web.URL
+	return web.URL, overlapped
 }
 
 // traffic is what a rule allows.

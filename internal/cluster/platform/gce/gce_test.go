@@ -278,7 +278,7 @@ func TestUnreachableMachine(t *testing.T) {
 	}
 }
 
-// Fifty nodes are looked at in little time, though each call takes 50 ms.
+// Fifty nodes are looked at in few calls, which overlap when each takes 50 ms.
 func TestRefreshIsQuick(t *testing.T) {
 	const nodes = 50
 	c := newCloud(t, emulator.Config{Quota: map[string]float64{"C3_CPUS": 1000, "INSTANCES": 1000, "SSD_TOTAL_GB": 1e6, "HDB_TOTAL_GB": 1e6, "HDB_TOTAL_IOPS": 1e6, "HDB_TOTAL_THROUGHPUT": 1e6}})
@@ -293,7 +293,7 @@ func TestRefreshIsQuick(t *testing.T) {
 	p := c.open(many)
 	c.ensure(p, testCluster(names...))
 	before := len(c.Calls())
-	slow := newSlow(t, c, 50*time.Millisecond)
+	slow, overlapped := newSlow(t, c, 50*time.Millisecond)
 	began := time.Now()
 	q := c.open(many, func(cfg *Config) { cfg.API.Endpoint = slow })
 	seen, err := q.Observe(t.Context())
@@ -309,8 +309,8 @@ func TestRefreshIsQuick(t *testing.T) {
 	if calls := len(c.Calls()) - before; calls > nodes+8 {
 		t.Errorf("%d calls", calls)
 	}
-	if first > 3*time.Second {
-		t.Errorf("it took %s", first)
+	if !overlapped.Load() {
+		t.Error("the machines were asked for their host keys one after the other")
 	}
 }
 
