@@ -200,20 +200,22 @@ func TestLockDelay(t *testing.T) {
 		}
 		return id
 	}
-	acquire := func(client *consul.Client, session string) bool {
+	acquire := func(client *consul.Client, key, session string) bool {
 		t.Helper()
-		ok, _, err := client.KV().Acquire(&consul.KVPair{Key: "k", Session: session}, nil)
+		ok, _, err := client.KV().Acquire(&consul.KVPair{Key: key, Session: session}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return ok
 	}
-	first, second := create(2*time.Second), create(time.Second)
-	if !acquire(a, first) {
+	// The delay of "k" outlasts the checks that it holds; that of "brief" is the one whose end is awaited.
+	first, brief, second := create(30*time.Second), create(time.Second), create(time.Second)
+	if !acquire(a, "k", first) || !acquire(a, "brief", brief) {
 		t.Fatal("a free key cannot be locked")
 	}
+	must(a.Session().Destroy(brief, nil))(t)
 	must(a.Session().Destroy(first, nil))(t)
-	if acquire(b, second) {
+	if acquire(b, "k", second) {
 		t.Error("locked within the delay")
 	}
 	ok, answer, _, err := b.Txn().Txn(consul.TxnOps{{KV: &consul.KVTxnOp{Verb: consul.KVLock, Key: "k", Session: second}}}, nil)
@@ -221,7 +223,7 @@ func TestLockDelay(t *testing.T) {
 		t.Errorf("in a transaction: %v, %+v, %v", ok, answer, err)
 	}
 	cluster.Eventually(t, "the delay ends", func() error {
-		if !acquire(b, second) {
+		if !acquire(b, "brief", second) {
 			return errors.New("still delayed")
 		}
 		return nil
