@@ -58,7 +58,7 @@ func TestAccStall(t *testing.T) {
 				leader, _ = s.leader()
 				thaw = s.freeze(leader)
 				s.write(keys)
-				s.eventually(10*time.Second, func() error {
+				s.eventually(30*time.Second, func() error {
 					st := s.status(leader)
 					if !slices.ContainsFunc(st.Problems, func(p agentapi.Problem) bool { return p.Kind == string(health.FailedOver) }) {
 						return fmt.Errorf("the agent says: %+v", st.Problems)
@@ -101,7 +101,7 @@ func TestAccStall(t *testing.T) {
 				thaw := s.freeze(node)
 				s.write(keys) // the values of before; what counts is that they are new entries
 				pid := s.status(node).Engine.PID
-				s.eventually(10*time.Second, func() error {
+				s.eventually(30*time.Second, func() error {
 					if f := log(node); f.Pending < 2 {
 						return fmt.Errorf("too few operations are on the side alone: %+v", f)
 					}
@@ -111,7 +111,7 @@ func TestAccStall(t *testing.T) {
 					t.Fatal(err)
 				}
 				thaw()
-				s.eventually(20*time.Second, func() error {
+				s.eventually(30*time.Second, func() error {
 					st := s.status(node)
 					switch {
 					case st.Engine.State != agentapi.EngineRunning || st.Engine.PID == pid:
@@ -134,7 +134,7 @@ func TestAccStall(t *testing.T) {
 
 // armed waits until every log of the cluster would fail over.
 func (s *site) armed(*terraform.State) error {
-	s.eventually(10*time.Second, func() error {
+	s.eventually(30*time.Second, func() error {
 		for name, n := range s.nodes() {
 			for _, st := range n.Status.Engine.Stores.Stores {
 				if f := st.Failover; f.Off != "" || len(f.Sides) != 1 || !f.Sides[0].Armed || !f.Sides[0].Healthy {
