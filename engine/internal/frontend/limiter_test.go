@@ -78,6 +78,7 @@ func withBothServers(t *testing.T, limits admission.Limits, test func(*testing.T
 				close(s.release)
 				_ = server.Close()
 				time.Sleep(time.Second) // net/http lingers before it closes a connection
+				synctest.Wait()
 				if len(s.limiter.mu.conns)+len(s.limiter.mu.excess)+s.limiter.mu.admitted != 0 || s.limiter.hasClients() {
 					t.Error("closed connections are still counted")
 				}
