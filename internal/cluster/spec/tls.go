@@ -30,7 +30,7 @@ func CheckCertificates(d Cluster, given []string) (all []problem.Error) {
 		return all
 	}
 	if missing := slices.DeleteFunc(d.Names(), func(name string) bool { return slices.Contains(given, name) }); len(missing) > 0 {
-		add("tls_certificates", "tls_certificates has no entry for "+strings.Join(missing, ", "), "Add a certificate and private_key for every node.")
+		add("tls_certificates", "tls_certificates has no entry for "+strings.Join(missing, ", "), "With tls.ca_certificates, every node needs a certificate and private_key.")
 	}
 	if len(d.TLS.Hosts) > 0 || d.CARotation != "" {
 		add("tls", "tls.hosts and tls.ca_rotation apply only to the cluster's own CA", "Remove them, and put the host names into the certificates.")
