@@ -89,14 +89,17 @@ func (a *Agent) IssueCertificate(ctx context.Context) (agentapi.PKI, error) {
 // neither: such a node refuses, too.
 func (a *Agent) ForgetCAs(ctx context.Context) (agentapi.PKI, error) {
 	return a.changePKI(ctx, "no CA was forgotten", func() error {
-		p, err := a.PKI(ctx)
-		if err != nil {
-			return err
+		var behind string
+		for range 5 { // a probe of a busy engine may time out
+			p, err := a.PKI(ctx)
+			if err != nil {
+				return err
+			}
+			if behind = p.Behind; behind == "" {
+				return a.keyring.Forget(time.Now())
+			}
 		}
-		if p.Behind != "" {
-			return &agentapi.Error{What: "no CA was forgotten", Why: p.Behind, Next: "Wait until GET /v1/pki says that the node is not behind."}
-		}
-		return a.keyring.Forget(time.Now())
+		return &agentapi.Error{What: "no CA was forgotten", Why: behind, Next: "Wait until GET /v1/pki says that the node is not behind."}
 	})
 }
 
