@@ -134,11 +134,8 @@ func TestRequestID(t *testing.T) {
 	ctx := t.Context()
 	const id, other = "6a7ff1cc-1d3f-4b5a-9a55-111111111111", "6a7ff1cc-1d3f-4b5a-9a55-222222222222"
 	insert := func(id, name string) (string, error) {
-		op, err := c.disks.Insert(ctx, &computepb.InsertDiskRequest{Project: project, Zone: zone, RequestId: &id, DiskResource: blankDisk(name)})
-		if err != nil {
-			return "", err
-		}
-		return op.Name(), nil
+		op, err := c.done(c.disks.Insert(ctx, &computepb.InsertDiskRequest{Project: project, Zone: zone, RequestId: &id, DiskResource: blankDisk(name)}))
+		return op.GetName(), err
 	}
 	first, err := insert(id, "d")
 	if err != nil {
