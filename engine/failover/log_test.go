@@ -245,7 +245,7 @@ func (r *rig) close() {
 		return
 	}
 	r.primary.thaw()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	if err := errors.Join(r.log.Close(ctx), r.side.Close(ctx)); err != nil {
 		r.t.Error(err)
@@ -264,7 +264,7 @@ func (r *rig) kill() {
 	r.log, r.side = nil, nil
 	r.dead = append(r.dead, func() {
 		primary.thaw()
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if err := errors.Join(log.Close(ctx), side.Close(ctx)); err != nil {
 			r.t.Error(err)
@@ -314,47 +314,53 @@ func (r *rig) until(what string, ok func(Status) bool) {
 }
 
 func TestHealthyLogWritesToThePrimaryAlone(t *testing.T) {
-	r := newRig(t)
-	for i := range uint64(100) {
-		r.append(i+1, 1, fmt.Sprint(i))
-	}
-	if s := r.log.Status(); s.Hedges != 0 || s.Switches != 0 || s.Pending != 0 || s.Bytes != 0 {
-		t.Errorf("%+v", s)
-	}
-	if len(r.primary.logs) != 100 {
-		t.Errorf("%d entries in the primary", len(r.primary.logs))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		defer r.close()
+		for i := range uint64(100) {
+			r.append(i+1, 1, fmt.Sprint(i))
+		}
+		if s := r.log.Status(); s.Hedges != 0 || s.Switches != 0 || s.Pending != 0 || s.Bytes != 0 {
+			t.Errorf("%+v", s)
+		}
+		if len(r.primary.logs) != 100 {
+			t.Errorf("%d entries in the primary", len(r.primary.logs))
+		}
+	})
 }
 
 func TestWritesGoOnWhileThePrimaryHangs(t *testing.T) {
 	for _, landed := range []bool{false, true} {
 		t.Run(fmt.Sprintf("landed=%v", landed), func(t *testing.T) {
-			r := newRig(t)
-			r.append(1, 1, "a")
-			r.primary.hang(landed)
-			r.append(2, 1, "b")
-			r.append(3, 1, "c")
-			if err := r.log.SetUint64([]byte("CurrentTerm"), 7); err != nil {
-				t.Fatal(err)
-			}
-			r.wantLog("1:a", "2:b", "3:c")
-			r.until("the switch", func(s Status) bool { return s.Active == "secondary" && s.Switches == 1 })
-			// Conflict: the suffix is replaced while the primary hangs.
-			if err := r.log.DeleteRange(3, 3); err != nil {
-				t.Fatal(err)
-			}
-			r.append(3, 2, "C")
-			r.primary.thaw()
-			r.until("the primary to catch up", func(s Status) bool { return s.Pending == 0 })
-			r.until("failback", func(s Status) bool { return s.Active == "primary" && s.Switches == 2 })
-			r.append(4, 2, "d")
-			r.wantLog("1:a", "2:b", "3:C", "4:d")
-			if n, err := r.log.GetUint64([]byte("CurrentTerm")); n != 7 || err != nil {
-				t.Errorf("term %d, %v", n, err)
-			}
-			r.close()
-			r.open()
-			r.wantLog("1:a", "2:b", "3:C", "4:d")
+			synctest.Test(t, func(t *testing.T) {
+				r := newRig(t)
+				defer r.close()
+				r.append(1, 1, "a")
+				r.primary.hang(landed)
+				r.append(2, 1, "b")
+				r.append(3, 1, "c")
+				if err := r.log.SetUint64([]byte("CurrentTerm"), 7); err != nil {
+					t.Fatal(err)
+				}
+				r.wantLog("1:a", "2:b", "3:c")
+				r.until("the switch", func(s Status) bool { return s.Active == "secondary" && s.Switches == 1 })
+				// Conflict: the suffix is replaced while the primary hangs.
+				if err := r.log.DeleteRange(3, 3); err != nil {
+					t.Fatal(err)
+				}
+				r.append(3, 2, "C")
+				r.primary.thaw()
+				r.until("the primary to catch up", func(s Status) bool { return s.Pending == 0 })
+				r.until("failback", func(s Status) bool { return s.Active == "primary" && s.Switches == 2 })
+				r.append(4, 2, "d")
+				r.wantLog("1:a", "2:b", "3:C", "4:d")
+				if n, err := r.log.GetUint64([]byte("CurrentTerm")); n != 7 || err != nil {
+					t.Errorf("term %d, %v", n, err)
+				}
+				r.close()
+				r.open()
+				r.wantLog("1:a", "2:b", "3:C", "4:d")
+			})
 		})
 	}
 }
@@ -362,27 +368,30 @@ func TestWritesGoOnWhileThePrimaryHangs(t *testing.T) {
 func TestCrashWhileFailedOver(t *testing.T) {
 	for _, landed := range []bool{false, true} {
 		t.Run(fmt.Sprintf("landed=%v", landed), func(t *testing.T) {
-			r := newRig(t)
-			r.append(1, 1, "a")
-			r.append(2, 1, "b")
-			r.primary.hang(landed)
-			r.append(3, 1, "c")
-			r.append(4, 1, "d")
-			if err := r.log.Set([]byte("LastVoteCand"), []byte("b")); err != nil {
-				t.Fatal(err)
-			}
-			if err := r.log.DeleteRange(3, 4); err != nil {
-				t.Fatal(err)
-			}
-			r.append(3, 2, "C")
-			r.crash()
-			r.wantLog("1:a", "2:b", "3:C")
-			if v, err := r.log.Get([]byte("LastVoteCand")); string(v) != "b" || err != nil {
-				t.Errorf("the vote is %q, %v", v, err)
-			}
-			r.append(4, 2, "D")
-			r.crash()
-			r.wantLog("1:a", "2:b", "3:C", "4:D")
+			synctest.Test(t, func(t *testing.T) {
+				r := newRig(t)
+				defer r.close()
+				r.append(1, 1, "a")
+				r.append(2, 1, "b")
+				r.primary.hang(landed)
+				r.append(3, 1, "c")
+				r.append(4, 1, "d")
+				if err := r.log.Set([]byte("LastVoteCand"), []byte("b")); err != nil {
+					t.Fatal(err)
+				}
+				if err := r.log.DeleteRange(3, 4); err != nil {
+					t.Fatal(err)
+				}
+				r.append(3, 2, "C")
+				r.crash()
+				r.wantLog("1:a", "2:b", "3:C")
+				if v, err := r.log.Get([]byte("LastVoteCand")); string(v) != "b" || err != nil {
+					t.Errorf("the vote is %q, %v", v, err)
+				}
+				r.append(4, 2, "D")
+				r.crash()
+				r.wantLog("1:a", "2:b", "3:C", "4:D")
+			})
 		})
 	}
 }
