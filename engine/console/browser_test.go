@@ -272,13 +272,28 @@ func TestBrowserNode(t *testing.T) {
 	t.Run("stall", func(t *testing.T) {
 		p := open(t, ctx, url+"/ui", 1280, 900, "light")
 		p.until(`document.querySelector(".badge").textContent.endsWith("primary")`)
+		// A busy machine may have caused switches of its own, so the chart is compared with the node's count.
+		var switches uint64
+		awaitSwitch := func() {
+			t.Helper()
+			before := switches
+			cluster.Eventually(t, "the chart to show the switch", func() error {
+				switches = c.Node(leader).Stores().Stores[0].Failover.SwitchCount
+				shown := eval[string](p, `document.querySelector("#chart-switches .legend b").textContent`)
+				if switches <= before || shown != fmt.Sprint(switches) {
+					return fmt.Errorf("it shows %q, and the node's count went from %d to %d", shown, before, switches)
+				}
+				return nil
+			})
+		}
 		c.Data(leader).Freeze()
 		p.until(`document.title === "● test / ` + leader + `: secondary" && document.querySelector(".badge").textContent.endsWith("secondary")`)
-		p.until(`document.querySelector("#chart-switches .legend b").textContent === "1"`)
+		awaitSwitch()
 		p.check(url)
 		p.keep("node-stall")
 		c.Data(leader).Thaw()
-		p.until(`document.title === "○ test / ` + leader + `: primary" && document.querySelector("#chart-switches .legend b").textContent === "2"`)
+		p.until(`document.title === "○ test / ` + leader + `: primary"`)
+		awaitSwitch()
 		p.check(url)
 	})
 }
