@@ -31,6 +31,7 @@ func TestRegister(t *testing.T) {
 		}
 		return nil
 	})
+	leader, follower = c.Leader("default"), c.Follower("default") // there may have been an election meanwhile
 	client := api.CatalogRegistration{Node: "client", Address: "10.0.0.9", Check: &api.HealthCheck{CheckID: httpapi.SerfHealth, Status: api.HealthPassing}}
 	if err := c.Node(follower).Register(t.Context(), client); err != nil {
 		t.Fatal(err)

@@ -39,7 +39,8 @@ const (
 
 // steadyTiming keeps a leader in place on a busy machine.
 func steadyTiming(cfg *node.Config) {
-	cfg.Timing = node.Timing{HeartbeatTimeout: max(cfg.Timing.HeartbeatTimeout, 600*time.Millisecond)}
+	timeout := max(cfg.Timing.HeartbeatTimeout, 600*time.Millisecond)
+	cfg.Timing = node.Timing{HeartbeatTimeout: timeout, LeaderLeaseTimeout: timeout}
 }
 
 // checkResponse sends "METHOD PATH [BODY]", and compares the start of "STATUS BODY" with want.
