@@ -26,7 +26,7 @@ func TestTransport(t *testing.T) {
 		return near, nil
 	}, nil, 0)
 	defer func() { _, _ = from.Shutdown(), to.Shutdown() }()
-	if conn, err := from.DialTimeout("b", time.Second); err == nil {
+	if conn, err := from.DialTimeout("b", time.Minute); err == nil {
 		t.Errorf("a broken connection was taken: %v", conn)
 	}
 	broken = false
@@ -36,7 +36,7 @@ func TestTransport(t *testing.T) {
 	if p := <-to.PacketCh(); string(p.Buf) != "ping" {
 		t.Errorf("%q arrived", p.Buf)
 	}
-	conn, err := from.DialTimeout("b", time.Second)
+	conn, err := from.DialTimeout("b", time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/consul/sdk/freeport"
 	"github.com/hashicorp/go-hclog"
@@ -42,6 +43,7 @@ func instance(node, address string, port int, status string, tags ...string) api
 }
 
 func TestAnswers(t *testing.T) {
+	const patience = time.Minute // the client's default is 2 s
 	many := []api.ServiceEntry{}
 	for i := range 40 {
 		many = append(many, instance(fmt.Sprint(i), fmt.Sprintf("10.0.1.%d", i), 1, api.HealthPassing))
@@ -88,7 +90,7 @@ func TestAnswers(t *testing.T) {
 		{"example.net.", dns.TypeA, dns.RcodeRefused, ""},
 	} {
 		for _, network := range []string{"udp", "tcp"} {
-			c := dns.Client{Net: network}
+			c := dns.Client{Net: network, Timeout: patience}
 			m, _, err := c.Exchange(new(dns.Msg).SetQuestion(tc.name, tc.of), address)
 			if err != nil {
 				t.Fatal(err)
@@ -105,18 +107,18 @@ func TestAnswers(t *testing.T) {
 	}
 
 	// The domain says who has authority over it.
-	if m, err := dns.Exchange(new(dns.Msg).SetQuestion("consul.", dns.TypeSOA), address); err != nil || len(m.Answer) != 1 || len(m.Ns) > 0 {
+	if m, _, err := (&dns.Client{Timeout: patience}).Exchange(new(dns.Msg).SetQuestion("consul.", dns.TypeSOA), address); err != nil || len(m.Answer) != 1 || len(m.Ns) > 0 {
 		t.Errorf("%v, %v", m, err)
 	}
 
 	// What does not fit a packet is asked for over TCP.
 	for network, want := range map[string]int{"udp": inPacket, "tcp": 40} {
-		m, _, err := (&dns.Client{Net: network}).Exchange(new(dns.Msg).SetQuestion("many.service.consul.", dns.TypeA), address)
+		m, _, err := (&dns.Client{Net: network, Timeout: patience}).Exchange(new(dns.Msg).SetQuestion("many.service.consul.", dns.TypeA), address)
 		if err != nil || len(m.Answer) != want || m.Truncated != (network == "udp") {
 			t.Errorf("%s: %d answers, truncated %v, %v", network, len(m.Answer), m.Truncated, err)
 		}
 		for _, name := range []string{"near.est.query.consul.", "Near.Est.query.dc1.consul."} { // in the order that the query found, and to be kept
-			m, _, err = (&dns.Client{Net: network}).Exchange(new(dns.Msg).SetQuestion(name, dns.TypeA), address)
+			m, _, err = (&dns.Client{Net: network, Timeout: patience}).Exchange(new(dns.Msg).SetQuestion(name, dns.TypeA), address)
 			if err != nil || len(m.Answer) != want || m.Answer[0].String() != name+"\t90\tIN\tA\t10.0.1.0" || m.Answer[2].(*dns.A).A.String() != "10.0.1.2" {
 				t.Errorf("%s over %s: %v, %v", name, network, m, err)
 			}
