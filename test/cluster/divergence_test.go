@@ -108,9 +108,12 @@ func TestDivergedServer(t *testing.T) {
 			}
 			reportsBad := func(h *api.StateHash) bool { return h.Current && slices.Equal(h.Diverged, []string{bad}) }
 			c.awaitHash(good, 0, "the diverged server", reportsBad)
-			if status, body := c.ask(c.Node(good), "GET", "/v1/operator/autopilot/health", ""); status != http.StatusTooManyRequests {
-				t.Errorf("autopilot health: %d %s", status, body)
-			}
+			Eventually(t, "autopilot to report the cluster unhealthy", func() error { // the leader may have changed
+				if status, body := c.ask(c.Node(good), "GET", "/v1/operator/autopilot/health", ""); status != http.StatusTooManyRequests {
+					return fmt.Errorf("%d %s", status, body)
+				}
+				return nil
+			})
 			var saved []byte
 			Eventually(t, "the saved state", func() (err error) {
 				saved, err = os.ReadFile(filepath.Join(c.Config(bad).Stores[0].Path, "raft", "default", "diverged.snap"))

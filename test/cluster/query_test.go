@@ -36,11 +36,14 @@ func TestQueryOfClientNode(t *testing.T) {
 		t.Fatal(text)
 	}
 	for _, near := range []string{"", "?near=_ip"} {
-		var found api.QueryResult
-		_, text := c.ask(cl, http.MethodGet, "/v1/query/db/execute"+near, "")
-		if err := json.Unmarshal([]byte(text), &found); err != nil || len(found.Nodes) != 4 || near == "" && found.Nodes[0].Node.Node != "web" {
-			t.Errorf("%s: %s", near, text)
-		}
+		Eventually(t, "the query to find every instance", func() error { // gossip may briefly declare a paused node failed
+			var found api.QueryResult
+			_, text := c.ask(cl, http.MethodGet, "/v1/query/db/execute"+near, "")
+			if err := json.Unmarshal([]byte(text), &found); err != nil || len(found.Nodes) != 4 || near == "" && found.Nodes[0].Node.Node != "web" {
+				return fmt.Errorf("%s: %s", near, text)
+			}
+			return nil
+		})
 	}
 	Eventually(t, "a server to know where the client is", func() error {
 		if status, text := c.ask(cl, http.MethodGet, "/v1/coordinate/node/WEB", ""); status != http.StatusOK || !strings.Contains(text, `"Vec":[`) {
@@ -58,7 +61,7 @@ func TestQueryOfClientNode(t *testing.T) {
 		}
 		return nil
 	})
-	if m, _, err := new(dns.Client).Exchange(new(dns.Msg).SetQuestion("none.query.consul.", dns.TypeA), address); err != nil || m.Rcode != dns.RcodeNameError {
+	if m, _, err := (&dns.Client{Timeout: patience}).Exchange(new(dns.Msg).SetQuestion("none.query.consul.", dns.TypeA), address); err != nil || m.Rcode != dns.RcodeNameError {
 		t.Errorf("%v, %v", m, err)
 	}
 }

@@ -292,6 +292,8 @@ func TestFollowersLogFails(t *testing.T) {
 				}
 				c.Put(leader, fmt.Sprint("k", i), fmt.Sprint("v", i))
 			}
+			// A log fails back only after seconds without a call that takes half the threshold.
+			c.set(kv.SettingUnhealthyOpThreshold, "4s")
 			c.settle()
 			c.everywhere(30)
 		})
