@@ -156,13 +156,25 @@ func TestMachineThatBoots(t *testing.T) {
 	wantError(t, newHost(t, cfg).Connect(within(t)), ErrAuth)
 }
 
-func TestUnreachable(t *testing.T) {
+// refusingPort returns a port that refuses connections until the test ends. It is the local port of an
+// open connection, so no other test's listener is given it.
+func refusingPort(t *testing.T) int {
+	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	port := l.Addr().(*net.TCPAddr).Port
-	_ = l.Close()
+	t.Cleanup(func() { _ = l.Close() })
+	conn, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	return conn.LocalAddr().(*net.TCPAddr).Port
+}
+
+func TestUnreachable(t *testing.T) {
+	port := refusingPort(t)
 	cfg := Config{Endpoint: Endpoint{User: "u", Address: "127.0.0.1", Port: port, Key: Key{PEM: newKey(t).PEM},
 		HostKey: HostKey{Given: []string{newKey(t).Line()}}}, BootTimeout: -1}
 	wantError(t, newHost(t, cfg).Connect(t.Context()), ErrUnreachable, "firewall")
@@ -242,12 +254,7 @@ func TestJump(t *testing.T) {
 	})
 	t.Run("it cannot reach the machine", func(t *testing.T) {
 		cfg := cfg
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		cfg.Port = l.Addr().(*net.TCPAddr).Port
-		_ = l.Close()
+		cfg.Port = refusingPort(t)
 		wantError(t, newHost(t, cfg).Connect(within(t)), ErrUnreachable)
 	})
 }

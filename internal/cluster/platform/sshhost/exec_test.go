@@ -108,6 +108,10 @@ func TestExitStatus(t *testing.T) {
 	}
 }
 
+// startBound is the time-out of a command that must start before it expires, and that the test then
+// waits out. The machine rounds it up to whole seconds.
+const startBound = 2990 * time.Millisecond
+
 func TestRunEnds(t *testing.T) {
 	s := startServer(t, serverOptions{})
 	h := newHost(t, s.config())
@@ -134,12 +138,12 @@ func TestRunEnds(t *testing.T) {
 			}
 			_ = f.Close()
 		})
-		_, err := h.Run(ctx, Command{Args: []string{"sh", "-c", "exec sleep 1000 > " + fifo}, Timeout: 2 * time.Second})
+		_, err := h.Run(ctx, Command{Args: []string{"sh", "-c", "exec sleep 1000 > " + fifo}, Timeout: startBound})
 		wantError(t, err, context.Canceled)
 		wg.Wait()
 	})
 	t.Run("after its time-out", func(t *testing.T) {
-		_, err := h.Run(within(t), Command{What: "sleeping", Args: []string{"sleep", "1000"}, Timeout: time.Millisecond})
+		_, err := h.Run(within(t), Command{What: "sleeping", Args: []string{"sleep", "1000"}, Timeout: 100 * time.Millisecond})
 		wantError(t, err, ErrTimeout, "sleeping")
 	})
 	// The connection is still good for others.
@@ -169,7 +173,7 @@ func TestTimeoutWithoutConnection(t *testing.T) {
 		_, _ = io.Copy(io.Discard, f) // until the command has ended
 		_ = f.Close()
 	})
-	_, err := h.Run(within(t), Command{Script: "exec sleep 1000 > " + quote(fifo), Timeout: 2 * time.Second})
+	_, err := h.Run(within(t), Command{Script: "exec sleep 1000 > " + quote(fifo), Timeout: startBound})
 	wantError(t, err, ErrConnectionLost)
 	wg.Wait()
 }

@@ -89,6 +89,7 @@ func TestHostKeyOfAnotherType(t *testing.T) {
 func TestHostKeysComeOneByOne(t *testing.T) {
 	s := startServer(t, serverOptions{})
 	other, shown := newRSAKey(t).Line(), s.HostKeys[0].Line()
+	const boot = 3 * time.Second // the machine is asked again only if the first attempt ends within it
 	for name, tc := range map[string]struct {
 		told [][]string // at each time that it is asked again; the last from then on
 		fail error
@@ -96,11 +97,12 @@ func TestHostKeysComeOneByOne(t *testing.T) {
 		want error
 	}{
 		"the one that it shows is told later": {told: [][]string{{}, {other}, {other, shown}}},
-		"never":                               {told: [][]string{{other}}, boot: time.Second, want: ErrHostKey},
-		"it cannot be asked":                  {fail: os.ErrDeadlineExceeded, boot: time.Second, want: os.ErrDeadlineExceeded},
+		"never":                               {told: [][]string{{other}}, boot: boot, want: ErrHostKey},
+		"it cannot be asked":                  {fail: os.ErrDeadlineExceeded, boot: boot, want: os.ErrDeadlineExceeded},
 		"nobody waits":                        {told: [][]string{{other, shown}}, boot: -1, want: ErrHostKey},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			cfg := s.config()
 			cfg.BootTimeout = tc.boot
 			asked := 0

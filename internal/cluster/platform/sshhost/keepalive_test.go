@@ -64,11 +64,12 @@ func TestSilentPeerBehindJump(t *testing.T) {
 	wantError(t, err, ErrSilent)
 }
 
-// A machine that is only quiet is not given up: the command runs for many times Dead.
+// A machine that is only quiet is not given up: the command runs for longer than Dead,
+// which in turn outlasts a pause of either process.
 func TestQuietPeer(t *testing.T) {
 	s := startServer(t, serverOptions{})
 	cfg := s.config()
-	cfg.Keepalive = Keepalive{Interval: 50 * time.Millisecond, Dead: time.Second}
+	cfg.Keepalive = Keepalive{Interval: 50 * time.Millisecond, Dead: 2700 * time.Millisecond}
 	h := newHost(t, cfg)
 	mark := filepath.Join(t.TempDir(), "mark")
 	if _, err := h.Run(within(t), Command{Args: []string{"sh", "-c", "sleep 3; : > " + mark}}); err != nil {
