@@ -100,16 +100,21 @@ func freeze(point string, frozen bool) error {
 
 func (d disks) unmount() {
 	d.t.Helper()
+	unmountWhenIdle(d.t, d.v.point)
+}
+
+func unmountWhenIdle(t *testing.T, point string) {
+	t.Helper()
 	// A process that another test starts has our files open until it runs its program.
-	gone, err := settled(d.t.Context(), bound, func() (bool, error) {
-		err := unix.Unmount(d.v.point, 0)
+	gone, err := settled(t.Context(), bound, func() (bool, error) {
+		err := unix.Unmount(point, 0)
 		if errors.Is(err, unix.EBUSY) {
 			return false, nil
 		}
 		return err == nil, err
 	})
 	if err != nil || !gone {
-		d.t.Fatalf("%s is in use: %v", d.v.point, err)
+		t.Fatalf("%s is in use: %v", point, err)
 	}
 }
 
@@ -246,9 +251,7 @@ func TestForeignMount(t *testing.T) {
 			if b, err := os.ReadFile(filepath.Join(point, "theirs")); err != nil || string(b) != "keep" {
 				t.Errorf("theirs: %q %v", b, err)
 			}
-			if err := unix.Unmount(point, 0); err != nil {
-				t.Fatal(err)
-			}
+			unmountWhenIdle(t, point)
 			f.destroy(t)
 		})
 	}

@@ -208,9 +208,7 @@ func TestRepair(t *testing.T) {
 			}
 		}
 		for _, m := range mountsBelow(f.dir) {
-			if err := syscall.Unmount(m.Point, 0); err != nil {
-				t.Fatal(err)
-			}
+			unmountWhenIdle(t, m.Point)
 		}
 		// A device goes with its last user: a test of another package may have it in a mount namespace of its own.
 		var left []string
