@@ -390,6 +390,9 @@ func (s *secured) secrets() {
 				return err
 			}
 			b, err := os.ReadFile(path)
+			if errors.Is(err, os.ErrNotExist) {
+				return nil // a temporary file of the running engine
+			}
 			seek(path, b)
 			return err
 		})
@@ -405,8 +408,19 @@ func (s *secured) secrets() {
 		s.t.Fatal(err)
 	}
 	for _, path := range lists {
-		if b, err := os.ReadFile(path); err == nil { // else it has ended
+		b, err := os.ReadFile(path)
+		if err != nil {
+			continue // it has ended
+		}
+		if bytes.Contains(b, []byte(scratch+"/")) {
 			seek(path, b)
+			continue
+		}
+		// Another package's process may have the markers that all keys share, but not these keys.
+		for _, l := range lines {
+			if l != "AGE-SECRET-KEY" && !strings.Contains(l, "PRIVATE KEY") && bytes.Contains(b, []byte(l)) {
+				s.t.Errorf("%s has a secret", path)
+			}
 		}
 	}
 }
