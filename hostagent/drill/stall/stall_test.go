@@ -229,13 +229,16 @@ func TestThawerStopped(t *testing.T) {
 		if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
 			t.Fatal(err)
 		}
-		select {
-		case <-h.Over():
-			if err := syscall.Kill(pid, syscall.SIGCONT); err != nil {
+		var status syscall.WaitStatus
+		if _, err := syscall.Wait4(pid, &status, syscall.WUNTRACED, nil); err != nil || !status.Stopped() {
+			t.Fatalf("the thawer did not stop: status %#x, %v", status, err)
+		}
+		// The thawer's timer starts after began, so before this it cannot have fired.
+		if began, _, _ := h.Times(); time.Since(began) >= most {
+			if err := errors.Join(syscall.Kill(pid, syscall.SIGCONT), h.Release()); err != nil {
 				t.Fatal(err)
 			}
 			continue
-		default:
 		}
 		awaitOver(t, h, true)
 		stalltest.Write(t, point).Done()
