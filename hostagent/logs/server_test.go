@@ -145,10 +145,13 @@ func TestFluent(t *testing.T) {
 	got := make(messages, 100)
 	address := serve(t, "tcp", "", func(c net.Conn) {
 		r := bufio.NewReader(c)
-		for range 2 { // lines, and then it hangs up
+		for i := range 2 { // lines, and then it hangs up
 			line, err := r.ReadString('\n')
 			if err != nil {
 				return
+			}
+			if i == 1 {
+				_ = c.Close() // before the test logs the next line, which would be lost unread
 			}
 			got <- line
 		}
