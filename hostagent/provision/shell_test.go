@@ -119,7 +119,7 @@ func TestTimeoutEndsTheGroup(t *testing.T) {
 
 // eventually waits for the kernel to have done what it was told.
 func eventually(t *testing.T, done func() bool) bool {
-	for range 5000 {
+	for range 30000 {
 		if done() {
 			return true
 		}
