@@ -178,7 +178,7 @@ skipped:
 # out the packages that the race detector tests completely. It also leaves out SWEEPS: test-all runs
 # their short form later, and make nightly their full form.
 GCE    := ./internal/cluster/platform/gce
-SWEEPS := ./engine/failover $(GCE)
+SWEEPS := ./test/cluster ./engine/failover $(GCE)
 ifeq ($(filter test-all,$(MAKECMDGOALS)),)
 UNIT_ARGS = SHORT=1 ELSEWHERE=./docs/reference
 else
@@ -195,7 +195,7 @@ test: build deps terraform $(BIN)/testreport ## lint, unit, compat and a short a
 
 .PHONY: test-all
 test-all: deps-all test ## make test in full, then race, testgce, testacc, testclients and testpackage; as root for all of it
-	@$(MAKE) $(SUBMAKE) -j2 race testgce testclients testpackage testsweeps-short SHORT=1
+	@$(MAKE) $(SUBMAKE) -o deps-tests -o deps-containers -j2 testgce testclients race testsweeps-short testpackage SHORT=1
 	@$(MAKE) $(SUBMAKE) testacc ACC_SKIP='$(ACC_SHORT)|$(ACC_LONG)'
 	@$(MAKE) $(SUBMAKE) skipped
 
@@ -206,10 +206,10 @@ nightly: ## the long runs: testsweeps, testacc, testgce, testupgrade, testkilled
 .PHONY: testsweeps testsweeps-short
 testsweeps-short: $(BIN)/testreport
 	@$(UNIT) -short $(SWEEPS) | $(REPORT)
-testsweeps: $(BIN)/testreport ## the exhaustive searches of the failover log and of faults on Compute Engine
+testsweeps: $(BIN)/testreport ## the long form of the cluster tests, and the exhaustive searches of the failover log and of faults on Compute Engine
 	@$(UNIT) $(SWEEPS) | $(REPORT)
-	@# Too slow for make race. Its cluster tests run the state machine and the logs under the race detector.
-	@$(RACE) $(GCE)/... ./engine/failover/... ./engine/kv/... ./engine/logstore/... | $(REPORT)
+	@# Too slow for make race, where the clusters of engine/node run the state machine and the logs under the race detector.
+	@$(RACE) ./test/cluster/... $(GCE)/... ./engine/failover/... ./engine/kv/... ./engine/logstore/... | $(REPORT)
 
 .PHONY: check
 check: ## a first look: the tests of engine and agent that need neither root nor Terraform, without the long ones
@@ -256,7 +256,7 @@ testkilled: build terraform deps-containers ## applies that change or restore a 
 
 # Packages with concurrency. The race detector runs all tests of RACE_WHOLE, and the short form of RACE_SHORT.
 RACE_SHORT  := ./engine/console/... ./engine/verify/...
-RACE_WHOLE  := ./test/cluster/... ./engine/node/... ./hostagent/drill/... ./hostagent/supervise/... ./test/gcefake/metadata/... \
+RACE_WHOLE  := ./engine/node/... ./hostagent/drill/... ./hostagent/supervise/... ./test/gcefake/metadata/... \
   $(addsuffix ...,$(filter-out $(patsubst %,./engine/internal/%/,acl backup distance gossip names prepared seal),$(wildcard ./engine/internal/*/)))
 RACE         = CGO_ENABLED=1 $(TEST) $(ISOLATED) -race -short -timeout 25m
 
