@@ -10,6 +10,7 @@ import (
 	_ "embed" // initScript
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -30,6 +31,7 @@ import (
 // container is a machine that has power.
 type container struct {
 	name    string
+	prefix  string // of its name for systemd-nspawn; unique
 	address netip.Addr
 	root    string // its root file system, mounted
 	world   *world.World
@@ -66,7 +68,7 @@ func (c *Containers) start(ctx context.Context, m emulator.Machine) (_ *containe
 		return nil, errBoot
 	}
 	boot := c.files.Path(m.Disks[0].Disk)
-	k := &container{name: m.Name, root: filepath.Join(boot, "root"), world: c.world, done: make(chan struct{})}
+	k := &container{name: m.Name, prefix: fmt.Sprintf("p%d-", powered.Add(1)), root: filepath.Join(boot, "root"), world: c.world, done: make(chan struct{})}
 	k.mu.disks = map[uint64]*loop{}
 	if k.address, err = netip.ParseAddr(m.Interfaces[0].Address); err != nil {
 		return nil, err
@@ -83,7 +85,7 @@ func (c *Containers) start(ctx context.Context, m emulator.Machine) (_ *containe
 	if err := errors.Join(k.configure(m), udev(filepath.Join(boot, "udev"))); err != nil {
 		return nil, err
 	}
-	argv := append(append([]string{}, nspawn...), "--directory="+k.root, fmt.Sprintf("--machine=p%d-%.48s", powered.Add(1), m.Name), "--bind="+filepath.Join(boot, "udev")+":/run/udev")
+	argv := append(append([]string{}, nspawn...), "--directory="+k.root, fmt.Sprintf("--machine=%s%.48s", k.prefix, m.Name), "--bind="+filepath.Join(boot, "udev")+":/run/udev")
 	ssds := 0
 	for _, a := range m.Disks[1:] {
 		file := c.files.Path(a.Disk)
@@ -184,6 +186,18 @@ func (k *container) end() {
 	if k.cmd != nil && k.cmd.Process != nil {
 		_ = unix.Kill(-k.cmd.Process.Pid, unix.SIGKILL)
 		<-k.done
+	}
+	k.disconnect()
+}
+
+// disconnect deletes the machine's network interface. The network namespace of a killed container lasts until its sockets
+// time out, and would meanwhile claim the address from the next machine that has it.
+func (k *container) disconnect() {
+	links, _ := net.Interfaces() // without a list, the kernel deletes it later
+	for _, link := range links {
+		if strings.HasPrefix(link.Name, "vb-"+k.prefix) {
+			_ = exec.Command("ip", "link", "delete", link.Name).Run() // the kernel may have just deleted it
+		}
 	}
 }
 
