@@ -141,7 +141,7 @@ func Run(ctx context.Context, opts Options) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, held.Close()) }()
+	defer func() { err = errors.Join(err, unlock(held)) }()
 	a, err := open(ctx, opts)
 	if err != nil {
 		return err

@@ -109,6 +109,9 @@ func readJSON(path string, v any, version *int) (found bool, err error) {
 // errLocked is returned while another agent has the directory.
 var errLocked = errors.New("another agent has it")
 
+// unlock releases the lock. Closing alone would not while a forked process has not executed its program yet.
+func unlock(f *os.File) error { return errors.Join(unix.Flock(int(f.Fd()), unix.LOCK_UN), f.Close()) }
+
 // lock keeps other agents out of dir until the file is closed.
 func lock(dir string) (*os.File, error) {
 	path := filepath.Join(dir, lockFile)

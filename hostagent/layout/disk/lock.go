@@ -23,6 +23,10 @@ const LockName = "disk.lock"
 // that a killed run had started.
 var ErrBusy = errors.New("another run is at work on the disks of this machine")
 
+// lockAttempts covers a process that was forked while the previous run held the lock: it shares the lock until it executes
+// its program.
+const lockAttempts = 200
+
 // lock takes the machine's disks for one run. The lock belongs to the open
 // file: tools that are handed it hold it too, until the last one has ended.
 func lock(dir string) (*os.File, error) {
@@ -33,7 +37,12 @@ func lock(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("locking the disks: %w", err)
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	for attempt := 0; errors.Is(err, unix.EWOULDBLOCK) && attempt < lockAttempts; attempt++ {
+		time.Sleep(10 * time.Millisecond)
+		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	}
+	if err != nil {
 		pid, _ := os.ReadFile(f.Name()) // only for the message
 		_ = f.Close()                   // the error to tell is the lock's
 		if errors.Is(err, unix.EWOULDBLOCK) {
