@@ -253,18 +253,33 @@ func (s *site) nodes() observe.Nodes {
 		names = append(names, name)
 	}
 	slices.Sort(names)
-	return observe.Agents(s.t.Context(), s, names)
+	for attempt := 1; ; attempt++ {
+		nodes := observe.Agents(s.t.Context(), s, names)
+		if attempt == statusAttempts || !slices.ContainsFunc(names, func(name string) bool { return lacksStores(nodes[name].Status) }) {
+			return nodes
+		}
+	}
 }
 
 // status is one agent's answer.
 func (s *site) status(node string) agentapi.Status {
 	s.t.Helper()
-	st, err := s.Node(node).Agent().Status(s.t.Context())
-	if err != nil {
-		s.t.Fatal(err)
+	for attempt := 1; ; attempt++ {
+		st, err := s.Node(node).Agent().Status(s.t.Context())
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		if !lacksStores(st) || attempt == statusAttempts {
+			return st
+		}
 	}
-	return st
 }
+
+// statusAttempts is how often a status is requested while it lacksStores.
+const statusAttempts = 5
+
+// lacksStores reports whether an engine exists and did not respond to its agent, which waits less than a second.
+func lacksStores(st agentapi.Status) bool { return st.Engine.PID != 0 && st.Engine.Stores == nil }
 
 // client speaks to the engines.
 func (s *site) client() *api.Client {

@@ -43,7 +43,17 @@ func TestAccStall(t *testing.T) {
 	const keys = 64
 	const node = "b"
 	cfg := s.config(`wal_failover = { mode = "side-disk" }`) + fmt.Sprintf(around, "hello")
-	log := func(node string) api.Failover { return s.status(node).Engine.Stores.Stores[0].Failover }
+	log := func(node string) (f api.Failover) {
+		s.eventually(30*time.Second, func() error {
+			stores := s.status(node).Engine.Stores
+			if stores == nil {
+				return fmt.Errorf("the engine of %s does not respond", node)
+			}
+			f = stores.Stores[0].Failover
+			return nil
+		})
+		return f
+	}
 	var leader string // whose disk hangs
 	var thaw func()
 
