@@ -56,7 +56,7 @@ func Dry(ctx context.Context, h Host, s Spec) (Plan, error) {
 // error, and after a kill, it can be called again and goes on. While another
 // run is at work it returns [ErrBusy].
 func Apply(ctx context.Context, h Host, s Spec) (done Plan, err error) {
-	l, err := lock(h.StateDir)
+	l, err := lock(ctx, h.StateDir)
 	if err != nil {
 		return Plan{}, err
 	}

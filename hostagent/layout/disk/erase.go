@@ -82,7 +82,7 @@ func (o *Owned) Reason() string {
 // that its device is blank, and reports whether there was one. A device that is mounted
 // is refused by the kernel. It is durable when Erase returns; again, it does nothing.
 func Erase(ctx context.Context, h Host, d Disk) (erased bool, err error) {
-	l, err := lock(h.StateDir)
+	l, err := lock(ctx, h.StateDir)
 	if err != nil {
 		return false, err
 	}

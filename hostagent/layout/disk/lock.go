@@ -23,13 +23,13 @@ const LockName = "disk.lock"
 // that a killed run had started.
 var ErrBusy = errors.New("another run is at work on the disks of this machine")
 
-// lockAttempts covers a process that was forked while the previous run held the lock: it shares the lock until it executes
-// its program.
-const lockAttempts = 200
+// forkMax is how long a run waits for the lock. A process that was forked during the previous run shares it until it
+// executes its program.
+const forkMax = 2 * time.Second
 
 // lock takes the machine's disks for one run. The lock belongs to the open
 // file: tools that are handed it hold it too, until the last one has ended.
-func lock(dir string) (*os.File, error) {
+func lock(ctx context.Context, dir string) (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("locking the disks: %w", err)
 	}
@@ -37,12 +37,7 @@ func lock(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("locking the disks: %w", err)
 	}
-	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-	for attempt := 0; errors.Is(err, unix.EWOULDBLOCK) && attempt < lockAttempts; attempt++ {
-		time.Sleep(10 * time.Millisecond)
-		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-	}
-	if err != nil {
+	if err := flock(ctx, f, forkMax); err != nil {
 		pid, _ := os.ReadFile(f.Name()) // only for the message
 		_ = f.Close()                   // the error to tell is the lock's
 		if errors.Is(err, unix.EWOULDBLOCK) {
@@ -69,22 +64,27 @@ const deviceMax = 30 * time.Second
 
 // lockDevice takes a device for one tool, until f is closed.
 func lockDevice(ctx context.Context, f *os.File) error {
+	switch err := flock(ctx, f, deviceMax); {
+	case errors.Is(err, unix.EWOULDBLOCK):
+		return fmt.Errorf("%w: %s has been locked for %s; lslocks names who does it", ErrBusy, f.Name(), deviceMax)
+	case err != nil:
+		return fmt.Errorf("locking %s: %w", f.Name(), err)
+	}
+	return nil
+}
+
+// flock locks f exclusively. It returns EWOULDBLOCK if the lock is still held after the timeout.
+func flock(ctx context.Context, f *os.File, timeout time.Duration) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
-	for give := time.Now().Add(deviceMax); ; {
-		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		switch {
-		case err == nil:
-			return nil
-		case !errors.Is(err, unix.EWOULDBLOCK):
-			return fmt.Errorf("locking %s: %w", f.Name(), err)
-		case time.Now().After(give):
-			return fmt.Errorf("%w: %s has been locked for %s; lslocks names who does it", ErrBusy, f.Name(), deviceMax)
+	for deadline := time.Now().Add(timeout); ; {
+		if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); !errors.Is(err, unix.EWOULDBLOCK) || time.Now().After(deadline) {
+			return err
 		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return fmt.Errorf("waiting for the lock on %s: %w", f.Name(), context.Cause(ctx))
+			return context.Cause(ctx)
 		}
 	}
 }

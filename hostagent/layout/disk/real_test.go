@@ -597,7 +597,7 @@ func TestKilledAnywhere(t *testing.T) {
 func (r *rig) free() {
 	r.t.Helper()
 	for {
-		l, err := lock(r.host.StateDir)
+		l, err := lock(r.t.Context(), r.host.StateDir)
 		if err == nil {
 			if err := l.Close(); err != nil {
 				r.t.Fatal(err)
@@ -691,7 +691,7 @@ func TestLockedMeanwhile(t *testing.T) {
 // run that started it. It was seen to fail with tools that are not handed the lock.
 func TestBusy(t *testing.T) {
 	dir := t.TempDir()
-	l, err := lock(dir)
+	l, err := lock(t.Context(), dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -706,14 +706,14 @@ func TestBusy(t *testing.T) {
 	if err := l.Close(); err != nil { // as when the run is killed
 		t.Fatal(err)
 	}
-	if _, err := lock(dir); !errors.Is(err, ErrBusy) {
+	if _, err := lock(t.Context(), dir); !errors.Is(err, ErrBusy) {
 		t.Errorf("%v, want ErrBusy: a tool is at work", err)
 	}
 	kill()
 	if err := tool.Wait(); err == nil {
 		t.Error("the tool was not killed")
 	}
-	again, err := lock(dir)
+	again, err := lock(t.Context(), dir)
 	if err != nil {
 		t.Fatal(err)
 	}
