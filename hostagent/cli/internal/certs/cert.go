@@ -235,7 +235,7 @@ var certCreateNodeCommand = command.Command{
 that clients reach it by. With -csr the key stays on the node: holdfast cert request made
 it there, and the certificate is written beside the request.
 
-Use --client-node for every node with server = false. Without it, whoever holds the
+Use --client-node for every node with server = false. Without it, anyone with the
 certificate can join the cluster as a server and receive all data.
 
   $ holdfast cert create-node web-1 10.0.1.1 --client-node --certs-dir=certs
