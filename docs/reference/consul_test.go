@@ -16,7 +16,7 @@ import (
 // An endpoint is one of Consul's, with its methods there. Lacks is what is served of it in part.
 type endpoint struct{ path, methods, lacks string }
 
-const askLeader = "only the leader does it"
+const askLeader = "leader only"
 
 // consulAPI are the endpoints of Consul's Community Edition, by its own chapters. Whether one is served is the router's to say.
 var consulAPI = []struct {
@@ -32,14 +32,14 @@ var consulAPI = []struct {
 		{"/v1/session/list", "GET", ""},
 		{"/v1/session/renew/ID", "PUT", ""},
 		{"/v1/txn", "PUT", ""},
-		{"/v1/snapshot", "GET PUT", "archives have a format of their own"},
+		{"/v1/snapshot", "GET PUT", "a different archive format"},
 	}},
 	{"Agent", []endpoint{
 		{"/v1/agent/self", "GET", "no `DebugConfig`, `Coord` and `xDS`"},
-		{"/v1/agent/members", "GET", "the cluster's own servers"},
+		{"/v1/agent/members", "GET", ""},
 		{"/v1/agent/version", "GET", ""},
-		{"/v1/agent/host", "GET", "the fields that matter most"},
-		{"/v1/agent/metrics", "GET", "[names of their own](metrics.md)"},
+		{"/v1/agent/host", "GET", "the main fields"},
+		{"/v1/agent/metrics", "GET", "[different names](metrics.md)"},
 		{"/v1/agent/metrics/stream", "GET", ""},
 		{"/v1/agent/monitor", "GET", ""},
 		{"/v1/agent/reload", "PUT", ""},
@@ -49,7 +49,7 @@ var consulAPI = []struct {
 		{"/v1/agent/maintenance", "PUT", ""},
 		{"/v1/agent/token/TYPE", "PUT", ""},
 		{"/v1/agent/checks", "GET", ""},
-		{"/v1/agent/check/register", "PUT", "checks over HTTP and TCP, and TTLs"},
+		{"/v1/agent/check/register", "PUT", "HTTP, TCP and TTL checks"},
 		{"/v1/agent/check/deregister/ID", "PUT", ""},
 		{"/v1/agent/check/pass/ID", "PUT", ""},
 		{"/v1/agent/check/warn/ID", "PUT", ""},
@@ -57,7 +57,7 @@ var consulAPI = []struct {
 		{"/v1/agent/check/update/ID", "PUT", ""},
 		{"/v1/agent/services", "GET", ""},
 		{"/v1/agent/service/ID", "GET", ""},
-		{"/v1/agent/service/register", "PUT", "no services of a mesh; checks over HTTP and TCP, and TTLs"},
+		{"/v1/agent/service/register", "PUT", "no mesh services; HTTP, TCP and TTL checks"},
 		{"/v1/agent/service/deregister/ID", "PUT", ""},
 		{"/v1/agent/service/maintenance/ID", "PUT", ""},
 		{"/v1/agent/health/service/id/ID", "GET", ""},
@@ -97,7 +97,7 @@ var consulAPI = []struct {
 	{"Operators", []endpoint{
 		{"/v1/status/leader", "GET", ""},
 		{"/v1/status/peers", "GET", ""},
-		{"/v1/operator/autopilot/configuration", "GET PUT", "the rules are built in: PUT changes none"},
+		{"/v1/operator/autopilot/configuration", "GET PUT", "the rules are built in and cannot be changed"},
 		{"/v1/operator/autopilot/health", "GET", ""},
 		{"/v1/operator/autopilot/state", "GET", ""},
 		{"/v1/operator/raft/configuration", "GET", ""},

@@ -98,14 +98,22 @@ func metrics(*testing.T) string {
 // subcommand is a line of a help text that names a command.
 var subcommand = regexp.MustCompile(`(?m)^ {4}([a-z][a-z-]*) {2,}\S`)
 
-// commands is the help of every command, the way that a user gets it.
+// option is one flag in a help text, with its description.
+var option = regexp.MustCompile(`(?m)^  (-\S+).*\n(?:    \t.*\n)+`)
+
+// connectionFlags are shared by all commands that call a node.
+var connectionFlags = []string{"-ca-file", "-client-cert", "-client-key", "-datacenter", "-http-addr", "-tls-server-name", "-token-file"}
+
+// commands renders the help of every command, and lists the connection options only once.
 func commands(t *testing.T) string {
+	connection := connectionOptions(t)
 	var b strings.Builder
+	fmt.Fprintf(&b, "## Connection options\n\n```text\n%s```\n\n", strings.Join(connection, ""))
 	var add func(name []string)
 	add = func(name []string) {
 		text := help(t, name)
 		if len(name) > 0 {
-			fmt.Fprintf(&b, "## holdfast %s\n\n```text\n%s\n```\n\n", strings.Join(name, " "), strings.TrimSpace(text))
+			fmt.Fprintf(&b, "## holdfast %s\n\n```text\n%s\n```\n\n", strings.Join(name, " "), strings.TrimSpace(abridge(text, connection)))
 		}
 		_, list, ok := strings.Cut(text, "ommands") // "Available commands are:" or "Subcommands:"
 		if !ok {
@@ -117,6 +125,35 @@ func commands(t *testing.T) string {
 	}
 	add(nil)
 	return b.String()
+}
+
+// connectionOptions returns the help entries of connectionFlags.
+func connectionOptions(t *testing.T) []string {
+	t.Helper()
+	var entries []string
+	for _, m := range option.FindAllStringSubmatch(help(t, []string{"kv", "get"}), -1) {
+		if slices.Contains(connectionFlags, m[1]) {
+			entries = append(entries, m[0])
+		}
+	}
+	if len(entries) != len(connectionFlags) {
+		t.Fatalf("holdfast kv get has the options %q, want one for each of %q", entries, connectionFlags)
+	}
+	return entries
+}
+
+// abridge replaces the connection options of a help text with a reference to them.
+// A text that lacks one of them, or describes it differently, is returned unchanged.
+func abridge(text string, connection []string) string {
+	short := text
+	for _, entry := range connection {
+		before, after, ok := strings.Cut(short, entry)
+		if !ok {
+			return text
+		}
+		short = before + after
+	}
+	return strings.Replace(short, "\nOptions:\n\n", "\nOptions:\n\n  [connection options]\n", 1)
 }
 
 func help(t *testing.T, name []string) string {
