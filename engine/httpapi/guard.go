@@ -61,18 +61,27 @@ func (g *guard) identity(ctx context.Context, c Consistency) (*acl.Identity, err
 // Apply is Backend's.
 func (g *guard) Apply(ctx context.Context, partition string, cmd kv.Command) (kv.Result, error) {
 	id, err := g.identity(ctx, Default)
-	if err == nil && id != nil {
-		err = g.mayApply(ctx, id, partition, &cmd)
-	}
 	if err != nil {
 		return kv.Result{}, err
 	}
-	res, err := g.backend.Apply(ctx, partition, cmd)
+	res, err := g.applyAs(ctx, id, partition, cmd)
 	relay.SetFinal(ctx, err == nil)
 	if err == nil && id != nil && cmd.HasTxn() {
 		res.Message = string(readable(ctx, id, []byte(res.Message)))
 	}
 	return res, err
+}
+
+func (g *guard) applyAs(ctx context.Context, id *acl.Identity, partition string, cmd kv.Command) (kv.Result, error) {
+	if cmd.Op == kv.OpCatalog && !ownsCatalog(id) {
+		return g.changeCatalog(ctx, id, partition, cmd)
+	}
+	if id != nil {
+		if err := g.mayApply(ctx, id, partition, &cmd); err != nil {
+			return kv.Result{}, err
+		}
+	}
+	return g.backend.Apply(ctx, partition, cmd)
 }
 
 func (g *guard) mayApply(ctx context.Context, id *acl.Identity, partition string, cmd *kv.Command) error {
@@ -147,6 +156,10 @@ func (g *guard) mayTransact(ctx context.Context, id *acl.Identity, partition str
 			return err
 		}
 	}
+	return mayDoAll(id, state, ops)
+}
+
+func mayDoAll(id *acl.Identity, state kv.Catalog, ops []kv.TxnOp) error {
 	var refused denials
 	for i := range ops {
 		if err := mayDo(id, state, &ops[i]); err != nil {

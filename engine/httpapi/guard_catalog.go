@@ -5,11 +5,14 @@ package httpapi
 
 import (
 	"context"
+	"fmt"
+	"net/http"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -26,15 +29,50 @@ func (g *guard) Catalog(ctx context.Context, partition string, c Consistency) (a
 	return acl.View{All: all, ID: id, Hidden: func() { hide(ctx) }}, m, err
 }
 
+// maxCatalogAttempts limits how often a write is authorized again because others have changed the same entries.
+const maxCatalogAttempts = 100
+
+// changeCatalog applies a transaction on the catalog. Its permissions depend on who owns the entries that it replaces, so
+// it is applied only if those are still the ones that were checked, and is checked again otherwise.
+func (g *guard) changeCatalog(ctx context.Context, id *acl.Identity, partition string, cmd kv.Command) (kv.Result, error) {
+	ops, err := kv.TxnOps(cmd.Value)
+	if err != nil {
+		return kv.Result{}, err
+	}
+	for range maxCatalogAttempts {
+		state, err := g.newest(ctx, partition)
+		if err == nil {
+			err = mayDoAll(id, state, ops)
+		}
+		if err != nil {
+			return kv.Result{}, err
+		}
+		pinned := state.Pin(ops)
+		cmd.Value = kv.AppendTxn(nil, pinned)
+		res, err := g.backend.Apply(ctx, partition, cmd)
+		if err != nil || res.OK {
+			return res, err
+		}
+		if relay.Retried(ctx) { // this may be the result of another server's first attempt, which it then repeated
+			return kv.Result{}, fmt.Errorf("%w: read the catalog to find out whether it was applied", ErrOutcomeUnknown)
+		}
+		if done, err := kv.DecodeTxnResult([]byte(res.Message)); err != nil || !state.Outdated(pinned, done.Errors) {
+			return res, nil //nolint:nilerr // the handler reports the result
+		}
+	}
+	return kv.Result{}, &statusError{http.StatusTooManyRequests, "other requests keep changing the same catalog entries, and this one was not applied. Retry later"}
+}
+
+// ownsCatalog reports whether an identity may write every entry of the catalog, whatever its state.
+func ownsCatalog(id *acl.Identity) bool {
+	return id.MayAll(acl.Node, "", acl.Write) && id.MayAll(acl.Service, "", acl.Write)
+}
+
 // mayCatalog tells whether an operation on the catalog may be done. A service is its name's; of its ID the state knows that.
 func mayCatalog(id *acl.Identity, state kv.Catalog, about *kv.About, access acl.Access) error {
 	service := func(of string) string {
-		for _, s := range state.ServicesOf(about.Node) {
-			if checks.SameID(s.ID, of) {
-				return s.Service
-			}
-		}
-		return ""
+		s, _ := state.ServiceOf(about.Node, of)
+		return s.Service
 	}
 	owner := func(name string) error { // who has the service, or the node where there is none
 		if name == "" {
@@ -49,7 +87,7 @@ func mayCatalog(id *acl.Identity, state kv.Catalog, about *kv.About, access acl.
 		if writes && found && checks.SameID(was.Node, about.Node) && (about.IfNew || sameNode(was, next)) {
 			return nil // it changes nothing
 		}
-		if other, taken := nodeWithID(state, next.ID); taken { // the registration deletes that node
+		if other, taken := state.NodeWithID(next.ID); taken { // the registration deletes that node
 			if err := id.Check(acl.Node, other.Node, access); err != nil {
 				return err
 			}
@@ -76,27 +114,10 @@ func mayCatalog(id *acl.Identity, state kv.Catalog, about *kv.About, access acl.
 			}
 		}
 	}
-	for _, was := range state.ChecksOf(about.Node) {
-		if checks.SameID(was.CheckID, about.ID) {
-			return owner(was.ServiceName)
-		}
+	if was, ok := state.CheckOf(about.Node, about.ID); ok {
+		return owner(was.ServiceName)
 	}
 	return nil
-}
-
-func nodeWithID(state kv.Catalog, id string) (api.Node, bool) {
-	if id == "" {
-		return api.Node{}, false
-	}
-	if n, found := state.Node(id); !found || checks.SameID(n.ID, id) {
-		return n, found
-	}
-	for _, n := range state.Nodes() { // another node has the ID as its name
-		if checks.SameID(n.ID, id) {
-			return n, true
-		}
-	}
-	return api.Node{}, false
 }
 
 func sameNode(a, b api.Node) bool {

@@ -18,8 +18,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi/httpapitest"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/revocation"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // with returns another node of the same cluster.
@@ -74,6 +76,43 @@ func TestRegistrationNeedsPermissionOnWhatItReplaces(t *testing.T) {
 		} else {
 			g.expect(tc.request, b, tc.body, http.StatusForbidden, `write' on "`+tc.lacks+`"`)
 		}
+	}
+}
+
+// overtaken runs a function between the authorization of the next write and its log entry.
+type overtaken struct {
+	*httpapitest.Memory
+	first func()
+}
+
+func (b *overtaken) Apply(ctx context.Context, partition string, cmd kv.Command) (kv.Result, error) {
+	first := b.first
+	b.first = func() {}
+	first()
+	return b.Memory.Apply(ctx, partition, cmd)
+}
+
+func TestRegistrationIsAuthorizedAtomically(t *testing.T) {
+	const register = "PUT /v1/catalog/register"
+	entry := func(name string) string {
+		return `{"Node": "host", "Address": "10.0.0.1", "Service": {"ID": "db", "Service": "` + name + `"}}`
+	}
+	for _, tc := range []struct {
+		request, body, concurrent string
+		status                    int
+		remains                   string
+	}{
+		{register, entry("b-db"), "a-db", http.StatusForbidden, "a-db"},
+		{"PUT /v1/catalog/deregister", `{"Node": "host", "ServiceID": "db"}`, "a-db", http.StatusForbidden, "a-db"},
+		{register, entry("b-db"), "b-other", http.StatusOK, "b-db"},
+	} {
+		g := startGuarded(t, "deny")
+		b := g.token("b", `service_prefix "b-" { policy = "write" }`)
+		g.do(register, `{"Node": "host", "Address": "10.0.0.1"}`)
+		slow := *g
+		slow.Handler = httpapi.NewHandler(httpapi.Config{Access: g.access, Backend: &overtaken{g.access.Memory, func() { g.do(register, entry(tc.concurrent)) }}})
+		slow.expect(tc.request, b, tc.body, tc.status, "")
+		g.expect("GET /v1/catalog/node/host", g.first, "", http.StatusOK, tc.remains)
 	}
 }
 

@@ -94,6 +94,30 @@ func (c Catalog) Node(name string) (api.Node, bool) {
 	return c.node(r), true
 }
 
+// NodeWithID returns the node that has an ID.
+func (c Catalog) NodeWithID(id string) (api.Node, bool) {
+	if name := c.v.nodeOfID([]byte(lower(id))); name != nil {
+		return c.Node(string(name))
+	}
+	return api.Node{}, false
+}
+
+// ServiceOf returns one service of a node, by its ID.
+func (c Catalog) ServiceOf(node, id string) (api.NodeService, bool) {
+	if r := c.v.tables[tableServices].get([]byte(catalogName(node, id))); r != nil {
+		return c.service(r), true
+	}
+	return api.NodeService{}, false
+}
+
+// CheckOf returns one check of a node, by its ID.
+func (c Catalog) CheckOf(node, id string) (api.HealthCheck, bool) {
+	if r := c.v.tables[tableChecks].get([]byte(catalogName(node, id))); r != nil {
+		return c.check(r, nil), true
+	}
+	return api.HealthCheck{}, false
+}
+
 // ServicesOf are the services of a node, in order of ID.
 func (c Catalog) ServicesOf(node string) []api.NodeService {
 	var all []api.NodeService
