@@ -8,7 +8,6 @@ import (
 	"context"
 	"maps"
 	"net/http"
-	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
@@ -33,17 +32,17 @@ func (h *handler) local(ctx context.Context) (own, error) {
 	return own{h.services, ctx, id, h.backend.Stores().Node}, err
 }
 
-// owner checks a right on a service, or on the node where there is none of that ID.
-func (o own) owner(service string, a acl.Access) error {
-	services, _ := o.agent.Services()
-	if s, ok := services[service]; ok {
-		return o.id.Check(acl.Service, s.Service, a)
+// owner checks a permission on a service, or on the node if the name is empty.
+func (o own) owner(name string, a acl.Access) error {
+	if name == "" {
+		return o.id.Check(acl.Node, o.node, a)
 	}
-	return o.id.Check(acl.Node, o.node, a)
+	return o.id.Check(acl.Service, name, a)
 }
 
-func (o own) ownerOfCheck(check string) error {
-	return o.owner(o.agent.Checks()[check].ServiceID, acl.Write)
+// mayWrite requires write on the service with an ID, or on the node if there is no such service.
+func (o own) mayWrite(has checks.Owners, service string) error {
+	return o.owner(has.ServiceName(service), acl.Write)
 }
 
 func (o own) Services() (map[string]api.NodeService, <-chan struct{}) {
@@ -73,7 +72,7 @@ func (o own) Checks() map[string]api.HealthCheck {
 	}
 	all = maps.Clone(all)
 	maps.DeleteFunc(all, func(_ string, c api.HealthCheck) bool {
-		hidden := o.owner(c.ServiceID, acl.Read) != nil
+		hidden := o.owner(c.ServiceName, acl.Read) != nil
 		if hidden {
 			hide(o.ctx)
 		}
@@ -82,44 +81,39 @@ func (o own) Checks() map[string]api.HealthCheck {
 	return all
 }
 
-// mayReplaceService requires write on each service whose catalog entry has this ID.
-func (o own) mayReplaceService(id string) error {
-	if checks.SameID(id, contract.ServersName) {
-		if err := o.id.Check(acl.Service, contract.ServersName, acl.Write); err != nil {
-			return err
-		}
+// permit returns nil without ACLs, because some checks search all entries of the node.
+func (o own) permit(check checks.Permit) checks.Permit {
+	if o.id == nil {
+		return nil
 	}
-	services, _ := o.agent.Services()
-	for other, s := range services {
-		if checks.SameID(other, id) {
-			if err := o.id.Check(acl.Service, s.Service, acl.Write); err != nil {
-				return err
-			}
+	return check
+}
+
+// mayReplaceService requires write on each service whose catalog entry has this ID.
+func (o own) mayReplaceService(has checks.Owners, id string) error {
+	names := has.NamesOfServices(id)
+	if checks.SameID(id, contract.ServersName) {
+		names = append(names, contract.ServersName)
+	}
+	for _, name := range names {
+		if err := o.owner(name, acl.Write); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
 // mayReplaceChecks requires write on the owner of each check whose catalog entry has one of these IDs, or may get it.
-func (o own) mayReplaceChecks(ids ...string) error {
-	if o.id == nil {
-		return nil
-	}
-	owners := map[string]bool{} // IDs of services, and the empty string for the node
-	existing := o.agent.Checks()
+func (o own) mayReplaceChecks(has checks.Owners, ids ...string) error {
 	for _, id := range ids {
+		owners := has.ServicesOfChecks(id) // the empty string stands for the node
 		if service, reserved := checks.MaintenanceOf(id); reserved || checks.SameID(id, contract.SerfHealth) {
-			owners[service] = true
+			owners = append(owners, service)
 		}
-		for other, c := range existing {
-			if checks.SameID(other, id) {
-				owners[c.ServiceID] = true
+		for _, service := range owners {
+			if err := o.mayWrite(has, service); err != nil {
+				return err
 			}
-		}
-	}
-	for _, service := range slices.Sorted(maps.Keys(owners)) {
-		if err := o.owner(service, acl.Write); err != nil {
-			return err
 		}
 	}
 	return nil
@@ -130,43 +124,36 @@ func (o own) AddService(ctx context.Context, s api.NodeService, defs []checks.De
 	for i := range defs {
 		checkIDs[i] = checks.CheckID(id, defs, i)
 	}
-	if err := cmp.Or(o.id.Check(acl.Service, s.Service, acl.Write), o.mayReplaceService(id), o.mayReplaceChecks(checkIDs...)); err != nil {
+	if err := o.id.Check(acl.Service, s.Service, acl.Write); err != nil {
 		return err
 	}
-	return o.agent.AddService(ctx, s, defs, replace)
+	return o.agent.AddService(ctx, s, defs, replace, o.permit(func(has checks.Owners) error {
+		return cmp.Or(o.mayReplaceService(has, id), o.mayReplaceChecks(has, checkIDs...))
+	}))
 }
 
 func (o own) RemoveService(ctx context.Context, id string) error {
-	if err := cmp.Or(o.owner(id, acl.Write), o.mayReplaceService(id)); err != nil {
-		return err
-	}
-	return o.agent.RemoveService(ctx, id)
+	return o.agent.RemoveService(ctx, id, o.permit(func(has checks.Owners) error {
+		return cmp.Or(o.mayWrite(has, id), o.mayReplaceService(has, id))
+	}))
 }
 
 func (o own) AddCheck(ctx context.Context, d checks.Definition) error {
-	if err := cmp.Or(o.owner(d.ServiceID, acl.Write), o.mayReplaceChecks(cmp.Or(d.CheckID, d.Name))); err != nil {
-		return err
-	}
-	return o.agent.AddCheck(ctx, d)
+	return o.agent.AddCheck(ctx, d, o.permit(func(has checks.Owners) error {
+		return cmp.Or(o.mayWrite(has, d.ServiceID), o.mayReplaceChecks(has, cmp.Or(d.CheckID, d.Name)))
+	}))
 }
 
 func (o own) RemoveCheck(ctx context.Context, id string) error {
-	if err := cmp.Or(o.ownerOfCheck(id), o.mayReplaceChecks(id)); err != nil {
-		return err
-	}
-	return o.agent.RemoveCheck(ctx, id)
+	return o.agent.RemoveCheck(ctx, id, o.permit(func(has checks.Owners) error {
+		return cmp.Or(o.mayWrite(has, has.ServiceOfCheck(id)), o.mayReplaceChecks(has, id))
+	}))
 }
 
 func (o own) Update(id, status, output string) error {
-	if err := o.ownerOfCheck(id); err != nil {
-		return err
-	}
-	return o.agent.Update(id, status, output)
+	return o.agent.Update(id, status, output, o.permit(func(has checks.Owners) error { return o.mayWrite(has, has.ServiceOfCheck(id)) }))
 }
 
 func (o own) Maintain(ctx context.Context, service string, on bool, reason string) error {
-	if err := o.owner(service, acl.Write); err != nil {
-		return err
-	}
-	return o.agent.Maintain(ctx, service, on, reason)
+	return o.agent.Maintain(ctx, service, on, reason, o.permit(func(has checks.Owners) error { return o.mayWrite(has, service) }))
 }

@@ -9,12 +9,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // A Refusal is why the agent does not do what a client asks for, in Consul's words.
@@ -135,21 +137,17 @@ func (a *Agent) Close(ctx context.Context) error {
 
 // AddService registers a service with its checks, in the place of one with that ID. Other checks that the service had
 // stay, unless they are to be replaced.
-func (a *Agent) AddService(ctx context.Context, s api.NodeService, defs []Definition, replace bool) error {
+func (a *Agent) AddService(ctx context.Context, s api.NodeService, defs []Definition, replace bool, may Permit) error {
 	s.ID = cmp.Or(s.ID, s.Service)
-	if s.Service == "" {
-		return refuse("Missing service name")
-	}
+	invalid := a.validateService(&s)
 	for i := range defs {
 		d := &defs[i]
 		d.ServiceID, d.CheckID = s.ID, CheckID(s.ID, defs, i)
 		d.Name = cmp.Or(d.Name, fmt.Sprintf("Service '%s' check", s.Service))
-		if err := a.admit(d); err != nil {
-			return err
-		}
+		invalid = cmp.Or(invalid, a.admit(d))
 	}
 	a.mu.Lock()
-	if err := a.admitLocked(s.ID, defs...); err != nil {
+	if err := cmp.Or(a.permitLocked(may), invalid, a.admitLocked(s.ID, defs...)); err != nil {
 		a.mu.Unlock()
 		return err
 	}
@@ -174,15 +172,34 @@ func (a *Agent) admit(d *Definition) error {
 	if a.cfg.TTLOnly && (d.HTTP != "" || d.TCP != "") {
 		return refuse("Invalid check: %s", probesForbidden)
 	}
-	return d.validate()
+	if err := d.validate(); err != nil {
+		return err
+	}
+	h := d.health()
+	h.Node = a.cfg.Node
+	if _, err := kv.CheckOp(kv.VerbSetCheck, h, 0); err != nil {
+		return refuse("Invalid check: %v", err)
+	}
+	return nil
+}
+
+// validateService refuses a service that the catalog would never accept.
+func (a *Agent) validateService(s *api.NodeService) error {
+	if s.Service == "" {
+		return refuse("Missing service name")
+	}
+	if _, err := kv.ServiceOp(kv.VerbSetService, a.cfg.Node, *s, 0); err != nil {
+		return refuse("Invalid service: %v", err)
+	}
+	return nil
 }
 
 // RemoveService takes a service out, with its checks.
-func (a *Agent) RemoveService(ctx context.Context, id string) error {
+func (a *Agent) RemoveService(ctx context.Context, id string, may Permit) error {
 	a.mu.Lock()
-	if _, ok := a.mu.services[id]; !ok {
+	if err := cmp.Or(a.permitLocked(may), a.requireServiceLocked(id)); err != nil {
 		a.mu.Unlock()
-		return unknownService(id)
+		return err
 	}
 	for check, c := range a.mu.checks {
 		if c.def.ServiceID == id {
@@ -197,18 +214,22 @@ func (a *Agent) RemoveService(ctx context.Context, id string) error {
 	return a.save(ctx, id)
 }
 
-// AddCheck registers a check of the node, or of the service that it names.
-func (a *Agent) AddCheck(ctx context.Context, d Definition) error {
-	d.CheckID = cmp.Or(d.CheckID, d.Name)
-	if err := a.admit(&d); err != nil {
-		return err
+func (a *Agent) requireServiceLocked(id string) error {
+	if _, ok := a.mu.services[id]; !ok {
+		return unknownService(id)
 	}
+	return nil
+}
+
+// AddCheck registers a check of the node, or of the service that it names.
+func (a *Agent) AddCheck(ctx context.Context, d Definition, may Permit) error {
+	d.CheckID = cmp.Or(d.CheckID, d.Name)
+	invalid := a.admit(&d)
 	a.mu.Lock()
 	if _, ok := a.mu.services[d.ServiceID]; d.ServiceID != "" && !ok {
-		a.mu.Unlock()
-		return unknown("ServiceID %q does not exist", d.ServiceID)
+		invalid = cmp.Or(invalid, unknown("ServiceID %q does not exist", d.ServiceID))
 	}
-	if err := a.admitLocked(d.ServiceID, d); err != nil {
+	if err := cmp.Or(a.permitLocked(may), invalid, a.admitLocked(d.ServiceID, d)); err != nil {
 		a.mu.Unlock()
 		return err
 	}
@@ -219,12 +240,12 @@ func (a *Agent) AddCheck(ctx context.Context, d Definition) error {
 }
 
 // RemoveCheck takes a check out.
-func (a *Agent) RemoveCheck(ctx context.Context, id string) error {
+func (a *Agent) RemoveCheck(ctx context.Context, id string, may Permit) error {
 	a.mu.Lock()
 	c := a.mu.checks[id]
-	if c == nil {
+	if err := a.permitLocked(may); err != nil || c == nil {
 		a.mu.Unlock()
-		return unknownCheck(id)
+		return cmp.Or(err, unknownCheck(id))
 	}
 	a.dropLocked(id)
 	a.touchLocked(c.def.ServiceID)
@@ -233,14 +254,15 @@ func (a *Agent) RemoveCheck(ctx context.Context, id string) error {
 }
 
 // Update has a TTL check say how it is, for its TTL.
-func (a *Agent) Update(id, status, output string) error {
-	if !slices.Contains([]string{api.HealthPassing, api.HealthWarning, api.HealthCritical}, status) {
-		return refuse("Invalid check status: '%s'", status)
-	}
+func (a *Agent) Update(id, status, output string, may Permit) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	c := a.mu.checks[id]
-	switch {
+	switch err := a.permitLocked(may); {
+	case err != nil:
+		return err
+	case !slices.Contains([]string{api.HealthPassing, api.HealthWarning, api.HealthCritical}, status):
+		return refuse("Invalid check status: '%s'", status)
 	case c == nil:
 		return unknownCheck(id)
 	case c.def.TTL == 0:
@@ -286,7 +308,7 @@ func (a *Agent) startLocked(d Definition, status, output string) {
 // setLocked takes in how a check is.
 func (a *Agent) setLocked(c *check, status, output string) {
 	if len(output) > maxOutput {
-		output = output[:maxOutput]
+		output = strings.Clone(output[:maxOutput]) // a substring would retain all of it
 	}
 	was := c.status
 	c.status, c.output = status, output

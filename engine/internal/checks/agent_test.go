@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -44,8 +45,11 @@ func newMemory(t *testing.T) *memory {
 }
 
 func (c *memory) apply(cmd kv.Command, err error) error {
-	if err != nil || c.away.Load() {
-		return errors.Join(err, errAway)
+	if err != nil {
+		return err
+	}
+	if c.away.Load() {
+		return errAway
 	}
 	c.turn.Lock()
 	defer c.turn.Unlock()
@@ -111,16 +115,16 @@ func TestTTL(t *testing.T) {
 		dir := t.TempDir() + "/services"
 		a := open(t, dir, c, nil)
 		ttl := Definition{TTL: Duration(10 * time.Second), DeregisterCriticalServiceAfter: Duration(time.Second)}
-		if err := a.AddService(t.Context(), api.NodeService{Service: "web"}, []Definition{ttl}, false); err != nil {
+		if err := a.AddService(t.Context(), api.NodeService{Service: "web"}, []Definition{ttl}, false, nil); err != nil {
 			t.Fatal(err)
 		}
 		want(t, c, "at first", "web service:web=critical")
-		if err := a.Update("service:web", "passing", "fine"); err != nil {
+		if err := a.Update("service:web", "passing", "fine", nil); err != nil {
 			t.Fatal(err)
 		}
 		want(t, c, "renewed", "web service:web=passing")
 		time.Sleep(9 * time.Second)
-		if err := a.Update("service:web", "warning", "slow"); err != nil {
+		if err := a.Update("service:web", "warning", "slow", nil); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(9 * time.Second)
@@ -158,12 +162,12 @@ func TestCompare(t *testing.T) {
 		c := newMemory(t)
 		a := open(t, t.TempDir()+"/services", c, nil)
 		add := func(id string) {
-			if err := a.AddService(t.Context(), api.NodeService{ID: id, Service: "web"}, nil, false); err != nil {
+			if err := a.AddService(t.Context(), api.NodeService{ID: id, Service: "web"}, nil, false, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
 		add("one")
-		if err := a.AddCheck(t.Context(), Definition{Name: "disk", Status: "passing"}); err != nil {
+		if err := a.AddCheck(t.Context(), Definition{Name: "disk", Status: "passing"}, nil); err != nil {
 			t.Fatal(err)
 		}
 		want(t, c, "at first", "one disk=passing")
@@ -179,21 +183,21 @@ func TestCompare(t *testing.T) {
 		want(t, c, "changed by others", "one disk=passing")
 		c.away.Store(true)
 		add("two")
-		if err := a.RemoveService(t.Context(), "one"); err != nil {
+		if err := a.RemoveService(t.Context(), "one", nil); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
 		c.away.Store(false)
 		time.Sleep(retryAfter)
 		want(t, c, "back again", "two disk=passing")
-		if err := a.Maintain(t.Context(), "two", true, "why"); err != nil {
+		if err := a.Maintain(t.Context(), "two", true, "why", nil); err != nil {
 			t.Fatal(err)
 		}
 		want(t, c, "in maintenance", "two _service_maintenance:two=critical disk=passing")
 		if got := Worst(slices.Collect(maps.Values(a.Checks()))); got != Maintenance {
 			t.Errorf("in maintenance: %s", got)
 		}
-		if err := a.Maintain(t.Context(), "two", false, ""); err != nil {
+		if err := a.Maintain(t.Context(), "two", false, "", nil); err != nil {
 			t.Fatal(err)
 		}
 		want(t, c, "after it", "two disk=passing")
@@ -215,7 +219,7 @@ func TestIntervals(t *testing.T) {
 			return results[n-1], fmt.Sprint(n)
 		})
 		if err := a.AddCheck(t.Context(), Definition{Name: "c", HTTP: "http://127.0.0.1", Interval: Duration(10 * time.Second),
-			SuccessBeforePassing: 2, FailuresBeforeWarning: 2, FailuresBeforeCritical: 3}); err != nil {
+			SuccessBeforePassing: 2, FailuresBeforeWarning: 2, FailuresBeforeCritical: 3}, nil); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
@@ -277,19 +281,56 @@ func TestRefusals(t *testing.T) {
 	a := open(t, t.TempDir()+"/services", c, nil)
 	defer func() { _ = a.Close(t.Context()) }()
 	for name, err := range map[string]error{
-		"no name":          a.AddCheck(t.Context(), Definition{TTL: 1}),
-		"no interval":      a.AddCheck(t.Context(), Definition{Name: "x", HTTP: "http://127.0.0.1"}),
-		"two at once":      a.AddCheck(t.Context(), Definition{Name: "x", TTL: 1, TCP: "127.0.0.1:1", Interval: 1}),
-		"nobody's status":  a.AddCheck(t.Context(), Definition{Name: "x", Status: "fine"}),
-		"no such service":  a.AddCheck(t.Context(), Definition{Name: "x", ServiceID: "none"}),
-		"service, no name": a.AddService(t.Context(), api.NodeService{ID: "x"}, nil, false),
-		"to remove":        a.RemoveService(t.Context(), "none"),
-		"a check":          a.RemoveCheck(t.Context(), "none"),
-		"to renew":         a.Update("none", "passing", ""),
-		"to maintain":      a.Maintain(t.Context(), "none", true, ""),
+		"no name":          a.AddCheck(t.Context(), Definition{TTL: 1}, nil),
+		"no interval":      a.AddCheck(t.Context(), Definition{Name: "x", HTTP: "http://127.0.0.1"}, nil),
+		"two at once":      a.AddCheck(t.Context(), Definition{Name: "x", TTL: 1, TCP: "127.0.0.1:1", Interval: 1}, nil),
+		"nobody's status":  a.AddCheck(t.Context(), Definition{Name: "x", Status: "fine"}, nil),
+		"no such service":  a.AddCheck(t.Context(), Definition{Name: "x", ServiceID: "none"}, nil),
+		"service, no name": a.AddService(t.Context(), api.NodeService{ID: "x"}, nil, false, nil),
+		"to remove":        a.RemoveService(t.Context(), "none", nil),
+		"a check":          a.RemoveCheck(t.Context(), "none", nil),
+		"to renew":         a.Update("none", "passing", "", nil),
+		"to maintain":      a.Maintain(t.Context(), "none", true, "", nil),
 	} {
 		if _, ok := errors.AsType[*Refusal](err); !ok {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+}
+
+// What the catalog would never accept is refused and not kept. If an older version kept it, it blocks no other service.
+func TestOversizedEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, dir, long := newMemory(t), t.TempDir(), strings.Repeat("a", 256)
+		large := strings.Repeat("x", 64<<10)
+		a := open(t, dir, c, nil)
+		for name, err := range map[string]error{
+			"long ID":       a.AddService(t.Context(), api.NodeService{ID: long, Service: "web"}, nil, false, nil),
+			"large service": a.AddService(t.Context(), api.NodeService{Service: "web", Tags: []string{large}}, nil, false, nil),
+			"large check":   a.AddService(t.Context(), api.NodeService{Service: "web"}, []Definition{{Notes: large}}, false, nil),
+			"long check ID": a.AddCheck(t.Context(), Definition{Name: long}, nil),
+			"not permitted": a.AddService(t.Context(), api.NodeService{Service: "web"}, nil, false, func(Owners) error { return refuse("denied") }),
+		} {
+			if _, ok := errors.AsType[*Refusal](err); !ok {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+		files, _ := os.ReadDir(dir)
+		if services, _ := a.Services(); len(services)+len(a.Checks())+len(files) > 0 {
+			t.Errorf("the node has %d services, %d checks and %d files", len(services), len(a.Checks()), len(files))
+		}
+
+		old := fmt.Sprintf(`{"Version": 1, "Service": {"ID": %q, "Service": "old"}}`, long)
+		if err := errors.Join(a.Close(t.Context()), os.WriteFile(a.fileOf(long), []byte(old), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		a = open(t, dir, c, nil)
+		if err := a.AddService(t.Context(), api.NodeService{Service: "web"}, nil, false, nil); err != nil {
+			t.Fatal(err)
+		}
+		want(t, c, "after an invalid service", "web")
+		if err := a.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	})
 }

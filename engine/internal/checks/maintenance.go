@@ -22,25 +22,25 @@ const (
 )
 
 // Maintain has a service be critical for a reason, or with an empty ID the whole node, until it is switched off again.
-func (a *Agent) Maintain(ctx context.Context, service string, on bool, reason string) error {
+func (a *Agent) Maintain(ctx context.Context, service string, on bool, reason string, may Permit) error {
 	d := Definition{
 		CheckID: nodeMaintenance, Name: "Node Maintenance Mode", Status: api.HealthCritical,
 		Notes: cmp.Or(reason, "Maintenance mode is enabled for this node, but no reason was provided. This is a default message."),
 	}
 	if service != "" {
 		a.mu.Lock()
-		_, ok := a.mu.services[service]
+		err := cmp.Or(a.permitLocked(may), a.requireServiceLocked(service))
 		a.mu.Unlock()
-		if !ok {
-			return unknownService(service)
+		if err != nil {
+			return err
 		}
 		d.CheckID, d.Name, d.ServiceID = serviceMaintenance+service, "Service Maintenance Mode", service
 		d.Notes = cmp.Or(reason, "Maintenance mode is enabled for this service, but no reason was provided. This is a default message.")
 	}
 	if on {
-		return a.AddCheck(ctx, d)
+		return a.AddCheck(ctx, d, may)
 	}
-	err := a.RemoveCheck(ctx, d.CheckID)
+	err := a.RemoveCheck(ctx, d.CheckID, may)
 	if _, off := errors.AsType[*Refusal](err); off {
 		return nil
 	}

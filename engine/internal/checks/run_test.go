@@ -37,7 +37,7 @@ func TestTTLOnly(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(a.AddCheck(t.Context(), page), a.Close(t.Context())); err != nil {
+		if err := errors.Join(a.AddCheck(t.Context(), page, nil), a.Close(t.Context())); err != nil {
 			t.Fatal(err)
 		}
 
@@ -50,12 +50,12 @@ func TestTTLOnly(t *testing.T) {
 		if stored := a.Checks()["page"]; stored.Status != api.HealthCritical || stored.Output != probesForbidden {
 			t.Errorf("the stored check: %+v", stored)
 		}
-		for _, err := range []error{a.AddCheck(t.Context(), page), a.AddService(t.Context(), api.NodeService{Service: "web"}, []Definition{page}, false)} {
+		for _, err := range []error{a.AddCheck(t.Context(), page, nil), a.AddService(t.Context(), api.NodeService{Service: "web"}, []Definition{page}, false, nil)} {
 			if _, refused := errors.AsType[*Refusal](err); !refused {
 				t.Errorf("a new HTTP check: %v", err)
 			}
 		}
-		if err := a.AddCheck(t.Context(), Definition{Name: "ttl", TTL: Duration(time.Hour)}); err != nil {
+		if err := a.AddCheck(t.Context(), Definition{Name: "ttl", TTL: Duration(time.Hour)}, nil); err != nil {
 			t.Error(err)
 		}
 	})

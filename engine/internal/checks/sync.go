@@ -189,7 +189,7 @@ func (a *Agent) reap() {
 	}
 	a.mu.Unlock()
 	for id := range due {
-		err := a.RemoveService(a.ctx, id)
+		err := a.RemoveService(a.ctx, id, nil)
 		a.cfg.Logger.Info("a service was critical for too long, and is taken out", "service", id, "error", err)
 	}
 }
