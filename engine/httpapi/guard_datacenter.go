@@ -5,6 +5,7 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -128,52 +129,65 @@ func (w *reauthorizing) FlushError() error {
 // Unwrap is for http.ResponseController.
 func (w *reauthorizing) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// mayForward authorizes a request for another datacenter. This node has neither that cluster's state nor a way to filter
-// its response, so it requires permission on everything that the request could read or change.
+// A forwarded is a request for another datacenter.
+type forwarded struct {
+	*http.Request
+	params *params
+	rest   string // of the path, after the route's
+	access acl.Access
+	txn    []byte // the body of a transaction
+}
+
+// A forwardRule authorizes a request for another datacenter. This node has neither that cluster's state nor a way to filter
+// its response, so a rule requires permission on everything that the request could read or change.
+type forwardRule func(*acl.Identity, *forwarded) error
+
+// mayForward applies the rule of a request's route.
 func mayForward(id *acl.Identity, r *http.Request, p *params, txn []byte) error {
 	route := findRoute(r.URL.Path)
-	if route == nil {
-		return id.Check(acl.ACL, "", acl.Write) // it may exist in a later version
+	if route == nil || route.right.forward == nil {
+		return id.Check(acl.ACL, "", acl.Write) // the route may exist in a later version
 	}
-	path, rest, access := route.path, r.URL.Path[len(route.path):], route.right.access(r)
-	under := func(prefixes ...string) bool {
-		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
-	}
-	switch {
-	case access == acl.Write && under("/v1/acl/bootstrap", "/v1/operator/settings", setupPath):
-		return mayAll(id, acl.Write, acl.ACL, acl.Operator)
-	case route.right.kind == open:
-		return nil
-	case route.right.kind == ofName:
-		return id.Check(route.right.resource, rest, access)
-	case route.right.kind == ofAll, route.right.kind == ofNode:
-		return mayAll(id, access, route.right.resource)
-	case path == kvPath && r.Method != http.MethodPut && (p.recurse || p.keys):
-		return id.CheckAll(acl.Key, rest, access)
-	case path == kvPath:
-		return id.Check(acl.Key, rest, access)
-	case path == "/v1/txn":
-		return mayForwardTxn(id, txn)
-	case under("/v1/session/"):
-		return mayAll(id, access, acl.Session)
-	case under("/v1/event/"):
-		return mayAll(id, access, acl.Event)
-	case path == "/v1/query/" && r.Method == http.MethodGet && strings.HasSuffix(rest, "/execute"):
-		return mayAll(id, access, acl.Service, acl.Node)
-	case under("/v1/query"):
-		return mayAll(id, access, acl.Query)
-	case under("/v1/catalog/service/", "/v1/health/service/", "/v1/health/checks/"):
-		if err := id.Check(acl.Service, rest, access); err != nil {
-			return err
-		}
-		return mayAll(id, access, acl.Node)
-	case under("/v1/catalog/nodes", "/v1/coordinate/", "/v1/agent/members"):
-		return mayAll(id, access, acl.Node)
-	case under("/v1/catalog/", "/v1/health/", "/v1/agent/"):
-		return mayAll(id, access, acl.Service, acl.Node)
-	}
-	return id.Check(acl.ACL, "", acl.Write)
+	return route.right.forward(id, &forwarded{r, p, r.URL.Path[len(route.path):], route.right.access(r), txn})
 }
+
+// forwardAll requires access to all names of the resources.
+func forwardAll(resources ...acl.Resource) forwardRule {
+	return func(id *acl.Identity, f *forwarded) error { return mayAll(id, f.access, resources...) }
+}
+
+// forwardNamed requires access to the name in the path, and to all names of the other resources.
+func forwardNamed(named acl.Resource, others ...acl.Resource) forwardRule {
+	return func(id *acl.Identity, f *forwarded) error {
+		return cmp.Or(id.Check(named, f.rest, f.access), mayAll(id, f.access, others...))
+	}
+}
+
+// forwardControl is for routes whose writes can give control of a cluster.
+func forwardControl(read forwardRule) forwardRule {
+	return func(id *acl.Identity, f *forwarded) error {
+		if f.access == acl.Write {
+			return mayAll(id, acl.Write, acl.ACL, acl.Operator)
+		}
+		return read(id, f)
+	}
+}
+
+func forwardKey(id *acl.Identity, f *forwarded) error {
+	if f.Method != http.MethodPut && (f.params.recurse || f.params.keys) {
+		return id.CheckAll(acl.Key, f.rest, f.access)
+	}
+	return id.Check(acl.Key, f.rest, f.access)
+}
+
+func forwardQuery(id *acl.Identity, f *forwarded) error {
+	if f.Method == http.MethodGet && strings.HasSuffix(f.rest, "/execute") {
+		return mayAll(id, f.access, acl.Service, acl.Node)
+	}
+	return mayAll(id, f.access, acl.Query)
+}
+
+func forwardACLWrite(id *acl.Identity, _ *forwarded) error { return id.Check(acl.ACL, "", acl.Write) }
 
 // mayAll requires an access to all names of the resources.
 func mayAll(id *acl.Identity, access acl.Access, resources ...acl.Resource) error {
@@ -185,9 +199,9 @@ func mayAll(id *acl.Identity, access acl.Access, resources ...acl.Resource) erro
 	return nil
 }
 
-func mayForwardTxn(id *acl.Identity, body []byte) error {
+func forwardTxn(id *acl.Identity, f *forwarded) error {
 	var ops []txnOp
-	if err := json.Unmarshal(body, &ops); err != nil {
+	if err := json.Unmarshal(f.txn, &ops); err != nil {
 		return badRequest("Failed to parse body: %v", err)
 	}
 	for _, o := range ops {

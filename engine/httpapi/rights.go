@@ -16,7 +16,8 @@ import (
 type right struct {
 	kind     rightKind
 	resource acl.Resource
-	always   acl.Access // what it needs also to be read; Unsaid: reading needs Read, and all else Write
+	always   acl.Access  // what it needs also to be read; Unsaid: reading needs Read, and all else Write
+	forward  forwardRule // applies instead to a request for another datacenter
 }
 
 type rightKind byte
@@ -37,15 +38,36 @@ const (
 
 // The rights that routes require.
 var (
-	public        = right{kind: open}
-	perData       = right{kind: ofData}
-	operatorRight = right{kind: ofAll, resource: acl.Operator}
-	aclRight      = right{kind: ofAll, resource: acl.ACL}
-	aclWriteRight = right{kind: ofAll, resource: acl.ACL, always: acl.Write}
-	agentRight    = right{kind: ofNode, resource: acl.Agent}
-	nodeRight     = right{kind: ofNode, resource: acl.Node}
-	eventRight    = right{kind: ofName, resource: acl.Event}
+	public        = right{kind: open, forward: forwardAll()}
+	operatorRight = right{kind: ofAll, resource: acl.Operator, forward: forwardAll(acl.Operator)}
+	aclRight      = right{kind: ofAll, resource: acl.ACL, forward: forwardAll(acl.ACL)}
+	aclWriteRight = right{kind: ofAll, resource: acl.ACL, always: acl.Write, forward: forwardAll(acl.ACL)}
+	agentRight    = right{kind: ofNode, resource: acl.Agent, forward: forwardAll(acl.Agent)}
+	nodeRight     = right{kind: ofNode, resource: acl.Node, forward: forwardAll(acl.Node)}
+	eventRight    = right{kind: ofName, resource: acl.Event, forward: forwardNamed(acl.Event)}
+
+	perKey      = perData(forwardKey)
+	perTxnOp    = perData(forwardTxn)
+	perSession  = perData(forwardAll(acl.Session))
+	perEvent    = perData(forwardAll(acl.Event))
+	perQuery    = perData(forwardQuery)
+	perNode     = perData(forwardAll(acl.Node))
+	perEntry    = perData(forwardAll(acl.Service, acl.Node))
+	perInstance = perData(forwardNamed(acl.Service, acl.Node)) // of the service in the path
+
+	bootstrapRight = public.controlling()
+	settingsRight  = operatorRight.controlling()
+	setupRight     = perData(forwardACLWrite).controlling()
+	restoreRight   = aclWriteRight.controlling()
 )
+
+func perData(forward forwardRule) right { return right{kind: ofData, forward: forward} }
+
+// controlling returns the right for a route whose writes can give control of a cluster.
+func (needs right) controlling() right {
+	needs.forward = forwardControl(needs.forward)
+	return needs
+}
 
 // access is the access that a request needs.
 func (needs right) access(r *http.Request) acl.Access {

@@ -19,6 +19,14 @@ func TestRoutesAreReachable(t *testing.T) {
 	}
 }
 
+func TestRoutesHaveForwardRules(t *testing.T) {
+	for _, r := range routes {
+		if r.right.forward == nil {
+			t.Errorf("%s has no rule for other datacenters", r.path)
+		}
+	}
+}
+
 // unrestricted has ACLs enabled, and grants every token all permissions.
 type unrestricted struct{ everybody }
 
