@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 )
 
 // An endpoint is a method and the path of a route.
@@ -98,12 +99,7 @@ func (a *audit) allow() (dropped int, ok bool) {
 
 // write logs fields, which are alternating keys and values, and the source of the request.
 func (a *audit) write(level hclog.Level, message string, r *http.Request, dropped int, fields []string) {
-	fields = append(fields, "method", r.Method, "path", r.URL.Path, "from", r.RemoteAddr)
-	if o := originOf(r.Context()); o != nil {
-		fields = append(fields, "node", o.Node)
-	} else if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
-		fields = append(fields, "certificate", r.TLS.VerifiedChains[0][0].Subject.CommonName)
-	}
+	fields = append(append(fields, "method", r.Method, "path", r.URL.Path), sourceOf(r)...)
 	args := make([]any, 0, len(fields)+2)
 	for _, s := range fields {
 		if len(s) > auditValueBytes {
@@ -115,6 +111,23 @@ func (a *audit) write(level hclog.Level, message string, r *http.Request, droppe
 		args = append(args, "more_before", dropped)
 	}
 	a.log.Log(level, message, args...)
+}
+
+// sourceOf returns the fields that identify the sender of a request. For a relayed request they are what the client node
+// reports, followed by that node's authenticated name and its address.
+func sourceOf(r *http.Request) []string {
+	from, via := relay.PeerOf(r), []string(nil)
+	if o := originOf(r.Context()); o != nil {
+		from.Certificate, via = "", []string{"node", o.Node, "node_address", r.RemoteAddr}
+		if caller, ok := relay.CallerOf(r.Context()); ok {
+			from = caller
+		}
+	}
+	fields := []string{"from", from.Address}
+	if from.Certificate != "" {
+		fields = append(fields, "certificate", from.Certificate)
+	}
+	return append(fields, via...)
 }
 
 // An auditEntry is the line of an action in progress. Only the goroutine of its request uses it.

@@ -20,6 +20,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 )
 
 // accepting is a datacenter that accepts every request.
@@ -134,7 +135,16 @@ func TestAuditDetails(t *testing.T) {
 	g.ServeHTTP(httptest.NewRecorder(), r)
 	logged("action", "snapshot.restore", "by", "unauthenticated", "certificate", "ops", "keep-acls", "true", "partition", "p2")
 	g.ServeHTTP(httptest.NewRecorder(), httpapi.From(r, &httpapi.Origin{Node: "app1"}))
-	logged("node", "app1", "certificate", "")
+	logged("node", "app1", "certificate", "", "from", r.RemoteAddr)
+
+	server := &datacenter{http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.RemoteAddr, r.TLS = "10.0.0.9:8300", nil
+		g.ServeHTTP(w, httpapi.From(relay.Accept(w, r), &httpapi.Origin{Node: "app1"}))
+	})}
+	clientNode := &relay.Relay{Context: t.Context(), Servers: func() []string { return []string{"localhost"} }, Transport: server, Logger: hclog.NewNullLogger()}
+	r.Header.Set("Holdfast-Caller", "address=forged")
+	clientNode.ServeHTTP(httptest.NewRecorder(), r)
+	logged("from", r.RemoteAddr, "certificate", "ops", "node", "app1", "node_address", "10.0.0.9:8300")
 }
 
 func TestAuditLimitsAnonymousFailures(t *testing.T) {

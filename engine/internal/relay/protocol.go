@@ -6,6 +6,7 @@ package relay
 import (
 	"context"
 	"net/http"
+	"net/url"
 
 	"github.com/google/uuid"
 )
@@ -19,6 +20,8 @@ const (
 	secretHeader = "Holdfast-Secret"
 	// resultHeader marks a response that holds for all attempts of a write.
 	resultHeader = "Holdfast-Result"
+	// callerHeader has the address and the certificate's name of the application that sent a request, as a URL query.
+	callerHeader = "Holdfast-Caller"
 	// notReadyHeader is httpapi.NotReadyHeader: the attempt had no effect.
 	notReadyHeader = "Holdfast-Not-Ready"
 	// setupHeader is api.SetupHeader: no server accepts clients yet, so a retry is futile.
@@ -44,7 +47,7 @@ type (
 	accepted    struct{ request, response http.Header }
 )
 
-// Accept prepares a request from an authenticated client node for Retried, Secret and SetFinal.
+// Accept prepares a request from an authenticated client node for CallerOf, Retried, Secret and SetFinal.
 func Accept(w http.ResponseWriter, r *http.Request) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), acceptedKey{}, accepted{r.Header, w.Header()}))
 }
@@ -52,6 +55,31 @@ func Accept(w http.ResponseWriter, r *http.Request) *http.Request {
 func acceptedOf(ctx context.Context) accepted {
 	a, _ := ctx.Value(acceptedKey{}).(accepted)
 	return a
+}
+
+// A Caller is the sender of a request.
+type Caller struct {
+	Address     string
+	Certificate string // the common name, or empty
+}
+
+// PeerOf returns the other end of a request's connection.
+func PeerOf(r *http.Request) Caller {
+	c := Caller{Address: r.RemoteAddr}
+	if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
+		c.Certificate = r.TLS.VerifiedChains[0][0].Subject.CommonName
+	}
+	return c
+}
+
+func (c Caller) encode() string {
+	return "address=" + url.QueryEscape(c.Address) + "&certificate=" + url.QueryEscape(c.Certificate)
+}
+
+// CallerOf returns the application for which a client node relays a request, as that node reports it. Older versions do not.
+func CallerOf(ctx context.Context) (c Caller, ok bool) {
+	fields, _ := url.ParseQuery(acceptedOf(ctx).request.Get(callerHeader)) // an invalid field is absent
+	return Caller{fields.Get("address"), fields.Get("certificate")}, fields.Has("address")
 }
 
 // Retried reports whether an earlier attempt of the request may have been applied.

@@ -38,6 +38,8 @@ type Relay struct {
 	// Transport connects to them, by Scheme, which is http by default.
 	Transport http.RoundTripper
 	Scheme    string
+	// Probes, if set, replaces Transport for probes, so that they do not wait for a connection behind a burst of requests.
+	Probes http.RoundTripper
 	// Window is how long a request waits for a server that can serve it.
 	Window time.Duration
 	// Number adds a header with the number of a write; done reports that the write will not be sent again. If Number is nil or ok is
@@ -68,6 +70,7 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 		respond(w, status, text)
 		return
 	}
+	req.out.Header.Set(callerHeader, PeerOf(in).encode())
 	conn := http.NewResponseController(w)
 	_ = conn.SetWriteDeadline(time.Time{}) // a blocking query may outlast it
 	resp, err := r.send(ctx, req)
