@@ -93,9 +93,13 @@ func (c *Client) start() error {
 	}
 	c.access = &tokenCache{owner: c.cfg.OwnerToken, node: c.cfg.Node, config: c.cfg.Restrictions.ACL}
 	c.servers = &relay.Members{Seeds: c.seeds, Gossiped: c.gossipedServers}
+	recoveries := &lineageFilter{log: c.log}
+	transport := func(maxIdle int) http.RoundTripper {
+		return &lineageTransport{&http.Transport{DialContext: c.dial, DisableCompression: true, IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: maxIdle}, recoveries}
+	}
 	c.relay = &relay.Relay{
 		Context: c.ctx, Servers: c.servers.List, Window: c.cfg.RetryWindow, Number: c.number, Observe: c.access.observe, Logger: c.log.Named("relay"),
-		Transport: &lineageTransport{log: c.log, Transport: &http.Transport{DialContext: c.dial, DisableCompression: true, IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: 256}},
+		Transport: transport(256), Probes: transport(1),
 	}
 	c.servers.Relay, c.access.relay = c.relay, c.relay
 	if err := c.openServices(); err != nil {

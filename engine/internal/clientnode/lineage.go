@@ -22,6 +22,11 @@ var errAbandonedServer = errors.New("the cluster was recovered without this serv
 // recovery abandoned: they can elect their own leader, and are usually still in retry_join.
 type lineageTransport struct {
 	*http.Transport
+	*lineageFilter
+}
+
+// lineageFilter is what the transports of a node know about recoveries.
+type lineageFilter struct {
 	log hclog.Logger
 	mu  struct {
 		sync.Mutex
@@ -44,7 +49,7 @@ func (t *lineageTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 	return resp, nil
 }
 
-func (t *lineageTransport) admit(server, header string) error {
+func (t *lineageFilter) admit(server, header string) error {
 	var id lineage.ID
 	if header != "" {
 		if err := json.Unmarshal([]byte(header), &id); err != nil {

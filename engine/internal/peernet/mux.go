@@ -26,6 +26,8 @@ const (
 	HandshakeTimeout = 3 * time.Second
 	// maxHandshakes limits the resources that unauthenticated callers can hold.
 	maxHandshakes = 256
+	// slotTimeout is how long a new connection waits for one of those handshakes to complete.
+	slotTimeout = 500 * time.Millisecond
 )
 
 // A refused peer retries constantly, so each reason is logged once per logRefusalEvery. maxLogged limits the memory that
@@ -152,7 +154,7 @@ func (m *Mux) Addr() net.Addr { return m.ln.Addr() }
 // Serve accepts connections in the background until Close.
 func (m *Mux) Serve() {
 	m.wg.Go(func() {
-		for delay := time.Duration(0); ; {
+		for delay, stalled := time.Duration(0), false; ; {
 			conn, err := m.ln.Accept()
 			if err != nil {
 				if m.isClosed() || errors.Is(err, net.ErrClosed) {
@@ -165,14 +167,32 @@ func (m *Mux) Serve() {
 				continue
 			}
 			delay = 0
-			select {
-			case m.slots <- struct{}{}:
-				m.wg.Go(func() { m.accept(conn); <-m.slots })
-			default:
+			if stalled = !m.takeSlot(stalled); stalled {
 				_ = conn.Close() // too many handshakes in progress
+				continue
 			}
+			m.wg.Go(func() { m.accept(conn); <-m.slots })
 		}
 	})
+}
+
+// takeSlot reserves a handshake. While handshakes complete, a burst of connections waits in the listener's backlog. Once they
+// have stalled it does not wait, because silent callers would then fill the backlog ahead of the servers.
+func (m *Mux) takeSlot(stalled bool) bool {
+	select {
+	case m.slots <- struct{}{}:
+		return true
+	default:
+		if stalled {
+			return false
+		}
+	}
+	select {
+	case m.slots <- struct{}{}:
+		return true
+	case <-time.After(slotTimeout):
+		return false
+	}
 }
 
 func (m *Mux) isClosed() bool {

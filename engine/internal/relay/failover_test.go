@@ -238,3 +238,34 @@ func TestMembers(t *testing.T) {
 		}
 	})
 }
+
+// The watches on an overloaded server stay there while it drops other connections, even those of probes.
+func TestWatchesStayOnAnOverloadedServer(t *testing.T) {
+	for name, overloaded := range map[string]behavior{
+		"requests are dropped": healthy(refuses),
+		"probes are dropped": func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == "/v1/kv/other" {
+				return says(429, "")(r)
+			}
+			return after(pause, refuses)(r)
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r, n := newRelay(t, healthy(blocks), healthy(says(200, "b")))
+			watch, done := httptest.NewRecorder(), make(chan struct{})
+			go func() {
+				defer close(done)
+				r.ServeHTTP(watch, httptest.NewRequest(http.MethodGet, "/v1/kv/k?index=1&wait=10s", http.NoBody))
+			}()
+			synctest.Wait()
+			n.Store("a", overloaded)
+			for range 1000 {
+				r.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/v1/kv/other", http.NoBody))
+				time.Sleep(10 * time.Millisecond)
+			}
+			if <-done; watch.Body.String() != "unchanged" {
+				t.Errorf("%s: the watch returned %q", name, watch.Body)
+			}
+		})
+	}
+}

@@ -45,6 +45,17 @@ type probe struct {
 	health  health
 	at      time.Time
 	running chan struct{} // closed when the probe in flight completes; nil without one
+
+	suspect   bool // a request has failed since the last probe
+	responded bool // a request was served since the probe in flight started
+}
+
+// preference is the health by which servers are chosen. A failed request does not affect the others in flight.
+func (p probe) preference() health {
+	if p.suspect {
+		return min(p.health, notReady)
+	}
+	return p.health
 }
 
 // Ready reports whether some server is ready.
@@ -62,12 +73,12 @@ func (r *Relay) choose(ctx context.Context, excluded []string) (server string, b
 	}
 	r.mu.Unlock()
 	for _, s := range servers { // start the probes together, so that their timeouts do not add up
-		if h, pending := r.cached(s); pending == nil && h == ready {
+		if p, pending := r.cached(s); pending == nil && p.preference() == ready {
 			break
 		}
 	}
 	for _, s := range servers {
-		if h := r.health(ctx, s); h > best {
+		if h := r.probed(ctx, s).preference(); h > best {
 			server, best = s, h
 		}
 		if best == ready {
@@ -80,23 +91,23 @@ func (r *Relay) choose(ctx context.Context, excluded []string) (server string, b
 	return server, best
 }
 
-// health returns a recent result for a server, waiting for a probe if there is none.
-func (r *Relay) health(ctx context.Context, server string) health {
+// probed returns a recent result for a server, waiting for a probe if there is none.
+func (r *Relay) probed(ctx context.Context, server string) probe {
 	for {
-		h, pending := r.cached(server)
+		p, pending := r.cached(server)
 		if pending == nil {
-			return h
+			return p
 		}
 		select {
 		case <-pending:
 		case <-ctx.Done():
-			return down
+			return probe{health: down}
 		}
 	}
 }
 
 // cached returns the last result, and starts a probe if one is due. If the result is too old, pending is closed when there is a new one.
-func (r *Relay) cached(server string) (h health, pending <-chan struct{}) {
+func (r *Relay) cached(server string) (last probe, pending <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	p := r.mu.probes[server]
@@ -109,22 +120,31 @@ func (r *Relay) cached(server string) (h health, pending <-chan struct{}) {
 		r.mu.probes[server] = p
 	}
 	age := time.Since(p.at)
-	if p.running == nil && (age >= probeInterval || p.health != ready && age >= recheckInterval) {
-		p.running = make(chan struct{})
+	if p.running == nil && (age >= probeInterval || p.preference() != ready && age >= recheckInterval) {
+		p.running, p.responded = make(chan struct{}), false
 		go r.refresh(server, p)
 	}
 	if age >= probeTTL {
-		return down, p.running
+		return probe{}, p.running
 	}
-	return p.health, nil
+	return *p, nil
 }
 
-// distrust makes requests prefer other servers until the next probe of one that failed a request.
+// distrust makes new requests prefer other servers until the next probe of one that failed a request.
 func (r *Relay) distrust(server string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if p := r.mu.probes[server]; p != nil {
-		p.health = min(p.health, notReady)
+		p.suspect = true
+	}
+}
+
+// markResponded records that a server has served a request.
+func (r *Relay) markResponded(server string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if p := r.mu.probes[server]; p != nil {
+		p.responded = true
 	}
 }
 
@@ -132,6 +152,9 @@ func (r *Relay) refresh(server string, p *probe) {
 	h := r.check(r.Context, server)
 	r.mu.Lock()
 	was := p.health
+	if h == down && p.responded {
+		h = was // an overloaded server drops connections, and moving all its requests would overload the next one
+	}
 	close(p.running)
 	*p = probe{health: h, at: time.Now()}
 	r.mu.Unlock()
@@ -139,8 +162,10 @@ func (r *Relay) refresh(server string, p *probe) {
 		r.Logger.Debug("server health changed", "server", server, "health", h)
 	}
 	// The other connections to it are probably dead too, and each would cost a timeout after the server returns.
-	if t, ok := r.Transport.(interface{ CloseIdleConnections() }); ok && h == down && was != down {
-		t.CloseIdleConnections()
+	for _, transport := range []http.RoundTripper{r.Transport, r.Probes} {
+		if t, ok := transport.(interface{ CloseIdleConnections() }); ok && h == down && was != down {
+			t.CloseIdleConnections()
+		}
 	}
 }
 
@@ -179,7 +204,11 @@ func (r *Relay) get(ctx context.Context, server, path string, out any) error {
 	if err != nil {
 		return err
 	}
-	resp, err := r.Transport.RoundTrip(req)
+	transport := r.Probes
+	if transport == nil {
+		transport = r.Transport
+	}
+	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return err
 	}

@@ -66,6 +66,7 @@ func (r *Relay) send(ctx context.Context, req *request) (*http.Response, error) 
 		noLeader = string(body) == textNoLeader
 		if err == nil {
 			if !req.repeatable || !unavailable(resp.StatusCode, body) || r.closed(ctx, resp) {
+				r.markResponded(server)
 				if !uncertain || req.final(resp, body) {
 					return resp, nil
 				}
@@ -163,7 +164,7 @@ func (a *attempt) run(ctx context.Context) (*http.Response, []byte, error) {
 func (a *attempt) watch(ctx context.Context) error {
 	r, req, sent := a.relay, a.req, time.Now()
 	for ; ctx.Err() == nil; sleep(ctx, watchInterval) {
-		h := r.health(ctx, a.server)
+		h := r.probed(ctx, a.server).health
 		waiting := !a.streaming.Load()
 		// Without a leader, a server rejects other requests in time, but older versions never end a blocking query.
 		serving := h > leaderless || h == leaderless && (!req.blocking || req.stale || !waiting)
