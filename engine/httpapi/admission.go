@@ -16,7 +16,8 @@ func (h *handler) limited(c *admission.Controller) http.Handler {
 	if c == nil {
 		return h
 	}
-	clients := clients{c, h.access}
+	verifier, _ := h.access.(tokenVerifier)
+	clients := clients{c, h.access, verifier}
 	h.data.backend = queuedBackend{h.data.backend, clients}
 	return c.Handler(h, func(r *http.Request) (admission.Client, bool) { return clients.identify(r.Context(), secretOf(r)) })
 }
@@ -25,16 +26,23 @@ func (h *handler) limited(c *admission.Controller) http.Handler {
 type clients struct {
 	controller *admission.Controller
 	access     Access
+	verifier   tokenVerifier // nil if access does not implement it
 }
 
-// identify returns the client of a request with the given token, and whether it is a client node acting for itself. The
-// token is not resolved, because that may wait for a leader.
+// tokenVerifier is an Access that can recognize a token without waiting for a leader.
+type tokenVerifier interface {
+	// Exists reports whether a secret is known to be that of a token. It grants no permission.
+	Exists(ctx context.Context, secret string) bool
+}
+
+// identify returns the client of a request with the given token, and whether it is a client node acting for itself. An
+// unknown token counts as no token: inventing tokens would otherwise multiply a client's share.
 func (c clients) identify(ctx context.Context, secret string) (admission.Client, bool) {
 	origin := originOf(ctx)
 	switch on, _ := c.access.On(); {
 	case origin != nil && origin.Own:
 		return c.controller.Client(admission.ByNode, origin.Node), true
-	case on && secret != "":
+	case on && secret != "" && c.verifier != nil && c.verifier.Exists(ctx, secret):
 		return c.controller.Client(admission.ByToken, secret), false
 	case origin != nil:
 		return c.controller.Client(admission.ByRelay, origin.Node), false

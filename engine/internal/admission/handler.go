@@ -14,8 +14,9 @@ import (
 )
 
 var (
-	// operatorPaths are prefixes of the routes that must work while a node is overloaded.
-	operatorPaths = []string{"/_status/", "/v1/status/", "/v1/operator/", "/v1/agent/self", "/v1/agent/members", "/v1/agent/metrics"}
+	// operatorPaths are prefixes of the routes that must work while a node is overloaded. A client node that could
+	// not resolve a token would fall back on its cache.
+	operatorPaths = []string{"/v1/acl/token/self", "/_status/", "/v1/status/", "/v1/operator/", "/v1/agent/self", "/v1/agent/members", "/v1/agent/metrics"}
 	// renewalPaths are prefixes of the routes that keep sessions and checks alive.
 	renewalPaths = []string{"/v1/session/renew/", "/v1/agent/check/pass/", "/v1/agent/check/warn/", "/v1/agent/check/fail/", "/v1/agent/check/update/"}
 )

@@ -200,6 +200,12 @@ func (a *Resolver) Who(ctx context.Context, secret string) (*acl.Identity, error
 	return a.authority.Who(all, secret, m.allows)
 }
 
+// Exists reports whether the local state has a token with this secret. It does not block.
+func (a *Resolver) Exists(_ context.Context, secret string) bool {
+	_, ok := a.state().Aliased(kv.ACL, acl.HashSecret(secret))
+	return ok
+}
+
 // Holder implements httpapi.Access.
 func (a *Resolver) Holder(ctx context.Context, hash string) (*acl.Identity, error) {
 	m, err := a.usableMode(ctx)

@@ -33,10 +33,11 @@ type tokenCache struct {
 	config acl.Config
 	mu     struct {
 		sync.Mutex
-		mode  aclMode
-		seen  [aclOff]time.Time   // when a server last reported each stricter mode
-		off   time.Time           // until when requests skip the check
-		known map[string]resolved // by the hash of the secret
+		mode   aclMode
+		seen   [aclOff]time.Time   // when a server last reported each stricter mode
+		off    time.Time           // until when requests skip the check
+		known  map[string]resolved // by the hash of the secret
+		exists map[string]bool     // hashes of the secrets that Exists has confirmed
 	}
 }
 
@@ -131,6 +132,29 @@ func (a *tokenCache) Expire(secret string) {
 	if was, ok := a.mu.known[hash]; ok {
 		a.mu.known[hash] = resolved{id: was.id}
 	}
+}
+
+// Exists reports whether the servers have confirmed a token at some time. It waits for them for at most tokenTime.
+func (a *tokenCache) Exists(ctx context.Context, secret string) bool {
+	hash := acl.HashSecret(secret)
+	a.mu.Lock()
+	exists, off := a.mu.exists[hash], a.mu.mode == aclOff
+	a.mu.Unlock()
+	if exists || off {
+		return exists
+	}
+	ctx, cancel := context.WithTimeout(ctx, tokenTime)
+	defer cancel()
+	if id, _, _ := resolveToken(ctx, a.relay, "cluster", secret); id == nil { // the request itself reports the error
+		return false
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.mu.exists == nil || len(a.mu.exists) > maxResolved {
+		a.mu.exists = map[string]bool{}
+	}
+	a.mu.exists[hash] = true
+	return true
 }
 
 // lookUp returns a token's identity from the cache or the servers.
