@@ -38,7 +38,7 @@
 //	process   killed, also during a raft snapshot or a log conversion; stopped; paused; leaves
 //	operator  leadership is transferred; one server changes its log backend or raft_multiplier
 //	disks     as root: file systems are frozen and filled
-//	network   as root: hops of up to 60 ms, packet loss and cuts, also around a paused leader (internal/netns)
+//	network   as root: hops of up to 60 ms, packet loss and cuts, also around a paused leader (test/internal/netns)
 //
 // If the clone has the latest release, every other cluster starts on it. During the faults of the first history the
 // nodes are upgraded, one server is rolled back and forward, and the format level is raised. To avoid that release's

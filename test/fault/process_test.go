@@ -23,8 +23,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/stall"
-	"github.com/holdfastdb/terraform-provider-holdfast/test/fault/internal/netns"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/fault/internal/workload"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/netns"
 )
 
 // engines are a cluster of processes with TLS, default-deny ACLs and a client node. As root, each

@@ -15,6 +15,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/delay"
 )
 
 // Network is a set of hosts. It is safe for concurrent use.
@@ -22,8 +24,6 @@ type Network struct {
 	Hosts []*Host
 
 	links   map[route]*link
-	delay   atomic.Int64
-	closed  chan struct{} // closed by Close
 	running sync.WaitGroup
 }
 
@@ -31,22 +31,21 @@ type route struct{ from, to netip.Addr }
 
 // link carries packets in one direction.
 type link struct {
-	queue chan packet // from forward to deliver; packets are dropped when it is full
+	packets *delay.Line[[]byte]
+	delay   atomic.Int64
 
 	mu     sync.Mutex
 	losses []float64 // one probability per active fault
 }
 
-type packet struct {
-	due  time.Time
-	data []byte
-}
+// Addr returns the address of the host with an index. It is the same in every network.
+func Addr(host int) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, byte(host + 1)}) }
 
 // New creates a network of hosts with addresses in 192.0.2.0/24.
 func New(hosts int) (*Network, error) {
-	n := &Network{links: map[route]*link{}, closed: make(chan struct{})}
+	n := &Network{links: map[route]*link{}}
 	for i := range hosts {
-		h, err := newHost(netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)}))
+		h, err := newHost(Addr(i))
 		if err != nil {
 			n.Close()
 			return nil, err
@@ -55,9 +54,12 @@ func New(hosts int) (*Network, error) {
 	}
 	for _, from := range n.Hosts {
 		for _, to := range n.Hosts {
-			l := &link{queue: make(chan packet, 1024)}
-			n.links[route{from.Addr, to.Addr}] = l
-			n.running.Go(func() { n.deliver(l, to) })
+			packets, err := delay.New(func(p []byte) { _, _ = to.tun.Write(p) }) // a failed write is a lost packet
+			if err != nil {
+				n.Close()
+				return nil, err
+			}
+			n.links[route{from.Addr, to.Addr}] = &link{packets: packets}
 		}
 	}
 	for _, h := range n.Hosts {
@@ -68,7 +70,9 @@ func New(hosts int) (*Network, error) {
 
 // Close stops forwarding and releases the namespaces.
 func (n *Network) Close() {
-	close(n.closed)
+	for _, l := range n.links {
+		l.packets.Close()
+	}
 	for _, h := range n.Hosts {
 		h.close()
 	}
@@ -76,7 +80,17 @@ func (n *Network) Close() {
 }
 
 // SetDelay sets the one-way delay between any two hosts.
-func (n *Network) SetDelay(d time.Duration) { n.delay.Store(int64(d)) }
+func (n *Network) SetDelay(d time.Duration) {
+	for _, l := range n.links {
+		l.delay.Store(int64(d))
+	}
+}
+
+// SetRoundTrip sets the round-trip time between two hosts.
+func (n *Network) SetRoundTrip(a, b *Host, d time.Duration) {
+	n.links[route{a.Addr, b.Addr}].delay.Store(int64(d / 2))
+	n.links[route{b.Addr, a.Addr}].delay.Store(int64(d / 2))
+}
 
 // Drop drops packets in one direction with a probability until restore is called. A probability of 1 cuts the link.
 func (n *Network) Drop(from, to *Host, probability float64) (restore func()) {
@@ -111,22 +125,7 @@ func (n *Network) forward(from *Host) {
 		}
 		destination := netip.AddrFrom4([4]byte(b[16:20]))
 		if l := n.links[route{from.Addr, destination}]; l != nil && !l.drops() {
-			select {
-			case l.queue <- packet{time.Now().Add(time.Duration(n.delay.Load())), bytes.Clone(b[:size])}:
-			default:
-			}
-		}
-	}
-}
-
-func (n *Network) deliver(l *link, to *Host) {
-	for {
-		select {
-		case p := <-l.queue:
-			time.Sleep(time.Until(p.due))
-			_, _ = to.tun.Write(p.data) // a failed write is a lost packet
-		case <-n.closed:
-			return
+			l.packets.Put(bytes.Clone(b[:size]), time.Duration(l.delay.Load()))
 		}
 	}
 }
