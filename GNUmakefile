@@ -125,8 +125,8 @@ stop-gce: build terraform ## destroy the cluster of make run-gce, and end the em
 	@scripts/gce.sh stop "$(TERRAFORM)" $(BIN)
 
 .PHONY: bench
-bench: build deps ## throughput and latency beside the bare disk (PEERS=1: beside etcd too; BENCH_ARGS=…)
-	@cd test/bench && $(GO) run . -holdfast $(BIN)/holdfast $(if $(PEERS),-peers) $(BENCH_ARGS)
+bench: build deps ## throughput and latency beside the bare disk (PEERS=1: beside etcd too; as root, TOPOLOGY=zones, regions or all; BENCH_ARGS=…)
+	@cd test/bench && $(GO) run $(if $(and $(PEERS),$(TOPOLOGY)),-tags peers) . -holdfast $(BIN)/holdfast $(if $(TOPOLOGY),-topology $(TOPOLOGY)) $(if $(PEERS),-peers) $(BENCH_ARGS)
 
 .PHONY: bench-stall
 bench-stall: build deps ## as root: what clients see while disks hang (PEERS=1: of etcd too; SCENARIO=all, SHORT=1, BENCH_ARGS=…)

@@ -5,6 +5,7 @@
 // bare disk and, with -peers, beside etcd. With -scenario it measures what
 // clients see while disks hang, beside the same engine without failover and etcd.
 // With -growth it measures one node with a large job, beside a tenth of it.
+// With -topology it measures servers in different zones or regions, with TLS.
 //
 // As root each node of each system has an ext4 of its own on a loop device;
 // otherwise each has a directory. All of it lives in a mount and a PID
@@ -56,6 +57,8 @@ type options struct {
 	growths     []growth   // with neither: throughput and latency
 	rate        float64
 	clients     int
+	runs        int // of each stall, and of each row of a topology
+	topology    topologyOptions
 }
 
 // thawerArg is the command line of the process that freezes and thaws.
@@ -115,6 +118,8 @@ func run(ctx context.Context, args []string) error {
 	}
 	var report interface{ writeText(w io.Writer) error }
 	switch {
+	case len(o.topology.rows) > 0:
+		report, err = measureTopology(ctx, o)
 	case len(o.scenarios) > 0:
 		report, err = measureStalls(ctx, o)
 	case len(o.growths) > 0:
@@ -154,11 +159,13 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	f.BoolVar(&o.json, "json", false, "print JSON")
 	stalls := f.String("scenario", "", "measure stalls instead: `names` of scenarios with commas, or all; see -list")
 	grows := f.String("growth", "", "measure instead how one node bears more: `names` of keys, values, connections and log with commas, or all")
-	list := f.Bool("list", false, "list the scenarios and do nothing")
+	list := f.Bool("list", false, "list the scenarios and rows, and exit")
 	brief := f.Bool("short", false, "the scenarios' short form, each below a minute for a system")
 	f.Float64Var(&o.rate, "rate", 200, "the scenarios' `writes` per second of all clients")
 	f.IntVar(&o.clients, "clients", 16, "the scenarios' `number` of clients")
 	f.Int64Var(&o.diskSize, "disk-size", 4<<30, "`bytes` of each node's sparse disk")
+	f.IntVar(&o.runs, "runs", 5, "`number` of runs of each stall and of each row of a topology; medians are shown")
+	selectRows := o.topology.register(f)
 	if err := f.Parse(args); err != nil {
 		return o, flag.ErrHelp
 	}
@@ -169,9 +176,13 @@ func parse(args []string, errOut io.Writer) (options, error) {
 		for _, s := range scenarios(*brief) {
 			fmt.Fprintf(errOut, "%-9s %s\n", s.name, s.title)
 		}
+		listRows(errOut)
 		return o, flag.ErrHelp
 	}
-	var err error
+	err := selectRows()
+	if err != nil {
+		return o, err
+	}
 	if o.scenarios, err = chosen(*stalls, *brief); err != nil {
 		return o, err
 	}
@@ -189,8 +200,10 @@ func parse(args []string, errOut io.Writer) (options, error) {
 		return o, fmt.Errorf("-target %s: write all or leader", o.target)
 	case len(o.growths) > 0 && (o.peers || len(o.scenarios) > 0):
 		return o, errors.New("-growth measures one node alone: leave out -peers and -scenario")
-	case o.rounds < 1:
-		return o, fmt.Errorf("-rounds %d: write 1 or more", o.rounds)
+	case len(o.topology.rows) > 0 && len(o.growths)+len(o.scenarios) > 0:
+		return o, errors.New("-topology and -rows cannot be combined with -growth or -scenario")
+	case o.rounds < 1 || o.runs < 1:
+		return o, fmt.Errorf("-rounds %d, -runs %d: use 1 or more", o.rounds, o.runs)
 	case o.duration <= 0 || o.warmup < 0:
 		return o, fmt.Errorf("-duration %v, -warmup %v: write positive times", o.duration, o.warmup)
 	case !(o.rate > 0) || o.clients < 1:

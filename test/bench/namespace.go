@@ -56,7 +56,7 @@ func enterNamespace(ctx context.Context, o options, args []string) (err error) {
 	cmd := exec.Command(self, args...)
 	cmd.Env = append(os.Environ(), inside+"="+work)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	if len(o.scenarios) > 0 {
+	if len(o.scenarios)+len(o.topology.rows) > 0 {
 		done, err := lendThawer(cmd, self)
 		if err != nil {
 			return err

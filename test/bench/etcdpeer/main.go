@@ -7,8 +7,10 @@
 // with the same flags, and a load generator over etcd's own client. It is
 // built with -tags peers only, because etcd takes minutes to compile.
 //
-//	etcdpeer server NAME DIRECTORY CLIENT-URL PEER-URL INITIAL-CLUSTER
+//	etcdpeer server NAME DIRECTORY CLIENT-URL PEER-URL INITIAL-CLUSTER [CERTS-DIR]
 //	etcdpeer load < cell
+//
+// With CERTS-DIR, which contains ca.crt, node.crt and node.key, peers and clients use mutual TLS.
 package main
 
 import (
@@ -18,6 +20,7 @@ import (
 	"net/url"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"syscall"
 	"time"
@@ -40,7 +43,9 @@ func main() {
 func run(ctx context.Context, args []string) error {
 	switch {
 	case len(args) == 6 && args[0] == "server":
-		return server(ctx, args[1], args[2], args[3], args[4], args[5])
+		return server(ctx, args[1], args[2], args[3], args[4], args[5], "")
+	case len(args) == 7 && args[0] == "server":
+		return server(ctx, args[1], args[2], args[3], args[4], args[5], args[6])
 	case len(args) == 1 && args[0] == "load":
 		// Its client logs every retry otherwise, thousands while a disk hangs.
 		if err := os.Setenv("ETCD_CLIENT_DEBUG", "error"); err != nil {
@@ -48,12 +53,12 @@ func run(ctx context.Context, args []string) error {
 		}
 		return load.Main(ctx, os.Stdin, os.Stdout, connect)
 	}
-	return errors.New("usage: etcdpeer server NAME DIRECTORY CLIENT-URL PEER-URL INITIAL-CLUSTER | etcdpeer load")
+	return errors.New("usage: etcdpeer server NAME DIRECTORY CLIENT-URL PEER-URL INITIAL-CLUSTER [CERTS-DIR] | etcdpeer load")
 }
 
 // server runs a node with etcd's defaults, except for the size at which its
 // backend refuses writes: the benchmark compacts nothing.
-func server(ctx context.Context, name, dir, client, peer, cluster string) error {
+func server(ctx context.Context, name, dir, client, peer, cluster, certs string) error {
 	c, err := url.Parse(client)
 	if err != nil {
 		return err
@@ -68,6 +73,11 @@ func server(ctx context.Context, name, dir, client, peer, cluster string) error 
 	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = []url.URL{*p}, []url.URL{*p}
 	cfg.LogLevel = "error"
 	cfg.QuotaBackendBytes = 8 << 30
+	if certs != "" {
+		cfg.PeerTLSInfo.TrustedCAFile, cfg.PeerTLSInfo.ClientCertAuth = filepath.Join(certs, "ca.crt"), true
+		cfg.PeerTLSInfo.CertFile, cfg.PeerTLSInfo.KeyFile = filepath.Join(certs, "node.crt"), filepath.Join(certs, "node.key")
+		cfg.ClientTLSInfo = cfg.PeerTLSInfo
+	}
 	e, err := embed.StartEtcd(cfg)
 	if err != nil {
 		return err

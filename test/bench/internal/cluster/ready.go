@@ -1,0 +1,99 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// Marker is a key that exists in every new cluster.
+const Marker = "marker"
+
+// Poll calls try until it succeeds, and returns how long that took. After limit, it returns the last error.
+func Poll(ctx context.Context, interval, limit time.Duration, try func(context.Context) error) (time.Duration, error) {
+	start := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for {
+		err := try(ctx)
+		if err == nil {
+			return time.Since(start), nil
+		}
+		select {
+		case <-ctx.Done():
+			return limit, err
+		case <-time.After(interval):
+		}
+	}
+}
+
+// Leader returns the server that reports being the leader in the highest term. All servers must be running.
+func (c *Cluster) Leader(ctx context.Context) (leader int, status Status, err error) {
+	for i, s := range c.servers {
+		own, err := s.client.Status(ctx)
+		if err != nil {
+			return 0, Status{}, err
+		}
+		if own.Leader && own.Term >= status.Term {
+			leader, status = i, own
+		}
+	}
+	if !status.Leader {
+		return 0, Status{}, errors.New("the cluster has no leader")
+	}
+	return leader, status, nil
+}
+
+// Visible writes through one server, and returns the time from the response until another server has the value.
+// If that takes longer than limit, it returns limit and an error.
+func (c *Cluster) Visible(ctx context.Context, through, at int, limit time.Duration) (time.Duration, error) {
+	want := time.Now().String()
+	writing, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if err := c.Client(through).Put(writing, Marker, []byte(want)); err != nil {
+		return limit, err
+	}
+	interval := max(c.Topology.AC/10, 250*time.Microsecond)
+	return Poll(ctx, interval, limit, func(ctx context.Context) error {
+		got, err := c.Client(at).Local(ctx, Marker)
+		if err == nil && got != want {
+			err = fmt.Errorf("server %s has not applied the write", Name(at))
+		}
+		return err
+	})
+}
+
+func (c *Cluster) awaitReady(ctx context.Context, anyLeader bool) error {
+	_, err := Poll(ctx, 100*time.Millisecond, time.Minute, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		defer cancel()
+		leader, _, err := c.Leader(ctx)
+		if err != nil {
+			return err
+		}
+		var statuses [Size]Status
+		for i, s := range c.servers {
+			if _, err := c.Visible(ctx, leader, i, time.Second); err != nil {
+				return err
+			}
+			if statuses[i], err = s.client.Status(ctx); err != nil {
+				return err
+			}
+			if s.side != "" && !statuses[i].Armed {
+				return fmt.Errorf("the side disk of server %s is not armed", s.name)
+			}
+		}
+		if leader == A || anyLeader {
+			return nil
+		}
+		return errors.Join(fmt.Errorf("server %s is the leader", Name(leader)), c.Client(leader).Transfer(ctx, statuses[A]))
+	})
+	if err != nil {
+		return fmt.Errorf("the cluster did not become ready: %w", err)
+	}
+	return nil
+}

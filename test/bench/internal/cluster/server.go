@@ -1,0 +1,75 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/slowsync"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/netns"
+)
+
+type server struct {
+	name       string
+	host       *netns.Host
+	dir, log   string
+	certs      string
+	data, side string // side is empty without a side disk
+
+	client Client
+	kill   func() // nil while the server is down
+}
+
+// Start starts a server that is down, and gives it a new client.
+func (c *Cluster) Start(i int) error {
+	s := c.servers[i]
+	argv, err := c.system.command(s)
+	if err != nil {
+		return err
+	}
+	log, err := os.OpenFile(s.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	cmd := exec.Command(argv[0], argv[1:]...) //nolint:gosec // the program to measure
+	cmd.Stdout, cmd.Stderr = log, log
+	release, err := slowsync.Start(c.Topology.Sync, func() error { return s.host.Do(cmd.Start) })
+	if err != nil {
+		return fmt.Errorf("starting server %s: %w", s.name, err)
+	}
+	s.kill = func() {
+		_, _ = cmd.Process.Kill(), cmd.Wait() // the exit status is the signal
+		release()
+	}
+	client, err := c.system.connect(s.host, c.env.Certs.client.Clone())
+	if err != nil {
+		return err
+	}
+	if s.client != nil {
+		s.client.Close()
+	}
+	s.client = client
+	return nil
+}
+
+// Kill sends SIGKILL to a server, and waits until it has exited.
+func (c *Cluster) Kill(i int) {
+	if s := c.servers[i]; s.kill != nil {
+		s.kill()
+		s.kill = nil
+	}
+}
+
+// withLogs adds the end of each server's log to an error.
+func (c *Cluster) withLogs(err error) error {
+	for _, s := range c.servers {
+		text, failed := os.ReadFile(s.log)
+		err = errors.Join(err, failed, fmt.Errorf("log of server %s:\n%s", s.name, text[max(0, len(text)-1500):]))
+	}
+	return err
+}
