@@ -5,7 +5,6 @@ package raftnet
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -138,15 +137,6 @@ func TestHeldAnswersEnd(t *testing.T) {
 			t.Error("raft hears that a majority has the entry")
 		}
 	})
-}
-
-// Rule 18: answers of a pipeline would not be held.
-func TestNoPipeline(t *testing.T) {
-	v := newVoter()
-	defer v.close()
-	if _, err := v.AppendEntriesPipeline("b", "b"); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
-		t.Error(err)
-	}
 }
 
 // Rule 16: a leader appends ahead of its disk, but where raft would believe in the entry without an answer: a change of

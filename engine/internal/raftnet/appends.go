@@ -5,6 +5,7 @@ package raftnet
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"net"
 	"sync"
@@ -15,9 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
-// Every write waits for an append, so appends have their own connections, which are cheaper than raft's: no reflection, no
-// copy of an entry on the follower, and no goroutine between the connection and raft's main loop. They also have a
-// checksum.
+// Every write waits for an append, so appends have their own connections, which are cheaper than raft's: no reflection, and no
+// copy of an entry on the follower. They also have a checksum.
 //
 // Heartbeats, votes and snapshots use raft's protocol, as do appends to a server that supports no other.
 
@@ -29,7 +29,7 @@ type appendConns struct {
 	all peernet.ConnSet // dialed and accepted
 	mu  struct {
 		sync.Mutex
-		idle   map[peernet.Peer]*appendConn // raft sends a follower one append at a time
+		idle   map[peernet.Peer]*appendConn // between single appends; a pipeline owns its connection
 		legacy map[peernet.Peer]time.Time   // when a server was found to support only raft's protocol
 	}
 }
@@ -73,41 +73,63 @@ func (a *appendConns) markLegacy(to peernet.Peer) {
 	a.mu.legacy[to] = time.Now()
 }
 
-// appendConn is either end of a connection for appends. One goroutine uses it at a time.
+// appendConn is either end of a connection for appends. One goroutine may read while another writes.
 type appendConn struct {
 	net.Conn
 	r   *bufio.Reader
 	out []byte // buffer for reuse
 }
 
-// write seals and writes a frame that was started in c.out.
-func (c *appendConn) write(frame []byte) error {
-	peernet.SealFrame(frame)
-	if cap(frame) <= 2*peernet.SoftFrameBytes {
-		c.out = frame[:0]
+// write writes frames that were built in c.out.
+func (c *appendConn) write(frames []byte) error {
+	if cap(frames) <= 2*peernet.SoftFrameBytes {
+		c.out = frames[:0]
 	}
-	_, err := c.Write(frame)
+	_, err := c.Write(frames)
 	return err
 }
 
-func (c *appendConn) roundTrip(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if err := c.SetDeadline(time.Now().Add(raftTimeout)); err != nil {
+func (c *appendConn) writeRequest(req *raft.AppendEntriesRequest) error {
+	if err := c.SetWriteDeadline(time.Now().Add(raftTimeout)); err != nil {
 		return err
 	}
-	if err := c.write(encodeAppend(peernet.BeginFrame(c.out), req)); err != nil {
+	frame := encodeAppend(peernet.BeginFrame(c.out), req)
+	peernet.SealFrame(frame)
+	return c.write(frame)
+}
+
+// writeResponses writes the same response for count requests.
+func (c *appendConn) writeResponses(response raft.RPCResponse, count int) error {
+	frames := encodeAppended(peernet.BeginFrame(c.out), response)
+	peernet.SealFrame(frames)
+	for size := len(frames); count > 1; count-- {
+		frames = append(frames, frames[:size]...)
+	}
+	return c.write(frames)
+}
+
+func (c *appendConn) readResponse(resp *raft.AppendEntriesResponse) error {
+	if err := c.SetReadDeadline(time.Now().Add(raftTimeout)); err != nil {
 		return err
 	}
-	response, err := peernet.ReadFrame(c.r, nil)
+	frame, err := peernet.ReadFrame(c.r, nil)
 	if err != nil {
 		return err
 	}
-	return decodeAppended(response, resp)
+	return decodeAppended(frame, resp)
+}
+
+func (c *appendConn) roundTrip(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if err := c.writeRequest(req); err != nil {
+		return err
+	}
+	return c.readResponse(resp)
 }
 
 // send sends an append or a heartbeat to a follower, and waits for the response.
 func (t *Transport) send(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	viaRaft := func() error { return t.NetworkTransport.AppendEntries(id, target(id, addr), req, resp) }
-	if heartbeat := req.PrevLogEntry == 0 && len(req.Entries) == 0; heartbeat || t.dial == nil {
+	if isHeartbeat(req) || t.dial == nil {
 		return viaRaft()
 	}
 	to := peernet.Peer{ID: string(id), Addr: string(addr)}
@@ -116,15 +138,13 @@ func (t *Transport) send(id raft.ServerID, addr raft.ServerAddress, req *raft.Ap
 		return viaRaft()
 	}
 	if c == nil {
-		conn, err := t.dial(t.ctx, to, peernet.KindAppend)
+		var err error
+		c, err = t.connect(t.ctx, to)
 		if errors.Is(err, peernet.ErrRejected) { // also from a server that is still starting
 			if err = viaRaft(); err == nil {
 				t.appends.markLegacy(to)
 			}
 			return err
-		}
-		if err == nil {
-			c, err = t.appends.add(conn)
 		}
 		if err != nil {
 			return err
@@ -138,44 +158,14 @@ func (t *Transport) send(id raft.ServerID, addr raft.ServerAddress, req *raft.Ap
 	return nil
 }
 
-// ServeAppends serves a leader's appends until the connection fails or the transport is closed. It closes the connection.
-func (t *Transport) ServeAppends(conn net.Conn) error {
-	c, err := t.appends.add(conn)
+func (t *Transport) connect(ctx context.Context, to peernet.Peer) (*appendConn, error) {
+	conn, err := t.dial(ctx, to, peernet.KindAppend)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer func() { _ = c.Close() }()            // the leader sees it
-	responses := make(chan raft.RPCResponse, 1) // from raft, one per request; never closed
-	for {
-		frame, err := peernet.ReadFrame(c.r, nil) // the entries alias it
-		if err != nil {
-			return err
-		}
-		req, err := decodeAppend(frame)
-		if err != nil {
-			return err
-		}
-		t.deliver(raft.RPC{Command: req, RespChan: responses})
-		select {
-		case response := <-responses:
-			if err := c.write(encodeAppended(peernet.BeginFrame(c.out), response)); err != nil {
-				return err
-			}
-		case <-t.ctx.Done():
-			return net.ErrClosed
-		}
-	}
+	return t.appends.add(conn)
 }
 
-// deliver is like admit, for an append whose goroutine can wait for raft's main loop itself.
-func (t *Transport) deliver(rpc raft.RPC) {
-	t.Observe(rpc)
-	if t.newer(rpc) {
-		_ = t.deliverExclusively(t.ctx, rpc) // the caller also watches ctx
-		return
-	}
-	select {
-	case t.requests <- rpc:
-	case <-t.ctx.Done():
-	}
+func isHeartbeat(req *raft.AppendEntriesRequest) bool {
+	return req.PrevLogEntry == 0 && len(req.Entries) == 0
 }

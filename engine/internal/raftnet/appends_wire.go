@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 )
 
-// A connection for appends carries frames (package peernet), alternating between one request and its response:
+// A connection for appends carries frames (package peernet). Each request has one response, in the same order:
 //
 //	request   header │ uv term │ str leader │ uv previous index │ uv previous term │ uv commit index │ entry …
 //	entry     uv index │ uv term │ uv type │ uv seconds │ uv nanoseconds │ str data │ str extensions

@@ -6,10 +6,13 @@
 //
 //	lease.go, reads.go  Reads are served under a lease, or after a confirmation that bypasses raft's main loop.
 //	ahead.go            The leader replicates entries before they are on its own disk, and never commits on that basis.
+//	pipeline.go         Appends do not wait for earlier responses. A follower merges them (appends_serve.go).
+//	backlog.go          The transport sends entries that raft did not pass to it.
+//	announce.go         The transport reports commits to followers.
 //	votefloor.go        A server that may have lost its votes or entries does not vote below what its peers remember.
 //	heartbeat.go        A heartbeat bypasses raft's main loop only if it changes nothing. No vote follows a start too soon.
 //	transport.go        A candidate with a longer log need not be a voter in the local configuration.
 //
-// The other files change only how messages travel: appends have their own connections and encoding, are limited in bytes,
-// and resume as soon as a follower returns.
+// The other files change only how messages travel: appends have their own connections and encoding, and resume as soon as a
+// follower returns.
 package raftnet

@@ -48,6 +48,20 @@ func (h *Handle) Applied() uint64 {
 	return 0
 }
 
+func (h *Handle) lastIndex() uint64 {
+	if r := h.Load(); r != nil {
+		return r.LastIndex()
+	}
+	return 0
+}
+
+func (h *Handle) commitIndex() uint64 {
+	if r := h.Load(); r != nil {
+		return r.CommitIndex()
+	}
+	return 0
+}
+
 // LastPosition returns the end of the log, or of the snapshot if that is newer.
 func (h *Handle) LastPosition() lineage.Position {
 	r := h.Load()

@@ -40,7 +40,7 @@ type lease struct {
 type Ack struct {
 	Sent time.Time
 	Last uint64        // the last log index that the server has
-	rtt  time.Duration // moving average, for requests without entries
+	rtt  time.Duration // moving average, for heartbeats
 }
 
 func newLease(self raft.ServerID) *lease {
@@ -114,6 +114,13 @@ func (l *lease) setVoters(voters []raft.ServerID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.voters = voters
+}
+
+// voters returns the current voters. The caller must not modify them.
+func (l *lease) voters() []raft.ServerID {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mu.voters
 }
 
 // since returns the latest time at which a majority is known to have regarded this server as the leader of term, or zero.

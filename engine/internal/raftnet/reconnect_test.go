@@ -5,8 +5,10 @@ package raftnet
 
 import (
 	"context"
+	"errors"
 	"net"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -39,4 +41,37 @@ func TestFailedAppendWaitsForFollower(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The leader does not wait for raft's next heartbeat to notice that a follower has restarted.
+func TestFailedFollowerIsRedialed(t *testing.T) {
+	for name, tc := range map[string]struct {
+		err      error
+		interval time.Duration
+	}{
+		"closed port":      {syscall.ECONNREFUSED, minRedial},
+		"failed handshake": {peernet.ErrFrame, maxRedial},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			const down = time.Minute
+			start, dials := time.Now(), 0
+			tr := &Transport{ctx: t.Context(), appends: newAppendConns(), dependencies: dependencies{
+				lease:      newLease("a"),
+				replicates: func(raft.ServerID, uint64) bool { return time.Since(start) < 2*down },
+				dial: func(context.Context, peernet.Peer, peernet.Kind) (net.Conn, error) {
+					if dials++; time.Since(start) < down {
+						return nil, tc.err
+					}
+					conn, _ := net.Pipe()
+					return conn, nil
+				},
+			}}
+			if err := tr.AppendEntries("b", "b", sampleAppend(1), new(raft.AppendEntriesResponse)); !errors.Is(err, tc.err) {
+				t.Errorf("%s: %v", name, err)
+			}
+			if late := time.Since(start) - down; late < 0 || late > tc.interval+reconnectPoll || dials > int(down/tc.interval)+10 {
+				t.Errorf("%s: noticed %v after the return, with %d dials", name, late, dials)
+			}
+		})
+	}
 }

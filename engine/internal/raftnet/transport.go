@@ -37,16 +37,18 @@ var errStalledNode = errors.New("every disk of this node's log hangs: it does no
 //   - requests that would elect this server while its disks hang;
 //   - the server ID that a request is for, which its connection must name;
 //   - heartbeats, which bypass raft's main loop (heartbeat.go);
-//   - appends, which have their own connections (appends.go).
+//   - appends, which have their own connections (appends.go) and are pipelined (pipeline.go).
 //
 // It runs admit, and one goroutine per request that may change raft's term. Close stops them.
 type Transport struct {
 	*raft.NetworkTransport
 	dependencies
-	started  time.Time
-	acks     ackHistory // of the other servers
-	appends  *appendConns
-	votersOf atomic.Pointer[raft.Server] // the first server of the configuration that the lease knows
+	started   time.Time
+	acks      ackHistory // of the other servers
+	appends   *appendConns
+	pipelines pipelineSet
+	trips     roundTrips
+	votersOf  atomic.Pointer[raft.Server] // the first server of the configuration that the lease knows
 
 	requests chan raft.RPC // admit, deliver, deliverExclusively → raft; unbuffered; never closed
 	ctx      context.Context
@@ -82,6 +84,8 @@ type dependencies struct {
 	servers func() []raft.Server
 	// replicates reports whether raft still sends its log of a term to a server; may be nil.
 	replicates func(id raft.ServerID, term uint64) bool
+	// state reads the log of a leader; nil limits an append to the entries that raft passes.
+	state *leaderState
 	// dial connects to another server; nil makes appends use raft's protocol.
 	dial func(context.Context, peernet.Peer, peernet.Kind) (net.Conn, error)
 }
@@ -93,6 +97,8 @@ type Options struct {
 	Stream raft.StreamLayer
 	// Dial opens connections for appends. If it is nil, appends use raft's protocol.
 	Dial func(context.Context, peernet.Peer, peernet.Kind) (net.Conn, error)
+	// Entry reads an entry of the log, preferably from a cache.
+	Entry func(index uint64, into *raft.Log) error
 	// Log is the log that raft writes to, if it acknowledges entries before they are durable.
 	Log       *AheadLog
 	VoteFloor *VoteFloor // may be nil
@@ -111,11 +117,12 @@ type Options struct {
 func New(o Options) *Transport {
 	return newTransport(raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: o.Stream, MaxPool: raftPool, Timeout: raftTimeout, Logger: o.Logger,
-		// With 2, a follower's store error blocks its replication permanently.
+		// Raft's own pipeline stays off: see pipeline.go.
 		MaxRPCsInFlight: 1,
 	}), dependencies{
 		lease: newLease(raft.ServerID(o.Self.ID)), leaseTime: o.LeaseTime, stalled: o.Stalled, onLeader: o.OnLeader, floor: o.VoteFloor, ahead: o.Log, dial: o.Dial,
 		following: o.Raft.Following, last: o.Raft.LastPosition, servers: o.Raft.Servers, replicates: o.Raft.replicates,
+		state:   &leaderState{entry: o.Entry, last: o.Raft.lastIndex, commit: o.Raft.commitIndex},
 		address: o.Self.Addr, raft: o.Raft, spawn: o.Spawn, await: o.Await,
 	})
 }
@@ -262,31 +269,34 @@ func (t *Transport) ForceElection(to raft.Server) error {
 // Consumer implements raft.Transport.
 func (t *Transport) Consumer() <-chan raft.RPC { return t.requests }
 
-// AppendEntries implements raft.Transport. Pipelining is off, so every append and heartbeat to a follower passes through
-// it.
+// AppendEntries implements raft.Transport, for heartbeats and for appends outside a pipeline.
 func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	sent := time.Now()
-	err := sendInParts(args, resp, func(part *raft.AppendEntriesRequest) error { return t.send(id, addr, part, resp) })
-	if err != nil {
-		t.awaitFollower(id, args)
-	} else if resp.Success {
-		t.acks.acked(id, args)
-		last := args.PrevLogEntry + uint64(len(args.Entries))
-		t.lease.acked(id, args.Term, sent, last)
-		if len(args.Entries) == 0 {
-			t.lease.recordRTT(id, time.Since(sent))
-		}
-		if len(args.Entries) > 0 && t.ahead != nil {
-			return t.ahead.awaitRelease(id, args.Term, last)
-		}
+	if err := t.sendInParts(id, args, resp, func(part *raft.AppendEntriesRequest) error { return t.send(id, addr, part, resp) }); err != nil {
+		t.awaitFollower(id, addr, args)
+		return err
+	}
+	if !resp.Success {
+		return nil
+	}
+	err := t.accepted(id, args, sent)
+	if isHeartbeat(args) {
+		trip := time.Since(sent)
+		t.lease.recordRTT(id, trip)
+		t.trips.record(id, trip, t.lease.self, t.lease.voters(), t.leaseTime)
 	}
 	return err
 }
 
-// AppendEntriesPipeline implements raft.Transport. It is unsupported, because a pipeline's acknowledgements would reach
-// raft without being held (ahead.go).
-func (t *Transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
-	return nil, raft.ErrPipelineReplicationNotSupported
+// accepted records that a follower accepted a request, and waits until raft may learn that. Every success passes through it.
+func (t *Transport) accepted(id raft.ServerID, req *raft.AppendEntriesRequest, sent time.Time) error {
+	t.acks.acked(id, req)
+	last := endOf(req).Index
+	t.lease.acked(id, req.Term, sent, last)
+	if len(req.Entries) == 0 || t.ahead == nil {
+		return nil
+	}
+	return t.ahead.awaitRelease(id, req.Term, last)
 }
 
 // RequestVote implements raft.Transport.

@@ -95,10 +95,7 @@ type ackHistory struct {
 
 // acked records a successful append: the server has all entries up to the request's last.
 func (m *ackHistory) acked(id raft.ServerID, req *raft.AppendEntriesRequest) {
-	at := position{Term: req.PrevLogTerm, Index: req.PrevLogEntry}
-	if n := len(req.Entries); n > 0 {
-		at = position{Term: req.Entries[n-1].Term, Index: req.Entries[n-1].Index}
-	}
+	at := endOf(req)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.mu.acked == nil {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"runtime"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -15,8 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// coalescer builds log entries on the leader. Commands that arrive while the maximum number of entries is in flight wait,
-// and share the next entry.
+// coalescer builds log entries on the leader. Commands that arrive while no further entry may be launched (see pacing)
+// wait, and share the next entry.
 //
 // Behind a backlog, commands that are much smaller than the waiting ones share an express entry, which alternates with the
 // others. Waiting commands are concurrent, so any order is correct.
@@ -24,22 +25,24 @@ import (
 // It adds no goroutine to the write path: a submitter that finds a free slot passes the entry to raft, and the state
 // machine, after applying one, passes on the next and replies. The reaper only handles entries that raft has abandoned.
 type coalescer struct {
-	apply func([]byte) raft.ApplyFuture // never blocks: see maxEntriesInFlight in package node
-	limit int
+	apply func([]byte) raft.ApplyFuture // never blocks: see maxInFlight
+	pace  pacing
 	stats *stats
 	wake  chan struct{} // launch → listen; depth 1; never closed
 
 	mu struct {
 		sync.Mutex
-		waiting   []*entry   // oldest first; only the last one grows
-		bytes     int        // of waiting
-		commands  int        // of waiting
-		express   *entry     // nil if no command is in it
-		overtook  bool       // the last entry that was launched was an express entry
-		contended int        // how many more entries are launched before new ones have their full size again
-		inFlight  []*entry   // passed to raft, not completed
-		futures   []proposal // for listen
-		launching bool       // a submitter is about to call launchLocked
+		waiting   []*entry    // oldest first; only the last one grows
+		bytes     int         // of waiting
+		commands  int         // of waiting
+		express   *entry      // nil if no command is in it
+		overtook  bool        // the last entry that was launched was an express entry
+		contended int         // how many more entries are launched before new ones have their full size again
+		inFlight  []*entry    // passed to raft, not completed
+		futures   []proposal  // for listen
+		launching bool        // a submitter is about to call launchLocked
+		launched  time.Time   // the newest entry
+		timer     *time.Timer // calls launchLocked when the next entry is due; nil unless it is running
 		closed    bool
 	}
 }
@@ -56,8 +59,8 @@ type proposal struct {
 	future raft.ApplyFuture
 }
 
-func newCoalescer(apply func([]byte) raft.ApplyFuture, limit int, stats *stats) *coalescer {
-	return &coalescer{apply: apply, limit: limit, stats: stats, wake: make(chan struct{}, 1)}
+func newCoalescer(apply func([]byte) raft.ApplyFuture, pace pacing, stats *stats) *coalescer {
+	return &coalescer{apply: apply, pace: pace, stats: stats, wake: make(chan struct{}, 1)}
 }
 
 // submit queues a copy of an encoded command. The sink receives the reply, unless submit returns an error.
@@ -70,7 +73,7 @@ func (c *coalescer) submit(cmd []byte, s forward.Sink) error {
 	}
 	e.data = append(e.data, cmd...)
 	e.sinks = append(e.sinks, s)
-	if c.mu.launching || len(c.mu.inFlight) >= c.limit {
+	if c.mu.launching || !c.dueLocked() {
 		c.mu.Unlock()
 		return nil
 	}
@@ -144,14 +147,33 @@ func (c *coalescer) nextLocked() *entry {
 	return e
 }
 
-// launchLocked passes waiting entries to raft, up to the limit.
+// dueLocked reports whether a waiting entry may be launched now. If only time has to pass, it starts the timer.
+func (c *coalescer) dueLocked() bool {
+	if c.mu.closed || len(c.mu.waiting) == 0 && c.mu.express == nil {
+		return false
+	}
+	interval, ok := c.pace.interval(len(c.mu.inFlight), len(c.mu.waiting) > 1)
+	if !ok || interval == 0 {
+		return ok
+	}
+	wait := interval - time.Since(c.mu.launched)
+	if wait > 0 && c.mu.timer == nil {
+		c.mu.timer = time.AfterFunc(wait, func() {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.mu.timer = nil
+			c.launchLocked()
+		})
+	}
+	return wait <= 0
+}
+
+// launchLocked passes the entries that are due to raft.
 func (c *coalescer) launchLocked() {
 	c.mu.launching = false
-	for len(c.mu.inFlight) < c.limit && !c.mu.closed {
+	for c.dueLocked() {
 		e := c.nextLocked()
-		if e == nil {
-			break
-		}
+		c.mu.launched = time.Now()
 		c.mu.inFlight = append(c.mu.inFlight, e)
 		c.mu.futures = append(c.mu.futures, proposal{e, c.apply(e.data)})
 		c.stats.entry(len(e.sinks), len(e.data))

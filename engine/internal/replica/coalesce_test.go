@@ -22,6 +22,9 @@ func (f unanswered) Error() error  { <-f.never; return nil }
 func (f unanswered) Response() any { return nil }
 func (f unanswered) Index() uint64 { return 0 }
 
+// serial keeps one entry in flight.
+var serial = pacing{least: 1, most: 1}
+
 type submitter struct {
 	t  *testing.T
 	co *coalescer
@@ -38,7 +41,7 @@ func TestReapAfterRaft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		never := make(chan struct{})
 		stats := newStats(telemetry.New(), "default")
-		co := newCoalescer(func([]byte) raft.ApplyFuture { return unanswered{never} }, 1, stats)
+		co := newCoalescer(func([]byte) raft.ApplyFuture { return unanswered{never} }, serial, stats)
 		stop, reaped := make(chan struct{}), make(chan struct{})
 		go func() { co.reap(stop); close(reaped) }()
 		c := new(forward.Calls).Write(&kv.Command{ID: kv.ID{Origin: 1, Seq: 1, Floor: 1}, Op: kv.OpPut, Key: "k"}, time.Minute)
@@ -66,7 +69,7 @@ func TestReapAfterRaft(t *testing.T) {
 
 // Small commands overtake a backlog of large ones, but cannot starve it.
 func TestExpressEntries(t *testing.T) {
-	co := newCoalescer(nil, 1, nil)
+	co := newCoalescer(nil, serial, nil)
 	queue := func(sizes ...int) {
 		for _, size := range sizes {
 			e, err := co.entryLocked(size)

@@ -22,6 +22,7 @@ var _ raft.FSM = (*fsm)(nil)
 // Apply implements raft.FSM. It replies to the commands of an entry that this node built. Only the coalescer's reaper uses
 // the return value.
 func (f *fsm) Apply(log *raft.Log) any {
+	f.r.trans.Committed()
 	defer f.r.fresh.applied.Store(log.Index)
 	if verify.IsCheckpoint(log) {
 		f.r.checkpoints.Passed()

@@ -10,10 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftnet"
 )
-
-// maxAppendEntries limits one request to a follower that catches up, and is the depth of raft's apply queue.
-const maxAppendEntries = 32
 
 // newRaft calls raft.NewRaft, and converts its panic over an unreadable entry into an error.
 func newRaft(c *raft.Config, state raft.FSM, logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore, trans raft.Transport) (rf *raft.Raft, err error) {
@@ -41,8 +39,8 @@ func raftConfig(t *contract.Timing, id string, log hclog.Logger) *raft.Config {
 	rc.SnapshotInterval = t.SnapshotInterval
 	rc.SnapshotThreshold = t.SnapshotThreshold
 	rc.TrailingLogs = t.TrailingLogs
-	rc.MaxAppendEntries = maxAppendEntries
-	rc.BatchApplyCh = true // so that submitting an entry never blocks
+	rc.MaxAppendEntries = raftnet.BatchEntries // also the depth of the apply queue
+	rc.BatchApplyCh = true                     // so that submitting an entry never blocks
 	rc.ShutdownOnRemove = false
 	rc.NoLegacyTelemetry = true
 	return rc

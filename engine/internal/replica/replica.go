@@ -130,7 +130,7 @@ func New(o Options, snapshots raft.SnapshotStore) *Replica {
 	o.Quota.Add(r.machine)
 	r.fresh.init(r.leaderLossTimeout())
 	r.confirmer = &confirmer{r: r}
-	r.coalescer = newCoalescer(func(data []byte) raft.ApplyFuture { return r.raft.Apply(data, 0) }, o.Timing.EntriesInFlight, r.stats)
+	r.coalescer = newCoalescer(func(data []byte) raft.ApplyFuture { return r.raft.Apply(data, 0) }, newPacing(&o, r.QuorumRoundTrip), r.stats)
 	r.mu.links = make(map[peernet.Peer]*forward.Link)
 	r.view.Store(&View{Changed: make(chan struct{})})
 	return r
@@ -168,6 +168,14 @@ func (r *Replica) ID() string { return r.id }
 
 // Transport returns raft's transport. The replica must be running.
 func (r *Replica) Transport() *raftnet.Transport { return r.trans }
+
+// QuorumRoundTrip returns how long the network took to reach a majority when this server last led, or 0.
+func (r *Replica) QuorumRoundTrip() time.Duration {
+	if !r.Running() {
+		return 0
+	}
+	return r.trans.QuorumRoundTrip()
+}
 
 // Checkpoints returns the log verifier, or nil if it is disabled. The replica must be running.
 func (r *Replica) Checkpoints() *raftlog.Checkpoints { return r.checkpoints }

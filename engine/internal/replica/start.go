@@ -51,6 +51,7 @@ func (r *Replica) Start(id string, peers Peers) error {
 	ahead := raftnet.NewAheadLog(o.Log.Log, raft.ServerID(id), r.running.Load)
 	r.trans = raftnet.New(raftnet.Options{
 		Self: self, Raft: &r.running, Stream: raftnet.NewStream(o.Endpoint, self), Dial: o.Endpoint.Dial, Log: ahead, VoteFloor: &r.floor,
+		Entry:     func(index uint64, e *raft.Log) error { return r.guard.Load().LogStore.GetLog(index, e) },
 		LeaseTime: o.Timing.LeaderLeaseTimeout, Stalled: r.stalled, OnLeader: r.wakeWatcher, Spawn: r.Spawn, Await: r.Wait, Logger: r.log.Named("raft-net"),
 	})
 	o.Endpoint.Handle(peernet.KindAppend, id, r.acceptAppends)
