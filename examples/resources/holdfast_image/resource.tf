@@ -45,4 +45,6 @@ resource "holdfast_cluster" "orders" {
   nodes     = { a = {}, b = {}, c = {} }
   stores    = [{ disk = { type = "pd-ssd", size_gb = 100 } }]
   side_disk = { type = "pd-balanced", size_gb = 25 }
+
+  wal_failover = { mode = "side-disk" }
 }
