@@ -12,7 +12,7 @@ import (
 // documentation, which is made from it.
 type Description struct {
 	Name   string // dotted, as in Consul's JSON
-	Type   string // counter, gauge or sample
+	Type   string // counter, gauge, sample or histogram
 	Labels []string
 	Help   string // one sentence, with the unit
 }
@@ -93,6 +93,7 @@ var catalogue = []Description{
 
 	// Clients, certificates and the engine's own log.
 	{"http.connections.refused", "counter", nil, "Connections of clients that were refused because all others were busy."},
+	{"http.request", "sample", []string{"kind"}, "Time to serve an HTTP request, in ms."},
 	{"http.requests.limited", "counter", []string{"limit"}, "Requests that exceeded a limit, including those that the permissive mode allowed."},
 	{"log.buffered.bytes", "gauge", perSink, "Bytes of log lines that wait for the sink."},
 	{"log.messages.dropped", "counter", perSink, "Log lines that were dropped because the sink's buffer was full."},
@@ -149,6 +150,15 @@ var catalogue = []Description{
 	{"raft.transition.heartbeat_timeout", "counter", nil, "Elections that began because the leader was silent."},
 	{"raft.transition.leader_lease_timeout", "counter", nil, "Times that a leader stepped down because no majority answered."},
 	{"raft.verify_leader", "counter", nil, "Times that the leader asked a majority whether it still leads."},
+
+	// Histograms of samples, for Prometheus only.
+	{"http.request.seconds", "histogram", []string{"kind"}, "Time to serve an HTTP request, in seconds."},
+	{"kv.apply.seconds", "histogram", perPartition, "Time from a client's write to its result, in seconds."},
+	{"raft.commitTime.seconds", "histogram", nil, "Time from a log entry's dispatch to its commit on the leader, in seconds."},
+	{"raft.leader.dispatchLog.seconds", "histogram", nil, "Time for the leader to append entries to its own log, in seconds."},
+	{"raft.rpc.appendEntries.storeLogs.seconds", "histogram", nil, "Time for a follower to append entries to its log, in seconds."},
+	{"storage.wal.failover.write_and_sync.latency.seconds", "histogram", perStore, "Time until a log operation is durable on the first disk, in seconds."},
+	{"storage.wal.fsync.latency.seconds", "histogram", perStore, "Time of one synced write to the data disk's log, in seconds."},
 
 	// raft-wal, the backend wal.
 	{"raft.wal.head_truncations", "counter", nil, "Log entries that were removed from the front, after a snapshot."},

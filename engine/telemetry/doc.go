@@ -9,6 +9,6 @@
 // lock for all metrics each time; this one finds a metric without allocating
 // and locks only that, so that measuring does not show in a write's time.
 //
-// It puts nothing on disk and starts no goroutine. Quantiles are not kept: a
-// sample has count, sum, squares, smallest and largest.
+// It puts nothing on disk and starts no goroutine. A sample has a count, a sum,
+// a sum of squares, a minimum and a maximum. Some latencies also have a histogram.
 package telemetry

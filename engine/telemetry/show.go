@@ -110,6 +110,9 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 			ch <- prometheus.MustNewConstMetric(desc, prometheus.CounterValue, sum, values...)
 		default:
 			ch <- prometheus.MustNewConstSummary(desc, count, sum, nil, values...)
+			if h := m.histogram(names, values); h != nil {
+				ch <- h
+			}
 		}
 	}
 }

@@ -66,6 +66,7 @@ type Series struct {
 		sum        float64
 		epoch      int64 // the interval that now is of
 		now, prior aggregate
+		buckets    *buckets // since the start; nil without a histogram
 	}
 }
 
@@ -84,6 +85,9 @@ func (s *Series) Add(v float64) {
 	s.turnLocked(now)
 	s.mu.count++
 	s.mu.sum += v
+	if s.mu.buckets != nil {
+		s.mu.buckets.add(v)
+	}
 	a := &s.mu.now
 	if a.count == 0 {
 		a.min, a.max = v, v
@@ -180,6 +184,7 @@ func (s *Sink) find(k kind, key []string, labels []Label) *Series {
 	defer s.mu.Unlock()
 	if found = s.series[string(id)]; found == nil {
 		found = &Series{name: string(id[1:end]), labels: append([]Label(nil), labels...), kind: k}
+		found.mu.buckets = newBuckets(found.name)
 		s.series[string(id)] = found
 	}
 	return found

@@ -109,7 +109,8 @@ func described(name string) bool {
 	}
 	return slices.ContainsFunc(telemetry.Catalogue(), func(d telemetry.Description) bool {
 		own := prometheusName(d.Name)
-		return name == own || d.Type == "sample" && (name == own+"_sum" || name == own+"_count")
+		return name == own || (d.Type == "sample" || d.Type == "histogram") && (name == own+"_sum" || name == own+"_count") ||
+			d.Type == "histogram" && name == own+"_bucket"
 	})
 }
 

@@ -77,7 +77,7 @@ func (f *Frontend) newHTTP(cfg httpapi.Config, secured bool) *http.Server {
 	}
 	cfg.Admission = f.admit
 	s := httpapi.NewServer(cfg)
-	s.Handler = f.drainer.wrap(s.Handler)
+	s.Handler = f.drainer.wrap(timed(metrics, s.Handler))
 	return s
 }
 

@@ -1,0 +1,44 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package frontend
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+)
+
+func TestRequestsAreTimedByKind(t *testing.T) {
+	for request, want := range map[string]string{
+		"GET /v1/kv/index=1?raw": "kv_read", "PUT /v1/kv/k?index=1": "kv_write", "DELETE /v1/kv/k": "kv_write",
+		"GET /v1/kv/k?index=1": "blocking", "GET /v1/health/state/any?stale&index=1": "blocking", "GET /v1/agent/service/s?hash=a": "blocking",
+		"PUT /v1/txn": "txn", "PUT /v1/session/renew/s": "session", "GET /v1/health/service/web?noindex=1": "catalog",
+		"GET /v1/snapshot": "stream", "GET /debug/pprof/profile": "stream", "GET /unknown": "other",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			metrics := telemetry.New()
+			method, target, _ := strings.Cut(request, " ")
+			slow := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { time.Sleep(7 * time.Millisecond) })
+			timed(metrics, slow).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(method, target, nil))
+			if got := metrics.Summary(time.Now()).Samples; len(got) != 1 || got[0].DisplayLabels["kind"] != want || got[0].Sum != 7 {
+				t.Errorf("%s: got %+v, want 7 ms of kind %s", request, got, want)
+			}
+		})
+	}
+}
+
+// BenchmarkTimed measures the cost of the latency metrics for one request.
+func BenchmarkTimed(b *testing.B) {
+	h := timed(telemetry.New(), http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	r := httptest.NewRequest(http.MethodPut, "/v1/kv/k", nil)
+	b.ReportAllocs()
+	for b.Loop() {
+		h.ServeHTTP(nil, r)
+	}
+}
