@@ -22,6 +22,8 @@ type Restrictions struct {
 	WritesFrom []netip.Prefix
 	// FilterMaxCost is the average number of steps that ?filter may take per element; 0 selects the default.
 	FilterMaxCost int
+	// EnableDebug serves /debug/pprof/ even if ACLs are disabled.
+	EnableDebug bool
 }
 
 // ACLConfig is the acl block of a node's configuration.

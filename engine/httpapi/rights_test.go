@@ -180,6 +180,7 @@ func TestRights(t *testing.T) {
 		{"PUT /v1/session/create", session, "wm", ""}, {"PUT /v1/session/destroy/$SESSION", "", "wm", ""}, {"PUT /v1/session/renew/$SESSION", "", "wm", ""},
 		{"GET /v1/session/info/$SESSION", "", "rwm", "$SESSION"}, {"GET /v1/session/node/n1", "", "rwm", "$SESSION"}, {"GET /v1/session/list", "", "rwm", "$SESSION"},
 
+		{"GET /debug/pprof/", "", "rwm", ""},
 		{"GET /v1/agent/self", "", "rwm", ""}, {"GET /v1/agent/members", "", "rwm", "n1"}, {"GET /v1/agent/version", "", "rwm", ""}, {"GET /v1/agent/host", "", "rwm", ""}, {"GET /v1/agent/metrics", "", "rwm", ""},
 		{"GET /v1/agent/monitor?loglevel=x", "", "rwm", ""}, {"PUT /v1/agent/reload", "", "wm", ""}, {"PUT /v1/agent/join/x", "", "wm", ""}, {"PUT /v1/agent/leave", "", "wm", ""},
 		{"PUT /v1/agent/force-leave/x", "", "wm", ""}, {"PUT /v1/agent/maintenance?enable=true", "", "wm", ""},

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/profiling"
 )
 
 // route is one endpoint. A path that ends in a slash matches everything below it.
@@ -112,6 +114,8 @@ var routes = []route{
 	{"/v1/acl/role", "PUT", (*handler).aclRole, aclRight, netHTTP},
 	{"/v1/acl/role/name/", "GET", (*handler).aclRoleByName, aclRight, netHTTP},
 	{"/v1/acl/role/", "GET,PUT,DELETE", (*handler).aclRole, aclRight, netHTTP},
+
+	{profiling.Path, "GET", (*handler).debugProfile, operatorRight, netHTTP},
 
 	{"/_status/ready", "GET", (*handler).ready, public, netHTTP},
 	{"/_status/stores", "GET", (*handler).stores, public, netHTTP}, // polled by the host agent and by load balancers

@@ -46,8 +46,9 @@ type File struct {
 	VerifyIncoming      *bool `json:"verify_incoming,omitempty"`
 	VerifyIncomingHTTPS *bool `json:"verify_incoming_https,omitempty"`
 
-	ACL        ACL        `json:"acl,omitzero"`
-	HTTPConfig HTTPConfig `json:"http_config,omitzero"`
+	ACL         ACL        `json:"acl,omitzero"`
+	HTTPConfig  HTTPConfig `json:"http_config,omitzero"`
+	EnableDebug bool       `json:"enable_debug,omitempty"`
 	// OtherSecurityKeys are the values, by path, of the security keys that have no field. Config checks that each is satisfied.
 	OtherSecurityKeys map[string]string `json:"-"`
 

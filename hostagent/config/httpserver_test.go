@@ -30,3 +30,26 @@ func TestHTTPFastPath(t *testing.T) {
 		}
 	}
 }
+
+func TestEnableDebug(t *testing.T) {
+	for _, node := range []string{`data_dir = "/d"`, "server = false\nnode_name = \"web\"\nretry_join = [\"127.0.0.1\"]"} {
+		var hashes []string
+		for _, setting := range []string{"", "enable_debug = false", "enable_debug = true"} {
+			f := &File{}
+			if _, err := Decode(f, []byte(node+"\n"+setting)); err != nil {
+				t.Fatal(err)
+			}
+			c, err := f.Config()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if c.Access.EnableDebug != (setting == "enable_debug = true") {
+				t.Errorf("%q with %q: got %t", node, setting, c.Access.EnableDebug)
+			}
+			hashes = append(hashes, c.Hash())
+		}
+		if hashes[0] != hashes[1] || hashes[0] == hashes[2] {
+			t.Errorf("%q: only enabling it must require a restart: hashes %v", node, hashes)
+		}
+	}
+}

@@ -25,6 +25,8 @@ type Access struct {
 	BlockedPaths []string
 	// WritesFrom are the networks that may send requests other than reads. If it is empty, all may.
 	WritesFrom []netip.Prefix
+	// EnableDebug serves profiles even if ACLs are disabled.
+	EnableDebug bool `json:",omitzero"`
 }
 
 // An Unenforced is a security key that the engine cannot obey. Its texts contain no value, which may be a secret.
@@ -36,6 +38,7 @@ type Unenforced struct {
 func (f *File) security(c *Config) error {
 	f.acl(c)
 	f.httpConfig(c)
+	c.Access.EnableDebug = f.EnableDebug
 	if c.TLS == nil && (f.VerifyIncoming != nil && *f.VerifyIncoming || f.VerifyIncomingHTTPS != nil && *f.VerifyIncomingHTTPS) {
 		c.unenforced("verify_incoming", noCertificates, addCertificates)
 	}

@@ -36,6 +36,7 @@ func TestAccOptions(t *testing.T) {
   ports                   = { dns = 8600 }
   performance             = { rpc_hold_timeout = "9s", http_fast_path = false }
   raft_snapshot_threshold = 500
+  enable_debug            = true
   other_datacenters       = [{ name = "west", addresses = ["127.0.0.1:1"] }]
   log                     = { level = "error" }
   log_sinks               = [{ name = "audit", type = "file", channels = "audit", format = "json" }]

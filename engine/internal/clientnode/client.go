@@ -38,7 +38,7 @@ const (
 )
 
 // localPaths are the routes that a client node serves itself.
-var localPaths = []string{"/v1/agent/", "/v1/event/", "/_status/"}
+var localPaths = []string{"/v1/agent/", "/v1/event/", "/_status/", "/debug/"}
 
 // Options configure a Client.
 type Options struct {

@@ -68,6 +68,7 @@ Flags of "consul agent" stand for the keys that they have there, and win over fi
   certs_dir, or ca_file, cert_file and key_file; verify_incoming, verify_incoming_https
   acl { enabled, default_policy, down_policy, tokens { initial_management, default, dns, agent_recovery } }
   http_config { block_endpoints, allow_write_http_from }
+  enable_debug = true                serve /debug/pprof/ even if ACLs are disabled
   backup { destination = "file:///DIR"|"gs://BUCKET/PREFIX"|"s3://BUCKET/PREFIX", interval, retain_count,
     retain_age, credentials_file, recipients }   the leader saves all keys there at intervals
   log_level, log_config_file

@@ -13,7 +13,7 @@ import (
 func restrictionsOf(c *config.Config) httpapi.Restrictions {
 	a := &c.Access
 	return httpapi.Restrictions{
-		BlockedPaths: a.BlockedPaths, WritesFrom: a.WritesFrom, FilterMaxCost: c.Limits.FilterMaxCost,
+		BlockedPaths: a.BlockedPaths, WritesFrom: a.WritesFrom, FilterMaxCost: c.Limits.FilterMaxCost, EnableDebug: a.EnableDebug,
 		ACL: httpapi.ACLConfig{
 			Enabled: a.ACLs, Deny: a.Deny, DenyWhenDown: a.DenyWhenDown,
 			InitialManagementToken: a.Tokens.InitialManagement, DefaultToken: a.Tokens.Default, DNSToken: a.Tokens.DNS, RecoveryToken: a.Tokens.AgentRecovery,

@@ -42,7 +42,7 @@ func (h Holdfast) command(s *server) ([]string, error) {
 	}
 	config := map[string]any{
 		"node_name": s.name, "cluster": map[string]string{"name": "bench", "id": clusterID}, "bind_addr": s.host.Addr,
-		"retry_join": join, "certs_dir": s.certs, "data_dir": filepath.Join(s.data, "store"),
+		"retry_join": join, "certs_dir": s.certs, "data_dir": filepath.Join(s.data, "store"), "enable_debug": true,
 	}
 	if s.side != "" {
 		config["wal_failover"] = "path=" + s.side

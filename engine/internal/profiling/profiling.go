@@ -1,0 +1,71 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package profiling serves the Go runtime's profiles for `go tool pprof` and `go tool trace`. It authorizes nothing.
+//
+// It replaces net/http/pprof, which registers itself with http.DefaultServeMux in every program that links the engine,
+// and which serves the command line, where flags may contain secrets.
+package profiling
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net/http"
+	"runtime/pprof"
+	"runtime/trace"
+	"strconv"
+	"time"
+)
+
+// Path is the prefix of all profiles.
+const Path = "/debug/pprof/"
+
+// maxSeconds is below the write timeout of the HTTP server.
+const maxSeconds = 240
+
+// Serve responds with the profile of a name, or with the list of names. A recording stops early when stopping is closed.
+func Serve(w http.ResponseWriter, r *http.Request, name string, stopping <-chan struct{}) {
+	header, query := w.Header(), r.URL.Query()
+	header.Set("X-Content-Type-Options", "nosniff")
+	header.Set("Content-Type", "application/octet-stream")
+	record := func(defaultSeconds string, start func(io.Writer) error, stop func()) {
+		seconds, err := strconv.Atoi(cmp.Or(query.Get("seconds"), defaultSeconds))
+		if err != nil || seconds < 1 || seconds > maxSeconds {
+			http.Error(w, fmt.Sprintf("seconds must be an integer from 1 to %d", maxSeconds), http.StatusBadRequest)
+			return
+		}
+		if err := start(w); err != nil {
+			http.Error(w, err.Error()+": try again when the current recording has finished", http.StatusTooManyRequests)
+			return
+		}
+		defer stop()
+		select {
+		case <-time.After(time.Duration(seconds) * time.Second):
+		case <-r.Context().Done():
+		case <-stopping:
+		}
+	}
+	switch profile := pprof.Lookup(name); {
+	case name == "":
+		header.Set("Content-Type", "text/plain; charset=utf-8")
+		fmt.Fprint(w, "profile\ntrace\n")
+		for _, p := range pprof.Profiles() {
+			fmt.Fprintln(w, p.Name())
+		}
+	case name == "profile":
+		record("30", pprof.StartCPUProfile, pprof.StopCPUProfile)
+	case name == "trace":
+		record("1", trace.Start, trace.Stop)
+	case profile == nil:
+		http.Error(w, "unknown profile: "+Path+" lists the profiles", http.StatusNotFound)
+	case query.Has("seconds"):
+		http.Error(w, "seconds applies to profile and trace only: request this profile twice, and compare with go tool pprof -base", http.StatusBadRequest)
+	default:
+		debug, _ := strconv.Atoi(query.Get("debug")) // 0 selects the binary format
+		if debug != 0 {
+			header.Set("Content-Type", "text/plain; charset=utf-8")
+		}
+		_ = profile.WriteTo(w, debug) // fails only if the client has disconnected
+	}
+}

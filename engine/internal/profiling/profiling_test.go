@@ -1,0 +1,57 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package profiling
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"runtime/pprof"
+	"strings"
+	"testing"
+)
+
+func get(t *testing.T, target string) *httptest.ResponseRecorder {
+	t.Helper()
+	stopping := make(chan struct{})
+	close(stopping)
+	w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, Path+target, nil)
+	Serve(w, r, strings.TrimPrefix(r.URL.Path, Path), stopping)
+	return w
+}
+
+func TestServe(t *testing.T) {
+	const gzip = "\x1f\x8b"
+	for _, tc := range []struct {
+		target string
+		status int
+		prefix string
+	}{
+		{"", http.StatusOK, "profile\ntrace\nallocs\n"},
+		{"heap", http.StatusOK, gzip},
+		{"goroutine?debug=1", http.StatusOK, "goroutine profile:"},
+		{"profile", http.StatusOK, gzip},
+		{"trace?seconds=240", http.StatusOK, "go 1."},
+		{"profile?seconds=241", http.StatusBadRequest, "seconds must be"},
+		{"trace?seconds=0", http.StatusBadRequest, "seconds must be"},
+		{"heap?seconds=1", http.StatusBadRequest, "seconds applies"},
+		{"cmdline", http.StatusNotFound, "unknown profile"},
+	} {
+		if w := get(t, tc.target); w.Code != tc.status || !strings.HasPrefix(w.Body.String(), tc.prefix) {
+			t.Errorf("%q: got %d %.40q, want %d %q", tc.target, w.Code, w.Body, tc.status, tc.prefix)
+		}
+	}
+}
+
+func TestOneRecordingAtATime(t *testing.T) {
+	if err := pprof.StartCPUProfile(io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	defer pprof.StopCPUProfile()
+	for range 2 { // a refused request must not stop the recording
+		if w := get(t, "profile"); w.Code != http.StatusTooManyRequests {
+			t.Errorf("got %d, want 429", w.Code)
+		}
+	}
+}
