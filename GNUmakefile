@@ -129,8 +129,8 @@ bench: build deps ## throughput and latency beside the bare disk (PEERS=1: besid
 	@cd test/bench && $(GO) run $(if $(and $(PEERS),$(TOPOLOGY)),-tags peers) . -holdfast $(BIN)/holdfast $(if $(TOPOLOGY),-topology $(TOPOLOGY)) $(if $(PEERS),-peers) $(BENCH_ARGS)
 
 .PHONY: bench-stall
-bench-stall: build deps ## as root: what clients see while disks hang (PEERS=1: of etcd too; SCENARIO=all, SHORT=1, BENCH_ARGS=…)
-	@cd test/bench && $(GO) run . -holdfast $(BIN)/holdfast -scenario $(or $(SCENARIO),all) $(if $(SHORT),-short) $(if $(PEERS),-peers) $(BENCH_ARGS)
+bench-stall: build deps ## as root: what clients see while disks hang, as medians of five runs (PEERS=1: of etcd too; SCENARIO=all, SHORT=1, BENCH_ARGS=…)
+	@cd test/bench && $(GO) run . -holdfast $(BIN)/holdfast -dir /var/tmp -scenario $(or $(SCENARIO),all) $(if $(SHORT),-short) $(if $(PEERS),-peers) $(BENCH_ARGS)
 
 .PHONY: bench-growth
 bench-growth: build deps ## one node with ten million keys, 5 GB of values, 1,000 connections and a full log, each beside a tenth (GROWTH=all, BENCH_ARGS=…)

@@ -9,12 +9,16 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/stall"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baredisk"
 )
 
 var errFailed = errors.New("failed")
@@ -46,6 +50,11 @@ func measureStalls(ctx context.Context, o options) (*stallReport, error) {
 		return nil, err
 	}
 	r := newStallReport(o)
+	var fs unix.Statfs_t
+	if err := unix.Statfs(o.dir, &fs); err != nil {
+		return nil, err
+	}
+	r.Setup.InMemory = fs.Type == unix.TMPFS_MAGIC
 	for i, s := range o.scenarios {
 		if s.pairs > 0 {
 			if err := r.healthy(ctx, o, s, work); err != nil {
@@ -53,12 +62,18 @@ func measureStalls(ctx context.Context, o options) (*stallReport, error) {
 			}
 			continue
 		}
-		for j, name := range s.variants {
-			if name == peers && !o.peers {
-				continue
-			}
-			if err := r.measure(ctx, o, s, name, thawer, work, spare, uint64(100*i+j)); err != nil {
-				return nil, interrupted(ctx, fmt.Errorf("%s, %s: %w", s.name, name, err))
+		runs := o.runs
+		if len(s.stalls) == 0 {
+			runs = 1 // one long measurement
+		}
+		for range runs {
+			for j, name := range s.variants {
+				if !slices.Contains(o.systems, name) || name == peers && !o.peers {
+					continue
+				}
+				if err := r.measure(ctx, o, s, name, thawer, work, spare, uint64(100*i+j)); err != nil {
+					return nil, interrupted(ctx, fmt.Errorf("%s, %s: %w", s.name, name, err))
+				}
 			}
 		}
 	}
@@ -68,13 +83,21 @@ func measureStalls(ctx context.Context, o options) (*stallReport, error) {
 // measure runs one system through one scenario, and watches the bare disk meanwhile.
 func (r *stallReport) measure(ctx context.Context, o options, s scenario, name string, thawer *stall.Thawer, work, spare string, seed uint64) error {
 	progress("%s: %s, about %v", s.name, name, s.length().Round(time.Second))
+	sys := systemOf(o, name)
+	defer sys.stop()
+	if err := sys.start(ctx, o, work); err != nil {
+		return err
+	}
+	if err := baredisk.Settle(ctx, o.dir); err != nil {
+		return err
+	}
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
-	bare, err := watchDisk(watching, spare)
+	bare, err := baredisk.Watch(watching, spare)
 	if err != nil {
 		return err
 	}
-	out, err := runScenario(ctx, o, s, systemOf(o, name), thawer, work, seed)
+	out, err := runScenario(ctx, o, s, sys, thawer, seed)
 	stop()
 	disk := <-bare
 	if err != nil {
@@ -102,12 +125,8 @@ func systemOf(o options, name string) *system {
 // warmUp is the part of a scenario before its measurements: connections are made in it.
 const warmUp = time.Second
 
-// runScenario runs one system through one scenario.
-func runScenario(ctx context.Context, o options, s scenario, sys *system, thawer *stall.Thawer, work string, seed uint64) (*outcome, error) {
-	defer sys.stop()
-	if err := sys.start(ctx, o, work); err != nil {
-		return nil, err
-	}
+// runScenario runs a started system through one scenario.
+func runScenario(ctx context.Context, o options, s scenario, sys *system, thawer *stall.Thawer, seed uint64) (*outcome, error) {
 	if err := sys.awaitArmed(ctx); err != nil {
 		return nil, err
 	}

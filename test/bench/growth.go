@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baredisk"
 )
 
 // job is what one node is given to write.
@@ -87,6 +88,9 @@ func grow(ctx context.Context, o options, work string, j job) (g grown, err erro
 	s := holdfastSystem(o)
 	defer s.stop()
 	if err := s.start(ctx, o, work); err != nil {
+		return g, err
+	}
+	if err := baredisk.Settle(ctx, o.dir); err != nil { // the previous job has just deleted its image
 		return g, err
 	}
 	if g.Bare, err = appendLoop(ctx, s.disks[0], j.ValueSize, time.Second, true); err != nil {

@@ -57,7 +57,8 @@ type options struct {
 	growths     []growth   // with neither: throughput and latency
 	rate        float64
 	clients     int
-	runs        int // of each stall, and of each row of a topology
+	systems     []string // of the scenarios
+	runs        int      // of each stall, and of each row of a topology
 	topology    topologyOptions
 }
 
@@ -158,6 +159,7 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	f.IntVar(&o.rounds, "rounds", 3, "`times` that everything is measured; medians are shown")
 	f.BoolVar(&o.json, "json", false, "print JSON")
 	stalls := f.String("scenario", "", "measure stalls instead: `names` of scenarios with commas, or all; see -list")
+	systems := f.String("systems", "all", "the scenarios' systems: comma-separated `names` of "+strings.Join(stallSystems, ", "))
 	grows := f.String("growth", "", "measure instead how one node bears more: `names` of keys, values, connections and log with commas, or all")
 	list := f.Bool("list", false, "list the scenarios and rows, and exit")
 	brief := f.Bool("short", false, "the scenarios' short form, each below a minute for a system")
@@ -184,6 +186,9 @@ func parse(args []string, errOut io.Writer) (options, error) {
 		return o, err
 	}
 	if o.scenarios, err = chosen(*stalls, *brief); err != nil {
+		return o, err
+	}
+	if o.systems, err = choose("-systems", *systems, stallSystems, func(s string) string { return s }); err != nil {
 		return o, err
 	}
 	if o.growths, err = chosenGrowths(*grows); err != nil {

@@ -9,9 +9,10 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/pace"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baredisk"
 )
 
-// outcome is what one system made of one scenario.
+// outcome is what one system made of one run of a scenario.
 type outcome struct {
 	Scenario string       `json:"scenario"`
 	System   string       `json:"system"`
@@ -36,10 +37,10 @@ type outcome struct {
 	Switches uint64 `json:"switches"`
 	Hedges   uint64 `json:"hedges"`
 	// Leader is the leader's node before the first stall and after the last.
-	LeaderBefore string  `json:"leader_before"`
-	LeaderAfter  string  `json:"leader_after"`
-	Restarts     int     `json:"restarts"` // of nodes that ended by themselves
-	Control      control `json:"bare_disk"`
+	LeaderBefore string           `json:"leader_before"`
+	LeaderAfter  string           `json:"leader_after"`
+	Restarts     int              `json:"restarts"` // of nodes that ended by themselves
+	Control      baredisk.Latency `json:"bare_disk"`
 	// Victim is what the first stall's node is at the end: leader, follower …
 	Victim string `json:"victim_after,omitempty"`
 }

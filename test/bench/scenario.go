@@ -26,6 +26,9 @@ type scenario struct {
 	variants []string
 }
 
+// stallSystems are all variants.
+var stallSystems = []string{ours, atOnce, disabled, peers}
+
 // hold is one stall.
 type hold struct {
 	at   time.Duration // since the load began
@@ -76,16 +79,15 @@ func scenarios(short bool) []scenario {
 		return long
 	}
 	all := []string{ours, disabled, peers}
-	leaders := []string{ours, atOnce, disabled, peers}
 	hang := pick(30*time.Second, 5*time.Second)
 	rest := pick(hang-lead+warmUp, 10*time.Second) // as many writes outside the stall as in it, to compare their tails
 	return []scenario{
 		{name: "leader", title: fmt.Sprintf("the leader's data disk hangs for %v", hang),
-			stalls: every(1, 0, hang), after: rest, victim: "leader", variants: leaders},
+			stalls: every(1, 0, hang), after: rest, victim: "leader", variants: stallSystems},
 		{name: "follower", title: fmt.Sprintf("a follower's data disk hangs for %v", hang),
 			stalls: every(1, 0, hang), after: 10 * time.Second, victim: "follower", variants: all},
 		{name: "cluster", title: fmt.Sprintf("the data disks of all nodes hang for %v", hang),
-			stalls: every(1, 0, hang), after: rest, victim: "cluster", variants: leaders},
+			stalls: every(1, 0, hang), after: rest, victim: "cluster", variants: stallSystems},
 		{name: "repeat", title: fmt.Sprintf("ten stalls of the leader's data disk, %v each", pick(2*time.Second, time.Second)),
 			stalls: every(10, pick(6*time.Second, 3*time.Second), pick(2*time.Second, time.Second)), after: 5 * time.Second, victim: "leader", variants: []string{ours}},
 		{name: "blinks", title: "the leader's data disk hangs for 200ms every 5s",

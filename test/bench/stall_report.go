@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -28,6 +29,7 @@ type stallSetup struct {
 	Clients   int     `json:"clients"`
 	Rate      float64 `json:"writes_per_second"`
 	ValueSize int     `json:"value_size"`
+	InMemory  bool    `json:"in_memory"`
 }
 
 // pair is two measurements of the healthy path, one right after the other.
@@ -41,7 +43,7 @@ type pair struct {
 
 func newStallReport(o options) *stallReport {
 	return &stallReport{
-		Machine: newReport(o, nil).Machine, Setup: stallSetup{o.backend, o.clients, o.rate, o.valueSize}, scenarios: o.scenarios,
+		Machine: newReport(o, nil).Machine, Setup: stallSetup{Backend: o.backend, Clients: o.clients, Rate: o.rate, ValueSize: o.valueSize}, scenarios: o.scenarios,
 	}
 }
 
@@ -89,6 +91,10 @@ func (r *stallReport) writeText(w io.Writer) error {
 		r.Setup.Backend, r.Setup.Clients, r.Setup.Rate, r.Setup.ValueSize)
 	fmt.Fprintf(w, "A latency counts from when the write was due. Linux %s, %d processors and one disk for the nodes and the load alike.\n", r.Machine.Kernel, r.Machine.Processors)
 	fmt.Fprintln(w, "The bare disk is one append and fdatasync every 50ms beside all that, on a disk that nobody hangs: what it shows is the machine's.")
+	fmt.Fprintln(w, "Figures are medians of the runs, except that lost writes are their sum. Remarks describe the run with the median worst write.")
+	if r.Setup.InMemory {
+		fmt.Fprintln(w, "The disks are in memory, which hides the latency of a real disk. Set -dir to a directory on one.")
+	}
 	for _, s := range r.scenarios {
 		fmt.Fprintf(w, "\n%s: %s\n", s.name, s.title)
 		var err error
@@ -109,22 +115,24 @@ func named(system string) string {
 	return map[string]string{ours: "holdfast", disabled: "holdfast, failover disabled", atOnce: "holdfast, both disks at once", peers: "etcd"}[system]
 }
 
-func (r *stallReport) of(scenario string) (all []outcome) {
-	for _, o := range r.Outcomes {
-		if o.Scenario == scenario {
-			all = append(all, o)
+// of returns the runs of a scenario, by system.
+func (r *stallReport) of(s scenario) (all []stallRuns) {
+	for _, system := range s.variants {
+		runs := slices.DeleteFunc(slices.Clone(r.Outcomes), func(o outcome) bool { return o.Scenario != s.name || o.System != system })
+		if len(runs) > 0 {
+			all = append(all, summarizeRuns(runs))
 		}
 	}
 	return all
 }
 
 func (r *stallReport) writeScenario(w io.Writer, s scenario) error {
-	all := r.of(s.name)
+	all := r.of(s)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "system\tacknowledged\terrors\tunsent\tp50\tp99\tp99.9\tworst\tlongest pause\tlost\tswitches\thedges\tbare disk p99\tworst\t")
 	for _, o := range all {
 		fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\t\n", named(o.System), o.All.Acknowledged, o.All.Errors, o.Unsent,
-			short(o.All.P50), short(o.All.P99), short(o.All.P999), short(o.All.Worst), short(o.Pause), o.lost(), o.Switches, o.Hedges,
+			short(o.All.P50), short(o.All.P99), short(o.All.P999), short(o.All.Worst), short(o.Pause), o.lost, o.Switches, o.Hedges,
 			short(o.Control.P99), short(o.Control.Worst))
 	}
 	for _, o := range all[min(1, len(all)):] {
@@ -138,7 +146,7 @@ func (r *stallReport) writeScenario(w io.Writer, s scenario) error {
 		return err
 	}
 	for _, o := range all {
-		for _, line := range o.remarks(s) {
+		for _, line := range append(o.spread(), o.typical.remarks(s)...) {
 			fmt.Fprintf(w, "  %s: %s\n", named(o.System), line)
 		}
 	}

@@ -5,7 +5,6 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"io"
 	"os"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/pace"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baredisk"
 )
 
 func TestScenarios(t *testing.T) {
@@ -113,24 +113,6 @@ func TestAnalyse(t *testing.T) {
 	}
 }
 
-func TestWatchDisk(t *testing.T) {
-	dir := t.TempDir()
-	ctx, cancel := context.WithCancel(t.Context())
-	done, err := watchDisk(ctx, dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cancel()
-	<-done
-	if _, err := watchDisk(ctx, filepath.Join(dir, "missing")); err == nil {
-		t.Error("a disk that is not there is watched")
-	}
-	got := summarizeControl([]time.Duration{3, 1, 2})
-	if got != (control{P50: 2, P99: 2, Worst: 3}) || summarizeControl(nil) != (control{}) {
-		t.Errorf("%+v", got)
-	}
-}
-
 func TestStallReport(t *testing.T) {
 	const ms = time.Millisecond
 	o := options{backend: "wal", clients: 16, rate: 200, valueSize: 256}
@@ -150,7 +132,7 @@ func TestStallReport(t *testing.T) {
 			During: pace.Summary{P999: times(30 * ms), Worst: times(60 * ms)}, Healthy: pace.Summary{P999: 9 * ms, Worst: 12 * ms},
 			Pause:     times(50 * ms),
 			Stalls:    []stallResult{{Node: "n1", Worst: times(60 * ms), Pause: times(50 * ms), Leader: "n2"}},
-			PerSecond: []int{200}, Lowest: 0.9, Highest: 1.1, Control: control{P99: 3 * ms, Worst: 21 * ms},
+			PerSecond: []int{200}, Lowest: 0.9, Highest: 1.1, Control: baredisk.Latency{P99: 3 * ms, Worst: 21 * ms},
 		}
 	}
 	for _, name := range []string{"leader", "both"} {
@@ -192,5 +174,26 @@ func TestStallReport(t *testing.T) {
 	b.Reset()
 	if err := writeJSON(&b, r); err != nil || !strings.Contains(b.String(), `"longest_pause_ns": 50000000`) {
 		t.Errorf("JSON: %v\n%s", err, b.String())
+	}
+}
+
+// Latencies are medians of the runs. A loss in any run is shown.
+func TestStallMedians(t *testing.T) {
+	r := newStallReport(options{scenarios: scenarios(true)[:1]})
+	for i, worst := range []time.Duration{900, 7, 5, 8, 6} {
+		r.Outcomes = append(r.Outcomes, outcome{
+			Scenario: "leader", System: ours, All: pace.Summary{Acknowledged: 100, Worst: worst * time.Millisecond},
+			Nodes: []load.Kept{{Keys: 100 - i/4*3}},
+		})
+	}
+	var b bytes.Buffer
+	if err := r.writeText(&b); err != nil {
+		t.Fatal(err)
+	}
+	text := strings.Join(strings.Fields(b.String()), " ")
+	for _, want := range []string{"holdfast 100 0 0 0µs 0µs 0µs 7.00ms 0µs 3 ", "slowest write by run: 900ms 7.00ms 5.00ms 8.00ms 6.00ms"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("missing %q in:\n%s", want, &b)
+		}
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/stall"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/cluster"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/targets"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baredisk"
 )
 
 // topologyOptions are the flags of the benchmarks across zones and regions.
@@ -117,7 +118,7 @@ func (d loopDisks) Create(ctx context.Context, name string) (string, error) {
 	return makeDisk(ctx, d.dir, d.work, name, sideSize)
 }
 
-func (d loopDisks) Settle(ctx context.Context) error { return settleDisk(ctx, d.dir) }
+func (d loopDisks) Settle(ctx context.Context) error { return baredisk.Settle(ctx, d.dir) }
 
 func (d loopDisks) Hang(ctx context.Context, disk string, duration time.Duration) error {
 	return hangOne(ctx, d.thawer, disk, duration)

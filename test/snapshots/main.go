@@ -29,6 +29,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/pace"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baredisk"
 )
 
 type options struct {
@@ -78,7 +79,7 @@ func run(ctx context.Context, o *options) (err error) {
 		return err
 	}
 	fmt.Printf("%d keys of %d bytes were written and saved in %v\n\n", o.keys, o.value, time.Since(begun).Round(time.Second))
-	fmt.Printf("%-28s %8s %9s %7s %9s %9s %9s\n", "", "takes", "writes", "errors", "p99", "worst", "memory")
+	fmt.Printf("%-28s %8s %9s %7s %9s %9s %9s %10s %9s\n", "", "takes", "writes", "errors", "p99", "worst", "worst at", "bare disk", "memory")
 	restore := func(ctx context.Context) error {
 		return c.command(ctx, c.follower, "snapshot", "restore", "-other-cluster", file)
 	}
@@ -88,8 +89,9 @@ func run(ctx context.Context, o *options) (err error) {
 	}{
 		{"restore, of nothing before", restore},
 		{"nothing", func(ctx context.Context) error { return pause(ctx, 10*time.Second) }},
-		{"save, from a follower", func(ctx context.Context) error { return c.command(ctx, c.follower, "snapshot", "save", file) }},
-		{"save, from the leader", func(ctx context.Context) error { return c.command(ctx, c.leader, "snapshot", "save", file) }},
+		{"save, from a follower", func(ctx context.Context) error { return c.command(ctx, c.follower, "snapshot", "save", file+".1") }},
+		{"save, from the leader", func(ctx context.Context) error { return c.command(ctx, c.leader, "snapshot", "save", file+".2") }},
+		{"save, replacing a file", func(ctx context.Context) error { return c.command(ctx, c.leader, "snapshot", "save", file) }},
 		{"restore, of as many before", restore},
 	} {
 		if err := c.measure(ctx, step.name, step.do); err != nil {
@@ -99,8 +101,17 @@ func run(ctx context.Context, o *options) (err error) {
 	return nil
 }
 
-// measure does something while clients write.
+// measure does something while clients write. It also reports the slowest sync of another file on the same disk.
 func (c *cluster) measure(ctx context.Context, name string, do func(context.Context) error) error {
+	if err := baredisk.Settle(ctx, c.dir); err != nil {
+		return err
+	}
+	watching, stop := context.WithCancel(ctx)
+	defer stop()
+	bare, err := baredisk.Watch(watching, c.dir)
+	if err != nil {
+		return err
+	}
 	var mu sync.Mutex
 	var ops []pace.Op
 	run := rand.Uint32()
@@ -120,9 +131,16 @@ func (c *cluster) measure(ctx context.Context, name string, do func(context.Cont
 	took := time.Since(begun)
 	more := c.memory() - before
 	l.Stop(time.Minute)
+	stop()
 	s := pace.Summarize(ops)
-	fmt.Printf("%-28s %7.1fs %9d %7d %9v %9v %6d MB\n", name, took.Seconds(), s.Acknowledged, s.Errors,
-		s.P99.Round(time.Millisecond), s.Worst.Round(time.Millisecond), more>>20)
+	var worstAt time.Duration
+	for _, op := range ops {
+		if op.Latency() == s.Worst {
+			worstAt = op.Due.Sub(begun)
+		}
+	}
+	fmt.Printf("%-28s %7.1fs %9d %7d %9v %9v %8.1fs %10v %6d MB\n", name, took.Seconds(), s.Acknowledged, s.Errors,
+		s.P99.Round(time.Millisecond), s.Worst.Round(time.Millisecond), worstAt.Seconds(), (<-bare).Worst.Round(time.Millisecond), more>>20)
 	return err
 }
 

@@ -1,11 +1,12 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package main
+package baredisk
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"time"
 
@@ -19,9 +20,9 @@ const (
 	settleLimit = 30 * time.Second
 )
 
-// settleDisk waits until the disk below dir has finished its earlier work. After an image is created or deleted, the
+// Settle waits until the disk below dir has finished its earlier work. After a large file is created or deleted, the
 // kernel writes back and discards blocks for seconds, which delays every sync and would be measured as a slow write.
-func settleDisk(ctx context.Context, dir string) (err error) {
+func Settle(ctx context.Context, dir string) (err error) {
 	f, err := os.CreateTemp(dir, "holdfast-bench-")
 	if err != nil {
 		return err
@@ -33,11 +34,11 @@ func settleDisk(ctx context.Context, dir string) (err error) {
 	start := time.Now()
 	for quiet := start; time.Since(quiet) < settledFor; {
 		if time.Since(start) > settleLimit {
-			progress("the disk of %s is still busy after %v: expect slow writes", dir, settleLimit)
+			fmt.Fprintf(os.Stderr, "the disk of %s is still busy after %v: expect slow writes\n", dir, settleLimit)
 			return nil
 		}
 		before := time.Now()
-		if _, err := f.WriteAt(make([]byte, controlSize), 0); err != nil {
+		if _, err := f.WriteAt(make([]byte, writeSize), 0); err != nil {
 			return err
 		}
 		if err := f.Sync(); err != nil {
@@ -46,8 +47,10 @@ func settleDisk(ctx context.Context, dir string) (err error) {
 		if time.Since(before) > settledSync {
 			quiet = time.Now()
 		}
-		if err := pause(ctx, controlEvery); err != nil {
-			return err
+		select {
+		case <-time.After(interval):
+		case <-ctx.Done():
+			return ctx.Err()
 		}
 	}
 	return nil
