@@ -14,6 +14,7 @@ import (
 type Endpoint struct {
 	mux       *Mux
 	partition string
+	spares    sync.Map // spareKey → chan net.Conn
 
 	mu struct {
 		sync.Mutex
@@ -58,6 +59,13 @@ func (e *Endpoint) Address(id string) string {
 
 // Dial connects to another server of the partition, at its remembered address first.
 func (e *Endpoint) Dial(ctx context.Context, to Peer, kind Kind) (net.Conn, error) {
+	if conn := e.takeSpare(to, kind); conn != nil {
+		return conn, nil
+	}
+	return e.dial(ctx, to, kind)
+}
+
+func (e *Endpoint) dial(ctx context.Context, to Peer, kind Kind) (net.Conn, error) {
 	var moved error
 	if addr := e.Address(to.ID); addr != "" && addr != to.Addr {
 		conn, err := e.mux.Dial(ctx, Peer{to.ID, addr}, Route{kind, e.partition})

@@ -161,9 +161,12 @@ func (c *Compactor) Refuses(m *kv.StateMachine, cmd []byte) string {
 	return ""
 }
 
+// Reload changes raft's configuration, which has other writers too.
+type Reload func(change func(*raft.ReloadableConfig)) error
+
 // Run checks the log periodically until stop is closed. It retains at most maxTrailing entries before a snapshot. await
 // waits for a future, or until stop is closed.
-func (c *Compactor) Run(stop <-chan struct{}, r *raft.Raft, maxTrailing uint64, await func(raft.Future) error) {
+func (c *Compactor) Run(stop <-chan struct{}, r *raft.Raft, reload Reload, maxTrailing uint64, await func(raft.Future) error) {
 	var snapshot sync.WaitGroup
 	defer snapshot.Wait()
 	tick := time.NewTicker(checkInterval)
@@ -171,7 +174,7 @@ func (c *Compactor) Run(stop <-chan struct{}, r *raft.Raft, maxTrailing uint64, 
 	for {
 		select {
 		case now := <-tick.C:
-			if c.check(r, maxTrailing, now) {
+			if c.check(r, reload, maxTrailing, now) {
 				snapshot.Go(func() {
 					defer c.busy.Store(false)
 					_ = await(r.Snapshot()) // raft logs the result, and the next check retries
@@ -184,7 +187,7 @@ func (c *Compactor) Run(stop <-chan struct{}, r *raft.Raft, maxTrailing uint64, 
 }
 
 // check adjusts the length of the log, and reports whether the caller must take a snapshot.
-func (c *Compactor) check(rf *raft.Raft, maxTrailing uint64, now time.Time) bool {
+func (c *Compactor) check(rf *raft.Raft, reload Reload, maxTrailing uint64, now time.Time) bool {
 	was := c.full.Load()
 	total, free := c.size()
 	c.log.Lock()
@@ -206,8 +209,7 @@ func (c *Compactor) check(rf *raft.Raft, maxTrailing uint64, now time.Time) bool
 	}
 	rc := rf.ReloadableConfig()
 	if keep := min(maxTrailing, c.log.trailing(rf.LastIndex(), d.keep)); keep != rc.TrailingLogs {
-		rc.TrailingLogs = keep
-		if err := rf.ReloadConfig(rc); err != nil {
+		if err := reload(func(rc *raft.ReloadableConfig) { rc.TrailingLogs = keep }); err != nil {
 			c.logger.Error("the length of the log could not be set", "entries", keep, "error", err)
 		}
 	}

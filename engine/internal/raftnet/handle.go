@@ -5,6 +5,7 @@ package raftnet
 
 import (
 	"strconv"
+	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -14,7 +15,19 @@ import (
 
 // A Handle refers to a raft instance that may not have started yet. Its methods read memory only, and return zero
 // values until the instance is stored.
-type Handle struct{ atomic.Pointer[raft.Raft] }
+type Handle struct {
+	atomic.Pointer[raft.Raft]
+	reloading sync.Mutex
+}
+
+// Reload changes raft's reloadable configuration, without losing a concurrent change. Raft must have started.
+func (h *Handle) Reload(change func(*raft.ReloadableConfig)) error {
+	h.reloading.Lock()
+	defer h.reloading.Unlock()
+	c := h.Load().ReloadableConfig()
+	change(&c)
+	return h.Load().ReloadConfig(c)
+}
 
 // Servers returns the servers of the latest configuration.
 func (h *Handle) Servers() []raft.Server {

@@ -65,6 +65,11 @@ func (t *Transport) deliverExclusively(ctx context.Context, rpc raft.RPC) error 
 		return err
 	}
 	defer t.barrier.Release(exclusive)
+	// Checked behind the barrier, so that no heartbeat is acknowledged between the check and the vote.
+	if req, ok := rpc.Command.(*raft.RequestVoteRequest); ok && !req.LeadershipTransfer && t.checkLease() != nil {
+		rpc.Respond(&raft.RequestVoteResponse{RPCHeader: req.RPCHeader}, nil)
+		return nil
+	}
 	caller, response := rpc.RespChan, make(chan raft.RPCResponse, 1) // buffered: the receiver may have left
 	rpc.RespChan = response
 	select {
@@ -93,7 +98,7 @@ func (t *Transport) awaitHeartbeats() error {
 // that leader's lease may last for another leaseTime. So it does not vote before then, except in a leadership transfer.
 func (t *Transport) vote(rpc raft.RPC, req *raft.RequestVoteRequest) {
 	if !req.LeadershipTransfer {
-		expiry := time.NewTimer(time.Until(t.started.Add(t.leaseTime)))
+		expiry := time.NewTimer(time.Until(t.started.Add(withMargin(t.leaseTime))))
 		defer expiry.Stop()
 		select {
 		case <-expiry.C:

@@ -124,7 +124,7 @@ func TestNoHeartbeatDuringVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newVoter()
 		defer a.close()
-		time.Sleep(testLease) // of a fresh start
+		time.Sleep(withMargin(testLease)) // of a fresh start
 		granted := a.vote("c", 6, false)
 		vote, _ := a.next()
 		if vote == nil {
@@ -158,7 +158,7 @@ func TestPreVoteWaitsForHeartbeat(t *testing.T) {
 		a := newVoter()
 		defer a.close()
 		a.heartbeat("a", 5)
-		synctest.Wait()
+		time.Sleep(testLease)
 		sent := make(chan error, 1)
 		go func() {
 			sent <- a.RequestPreVote("b", "b", &raft.RequestPreVoteRequest{RPCHeader: raftnettest.Header("b"), Term: 6}, &raft.RequestPreVoteResponse{})
@@ -198,7 +198,7 @@ func TestNoVoteAfterStart(t *testing.T) {
 		}
 		rpc.Respond(&raft.RequestVoteResponse{}, nil)
 		late := <-a.Consumer()
-		if d := time.Since(begun); d != testLease {
+		if d := time.Since(begun); d != withMargin(testLease) {
 			t.Errorf("raft was asked after %v", d)
 		}
 		late.Respond(&raft.RequestVoteResponse{}, nil)

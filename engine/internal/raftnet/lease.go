@@ -13,15 +13,15 @@ import (
 )
 
 // maxReadLease bounds the lease regardless of the leader's own timeouts. A follower may run with a lower
-// raft_multiplier than its leader, and at the lowest it refuses votes for twice this long.
+// raft_multiplier than its leader, and at the lowest it refuses votes for 1.2 times this long (silence.go).
 const maxReadLease = 500 * time.Millisecond
 
 // lease tracks when a majority last confirmed this server as leader. Raft has its own lease, but checks it in its main
 // loop, which does not run while the disk hangs. A leader that is also partitioned would keep serving reads for as long as
 // the disk hangs, so reads check this lease instead.
 //
-// An acknowledgement counts from when its request was sent. The follower heard from this leader then or later, and waits a
-// heartbeat timeout from there. A lease that is no longer than that expires before the follower can vote for another
+// An acknowledgement counts from when its request was sent. The follower heard from this leader then or later, and waits
+// longer than the lease from there (silence.go). So the lease expires before the follower can vote for another
 // server, provided that the follower acknowledges nothing while it votes, and delays its vote after a start (heartbeat.go).
 // Clocks need not agree, but must run at about the same rate.
 type lease struct {

@@ -48,6 +48,7 @@ type Transport struct {
 	appends   *appendConns
 	pipelines pipelineSet
 	trips     roundTrips
+	ballot    ballot
 	votersOf  atomic.Pointer[raft.Server] // the first server of the configuration that the lease knows
 
 	requests chan raft.RPC // admit, deliver, deliverExclusively → raft; unbuffered; never closed
@@ -62,6 +63,7 @@ type Transport struct {
 		sync.Mutex
 		leader   Claim
 		appended time.Time // when that leader last sent a commit index; heartbeats have none
+		contact  contact
 	}
 }
 
@@ -163,8 +165,7 @@ func (t *Transport) admit() {
 					rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: req.RPCHeader}, nil)
 					continue
 				}
-				t.acceptCandidate(&req.RPCHeader, last)
-				waiting = append(waiting, rpc)
+				t.wg.Go(func() { t.preVote(rpc, req) })
 			default:
 				if t.newer(rpc) {
 					t.wg.Go(func() { _ = t.deliverExclusively(t.ctx, rpc) })
@@ -226,6 +227,9 @@ func (t *Transport) Observe(rpc raft.RPC) {
 		t.mu.appended = time.Time{}
 		t.mu.leader = Claim{Term: req.Term, ID: string(req.ID), Addr: string(t.DecodePeer(req.Addr))}
 	}
+	if req.Term == t.mu.leader.Term {
+		t.mu.contact.record(req)
+	}
 	if req.Term == t.mu.leader.Term && req.LeaderCommitIndex > 0 {
 		t.mu.appended = time.Now()
 		t.mu.leader.Commit = max(t.mu.leader.Commit, req.LeaderCommitIndex)
@@ -271,6 +275,7 @@ func (t *Transport) Consumer() <-chan raft.RPC { return t.requests }
 
 // AppendEntries implements raft.Transport, for heartbeats and for appends outside a pipeline.
 func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	args = t.stateLease(args)
 	sent := time.Now()
 	if err := t.sendInParts(id, args, resp, func(part *raft.AppendEntriesRequest) error { return t.send(id, addr, part, resp) }); err != nil {
 		t.awaitFollower(id, addr, args)
@@ -315,7 +320,7 @@ func (t *Transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, ar
 	if err := t.awaitHeartbeats(); err != nil {
 		return err
 	}
-	return t.NetworkTransport.RequestPreVote(id, target(id, addr), args, resp)
+	return t.requestPreVote(id, addr, args, resp)
 }
 
 // InstallSnapshot implements raft.Transport.

@@ -68,9 +68,10 @@ func (r *Replica) Start(id string, peers Peers) error {
 	r.wg.Go(func() { r.watchLeader(r.raftStopped) })
 	r.wg.Go(func() { r.watchCatchUp(entries) })
 	r.wg.Go(r.watchContact)
+	r.wg.Go(func() { r.trans.WatchLeader(r.raftStopped, r.prepareElection) })
 	r.wg.Go(func() { r.watchdog(r.raftStopped) })
 	r.wg.Go(func() { r.coalescer.reap(r.raftStopped) })
-	r.wg.Go(func() { r.compactor.Run(r.raftStopped, r.raft, o.Timing.TrailingLogs, r.Wait) })
+	r.wg.Go(func() { r.compactor.Run(r.raftStopped, r.raft, r.running.Reload, o.Timing.TrailingLogs, r.Wait) })
 	r.wg.Go(func() { r.checkpoints.Run(r.raftStopped, r.raft) })
 	r.startHooks()
 	return nil

@@ -31,7 +31,8 @@ type Network struct {
 	healed    chan struct{}        // closed and replaced when a cut ends
 	links     map[string]link      // by machine
 	streams   map[*stream]struct{}
-	lastPort  int // that Listen has picked
+	extra     func(Way) time.Duration // set by Delay; may be nil
+	lastPort  int                     // that Listen has picked
 }
 
 // Way is one direction between two machines.
@@ -119,12 +120,22 @@ func (f *Network) Slow(name string, delay, perByte time.Duration) (end func()) {
 	return func() { add(-delay, -perByte) }
 }
 
+// Delay adds the result of extra to the delay of every write and dial. Calls of extra do not overlap.
+func (f *Network) Delay(extra func(Way) time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.extra = extra
+}
+
 func (f *Network) speed(w Way) (delay, perByte time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delay = f.hop
 	if f.ips[w.From] == "" || f.ips[w.To] == "" {
 		delay = LocalHop
+	}
+	if f.extra != nil {
+		delay += f.extra(w)
 	}
 	from, to := f.links[w.From], f.links[w.To]
 	return delay + from.delay + to.delay, max(from.perByte, to.perByte)
