@@ -43,7 +43,7 @@ var layers = []struct{ name, packages string }{
 	{"front end", "engine/internal/frontend"},
 	{"HTTP API", "engine/httpapi/... engine/console"},
 	{"features", "engine/internal/session engine/internal/catalog engine/internal/auth engine/internal/setup engine/internal/backup/live"},
-	{"membership", "engine/internal/membership engine/internal/statehash engine/internal/discovery"},
+	{"membership", "engine/internal/membership engine/internal/statehash engine/internal/discovery engine/internal/placement/live"},
 	{"replica", "engine/internal/replica"},
 	{"replication", "engine/internal/raftnet/... engine/internal/raftlog engine/internal/forward engine/internal/stores"},
 	{"server port", "engine/internal/peernet"},
@@ -51,7 +51,7 @@ var layers = []struct{ name, packages string }{
 	{"components", `engine/kv engine/failover engine/logstore/... engine/verify engine/store engine/vfs/... engine/mountinfo engine/options
 		engine/telemetry engine/internal/acl engine/internal/admission engine/internal/backup/... engine/internal/brief engine/internal/checks engine/internal/distance
 		engine/internal/divergence engine/internal/gossip engine/internal/lineage engine/internal/names engine/internal/prepared
-		engine/internal/filter engine/internal/pattern engine/internal/profiling engine/internal/quorum engine/internal/readiness engine/internal/relay engine/internal/revocation engine/internal/socket engine/internal/stdlog`},
+		engine/internal/filter engine/internal/pattern engine/internal/placement engine/internal/profiling engine/internal/quorum engine/internal/readiness engine/internal/relay engine/internal/revocation engine/internal/socket engine/internal/stdlog`},
 	{"base", `engine/api engine/internal/direct engine/internal/seal
 		internal/aclrules internal/backupcrypt internal/build internal/health internal/memlimit internal/nearest internal/step internal/textfile/...`},
 }

@@ -210,6 +210,8 @@ type Partition struct {
 	Error string `json:"error,omitempty"`
 	// StateHash is nil until the server has compared its data with the other servers.
 	StateHash *StateHash `json:"state_hash,omitempty"`
+	// Placement is nil until raft runs, and from older versions.
+	Placement *LeaderPlacement `json:"leader_placement,omitempty"`
 }
 
 // Failover is the state of a store's failover log. Durations are nanoseconds

@@ -156,7 +156,7 @@ func (n *Node) TransferLeader(ctx context.Context, partition, id string) error {
 	if err != nil {
 		return err
 	}
-	return p.TransferLeader(ctx, id)
+	return p.placer.TransferLeader(ctx, id)
 }
 
 // Level implements httpapi.Leveler.

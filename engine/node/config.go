@@ -104,6 +104,8 @@ type Config struct {
 	RetryWindow time.Duration
 	// Locality is the node's location as comma-separated KEY=VALUE pairs, from the widest to the narrowest.
 	Locality string
+	// LeaderPlacement configures automatic leadership transfers. SetLeaderPlacement changes it.
+	LeaderPlacement options.LeaderPlacement
 	// OwnerToken reports whether a token is the secret of the machine's owner, who has every permission on this node. It is
 	// called for each request with a token. If it is nil, there is no owner token.
 	OwnerToken func(secret string) bool
@@ -230,7 +232,7 @@ func (c *Config) validate() error {
 			return err
 		}
 	}
-	return nil
+	return validatePlacement(c.LeaderPlacement)
 }
 
 // validateListeners requires TLS on every listener that other machines can reach.

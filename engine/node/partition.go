@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/membership"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/placement/live"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftlog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/replica"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/session"
@@ -29,6 +30,7 @@ import (
 type partition struct {
 	*replica.Replica
 	members  *membership.Manager
+	placer   *live.Placer
 	hashes   *statehash.Checker
 	sessions *session.Manager
 	catalog  *catalog.Registrar
@@ -121,6 +123,10 @@ func (n *Node) connect(log *stores.Log, snapshots raft.SnapshotStore) *partition
 	p.members = membership.New(r, membership.Options{
 		Node: cfg.Node, Endpoint: endpoint, Hashes: p.hashes, Servers: cfg.Servers, Joins: cfg.Joins, New: cfg.New, Timing: cfg.Timing,
 		NodeID: cfg.NodeID, Version: cfg.Version, Locality: cfg.Locality, ACLPolicy: auth.DefaultPolicy,
+	})
+	p.placer = live.New(r, live.Options{
+		Endpoint: endpoint, Policy: cfg.LeaderPlacement, Locality: cfg.Locality, DownAfter: membership.RulesOf(&cfg.Timing).Answering,
+		Unfit: func() string { return n.unfitToLead(p) },
 	})
 
 	p.sessions = session.New(r, r.Logger())

@@ -35,6 +35,7 @@ func (n *Node) Stores() api.NodeStores {
 	for _, p := range n.partitions {
 		s := p.Log().Report()
 		s.Partitions, s.Verification = []api.Partition{p.hashes.Annotate(p.members.Report())}, p.Verification()
+		s.Partitions[0].Placement = p.placer.Status()
 		out.Stores = append(out.Stores, s)
 	}
 	return out
@@ -60,6 +61,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 	}
 	add(health.DataQuota, n.quota.Problem())
 	add(health.Placement, placement)
+	add(health.PreferredLocality, n.partitions[0].placer.Problem())
 	found = append(found, n.front.Problems(now)...)
 	found = append(found, n.differences.Problems()...)
 	add(health.Unenforced, n.access.Problem())

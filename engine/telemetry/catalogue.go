@@ -56,6 +56,10 @@ var catalogue = []Description{
 	{"kv.forwarded", "counter", perPartition, "Attempts of a write that were sent to another node, which leads."},
 	{"kv.retries", "counter", perPartition, "Attempts of a write after its first one."},
 
+	// Leader placement.
+	{"placement.quorum_latency", "gauge", perPartition, "Round-trip time in which this server reaches a majority of the voters, in ms; 0 if unknown."},
+	{"placement.transfers", "counter", []string{"partition", "reason"}, "Leadership transfers from this server, by reason: latency, locality, slow_leader or manual."},
+
 	// Disks and the failover log.
 	{"storage.data.quota", "gauge", nil, "Size of the data at which writes that add data are refused, in bytes."},
 	{"storage.data.size", "gauge", nil, "Estimated memory of the data of all partitions, in bytes."},

@@ -57,6 +57,7 @@ const (
 	Other              Kind = "other"
 	FailoverOff        Kind = "failover_off"
 	Placement          Kind = "placement"
+	PreferredLocality  Kind = "preferred_locality"
 )
 
 // effect is a set of consequences that a kind of finding has.
@@ -110,6 +111,7 @@ var kinds = []kindInfo{
 	{Certificate, 0, "A certificate is expiring"},
 	{Unenforced, 0, "A security setting is not enforced"},
 	{Overridden, 0, "A systemd drop-in overrides the configuration"},
+	{PreferredLocality, 0, "No voter is in the preferred locality"},
 	{Other, 0, "A node reports a problem"},
 	{FailoverOff, 0, "A log cannot fail over to its side disk"},
 	{Placement, 0, "The voters are not spread over enough localities"},

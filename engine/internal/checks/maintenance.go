@@ -47,6 +47,14 @@ func (a *Agent) Maintain(ctx context.Context, service string, on bool, reason st
 	return err
 }
 
+// InMaintenance reports whether the whole node is in maintenance mode.
+func (a *Agent) InMaintenance() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	_, ok := a.mu.checks[nodeMaintenance]
+	return ok
+}
+
 // order has the best status first.
 var order = []string{api.HealthPassing, api.HealthWarning, api.HealthCritical, Maintenance}
 

@@ -80,6 +80,9 @@ func (m *Manager) SetServers(servers []contract.Server) {
 	m.votes.Store(servers[slices.IndexFunc(servers, m.isSelf)].Voter)
 }
 
+// Votes reports whether this server is meant to be a voter.
+func (m *Manager) Votes() bool { return m.votes.Load() }
+
 // Others returns that list without this server. Callers must not change it.
 func (m *Manager) Others() []contract.Server { return m.others.all() }
 

@@ -52,6 +52,7 @@ const (
 	KindAPI       Kind = 6 // requests that client nodes relay; of no partition
 	KindDiscovery Kind = 7 // discovery of servers; of no partition
 	KindAppend    Kind = 8
+	KindProbe     Kind = 9 // leader placement
 )
 
 // forClientNodes reports whether a client node may use the kind.

@@ -276,7 +276,7 @@ func TestDefaultReadsAreConfirmed(t *testing.T) {
 	for name, give := range map[string]func(*led){
 		"every disk hangs":       func(l *led) { l.forceTransfer(to) },
 		"the log is on its side": func(l *led) { l.TransferTo(to, "a test asks for it") },
-		"transfer-leader":        func(l *led) { _ = l.TransferLeader(context.Background(), "b") },
+		"transfer-leader":        func(l *led) { _ = l.TransferLeader(context.Background(), Transfer{To: "b"}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, l *led) {

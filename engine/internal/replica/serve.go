@@ -47,6 +47,10 @@ func (r *Replica) Serve(kind forward.Kind, body []byte, to forward.Sink) {
 
 // write admits a command and queues it for the log.
 func (r *Replica) write(cmd []byte, to forward.Sink) {
+	if r.deferWrites.Load() {
+		to.Send(&forward.Reply{Outcome: forward.NotLeader})
+		return
+	}
 	if why := r.compactor.Refuses(r.machine, cmd); why != "" {
 		to.Send(&forward.Reply{Outcome: forward.Refused, Text: why})
 		return

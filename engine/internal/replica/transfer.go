@@ -5,6 +5,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -14,28 +15,130 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
-// TransferLeader transfers leadership to the server with an ID, or to the most recent voter if id is empty.
-func (r *Replica) TransferLeader(ctx context.Context, id string) error {
-	if !r.view.Load().Ready {
+const (
+	// transferStep limits each wait of a transfer.
+	transferStep = time.Second
+	// transferPoll is how often a transfer checks what it waits for.
+	transferPoll = 2 * time.Millisecond
+	// stallMemory is how long a leader whose disks have stalled stays unfit, so that a short stall is not missed.
+	stallMemory = 3 * time.Second
+)
+
+// ErrTransferPending means that the caller stopped waiting for a transfer, which may still succeed.
+var ErrTransferPending = errors.New("the leadership transfer may still complete")
+
+// A Transfer is a request to move leadership.
+type Transfer struct {
+	// To is the ID of a voter. If it is empty, the most up-to-date voter is chosen.
+	To string
+	// Why is the reason, for the log.
+	Why string
+	// Prepare, if set, is called once the target is known to keep up. An error cancels the transfer.
+	Prepare func(to raft.Server) error
+}
+
+// TransferLeader transfers leadership, and returns when this server no longer leads. Under load a distant follower always
+// lacks the latest entries, so new writes are deferred until it has them: their nodes retry, and reach the new leader.
+//
+// It returns contract.ErrRefused, without having delayed a write, if the target is unresponsive or lags by more than
+// transferStep.
+func (r *Replica) TransferLeader(ctx context.Context, t Transfer) error {
+	v := r.view.Load()
+	if !v.Ready {
 		return fmt.Errorf("%w: this node does not lead the partition %q", contract.ErrRefused, r.name)
 	}
-	var others []raft.ServerID // all servers except the requested one
-	if id != "" {
-		servers := r.running.Servers()
-		if !slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == id && s.Suffrage == raft.Voter }) {
-			return fmt.Errorf("%w: no server %q votes", contract.ErrRefused, id)
-		}
-		for _, s := range servers {
-			if string(s.ID) != id {
-				others = append(others, s.ID)
-			}
-		}
+	if !r.transferring.CompareAndSwap(false, true) {
+		return fmt.Errorf("%w: another leadership transfer is in progress", contract.ErrRefused)
 	}
-	to, ok := r.Successor(time.Now(), others)
-	if !ok {
-		return fmt.Errorf("%w: no such voter answers and has all that may be committed", contract.ErrRefused)
+	defer r.transferring.Store(false)
+	to, err := r.transferTarget(ctx, t.To)
+	if err == nil && t.Prepare != nil {
+		err = t.Prepare(to)
 	}
-	r.log.Info("leadership goes to another server", "to", to.ID, "because", "somebody asked for it")
+	if err != nil {
+		return err
+	}
+	deposed := func() bool { return !v.sameLeader(r.view.Load()) }
+
+	r.deferWrites.Store(true)
+	defer r.deferWrites.Store(false)
+	// Raft would also wait for this, but within the one election timeout that it allows for the whole transfer.
+	poll(ctx, func() bool { return r.trans.Ack(to.ID).Last >= r.raft.LastIndex() || deposed() })
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if deposed() {
+		return fmt.Errorf("%w: this node no longer leads the partition %q", contract.ErrRefused, r.name)
+	}
+	r.log.Info("transferring leadership", "to", to.ID, "because", t.Why)
 	r.confirmReads()
-	return r.WaitFor(ctx, func() raft.Future { return r.raft.LeadershipTransferToServer(to.ID, to.Address) })
+	start := time.Now()
+	err = r.WaitFor(ctx, func() raft.Future { return r.raft.LeadershipTransferToServer(to.ID, to.Address) })
+	// On slow links raft times out while the target is being elected. A write at that point would make it lose.
+	if err == nil || time.Since(start) >= r.opts.Timing.ElectionTimeout && poll(ctx, deposed) {
+		return nil
+	}
+	if ctx.Err() != nil {
+		return fmt.Errorf("%w: %w", ErrTransferPending, ctx.Err())
+	}
+	return err
+}
+
+// transferTarget returns the voter with an ID, or the most up-to-date one, once it has all entries that are committed now.
+func (r *Replica) transferTarget(ctx context.Context, id string) (raft.Server, error) {
+	if id == "" {
+		var to raft.Server
+		if !poll(ctx, func() (ok bool) { to, ok = r.Successor(time.Now(), nil); return ok }) {
+			return to, fmt.Errorf("%w: no other voter responds and keeps up with the log", contract.ErrRefused)
+		}
+		return to, nil
+	}
+	servers := r.running.Servers()
+	i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == id && s.Suffrage == raft.Voter })
+	switch {
+	case i < 0:
+		return raft.Server{}, fmt.Errorf("%w: no server %q votes", contract.ErrRefused, id)
+	case id == r.id:
+		return raft.Server{}, fmt.Errorf("%w: server %q is already the leader", contract.ErrRefused, id)
+	}
+	commit := r.raft.CommitIndex()
+	if !poll(ctx, func() bool {
+		ack := r.trans.Ack(servers[i].ID)
+		return ack.Last >= commit && time.Since(ack.Sent) < maxSuccessorSilence
+	}) {
+		return raft.Server{}, fmt.Errorf("%w: server %q does not respond, or lags by more than %v", contract.ErrRefused, id, transferStep)
+	}
+	return servers[i], nil
+}
+
+// poll reports whether met returns true within transferStep, and before ctx is done.
+func poll(ctx context.Context, met func() bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, transferStep)
+	defer cancel()
+	tick := time.NewTicker(transferPoll)
+	defer tick.Stop()
+	for !met() {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
+}
+
+// Unfit returns why this server should not become leader, or the empty string. It does not block.
+func (r *Replica) Unfit() string {
+	stalledAt := r.stalledAt.Load()
+	switch {
+	case r.stalled(), stalledAt != nil && time.Since(*stalledAt) < stallMemory:
+		return "its disks are stalled"
+	case !r.opts.Log.OnSideSince().IsZero():
+		return "its log is on the side disk"
+	case r.DiskFull() != nil:
+		return "its disk is full"
+	case r.Ready() != nil && r.view.Load().Addr != "": // without a leader, no server is ready
+		return "it is not ready"
+	}
+	return ""
 }

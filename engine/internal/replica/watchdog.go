@@ -68,6 +68,7 @@ func (r *Replica) watchdog(stop <-chan struct{}) {
 			continue
 		}
 		if r.stalled() {
+			r.stalledAt.Store(new(now))
 			if now.Sub(lastForced) < nextCandidateAfter {
 				continue
 			}

@@ -1,5 +1,6 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package socket checks whether a TCP address can be bound, without accepting connections on it.
+// Package socket has the TCP operations that package net lacks: checking whether an address can be bound without accepting
+// connections on it, and reading the kernel's round-trip time.
 package socket

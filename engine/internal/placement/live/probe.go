@@ -1,0 +1,162 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package live
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/placement"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/socket"
+)
+
+// A connection of kind peernet.KindProbe carries pairs of a request and a response, as messages of package peernet. It has
+// no other traffic, so a probe never waits behind log entries. Older versions reject the kind.
+
+const (
+	// maxRedial limits the pause after a server has rejected the connection.
+	maxRedial = 16 * time.Second
+	// idleTimeout is how long an accepted connection waits for the next request.
+	idleTimeout = 30 * time.Second
+)
+
+type request struct {
+	// History is set just before a transfer to the receiver.
+	History *placement.History `json:"history,omitempty"`
+}
+
+type response struct {
+	Report  placement.Report  `json:"report"`
+	History placement.History `json:"history,omitzero"`
+}
+
+// startProbe probes a server until ctx is done or stop is called.
+func (p *Placer) startProbe(ctx context.Context, to peernet.Peer) (stop context.CancelFunc) {
+	ctx, stop = context.WithCancel(ctx)
+	p.r.Spawn(func() {
+		defer p.forget(raft.ServerID(to.ID))
+		for pause := interval; ; {
+			err := p.probe(ctx, to)
+			if !errors.Is(err, peernet.ErrRejected) {
+				pause = interval
+			}
+			select {
+			case <-time.After(pause):
+				pause = min(2*pause, maxRedial)
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return stop
+}
+
+func (p *Placer) forget(id raft.ServerID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.mu.reports, id)
+}
+
+// probe connects to a server and probes it until that fails.
+func (p *Placer) probe(ctx context.Context, to peernet.Peer) error {
+	conn, err := p.opts.Endpoint.Dial(ctx, to, peernet.KindProbe)
+	if err != nil {
+		return err
+	}
+	defer closeWith(ctx, conn)()
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		got, rtt, err := exchange(conn, request{})
+		if err != nil {
+			return err
+		}
+		p.adopt(got.History)
+		p.mu.Lock()
+		p.mu.meter.Add(time.Now(), to.ID, rtt)
+		p.mu.reports[raft.ServerID(to.ID)] = received{got.Report, time.Now()}
+		p.mu.Unlock()
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// announce sends the history to a server, and returns its current report.
+func (p *Placer) announce(ctx context.Context, to peernet.Peer, h placement.History) (placement.Report, error) {
+	conn, err := p.opts.Endpoint.Dial(ctx, to, peernet.KindProbe)
+	if err != nil {
+		return placement.Report{}, err
+	}
+	defer closeWith(ctx, conn)()
+	got, _, err := exchange(conn, request{History: &h})
+	return got.Report, err
+}
+
+// exchange sends one request, and returns the response and the round-trip time. If the kernel has measured a lower time,
+// that counts: it does not include how long either process waited for a CPU.
+func exchange(conn net.Conn, req request) (got response, rtt time.Duration, err error) {
+	start := time.Now()
+	if err := conn.SetDeadline(start.Add(peernet.HandshakeTimeout)); err != nil {
+		return got, 0, err
+	}
+	if err := peernet.WriteMessage(conn, req); err != nil {
+		return got, 0, err
+	}
+	if err := peernet.ReadMessage(conn, &got); err != nil {
+		return got, 0, err
+	}
+	rtt = time.Since(start)
+	if kernel, ok := socket.RoundTrip(peernet.Socket(conn)); ok {
+		rtt = min(rtt, kernel)
+	}
+	return got, rtt, nil
+}
+
+// accept takes ownership of a connection and responds to its probes.
+func (p *Placer) accept(conn net.Conn, _ string) {
+	if !p.r.Spawn(func() {
+		defer closeWith(p.r.Context(), conn)()
+		serve(conn, p.respond)
+	}) {
+		_ = conn.Close() // the replica is shutting down
+	}
+}
+
+// serve responds to requests until the connection fails. The peer then reconnects.
+func serve(conn net.Conn, respond func(request) response) {
+	for {
+		socket.AckPromptly(peernet.Socket(conn))
+		var req request
+		if conn.SetDeadline(time.Now().Add(idleTimeout)) != nil || peernet.ReadMessage(conn, &req) != nil || peernet.WriteMessage(conn, respond(req)) != nil {
+			return
+		}
+	}
+}
+
+func (p *Placer) respond(req request) response {
+	if req.History != nil {
+		p.adopt(*req.History)
+		p.refresh()
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return response{Report: p.mu.own, History: p.historyLocked()}
+}
+
+// closeWith closes a connection when ctx is done or the returned function is called.
+func closeWith(ctx context.Context, conn net.Conn) func() {
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	return func() {
+		stop()
+		_ = conn.Close() // every response was read or is no longer needed
+	}
+}

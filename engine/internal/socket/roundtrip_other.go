@@ -1,0 +1,17 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+//go:build !linux
+
+package socket
+
+import (
+	"net"
+	"time"
+)
+
+// RoundTrip returns the kernel's round-trip time of a TCP connection, which is available on Linux only.
+func RoundTrip(net.Conn) (rtt time.Duration, ok bool) { return 0, false }
+
+// AckPromptly has an effect on Linux only.
+func AckPromptly(net.Conn) {}
