@@ -11,7 +11,8 @@
 //
 // The seed selects the cluster (shape_test.go): three or five servers, client nodes, gossip, a second partition, log
 // failover, hedge = 0s, TLS between nodes, default-deny ACLs, unequal raft timing, network hops of up to 60 ms,
-// scheduled backups, and frequent or default raft snapshots. It also selects a sequence of phases of three kinds.
+// scheduled backups, a preferred locality for the leader, and frequent or default raft snapshots. It also selects a
+// sequence of phases of three kinds.
 //
 // Random faults overlap freely (kinds_test.go):
 //

@@ -58,7 +58,7 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 		}
 		return ""
 	}
-	if level >= hclog.Warn && !noise(msg) || msg == "election won" || msg == "the configuration changed" || verbose {
+	if level >= hclog.Warn && !noise(msg) || msg == "election won" || msg == "transferring leadership" || msg == "the configuration changed" || verbose {
 		s.w.note("%s: [%v] %s %v", s.name, level, msg, args)
 	}
 	switch msg {
@@ -80,6 +80,8 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 		if other := s.w.ballots.record(b, s.name); other != s.name {
 			s.w.fail("%s and %s lead term %s of %s", other, s.name, b.term, b.partition)
 		}
+	case "leadership was transferred":
+		s.w.count("leader moves (" + value("reason") + ")")
 	case "compacting logs", "no logs to truncate", "copied to local snapshot":
 		if interrupt := s.onSnapshot.Swap(nil); interrupt != nil {
 			(*interrupt)(value("partition"))

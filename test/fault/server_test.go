@@ -195,6 +195,7 @@ func (s *server) config(p *process) node.Config {
 		return cfg
 	}
 	cfg.Servers, cfg.Disks, cfg.Timing = s.mu.list, p.disks, s.w.timing(s.index)
+	cfg.Locality, cfg.LeaderPlacement.PreferredLocality = locality(s.index), s.w.preferred
 	cfg.RaftLogStore.Verification = options.Verification{Enabled: true, Interval: "10s"}
 	for _, name := range s.w.partitionNames() {
 		cfg.Stores = append(cfg.Stores, node.Store{Path: s.storeDir(name)})

@@ -30,6 +30,8 @@ type shape struct {
 	snapshotThreshold, trailingLogs uint64
 	demoteAfter                     time.Duration
 
+	preferred string // the locality in which leaders are placed
+
 	liars bool // data disks skip syncs of log segments
 }
 
@@ -71,8 +73,12 @@ func drawShape(rnd *rand.Rand) shape {
 			s.multipliers[i] = pick(rnd, 1, 1, 2, 5)
 		}
 	}
+	s.preferred = pick(rnd, "", locality(0), locality(1))
 	return s
 }
+
+// locality is that of the i-th server.
+func locality(i int) string { return fmt.Sprint("zone=", i%minServers) }
 
 // features names what is turned on, for the journal and the summary.
 func (s *shape) features() []string {
@@ -80,7 +86,7 @@ func (s *shape) features() []string {
 	for name, on := range map[string]bool{
 		"client nodes": s.clientNodes > 0, "two partitions": s.partitions > 1, "gossip": s.gossip, "side disks": s.side,
 		"hedge = 0s": s.alwaysHedge, "TLS": s.tls, "ACLs": s.acls, "scheduled backups": s.backups, "unequal timing": s.slowest() > time.Second,
-		"frequent snapshots": s.snapshotThreshold > 0, "early demotion": s.demoteAfter < long,
+		"frequent snapshots": s.snapshotThreshold > 0, "early demotion": s.demoteAfter < long, "preferred locality": s.preferred != "",
 	} {
 		if on {
 			all = append(all, name)
