@@ -3,6 +3,8 @@
 
 package agentapi
 
+import "github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+
 // Options are the engine options that a cluster declares for all of its nodes. This struct is their only definition:
 // the node spec, the engine's configuration file, the cluster file, the Terraform schema, validation and drift are
 // derived from it. A zero value selects the engine's default.
@@ -25,6 +27,8 @@ type Options struct {
 	VerifyIncoming   *bool             `json:"verify_incoming,omitempty" tfsdk:"verify_incoming" default:"true" doc:"Require a client certificate for HTTPS. With 'false', enable ACLs: otherwise anyone who can connect has full access. Nodes always verify each other."`
 	Performance      Performance       `json:"performance,omitzero" tfsdk:"performance" doc:"Raft timing and request handling."`
 	Limits           Limits            `json:"limits,omitzero" tfsdk:"limits" doc:"Limits on memory, data, connections and request rates."`
+
+	LeaderPlacement options.LeaderPlacement `json:"leader_placement,omitzero" tfsdk:"leader_placement" on:"servers" doc:"Which server leads. Changes take effect without a restart."`
 
 	RaftSnapshotThreshold int    `json:"raft_snapshot_threshold,omitempty" tfsdk:"raft_snapshot_threshold" default:"8192" min:"1" on:"servers" doc:"Number of log entries between two raft snapshots."`
 	RaftSnapshotInterval  string `json:"raft_snapshot_interval,omitempty" tfsdk:"raft_snapshot_interval" default:"2m" is:"duration" min:"5ms" on:"servers" doc:"How often raft checks whether a snapshot is due."`

@@ -39,6 +39,7 @@ var formats = map[string]format{
 	"memory":   {sizeFrom(128 << 20), "a size of at least 128MiB", "Use a number and a unit, such as 4GiB."},
 	"quota":    {sizeFrom(1 << 20), "a size of at least 1MiB", "Use a number and a unit, such as 2GiB."},
 	"loopback": {isLoopback, "a loopback address", "Use an address in 127.0.0.0/8, and let a resolver on the machine forward the domain to it."},
+	"locality": {isLocality, "a list of KEY=VALUE pairs", "Use a value such as region=us-east4."},
 	"hostport": {isHostPort, "host:port", "Use a host and a port, such as 10.1.0.1:8501."},
 	"path":     {cleanPath, "a clean absolute path", "Start it with /, and omit . and .. elements."},
 }
@@ -179,9 +180,11 @@ func (s LogSink) check(at string, taken []string) *Error {
 // localityRE matches KEY=VALUE pairs that are separated by commas.
 var localityRE = regexp.MustCompile(`^[^,=\s]+=[^,\s]+(,[^,=\s]+=[^,\s]+)*$`)
 
+func isLocality(v string) bool { return len(v) <= 256 && localityRE.MatchString(v) }
+
 // CheckLocality returns an error for an invalid locality. The empty one is valid.
 func CheckLocality(field, locality string) *Error {
-	if locality == "" || len(locality) <= 256 && localityRE.MatchString(locality) {
+	if locality == "" || isLocality(locality) {
 		return nil
 	}
 	return bad(field, locality, "not a list of KEY=VALUE pairs", "Use a value such as region=us-east4,zone=us-east4-a, with the widest scope first.")

@@ -18,6 +18,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
@@ -88,7 +89,7 @@ func (c *Config) ServerAddress() string {
 func (c *Config) Hash() string {
 	s := *c.Spec
 	s.Log, s.ServerRules, s.Backup = agentapi.Log{}, agentapi.ServerRules{}, nil
-	s.WALFailover.PrevPaths = nil
+	s.WALFailover.PrevPaths, s.LeaderPlacement = nil, options.LeaderPlacement{}
 	b, err := json.Marshal(struct {
 		Spec       agentapi.Spec
 		HTTP       string
@@ -183,6 +184,10 @@ func (f *File) Config() (*Config, error) {
 	if err := f.limits(c); err != nil {
 		return nil, err
 	}
+	if problems := (agentapi.Options{LeaderPlacement: f.LeaderPlacement}).Problems(); len(problems) > 0 {
+		return nil, f.inOurWords(problems[0])
+	}
+	c.LeaderPlacement = f.LeaderPlacement
 	c.Gossip = f.gossip(c)
 	f.deadServers(c)
 	if err := f.security(c); err != nil {

@@ -75,6 +75,8 @@ type File struct {
 
 	Performance Performance     `json:"performance,omitzero"`
 	Limits      agentapi.Limits `json:"limits,omitzero"`
+	// LeaderPlacement configures automatic leadership transfers.
+	LeaderPlacement options.LeaderPlacement `json:"leader_placement,omitzero"`
 	// SessionTTLMin, DefaultQueryTime and MaxQueryTime bound what clients may ask for.
 	SessionTTLMin    string `json:"session_ttl_min,omitempty"`
 	DefaultQueryTime string `json:"default_query_time,omitempty"`

@@ -35,6 +35,7 @@ func TestAccOptions(t *testing.T) {
   gossip_key_version      = %q
   ports                   = { dns = 8600 }
   performance             = { rpc_hold_timeout = "9s", http_fast_path = false }
+  leader_placement        = { mode = "off", preferred_locality = "zone=a" }
   raft_snapshot_threshold = 500
   enable_debug            = true
   other_datacenters       = [{ name = "west", addresses = ["127.0.0.1:1"] }]
@@ -43,6 +44,7 @@ func TestAccOptions(t *testing.T) {
   settings                = { "acl.enabled" = "true", "acl.default_policy" = "allow" }`, datacenter, domain, keys[key], version))
 	}
 	changed := cfg("east", "kv.internal", "2", "2")
+	var firstPID int
 	noKeys := func(state *terraform.State) error {
 		status, err := json.Marshal(s.status("a"))
 		log, _ := os.ReadFile(s.fileOf("a", "engine.log"))
@@ -72,6 +74,21 @@ func TestAccOptions(t *testing.T) {
 				})
 				return nil
 			}),
+		}, {
+			Config:      strings.Replace(cfg("east", "example", "1", "1"), `preferred_locality = "zone=a"`, `preferred_locality = "zone=x"`, 1),
+			ExpectError: regexp.MustCompile(`No voter is in the preferred locality`),
+		}, {
+			Config: strings.Replace(cfg("east", "example", "1", "1"), `mode = "off", preferred_locality = "zone=a"`, `mode = "auto"`, 1),
+			Check: func(*terraform.State) error {
+				if pid := s.status("b").Engine.PID; pid != firstPID {
+					return fmt.Errorf("the engine was restarted: pid %d, then %d", firstPID, pid)
+				}
+				if got := s.get("b", "/_status/stores"); !regexp.MustCompile(`"leader_placement":\s*{\s*"mode":\s*"auto"`).MatchString(got) {
+					return fmt.Errorf("the status is %s", got)
+				}
+				return nil
+			},
+			PreConfig: func() { firstPID = s.status("b").Engine.PID },
 		}, {
 			Config:      cfg("north", "example", "1", "1"),
 			ExpectError: regexp.MustCompile(`(?s)datacenter: "east" → "north".*restore_from`),

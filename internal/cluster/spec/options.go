@@ -30,6 +30,9 @@ func invalidOptions(d Cluster) []problem.Error {
 			all = append(all, invalid(e))
 		}
 	}
+	if p := unmatchedPreference(d); p != nil && len(all) == 0 {
+		all = append(all, *p)
+	}
 	return all
 }
 
@@ -96,10 +99,5 @@ func (d Cluster) ZoneLocality(name string) string {
 	if d.Cloud == nil || d.Nodes[name].Client {
 		return ""
 	}
-	zone := d.Cloud.Nodes[name].Zone
-	i := strings.LastIndexByte(zone, '-')
-	if i < 0 {
-		return ""
-	}
-	return "region=" + zone[:i] + ",zone=" + zone
+	return LocalityOfZone(d.Cloud.Nodes[name].Zone)
 }

@@ -31,6 +31,7 @@ type optionValues struct {
 	VerifyIncoming        types.Bool   `tfsdk:"verify_incoming"`
 	Performance           types.Object `tfsdk:"performance"`
 	Limits                types.Object `tfsdk:"limits"`
+	LeaderPlacement       types.Object `tfsdk:"leader_placement"`
 	RaftSnapshotThreshold types.Int64  `tfsdk:"raft_snapshot_threshold"`
 	RaftSnapshotInterval  types.String `tfsdk:"raft_snapshot_interval"`
 	RaftTrailingLogs      types.Int64  `tfsdk:"raft_trailing_logs"`

@@ -21,6 +21,7 @@ func (m *model) sketch(ctx context.Context) spec.Cluster {
 	d := spec.Cluster{FailoverMode: spec.Disabled, Nodes: map[string]spec.Node{}, Ports: agentapi.Ports{Server: 8300, HTTP: 8500}}
 	d.Name = m.Name.ValueString()
 
+	located := !m.Nodes.IsUnknown() // the locality of every server is known
 	if m.Nodes.IsUnknown() {
 		d.Nodes["?"] = spec.Node{Voter: true} // one voter: nothing to say
 	}
@@ -36,9 +37,9 @@ func (m *model) sketch(ctx context.Context) spec.Cluster {
 			if b, ok := attribute[types.Bool](o, "voter"); ok {
 				n.Voter = b.ValueBool()
 			}
-			if l, ok := attribute[types.String](o, "locality"); ok {
-				n.Locality = l.ValueString()
-			}
+			var known bool
+			n.Locality, known = m.localityOf(o)
+			located = located && known
 			if isClient(o) {
 				n = spec.Node{Client: true}
 			}
@@ -79,7 +80,28 @@ func (m *model) sketch(ctx context.Context) spec.Cluster {
 	if m.Datacenter.IsUnknown() { // its default would conflict with another datacenter of that name
 		d.Options.OtherDatacenters = nil
 	}
+	if preferred := &d.Options.LeaderPlacement.PreferredLocality; !located && agentapi.CheckLocality("", *preferred) == nil {
+		*preferred = "" // a server may turn out to be there
+	}
 	return d
+}
+
+// localityOf returns the locality of a node, which may be empty, and whether it is known.
+func (m *model) localityOf(node types.Object) (locality string, known bool) {
+	if l, ok := attribute[types.String](node, "locality"); ok {
+		return l.ValueString(), true
+	}
+	if node.IsNull() || isClient(node) {
+		return "", true
+	}
+	if node.IsUnknown() || node.Attributes()["locality"].IsUnknown() {
+		return "", false
+	}
+	if m.GCE.IsNull() {
+		return "", true
+	}
+	zone, known := attribute[types.String](node, "zone")
+	return spec.LocalityOfZone(zone.ValueString()), known
 }
 
 // attribute is a known attribute of an object that is there.

@@ -77,6 +77,7 @@ Flags of "consul agent" stand for the keys that they have there, and win over fi
   limits { memory, data_quota, http_max_conns, http_max_conns_per_client, http_body_timeout,
     filter_max_cost, server_checks,
     request_limits { mode, read_rate, write_rate, client_read_rate, client_write_rate } }
+  leader_placement { mode = "auto"|"off", preferred_locality }, locality
   session_ttl_min, default_query_time, max_query_time
   leave_on_terminate, skip_leave_on_interrupt = false, rejoin_after_leave      see below
   encrypt, retry_interval, reconnect_timeout                                   of the gossip
@@ -86,9 +87,9 @@ A log stays in the backend that it was begun in, whatever raft_logstore.backend 
 -convert-log, or convert_log = true, the engine moves it before it serves, which takes about a
 second: stop one server, start it so, and go on with the next when it has caught up.
 
-SIGHUP and PUT /v1/agent/reload read the files again and take over the log's keys, backup and
-certificates; everything else needs a restart, and the log says so. SIGINT and SIGTERM stop the
-engine, which stays a member of its cluster. Where skip_leave_on_interrupt = false is
+SIGHUP and PUT /v1/agent/reload read the files again and apply the log's keys, backup,
+leader_placement and certificates; other changes are logged and need a restart. SIGINT and
+SIGTERM stop the engine, which stays a member. Where skip_leave_on_interrupt = false is
 written SIGINT has it leave, and with leave_on_terminate = true SIGTERM: it gives up its
 vote if three others keep theirs, and gets it back when it is back.
 
@@ -338,6 +339,7 @@ func reload(c *config.Config, n running, sinks *logs.Logs, load func() (*config.
 		log.Warn("reload: a server does not become a client, nor the other way round, before it starts again")
 	}
 	c.Log, c.LogConfigFile, c.ServerRules, c.Backup = next.Log, next.LogConfigFile, next.ServerRules, next.Backup
+	c.LeaderPlacement = next.LeaderPlacement
 	if c.Client != nil && next.Client != nil {
 		c.Client.Stay = next.Client.Stay
 	}
@@ -375,6 +377,10 @@ func reloadServer(n *node.Node, next *config.Config, log hclog.Logger) (refused 
 	} else if err := n.SetServers(serversOf(next)); err != nil {
 		log.Error("reload: the list of servers stays as it was", "error", err)
 		refused = append(refused, fmt.Errorf("the list of servers stays as it was: %w", err))
+	}
+	if err := n.SetLeaderPlacement(next.LeaderPlacement); err != nil {
+		log.Error("reload: leader placement is unchanged", "error", err)
+		refused = append(refused, fmt.Errorf("leader placement is unchanged: %w", err))
 	}
 	if err := n.SetBackup(backupOf(next)); err != nil {
 		log.Error("reload: backups go on as they were", "error", err)
@@ -484,6 +490,7 @@ func nodeConfig(c *config.Config, version string, log hclog.Logger) node.Config 
 	n.RetryWindow, n.Times = c.Times.Hold, httpapi.Times{SessionTTLMin: c.Times.SessionTTLMin, Wait: c.Times.Wait, MaxWait: c.Times.MaxWait}
 	n.Restrictions, n.ConfigProblems = restrictionsOf(c), unenforcedKeys(c)
 	n.TTLChecksOnly = c.Limits.ServerChecks == "ttl"
+	n.LeaderPlacement = c.LeaderPlacement
 	n.DisableHTTPFastPath = c.DisableHTTPFastPath
 	n.Locality, n.DNSAddress, n.Domain = c.Locality, c.DNSAddress, c.Domain
 	n.Gossip = &node.Gossip{

@@ -46,9 +46,12 @@ or a file of holdfast cluster names are removed there, with their machines and d
 var transferLeaderCommand = command.Command{
 	Synopsis: "Transfer leadership of a partition",
 	Usage:    "[options] [-id ID]",
-	Help: `Hands leadership over, before maintenance for one. Without -id it goes to the voter that has most of
-the log. It is refused where that one does not answer, or lacks what was acknowledged. Clients
-notice a pause of some milliseconds.
+	Help: `Transfers leadership, for example before maintenance. Without -id, the most up-to-date voter is
+chosen. It is refused if the target does not respond, or lags by more than 1s. Writes wait for a
+few round trips.
+
+Leader placement keeps the chosen leader for an hour, unless its network becomes slow or
+leader_placement is changed.
 
   $ holdfast operator raft transfer-leader
   $ holdfast operator raft transfer-leader -id b -partition default`,
