@@ -151,12 +151,17 @@ func (g *guard) mayTransact(ctx context.Context, id *acl.Identity, partition str
 		return err
 	}
 	state := kv.New().Catalog()
-	if slices.ContainsFunc(ops, func(o kv.TxnOp) bool { return o.About().Table != kv.KeyVerb }) {
+	if slices.ContainsFunc(ops, func(o kv.TxnOp) bool { return dependsOnState(id, o.Verb) }) {
 		if state, err = g.newest(ctx, partition); err != nil {
 			return err
 		}
 	}
 	return mayDoAll(id, state, ops)
+}
+
+// dependsOnState reports whether the permission for an operation may depend on what the catalog contains.
+func dependsOnState(id *acl.Identity, v kv.Verb) bool {
+	return v >= kv.VerbSetACL || v >= kv.VerbSetNode && !ownsCatalog(id)
 }
 
 func mayDoAll(id *acl.Identity, state kv.Catalog, ops []kv.TxnOp) error {
@@ -173,6 +178,9 @@ func mayDoAll(id *acl.Identity, state kv.Catalog, ops []kv.TxnOp) error {
 }
 
 func mayDo(id *acl.Identity, state kv.Catalog, op *kv.TxnOp) error {
+	if op.Verb >= kv.VerbSetNode && !dependsOnState(id, op.Verb) {
+		return nil // without decoding the entry
+	}
 	about := op.About()
 	access := acl.Read
 	if op.Verb.Writes() {

@@ -83,8 +83,8 @@ var routes = []route{
 	{"/v1/agent/check/update/", "PUT", (*handler).agentCheckUpdate, perEntry, fastPath},
 
 	{"/v1/catalog/datacenters", "GET", (*handler).catalogDatacenters, public, netHTTP},
-	{"/v1/catalog/register", "PUT", (*handler).catalogRegister, perEntry, netHTTP},
-	{"/v1/catalog/deregister", "PUT", (*handler).catalogDeregister, perEntry, netHTTP},
+	{"/v1/catalog/register", "PUT", (*handler).catalogRegister, perEntry, fastPath},
+	{"/v1/catalog/deregister", "PUT", (*handler).catalogDeregister, perEntry, fastPath},
 	{"/v1/catalog/nodes", "GET", (*handler).catalogNodes, perNode, netHTTP},
 	{"/v1/catalog/node/", "GET", (*handler).catalogNode, perEntry, netHTTP},
 	{"/v1/catalog/node-services/", "GET", (*handler).catalogNodeServices, perEntry, netHTTP},
@@ -163,8 +163,8 @@ func (m methods) allow(w http.ResponseWriter, r *http.Request) bool {
 	return false
 }
 
-// Brief reports whether a request may take the fast path: it is for one key, a session, a transaction, a check or
-// the status, and is not a blocking query.
+// Brief reports whether a request may take the fast path: it is for one key, a session, a transaction, a check, a
+// registration in the catalog or the status, and is not a blocking query.
 func Brief(r *http.Request) bool {
 	if route := findRoute(r.URL.Path); route == nil || !route.fast {
 		return false
