@@ -74,5 +74,9 @@ func (b queuedBackend) Apply(ctx context.Context, partition string, cmd kv.Comma
 		return kv.Result{}, err
 	}
 	defer ticket.Release()
-	return b.Backend.Apply(ctx, partition, cmd)
+	res, err := b.Backend.Apply(ctx, partition, cmd)
+	if err == nil && res.OK {
+		ticket.Applied()
+	}
+	return res, err
 }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -236,5 +237,20 @@ func TestPacedBody(t *testing.T) {
 				t.Errorf("chunks of %d bytes: %v with the deadline %v, want %v", chunk, err, slow.deadline, want)
 			}
 		})
+	}
+}
+
+// A refused blocking query closes its connection, unless that is a client node's and the server has spare ones.
+func TestRefusalClosesTheConnection(t *testing.T) {
+	c := newController(Limits{MaxConns: 1})
+	c.queries.take(1, 1)
+	for _, tc := range []struct{ relayed, scarce, closes bool }{{false, false, true}, {true, true, true}, {true, false, false}} {
+		conn := &Conn{Relayed: tc.relayed, Crowded: new(atomic.Bool), Scarce: new(atomic.Bool)}
+		conn.Scarce.Store(tc.scarce)
+		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(WithConn(t.Context(), conn), http.MethodGet, "/v1/kv/k?index=7", http.NoBody)
+		c.Handler(http.NotFoundHandler(), func(*http.Request) (Client, bool) { return 1, false }).ServeHTTP(w, r)
+		if w.Code != http.StatusTooManyRequests || (w.Header().Get("Connection") == "close") != tc.closes {
+			t.Errorf("%+v: %d %v", tc, w.Code, w.Header())
+		}
 	}
 }

@@ -14,11 +14,15 @@ import (
 type Conn struct {
 	// Address is the IP address of the client.
 	Address string
+	// Relayed means that the client is a client node.
+	Relayed bool
 	// Refusal is not nil if the connection exceeds a limit. It then serves one request, and refuses it unless it is an
 	// operator's. It is set before the first request.
 	Refusal *Refusal
 	// Crowded is true while so many connections are open that Receiving must be kept up to date.
 	Crowded *atomic.Bool
+	// Scarce is true while only the connections for short requests remain.
+	Scarce *atomic.Bool
 
 	receiving atomic.Int64 // Unix nanoseconds, or 0
 }

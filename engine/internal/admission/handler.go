@@ -49,7 +49,11 @@ func (c *Controller) Handler(next http.Handler, identify Identify) http.Handler 
 				defer resource.release(client, amount)
 			} else {
 				refusal = resource.refusal
-				w.Header().Set("Connection", "close") // a client that retries must not hold connections instead
+				// A client that retries must not hold connections instead. A client node may keep spare ones: it shares
+				// them among all retries, and would need a handshake for each.
+				if conn == nil || !conn.Relayed || conn.Scarce.Load() {
+					w.Header().Set("Connection", "close")
+				}
 			}
 		}
 		if refusal == nil {

@@ -26,8 +26,9 @@ const (
 // writeQueue gives each client an equal share of the writes that are in flight to the leader. A client's other writes wait
 // here, and not on the connection to the leader or in its queue, where they would delay everyone.
 type writeQueue struct {
-	maxWait time.Duration
-	free    atomic.Int64 // in flight without a flow
+	maxWait  time.Duration
+	free     atomic.Int64 // in flight without a flow
+	throttle throttle
 
 	mu struct {
 		sync.Mutex
@@ -65,6 +66,7 @@ type Ticket struct {
 	queue *writeQueue
 	flow  *flow // nil for a free write
 	cost  int64
+	start time.Time // when it was issued
 }
 
 // Write waits for the turn of a write of size bytes. It calls client only under load. The caller must release the ticket
@@ -74,6 +76,7 @@ func (c *Controller) Write(ctx context.Context, partition string, size int, clie
 	t, large := Ticket{queue: q, cost: int64(size) + writeOverhead}, size > largeBytes
 	if !large {
 		if q.free.Add(t.cost) <= freeBytes {
+			t.start = time.Now()
 			return t, nil
 		}
 		q.free.Add(-t.cost)
@@ -84,11 +87,13 @@ func (c *Controller) Write(ctx context.Context, partition string, size int, clie
 	defer timeout.Stop()
 	select {
 	case <-w.admitted:
+		t.start = time.Now()
 		return t, nil
 	case <-ctx.Done():
 	case <-timeout.C:
 	}
 	if !q.leave(t.flow, w) {
+		t.start = time.Now()
 		return t, nil
 	}
 	if err := ctx.Err(); err != nil {
@@ -102,6 +107,14 @@ func (c *Controller) Write(ctx context.Context, partition string, size int, clie
 	return Ticket{}, refusal
 }
 
+// Applied reports that the write has just succeeded.
+func (t Ticket) Applied() {
+	if t.flow == nil || !t.flow.key.large {
+		now := time.Now()
+		t.queue.throttle.observe(now.Sub(t.start), now)
+	}
+}
+
 // Release admits the client's next writes.
 func (t Ticket) Release() {
 	q, f := t.queue, t.flow
@@ -111,7 +124,21 @@ func (t Ticket) Release() {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	f.inFlight -= t.cost
+	if f.key.large && len(f.waiting) > 0 {
+		if delay := q.throttle.delay(time.Now()); delay > 0 {
+			time.AfterFunc(delay, func() {
+				q.mu.Lock()
+				defer q.mu.Unlock()
+				q.releaseLocked(f, t.cost)
+			})
+			return
+		}
+	}
+	q.releaseLocked(f, t.cost)
+}
+
+func (q *writeQueue) releaseLocked(f *flow, cost int64) {
+	f.inFlight -= cost
 	if q.admitLocked(f); f.inFlight > 0 {
 		return
 	}

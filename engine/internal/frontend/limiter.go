@@ -70,6 +70,7 @@ type connLimiter struct {
 	maxExcess         int
 	log               hclog.Logger
 	crowded           atomic.Bool // at least half of limit is used
+	scarce            atomic.Bool // at least 15/16
 
 	mu struct {
 		sync.Mutex
@@ -97,7 +98,6 @@ type clientConn struct {
 	admission.Conn
 	conn     net.Conn
 	fast     *brief.Conn // nil without the fast path
-	relayed  bool
 	standing standing
 	state    http.ConnState
 	since    time.Time // when it entered that state
@@ -179,9 +179,9 @@ func (c *connLimiter) findLocked(conn net.Conn, relayed bool) *clientConn {
 	}
 	cc := c.mu.conns[conn]
 	if cc == nil {
-		cc = &clientConn{conn: conn, fast: fast, relayed: relayed}
+		cc = &clientConn{conn: conn, fast: fast}
 		cc.Address, _, _ = net.SplitHostPort(conn.RemoteAddr().String()) // other networks have one, empty, address
-		cc.Crowded = &c.crowded
+		cc.Relayed, cc.Crowded, cc.Scarce = relayed, &c.crowded, &c.scarce
 		c.mu.conns[conn] = cc
 	}
 	return cc
@@ -189,13 +189,17 @@ func (c *connLimiter) findLocked(conn net.Conn, relayed bool) *clientConn {
 
 // admitLocked decides the standing of a new connection.
 func (c *connLimiter) admitLocked(cc *clientConn) {
+	limit := c.limit
+	if cc.Relayed {
+		limit -= limit / 32 // a burst from one client node must not lock out the direct clients
+	}
 	switch {
-	case !cc.relayed && c.perAddress > 0 && c.mu.byAddress[cc.Address] >= c.perAddress:
+	case !cc.Relayed && c.perAddress > 0 && c.mu.byAddress[cc.Address] >= c.perAddress:
 		cc.Refusal = &admission.Refusal{
 			Limit: admission.MaxConnsPerClient, Why: fmt.Sprintf("%s has reached the limit of %d connections per client", cc.Address, c.perAddress),
 			Next: "Close or share connections, or raise limits.http_max_conns_per_client",
 		}
-	case c.mu.admitted >= c.limit && !c.replaceLocked(cc.since):
+	case c.mu.admitted >= limit && !c.replaceLocked(cc.since):
 		cc.Refusal = &admission.Refusal{Limit: admission.MaxConns, Why: fmt.Sprintf("all %d connections of the node are busy", c.limit), Next: admission.RaiseMaxConns}
 		c.mu.full = cc.since
 		telemetry.Process().Counter("http.connections.refused").Add(1)
@@ -214,7 +218,8 @@ func (c *connLimiter) admitLocked(cc *clientConn) {
 func (c *connLimiter) countLocked(cc *clientConn, delta int) {
 	c.mu.admitted += delta
 	c.crowded.Store(c.mu.admitted >= c.limit/2)
-	if cc.relayed {
+	c.scarce.Store(c.mu.admitted >= c.limit-c.limit/16)
+	if cc.Relayed {
 		return
 	}
 	if c.mu.byAddress[cc.Address] += delta; c.mu.byAddress[cc.Address] == 0 {
@@ -279,7 +284,7 @@ func (c *connLimiter) quiet(after time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, cc := range c.mu.conns {
-		if state, since := cc.current(); !cc.relayed && (state == http.StateActive || since.After(after)) {
+		if state, since := cc.current(); !cc.Relayed && (state == http.StateActive || since.After(after)) {
 			return false
 		}
 	}

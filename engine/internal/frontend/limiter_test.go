@@ -198,3 +198,21 @@ func TestConnectionsPerClient(t *testing.T) {
 		s.send(operator).expect(t, "200 closed")
 	})
 }
+
+func TestClientNodesLeaveConnections(t *testing.T) {
+	c := newConnLimiter(admission.Limits{MaxConns: 64}, 100, hclog.NewNullLogger())
+	for _, step := range []struct {
+		relayed  bool
+		admitted int
+	}{{true, 62}, {false, 64}} {
+		var s http.Server
+		c.attach(&s, step.relayed)
+		for range 70 {
+			conn, _ := net.Pipe()
+			s.ConnState(conn, http.StateActive)
+		}
+		if c.mu.admitted != step.admitted || !c.scarce.Load() {
+			t.Errorf("%+v: %d connections are admitted", step, c.mu.admitted)
+		}
+	}
+}
