@@ -7,8 +7,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,6 +34,9 @@ func compare(ctx context.Context, o options) error {
 		}
 	}
 	for _, w := range workloads {
+		if !strings.Contains(w.name, o.workloads) {
+			continue
+		}
 		var ratios []float64
 		for pair := range max(o.pairs, 1) {
 			var rates [2]float64
@@ -44,9 +49,17 @@ func compare(ctx context.Context, o options) error {
 			}
 			ratios = append(ratios, 100*rates[1]/rates[0])
 		}
-		fmt.Printf("%-13s %.1f %% of the baseline (median of %d pairs, from %.1f to %.1f)\n", w.name, median(ratios), len(ratios), slices.Min(ratios), slices.Max(ratios))
+		low, high := medianInterval(ratios)
+		fmt.Printf("%-13s %.1f %% of the baseline (median of %d pairs, 95 %% interval %.1f to %.1f)\n", w.name, median(ratios), len(ratios), low, high)
 	}
 	return nil
+}
+
+// medianInterval returns approximately the 95 % confidence interval of the median, from the ranks of at least six samples.
+func medianInterval(all []float64) (low, high float64) {
+	sorted, n := slices.Sorted(slices.Values(all)), float64(len(all))
+	rank := max(int((n-1.96*math.Sqrt(n))/2+0.5)-1, 0)
+	return sorted[rank], sorted[len(all)-1-rank]
 }
 
 // throughput returns the requests per second of one run.

@@ -24,9 +24,9 @@ import (
 )
 
 type options struct {
-	holdfast, baseline, loads string
-	duration                  time.Duration
-	pairs                     int
+	holdfast, baseline, loads, workloads string
+	duration                             time.Duration
+	pairs                                int
 }
 
 func main() {
@@ -35,6 +35,7 @@ func main() {
 	flag.DurationVar(&o.duration, "duration", 2*time.Minute, "duration of each load, or of each run with -baseline")
 	flag.StringVar(&o.loads, "loads", strings.Join(loadNames(), ","), "comma-separated `names` of the loads")
 	flag.StringVar(&o.baseline, "baseline", "", "`path` of a binary whose throughput is compared")
+	flag.StringVar(&o.workloads, "workloads", "", "with -baseline, run only the workloads whose name contains this `text`")
 	flag.IntVar(&o.pairs, "pairs", 10, "pairs of runs with -baseline")
 	flag.Parse()
 
