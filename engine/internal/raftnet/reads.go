@@ -13,8 +13,8 @@ import (
 
 var errUnconfirmed = errors.New("no majority confirmed the leader")
 
-// confirmTimeout is how long the nearest followers have to confirm a leader before all are contacted, in addition to two
-// round trips.
+// confirmTimeout is how long the nearest followers have to confirm a leader before all are contacted, in addition to the
+// round trips of a handshake and a heartbeat.
 const confirmTimeout = 10 * time.Millisecond
 
 // LeaseStart returns the latest time at which a majority is known to have followed this server in term.
@@ -70,7 +70,7 @@ func (t *Transport) pingNearest(term uint64) bool {
 			return false
 		}
 	}
-	late := time.NewTimer(confirmTimeout + 2*t.QuorumRoundTrip())
+	late := time.NewTimer(confirmTimeout + 5*t.QuorumRoundTrip())
 	defer late.Stop()
 	for len(near) > 0 {
 		select {
