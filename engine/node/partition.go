@@ -126,7 +126,7 @@ func (n *Node) connect(log *stores.Log, snapshots raft.SnapshotStore) *partition
 	})
 	p.placer = live.New(r, live.Options{
 		Endpoint: endpoint, Policy: cfg.LeaderPlacement, Locality: cfg.Locality, DownAfter: membership.RulesOf(&cfg.Timing).Answering,
-		Unfit: func() string { return n.unfitToLead(p) },
+		Unfit: func() string { return n.unfitToLead(p) }, OnLatency: n.front.SetRoundTrip,
 	})
 
 	p.sessions = session.New(r, r.Logger())

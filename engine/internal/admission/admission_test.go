@@ -151,6 +151,22 @@ func TestDemand(t *testing.T) {
 	}
 }
 
+func TestWindowFollowsRoundTrip(t *testing.T) {
+	for trip, want := range map[time.Duration]int{time.Millisecond / 2: 4, 26 * time.Millisecond: 10, time.Second: 16} {
+		synctest.Test(t, func(t *testing.T) {
+			c, admitted := newController(Limits{}), 0
+			for c.SetRoundTrip(trip); admitted <= want; admitted++ {
+				if _, err := c.Write(t.Context(), "default", 500_000, func() Client { return 1 }); err != nil {
+					break
+				}
+			}
+			if admitted != want {
+				t.Errorf("at %v, %d writes are in flight, want %d", trip, admitted, want)
+			}
+		})
+	}
+}
+
 func TestWritesAreShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newController(Limits{})

@@ -17,6 +17,9 @@ const (
 	largeBytes = 16 << 10
 	// windowBytes is how much the clients of a lane have in flight together. Two log entries keep the leader busy.
 	windowBytes = 2 << 20
+	// The window grows by bytesPerMillisecond of the round trip to a majority, up to maxWindowBytes.
+	bytesPerMillisecond = 128 << 10
+	maxWindowBytes      = 8 << 20
 	// freeBytes is how much small writes may have in flight before their clients are distinguished.
 	freeBytes = 256 << 10
 	// writeOverhead is added to the size of a write, for the work that does not depend on its size.
@@ -28,6 +31,7 @@ const (
 type writeQueue struct {
 	maxWait  time.Duration
 	free     atomic.Int64 // in flight without a flow
+	extra    atomic.Int64 // added to windowBytes
 	throttle throttle
 
 	mu struct {
@@ -67,6 +71,11 @@ type Ticket struct {
 	flow  *flow // nil for a free write
 	cost  int64
 	start time.Time // when it was issued
+}
+
+// SetRoundTrip adapts the window of writes to the network's round trip between this server and a majority.
+func (c *Controller) SetRoundTrip(trip time.Duration) {
+	c.queue.extra.Store(min(trip.Milliseconds()*bytesPerMillisecond, maxWindowBytes-windowBytes))
 }
 
 // Write waits for the turn of a write of size bytes. It calls client only under load. The caller must release the ticket
@@ -178,7 +187,7 @@ func (q *writeQueue) leave(f *flow, w *waiter) bool {
 
 // admitLocked admits the writes that fit the flow's share, and always one if none is in flight.
 func (q *writeQueue) admitLocked(f *flow) {
-	share := windowBytes / q.mu.lanes[f.key.lane]
+	share := (windowBytes + q.extra.Load()) / q.mu.lanes[f.key.lane]
 	for len(f.waiting) > 0 && (f.inFlight == 0 || f.inFlight+f.waiting[0].cost <= share) {
 		f.inFlight += f.waiting[0].cost
 		close(f.waiting[0].admitted)

@@ -107,6 +107,9 @@ func New(o Options) *Frontend {
 // Mux returns the multiplexer of the server port.
 func (f *Frontend) Mux() *peernet.Mux { return f.mux }
 
+// SetRoundTrip adapts admission to the round trip between this server and a majority.
+func (f *Frontend) SetRoundTrip(trip time.Duration) { f.admit.SetRoundTrip(trip) }
+
 // ListenPeers opens the server port. Connections wait until Mux().Serve is called.
 func (f *Frontend) ListenPeers() error {
 	if err := f.mux.Listen(f.opts.ServerAddress); err != nil {

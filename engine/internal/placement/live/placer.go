@@ -37,6 +37,8 @@ type Options struct {
 	DownAfter time.Duration
 	// Unfit returns why this node should not become leader, or the empty string. It must not block.
 	Unfit func() string
+	// OnLatency receives this server's quorum latency every second, or 0 while it is unknown. It must not block.
+	OnLatency func(time.Duration)
 }
 
 // A Placer is safe for concurrent use. Its goroutines belong to the replica.
@@ -157,6 +159,7 @@ func (p *Placer) refresh() {
 		Uptime: now.Sub(p.started), Unfit: unfit, FitFor: now.Sub(p.mu.unfitAt),
 	}
 	p.metrics.measure(&p.mu.own)
+	p.opts.OnLatency(p.mu.own.Latency)
 }
 
 // view returns the voters with this server in the place of the leader. since is when it started to lead; if that is zero,
