@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/reclaim"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
@@ -17,6 +18,7 @@ type pacedSink struct {
 	raft.SnapshotSink
 	file  *os.File // the file that the sink writes to; nil if unknown
 	pacer *vfs.Pacer
+	older []string // the files of earlier snapshots
 }
 
 // paced wraps a sink of the snapshot store in dir. If the file is not found, the sink works without pacing.
@@ -25,6 +27,7 @@ func paced(sink raft.SnapshotSink, dir string) *pacedSink {
 	if dir != "" {
 		s.file, _ = os.Open(filepath.Join(dir, "snapshots", sink.ID()+".tmp", "state.bin")) // raft's names
 		s.pacer = vfs.NewPacer(s.file)
+		s.older, _ = filepath.Glob(filepath.Join(dir, "snapshots", "*[0-9]", "state.bin"))
 	}
 	return s
 }
@@ -37,6 +40,9 @@ func (s *pacedSink) Write(b []byte) (int, error) {
 	}
 	return n, err
 }
+
+// Close makes the snapshot durable. Raft then deletes the oldest one, whose blocks are freed gradually.
+func (s *pacedSink) Close() error { return reclaim.After(s.SnapshotSink.Close, s.older...) }
 
 // done closes the file.
 func (s *pacedSink) done() {

@@ -69,7 +69,7 @@ func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 		_ = sink.Cancel() // the write's error is returned
 		return fmt.Errorf("writing snapshot %s: %w", sink.ID(), err)
 	}
-	if err := sink.Close(); err != nil {
+	if err := to.Close(); err != nil {
 		return err
 	}
 	s.log.saved(s.upTo, size)

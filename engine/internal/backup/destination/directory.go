@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/reclaim"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
@@ -66,10 +67,13 @@ func (d directory) Read(ctx context.Context, name string, take func(io.Reader) e
 
 // Remove implements Store.
 func (d directory) Remove(_ context.Context, name string) error {
-	if err := os.Remove(filepath.Join(string(d), name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	path := filepath.Join(string(d), name)
+	return reclaim.After(func() error {
+		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	}, path)
 }
 
 // Close implements Store.
@@ -103,10 +107,12 @@ func WriteFile(ctx context.Context, name string, fill func(io.Writer) error, che
 	if err := check(&reader{ctx, f}); err != nil {
 		return err
 	}
-	if err := os.Rename(f.Name(), name); err != nil {
-		return err
-	}
-	return vfs.OS{}.SyncDir(dir)
+	return reclaim.After(func() error {
+		if err := os.Rename(f.Name(), name); err != nil {
+			return err
+		}
+		return vfs.OS{}.SyncDir(dir)
+	}, name)
 }
 
 // removeAbandoned removes files whose names say that they are not whole, and that nobody has locked.
