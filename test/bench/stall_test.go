@@ -180,9 +180,9 @@ func TestStallReport(t *testing.T) {
 // Latencies are medians of the runs. A loss in any run is shown.
 func TestStallMedians(t *testing.T) {
 	r := newStallReport(options{scenarios: scenarios(true)[:1]})
-	for i, worst := range []time.Duration{900, 7, 5, 8, 6} {
+	for i, ms := range []int{900, 7, 5, 8, 6} {
 		r.Outcomes = append(r.Outcomes, outcome{
-			Scenario: "leader", System: ours, All: pace.Summary{Acknowledged: 100, Worst: worst * time.Millisecond},
+			Scenario: "leader", System: ours, All: pace.Summary{Acknowledged: 100, Worst: time.Duration(ms) * time.Millisecond},
 			Nodes: []load.Kept{{Keys: 100 - i/4*3}},
 		})
 	}

@@ -32,6 +32,8 @@ type Cluster struct {
 	network *netns.Network
 	servers []*server
 	disks   []string
+
+	anyLeader bool
 }
 
 // Options describe a cluster.
@@ -40,13 +42,13 @@ type Options struct {
 	Topology Topology
 	// Disks gives each server a data disk that can hang, and a side disk if it can use one. Otherwise data is in memory.
 	Disks bool
-	// AnyLeader keeps the elected leader. Otherwise leadership is transferred to A.
+	// AnyLeader keeps the elected leader. Otherwise PlaceLeader transfers leadership to A.
 	AnyLeader bool
 }
 
 // New starts a cluster, and returns when every server has applied a write.
 func New(ctx context.Context, system System, env Environment, o Options) (_ *Cluster, err error) {
-	c := &Cluster{Topology: o.Topology, name: o.Name + "-" + system.Name(), system: system, env: env}
+	c := &Cluster{Topology: o.Topology, name: o.Name + "-" + system.Name(), system: system, env: env, anyLeader: o.AnyLeader}
 	if c.network, err = netns.New(Size); err != nil {
 		return nil, err
 	}
@@ -69,13 +71,8 @@ func New(ctx context.Context, system System, env Environment, o Options) (_ *Clu
 			return nil, err
 		}
 	}
-	if err := c.awaitReady(ctx, o.AnyLeader); err != nil {
+	if err := c.awaitReady(ctx); err != nil {
 		return nil, c.withLogs(err)
-	}
-	if o.Disks {
-		if err := env.Disks.Settle(ctx); err != nil {
-			return nil, err
-		}
 	}
 	return c, nil
 }
@@ -135,6 +132,17 @@ func (c *Cluster) Drop(a, b int, probability float64) {
 	h := c.network.Hosts
 	c.network.Drop(h[a], h[b], probability)
 	c.network.Drop(h[b], h[a], probability)
+}
+
+// Settle writes back the cluster's disks, if it has any, and waits until the device below them is idle.
+func (c *Cluster) Settle(ctx context.Context) error {
+	if len(c.disks) == 0 {
+		return nil
+	}
+	if err := run(exec.CommandContext(ctx, "sync", append([]string{"--file-system"}, c.disks...)...)); err != nil {
+		return err
+	}
+	return c.env.Disks.Settle(ctx)
 }
 
 // Hang freezes the data disk of a server, and returns after d. The cluster needs Options.Disks.

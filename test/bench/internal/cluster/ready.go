@@ -4,6 +4,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,7 +68,7 @@ func (c *Cluster) Visible(ctx context.Context, through, at int, limit time.Durat
 	})
 }
 
-func (c *Cluster) awaitReady(ctx context.Context, anyLeader bool) error {
+func (c *Cluster) awaitReady(ctx context.Context) error {
 	_, err := Poll(ctx, 100*time.Millisecond, time.Minute, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
@@ -75,25 +76,36 @@ func (c *Cluster) awaitReady(ctx context.Context, anyLeader bool) error {
 		if err != nil {
 			return err
 		}
-		var statuses [Size]Status
 		for i, s := range c.servers {
 			if _, err := c.Visible(ctx, leader, i, time.Second); err != nil {
 				return err
 			}
-			if statuses[i], err = s.client.Status(ctx); err != nil {
-				return err
-			}
-			if s.side != "" && !statuses[i].Armed {
-				return fmt.Errorf("the side disk of server %s is not armed", s.name)
+			if status, err := s.client.Status(ctx); err != nil || s.side != "" && !status.Armed {
+				return cmp.Or(err, fmt.Errorf("the side disk of server %s is not armed", s.name))
 			}
 		}
-		if leader == A || anyLeader {
-			return nil
-		}
-		return errors.Join(fmt.Errorf("server %s is the leader", Name(leader)), c.Client(leader).Transfer(ctx, statuses[A]))
+		return nil
 	})
 	if err != nil {
 		return fmt.Errorf("the cluster did not become ready: %w", err)
 	}
-	return nil
+	return c.PlaceLeader(ctx)
+}
+
+// PlaceLeader makes A the leader, unless the cluster has Options.AnyLeader.
+func (c *Cluster) PlaceLeader(ctx context.Context) error {
+	_, err := Poll(ctx, 100*time.Millisecond, time.Minute, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		defer cancel()
+		leader, _, err := c.Leader(ctx)
+		if err != nil || leader == A || c.anyLeader {
+			return err
+		}
+		to, err := c.Client(A).Status(ctx)
+		if err == nil {
+			err = c.Client(leader).Transfer(ctx, to)
+		}
+		return errors.Join(fmt.Errorf("server %s is the leader instead of a", Name(leader)), err)
+	})
+	return err
 }

@@ -34,6 +34,9 @@ func killLeader(ctx context.Context, p *Plan, c *cluster.Cluster) (Sample, error
 		return Sample{}, err
 	}
 	defer w.stop(0)
+	if err := c.PlaceLeader(ctx); err != nil { // killing a follower would look like a fast election
+		return Sample{}, err
+	}
 	c.Kill(cluster.A)
 	killed := time.Now()
 	s := timed(cluster.Poll(ctx, 50*time.Millisecond, patience, func(context.Context) error {
@@ -100,13 +103,12 @@ func slowLeader(ctx context.Context, p *Plan, c *cluster.Cluster) (Sample, error
 	}
 	c.Shape(c.Topology.Slower(slow, 200*time.Millisecond))
 	stays := fmt.Errorf("server %s is still the leader", cluster.Name(slow))
-	s := timed(cluster.Poll(ctx, 100*time.Millisecond, patience, func(ctx context.Context) error {
+	return timed(cluster.Poll(ctx, 100*time.Millisecond, patience, func(ctx context.Context) error {
 		if leader, _, err := c.Leader(ctx); err != nil || leader == slow {
 			return stays
 		}
 		return nil
-	}))
-	return s, nil
+	})), nil
 }
 
 // partialPartition cuts the link between A and B, and counts the failures of the writes through B that follow.

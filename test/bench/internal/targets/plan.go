@@ -70,6 +70,9 @@ func (p *Plan) runOnce(ctx context.Context, row Row, run int, systems []cluster.
 	}); err != nil {
 		return nil, err
 	}
+	if err := forEach(systems, 0, true, func(i int) error { return clusters[i].Settle(ctx) }); err != nil {
+		return nil, err
+	}
 	if row.Soak {
 		stop, err := occupyCPUs(ctx)
 		if err != nil {

@@ -85,7 +85,7 @@ func Rows() []Row {
 		},
 		{
 			Name: "hang", Title: "slowest write while the leader's data disk hangs", Topology: cluster.Regions,
-			Unit: RoundTrips, Target: Target{Bound: 3}, measure: diskHangs, concurrent: true, disks: true,
+			Unit: RoundTrips, Target: Target{Bound: 3}, measure: diskHangs, concurrent: true, minRuns: 5, disks: true,
 		},
 		{
 			// A manual transfer would suspend leader placement.

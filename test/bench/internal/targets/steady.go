@@ -38,7 +38,7 @@ func latency(ctx context.Context, p *Plan, c *cluster.Cluster) (Sample, error) {
 
 func throughput(clients, valueSize int) func(context.Context, *Plan, *cluster.Cluster) (Sample, error) {
 	return func(ctx context.Context, p *Plan, c *cluster.Cluster) (Sample, error) {
-		if err := openConnections(ctx, c.Client(cluster.A)); err != nil {
+		if err := prepare(ctx, c, c.Client(cluster.A)); err != nil {
 			return Sample{}, err
 		}
 		var profiling sync.WaitGroup

@@ -35,7 +35,7 @@ func startWriter(ctx context.Context, p *Plan, c *cluster.Cluster, rate float64,
 	for _, server := range through {
 		clients = append(clients, c.Client(server))
 	}
-	if err := openConnections(ctx, clients...); err != nil {
+	if err := prepare(ctx, c, clients...); err != nil {
 		return nil, err
 	}
 	w, value := &writer{}, make([]byte, smallValue)
@@ -56,11 +56,15 @@ func startWriter(ctx context.Context, p *Plan, c *cluster.Cluster, rate float64,
 	return w, nil
 }
 
-// openConnections fills the clients' connection pools, so that no TLS handshake is measured.
-func openConnections(ctx context.Context, clients ...cluster.Client) error {
+// prepare fills the clients' connection pools, so that no TLS handshake is measured. On a busy machine, the
+// handshakes can cost A its leadership, so it then places the leader again.
+func prepare(ctx context.Context, c *cluster.Cluster, clients ...cluster.Client) error {
 	n := cluster.Connections * len(clients)
 	_, err := load.Run(ctx, load.Spec{Operation: load.Fill, Clients: n, Keys: n, Timeout: writeTimeout}, func(i int) load.Client { return clients[i%len(clients)] })
-	return err
+	if err != nil {
+		return err
+	}
+	return c.PlaceLeader(ctx)
 }
 
 // since returns the writes that have completed after a time.
