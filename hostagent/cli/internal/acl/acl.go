@@ -17,8 +17,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
 )
 
-const aclHelp = `Say who may do what in a cluster. A client shows a token, which has policies, whose rules name keys,
-services, nodes and more. ACLs are off until they are enabled.
+const aclHelp = `Manage access control. A client presents a token, whose policies grant access to keys, services,
+nodes and other resources. ACLs are disabled by default.
 
   $ holdfast acl enable
   $ holdfast acl bootstrap
@@ -30,16 +30,16 @@ services, nodes and more. ACLs are off until they are enabled.
 var aclEnableCommand = command.Command{
 	Synopsis: "Enable ACLs",
 	Usage:    "[options]",
-	Help: `Has every node ask for the right to do what clients want. With the default policy "allow" that is only
-what a rule denies, and all that concerns tokens; with "deny" it is everything that no rule allows. It
-takes effect at once, without a restart. Give clients their tokens before you deny by default.
+	Help: `Enables ACL enforcement on every node, without a restart. With the default policy "allow", only ACL
+management and requests that a rule denies are restricted. With "deny", every request needs a rule
+that allows it: distribute tokens to clients first.
 
   $ holdfast acl enable
   $ holdfast acl enable -default-policy deny`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
-		policy := flags.String("default-policy", "", "`allow` or deny what no rule is about; as it is by default, which is allow at first")
+		policy := flags.String("default-policy", "", "`allow` or deny requests that no rule matches (default: unchanged, initially allow)")
 		return t.Change(func(ctx context.Context, c *api.Client) error {
 			settings := map[string]*string{"acl.enabled": new("true")}
 			if *policy != "" {
@@ -60,7 +60,7 @@ takes effect at once, without a restart. Give clients their tokens before you de
 var aclDisableCommand = command.Command{
 	Synopsis: "Disable ACLs",
 	Usage:    "[options]",
-	Help: `Has the nodes ask nobody for a token any more. Tokens, policies and roles stay, for when ACLs are enabled again.
+	Help: `Disables ACL enforcement. Tokens, policies and roles are kept.
 
   $ holdfast acl disable`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -79,11 +79,11 @@ var aclDisableCommand = command.Command{
 var aclBootstrapCommand = command.Command{
 	Synopsis: "Create the initial management token",
 	Usage:    "[options] [FILE]",
-	Help: `Makes the first token and prints it. A cluster does that once. FILE has the secret that the token shall
-have, a UUID; "-" is standard input.
+	Help: `Creates and prints the initial management token. A cluster can be bootstrapped once. FILE contains
+the secret to use, a UUID; "-" reads standard input.
 
-Who has lost the token asks again, and writes the number of the refusal into the file acl-bootstrap-reset
-in the first store's directory of the node that is asked: then it makes one more.
+If you lose the token, run this command again, write the reset index from the error to the file
+acl-bootstrap-reset in the first store's directory on the queried node, and retry.
 
   $ holdfast acl bootstrap`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -150,7 +150,7 @@ type wanted struct {
 
 func (w *wanted) define(flags *flag.FlagSet) {
 	flags.StringVar(&w.id, "id", "", "`ID` of the "+w.kind)
-	flags.StringVar(&w.name, "name", "", "`name` of the "+w.kind+", in place of its ID")
+	flags.StringVar(&w.name, "name", "", "`name` of the "+w.kind+", instead of its ID")
 }
 
 // find reads it.
@@ -194,7 +194,7 @@ type identities struct {
 }
 
 func (i *identities) define(flags *flag.FlagSet) {
-	flags.Func("service-identity", "`name` of a service that registers itself and finds others; may be repeated", func(s string) error {
+	flags.Func("service-identity", "`name` of a service identity, which may register that service and discover others; may be repeated", func(s string) error {
 		name, datacenters, _ := strings.Cut(s, ":")
 		one := api.ACLServiceIdentity{ServiceName: name}
 		if datacenters != "" {
@@ -203,7 +203,7 @@ func (i *identities) define(flags *flag.FlagSet) {
 		i.services = append(i.services, one)
 		return nil
 	})
-	flags.Func("node-identity", "`name` of a node that registers itself, or NAME:DATACENTER; may be repeated", func(s string) error {
+	flags.Func("node-identity", "`name` of a node identity, which may register that node, or NAME:DATACENTER; may be repeated", func(s string) error {
 		name, datacenter, _ := strings.Cut(s, ":")
 		i.nodes = append(i.nodes, api.ACLNodeIdentity{NodeName: name, Datacenter: datacenter})
 		return nil

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
 )
 
-const aclPolicyHelp = `Policies are rules with a name. Rules are in HCL or JSON, as Consul has them:
+const aclPolicyHelp = `A policy is a named set of rules, in Consul's HCL or JSON syntax:
 
   key_prefix "app/"    { policy = "write" }
   key "app/secret"     { policy = "deny" }
@@ -22,7 +22,7 @@ const aclPolicyHelp = `Policies are rules with a name. Rules are in HCL or JSON,
   node_prefix ""       { policy = "read" }
   operator = "read"
 
-The exact name counts before a prefix, and a longer prefix before a shorter one.
+An exact match takes precedence over a prefix, and a longer prefix over a shorter one.
 
   $ holdfast acl policy create -name app -rules @app.hcl
   $ holdfast acl policy list`
@@ -44,7 +44,7 @@ func printPolicy(env *command.Env, asJSON bool, p *api.ACLPolicy) error {
 var aclPolicyCreateCommand = command.Command{
 	Synopsis: "Create a policy",
 	Usage:    "-name NAME [options]",
-	Help: `Makes a policy and prints it.
+	Help: `Creates a policy and prints it.
 
   $ holdfast acl policy create -name app -rules 'key_prefix "app/" { policy = "write" }'
   $ holdfast acl policy create -name app -rules @app.hcl`,
@@ -53,9 +53,9 @@ var aclPolicyCreateCommand = command.Command{
 		t.Define(env, flags)
 		var p api.ACLPolicy
 		flags.StringVar(&p.Name, "name", "", "`name` of the policy")
-		flags.StringVar(&p.Description, "description", "", "what it is `for`")
+		flags.StringVar(&p.Description, "description", "", "description, as free `text`")
 		rules := flags.String("rules", "", "the `rules`, @FILE, or - for standard input")
-		flags.Func("valid-datacenter", "`datacenter` in which it counts; may be repeated. All by default", func(s string) error { p.Datacenters = append(p.Datacenters, s); return nil })
+		flags.Func("valid-datacenter", "`datacenter` in which the policy applies; may be repeated (default: all)", func(s string) error { p.Datacenters = append(p.Datacenters, s); return nil })
 		asJSON := flags.Bool("json", false, "print JSON")
 		return t.Change(func(ctx context.Context, c *api.Client) (err error) {
 			if p.Name == "" {
@@ -98,7 +98,7 @@ var aclPolicyReadCommand = command.Command{
 var aclPolicyUpdateCommand = command.Command{
 	Synopsis: "Update a policy",
 	Usage:    "-id ID | -name NAME [options]",
-	Help: `Changes what is given of a policy, for all tokens that have it, at once.
+	Help: `Updates the specified fields of a policy. The change applies to every token that uses it.
 
   $ holdfast acl policy update -name app -rules @app.hcl`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -106,8 +106,8 @@ var aclPolicyUpdateCommand = command.Command{
 		t.Define(env, flags)
 		w := wanted{kind: "policy"}
 		w.define(flags)
-		name := flags.String("new-name", "", "another `name`")
-		description := flags.String("description", "", "what it is `for`")
+		name := flags.String("new-name", "", "new `name`")
+		description := flags.String("description", "", "description, as free `text`")
 		rules := flags.String("rules", "", "the `rules`, @FILE, or - for standard input")
 		asJSON := flags.Bool("json", false, "print JSON")
 		return t.Change(func(ctx context.Context, c *api.Client) error {
@@ -139,7 +139,7 @@ var aclPolicyUpdateCommand = command.Command{
 var aclPolicyDeleteCommand = command.Command{
 	Synopsis: "Delete a policy",
 	Usage:    "-id ID | -name NAME [options]",
-	Help: `Deletes a policy. Tokens and roles that have it lose its rules.
+	Help: `Deletes a policy. Tokens and roles that use it lose its permissions.
 
   $ holdfast acl policy delete -name app`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -164,7 +164,7 @@ var aclPolicyDeleteCommand = command.Command{
 var aclPolicyListCommand = command.Command{
 	Synopsis: "List policies",
 	Usage:    "[options]",
-	Help: `Shows all policies, without their rules.
+	Help: `Lists all policies, without their rules.
 
   $ holdfast acl policy list`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {

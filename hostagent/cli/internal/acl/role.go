@@ -12,7 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 )
 
-const aclRoleHelp = `Roles are policies with one name, for many tokens.
+const aclRoleHelp = `A role is a named set of policies that several tokens can share.
 
   $ holdfast acl role create -name ops -policy-name app -policy-name db
   $ holdfast acl token create -role-name ops`
@@ -37,8 +37,8 @@ type aclFlags struct {
 
 func (r *aclFlags) define(flags *flag.FlagSet, what string) {
 	flags.StringVar(&r.description, "description", "", what)
-	flags.Var(r.policies.byID(), "policy-id", "`ID` of a policy that it has; may be repeated")
-	flags.Var(r.policies.byName(), "policy-name", "`name` of a policy that it has; may be repeated")
+	flags.Var(r.policies.byID(), "policy-id", "`ID` of a policy to attach; may be repeated")
+	flags.Var(r.policies.byName(), "policy-name", "`name` of a policy to attach; may be repeated")
 	r.identities.define(flags)
 }
 
@@ -65,7 +65,7 @@ func (r *aclFlags) applyToRole(flags *flag.FlagSet, to *api.ACLRole) {
 var aclRoleCreateCommand = command.Command{
 	Synopsis: "Create a role",
 	Usage:    "-name NAME [options]",
-	Help: `Makes a role and prints it.
+	Help: `Creates a role and prints it.
 
   $ holdfast acl role create -name ops -policy-name app`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -115,7 +115,7 @@ var aclRoleReadCommand = command.Command{
 var aclRoleUpdateCommand = command.Command{
 	Synopsis: "Update a role",
 	Usage:    "-id ID | -name NAME [options]",
-	Help: `Changes what is given of a role. Policies that are given are all that it has afterwards.
+	Help: `Updates the specified fields of a role. Specified policies replace the existing ones.
 
   $ holdfast acl role update -name ops -policy-name app -policy-name db`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -125,7 +125,7 @@ var aclRoleUpdateCommand = command.Command{
 		w.define(flags)
 		var with aclFlags
 		with.define(flags, "what it is `for`")
-		name := flags.String("new-name", "", "another `name`")
+		name := flags.String("new-name", "", "new `name`")
 		asJSON := flags.Bool("json", false, "print JSON")
 		return t.Change(func(ctx context.Context, c *api.Client) error {
 			r, err := find(ctx, &w, c.ACLRole, c.ACLRoleByName)
@@ -146,7 +146,7 @@ var aclRoleUpdateCommand = command.Command{
 var aclRoleDeleteCommand = command.Command{
 	Synopsis: "Delete a role",
 	Usage:    "-id ID | -name NAME [options]",
-	Help: `Deletes a role. Tokens that have it lose its policies.
+	Help: `Deletes a role. Tokens that use it lose its policies.
 
   $ holdfast acl role delete -name ops`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -171,7 +171,7 @@ var aclRoleDeleteCommand = command.Command{
 var aclRoleListCommand = command.Command{
 	Synopsis: "List roles",
 	Usage:    "[options]",
-	Help: `Shows all roles with their policies.
+	Help: `Lists all roles with their policies.
 
   $ holdfast acl role list`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {

@@ -14,8 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 )
 
-const aclTokenHelp = `A token is what a client shows. Its accessor ID names it, and its secret ID is what clients send: it is
-printed when the token is made, and never again, since the cluster keeps only a hash of it.
+const aclTokenHelp = `A token authenticates a client. Its accessor ID identifies it, and clients send its secret ID. The
+secret is printed only when the token is created: the cluster stores only its hash.
 
   $ holdfast acl token create -description "the app" -policy-name app
   $ holdfast acl token list`
@@ -47,8 +47,8 @@ type tokenFlags struct {
 
 func (t *tokenFlags) define(flags *flag.FlagSet) {
 	t.aclFlags.define(flags, "whom it is `for`")
-	flags.Var(t.roles.byID(), "role-id", "`ID` of a role that it has; may be repeated")
-	flags.Var(t.roles.byName(), "role-name", "`name` of a role that it has; may be repeated")
+	flags.Var(t.roles.byID(), "role-id", "`ID` of a role to attach; may be repeated")
+	flags.Var(t.roles.byName(), "role-name", "`name` of a role to attach; may be repeated")
 }
 
 // apply changes what is given.
@@ -62,7 +62,7 @@ func (t *tokenFlags) apply(flags *flag.FlagSet, to *api.ACLToken) {
 var aclTokenCreateCommand = command.Command{
 	Synopsis: "Create a token",
 	Usage:    "[options]",
-	Help: `Makes a token and prints it with its secret. Keep that: the cluster does not.
+	Help: `Creates a token and prints it with its secret. Save the secret: it cannot be retrieved later.
 
   $ holdfast acl token create -description "the app" -policy-name app
   $ holdfast acl token create -policy-name app -expires-ttl 1h -json`,
@@ -71,8 +71,8 @@ var aclTokenCreateCommand = command.Command{
 		t.Define(env, flags)
 		var with tokenFlags
 		with.define(flags)
-		ttl := flags.Duration("expires-ttl", 0, "for how `long` it is good, from 1m to 24h; for ever by default")
-		accessor := flags.String("accessor", "", "`UUID` that names it; a new one by default")
+		ttl := flags.Duration("expires-ttl", 0, "lifetime of the token, a `duration` from 1m to 24h (default: unlimited)")
+		accessor := flags.String("accessor", "", "accessor ID of the token, a `UUID` (default: generated)")
 		asJSON := flags.Bool("json", false, "print JSON")
 		return t.Change(func(ctx context.Context, c *api.Client) error {
 			token := api.ACLToken{AccessorID: *accessor}
@@ -90,7 +90,7 @@ var aclTokenCreateCommand = command.Command{
 
 func tokenID(flags *flag.FlagSet) *string {
 	id := flags.String("accessor-id", "", "accessor `ID` of the token")
-	flags.StringVar(id, "id", "", "the same as -accessor-id")
+	flags.StringVar(id, "id", "", "alias of -accessor-id")
 	return id
 }
 
@@ -115,7 +115,7 @@ var aclTokenReadCommand = command.Command{
 		var t command.Target
 		t.Define(env, flags)
 		id := tokenID(flags)
-		self := flags.Bool("self", false, "the one that this command uses")
+		self := flags.Bool("self", false, "show the token that this command uses")
 		asJSON := flags.Bool("json", false, "print JSON")
 		return t.Change(func(ctx context.Context, c *api.Client) (err error) {
 			var token api.ACLToken
@@ -139,7 +139,7 @@ var aclTokenReadCommand = command.Command{
 var aclTokenUpdateCommand = command.Command{
 	Synopsis: "Update a token",
 	Usage:    "-accessor-id ID [options]",
-	Help: `Changes what is given of a token, at once. Policies and roles that are given are all that it has afterwards.
+	Help: `Updates the specified fields of a token. Specified policies and roles replace the existing ones.
 
   $ holdfast acl token update -accessor-id 6a1253d2-1785-24fd-91c2-f8e78c745511 -policy-name app`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -166,15 +166,15 @@ var aclTokenUpdateCommand = command.Command{
 var aclTokenCloneCommand = command.Command{
 	Synopsis: "Create a token with the permissions of another",
 	Usage:    "-accessor-id ID [options]",
-	Help: `Makes another token with the same policies, roles and identities, and prints it with its secret. Keep that:
-the cluster does not. What is changed of one later does not change the other.
+	Help: `Creates an independent token with the same policies, roles and identities, and prints it with its
+secret. Save the secret: it cannot be retrieved later.
 
-  $ holdfast acl token clone -accessor-id 6a1253d2-1785-24fd-91c2-f8e78c745511 -description "the app, in the new house"`,
+  $ holdfast acl token clone -accessor-id 6a1253d2-1785-24fd-91c2-f8e78c745511 -description "second instance"`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
 		id := tokenID(flags)
-		description := flags.String("description", "", "whom it is `for`; as the first by default")
+		description := flags.String("description", "", "description, as free `text` (default: that of the original)")
 		asJSON := flags.Bool("json", false, "print JSON")
 		return t.Change(func(ctx context.Context, c *api.Client) error {
 			token, err := findToken(ctx, c, *id)
@@ -192,7 +192,9 @@ the cluster does not. What is changed of one later does not change the other.
 var aclTokenDeleteCommand = command.Command{
 	Synopsis: "Delete a token",
 	Usage:    "-accessor-id ID [options]",
-	Help: `Deletes a token. Who shows it is refused at once, also who waits for a change.
+	Help: `Deletes a token. Each server rejects it as soon as it applies the deletion, and its blocking queries
+and log streams stop within a second. On its agent endpoints, a client node can still accept it for
+reads, log streams and TTL updates for a second, or while no server responds.
 
   $ holdfast acl token delete -accessor-id 6a1253d2-1785-24fd-91c2-f8e78c745511`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -216,7 +218,7 @@ var aclTokenDeleteCommand = command.Command{
 var aclTokenListCommand = command.Command{
 	Synopsis: "List tokens",
 	Usage:    "[options]",
-	Help: `Shows all tokens, without their secrets.
+	Help: `Lists all tokens, without their secrets.
 
   $ holdfast acl token list`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
