@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 )
 
-const catalogHelp = `See which nodes and services the cluster's catalog has.
+const catalogHelp = `List the datacenters, nodes and services in the catalog.
 
   $ holdfast catalog nodes
   $ holdfast catalog services -tags`
@@ -23,7 +23,7 @@ const catalogHelp = `See which nodes and services the cluster's catalog has.
 var catalogDatacentersCommand = command.Command{
 	Synopsis: "List datacenters",
 	Usage:    "[options]",
-	Help: `Shows the name of the datacenter, of which there is one.
+	Help: `Lists the known datacenters.
 
   $ holdfast catalog datacenters`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -39,8 +39,8 @@ var catalogDatacentersCommand = command.Command{
 var catalogNodesCommand = command.Command{
 	Synopsis: "List the nodes in the catalog",
 	Usage:    "[options]",
-	Help: `Shows the nodes of the catalog: the cluster's own, and those that were registered. How the cluster's own
-are is in holdfast status.
+	Help: `Lists the nodes in the catalog: cluster members and externally registered nodes. For the health of
+the members, see holdfast status.
 
   $ holdfast catalog nodes
   $ holdfast catalog nodes -service consul
@@ -50,11 +50,11 @@ are is in holdfast status.
 		var t command.Target
 		t.Define(env, flags)
 		t.DefinePartition(flags)
-		service := flags.String("service", "", "show those with this `service` only")
-		near := flags.String("near", "", "show those first that are nearest to this `node`; _agent is the one that is asked")
+		service := flags.String("service", "", "list only nodes that provide this `service`")
+		near := flags.String("near", "", "sort by round-trip time from this `node`; _agent is the queried node")
 		var only api.Choice
-		flags.Func("node-meta", "show those with this `key=value` in their meta data only; may be repeated", pairInto(&only.NodeMeta))
-		detailed := flags.Bool("detailed", false, "show whole IDs, other addresses and meta data")
+		flags.Func("node-meta", "list only nodes with this `key=value` in their metadata; may be repeated", pairInto(&only.NodeMeta))
+		detailed := flags.Bool("detailed", false, "show full IDs, tagged addresses and metadata")
 		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) ([]api.Node, error) {
 			if *service == "" {
 				all, _, err := c.Nodes(ctx, api.Read{Partition: t.Partition, Near: *near, Only: &only})
@@ -99,7 +99,7 @@ func pairsOf(m map[string]string) string {
 var catalogServicesCommand = command.Command{
 	Synopsis: "List the services in the catalog",
 	Usage:    "[options]",
-	Help: `Shows the names of the services in the catalog.
+	Help: `Lists the names of the services in the catalog.
 
   $ holdfast catalog services
   $ holdfast catalog services -tags`,
@@ -107,8 +107,8 @@ var catalogServicesCommand = command.Command{
 		var t command.Target
 		t.Define(env, flags)
 		t.DefinePartition(flags)
-		node := flags.String("node", "", "show those of this `node` only")
-		tags := flags.Bool("tags", false, "show their tags")
+		node := flags.String("node", "", "list only the services of this `node`")
+		tags := flags.Bool("tags", false, "show the tags of each service")
 		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) (map[string][]string, error) {
 			if *node == "" {
 				all, _, err := c.ServiceNames(ctx, api.Read{Partition: t.Partition})

@@ -15,9 +15,10 @@ import (
 var maintCommand = command.Command{
 	Synopsis: "Put a node or service into maintenance mode",
 	Usage:    "[-enable | -disable] [options]",
-	Help: `Has a node of the catalog, or one service of it, count as critical until it is switched off again, also after
-a restart. DNS and whoever asks for passing services leave it out. A server goes on to vote, lead and serve
-keys. Ask the node itself. Without -enable and -disable it shows what is in maintenance there.
+	Help: `Marks a node, or one of its services, as critical until maintenance mode is disabled, even across
+restarts. DNS and queries for passing services exclude it. A server continues to vote, lead and
+serve keys. Send the command to the node itself. Without -enable or -disable, it lists what is in
+maintenance mode there.
 
   $ holdfast maint -enable -reason "new disk"
   $ holdfast maint
@@ -26,10 +27,10 @@ keys. Ask the node itself. Without -enable and -disable it shows what is in main
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
-		enable := flags.Bool("enable", false, "begin maintenance")
-		disable := flags.Bool("disable", false, "end it")
-		reason := flags.String("reason", "", "with -enable: `why`, for people")
-		service := flags.String("service", "", "`ID` of a service of the node; without it the whole node is meant")
+		enable := flags.Bool("enable", false, "enable maintenance mode")
+		disable := flags.Bool("disable", false, "disable maintenance mode")
+		reason := flags.String("reason", "", "with -enable: the reason, as free `text`")
+		service := flags.String("service", "", "`ID` of a service on the node (default: the whole node)")
 		show := command.Show(&t, flags, func(ctx context.Context, c *api.Client) ([]api.HealthCheck, error) { return c.Maintenance(ctx) }, func(all []api.HealthCheck) error {
 			for _, check := range all {
 				if check.ServiceID == "" {

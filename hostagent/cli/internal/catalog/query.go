@@ -19,8 +19,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
 )
 
-const queryHelp = `Keep questions for the healthy instances of a service in the cluster, so that clients ask them by a
-name: prepared queries, as in Consul. They can prefer what is near, and look into other datacenters.
+const queryHelp = `A prepared query is a named, stored lookup of a service's healthy instances, as in Consul. It can
+prefer nearby instances and fail over to other datacenters.
 
   $ holdfast query create orders.json
   $ holdfast query execute orders
@@ -28,7 +28,7 @@ name: prepared queries, as in Consul. They can prefer what is near, and look int
 
 const queryFileHelp = `
 
-A file has the JSON of Consul's /v1/query; - is standard input:
+The file contains the JSON of Consul's /v1/query; - reads standard input:
 
   {
     "Name": "orders",
@@ -42,7 +42,7 @@ A file has the JSON of Consul's /v1/query; - is standard input:
 var queryListCommand = command.Command{
 	Synopsis: "List prepared queries",
 	Usage:    "[options]",
-	Help: `Shows all prepared queries.
+	Help: `Lists all prepared queries.
 
   $ holdfast query list`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -120,7 +120,7 @@ func printQuery(w io.Writer, q api.PreparedQuery) error { return command.PrintJS
 var queryReadCommand = command.Command{
 	Synopsis: "Show the definition of a prepared query",
 	Usage:    "[options] NAME | ID",
-	Help: `Shows the definition of a prepared query, as a file for holdfast query update has it.
+	Help: `Prints the definition of a prepared query, in the format that holdfast query update reads.
 
   $ holdfast query read orders > orders.json`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -131,7 +131,7 @@ var queryReadCommand = command.Command{
 var queryExplainCommand = command.Command{
 	Synopsis: "Show which prepared query matches a name",
 	Usage:    "[options] NAME",
-	Help: `Shows the prepared query that answers to a name, with its template filled in.
+	Help: `Shows the prepared query that matches a name, with its template rendered.
 
   $ holdfast query explain geo-db-orders-eu`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -144,13 +144,13 @@ var queryExplainCommand = command.Command{
 var queryExecuteCommand = command.Command{
 	Synopsis: "Run a prepared query",
 	Usage:    "[options] NAME | ID",
-	Help: `Shows the instances that a prepared query finds. If it finds none, the exit status is 1.
+	Help: `Runs a prepared query and lists the instances. The exit status is 1 if it finds no instance.
 
   $ holdfast query execute orders
   $ holdfast query execute -near _agent -limit 1 orders`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		near := flags.String("near", "", "show those first that are nearest to this `node`; _agent is the one that is asked")
-		limit := flags.Int("limit", 0, "show `N` instances at most")
+		near := flags.String("near", "", "sort by round-trip time from this `node`; _agent is the queried node")
+		limit := flags.Int("limit", 0, "list at most `N` instances")
 		return aboutQuery(env, flags, queryOrID, func(ctx context.Context, c *api.Client, t *command.Target, name string) (api.QueryResult, error) {
 			return c.ExecuteQuery(ctx, name, api.ExecuteOptions{Limit: *limit, Read: api.Read{Partition: t.Partition, Near: *near}})
 		}, printInstances)
@@ -177,7 +177,7 @@ func printInstances(out io.Writer, r api.QueryResult) error {
 var queryCreateCommand = command.Command{
 	Synopsis: "Create a prepared query",
 	Usage:    "[options] FILE | -",
-	Help: `Keeps the query of a file in the cluster, and prints its ID.
+	Help: `Creates a prepared query from a file and prints its ID.
 
   $ holdfast query create orders.json` + queryFileHelp,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -194,7 +194,7 @@ var queryCreateCommand = command.Command{
 var queryUpdateCommand = command.Command{
 	Synopsis: "Replace the definition of a prepared query",
 	Usage:    "[options] FILE | -",
-	Help: `Replaces the definition of the prepared query that has the file's ID or, where the file has none, its name.
+	Help: `Replaces the definition of a prepared query, selected by the ID in the file or else by the name.
 
   $ holdfast query read orders > orders.json
   $ holdfast query update orders.json` + queryFileHelp,

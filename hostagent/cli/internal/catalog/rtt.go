@@ -19,8 +19,8 @@ import (
 var rttCommand = command.Command{
 	Synopsis: "Estimate the round-trip time between two nodes",
 	Usage:    "[options] NODE [NODE]",
-	Help: `Tells how long a message from one node to another and back takes, by what gossip has measured. The second
-node is the one that is asked by default.
+	Help: `Estimates the round-trip time between two nodes from gossip measurements. The second node defaults
+to the queried node.
 
   $ holdfast rtt a
   $ holdfast rtt a b
@@ -28,7 +28,7 @@ node is the one that is asked by default.
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
-		wan := flags.Bool("wan", false, "between servers of two datacenters, each as NODE.DATACENTER")
+		wan := flags.Bool("wan", false, "estimate between servers of two datacenters, each specified as NODE.DATACENTER")
 		return func(ctx context.Context, args []string) error {
 			if len(args) < 1 || len(args) > 2 {
 				return command.Usage("one or two names of nodes are needed")

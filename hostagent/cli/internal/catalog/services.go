@@ -21,15 +21,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile/hcltext"
 )
 
-const servicesHelp = `Register services with a node, which runs their checks and keeps them in the cluster's catalog. Ask the
-node on the machine that the service runs on.
+const servicesHelp = `Register services with a node, which runs their health checks and syncs them to the catalog. Use the
+node on the machine where the service runs.
 
   $ holdfast services register web.json
   $ holdfast services deregister web.json`
 
 const serviceFileHelp = `
 
-A file is HCL or JSON, as for consul: a service, or several as services.
+A file contains one service, or several as services, in Consul's HCL or JSON format:
 
   service {
     name = "web"
@@ -58,7 +58,8 @@ func pairInto(all *map[string]string) func(string) error {
 var servicesRegisterCommand = command.Command{
 	Synopsis: "Register services with a node",
 	Usage:    "[options] [FILE...]",
-	Help: `Registers the services of files, or the one that the options tell of. One that is there already is changed.
+	Help: `Registers the services defined in files, or one service defined by options. An existing service is
+updated.
 
   $ holdfast services register -name web -port 80 -tag v1
   $ holdfast services register web.json` + serviceFileHelp,
@@ -66,12 +67,12 @@ var servicesRegisterCommand = command.Command{
 		var t command.Target
 		t.Define(env, flags)
 		var s api.ServiceRegistration
-		flags.StringVar(&s.Name, "name", "", "`name` of the service, in place of a file")
-		flags.StringVar(&s.ID, "id", "", "`ID` of the service; its name by default")
-		flags.StringVar(&s.Address, "address", "", "`address` of the service; the node's by default")
+		flags.StringVar(&s.Name, "name", "", "`name` of the service, instead of a file")
+		flags.StringVar(&s.ID, "id", "", "`ID` of the service (default: its name)")
+		flags.StringVar(&s.Address, "address", "", "`address` of the service (default: that of the node)")
 		flags.IntVar(&s.Port, "port", 0, "`port` of the service")
-		flags.Var((*command.Strings)(&s.Tags), "tag", "a `tag` of the service; give the option again for more")
-		flags.Func("meta", "`key=value` that is kept with the service; may be repeated", pairInto(&s.Meta))
+		flags.Var((*command.Strings)(&s.Tags), "tag", "a `tag` of the service; may be repeated")
+		flags.Func("meta", "metadata of the service, as `key=value`; may be repeated", pairInto(&s.Meta))
 		return func(ctx context.Context, args []string) error {
 			if (s.Name == "") == (len(args) == 0) {
 				return command.Usage("give either -name or files")
@@ -106,14 +107,14 @@ var servicesRegisterCommand = command.Command{
 var servicesDeregisterCommand = command.Command{
 	Synopsis: "Deregister services from a node",
 	Usage:    "[options] [FILE...]",
-	Help: `Takes the services of files out of the node that is asked, or the one of an ID.
+	Help: `Deregisters the services defined in files, or one service by ID, from the queried node.
 
   $ holdfast services deregister -id web
   $ holdfast services deregister web.json`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
-		id := flags.String("id", "", "`ID` of the service, in place of a file")
+		id := flags.String("id", "", "`ID` of the service, instead of a file")
 		return func(ctx context.Context, args []string) error {
 			if (*id == "") == (len(args) == 0) {
 				return command.Usage("give either -id or files")
