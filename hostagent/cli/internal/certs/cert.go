@@ -24,8 +24,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 )
 
-const certHelp = `Makes the certificates that servers prove themselves to each other with, and
-clients to servers. They are files in --certs-dir, made for their owner alone.
+const certHelp = `Create the certificates for mutual TLS between servers, and between clients and servers. The files
+are in --certs-dir, accessible only to their owner.
 
   $ holdfast cert create-ca --certs-dir=certs
   $ holdfast cert create-node a 10.0.0.1 db1.example.com --certs-dir=certs
@@ -35,18 +35,18 @@ clients to servers. They are files in --certs-dir, made for their owner alone.
   $ holdfast kv put -ca-file certs/ca.crt -client-cert certs/client.root.crt \
       -client-key certs/client.root.key k v
 
-A node needs ca.crt, node.crt and node.key, a client ca.crt and its own two files. ca.key,
-which signs, stays where certificates are made. It is encrypted to host.key, in the way of
-age; keep that on another disk with --host-key.
+A node needs ca.crt, node.crt and node.key; a client needs ca.crt and its own certificate and key.
+The signing key, ca.key, stays where certificates are issued. It is encrypted with age to host.key;
+use --host-key to keep that on another disk.
 
-Where an agent keeps the certificates, they are in /var/lib/holdfast/pki, and what signs is on
-every server: there, sudo holdfast cert create-client root --certs-dir=/var/lib/holdfast/pki
-makes a client's, to be brought to whoever needs it with ca.crt; holdfast tls rotate replaces
-the nodes' certificates and the CA.
+Host agents keep certificates in /var/lib/holdfast/pki, with the CA key on every server. There, sudo
+holdfast cert create-client root --certs-dir=/var/lib/holdfast/pki issues a client certificate; copy
+it to the client with ca.crt. holdfast tls rotate replaces the node certificates and the CA.
 
-By hand, to rotate the CA without a pause: create-ca --overwrite, then bring ca.crt, which has both,
-to every node and client; make and bring new certificates with --overwrite; then retire-ca,
-and bring ca.crt once more. Running engines take each over by themselves.`
+Without agents, to rotate the CA without a pause: run create-ca --overwrite, and copy ca.crt, which
+now contains both CAs, to every node and client. Reissue the certificates with --overwrite and
+distribute them. Then run retire-ca and distribute ca.crt again. Running engines reload the files
+automatically.`
 
 // certFiles are the flags that all commands of cert have.
 type certFiles struct {
@@ -61,17 +61,17 @@ func (f *certFiles) define(env *command.Env, flags *flag.FlagSet) {
 }
 
 func (f *certFiles) defineCA(flags *flag.FlagSet) {
-	flags.StringVar(&f.caKey, "ca-key", "", "the CA's key, a `file` (default ca.key in --certs-dir)")
+	flags.StringVar(&f.caKey, "ca-key", "", "`file` of the CA key (default ca.key in --certs-dir)")
 	f.defineHost(flags)
 }
 
 func (f *certFiles) defineHost(flags *flag.FlagSet) {
-	flags.StringVar(&f.hostKey, "host-key", "", "what the CA's key is encrypted to, a `file` (default host.key beside it)")
+	flags.StringVar(&f.hostKey, "host-key", "", "`file` of the key that the CA key is encrypted to (default host.key next to the CA key)")
 }
 
 func (f *certFiles) defineNew(flags *flag.FlagSet, lifetime time.Duration) {
-	flags.BoolVar(&f.overwrite, "overwrite", false, "replace what is there")
-	flags.DurationVar(&f.lifetime, "lifetime", lifetime, "how `long` it is valid")
+	flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing files")
+	flags.DurationVar(&f.lifetime, "lifetime", lifetime, "validity period, a `duration`")
 }
 
 // open checks the flags and returns the directory.
@@ -112,11 +112,11 @@ func (f *certFiles) refuseOverwriting(paths ...string) error {
 var certCreateCACommand = command.Command{
 	Synopsis: "Create a cluster's CA, or add a new one for rotation",
 	Usage:    "--certs-dir=DIR [options]",
-	Help: `Makes ca.crt and ca.key. The CA is that of one cluster, whose id it carries: a new one, or
---cluster-id for a cluster that is there (the status of a node says its id).
+	Help: `Creates ca.crt and ca.key. A CA belongs to one cluster and contains its ID. The ID is generated,
+unless --cluster-id specifies that of an existing cluster (see the status of a node).
 
-With --overwrite a new CA is made for the same cluster; ca.crt then has both, and
-certificates of either are good until holdfast cert retire-ca.
+--overwrite creates a new CA for the same cluster. ca.crt then contains both, and certificates from
+either are valid until you run holdfast cert retire-ca.
 
   $ holdfast cert create-ca --certs-dir=certs
   $ holdfast cert create-ca --certs-dir=certs --ca-key=safe/ca.key --host-key=/etc/holdfast/host.key`,
@@ -125,7 +125,7 @@ certificates of either are good until holdfast cert retire-ca.
 		f.define(env, flags)
 		f.defineCA(flags)
 		f.defineNew(flags, pki.CALifetime)
-		cluster := flags.String("cluster-id", "", "`id` of the cluster, a UUID (default a new one)")
+		cluster := flags.String("cluster-id", "", "`ID` of the cluster, a UUID (default: generated)")
 		return func(_ context.Context, args []string) error {
 			if err := command.NoArgs(args); err != nil {
 				return err
@@ -200,8 +200,8 @@ func trustedCAs(path, cluster string, now time.Time) (string, []*x509.Certificat
 var certRetireCACommand = command.Command{
 	Synopsis: "Stop trusting all but the newest CA",
 	Usage:    "--certs-dir=DIR",
-	Help: `Takes all CAs but the newest out of ca.crt, once no node and no client has a certificate
-of an older one: holdfast cert list, in each directory, says which.
+	Help: `Removes all CAs except the newest from ca.crt. First check, with holdfast cert list in each
+directory, that no node or client still uses a certificate from an older CA.
 
   $ holdfast cert retire-ca --certs-dir=certs`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -231,9 +231,9 @@ of an older one: holdfast cert list, in each directory, says which.
 var certCreateNodeCommand = command.Command{
 	Synopsis: "Issue a node certificate",
 	Usage:    "NAME [ADDRESS…] --certs-dir=DIR [options]",
-	Help: `Makes node.crt and node.key for the node of a name, and the IP addresses and DNS names
-that clients reach it by. With -csr the key stays on the node: holdfast cert request made
-it there, and the certificate is written beside the request.
+	Help: `Creates node.crt and node.key for the named node, valid for the IP addresses and DNS names that
+clients use. With -csr, the key stays on the node, where holdfast cert request generated it, and the
+certificate is written next to the request.
 
 Use --client-node for every node with server = false. Without it, anyone with the
 certificate can join the cluster as a server and receive all data.
@@ -246,7 +246,7 @@ certificate can join the cluster as a server and receive all data.
 		f.define(env, flags)
 		f.defineCA(flags)
 		f.defineNew(flags, pki.LeafLifetime)
-		csr := flags.String("csr", "", "a `request` that the node made")
+		csr := flags.String("csr", "", "`file` with the node's certificate signing request")
 		flags.BoolVar(&f.clientNode, "client-node", false, "issue it for a client node, which can never be a server")
 		return func(_ context.Context, args []string) error {
 			if len(args) == 0 {
@@ -343,14 +343,14 @@ func (f *certFiles) sign(env *command.Env, ca *pki.CA, id pki.Identity, hosts []
 var certRequestCommand = command.Command{
 	Synopsis: "Generate a node key and a certificate request",
 	Usage:    "--certs-dir=DIR",
-	Help: `Makes node.key, which stays here, and node.csr. Bring the request to where the CA's key
-is, run holdfast cert create-node --csr there, and bring node.crt and ca.crt back.
+	Help: `Generates node.key, which stays here, and node.csr. Copy the request to the machine with the CA key,
+run holdfast cert create-node --csr there, and copy node.crt and ca.crt back.
 
   $ holdfast cert request --certs-dir=certs`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var f certFiles
 		f.define(env, flags)
-		flags.BoolVar(&f.overwrite, "overwrite", false, "replace what is there")
+		flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing files")
 		return func(_ context.Context, args []string) error {
 			if err := command.NoArgs(args); err != nil {
 				return err
@@ -388,8 +388,8 @@ is, run holdfast cert create-node --csr there, and bring node.crt and ca.crt bac
 var certHostKeyCommand = command.Command{
 	Synopsis: "Show this host's public key",
 	Usage:    "--certs-dir=DIR [options]",
-	Help: `Prints the public key that a server which has the CA's key encrypts it to, and makes
-host.key where there is none.
+	Help: `Prints the public key to which another server encrypts the CA key for this host. Generates host.key
+if it does not exist.
 
   $ holdfast cert host-key --certs-dir=certs`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -418,8 +418,8 @@ host.key where there is none.
 var certExportCAKeyCommand = command.Command{
 	Synopsis: "Encrypt the CA's key for another server",
 	Usage:    "--certs-dir=DIR -to age1… [options]",
-	Help: `Prints the CA's key, encrypted so that only the host whose public key is given can read
-it: holdfast cert host-key prints it there, and import-ca-key takes what this prints.
+	Help: `Prints the CA key, encrypted to the public key of another host. On that host, holdfast cert host-key
+prints the public key, and import-ca-key reads this command's output.
 
   $ holdfast cert export-ca-key --certs-dir=certs --to=age1… > for-b`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -451,15 +451,15 @@ it: holdfast cert host-key prints it there, and import-ca-key takes what this pr
 var certImportCAKeyCommand = command.Command{
 	Synopsis: "Import the CA's key from another server",
 	Usage:    "--certs-dir=DIR [options] < FILE",
-	Help: `Reads on standard input what holdfast cert export-ca-key printed for this host, and keeps
-it as ca.key. ca.crt has to be here already.
+	Help: `Reads the output of holdfast cert export-ca-key for this host from standard input, and saves it as
+ca.key. ca.crt must already exist.
 
   $ holdfast cert import-ca-key --certs-dir=certs < for-b`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var f certFiles
 		f.define(env, flags)
 		f.defineCA(flags)
-		flags.BoolVar(&f.overwrite, "overwrite", false, "replace what is there")
+		flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing files")
 		return func(_ context.Context, args []string) error {
 			if err := command.NoArgs(args); err != nil {
 				return err

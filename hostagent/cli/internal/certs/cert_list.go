@@ -19,8 +19,8 @@ import (
 var certListCommand = command.Command{
 	Synopsis: "List the certificates in a directory",
 	Usage:    "--certs-dir=DIR [options]",
-	Help: `Shows every *.crt: whose it is, which CA signed it (the number of a row of ca.crt), how
-long it is valid, and what would keep it from being used.
+	Help: `Lists every *.crt with its subject, its issuer (a row number of ca.crt), its validity, and any
+problem that prevents its use.
 
   $ holdfast cert list --certs-dir=certs
   $ holdfast cert list --certs-dir=certs -json`,

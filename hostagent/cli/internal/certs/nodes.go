@@ -29,19 +29,18 @@ import (
 )
 
 // agentsHelp is how the commands of tls name nodes.
-const agentsHelp = `Nodes are named by the way to their agents, each flag as often as there are nodes:
--agent SOCKET on this machine, -ssh [NAME=]DEST for what the ssh program reaches, where the
-user may run sudo without a password, and -connect COMMAND for any other program whose input
-and output are joined to the agent's socket. A node says its name itself once it has a spec.
-Without any of them the agent of this machine is asked.`
+const agentsHelp = `Specify how to reach the agent of each node: -agent SOCKET on this machine, -ssh [NAME=]DEST through
+ssh (requires sudo without a password), or -connect COMMAND for any program whose input and output
+are connected to the agent's socket. A node that has a spec reports its own name. The default is the
+agent of this machine.`
 
 // agentFlags are the flags that name agents.
 type agentFlags struct{ sockets, ssh, commands command.Strings }
 
 func (f *agentFlags) define(flags *flag.FlagSet) {
 	flags.Var(&f.sockets, "agent", "`socket` of an agent on this machine (default "+units.DefaultSocket+"); may be repeated")
-	flags.Var(&f.ssh, "ssh", "`[NAME=]DEST` of a node, as ssh knows it; may be repeated, or a list with commas")
-	flags.Var(&f.commands, "connect", "`command` that is joined to an agent's socket; may be repeated")
+	flags.Var(&f.ssh, "ssh", "SSH destination of a node, `[NAME=]DEST`; may be repeated or comma-separated")
+	flags.Var(&f.commands, "connect", "`command` that connects to an agent's socket; may be repeated")
 }
 
 // reach is the way to one agent.

@@ -16,25 +16,24 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/rotation"
 )
 
-const tlsHelp = `Looks at and replaces the certificates of a cluster whose nodes have agents. By hand,
-without agents, it is holdfast cert.
+const tlsHelp = `Inspect and rotate the certificates of a cluster whose nodes have host agents. Without agents, use
+holdfast cert.
 
 ` + agentsHelp
 
 var tlsRotateCommand = command.Command{
 	Synopsis: "Rotate the certificates or the CA of a cluster",
 	Usage:    "[-ca] [options]",
-	Help: `Makes key and certificate of every node anew, one node after the other, or with -ca the CA
-and then those. Nothing pauses: engines take them over while they run. A CA is first trusted
-by every node, then every certificate is made anew by it, then the old one is forgotten; no
-step is taken before every engine uses what the step before brought. Interrupted, the same
-command goes on. Every node of the cluster has to be named. Client nodes never receive the CA
-key: a server signs their certificates.
+	Help: `Replaces the key and certificate of every node, one node at a time. Engines reload them without
+downtime. With -ca, every node first trusts a new CA, then the certificates are reissued, and then
+the old CA is removed. Each step waits until every engine has loaded the previous one. If the
+command is interrupted, run it again to resume. You must specify every node of the cluster. Client
+nodes never receive the CA key: a server signs their certificates.
 
-Clients have certificates of their own, made on any server: sudo holdfast cert create-client
-root --certs-dir=/var/lib/holdfast/pki. They end with the CA that made them. So that no client
-is refused: rotate -ca -hold, bring ca.crt to clients and make their certificates anew with
---overwrite, then rotate -ca. A rotate without -hold, or an apply, ends what was held.
+To issue a client certificate, run sudo holdfast cert create-client on any server, with a name and
+--certs-dir=/var/lib/holdfast/pki. It becomes invalid when its CA is removed. To keep clients
+working, run rotate -ca -hold, copy ca.crt to them, reissue their certificates with --overwrite, and
+then run rotate -ca. A rotation without -hold, or an apply, completes a held rotation.
 
 ` + agentsHelp + `
 
@@ -45,10 +44,10 @@ is refused: rotate -ca -hold, bring ca.crt to clients and make their certificate
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var f agentFlags
 		f.define(flags)
-		ca := flags.Bool("ca", false, "replace the CA, too")
+		ca := flags.Bool("ca", false, "also replace the CA")
 		hold := flags.Bool("hold", false, "with -ca: stop once every node trusts the new CA")
-		dry := flags.Bool("dry-run", false, "print the steps and take none")
-		asJSON := flags.Bool("json", false, "print JSON, at the end")
+		dry := flags.Bool("dry-run", false, "print the steps without running them")
+		asJSON := flags.Bool("json", false, "print the result as JSON")
 		return func(ctx context.Context, args []string) error {
 			if err := command.NoArgs(args); err != nil {
 				return err

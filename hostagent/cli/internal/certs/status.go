@@ -19,9 +19,9 @@ import (
 var tlsStatusCommand = command.Command{
 	Synopsis: "Show the certificates of each node",
 	Usage:    "[options]",
-	Help: `Shows for every node which CAs it trusts, the newest first, whether it has the newest
-one's key, which CA its certificate is of, and how long that is valid. Certificates are
-called by the first digits of their fingerprints. It fails only where no agent answers.
+	Help: `Shows for each node the trusted CAs (newest first), whether it has the key of the newest, and the
+issuer and validity of its certificate. Certificates are identified by the first digits of their
+fingerprints. The command fails only if no agent responds.
 
 ` + agentsHelp + `
 
