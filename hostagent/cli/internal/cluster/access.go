@@ -23,10 +23,10 @@ type machineAccess struct {
 }
 
 func (a *machineAccess) define(flags *flag.FlagSet) {
-	flags.StringVar(&a.keyFile, "private-key-file", "", "`file` of the SSH key for the machines\n(default the key in HOLDFAST_SSH_PRIVATE_KEY, then those that ssh shows)")
-	flags.StringVar(&a.knownHosts, "known-hosts-file", "", "`file` with the keys of machines that have no host_keys (default ~/.ssh/known_hosts)")
-	flags.BoolVar(&a.record, "record-host-keys", false, "trust a machine at the first contact, and add its key to that file")
-	flags.Var(&a.jump, "jump", "`user@address[:port]` of a machine to connect through; may be repeated, the first one first")
+	flags.StringVar(&a.keyFile, "private-key-file", "", "`file` of the SSH key for the machines\n(default: the key in HOLDFAST_SSH_PRIVATE_KEY, then the default keys of ssh)")
+	flags.StringVar(&a.knownHosts, "known-hosts-file", "", "known hosts `file` for machines without host_keys (default ~/.ssh/known_hosts)")
+	flags.BoolVar(&a.record, "record-host-keys", false, "trust a machine on first use, and add its key to the known hosts file")
+	flags.Var(&a.jump, "jump", "`user@address[:port]` of a jump host; may be repeated, in connection order")
 }
 
 // open returns the platforms of places. One place has one, so that its connections are made once.

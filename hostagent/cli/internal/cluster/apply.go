@@ -21,18 +21,18 @@ import (
 var clusterApplyCommand = command.Command{
 	Synopsis: "Create or update a cluster",
 	Usage:    "[options] FILE",
-	Help: `Shows the plan, asks, and makes the cluster what the file says: machines, disks, agents, engines
+	Help: `Shows the plan, prompts for confirmation, and applies the file to machines, disks, agents, engines
 and settings. Engines restart one at a time, each only while the others serve. Progress goes to
-standard error; at the end stand the addresses of the HTTP API.
+standard error, and the addresses of the HTTP API are printed at the end.
 
-An apply that was interrupted is continued by the next one.
+The next apply resumes an interrupted one.
 
   $ holdfast cluster apply cluster.hcl
   $ holdfast cluster apply -auto-approve cluster.hcl`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var o onFile
 		o.define(env, flags)
-		approved := flags.Bool("auto-approve", false, "do not ask; needed where standard input is no terminal")
+		approved := flags.Bool("auto-approve", false, "skip the confirmation; required if standard input is not a terminal")
 		return func(ctx context.Context, args []string) error {
 			if o.asJSON && !*approved {
 				return command.Usage("-json needs -auto-approve: it does not show the plan before the apply")

@@ -18,19 +18,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
-const clusterHelp = `Makes a whole cluster from a file, and changes it by plan: what holdfast_cluster does in Terraform,
-without Terraform. The file has the attributes of that resource, with the same names, nesting and
-defaults, as HCL or as JSON:
+const clusterHelp = `Manage a cluster with plan and apply, without Terraform. The file, in HCL or JSON, has the
+attributes of the holdfast_cluster resource, with the same names, nesting and defaults:
 
     name  = "orders"
     local = { directory = "orders" }        # or ssh = { user = "ops" }, and an address per node
     nodes = { a = {}, b = {}, c = {} }
 
-There are no variables and expressions in it. A relative directory is taken from where the file is.
-Clusters on Compute Engine need Terraform.
+Variables and expressions are not supported. A relative directory is resolved from the file's
+location. Clusters on Compute Engine require Terraform.
 
-Nothing is kept beside the file: what a cluster is, its machines tell. One that Terraform made can be
-taken over, and given back.
+There is no state file: the state is read from the machines. You can adopt a cluster that Terraform
+created, and return it to Terraform later.
 
   $ holdfast cluster plan cluster.hcl
   $ holdfast cluster apply cluster.hcl`

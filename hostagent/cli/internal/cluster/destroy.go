@@ -18,18 +18,18 @@ import (
 var clusterDestroyCommand = command.Command{
 	Synopsis: "Destroy a cluster and all its data",
 	Usage:    "[options] FILE",
-	Help: `Stops the cluster and removes its disks and all that was made for it. ALL DATA IS LOST. It asks for
-the name of the cluster first.
+	Help: `Stops the cluster and removes its disks and everything created for it. ALL DATA IS LOST. It first
+prompts for the name of the cluster.
 
-A cluster is protected unless its file says deletion_protection = false and was applied with
-that. One that a Terraform state holds is destroyed there.
+It is refused until deletion_protection = false has been applied. If Terraform manages the cluster,
+destroy it with Terraform.
 
   $ holdfast cluster destroy cluster.hcl`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var o onFile
 		o.access.define(flags)
 		o.env = env
-		approved := flags.Bool("auto-approve", false, "do not ask; needed where standard input is no terminal")
+		approved := flags.Bool("auto-approve", false, "skip the confirmation; required if standard input is not a terminal")
 		return func(ctx context.Context, args []string) error {
 			c, _, err := o.read(args)
 			if err != nil {

@@ -17,18 +17,19 @@ import (
 var clusterPlanCommand = command.Command{
 	Synopsis: "Show the changes that apply would make",
 	Usage:    "[options] FILE",
-	Help: `Compares the cluster with the file, and changes nothing. It shows what differs, each step that
-needs care with what the cluster survives meanwhile, and what is refused, with what is safe now.
+	Help: `Compares the cluster with the file, without changing anything. It shows the differences, each
+disruptive step with the failure tolerance during it, and each refused change with a safe
+alternative.
 
-Exit status: 0, and 1 where the plan has errors. With -detailed-exitcode 0 says that there is
-nothing to do, and 2 that there are changes, as with Terraform.
+Exit status: 0, or 1 if the plan has errors. With -detailed-exitcode, 0 means no changes and 2 means
+changes, as in Terraform.
 
   $ holdfast cluster plan cluster.hcl
   $ holdfast cluster plan -detailed-exitcode -json cluster.json`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var o onFile
 		o.define(env, flags)
-		detailed := flags.Bool("detailed-exitcode", false, "end with status 2 where there are changes")
+		detailed := flags.Bool("detailed-exitcode", false, "exit with status 2 if there are changes")
 		return func(ctx context.Context, args []string) error {
 			c, p, err := o.planOf(ctx, args)
 			if err != nil {

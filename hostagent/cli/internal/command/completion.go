@@ -21,14 +21,14 @@ func completionCommand() Command {
 	return Command{
 		Synopsis: "Print a shell completion script",
 		Usage:    "bash | zsh | fish",
-		Help: `Prints the script with which a shell completes commands and options. Packages install it.
+		Help: `Prints the shell completion script for commands and options. Packages install it.
 
   $ source <(holdfast completion bash)                                    (this shell)
   $ holdfast completion bash > ~/.local/share/bash-completion/completions/holdfast
   $ holdfast completion zsh > "${fpath[1]}/_holdfast"
   $ holdfast completion fish > ~/.config/fish/completions/holdfast.fish`,
 		Define: func(env *Env, flags *flag.FlagSet) func(context.Context, []string) error {
-			words := flags.Bool("words", false, "for the scripts: print what may stand in the place of the last argument; the others are the words before it")
+			words := flags.Bool("words", false, "used by the scripts: print the completions of the last argument, given the preceding ones")
 			return func(_ context.Context, args []string) error {
 				if *words {
 					for _, c := range candidates(env, args, env.commands) {

@@ -55,10 +55,10 @@ type consulToken struct{ token, tokenFile string }
 
 func (c *consulToken) define(env *Env, flags *flag.FlagSet) {
 	if env.Name != ConsulName {
-		flags.StringVar(&c.tokenFile, "token-file", "", "`file` with the token for a cluster with ACLs. HOLDFAST_HTTP_TOKEN_FILE; the token\nitself may be in HOLDFAST_HTTP_TOKEN")
+		flags.StringVar(&c.tokenFile, "token-file", "", "`file` with the ACL token. HOLDFAST_HTTP_TOKEN_FILE, or the token\nitself in HOLDFAST_HTTP_TOKEN")
 		return
 	}
-	flags.StringVar(&c.token, "token", "", "`token` that is sent to the node, or to a proxy before it. CONSUL_HTTP_TOKEN")
+	flags.StringVar(&c.token, "token", "", "`token` to send to the node, or to a proxy in front of it. CONSUL_HTTP_TOKEN")
 	flags.StringVar(&c.tokenFile, "token-file", "", "`file` with the token. CONSUL_HTTP_TOKEN_FILE")
 }
 
@@ -107,7 +107,7 @@ func consulFormat(env *Env, flags *flag.FlagSet) {
 
 // formatFlag is Consul's way to ask for JSON.
 func formatFlag(flags *flag.FlagSet) {
-	flags.Func("format", "pretty or json: the `form` of the output", func(form string) error {
+	flags.Func("format", "output `format`: pretty or json", func(form string) error {
 		if form != "pretty" && form != "json" {
 			return errors.New("write pretty or json")
 		}

@@ -34,8 +34,8 @@ type Target struct {
 
 func (t *Target) Define(env *Env, flags *flag.FlagSet) {
 	t.Env = env
-	flags.Var(&t.AddrFlags, "http-addr", "`address` of a node's HTTP API, host[:port] or URL; may be repeated, or a list with commas.\nAny node serves any request. HOLDFAST_HTTP_ADDR, or "+DefaultHTTPAddr+",\nor, with -ca-file, "+defaultHTTPSAddr)
-	flags.StringVar(&t.datacenter, "datacenter", "", "`name` of the datacenter that is asked, where the node knows others")
+	flags.Var(&t.AddrFlags, "http-addr", "`address` of a node's HTTP API, host[:port] or URL; may be repeated or comma-separated.\nAny node serves any request. HOLDFAST_HTTP_ADDR, or "+DefaultHTTPAddr+",\nor, with -ca-file, "+defaultHTTPSAddr)
+	flags.StringVar(&t.datacenter, "datacenter", "", "`name` of the datacenter to query (default: that of the node)")
 	t.certs.define(env, flags)
 	t.consul.define(env, flags)
 }

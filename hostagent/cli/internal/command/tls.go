@@ -19,10 +19,10 @@ const defaultHTTPSAddr = "https://127.0.0.1:8501"
 type clientCerts struct{ ca, cert, key, serverName string }
 
 func (c *clientCerts) define(env *Env, flags *flag.FlagSet) {
-	flags.StringVar(&c.ca, "ca-file", env.Getenv("HOLDFAST_CACERT"), "the cluster's `ca.crt`; addresses are then of https. HOLDFAST_CACERT")
-	flags.StringVar(&c.cert, "client-cert", env.Getenv("HOLDFAST_CLIENT_CERT"), "`client.NAME.crt`. HOLDFAST_CLIENT_CERT")
-	flags.StringVar(&c.key, "client-key", env.Getenv("HOLDFAST_CLIENT_KEY"), "`client.NAME.key`. HOLDFAST_CLIENT_KEY")
-	flags.StringVar(&c.serverName, "tls-server-name", env.Getenv("HOLDFAST_TLS_SERVER_NAME"), "`name` that the node's certificate must have, where it is not the address. HOLDFAST_TLS_SERVER_NAME")
+	flags.StringVar(&c.ca, "ca-file", env.Getenv("HOLDFAST_CACERT"), "the cluster's `ca.crt`; enables HTTPS. HOLDFAST_CACERT")
+	flags.StringVar(&c.cert, "client-cert", env.Getenv("HOLDFAST_CLIENT_CERT"), "client certificate, `client.NAME.crt`. HOLDFAST_CLIENT_CERT")
+	flags.StringVar(&c.key, "client-key", env.Getenv("HOLDFAST_CLIENT_KEY"), "client key, `client.NAME.key`. HOLDFAST_CLIENT_KEY")
+	flags.StringVar(&c.serverName, "tls-server-name", env.Getenv("HOLDFAST_TLS_SERVER_NAME"), "`name` to verify in the node's certificate, instead of the address. HOLDFAST_TLS_SERVER_NAME")
 }
 
 func (c *clientCerts) given() bool { return c.ca != "" || c.cert != "" || c.key != "" }
