@@ -43,20 +43,19 @@ const shutdownBound = 8 * time.Second
 var engineCommand = command.Command{
 	Synopsis: "Run an engine from configuration files",
 	Usage:    "-config-file FILE | -config-dir DIR [options]",
-	Help: `Runs one engine in the foreground until SIGINT or SIGTERM. Configuration is HCL or
-JSON; later files win over earlier ones, and files of a directory are read by name.
-A Consul server's own configuration works too: keys that are known are honoured, the
-others are named in one warning. A security key that cannot be enforced prevents the
-start, unless the engine listens on loopback only.
+	Help: `Runs one engine in the foreground until SIGINT or SIGTERM. The configuration is HCL or JSON. Later
+files override earlier ones, and the files of a directory are read in name order. A Consul server's
+configuration also works: supported keys apply, and the others are listed in one warning. A security
+key that cannot be enforced prevents startup, unless the engine listens on loopback only.
 
   $ holdfast engine -config-file /etc/holdfast/engine.hcl
   $ holdfast engine -config-dir /etc/consul.d
   $ holdfast engine -server -node a -data-dir /data/1 -bootstrap-expect 1
 
-Flags of "consul agent" stand for the keys that they have there, and win over files. Keys:
+The flags of "consul agent" set the same keys as in Consul, and override files. Keys:
 
   node_name, cluster { name, id }, datacenter, bind_addr, advertise_addr, client_addr,
-  http_hosts = ["name" …]            names that clients may call the plain HTTP API by
+  http_hosts = ["name" …]            allowed host names of the plain HTTP API
   addresses { http, https }, ports { server, http, https }, server, bootstrap_expect,
   retry_join = ["host:port" …]       every server, or some of them with bootstrap_expect
   servers [{ name, address, voter }]  the same with names
@@ -70,7 +69,7 @@ Flags of "consul agent" stand for the keys that they have there, and win over fi
   http_config { block_endpoints, allow_write_http_from }
   enable_debug = true                serve /debug/pprof/ even if ACLs are disabled
   backup { destination = "file:///DIR"|"gs://BUCKET/PREFIX"|"s3://BUCKET/PREFIX", interval, retain_count,
-    retain_age, credentials_file, recipients }   the leader saves all keys there at intervals
+    retain_age, credentials_file, recipients }   scheduled backups
   log_level, log_config_file
   raft_snapshot_threshold, raft_snapshot_interval, raft_trailing_logs
   performance { raft_multiplier, rpc_hold_timeout, http_fast_path }
@@ -80,27 +79,27 @@ Flags of "consul agent" stand for the keys that they have there, and win over fi
   leader_placement { mode = "auto"|"off", preferred_locality }, locality
   session_ttl_min, default_query_time, max_query_time
   leave_on_terminate, skip_leave_on_interrupt = false, rejoin_after_leave      see below
-  encrypt, retry_interval, reconnect_timeout                                   of the gossip
-  bootstrap                                                                    (without effect)
+  encrypt, retry_interval, reconnect_timeout                                   gossip options
+  bootstrap                                                                    ignored
 
-A log stays in the backend that it was begun in, whatever raft_logstore.backend says. With
--convert-log, or convert_log = true, the engine moves it before it serves, which takes about a
-second: stop one server, start it so, and go on with the next when it has caught up.
+An existing log keeps its backend, regardless of raft_logstore.backend. With -convert-log or
+convert_log = true, the engine converts it before serving, which takes about a second. Restart one
+server at a time this way, and wait until it has caught up.
 
-SIGHUP and PUT /v1/agent/reload read the files again and apply the log's keys, backup,
-leader_placement and certificates; other changes are logged and need a restart. SIGINT and
-SIGTERM stop the engine, which stays a member. Where skip_leave_on_interrupt = false is
-written SIGINT has it leave, and with leave_on_terminate = true SIGTERM: it gives up its
-vote if three others keep theirs, and gets it back when it is back.
+SIGHUP and PUT /v1/agent/reload reload the logging keys, backup, leader_placement and certificates;
+other changes are logged and require a restart. SIGINT and SIGTERM stop the engine, which remains a
+member. It leaves the cluster on SIGINT with skip_leave_on_interrupt = false, and on SIGTERM with
+leave_on_terminate = true. It then becomes a non-voter if three other voters remain, and votes again
+when it returns.
 
 ` + logsHelp,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var files, dirs command.Strings
 		flags.Var(&files, "config-file", "configuration `file`; may be repeated")
-		flags.Var(&dirs, "config-dir", "`directory` of which every *.hcl and *.json is read; may be repeated")
-		logFile := flags.String("log-config-file", "", "logs.yaml, a `file`; it wins over log_config_file")
+		flags.Var(&dirs, "config-dir", "`directory` from which to read every *.hcl and *.json; may be repeated")
+		logFile := flags.String("log-config-file", "", "logging configuration `file` (logs.yaml); overrides log_config_file")
 		asConsul := consulFlags(flags)
-		convert := flags.Bool("convert-log", false, "move logs that are kept in another backend into the configured one first")
+		convert := flags.Bool("convert-log", false, "convert existing raft logs to the configured backend before serving")
 		return func(ctx context.Context, args []string) error {
 			if err := command.NoArgs(args); err != nil {
 				return err

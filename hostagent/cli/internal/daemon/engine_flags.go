@@ -17,7 +17,7 @@ type consulFlag struct {
 var consulValues = []consulFlag{
 	{name: "node", key: "node_name", usage: "`name` of the server"},
 	{name: "node-id", key: "node_id", usage: "`UUID` of the node"},
-	{name: "datacenter", key: "datacenter", usage: "`name` of the cluster, where cluster.name has none"},
+	{name: "datacenter", key: "datacenter", usage: "`name` of the cluster, unless cluster.name is set"},
 	{name: "data-dir", key: "data_dir", usage: "`directory` of the only store"},
 	{name: "bind", key: "bind_addr", usage: "`address` of the listeners"},
 	{name: "advertise", key: "advertise_addr", usage: "`address` that other servers use"},
@@ -25,9 +25,9 @@ var consulValues = []consulFlag{
 	{name: "http-port", key: "ports.http", usage: "`port` of the plain HTTP API"},
 	{name: "https-port", key: "ports.https", usage: "`port` of the HTTP API over TLS"},
 	{name: "server-port", key: "ports.server", usage: "`port` between servers"},
-	{name: "bootstrap-expect", key: "bootstrap_expect", usage: "`number` of servers, for a check of their list"},
-	{name: "retry-join", key: "retry_join", usage: "`address` of a server, this one too; may be repeated", many: true},
-	{name: "log-level", key: "log_level", usage: "the least `level` that is logged"},
+	{name: "bootstrap-expect", key: "bootstrap_expect", usage: "expected `number` of servers"},
+	{name: "retry-join", key: "retry_join", usage: "`address` of a server to join, which may be this one; may be repeated", many: true},
+	{name: "log-level", key: "log_level", usage: "minimum log `level`"},
 }
 
 // given are the values of consulFlags that somebody wrote, by key.
@@ -47,7 +47,7 @@ func consulFlags(flags *flag.FlagSet) given {
 			return nil
 		})
 	}
-	flags.BoolFunc("server", "the node is a server (default); -server=false: a client, which passes on what it is asked", func(v string) error {
+	flags.BoolFunc("server", "run as a server (default); -server=false runs a client node, which forwards requests", func(v string) error {
 		g["server"] = v
 		return nil
 	})

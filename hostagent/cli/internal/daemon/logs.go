@@ -26,18 +26,18 @@ const logMaxSyncVariable = "HOLDFAST_LOG_MAX_SYNC_DURATION"
 const logsBound = time.Second
 
 // logsHelp is for commands that run an engine.
-const logsHelp = `The log goes to standard error, or where a logs.yaml says; its keys are CockroachDB's:
+const logsHelp = `Logs go to standard error, or to the sinks in logs.yaml, which uses CockroachDB's keys:
 
   file-defaults:
-    dir: /var/log/holdfast        # "logs" beside the file if left out
-    max-file-size: 10MiB          # then holdfast.log is put aside
-    max-group-size: 100MiB        # of all of them; 0 keeps everything
+    dir: /var/log/holdfast        # default: "logs" next to this file
+    max-file-size: 10MiB          # holdfast.log is rotated at this size
+    max-group-size: 100MiB        # total of all files; 0 keeps everything
     file-permissions: 600
     filter: INFO                  # TRACE | DEBUG | INFO | WARNING | ERROR | NONE
     format: text                  # or json
     channels: all                 # or audit: denied requests and ACL changes only
     buffered-writes: false
-    buffering:                    # or NONE: each line at once
+    buffering:                    # or NONE: write each line immediately
       max-staleness: 1s
       flush-trigger-size: 256KiB
       max-buffer-size: 50MiB
@@ -48,15 +48,14 @@ const logsHelp = `The log goes to standard error, or where a logs.yaml says; its
     http-servers: {lake: {address: "https://host/path", timeout: 2s, headers: {}}}
     fluent-servers: {fluentd: {address: "host:5170"}}
 
-syslog-defaults, http-defaults and fluent-defaults are those servers' file-defaults.
-No log call waits for a disk or a server, with a logs.yaml or without, buffered or
-not. What does not fit into a sink's buffer is dropped, the oldest first, counted
-(log.messages.dropped) and told in the log. SIGHUP reads logs.yaml again and opens
-the files anew.
+syslog-defaults, http-defaults and fluent-defaults set the defaults of those sinks. Logging never
+blocks on a disk or a server, in any configuration. When a sink's buffer is full, the oldest
+messages are dropped, counted (log.messages.dropped) and reported in the log. SIGHUP reloads
+logs.yaml and reopens the files.
 
-Environment: HOLDFAST_LOG_MAX_SYNC_DURATION is how long a log file may take to take
-one write before the process is ended, because its disk is taken for dead: 20s, or
-40s where wal_failover is on; 0 is never. It does not apply to standard error.`
+Environment: if one write to a log file takes longer than HOLDFAST_LOG_MAX_SYNC_DURATION, the disk
+is considered failed and the process exits. The default is 20s, or 40s with wal_failover; 0 disables
+the limit. It does not apply to standard error.`
 
 // openLogs starts the log of an engine. From here on standard error is written
 // without waiting for it, also what is said when the command ends. The channel gets

@@ -20,11 +20,11 @@ import (
 var startCommand = command.Command{
 	Synopsis: "Run an engine configured by CockroachDB-style flags",
 	Usage:    "--store=path=PATH [--join=HOST:PORT,…] [options]",
-	Help: `Runs one engine in the foreground, as holdfast engine does, with the flags that users
-of CockroachDB know. Without --join it is a cluster of one server.
+	Help: `Runs one engine in the foreground, like holdfast engine, with CockroachDB's flags. Without --join,
+it runs a single-server cluster.
 
---join lists every server of the cluster, this one too, alike on each of them; they are
-called n1, n2 … in the order of their addresses, or as you name them: --join=a=127.0.0.1:8300,b=127.0.0.2:8300.
+--join lists every server, including this one, and must be the same on all of them. Servers are
+named n1, n2 … in address order, unless you name them: --join=a=127.0.0.1:8300,b=127.0.0.2:8300.
 
   $ holdfast start --store=path=/data/1
   $ holdfast start --store=path=/data/1,attrs=ssd --listen-addr=127.0.0.1:8300 \
@@ -33,39 +33,38 @@ called n1, n2 … in the order of their addresses, or as you name them: --join=a
   $ holdfast start --store=path=/data/1 --wal-failover=disabled,prev_path=/side
   $ holdfast start --store=path=/data/1,attrs=ssd --store=path=/data/2 --wal-failover=among-stores
 
-Each store keeps a partition of its own: default on the first, then p2, p3 … A log that
-failed over to a directory which is not in use any more is drained from there first, if
-prev_path names it; stores need not be named.
+Each store holds one partition: default on the first, then p2, p3 … If a log failed over to a
+directory that is no longer in use, specify it as prev_path so that it is drained first. Stores need
+no prev_path.
 
-With --certs-dir, which has ca.crt, node.crt and node.key (holdfast cert), servers prove
-themselves to each other and the HTTP API is at --https-addr too, for clients with a
-certificate. Then --listen-addr and --https-addr may be addresses that others reach;
-plain HTTP stays on loopback. Certificates that are replaced are taken over on SIGHUP, or
-within 10 s.
+--certs-dir, with ca.crt, node.crt and node.key (see holdfast cert), enables mutual TLS between
+servers, and HTTPS at --https-addr for clients with a certificate. --listen-addr and --https-addr
+may then be non-loopback addresses; plain HTTP stays on loopback. Replaced certificates are reloaded
+on SIGHUP, or within 10 s.
 
   $ holdfast start --store=path=/data/1 --certs-dir=certs --listen-addr=10.0.0.1:8300 \
       --join=a=10.0.0.1:8300,b=10.0.0.2:8300,c=10.0.0.3:8300
 
-Environment: HOLDFAST_WAL_FAILOVER is --wal-failover where that is not given.
+Environment: HOLDFAST_WAL_FAILOVER is the default of --wal-failover.
 
 ` + logsHelp,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		s := &start{env: env}
 		flags.Var(&s.stores, "store", "a `store`, path=P[,attrs=A:B]; may be repeated")
 		flags.StringVar(&s.failover, "wal-failover", "", "`mode`: among-stores | path=P | disabled, each with any number of ,prev_path=Q")
-		flags.Var(&s.join, "join", "the `servers`, host:port with commas; may be repeated")
+		flags.Var(&s.join, "join", "the `servers`, as comma-separated host:port; may be repeated")
 		flags.StringVar(&s.listen, "listen-addr", "", "`address` of the server RPC (default 127.0.0.1:8300)")
-		flags.StringVar(&s.advertise, "advertise-addr", "", "`address` by which the other servers reach it (default --listen-addr)")
+		flags.StringVar(&s.advertise, "advertise-addr", "", "`address` advertised to the other servers (default --listen-addr)")
 		flags.StringVar(&s.http, "http-addr", "", "`address` of the plain HTTP API (default port 8500 on the address of --listen-addr)")
-		flags.Var(&s.hosts, "http-host", "a `name` that clients may call the plain HTTP API by, that of a proxy for example; may be repeated")
+		flags.Var(&s.hosts, "http-host", "an allowed host `name` of the plain HTTP API, such as that of a proxy; may be repeated")
 		flags.StringVar(&s.https, "https-addr", "", "`address` of the HTTP API over TLS (default port 8501 on the address of --listen-addr)")
 		flags.StringVar(&s.cluster, "cluster-name", "", "`name` of the cluster (default holdfast)")
-		flags.StringVar(&s.level, "log-level", "", "`level` of the log: trace, debug, info, warn or error")
-		flags.StringVar(&s.cache, "cache", "", "accepted and without meaning: all keys are in memory anyway")
-		flags.StringVar(&s.locality, "locality", "", "where the server stands, as `region=R,zone=Z`: the status warns where the loss of one place would stop the cluster")
-		flags.StringVar(&s.certs, "certs-dir", "", "`directory` of certificates; without one there is no TLS")
-		flags.StringVar(&s.logs, "log-config-file", "", "logs.yaml, a `file`")
-		flags.BoolVar(&s.insecure, "insecure", false, "accepted: without --certs-dir there is no TLS, and an engine listens on loopback only")
+		flags.StringVar(&s.level, "log-level", "", "log `level`: trace, debug, info, warn or error")
+		flags.StringVar(&s.cache, "cache", "", "ignored: all keys are in memory")
+		flags.StringVar(&s.locality, "locality", "", "location of the server, as `region=R,zone=Z`; the status warns if losing one location would stop the cluster")
+		flags.StringVar(&s.certs, "certs-dir", "", "`directory` of the certificates; enables TLS")
+		flags.StringVar(&s.logs, "log-config-file", "", "logging configuration `file` (logs.yaml)")
+		flags.BoolVar(&s.insecure, "insecure", false, "ignored: without --certs-dir, TLS is disabled and the engine listens on loopback only")
 		return func(ctx context.Context, args []string) error {
 			if err := command.NoArgs(args); err != nil {
 				return err

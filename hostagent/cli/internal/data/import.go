@@ -19,20 +19,20 @@ import (
 var importCommand = command.Command{
 	Synopsis: "Import the keys of a Consul cluster",
 	Usage:    "[options] FILE",
-	Help: `Writes the keys of a file of Consul, with values and flags: a snapshot, as consul snapshot save makes it,
-or the JSON of consul kv export. All else in a snapshot is left out: services, sessions and locks, ACLs.
+	Help: `Imports keys, with values and flags, from the output of consul snapshot save or consul kv export.
+Services, sessions, locks and ACLs in a snapshot are not imported.
 
-The file is read to its end first, and nothing is written if it is damaged, has a key that is too large,
-or a key that the cluster has already. An import that was interrupted is continued with -force.
+The whole file is validated first. Nothing is written if it is corrupt, or if a key is too large or
+already exists. Use -force to resume an interrupted import.
 
-  $ holdfast import -dry-run consul.snap   (only say how many keys there are)
+  $ holdfast import -dry-run consul.snap   (only count the keys)
   $ holdfast import consul.snap
   $ holdfast import -force keys.json`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var o importFile
 		o.Define(env, flags)
 		o.DefinePartition(flags)
-		flags.BoolVar(&o.force, "force", false, "overwrite keys that the cluster has")
+		flags.BoolVar(&o.force, "force", false, "overwrite existing keys")
 		flags.BoolVar(&o.dryRun, "dry-run", false, "check the file and the cluster, and write nothing")
 		flags.BoolVar(&o.json, "json", false, "print JSON")
 		return o.run

@@ -35,8 +35,8 @@ type cas struct {
 }
 
 func (c *cas) defineCAS(flags *flag.FlagSet) {
-	flags.BoolVar(&c.on, "cas", false, "do it only if the key's ModifyIndex is that of -modify-index")
-	flags.Uint64Var(&c.index, "modify-index", 0, "the `index` for -cas; 0 means that there is no such key")
+	flags.BoolVar(&c.on, "cas", false, "check-and-set: proceed only if the key's ModifyIndex equals -modify-index")
+	flags.Uint64Var(&c.index, "modify-index", 0, "the `index` for -cas; 0 means that the key must not exist")
 }
 
 func (c *cas) check() error {

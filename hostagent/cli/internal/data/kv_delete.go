@@ -17,8 +17,8 @@ import (
 var kvDeleteCommand = command.Command{
 	Synopsis: "Delete a key, or all keys with a prefix",
 	Usage:    "[options] KEY",
-	Help: `Deletes a key; one that is not there is no error. On a terminal, -recurse "" asks before it
-deletes everything.
+	Help: `Deletes a key. A missing key is not an error. On a terminal, -recurse "" prompts before it deletes
+all keys.
 
   $ holdfast kv delete config/greeting
   $ holdfast kv delete -recurse config/
@@ -29,7 +29,7 @@ deletes everything.
 		o.DefinePartition(flags)
 		o.defineCAS(flags)
 		flags.BoolVar(&o.recurse, "recurse", false, "delete every key with the prefix KEY")
-		flags.BoolVar(&o.force, "force", false, "do not ask before everything is deleted")
+		flags.BoolVar(&o.force, "force", false, "skip the confirmation before deleting all keys")
 		return o.run
 	},
 }

@@ -34,13 +34,13 @@ characters are escaped. A pipe, a file and -raw get the exact bytes.
 		var o kvGet
 		o.Define(env, flags)
 		o.DefinePartition(flags)
-		flags.BoolVar(&o.consistent, "consistent", false, "have the leader ask a majority first whether it still leads")
-		flags.BoolVar(&o.stale, "stale", false, "take the answer of the node that was asked, leader or not")
-		flags.BoolVar(&o.raw, "raw", false, "print the bytes of the value and nothing else")
-		flags.BoolVar(&o.detailed, "detailed", false, "print indexes and flags too")
+		flags.BoolVar(&o.consistent, "consistent", false, "use consistent mode: the leader first confirms its leadership with a quorum")
+		flags.BoolVar(&o.stale, "stale", false, "allow a stale response from the queried node, even if it is not the leader")
+		flags.BoolVar(&o.raw, "raw", false, "print only the exact bytes of the value")
+		flags.BoolVar(&o.detailed, "detailed", false, "also print indexes and flags")
 		flags.BoolVar(&o.recurse, "recurse", false, "print every key with the prefix KEY")
 		flags.BoolVar(&o.keys, "keys", false, "print the names of the keys with the prefix KEY")
-		flags.StringVar(&o.separator, "separator", "", "with -keys: cut names after this `text`")
+		flags.StringVar(&o.separator, "separator", "", "with -keys: truncate names after this `text`")
 		flags.BoolVar(&o.base64, "base64", false, "print values in base64")
 		flags.BoolVar(&o.json, "json", false, "print JSON")
 		return o.run

@@ -21,28 +21,28 @@ import (
 var kvPutCommand = command.Command{
 	Synopsis: "Write a key",
 	Usage:    "[options] KEY [VALUE | @FILE | -]",
-	Help: `Writes a key on a quorum of the servers. Without a value it is empty; @FILE takes
-it from a file and - from standard input. What stands behind KEY is the value, also if it begins
-with -. "/greeting" and "greeting" are two keys.
+	Help: `Writes a key to a quorum of the servers. The value is empty by default; @FILE reads it from a file,
+and - from standard input. The argument after KEY is the value, even if it starts with -.
+"/greeting" and "greeting" are different keys.
 
   $ holdfast kv put config/greeting hello
   $ holdfast kv put certificate @cert.pem
   $ date | holdfast kv put last/run -
-  $ holdfast kv put -cas -modify-index 42 config/greeting hi   (only if nobody wrote since)
-  $ holdfast kv put -cas -modify-index 0 lock me               (only if there is none)
+  $ holdfast kv put -cas -modify-index 42 config/greeting hi   (only if unchanged)
+  $ holdfast kv put -cas -modify-index 0 lock me               (only if it does not exist)
 
-With -acquire the key is locked for a session, if nobody else has it, and -release frees it. Both write
-the value too. See holdfast session.`,
+-acquire locks the key for a session unless another session holds it, and -release unlocks it. Both
+also write the value. See holdfast session.`,
 	Literal: 2,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var o kvPut
 		o.Define(env, flags)
 		o.DefinePartition(flags)
 		o.defineCAS(flags)
-		flags.Uint64Var(&o.flags, "flags", 0, "a `number` kept beside the value")
-		flags.BoolVar(&o.base64, "base64", false, "the value is given in base64")
-		flags.BoolVar(&o.acquire, "acquire", false, "lock the key for the session of -session; fail if another one has it")
-		flags.BoolVar(&o.release, "release", false, "free the key, which the session of -session has to hold")
+		flags.Uint64Var(&o.flags, "flags", 0, "a `number` to store with the value")
+		flags.BoolVar(&o.base64, "base64", false, "decode the value from base64")
+		flags.BoolVar(&o.acquire, "acquire", false, "lock the key for -session; fail if another session holds it")
+		flags.BoolVar(&o.release, "release", false, "unlock the key, which -session must hold")
 		flags.StringVar(&o.session, "session", "", "`id` of the session for -acquire and -release")
 		return o.run
 	},

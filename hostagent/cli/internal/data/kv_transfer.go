@@ -29,7 +29,7 @@ base64. holdfast kv import and Consul read it. To save a whole cluster, use hold
 		var t command.Target
 		t.Define(env, flags)
 		t.DefinePartition(flags)
-		stale := flags.Bool("stale", false, "take the answer of the node that was asked, leader or not")
+		stale := flags.Bool("stale", false, "allow a stale response from the queried node, even if it is not the leader")
 		return func(ctx context.Context, args []string) error {
 			if len(args) > 1 {
 				return command.Usage("one PREFIX at most, %d given", len(args))
@@ -83,8 +83,9 @@ func firstOf(args []string) string {
 var kvImportCommand = command.Command{
 	Synopsis: "Import keys from the output of kv export",
 	Usage:    "[options] @FILE | - | JSON",
-	Help: `Writes the keys of the JSON that kv export prints, here or in Consul. Keys that are there are overwritten,
-and others stay. To take over a whole Consul cluster, use holdfast import, which overwrites nothing.
+	Help: `Imports the JSON from holdfast kv export or consul kv export. Existing keys with the same names are
+overwritten; other keys are kept. To migrate a whole Consul cluster, use holdfast import, which does
+not overwrite keys.
 
   $ holdfast kv export config/ > config.json
   $ holdfast kv import @config.json

@@ -20,38 +20,38 @@ import (
 var lockCommand = command.Command{
 	Synopsis: "Run a command while holding a lock",
 	Usage:    "[options] KEY COMMAND [ARGUMENTS]",
-	Help: `Waits until nobody else in the cluster has the lock KEY, runs COMMAND, and frees the lock when it
-ends. The exit status is that of COMMAND, or 1 where it did not get the lock.
+	Help: `Acquires the lock KEY, runs COMMAND, and releases the lock when COMMAND exits. The exit status is
+that of COMMAND, or 1 if the lock was not acquired.
 
-The lock survives elections, nodes that go, and every other trouble that ends within 15 seconds.
-If it is lost, COMMAND gets SIGTERM, and SIGKILL 5 seconds later. That is before others can have the
-lock, unless somebody deleted its key. A COMMAND of one word is a line for the shell. It finds
-HOLDFAST_LOCK_KEY and HOLDFAST_LOCK_SESSION in its environment. The lock is the key KEY/.lock, which
-is that of consul lock too.
+The lock survives elections, node failures and any other outage shorter than 15 seconds. If it is
+lost, COMMAND receives SIGTERM, and SIGKILL 5 seconds later, before another client can acquire the
+lock (unless its key was deleted). A single-argument COMMAND runs in a shell. HOLDFAST_LOCK_KEY and
+HOLDFAST_LOCK_SESSION are set in its environment. The lock is the key KEY/.lock, as with consul
+lock.
 
-With -n, so many can have the lock at a time. All have to give the same number. Whoever waits may get the
-place of one that was lost while that one's COMMAND still ends.
+With -n, the lock is a semaphore, and all holders must specify the same limit. A lost slot can be
+acquired while its previous COMMAND is still exiting.
 
   $ holdfast lock jobs/cleanup rm -rf old
   $ holdfast lock jobs/report 'date > report && echo done'
   $ holdfast lock -n 3 jobs/update 'date >> updates'   (three at a time)
-  $ holdfast lock -timeout 10s jobs/cleanup true   (give up after 10 seconds)
-  $ holdfast lock -no-wait jobs/cleanup true       (or at once)`,
+  $ holdfast lock -timeout 10s jobs/cleanup true   (time out after 10 seconds)
+  $ holdfast lock -no-wait jobs/cleanup true       (fail if the lock is held)`,
 	Verbatim: 2,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var o lock
 		o.Define(env, flags)
 		o.DefinePartition(flags)
-		flags.IntVar(&o.limit, "n", 1, "how `many` can have the lock at a time")
-		flags.DurationVar(&o.timeout, "timeout", 0, "how long to wait for the lock, such as 10s or 1h; without it there is no limit")
-		flags.DurationVar(&o.timeout, "try", 0, "the same as -timeout, as it was once called in Consul")
-		flags.BoolVar(&o.noWait, "no-wait", false, "give up at once if somebody has the lock")
-		flags.StringVar(&o.name, "name", "", "`name` of the lock's session, for people")
-		flags.BoolVar(&o.stdin, "pass-stdin", false, "COMMAND reads standard input; else it has none")
-		flags.BoolVar(&o.shell, "shell", true, "give a COMMAND of one word to the shell")
-		flags.BoolVar(&o.two, "child-exit-code", false, "as in Consul: the exit status is 2 whenever COMMAND fails")
-		flags.Int("monitor-retry", 0, "for scripts that give it to Consul: the lock survives errors for 15 seconds in any case")
-		flags.BoolVar(&o.verbose, "verbose", false, "say what is waited for and done")
+		flags.IntVar(&o.limit, "n", 1, "maximum `number` of concurrent holders")
+		flags.DurationVar(&o.timeout, "timeout", 0, "how long to wait for the lock, such as 10s or 1h (default: no limit)")
+		flags.DurationVar(&o.timeout, "try", 0, "alias of -timeout, for compatibility with Consul")
+		flags.BoolVar(&o.noWait, "no-wait", false, "fail immediately if the lock is held")
+		flags.StringVar(&o.name, "name", "", "descriptive `name` of the lock's session")
+		flags.BoolVar(&o.stdin, "pass-stdin", false, "pass standard input to COMMAND")
+		flags.BoolVar(&o.shell, "shell", true, "run a single-argument COMMAND in a shell")
+		flags.BoolVar(&o.two, "child-exit-code", false, "exit with status 2 if COMMAND fails, as in Consul")
+		flags.Int("monitor-retry", 0, "ignored, for compatibility with Consul: the lock always survives errors for 15 seconds")
+		flags.BoolVar(&o.verbose, "verbose", false, "print progress messages")
 		return o.run
 	},
 }

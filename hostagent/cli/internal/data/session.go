@@ -15,8 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 )
 
-const sessionHelp = `Look at sessions, which hold the locks on keys, and make and end them by hand. To run a command
-under a lock, holdfast lock does all of it.
+const sessionHelp = `Inspect, create and destroy sessions, which hold locks on keys. To run a command under a lock, use
+holdfast lock, which manages its own session.
 
   $ holdfast session create -ttl 10m -name maintenance > id
   $ holdfast kv put -acquire -session "$(cat id)" maintenance "by hand"
@@ -27,8 +27,8 @@ under a lock, holdfast lock does all of it.
 var sessionCreateCommand = command.Command{
 	Synopsis: "Create a session and print its ID",
 	Usage:    "[options]",
-	Help: `Begins a session and prints its ID. It lives until it is destroyed, or is not renewed for its TTL.
-Then its keys are freed.
+	Help: `Creates a session and prints its ID. When it is destroyed, or is not renewed within its TTL, its
+locks are released.
 
   $ holdfast session create -ttl 10m
   $ holdfast session create -ttl 30s -behavior delete -lock-delay 0s -name worker`,
@@ -36,12 +36,12 @@ Then its keys are freed.
 		var o sessionCreate
 		o.Define(env, flags)
 		o.DefinePartition(flags)
-		flags.StringVar(&o.name, "name", "", "`name` for people")
-		flags.StringVar(&o.node, "node", "", "`node` that it belongs to, with -node-check; the one that is asked by default")
-		flags.DurationVar(&o.ttl, "ttl", 0, "the session ends when it is not renewed for so long: 10s to 24h; 0 is never")
-		flags.DurationVar(&o.lockDelay, "lock-delay", 15*time.Second, "for how long nobody can lock its keys after its end, 1m at most")
-		flags.StringVar(&o.behavior, "behavior", "release", "what its end does with its keys: `release or delete`")
-		flags.BoolVar(&o.nodeCheck, "node-check", false, "the session ends when its node is silent for 10 seconds")
+		flags.StringVar(&o.name, "name", "", "descriptive `name` of the session")
+		flags.StringVar(&o.node, "node", "", "`node` of the session, for -node-check (default: the queried node)")
+		flags.DurationVar(&o.ttl, "ttl", 0, "the session expires unless renewed within this time: 10s to 24h; 0 disables expiry")
+		flags.DurationVar(&o.lockDelay, "lock-delay", 15*time.Second, "how long its keys cannot be locked after it is invalidated, at most 1m")
+		flags.StringVar(&o.behavior, "behavior", "release", "what happens to its keys when it is invalidated: `release or delete`")
+		flags.BoolVar(&o.nodeCheck, "node-check", false, "invalidate the session when its node is unresponsive for 10 seconds")
 		flags.BoolVar(&o.json, "json", false, "print JSON")
 		return o.run
 	},
@@ -100,8 +100,8 @@ session holds.
 		var t command.Target
 		t.Define(env, flags)
 		t.DefinePartition(flags)
-		node := flags.String("node", "", "show those of this `node` only")
-		keys := flags.Bool("keys", false, "show the keys that each holds; needs to read all")
+		node := flags.String("node", "", "list only the services of this `node`")
+		keys := flags.Bool("keys", false, "show the keys that each session holds; reads all keys")
 		asJSON := flags.Bool("json", false, "print JSON")
 		return func(ctx context.Context, args []string) error {
 			if err := command.NoArgs(args); err != nil {
@@ -190,7 +190,7 @@ var sessionInfoCommand = sessionCommand("Show a session", `Shows a session.
 		return printSessions(ctx, t, c, []api.Session{s}, false)
 	})
 
-var sessionRenewCommand = sessionCommand("Renew a session", `Gives a session its full TTL again.
+var sessionRenewCommand = sessionCommand("Renew a session", `Resets the TTL of a session.
 
   $ holdfast session create > id
   $ holdfast session renew "$(cat id)"`,
@@ -206,8 +206,8 @@ var sessionRenewCommand = sessionCommand("Renew a session", `Gives a session its
 		return nil
 	})
 
-var sessionDestroyCommand = sessionCommand("Destroy a session", `Ends a session and frees its keys, or deletes them if it was made so. Whoever works under its locks
-loses them, and nobody else gets them before its lock delay is over. One that has ended is no error.
+var sessionDestroyCommand = sessionCommand("Destroy a session", `Destroys a session and releases its keys, or deletes them if its behavior is delete. Its locks cannot
+be acquired until its lock delay expires. A session that no longer exists is not an error.
 
   $ holdfast session create > id
   $ holdfast session destroy "$(cat id)"`,

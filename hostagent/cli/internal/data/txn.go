@@ -18,12 +18,12 @@ import (
 var txnCommand = command.Command{
 	Synopsis: "Apply several key operations atomically",
 	Usage:    "[options] FILE | -",
-	Help: `Does all operations of a file, or none of them: then it says why, and the exit status is 1. FILE has
-the JSON of Consul's /v1/txn, with values in base64, and up to 128 operations. What they read is printed
-as by kv get -recurse.
+	Help: `Applies the operations in FILE atomically. If the transaction fails, it prints the reason and exits
+with status 1. FILE contains the JSON of Consul's /v1/txn: up to 128 operations, with values in
+base64. Results are printed as by kv get -recurse.
 
-Verbs that write are set, cas, delete, delete-cas, delete-tree, lock and unlock; get, get-or-empty and
-get-tree read; check-index, check-session and check-not-exists go on only if that holds.
+The verbs set, cas, delete, delete-cas, delete-tree, lock and unlock write; get, get-or-empty and
+get-tree read; check-index, check-session and check-not-exists are preconditions.
 
   $ echo '[{"KV": {"Verb": "set", "Key": "a", "Value": "b25l"}}, {"KV": {"Verb": "get", "Key": "a"}}]' > change.json
   $ holdfast txn change.json
@@ -32,7 +32,7 @@ get-tree read; check-index, check-session and check-not-exists go on only if tha
 		var t command.Target
 		t.Define(env, flags)
 		t.DefinePartition(flags)
-		asJSON := flags.Bool("json", false, "print the answer as JSON, also if nothing was done")
+		asJSON := flags.Bool("json", false, "print the response as JSON, even if the transaction fails")
 		return func(ctx context.Context, args []string) error {
 			if len(args) != 1 {
 				return command.Usage("one FILE is needed, or - for standard input; %d given", len(args))

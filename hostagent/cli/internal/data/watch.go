@@ -20,21 +20,20 @@ import (
 var watchCommand = command.Command{
 	Synopsis: "Watch keys, services, nodes, checks or events for changes",
 	Usage:    "[options] -key KEY | -prefix PREFIX | -type TYPE [COMMAND [ARGUMENTS]]",
-	Help: `Prints what is there now, and again whenever it has changed: a line of JSON each time, as Consul's HTTP
-API has it. With COMMAND, that is run each time instead and reads the JSON from its standard input, one
-after the other. It finds the index of the change in CONSUL_INDEX. If it fails, the watch ends with its
-exit status.
+	Help: `Prints the current data, and again after each change, as one line of JSON in the format of Consul's
+HTTP API. With COMMAND, it runs that instead, one invocation at a time, with the JSON on standard
+input and the index in CONSUL_INDEX. If COMMAND fails, the watch exits with its status.
 
-  -type key -key KEY            a key, null while there is none
-  -type keyprefix -prefix KEY   all keys that begin with it, null while there is none
+  -type key -key KEY            a key; null if it does not exist
+  -type keyprefix -prefix KEY   all keys with the prefix; null if no key matches
   -type services                the names of all services, with their tags
-  -type service -service NAME   the services of a name, with their nodes and checks; also -tag, -passingonly
+  -type service -service NAME   the instances of a service, with their nodes and checks; also -tag, -passingonly
   -type nodes                   the nodes of the catalog
   -type checks                  all checks, or those of a -service or in a -state
-  -type event                   the events that the node has heard, then each new one; also -name
+  -type event                   the events that the node has received, then each new one; also -name
 
-Who is slow misses values in between, and never the last one. Of events, a node keeps the last 256. The
-watch goes on through elections, and while no node answers.
+A slow consumer can miss intermediate values, but never the latest. A node keeps the last 256
+events. The watch continues through elections and while no node responds.
 
   $ holdfast watch -once -key config/greeting
   $ holdfast watch -once -prefix config/ 'cat > config.json'
@@ -47,13 +46,13 @@ watch goes on through elections, and while no node answers.
 		var o watch
 		o.Define(env, flags)
 		o.DefinePartition(flags)
-		flags.StringVar(&o.kind, "type", "", "`type` of what to watch: key, keyprefix, services, service, nodes, checks or event; -key and -prefix\nsay it too")
+		flags.StringVar(&o.kind, "type", "", "`type` of the watch: key, keyprefix, services, service, nodes, checks or event; implied by\n-key and -prefix")
 		flags.StringVar(&o.key, "key", "", "the `key` to watch")
-		flags.StringVar(&o.prefix, "prefix", "", "watch all keys that begin with `prefix`")
+		flags.StringVar(&o.prefix, "prefix", "", "watch all keys with this `prefix`")
 		o.defineCatalog(flags)
-		flags.BoolVar(&o.stale, "stale", false, "take the answers of the node that was asked, leader or not")
-		flags.BoolVar(&o.once, "once", false, "end after the first time; without COMMAND, consul watch does so always")
-		flags.BoolVar(&o.shell, "shell", true, "give a COMMAND of one word to the shell")
+		flags.BoolVar(&o.stale, "stale", false, "allow stale responses from the queried node, even if it is not the leader")
+		flags.BoolVar(&o.once, "once", false, "exit after the first result, as consul watch does without COMMAND")
+		flags.BoolVar(&o.shell, "shell", true, "run a single-argument COMMAND in a shell")
 		return func(ctx context.Context, args []string) error {
 			given := map[string]bool{}
 			flags.Visit(func(f *flag.Flag) { given[f.Name] = true })

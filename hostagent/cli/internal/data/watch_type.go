@@ -31,8 +31,8 @@ var watchTypes = map[string][]string{
 
 func (o *watch) defineCatalog(flags *flag.FlagSet) {
 	flags.StringVar(&o.service, "service", "", "with -type service or checks: `name` of the service")
-	flags.Var((*command.Strings)(&o.only.Tags), "tag", "with -type service: a `tag` that it has; give the option again for more")
-	flags.Func("passingonly", "with -type service: `true` leaves out those with a check that does not pass", func(s string) (err error) {
+	flags.Var((*command.Strings)(&o.only.Tags), "tag", "with -type service: a required `tag`; may be repeated")
+	flags.Func("passingonly", "with -type service: `true` excludes instances with a health check that is not passing", func(s string) (err error) {
 		if o.passing, err = strconv.ParseBool(s); err != nil {
 			return errors.New("write true or false")
 		}
@@ -40,7 +40,7 @@ func (o *watch) defineCatalog(flags *flag.FlagSet) {
 	})
 	flags.StringVar(&o.state, "state", "", "with -type checks: `passing, warning, critical` or any, which is the default")
 	flags.StringVar(&o.event, "name", "", "with -type event: `name` of the events; any by default")
-	flags.StringVar(&o.only.Filter, "filter", "", "with services, service, nodes and checks: an `expression` that chooses from them")
+	flags.StringVar(&o.only.Filter, "filter", "", "with services, service, nodes and checks: a filter `expression`")
 }
 
 func (o *watch) check(given map[string]bool) error {
