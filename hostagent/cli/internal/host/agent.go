@@ -23,12 +23,12 @@ import (
 var agentCommand = command.Command{
 	Synopsis: "Run the host agent of a node",
 	Usage:    "[-dir DIR] [options]",
-	Help: `Runs the host agent in the foreground until SIGINT or SIGTERM. It makes the node what
-its spec says and keeps the engine running; the engine stays when the agent ends,
-however it ends, and the next agent takes it over.
+	Help: `Runs the host agent in the foreground until SIGINT or SIGTERM. It reconciles the node with its spec
+and supervises the engine. The engine keeps running if the agent exits or crashes, and the next
+agent adopts it.
 
-As the agent of a whole machine, which the service of holdfast agent install is, it finds,
-formats and mounts disks too, and has systemd run the engine.
+On a dedicated host (-systemd, as set up by holdfast agent install), it also finds, formats and
+mounts disks, and runs the engine as a systemd service.
 
   $ holdfast agent -systemd
   $ holdfast agent -dir /tmp/a &
@@ -38,9 +38,9 @@ formats and mounts disks too, and has systemd run the engine.
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		dir := flags.String("dir", units.DefaultDir, "the node's `directory`")
 		socket := flags.String("socket", "", "`path` of the API's unix socket (default agent.sock in the directory,\nor "+units.DefaultSocket+" with the default directory)")
-		systemd := flags.Bool("systemd", false, "care for the whole machine: disks, users, units; needs root")
+		systemd := flags.Bool("systemd", false, "manage a dedicated host: disks, users and units; requires root")
 		logFile := flags.String("log-file", "", "append the log to this `file` instead of standard error")
-		level := flags.String("log-level", "info", "`level` of the log: trace, debug, info, warn or error")
+		level := flags.String("log-level", "info", "log `level`: trace, debug, info, warn or error")
 		return func(ctx context.Context, args []string) error {
 			if err := command.NoArgs(args); err != nil {
 				return err

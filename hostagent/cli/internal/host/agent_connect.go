@@ -19,11 +19,10 @@ import (
 var agentConnectCommand = command.Command{
 	Synopsis: "Connect standard input and output to the agent's socket",
 	Usage:    "[SOCKET]",
-	Help: `Joins standard input and output with the unix socket of an agent, ` + units.DefaultSocket + `
-unless another one is named, until the agent ends the connection. The end of the input is
-passed on, and what is answered after it still arrives; but an agent takes it for a client that
-has gone, and gives up what it waits for. With it, an agent is reached through sudo by a user
-who may not open its socket.
+	Help: `Connects standard input and output to the unix socket of an agent, ` + units.DefaultSocket + `
+by default, until the agent closes the connection. The end of the input is forwarded and later
+responses still arrive, but the agent treats it as a disconnect and cancels pending requests. This
+lets a user without access to the socket reach the agent through sudo.
 
   $ ssh node1 sudo holdfast agent connect`,
 	Define: func(env *command.Env, _ *flag.FlagSet) func(context.Context, []string) error {

@@ -26,16 +26,16 @@ var agentInstallCommand = command.Command{
 	Synopsis: "Install the agent as a systemd service",
 	Usage:    "-node NAME [-log-file FILE]",
 	Help: `Writes the unit of the host agent, which runs this binary from where it is, enables and
-starts it, and waits until it answers. An agent that runs from an older unit or binary is
-started again; its engine stays as it is. Where everything is in place, nothing happens.
+starts it, and waits until it responds. An agent that runs from an older unit or binary is
+restarted; its engine keeps running. The command is idempotent.
 
-Needs root, and systemd ` + strconv.Itoa(units.MinSystemd) + ` or newer. The agent makes nothing of the machine before it has a
+Requires root and systemd ` + strconv.Itoa(units.MinSystemd) + ` or newer. The agent does not change the machine until it has a
 spec: see holdfast provision.
 
   $ sudo install holdfast /usr/local/bin && sudo holdfast agent install -node a`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		node := flags.String("node", "", "the node's `name`; needed")
-		logFile := flags.String("log-file", "", "have the agent append its log to this `file`, which is rotated, instead of the journal")
+		node := flags.String("node", "", "the node's `name` (required)")
+		logFile := flags.String("log-file", "", "append the agent's log to this rotated `file` instead of the journal")
 		return func(ctx context.Context, args []string) error {
 			if err := command.NoArgs(args); err != nil {
 				return err

@@ -19,13 +19,13 @@ import (
 var agentReplaceStoreCommand = command.Command{
 	Synopsis: "Recreate a lost store in its directory",
 	Usage:    "[-dir DIR] PATH",
-	Help: `Makes an empty store in the directory PATH, in the place of the one that was there. The
-server joins its cluster as a new one, gets the data from the others, and votes once it has it.
+	Help: `Creates an empty store in the directory PATH to replace a lost one. The server rejoins as a new
+member, replicates the data from the others, and then becomes a voter.
 
-It is for a store in a directory of which the agent does not know the disk: missing, it may only
-not be mounted, and nobody but you can say that it is lost. What was acknowledged is on the other
-servers; where none of them votes it is refused, and so is a directory with anything in it. Do
-it on one node at a time, and wait until holdfast node status shows that its server votes.
+Use it for a store whose disk the agent does not manage: the agent cannot tell a lost disk from an
+unmounted one. Acknowledged writes are on the other servers. It is refused if none of them is a
+voter, or if the directory is not empty. Run it on one node at a time, and wait until holdfast node
+status shows the server as a voter.
 
   $ sudo holdfast agent replace-store /srv/holdfast/data1/store`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {

@@ -16,11 +16,10 @@ import (
 var agentUpgradeEngineCommand = command.Command{
 	Synopsis: "Use this binary when the engine next starts",
 	Usage:    "",
-	Help: `An engine goes on with its own program after an upgrade, also after a crash, until somebody
-restarts it. holdfast-engine.service runs this command when the engine has stopped, so that
-` + "`systemctl restart holdfast-engine`" + ` is such a restart. After a crash, which systemd tells it by
-SERVICE_RESULT, it does nothing. A program with which the engine did not come up is not tried
-again.
+	Help: `After an upgrade, an engine keeps using its previous binary, even after a crash, until it is
+restarted deliberately. holdfast-engine.service runs this command when the engine stops, so that
+"systemctl restart holdfast-engine" switches to the new binary. It does nothing after a crash, which
+systemd reports in SERVICE_RESULT. A binary that failed to start is not tried again.
 
   $ sudo holdfast agent upgrade-engine`,
 	Define: func(env *command.Env, _ *flag.FlagSet) func(context.Context, []string) error {

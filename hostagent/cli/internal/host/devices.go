@@ -14,8 +14,7 @@ import (
 var devicesCommand = command.Command{
 	Synopsis: "List the block devices of this machine",
 	Usage:    "[options]",
-	Help: `Lists block devices as lsblk does, with the same columns; -json gives everything that is
-known of them.
+	Help: `Lists block devices with the same columns as lsblk. -json prints all known attributes.
 
   $ holdfast devices
   $ holdfast devices -json`,

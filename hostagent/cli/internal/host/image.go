@@ -20,9 +20,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/seal"
 )
 
-const imageHelp = `What a machine needs before an image is made of its disk: its packages and files, by
-provisioning steps, and then none of what is its alone. The resource holdfast_image does both
-on a machine of its own; with another tool that makes images, call them yourself:
+const imageHelp = `Prepare a machine for imaging: run the provisioning steps, then remove machine-specific data. The
+holdfast_image resource does both on a temporary machine. With another image builder, run:
 
   $ sudo holdfast image prepare steps.json
   $ sudo holdfast image seal -yes && sudo poweroff`
@@ -40,13 +39,13 @@ type recipe struct {
 var imagePrepareCommand = command.Command{
 	Synopsis: "Run the provisioning steps of an image",
 	Usage:    "[-json] STEPS.json",
-	Help: `Runs the steps as root, in their order, and ends at the first one that fails. Again, it goes on
-from there: what was done is on record until the machine's next start. With - the steps are read
-from standard input, which is the place for secrets.
+	Help: `Runs the steps in order as root, and stops at the first failure. A second run resumes there:
+completed steps are recorded until the next boot. With -, the steps are read from standard input;
+use that for secrets.
 
   $ sudo holdfast image prepare steps.json
 
-where steps.json is, for example:
+Example steps.json:
 
   {"steps": [{"name": "packages", "timeout": "10m", "retries": 2,
               "shell": {"inline": ["apt-get update -q", "apt-get install -y -q xfsprogs"]}},
@@ -136,14 +135,13 @@ func eventLine(e provision.Event) string {
 var imageSealCommand = command.Command{
 	Synopsis: "Remove machine-specific data before capturing an image",
 	Usage:    "-yes [-user NAME]",
-	Help: `Removes the host keys, the machine's id, the seed of its random numbers, its journal, the record
-of image prepare, and the authorized_keys of root and of the user who logged in. All of it is made
-again where the image starts. It is the last thing to do: nobody can log in afterwards. A machine
-that is a node is refused.
+	Help: `Removes the host keys, machine ID, random seed, journal, the record of image prepare, and the
+authorized_keys of root and of the login user. They are recreated when the image boots. Run it last:
+you cannot log in afterwards. It is refused on a cluster node.
 
   $ sudo holdfast image seal -yes && sudo poweroff`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		sure := flags.Bool("yes", false, "needed: nobody can log in to the machine afterwards")
+		sure := flags.Bool("yes", false, "confirm that logins are impossible afterwards (required)")
 		name := flags.String("user", env.Getenv("SUDO_USER"), "`user` who logged in to prepare the machine")
 		return func(_ context.Context, args []string) error {
 			if err := command.NoArgs(args); err != nil {

@@ -24,19 +24,17 @@ import (
 var provisionCommand = command.Command{
 	Synopsis: "Provision this machine from a node spec",
 	Usage:    "[options] SPEC.json",
-	Help: `Installs the host agent where it is not there, sends it the spec, tells what it does, and
-waits until the engine runs. Again, it does what is left: nothing, where the machine is what
-the spec says. With - the spec is read from standard input.
+	Help: `Installs the host agent if necessary, sends it the spec, reports progress, and waits until the
+engine runs. The command is idempotent. With -, the spec is read from standard input.
 
-With -dry-run nothing is changed: it prints what would be done. A disk with a foreign file
-system, a partition table, another mount or a holder, one that is too small, missing,
-read-only or another node's is refused with the field and both values, with -dry-run and
-without, before anything is done.
+-dry-run prints the steps without running them. A disk is refused before any change, even with
+-dry-run, if it has a foreign file system, a partition table, another mount or a holder, or if it is
+too small, missing, read-only or owned by another node. The error names the field and both values.
 
   $ sudo holdfast provision -dry-run node.json
   $ sudo holdfast provision node.json
 
-where node.json is, for example, a node of its own with a side disk:
+Example node.json, for a single node with a side disk:
 
   {"version": 1, "cluster": {"name": "orders", "id": "6f2d1c9e-7a53-4c1e-9a55-0f5b3d1c2e4f"},
    "node": "a", "bind_address": "127.0.0.1",
@@ -47,11 +45,11 @@ where node.json is, for example, a node of its own with a side disk:
                  "disk": {"match": {}, "filesystem": "ext4", "mount": "/srv/holdfast/side", "min_size_bytes": 26843545600}},
    "wal_failover": {"mode": "side-disk"}}
 
-An empty match is the only blank disk.`,
+An empty match selects the only blank disk.`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		p := provisioning{env: env}
 		flags.BoolVar(&p.dry, "dry-run", false, "only print what would be done")
-		flags.BoolVar(&p.json, "json", false, "print JSON: the answer of the agent, or its status in the end; the rest goes to standard error")
+		flags.BoolVar(&p.json, "json", false, "print the agent's response or its final status as JSON; other output goes to standard error")
 		flags.DurationVar(&p.wait, "wait", 15*time.Minute, "how long to wait until the engine runs")
 		return func(ctx context.Context, args []string) error {
 			if len(args) != 1 {
