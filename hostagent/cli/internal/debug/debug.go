@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 )
 
-const debugLogHelp = `Look at the raft log of a stopped engine. PATH is the directory of one partition in a
+const debugLogHelp = `Inspect the raft log of a stopped engine. PATH is the directory of one partition in a
 store: raft/default, raft/p2 and so on. Nothing on disk is changed.
 
   $ holdfast debug log verify /data/1/raft/default

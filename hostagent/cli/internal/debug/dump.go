@@ -26,14 +26,14 @@ import (
 var debugLogDumpCommand = command.Command{
 	Synopsis: "Show the entries of a stopped engine's raft log",
 	Usage:    "[options] PATH",
-	Help: `Shows a log's entries: index, term, type, size and, in short, what they mean. Values are
-not shown. PATH is the directory of one partition in a store. Nothing is changed.
+	Help: `Prints the index, term, type, size and a summary of each log entry, without values. PATH is the
+directory of one partition in a store. The log is not modified.
 
   $ holdfast debug log dump /data/1/raft/default
   $ holdfast debug log dump -from 100 -to 120 -json /data/1/raft/default`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		from := flags.Uint64("from", 0, "the first `index` to show")
-		to := flags.Uint64("to", 0, "the last `index` to show; 0: the log's last")
+		to := flags.Uint64("to", 0, "the last `index` to show; 0 means the end of the log")
 		asJSON := flags.Bool("json", false, "print JSON, an object per line")
 		return func(ctx context.Context, args []string) error {
 			path, err := logPath(args)

@@ -25,10 +25,10 @@ import (
 var debugLogVerifyCommand = command.Command{
 	Synopsis: "Verify the raft log of a stopped engine",
 	Usage:    "[options] PATH",
-	Help: `Reads a log from end to end: indexes follow each other, terms never go back, every entry
-decodes, the backend's own checksums hold (wal), and every range is what the leader's
-checkpoint in the log says it wrote (raft_logstore.verification). PATH is the directory of
-one partition in a store. Nothing is changed. The exit code is 1 where the log is damaged.
+	Help: `Verifies that indexes are contiguous, terms never decrease, every entry decodes, the backend's
+checksums match (wal), and every range matches the leader's checkpoint (raft_logstore.verification).
+PATH is the directory of one partition in a store. The log is not modified. The exit status is 1 if
+it is corrupt.
 
   $ holdfast debug log verify /data/1/raft/default
   $ holdfast debug log verify -json /data/1/raft/default`,

@@ -17,14 +17,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 )
 
-const backupsHelp = `Without -from, a node is asked where its cluster is backed up to. The destination itself is always asked
-from here: run the command on a node, or where there are credentials for it. With -from no node is needed.
+const backupsHelp = `Without -from, the backup destination is read from a node; with -from, no node is needed. This
+command accesses the destination directly, so run it on a node or with credentials for the
+destination.
 `
 
 var snapshotListCommand = command.Command{
 	Synopsis: "List the backups of a cluster",
 	Usage:    "[options]",
-	Help: `Lists the backups that the cluster has made by itself, the newest first.
+	Help: `Lists the cluster's scheduled backups, newest first.
 
 ` + backupsHelp + `
   $ holdfast snapshot list
@@ -44,9 +45,8 @@ var snapshotListCommand = command.Command{
 var snapshotFetchCommand = command.Command{
 	Synopsis: "Download a backup of a cluster",
 	Usage:    "[options] [NAME] FILE",
-	Help: `Puts the backup NAME into FILE, or without NAME the newest. As with holdfast snapshot save, FILE is there only
-once all of it was written and checked. An encrypted backup stays encrypted, and is verified only
-with -identity-file.
+	Help: `Downloads the backup NAME, by default the newest, to FILE. FILE appears only after it is completely
+written and verified. An encrypted backup stays encrypted, and is verified only with -identity-file.
 
 ` + backupsHelp + `
   $ holdfast snapshot fetch backup.snap && holdfast snapshot restore backup.snap
@@ -70,7 +70,7 @@ type backupFiles struct {
 func (o *backupFiles) define(env *command.Env, flags *flag.FlagSet) {
 	o.Define(env, flags)
 	flags.StringVar(&o.from, "from", "", "`destination` of the backups, as in backup.destination: file:///DIR, gs://BUCKET/PREFIX or s3://BUCKET/PREFIX")
-	flags.StringVar(&o.credentials, "credentials-file", "", "`file` with the credentials for it (default: as the engine finds them)")
+	flags.StringVar(&o.credentials, "credentials-file", "", "`file` with credentials for the destination (default: the same sources as the engine)")
 	flags.BoolVar(&o.json, "json", false, "print JSON")
 }
 

@@ -21,17 +21,17 @@ import (
 var snapshotInspectCommand = command.Command{
 	Synopsis: "Show the contents of a snapshot file",
 	Usage:    "[options] FILE",
-	Help: `Checks the file as holdfast snapshot verify does, and shows what it is of and how much is in it.
+	Help: `Verifies the file like holdfast snapshot verify, and shows its origin and a summary of its contents.
 
   $ holdfast snapshot inspect backup.snap
-  $ holdfast snapshot inspect -kvdetails backup.snap   (which folders are large)
+  $ holdfast snapshot inspect -kvdetails backup.snap   (size by key prefix)
   $ holdfast snapshot inspect -kvdetails -kvdepth 3 -kvfilter config/ backup.snap`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		o := snapshotInspect{env: env}
-		flags.BoolVar(&o.details, "kvdetails", false, "show keys and bytes by folder too")
-		flags.IntVar(&o.depth, "kvdepth", 2, "with -kvdetails: how `many` parts of a key, divided by /, name its folder")
-		flags.StringVar(&o.filter, "kvfilter", "", "with -kvdetails: only keys that begin with this `text`")
-		flags.StringVar(&o.format, "format", "pretty", "pretty or json: the `form` of the output")
+		flags.BoolVar(&o.details, "kvdetails", false, "also show keys and bytes by prefix")
+		flags.IntVar(&o.depth, "kvdepth", 2, "with -kvdetails: `number` of /-separated key segments to group by")
+		flags.StringVar(&o.filter, "kvfilter", "", "with -kvdetails: include only keys with this `prefix`")
+		flags.StringVar(&o.format, "format", "pretty", "output `format`: pretty or json")
 		flags.BoolVar(&o.json, "json", false, "print JSON, as -format json does")
 		o.identity.define(flags)
 		return o.run

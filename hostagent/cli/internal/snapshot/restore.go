@@ -36,9 +36,9 @@ An encrypted file is decrypted here, in memory: the servers never receive the id
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var o snapshotRestore
 		o.Define(env, flags)
-		flags.StringVar(&o.Partition, "partition", "", "`name` of the one partition to restore; without it all that are in FILE")
-		flags.BoolVar(&o.otherCluster, "other-cluster", false, "FILE may be of another cluster")
-		flags.BoolVar(&o.onlyEmpty, "only-empty", false, "refuse it if the cluster holds keys")
+		flags.StringVar(&o.Partition, "partition", "", "`name` of the partition to restore (default: all in FILE)")
+		flags.BoolVar(&o.otherCluster, "other-cluster", false, "allow a snapshot of another cluster")
+		flags.BoolVar(&o.onlyEmpty, "only-empty", false, "fail if the cluster contains keys")
 		flags.BoolVar(&o.keepACLs, "keep-acls", false, "keep the cluster's ACL tokens, policies and roles, and ignore those in FILE")
 		flags.BoolVar(&o.dryRun, "dry-run", false, "verify FILE and print the effects on tokens and locks, without restoring")
 		flags.BoolVar(&o.json, "json", false, "print JSON")

@@ -22,22 +22,22 @@ import (
 var snapshotSaveCommand = command.Command{
 	Synopsis: "Save a snapshot to a file",
 	Usage:    "[options] FILE",
-	Help: `Saves all keys of the cluster, with every write that was acknowledged before. The file is made
-by the node that is asked, from its memory: ask one that does not lead, and the leader has
-nothing to do for it. Writes go on meanwhile, and a disk that hangs does not matter.
+	Help: `Saves a snapshot that includes every previously acknowledged write. The queried node generates it
+from memory, so query a follower to keep the load off the leader. Writes continue meanwhile, and a
+stalled disk does not affect it.
 
 FILE is replaced only after the snapshot was written, read back and verified. Only its owner can
 read it. It is not encrypted unless you specify an age recipient.
 
   $ holdfast snapshot save backup.snap
-  $ holdfast snapshot save -stale backup.snap   (what the node has, also without a leader)
+  $ holdfast snapshot save -stale backup.snap   (the node's own data, even without a leader)
   $ holdfast snapshot save -partition p2 backup-p2.snap
   $ holdfast snapshot save -recipients-file recipients.txt backup.snap.age`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var o snapshotSave
 		o.Define(env, flags)
-		flags.StringVar(&o.Partition, "partition", "", "`name` of the one partition to save; without it all are")
-		flags.BoolVar(&o.stale, "stale", false, "save what the node that is asked has, leader or not, and say how old that is")
+		flags.StringVar(&o.Partition, "partition", "", "`name` of the partition to save (default: all)")
+		flags.BoolVar(&o.stale, "stale", false, "save the queried node's data, even if it is not the leader, and report its staleness")
 		o.recipients.define(flags)
 		flags.BoolVar(&o.json, "json", false, "print JSON")
 		return o.run

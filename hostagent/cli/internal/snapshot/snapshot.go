@@ -18,20 +18,20 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
 )
 
-const snapshotHelp = `Save all keys of a cluster in a file, look at such files, and restore them.
+const snapshotHelp = `Save, inspect and restore snapshots of a cluster's data.
 
   $ holdfast snapshot save backup.snap
   $ holdfast snapshot inspect backup.snap
   $ holdfast snapshot verify backup.snap
   $ holdfast snapshot restore backup.snap
-  $ holdfast snapshot list                  (backups that the cluster makes by itself)
+  $ holdfast snapshot list                  (scheduled backups)
   $ holdfast snapshot fetch backup.snap     (the newest of them)`
 
 var snapshotVerifyCommand = command.Command{
 	Synopsis: "Verify a snapshot file",
 	Usage:    "[options] FILE",
-	Help: `Reads the file from end to end and compares all checksums. No node is asked. The exit code is
-1 where a single bit is not as it was saved, and where the file is not whole.
+	Help: `Verifies all checksums of the file, without contacting a node. The exit status is 1 if the file is
+corrupt or incomplete.
 
   $ holdfast snapshot verify backup.snap`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
