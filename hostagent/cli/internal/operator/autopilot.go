@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 )
 
-const autopilotHelp = `Show what a cluster does by itself with its servers, and how its leader sees them.
+const autopilotHelp = `Inspect automatic server management, and server health as reported by the leader.
 
   $ holdfast operator autopilot state
   $ holdfast operator autopilot get-config`
@@ -22,7 +22,7 @@ const autopilotHelp = `Show what a cluster does by itself with its servers, and 
 var autopilotStateCommand = command.Command{
 	Synopsis: "Show server health as reported by the leader",
 	Usage:    "[options]",
-	Help: `Shows the servers of a partition as its leader sees them, and how many more may be lost.
+	Help: `Shows the servers of a partition as reported by its leader, and the failure tolerance.
 
   $ holdfast operator autopilot state`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -47,8 +47,8 @@ var autopilotStateCommand = command.Command{
 var autopilotConfigCommand = command.Command{
 	Synopsis: "Show the autopilot configuration",
 	Usage:    "[options]",
-	Help: `Shows the rules with Consul's names. They are built in. With CleanupDeadServers a server that is silent
-for long loses its vote until it is back; it is never removed.
+	Help: `Shows the built-in autopilot configuration, with Consul's names. With CleanupDeadServers, a server
+that stays unresponsive is demoted to a non-voter until it returns; it is never removed.
 
   $ holdfast operator autopilot get-config`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {

@@ -18,12 +18,12 @@ import (
 var convertLogCommand = command.Command{
 	Synopsis: "Convert this node's raft log to the configured backend",
 	Usage:    "[options]",
-	Help: `Has the agent of this machine restart its engine, which copies its log to the backend that the node's
-spec names, compares both, and exchanges them before it serves: about a second. Terraform and
-holdfast cluster do it for all nodes, one after the other.
+	Help: `Restarts the local engine through its agent. Before serving, the engine copies its log to the
+backend in the node's spec, verifies the copy, and switches to it, in about a second. Terraform and
+holdfast cluster do this for all nodes, one at a time.
 
-It is refused while another voter is not live, or far behind. The nodes are asked as holdfast node
-status does it.
+It is refused while another voter is not live or lags far behind. Nodes are queried as by holdfast
+node status.
 
   $ sudo holdfast operator convert-log
   $ sudo holdfast operator convert-log -http-addr https://10.0.0.1:8501 -ca-file ca.crt`,
@@ -31,7 +31,7 @@ status does it.
 		var t command.Target
 		t.Define(env, flags)
 		socket := flags.String("agent-socket", units.DefaultSocket, "`path` of the agent's socket")
-		force := flags.Bool("force", false, "do it whatever the other servers are: writes may stop meanwhile")
+		force := flags.Bool("force", false, "skip the check of the other servers; writes may stop during the conversion")
 		asJSON := flags.Bool("json", false, "print JSON")
 		return func(ctx context.Context, args []string) error {
 			if err := command.NoArgs(args); err != nil {

@@ -34,8 +34,7 @@ func RunThawer(stderr io.Writer) int {
 	return command.ExitOK
 }
 
-const drillHelp = `Drills: faults that are made on purpose, to see what they do to clients. They are
-made on clusters of the local platform only.`
+const drillHelp = `Inject faults to observe their effect on clients. Only clusters on the local platform are supported.`
 
 // localDirectories are where a drill looks for a cluster that nobody named:
 // beside the configuration, and where make run has its own.
@@ -44,35 +43,34 @@ var localDirectories = []string{".holdfast", "examples/local/.holdfast"}
 var drillStallCommand = command.Command{
 	Synopsis: "Stall a disk of a local cluster under load",
 	Usage:    "[options]",
-	Help: `Freezes the file system of one disk of one node, as a disk that does not answer, while
-clients write at a steady rate, and shows every second what they saw: writes, errors, the
-median and worst latency of those acknowledged in it, how long the one waits that waits
-longest, and which directory each node's log writes to: its own disk's (primary) or the
-side disk's (secondary). At the end it reads every acknowledged key from every node.
+	Help: `Freezes the file system of one disk of one node while clients write at a constant rate. Every
+second, it shows writes, errors, the median and maximum latency, the age of the oldest pending
+write, and whether each node's log writes to the data disk (primary) or the side disk (secondary).
+Finally, it reads every acknowledged key from every node.
 
-The disk is thawed whatever happens, also by kill -9 of this command: a process of its own
-waits for that. Only a loop device over an image of the cluster, mounted in its directory
-and used by its node alone, is ever frozen. Needs root.
+A separate process always thaws the disk, even after kill -9 of this command. It freezes only a loop
+device that is backed by one of the cluster's images, mounted in its directory and used by that node
+alone. Requires root.
 
   $ holdfast drill stall                                 the leader's data disk, 5 s
   $ holdfast drill stall -node follower -duration 30s
   $ holdfast drill stall -disk both -rate 1000 -clients 64
   $ holdfast drill stall -directory /srv/orders -json > drill.json
 
-The keys begin with holdfast-drill/ and are deleted at the end. The exit code is 1 where an
-acknowledged key is missing on a node; how long writes waited is for you to judge.`,
+The keys have the prefix holdfast-drill/ and are deleted afterwards. The exit status is 1 if a node
+lacks an acknowledged key; latency does not affect it.`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var o drill.Options
-		flags.StringVar(&o.Directory, "directory", "", "`directory` of the local cluster. HOLDFAST_DIRECTORY, or the first of\n.holdfast and examples/local/.holdfast that is there")
-		flags.StringVar(&o.Node, "node", "leader", "`node` whose disk hangs: a name, leader or follower")
-		flags.StringVar(&o.Disk, "disk", "data", "`disk` that hangs: data (or data2 … of several stores), side, or both")
-		flags.DurationVar(&o.Duration, "duration", 5*time.Second, fmt.Sprintf("`time` that it hangs, %v at most", stall.Most))
-		flags.IntVar(&o.Clients, "clients", 16, "`number` of clients, each of which does one write at a time")
-		flags.Float64Var(&o.Rate, "rate", 200, "`writes` per second of all clients")
-		flags.DurationVar(&o.Warmup, "warmup", 3*time.Second, "`time` of load before")
-		flags.DurationVar(&o.After, "after", 5*time.Second, "`time` of load after")
-		flags.BoolVar(&o.Keep, "keep", false, "leave the keys there")
-		asJSON := flags.Bool("json", false, "print the whole result as JSON; what happens goes to standard error")
+		flags.StringVar(&o.Directory, "directory", "", "`directory` of the local cluster. HOLDFAST_DIRECTORY, or the first of\n.holdfast and examples/local/.holdfast that exists")
+		flags.StringVar(&o.Node, "node", "leader", "`node` whose disk to stall: a name, leader or follower")
+		flags.StringVar(&o.Disk, "disk", "data", "`disk` to stall: data (or data2 … with several stores), side, or both")
+		flags.DurationVar(&o.Duration, "duration", 5*time.Second, fmt.Sprintf("`duration` of the stall, at most %v", stall.Most))
+		flags.IntVar(&o.Clients, "clients", 16, "`number` of clients, each with one write in flight")
+		flags.Float64Var(&o.Rate, "rate", 200, "total `writes` per second")
+		flags.DurationVar(&o.Warmup, "warmup", 3*time.Second, "`duration` of the load before the stall")
+		flags.DurationVar(&o.After, "after", 5*time.Second, "`duration` of the load after the stall")
+		flags.BoolVar(&o.Keep, "keep", false, "keep the keys afterwards")
+		asJSON := flags.Bool("json", false, "print the result as JSON; progress goes to standard error")
 		return func(ctx context.Context, args []string) error {
 			if err := command.NoArgs(args); err != nil {
 				return err

@@ -18,8 +18,8 @@ import (
 var infoCommand = command.Command{
 	Synopsis: "Show runtime statistics of a node",
 	Usage:    "[options]",
-	Help: `Shows numbers of the node that is asked, with Consul's names: lines that are easy to search. For the
-state of the whole cluster, see holdfast status.
+	Help: `Shows runtime statistics of the queried node, with Consul's names, one per line. For the state of
+the whole cluster, see holdfast status.
 
   $ holdfast info
   $ holdfast info | grep leader`,
@@ -41,8 +41,8 @@ state of the whole cluster, see holdfast status.
 var reloadCommand = command.Command{
 	Synopsis: "Reload the configuration of a node",
 	Usage:    "[options]",
-	Help: `Has the node that is asked read its configuration files again, as SIGHUP does, and says what it could not
-take over. Name each node in its turn. Where an agent keeps a node what its spec says, that does it.
+	Help: `Reloads the configuration files of the queried node, like SIGHUP, and reports the changes that could
+not be applied. Run it for each node. A host agent reloads its engine automatically.
 
   $ holdfast reload -http-addr 127.0.0.1:8500`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {

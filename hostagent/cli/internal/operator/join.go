@@ -36,9 +36,9 @@ func asks(t *command.Target, words int, missing string, ask func(context.Context
 var joinNodeCommand = command.Command{
 	Synopsis: "Join a node to a cluster",
 	Usage:    "[options] ADDRESS…",
-	Help: `Has the node that is asked look for the other nodes at one address or several, host or host:port of their
-server port. Nodes find those that their configuration names by themselves; this is for one that
-does not know where the others are now.
+	Help: `Tells the queried node to contact other nodes at one or more addresses: host, or host:port of the
+server port. Nodes automatically join the addresses in their configuration; use this command when
+those are out of date.
 
   $ holdfast join 10.0.0.2`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
@@ -59,11 +59,11 @@ does not know where the others are now.
 var leaveCommand = command.Command{
 	Synopsis: "Gracefully leave the cluster and shut down",
 	Usage:    "[options]",
-	Help: `Has the node that is asked leave its cluster, and end its engine: the others hear that it goes on purpose. A server
-gives up its vote where three others keep theirs, keeps its data, and gets the vote back when it is back.
-Where the cluster could not do without its vote it keeps it, and the command says so.
+	Help: `The queried node gracefully leaves the cluster, and its engine exits. A server keeps its data. If
+three other voters remain, it becomes a non-voter until it returns. If the cluster needs its vote,
+it remains a voter, and the command reports that.
 
-  $ holdfast leave -http-addr 10.0.0.3:8500`,
+  $ holdfast leave -http-addr 127.0.0.1:8500`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
@@ -84,15 +84,15 @@ Where the cluster could not do without its vote it keeps it, and the command say
 var forceLeaveCommand = command.Command{
 	Synopsis: "Mark a failed node as having left the cluster",
 	Usage:    "[options] NODE",
-	Help: `Has all nodes take one that failed for one that left on purpose, so that nobody looks for it any more. One that
-lives says so, and stays. It changes no vote: holdfast operator raft remove-peer does.
+	Help: `Marks a failed node as left, so that other nodes stop trying to reconnect. A live node refutes this
+and remains a member. To change the raft configuration, use holdfast operator raft remove-peer.
 
   $ holdfast force-leave c
-  $ holdfast force-leave -prune c          and forget it at once`,
+  $ holdfast force-leave -prune c          also remove it from the member list`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
-		prune := flags.Bool("prune", false, "forget the node at once")
+		prune := flags.Bool("prune", false, "remove the node from the member list immediately")
 		return asks(&t, 1, "NODE is needed; `holdfast members` lists them", func(ctx context.Context, c *api.Client, args []string) error {
 			if len(args) > 1 {
 				return command.Usage("one NODE at a time")
@@ -105,21 +105,21 @@ lives says so, and stays. It changes no vote: holdfast operator raft remove-peer
 var eventCommand = command.Command{
 	Synopsis: "Send a custom event to all nodes",
 	Usage:    "[options] -name NAME [PAYLOAD]",
-	Help: `Tells all nodes an event, of 512 bytes at most with its payload. Who follows /v1/event/list of a node hears it
-there. Nothing promises that all nodes hear it, nor in which order: what has to arrive is a key.
+	Help: `Broadcasts an event of at most 512 bytes, including its payload. Clients receive it from
+/v1/event/list. Delivery and order are not guaranteed: use a key for data that must arrive.
 
   $ holdfast event -name deploy 2f9a1c
   $ holdfast event -name restart -node '^web-'
-  $ holdfast event -list                   the last ones that the node heard`,
+  $ holdfast event -list                   recent events that the node received`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
 		var e api.Event
-		flags.StringVar(&e.Name, "name", "", "`name` of the event; needed")
-		flags.StringVar(&e.NodeFilter, "node", "", "nodes whose name this regular `expression` matches hear it")
-		flags.StringVar(&e.ServiceFilter, "service", "", "nodes with a service whose name this regular `expression` matches hear it")
-		flags.StringVar(&e.TagFilter, "tag", "", "together with -service: a regular `expression` of one of its tags")
-		list := flags.Bool("list", false, "list the last events that the node heard")
+		flags.StringVar(&e.Name, "name", "", "`name` of the event (required)")
+		flags.StringVar(&e.NodeFilter, "node", "", "deliver only to nodes whose name matches this regular `expression`")
+		flags.StringVar(&e.ServiceFilter, "service", "", "deliver only to nodes with a service that matches this regular `expression`")
+		flags.StringVar(&e.TagFilter, "tag", "", "with -service: a regular `expression` that one of its tags must match")
+		list := flags.Bool("list", false, "list the recent events that the node received")
 		return func(ctx context.Context, args []string) error {
 			switch {
 			case e.Name == "" && !*list:
@@ -166,8 +166,8 @@ func listEvents(ctx context.Context, env *command.Env, c *api.Client, name strin
 var keygenCommand = command.Command{
 	Synopsis: "Generate a gossip encryption key",
 	Usage:    "",
-	Help: `Prints a new key of 32 bytes in base64, for encrypt in the configuration of all nodes. It is not needed where
-there are certificates: what nodes say to each other is encrypted then.
+	Help: `Prints a new 32-byte key in base64, for encrypt in the configuration of all nodes. With TLS, gossip
+is encrypted without it.
 
   $ holdfast keygen`,
 	Define: func(env *command.Env, _ *flag.FlagSet) func(context.Context, []string) error {

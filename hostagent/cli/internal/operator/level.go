@@ -17,18 +17,18 @@ import (
 var levelCommand = command.Command{
 	Synopsis: "Show or raise the version level of a cluster",
 	Usage:    "[options]",
-	Help: `Shows which formats the cluster writes (its level), and which its servers know. While
-a cluster is upgraded, nothing is written that the previous version cannot read, so that
-a server can go back to it. Once all servers are upgraded, -raise allows what is new;
-from then on no older version opens the data. An apply with Terraform does it as its last
-step, and a new cluster begins with the newest level.
+	Help: `Shows the format version that the cluster writes (its level), and those that its servers support.
+During an upgrade, the cluster writes only formats that the previous version can read, so that you
+can roll back. After all servers are upgraded, -raise enables the new formats, and older versions
+can no longer open the data. terraform apply raises the level as its last step, and a new cluster
+starts at the newest level.
 
   $ holdfast operator level
   $ holdfast operator level -raise`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
-		raise := flags.Bool("raise", false, "raise it to the newest level that all servers know")
+		raise := flags.Bool("raise", false, "raise the level to the newest that all servers support")
 		asJSON := flags.Bool("json", false, "print JSON")
 		return func(ctx context.Context, args []string) error {
 			if err := command.NoArgs(args); err != nil {

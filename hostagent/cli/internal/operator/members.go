@@ -19,9 +19,9 @@ import (
 var membersCommand = command.Command{
 	Synopsis: "List the members of a cluster",
 	Usage:    "[options]",
-	Help: `Lists the nodes that the node which is asked has heard of by gossip, servers and clients, beside what raft's
-list of servers says of them. Gossip changes nobody's vote, so the two may differ: each difference is named,
-with what to do about it.
+	Help: `Lists the servers and client nodes that the queried node knows through gossip, with their status in
+the raft configuration. Gossip never changes that configuration, so the two can differ; each
+difference is reported with a remedy.
 
   $ holdfast members
   $ holdfast members -detailed
@@ -32,7 +32,7 @@ with what to do about it.
 		t.Define(env, flags)
 		detailed := flags.Bool("detailed", false, "show the tags of each node")
 		wan := flags.Bool("wan", false, "list the servers of all datacenters")
-		status := flags.String("status", ".*", "list those alone whose status a regular `expression` matches")
+		status := flags.String("status", ".*", "list only nodes whose status matches this regular `expression`")
 		asJSON := flags.Bool("json", false, "print JSON")
 		return func(ctx context.Context, args []string) error {
 			if err := command.NoArgs(args); err != nil {

@@ -15,14 +15,14 @@ import (
 var monitorCommand = command.Command{
 	Synopsis: "Stream the log of a node",
 	Usage:    "[options]",
-	Help: `Prints what the node that is asked logs, until it is interrupted, or the node stops.
+	Help: `Streams the log of the queried node until the command is interrupted or the node stops.
 
   $ holdfast monitor
   $ holdfast monitor -log-level debug -http-addr 127.0.0.1:8500`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
-		level := flags.String("log-level", "info", "the least `level`: trace, debug, info, warn or error")
+		level := flags.String("log-level", "info", "minimum log `level`: trace, debug, info, warn or error")
 		asJSON := flags.Bool("log-json", false, "print each line as JSON")
 		return func(ctx context.Context, args []string) error {
 			if err := command.NoArgs(args); err != nil {

@@ -20,13 +20,13 @@ import (
 var nodeStatusCommand = command.Command{
 	Synopsis: "Show the liveness of each node",
 	Usage:    "[options] [NODE …]",
-	Help: `Asks the nodes as holdfast status does: those that are named with -http-addr, and those
-that their raft configurations name, which are expected on the same HTTP port. A node is
-live if its engine answers within 2s, has not failed, and is of the same cluster as the first
-address that answers. The engine answers from memory, so a node whose disks hang is live.
+	Help: `Queries the nodes in -http-addr and the servers in their raft configurations, which are expected on
+the same HTTP port. A node is live if its engine responds within 2s, has not failed, and belongs to
+the same cluster as the first address that responds. Engines respond from memory, so a node with
+stalled disks is live.
 
-One that is not live is shown with the reason, and with what the leader knows of it: whether
-it votes, and how many log entries it is behind.
+For a node that is not live, it shows the reason and, as reported by the leader, whether it votes
+and by how many log entries it lags.
 
   $ holdfast node status
   $ holdfast node status -http-addr 127.0.0.2:8500 -json
@@ -38,7 +38,7 @@ that are shown is not live.`,
 		var t command.Target
 		t.Define(env, flags)
 		asJSON := flags.Bool("json", false, "print JSON")
-		check := flags.Bool("check", false, "fail if a node that is shown is not live")
+		check := flags.Bool("check", false, "fail if a listed node is not live")
 		return func(ctx context.Context, args []string) error {
 			cfg, err := t.Config()
 			if err != nil {

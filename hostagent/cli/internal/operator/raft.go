@@ -23,13 +23,13 @@ var removePeerCommand = command.Command{
 	Help: `Removes a permanently lost server from every partition, or only from the one that -partition names.
 It is refused if the remaining servers have no quorum, and for a leader: run transfer-leader first.
 
-The engine of a removed server exits, and its store cannot rejoin. Servers that Terraform
-or a file of holdfast cluster names are removed there, with their machines and disks.
+The engine of a removed server exits, and its store cannot rejoin. If Terraform or
+holdfast cluster manages the server, remove it there, which also removes its machine and disks.
 
   $ holdfast operator raft list-peers
   $ holdfast operator raft remove-peer -id c`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		s := newServerCall(env, flags, "`ID` of the server, or the name of its node; needed")
+		s := newServerCall(env, flags, "`ID` of the server, or the name of its node (required)")
 		flags.Lookup("partition").Usage = "`name` of the partition (default: all partitions)"
 		return func(ctx context.Context, args []string) error {
 			if *s.id == "" {
@@ -56,7 +56,7 @@ leader_placement is changed.
   $ holdfast operator raft transfer-leader
   $ holdfast operator raft transfer-leader -id b -partition default`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		s := newServerCall(env, flags, "`ID` of the server that is to lead, or the name of its node")
+		s := newServerCall(env, flags, "`ID` of the new leader, or the name of its node")
 		return func(ctx context.Context, args []string) error {
 			if err := command.NoArgs(args); err != nil {
 				return err
@@ -240,7 +240,7 @@ func (s *serverCall) groups(ctx context.Context, partition string) ([]raftGroup,
 var listPeersCommand = command.Command{
 	Synopsis: "List the raft peers of a partition",
 	Usage:    "[options]",
-	Help: `Shows the servers as the node that answers knows them, leader or not.
+	Help: `Lists the raft peers as known to the queried node, even if it is not the leader.
 
   $ holdfast operator raft list-peers
   $ holdfast operator raft list-peers -partition p2 -json`,
@@ -248,7 +248,7 @@ var listPeersCommand = command.Command{
 		var t command.Target
 		t.Define(env, flags)
 		t.DefinePartition(flags)
-		flags.Bool("stale", false, "for scripts that give it to Consul: any node answers in any case, also without a leader")
+		flags.Bool("stale", false, "ignored, for compatibility with Consul: any node responds, even without a leader")
 		asJSON := flags.Bool("json", false, "print JSON")
 		return func(ctx context.Context, args []string) error {
 			if err := command.NoArgs(args); err != nil {

@@ -27,7 +27,8 @@ var operatorRecoverCommand = command.Command{
 	Usage:    "[options]",
 	Help: `Restores a quorum from the surviving servers. Start all of them, then run this command once, as root,
 on one of them. It lists the servers that respond, asks for confirmation, and restarts the local
-engine. The survivors continue from the most complete log among them.
+engine. The survivors continue from the most complete log among them. All partitions are recovered,
+unless -partition names one.
 
   $ sudo holdfast operator recover
 
@@ -38,8 +39,9 @@ replacements as usual, for example with terraform apply.`,
 		r := recovery{}
 		r.Define(env, flags)
 		r.DefinePartition(flags)
-		flags.StringVar(&r.socket, "agent-socket", units.DefaultSocket, "`path` of the agent's socket, for the restart of its engine")
-		flags.BoolVar(&r.approved, "auto-approve", false, "do not ask")
+		flags.Lookup("partition").Usage = "`name` of the partition (default: all partitions)"
+		flags.StringVar(&r.socket, "agent-socket", units.DefaultSocket, "`path` of the agent's socket, used to restart the engine")
+		flags.BoolVar(&r.approved, "auto-approve", false, "skip the confirmation")
 		return func(ctx context.Context, args []string) error {
 			if err := command.NoArgs(args); err != nil {
 				return err

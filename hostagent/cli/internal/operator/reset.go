@@ -27,22 +27,23 @@ import (
 var operatorResetCommand = command.Command{
 	Synopsis: "Reset a server with a corrupt log and rejoin the cluster",
 	Usage:    "-http-addr OTHER [options] PATH",
-	Help: `For one server whose engine does not start any more, since its log or its identity is damaged, while the others
-go on. Run it as root on its machine, with the directory of its store and the address of another server. It puts
-the directory aside and has the server join the cluster as a new one: it gets the data from the others, and
-votes once it has it.
+	Help: `Resets a server whose engine cannot start because its log or identity is corrupt, while the others
+keep serving. Run it as root on that machine, with the store's directory and the address of another
+server. It renames the directory, and the server rejoins as a new member, replicates the data, and
+then becomes a voter.
 
-  $ sudo holdfast operator reset-server -http-addr 10.0.0.2:8500 /srv/holdfast/data1/store
+  $ sudo holdfast operator reset-server -http-addr https://10.0.0.2:8501 -ca-file ca.crt \
+      -client-cert client.root.crt -client-key client.root.key /srv/holdfast/data1/store
 
 It also repairs a server that is quarantined because its data differs from the majority. Stop its engine first.
 
-It is refused while an engine has the store open, and where the others have no leader: then see holdfast operator
-recover. What was put aside is yours to remove when the server votes again.`,
+It is refused while an engine has the store open, or if the others have no leader: in that case, see
+holdfast operator recover. Delete the renamed directory once the server votes again.`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		r := reset{}
 		r.Define(env, flags)
-		flags.StringVar(&r.dir, "dir", units.DefaultDir, "the agent's `directory`, where the node has one")
-		flags.BoolVar(&r.approved, "auto-approve", false, "do not ask")
+		flags.StringVar(&r.dir, "dir", units.DefaultDir, "the agent's `directory`, if the node has an agent")
+		flags.BoolVar(&r.approved, "auto-approve", false, "skip the confirmation")
 		return func(ctx context.Context, args []string) error {
 			if len(args) != 1 || !filepath.IsAbs(args[0]) {
 				return command.Usage("one PATH is needed, from / on: the directory of the store")

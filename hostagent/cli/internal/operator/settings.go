@@ -14,8 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 )
 
-const settingsHelp = `Read and change the settings of a cluster. They are replicated and take effect at
-once, on every node.
+const settingsHelp = `Read and change cluster settings. They are replicated, and take effect on every node without a
+restart.
 
   $ holdfast settings get
   $ holdfast settings set storage.max_sync_duration 40s`
@@ -23,7 +23,7 @@ once, on every node.
 var settingsGetCommand = command.Command{
 	Synopsis: "Show cluster settings",
 	Usage:    "[options] [NAME]",
-	Help: `Shows all settings with the values in force, or the value of one.
+	Help: `Shows the current value of one setting, or of all settings.
 
   $ holdfast settings get
   $ holdfast settings get storage.max_sync_duration`,
@@ -77,15 +77,15 @@ func settingsGet(ctx context.Context, t *command.Target, args []string, asJSON b
 var settingsSetCommand = command.Command{
 	Synopsis: "Change a cluster setting",
 	Usage:    "[options] NAME VALUE | -default NAME",
-	Help: `Changes one setting, or with -default takes it back to its default. A setting that
-Terraform's settings map names belongs to Terraform: its next plan shows the difference.
+	Help: `Changes a setting, or resets it with -default. If Terraform's settings map manages it, the next plan
+shows the change as drift.
 
   $ holdfast settings set storage.max_sync_duration 40s
   $ holdfast settings set -default storage.max_sync_duration`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
-		reset := flags.Bool("default", false, "take the setting back to its default")
+		reset := flags.Bool("default", false, "reset the setting to its default")
 		return func(ctx context.Context, args []string) error { return settingsSet(ctx, &t, args, *reset) }
 	},
 }
