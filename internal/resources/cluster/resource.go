@@ -62,7 +62,7 @@ func (r *Resource) Configure(_ context.Context, req resource.ConfigureRequest, r
 // IdentitySchema implements resource.ResourceWithIdentity.
 func (r *Resource) IdentitySchema(_ context.Context, _ resource.IdentitySchemaRequest, resp *resource.IdentitySchemaResponse) {
 	resp.IdentitySchema = identityschema.Schema{Attributes: map[string]identityschema.Attribute{
-		"location": identityschema.StringAttribute{RequiredForImport: true, Description: "Where the cluster is: " + spec.LocationForm + "."},
+		"location": identityschema.StringAttribute{RequiredForImport: true, Description: "Location of the cluster: " + spec.LocationForm + "."},
 	}}
 }
 

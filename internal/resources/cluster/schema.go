@@ -34,23 +34,25 @@ func (r *Resource) Schema(ctx context.Context, _ resource.SchemaRequest, resp *r
 func clusterSchema(ctx context.Context) schema.Schema {
 	s := schema.Schema{
 		MarkdownDescription: "A replicated, strongly consistent key-value cluster: its nodes with their disks, host agents, engines and settings.\n\n" +
-			"Every plan observes each node. If somebody changed one, `effective` shows both values, and the next apply restores the node.",
+			"Every plan checks each node for drift. If a node has drifted, `effective` shows both values, and the next apply restores " +
+			"the node.",
 		Attributes: map[string]schema.Attribute{
 			"name": schema.StringAttribute{
 				Required: true,
-				MarkdownDescription: "Name of the cluster: letters, digits and dashes, 63 at most, with a letter or digit at both ends. " +
-					"Every store carries it. It cannot be changed while the cluster exists.",
+				MarkdownDescription: "Name of the cluster: up to 63 letters, digits and dashes, starting and ending with a letter or digit. It is recorded in " +
+					"every store, and cannot be changed after creation.",
 				Validators: []validator.String{clusterName()},
 			},
 			"local": schema.SingleNestedAttribute{
 				Optional: true,
-				MarkdownDescription: "The cluster runs on this machine: each node has an address of its own in 127.0.0.0/8 and is a pair of processes, agent and engine. " +
-					"As root, each node has disks of its own, which are loop devices over sparse files; otherwise, they are directories. Exactly one of `local`, `ssh` and `gce`.",
+				MarkdownDescription: "Run the cluster on this machine. Each node is an agent and an engine process with its own address in 127.0.0.0/8. As " +
+					"root, its disks are loop devices backed by sparse files; otherwise they are directories. Set exactly one of `local`, " +
+					"`ssh` and `gce`.",
 				Attributes: map[string]schema.Attribute{
 					"directory": schema.StringAttribute{
 						Required: true,
-						MarkdownDescription: "Absolute path of the directory that holds everything of the cluster; `abspath(\".holdfast\")` makes a relative one absolute. " +
-							"It is made if it does not exist, and a destroy removes it, unless it has other files. One directory holds one cluster. It cannot be changed while the cluster exists.",
+						MarkdownDescription: "Absolute path of the directory for all files of one cluster, such as `abspath(\".holdfast\")`. It is created if necessary, " +
+							"and removed on destroy unless it contains other files. It cannot be changed after creation.",
 						Validators: []validator.String{absolutePath()},
 					},
 				},
@@ -59,50 +61,55 @@ func clusterSchema(ctx context.Context) schema.Schema {
 			"gce": gceAttribute(),
 			"nodes": schema.MapNestedAttribute{
 				Required: true,
-				MarkdownDescription: "The nodes, keyed by name (a DNS label in lower case). " +
-					"An odd number of voters is best: an even one survives no more failures than one fewer. Nodes can be added to an existing cluster and removed, in an apply each.",
+				MarkdownDescription: "The nodes, keyed by name (a lowercase DNS label). Use an odd number of voters: an even number does not increase failure " +
+					"tolerance. Add and remove nodes in separate applies.",
 				Validators:   []validator.Map{mapvalidator.KeysAre(nodeName())},
 				NestedObject: schema.NestedAttributeObject{Attributes: nodeAttributes()},
 			},
-			"ports": object("Ports of every node, Consul's by default. Except for `dns`, they cannot be changed while the cluster exists.", map[string]schema.Attribute{
+			"ports": object("Ports of every node, Consul's by default. Only `dns` can be changed after creation.", map[string]schema.Attribute{
 				"server": portAttribute(8300, "Port of the server RPC: raft and forwarding between nodes."),
-				"http":   portAttribute(8500, "Port of the HTTP API. Where there are certificates it is on each node's loopback alone."),
-				"https":  portAttribute(8501, "Port of the HTTP API over TLS, where there are certificates."),
+				"http":   portAttribute(8500, "Port of the HTTP API. With TLS, it listens on loopback only."),
+				"https":  portAttribute(8501, "Port of the HTTPS API, if TLS is enabled."),
 				"dns": schema.Int64Attribute{Optional: true, Validators: []validator.Int64{int64validator.Between(1, 65535)},
 					MarkdownDescription: "Port on which every node serves DNS on loopback, such as `8600`. At least `1024`. By default, DNS is disabled. A change restarts the engines one at a time."},
 			}),
 			"http_hosts": schema.ListAttribute{
 				ElementType: types.StringType, Optional: true,
-				MarkdownDescription: "Host names that clients may use for the plain HTTP API, such as that of a proxy or a tunnel. IP addresses, `localhost` and the loopback names in a node's `/etc/hosts` always work, " +
-					"and over TLS every name of the certificate. Other names are refused, which keeps out pages of other sites that point a name of their own at the API (DNS rebinding). `*` allows every name. A change restarts the engines one at a time.",
+				MarkdownDescription: "Host names that clients may use for the plain HTTP API, such as that of a proxy or tunnel. IP addresses, `localhost` and " +
+					"the loopback names in a node's `/etc/hosts` are always allowed, as is every name in the certificate over TLS. Other " +
+					"names are rejected to prevent DNS rebinding. `*` allows every name. A change causes a rolling restart.",
 				Validators: []validator.List{listvalidator.SizeAtLeast(1), listvalidator.ValueStringsAre(httpHost())},
 			},
 			"stores": schema.ListNestedAttribute{
 				Optional: true, Computed: true,
-				MarkdownDescription: "The stores of each node. Each is a directory on a data disk of its own and holds one partition; the first holds the partition `default`. Default: one store.",
-				Validators:          []validator.List{listvalidator.SizeAtLeast(1)},
-				NestedObject:        schema.NestedAttributeObject{Attributes: storeAttributes()},
-				Default:             listdefault.StaticValue(oneStore()),
+				MarkdownDescription: "The stores of each node. Each is a directory on its own data disk and holds one partition; the first holds the partition " +
+					"`default`. Default: one store.",
+				Validators:   []validator.List{listvalidator.SizeAtLeast(1)},
+				NestedObject: schema.NestedAttributeObject{Attributes: storeAttributes()},
+				Default:      listdefault.StaticValue(oneStore()),
 			},
-			"side_disk":     object("The small disk that the log writes to while the data disk hangs, with `wal_failover.mode = \"side-disk\"`. It is made and mounted in every mode.", sideAttributes()),
+			"side_disk": object("The small disk that takes the log's writes while the data disk stalls, with `wal_failover.mode = \"side-disk\"`. It is "+
+				"created and mounted in every mode.", sideAttributes()),
 			"raft_logstore": logStoreAttribute(),
-			"wal_failover": object("What a raft log does while its disk hangs: it writes to another disk, and returns to its own once that is healthy.", map[string]schema.Attribute{
+			"wal_failover": object("Failover of the raft log: while its disk stalls, the log writes to another disk, and fails back when its own is healthy "+
+				"again.", map[string]schema.Attribute{
 				"mode": schema.StringAttribute{
 					Optional: true, Computed: true, Default: stringdefault.StaticString(spec.Disabled),
-					MarkdownDescription: "`side-disk`: the log writes to the side disk; for nodes with one store. `among-stores`: the log of each store writes to the next store; for nodes with two or more. `disabled`, the default: writes wait for the disk. " +
-						"A change restarts the engines one at a time; what a log wrote to its previous side is drained first. " +
-						"To turn failover off and on without a restart, see `settings`.",
+					MarkdownDescription: "`side-disk`: fail over to the side disk; for nodes with one store. `among-stores`: each store's log fails over to the " +
+						"next store; for nodes with two or more. `disabled` (the default): writes wait for the disk. A change causes a rolling " +
+						"restart, and first drains the previous failover directory. To toggle failover without a restart, see `settings`.",
 					Validators: []validator.String{oneOf(agentapi.Modes...)},
 				},
 			}),
 			"settings": schema.MapAttribute{
 				ElementType: types.StringType, Optional: true,
-				MarkdownDescription: "Cluster settings by name, replicated and changed while the cluster runs. This map is the whole list: the next plan shows a setting that somebody else changed, and the next apply restores it. " +
-					"A setting that is not in the map has its default; those of ACLs stay as they are, and are not left out again. " + settingsList() + " A threshold above `storage.max_sync_duration` turns failover off without a restart; a lower one turns it on again.",
+				MarkdownDescription: "Cluster settings by name. They are replicated and change without a restart. The map is authoritative: a setting changed " +
+					"outside Terraform shows as drift, and the next apply restores it. An omitted setting has its default, except that " +
+					"omitted ACL settings keep their values. Once set, an ACL setting cannot be removed from the map. " + settingsList() + " A threshold above `storage.max_sync_duration` turns failover off without a restart; a lower one turns it on again.",
 				Validators: []validator.Map{settingsValidator{}},
 			},
 			"backup": backupAttribute(),
-			"log": object("The engines' log.", map[string]schema.Attribute{
+			"log": object("Logging configuration of the engines.", map[string]schema.Attribute{
 				"level": schema.StringAttribute{
 					Optional: true, Computed: true, Default: stringdefault.StaticString("info"),
 					MarkdownDescription: "`trace`, `debug`, `info`, `warn` or `error`. Takes effect without a restart. Default `info`.",
@@ -110,10 +117,10 @@ func clusterSchema(ctx context.Context) schema.Schema {
 				},
 				"buffering": bufferingAttribute(),
 			}),
-			"server": object("Consul's rules for whether a node leaves the cluster when it is told to stop.", map[string]schema.Attribute{
-				"leave_on_terminate":      boolAttribute(false, "Leave the cluster on SIGTERM; otherwise the node stays a member and comes back."),
+			"server": object("Whether a node leaves the cluster when it receives a stop signal, as in Consul.", map[string]schema.Attribute{
+				"leave_on_terminate":      boolAttribute(false, "Leave the cluster on SIGTERM. Otherwise the node remains a member."),
 				"skip_leave_on_interrupt": boolAttribute(true, "Do not leave the cluster on SIGINT."),
-				"rejoin_after_leave":      boolAttribute(true, "Join again at the start after a leave."),
+				"rejoin_after_leave":      boolAttribute(true, "Rejoin the cluster at startup after leaving it."),
 			}),
 			"gossip_key":       gossipKeyAttribute(),
 			"tls":              tlsAttribute(),
@@ -121,18 +128,22 @@ func clusterSchema(ctx context.Context) schema.Schema {
 			"provision":        provisionAttribute(),
 			"deletion_protection": schema.BoolAttribute{
 				Optional: true, Computed: true, Default: booldefault.StaticBool(true),
-				MarkdownDescription: "While `true`, the default, a plan or apply that would destroy the cluster is an error. It is stored with the cluster and holds for every Terraform state. To destroy the cluster with all its data, set `false`, apply, then destroy.",
+				MarkdownDescription: "While `true` (the default), a plan or apply that would destroy the cluster fails. It is stored in the cluster and " +
+					"applies to every Terraform state. To destroy the cluster and all its data, set `false`, apply, then destroy.",
 			},
 			"binary": schema.StringAttribute{
 				Optional: true,
-				MarkdownDescription: "Path of the `holdfast` binary for agents and engines. Default: the provider's `binary`, `HOLDFAST_BINARY`, one beside the provider, one on `PATH`. " +
-					"If it is another one than that on the machines, the next plan says so, and the apply restarts the agents, and then the engines one at a time. " +
-					"An engine that does not come up well gets its previous program again, and the apply ends there. With `local`, the program is replaced by the next apply that changes something else.",
+				MarkdownDescription: "Path of the `holdfast` binary for agents and engines. Default: the provider's `binary`, then `HOLDFAST_BINARY`, the " +
+					"provider's directory and `PATH`. If it differs from the installed binary, the plan shows an upgrade, which restarts the " +
+					"agents and then the engines one at a time. An engine that does not become healthy is rolled back, and the apply stops. " +
+					"With `local`, the binary is replaced by the next apply that changes something else.",
 			},
 			"restore_from": schema.StringAttribute{
 				Optional: true,
-				MarkdownDescription: "The data of a new cluster: a backup destination (`gs://`, `s3://` or `file://`), from which a server restores the newest intact backup, or the path of a snapshot where Terraform runs. " +
-					"The cluster accepts no clients until the restore is complete, and the next apply resumes an interrupted one. Existing keys are never replaced. See [disaster recovery](../guides/backup.md#disaster-recovery).",
+				MarkdownDescription: "The data of a new cluster: a backup destination (`gs://`, `s3://` or `file://`), from which a server restores the newest " +
+					"intact backup, or the path of a snapshot where Terraform runs. The cluster accepts no clients until the restore is " +
+					"complete, and the next apply resumes an interrupted one. Existing keys are never replaced. See [disaster " +
+					"recovery](../guides/disaster-recovery.md).",
 				Validators: []validator.String{stringvalidator.LengthAtLeast(1)},
 			},
 			"restore_identity": restoreIdentityAttribute(),
@@ -142,15 +153,16 @@ func clusterSchema(ctx context.Context) schema.Schema {
 			},
 			"rollout": schema.SingleNestedAttribute{
 				Optional:            true,
-				MarkdownDescription: "How a new version comes onto the nodes.",
+				MarkdownDescription: "How a new version is rolled out.",
 				Attributes: map[string]schema.Attribute{
-					"keep_level": boolAttribute(false, "Do not write formats that the previous version cannot read, so that you can go back to it. Otherwise an apply allows them once all engines know them."),
+					"keep_level": boolAttribute(false, "Keep writing only formats that the previous version can read, so that you can roll back. Otherwise an apply enables new "+
+						"formats once all engines support them."),
 				},
 			},
 			"timeouts": timeouts.Attributes(ctx, timeouts.Opts{
-				Create: true, CreateDescription: "How long creating the cluster may take, until it has a leader. Default `10m`, with `ssh` and `gce` `30m`.",
-				Update: true, UpdateDescription: "How long changing the cluster may take, including restarts. Default `30m`.",
-				Delete: true, DeleteDescription: "How long destroying the cluster may take. Default `10m`.",
+				Create: true, CreateDescription: "Timeout for creating the cluster, until it has a leader. Default `10m`, or `30m` with `ssh` and `gce`.",
+				Update: true, UpdateDescription: "Timeout for updating the cluster, including restarts. Default `30m`.",
+				Delete: true, DeleteDescription: "Timeout for destroying the cluster. Default `10m`.",
 			}),
 		},
 	}
@@ -164,8 +176,9 @@ func nodeAttributes() map[string]schema.Attribute {
 	all := map[string]schema.Attribute{
 		"server": schema.BoolAttribute{
 			Optional: true,
-			MarkdownDescription: "Whether the node is a server. `false` makes it a client: it has the HTTP API and passes requests on to the servers, holds no data, has no vote, and gets no disks. " +
-				"The cluster can do without it at any time. Default `true`. To change it, remove the node, and add it anew in another apply.",
+			MarkdownDescription: "Whether the node is a server. `false` creates a client node, which serves the HTTP API by forwarding requests to the " +
+				"servers. It has no data, vote or disks, and its failure does not affect the cluster. Default `true`. To change it, " +
+				"remove the node and add it again in a separate apply.",
 		},
 		"voter": schema.BoolAttribute{
 			Optional: true, Computed: true, Default: booldefault.StaticBool(true), PlanModifiers: []planmodifier.Bool{clientsVote{}},
@@ -180,9 +193,10 @@ func nodeAttributes() map[string]schema.Attribute {
 		},
 		"replace_store": schema.StringAttribute{
 			Optional: true,
-			MarkdownDescription: "ID of a damaged store of this node that may be replaced by an empty one. A plan names it, if the engine does not start for it. " +
-				"The store is put aside, and the server joins the cluster anew and copies the data from the others: one server in an apply, and only while the others are a majority with all data. " +
-				"The new store has another ID, so this does nothing more once it is done, and can be removed.",
+			MarkdownDescription: "ID of a corrupt store on this node that may be replaced with an empty one. The plan reports the ID if the store prevents " +
+				"the engine from starting. The store is renamed, and the server rejoins and replicates the data from the others. This is " +
+				"limited to one server per apply, and requires the others to be a quorum with all data. The new store has a different " +
+				"ID, so the attribute has no further effect and can be removed.",
 			Validators: []validator.String{validate.NotEmpty()},
 		},
 	}
@@ -194,22 +208,23 @@ func nodeAttributes() map[string]schema.Attribute {
 func sideAttributes() map[string]schema.Attribute {
 	all := deviceAttributes()
 	maps.Copy(all, cloudDiskAttributes())
-	all["size_gb"] = sizeOf(spec.MinSideDiskGB, "Size in GiB, at least 25. With `local`, the file is sparse, and the size cannot be changed while the cluster exists. "+
-		"With `ssh`, it is the minimum size of the disk. With `gce`, the disk has this size and can be made larger; its IOPS and throughput have to be at least a tenth of the data disk's. Default `25`.", sideDiskSize{})
+	all["size_gb"] = sizeOf(spec.MinSideDiskGB, "Size in GiB, at least 25. With `local`, the file is sparse and cannot be resized. With `ssh`, this is the minimum size "+
+		"of the disk. With `gce`, this is the provisioned size, which can be increased; IOPS and throughput must be at least a "+
+		"tenth of the data disk's. Default `25`.", sideDiskSize{})
 	return all
 }
 
 func storeAttributes() map[string]schema.Attribute {
 	return map[string]schema.Attribute{
-		"disk": object("The data disk below the store.", dataDiskAttributes()),
+		"disk": object("The data disk of the store.", dataDiskAttributes()),
 		"filesystem": schema.StringAttribute{
 			Optional: true, Computed: true, Default: stringdefault.StaticString(spec.Ext4),
-			MarkdownDescription: "`ext4` (the default) or `xfs`. It cannot be changed while the cluster exists.",
+			MarkdownDescription: "`ext4` (the default) or `xfs`. It cannot be changed after creation.",
 			Validators:          []validator.String{oneOf(spec.Ext4, spec.XFS)},
 		},
 		"attrs": schema.ListAttribute{
 			ElementType: types.StringType, Optional: true,
-			MarkdownDescription: "Words that describe the store, `ssd` for example. A change restarts the engines one at a time.",
+			MarkdownDescription: "Labels that describe the store, such as `ssd`. A change causes a rolling restart.",
 			Validators:          []validator.List{listvalidator.ValueStringsAre(word())},
 		},
 	}
@@ -218,7 +233,8 @@ func storeAttributes() map[string]schema.Attribute {
 func dataDiskAttributes() map[string]schema.Attribute {
 	all := deviceAttributes()
 	maps.Copy(all, cloudDiskAttributes())
-	all["size_gb"] = sizeOf(10, "Size in GiB. With `local`, the file is sparse, and the size cannot be changed while the cluster exists. "+
-		"With `ssh`, it is the minimum size of the disk; if the disk was made larger, the file system grows with it. With `gce`, the disk has this size and can be made larger while it is in use. Default `10`.", int64validator.Between(1, 64<<10))
+	all["size_gb"] = sizeOf(10, "Size in GiB. With `local`, the file is sparse and cannot be resized. With `ssh`, this is the minimum size of the disk; "+
+		"if the disk grows, the file system is extended. With `gce`, this is the provisioned size, which can be increased online. "+
+		"Default `10`.", int64validator.Between(1, 64<<10))
 	return all
 }

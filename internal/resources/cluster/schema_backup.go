@@ -27,36 +27,37 @@ import (
 func backupAttribute() schema.Attribute {
 	return schema.SingleNestedAttribute{
 		Optional: true,
-		MarkdownDescription: "Back the cluster up at intervals: the leader saves all keys, reads each file back, and removes old ones. By default there are no backups. " +
-			"Changes take effect without a restart, but for a `file://` directory on whole machines. " +
-			"Credentials are on the machines and never in the state: see [Saving and restoring data](../guides/backup.md#credentials).",
+		MarkdownDescription: "Scheduled backups: the leader saves a snapshot, verifies it, and deletes old ones. Disabled by default. Changes need no " +
+			"restart, except for a `file://` directory on dedicated hosts. [Credentials](../guides/backup.md#credentials) are on the " +
+			"machines and never in state.",
 		Attributes: map[string]schema.Attribute{
 			"destination": schema.StringAttribute{
 				Required: true,
-				MarkdownDescription: "`s3://BUCKET/PREFIX?region=REGION`, `s3://BUCKET/PREFIX?endpoint=https://HOST:PORT` for another server that speaks S3, `gs://BUCKET/PREFIX`, " +
-					"or `file:///DIRECTORY`, which every node needs to have, on a disk that is not its own.",
+				MarkdownDescription: "`s3://BUCKET/PREFIX?region=REGION`, `s3://BUCKET/PREFIX?endpoint=https://HOST:PORT` for an S3-compatible server, " +
+					"`gs://BUCKET/PREFIX`, or `file:///DIRECTORY`. The directory must exist on every node, on external storage.",
 				Validators: []validator.String{backupValue(func(b *options.Backup, v string) { b.Destination = v })},
 			},
 			"interval": schema.StringAttribute{
 				Optional: true, Computed: true, Default: stringdefault.StaticString(options.DefaultBackupInterval),
-				MarkdownDescription: fmt.Sprintf("Time between two backups, a minute or more. Default `%s`.", options.DefaultBackupInterval),
+				MarkdownDescription: fmt.Sprintf("Interval between backups, at least one minute. Default `%s`.", options.DefaultBackupInterval),
 				Validators:          []validator.String{backupValue(func(b *options.Backup, v string) { b.Interval = v })},
 			},
 			"retain_count": schema.Int64Attribute{
 				Optional: true, Computed: true, Default: int64default.StaticInt64(options.DefaultRetainCount),
-				MarkdownDescription: fmt.Sprintf("How many of the newest backups are kept. Default `%d`.", options.DefaultRetainCount),
+				MarkdownDescription: fmt.Sprintf("Number of most recent backups to keep. Default `%d`.", options.DefaultRetainCount),
 				Validators:          []validator.Int64{int64validator.AtLeast(1)},
 			},
 			"retain_age": schema.StringAttribute{
 				Optional:            true,
-				MarkdownDescription: "Older backups are kept too while they are younger than this: `720h` are 30 days.",
+				MarkdownDescription: "Also keep backups younger than this, such as `720h` (30 days).",
 				Validators:          []validator.String{backupValue(func(b *options.Backup, v string) { b.RetainAge = v })},
 			},
 			"recipients": env.RecipientsAttribute("Encrypt backups to these [age](../guides/backup.md#encryption) public keys. Any one of their identities can restore them. By default backups are not encrypted."),
 			"credentials_file": schema.StringAttribute{
-				Optional:            true,
-				MarkdownDescription: "Path of a file on every node that has the credentials for the destination. By default the machine's own service account is used, or the engine's environment.",
-				Validators:          []validator.String{backupValue(func(b *options.Backup, v string) { b.CredentialsFile = v })},
+				Optional: true,
+				MarkdownDescription: "Path of a file on every node with the credentials for the destination. Default: the machine's service account, or the " +
+					"engine's environment.",
+				Validators: []validator.String{backupValue(func(b *options.Backup, v string) { b.CredentialsFile = v })},
 			},
 		},
 	}

@@ -12,15 +12,18 @@ func computedAttributes() map[string]schema.Attribute {
 	return map[string]schema.Attribute{
 		"id": schema.StringAttribute{
 			Computed:            true,
-			MarkdownDescription: "UUID of the cluster, made once. No store of another cluster is ever opened.",
+			MarkdownDescription: "UUID of the cluster, generated at creation. An engine never opens a store of another cluster.",
 		},
 		"location": schema.StringAttribute{
-			Computed:            true,
-			MarkdownDescription: "Place of the cluster, as one string: `local:/srv/orders`, `gce:acme-prod/orders`, `ssh:a=ops@10.0.0.1,b=ops@10.0.0.2`. Use it as the `location` of data sources and keys, and as the ID of `terraform import`.",
+			Computed: true,
+			MarkdownDescription: "Location of the cluster, as one string: `local:/srv/orders`, `gce:acme-prod/orders`, " +
+				"`ssh:a=ops@10.0.0.1,b=ops@10.0.0.2`. Use it as the `location` of data sources and keys, and as the ID of `terraform " +
+				"import`.",
 		},
 		"endpoints": schema.MapAttribute{
 			ElementType: types.StringType, Computed: true,
-			MarkdownDescription: "URL of the HTTP API of each node, by name: `http://127.0.x.y:8500`, or `https://10.0.0.1:8501` for nodes with certificates, where clients need one, too. Any node serves any request. An election changes nothing here.",
+			MarkdownDescription: "URL of each node's HTTP API, by name: `http://127.0.x.y:8500`, or `https://10.0.0.1:8501` with TLS, which requires a " +
+				"client certificate. Any node serves any request, and elections do not change the URLs.",
 		},
 		"ready_nodes": schema.ListAttribute{
 			ElementType: types.StringType, Computed: true,
@@ -28,7 +31,8 @@ func computedAttributes() map[string]schema.Attribute {
 		},
 		"pending": schema.ListAttribute{
 			ElementType: types.StringType, Computed: true,
-			MarkdownDescription: "What an apply would do although nobody changed the configuration, apart from single nodes: `create firewall rule holdfast-orders-nodes`. Empty if there is nothing to do.",
+			MarkdownDescription: "Cluster-wide drift that an apply would repair, such as `create firewall rule holdfast-orders-nodes`. Empty if there is " +
+				"no drift.",
 		},
 		"planned_operations": schema.ListAttribute{
 			ElementType: types.StringType, Computed: true,
@@ -37,8 +41,9 @@ func computedAttributes() map[string]schema.Attribute {
 		},
 		"effective": schema.MapNestedAttribute{
 			Computed: true,
-			MarkdownDescription: "What each node is, as its agent observes it. The plan shows what the configuration asks for, so every difference reads as what is → what will be. " +
-				"What changes by itself (leader, counters, free space) is in the data sources `holdfast_cluster_status` and `holdfast_stores`.",
+			MarkdownDescription: "The state of each node as observed by its agent. The plan shows each difference as observed → configured. For values " +
+				"that change at runtime (leader, counters, free space), use the data sources `holdfast_cluster_status` and " +
+				"`holdfast_stores`.",
 			NestedObject: schema.NestedAttributeObject{Attributes: effectiveAttributes()},
 		},
 	}
@@ -47,12 +52,13 @@ func computedAttributes() map[string]schema.Attribute {
 func effectiveAttributes() map[string]schema.Attribute {
 	return map[string]schema.Attribute{
 		"agent": schema.StringAttribute{Computed: true,
-			MarkdownDescription: "`running`, or `unreachable` if no agent answered; the node's other values are then the last ones observed."},
+			MarkdownDescription: "`running`, or `unreachable` if no agent responded; the node's other values are then the last ones observed."},
 		"agent_version": schema.StringAttribute{Computed: true, MarkdownDescription: "Version of the host agent."},
 		"engine": schema.StringAttribute{Computed: true,
-			MarkdownDescription: "`running`, `starting`, `unresponsive` (an apply restarts it), `stopped` (somebody asked for it), `failed` (it exited and is started again), `held` (killed, held in the kernel by a disk) or `none`."},
+			MarkdownDescription: "`running`, `starting`, `unresponsive` (an apply restarts it), `stopped` (by an operator), `failed` (exited, and being " +
+				"restarted), `held` (killed, but blocked in the kernel by a disk) or `none`."},
 		"raft_logstore": effectiveLogStore(),
-		"wal_failover": schema.SingleNestedAttribute{Computed: true, MarkdownDescription: "Failover of the node's logs. Whether a side is healthy or in use changes by itself, and is in `holdfast_stores`.",
+		"wal_failover": schema.SingleNestedAttribute{Computed: true, MarkdownDescription: "Failover configuration of the node's logs. For the current failover state, see `holdfast_stores`.",
 			Attributes: map[string]schema.Attribute{
 				"mode": schema.StringAttribute{Computed: true, MarkdownDescription: "The mode that the engine runs with."},
 				"sides": schema.ListAttribute{ElementType: types.StringType, Computed: true,
@@ -63,11 +69,14 @@ func effectiveAttributes() map[string]schema.Attribute {
 		"side_disk": schema.SingleNestedAttribute{Computed: true, MarkdownDescription: "The node's side disk.",
 			Attributes: directoryAttributes("the side")},
 		"spec_differences": schema.ListAttribute{ElementType: types.StringType, Computed: true,
-			MarkdownDescription: "Every other attribute of the node's spec that differs from the configuration: `log.level: debug → info`. Empty on a node that nobody changed."},
+			MarkdownDescription: "Other attributes of the node's spec that differ from the configuration, such as `log.level: debug → info`. Empty if " +
+				"there is no drift."},
 		"pending": schema.ListAttribute{ElementType: types.StringType, Computed: true,
-			MarkdownDescription: "What an apply would do on the machine although nobody changed the configuration: `disks: grow the ext4 of /dev/sdb from 10G to 12G`, `gce: start machine orders-b`, `local: its side disk is lost: a blank one is made`, or restore a unit, a file or a mount. Empty if there is nothing to do."},
+			MarkdownDescription: "Drift on the machine that an apply would repair: `disks: grow the ext4 of /dev/sdb from 10G to 12G`, `gce: start machine " +
+				"orders-b`, `local: its side disk is lost: a blank one is made`, or a changed unit, file or mount. Empty if there is no " +
+				"drift."},
 		"restart_required": schema.ListAttribute{ElementType: types.StringType, Computed: true,
-			MarkdownDescription: "Attributes for which the engine has to restart, each with the value that it runs with and the wanted one: `domain: example → consul`."},
+			MarkdownDescription: "Attributes that require an engine restart, with the running and the desired value: `domain: example → consul`."},
 		"overridden": schema.ListNestedAttribute{Computed: true,
 			MarkdownDescription: "Attributes that a systemd drop-in overrides. An apply does not repair them, and the plan warns. Null if there are none.",
 			NestedObject: schema.NestedAttributeObject{Attributes: map[string]schema.Attribute{
@@ -82,7 +91,7 @@ func effectiveAttributes() map[string]schema.Attribute {
 func directoryAttributes(of string) map[string]schema.Attribute {
 	return map[string]schema.Attribute{
 		"path":       schema.StringAttribute{Computed: true, MarkdownDescription: "Directory of " + of + "."},
-		"device":     schema.StringAttribute{Computed: true, MarkdownDescription: "Block device of its file system; empty if that has none."},
+		"device":     schema.StringAttribute{Computed: true, MarkdownDescription: "Block device of its file system, or empty."},
 		"size_bytes": schema.Int64Attribute{Computed: true, MarkdownDescription: "Size of its file system in bytes."},
 	}
 }

@@ -27,13 +27,14 @@ func bufferingAttribute() schema.Attribute {
 	d := agentapi.DefaultBuffering
 	return schema.SingleNestedAttribute{
 		Optional: true,
-		MarkdownDescription: "Write the log to buffered files, with CockroachDB's options. The files are in `logs/` of the node's directory and are rotated by size; " +
-			"`engine.log` keeps warnings and errors. By default, everything goes to `engine.log`. Either way no log call waits for a disk, and a change takes effect without a restart. " +
-			"A disk that takes no write for `HOLDFAST_LOG_MAX_SYNC_DURATION` (`20s`; `40s` with failover on) ends the engine.",
+		MarkdownDescription: "Write logs to buffered files, with CockroachDB's options. The files are in `logs/` in the node's directory and are " +
+			"rotated by size; `engine.log` keeps warnings and errors. By default, everything goes to `engine.log`. Logging never " +
+			"blocks on a disk, and a change needs no restart. The engine exits if a write stalls for `HOLDFAST_LOG_MAX_SYNC_DURATION` " +
+			"(`20s`, or `40s` with failover).",
 		Attributes: map[string]schema.Attribute{
-			"max_staleness":      text(d.MaxStaleness, "Age at which the oldest line is written, as Go writes durations.", validate.Duration()),
-			"flush_trigger_size": text(d.FlushTriggerSize, "Size at which lines are written: `256KiB`, `1MB`.", size()),
-			"max_buffer_size":    text(d.MaxBufferSize, "Size beyond which the oldest lines are dropped and counted, while the disk hangs.", size()),
+			"max_staleness":      text(d.MaxStaleness, "Maximum time that a line stays in the buffer, as a Go duration.", validate.Duration()),
+			"flush_trigger_size": text(d.FlushTriggerSize, "Buffer size that triggers a flush, such as `256KiB` or `1MB`.", size()),
+			"max_buffer_size":    text(d.MaxBufferSize, "Maximum buffer size. While the disk stalls, the oldest lines beyond it are dropped and counted.", size()),
 		},
 		Validators: []validator.Object{bufferSizes{}},
 	}

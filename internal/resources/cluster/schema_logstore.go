@@ -18,12 +18,13 @@ import (
 )
 
 const (
-	backendText = "Backend of the raft log: `wal` (raft-wal) or `boltdb` (raft-boltdb). A change converts the logs that exist, one node at a time, while the others serve."
-	cacheText   = "Read every log entry from disk instead of keeping the latest in memory. For tests of disks."
+	backendText = "Backend of the raft log: `wal` (raft-wal) or `boltdb` (raft-boltdb). A change converts existing logs, one node at a " +
+		"time, while the others serve."
+	cacheText   = "Read every log entry from disk instead of caching the most recent ones. Use it to test disks."
 	segmentText = "Size in MiB of a segment of the write-ahead log, 1 to 1024. A change applies to new segments."
-	freelist    = "Do not write BoltDB's free list with every commit: faster writes and a slower start."
+	freelist    = "Do not sync BoltDB's freelist on every commit. Writes are faster and startup is slower."
 	verifyText  = "The leader writes checksums of log ranges, and every server verifies its own copy. Reports are in the engines' logs and in `/_status/stores`. Enable it on all nodes, as a leader without it writes no checksums."
-	intervalTxt = "Time between two checksums, as Go writes durations: `60s`, `5m`."
+	intervalTxt = "Interval between checksums, as a Go duration such as `60s` or `5m`."
 )
 
 // logStoreAttribute is raft_logstore of the cluster: what is left out is the default.
@@ -60,7 +61,7 @@ func logStoreAttribute() schema.Attribute {
 func logStoreOverride() schema.Attribute {
 	return schema.SingleNestedAttribute{
 		Optional:            true,
-		MarkdownDescription: "Overrides the cluster's `raft_logstore` on this node, for a canary. What is left out is inherited.",
+		MarkdownDescription: "Overrides the cluster's `raft_logstore` on this node, for a canary. Omitted attributes are inherited.",
 		Attributes: map[string]schema.Attribute{
 			"backend": schema.StringAttribute{Optional: true, MarkdownDescription: backendText,
 				Validators: []validator.String{oneOf(agentapi.Backends...)}},
@@ -97,7 +98,7 @@ func effectiveLogStore() schema.Attribute {
 	}
 	attributes := map[string]schema.Attribute{
 		"backend":            text("Backend of the log on the node's disk: `wal` or `boltdb`."),
-		"configured_backend": text("Backend that the node is configured with. An existing log stays in its own until an apply converts it."),
+		"configured_backend": text("Configured backend of the node. An existing log keeps its backend until an apply converts it."),
 	}
 	maps.Copy(attributes, map[string]schema.Attribute{
 		"disable_log_cache": flag(cacheText),

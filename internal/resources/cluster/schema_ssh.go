@@ -19,10 +19,11 @@ import (
 func sshAttribute() schema.Attribute {
 	return schema.SingleNestedAttribute{
 		Optional: true,
-		MarkdownDescription: "The cluster runs on machines that exist already, one per node, over SSH: `nodes.NAME.address`. They run Linux with systemd; the user is root or may use sudo without a password. " +
-			"Keys and known hosts are in the provider's `ssh`. Exactly one of `local`, `ssh` and `gce`.",
+		MarkdownDescription: "Run the cluster on existing machines over SSH, one per node (`nodes.NAME.address`). They must run Linux with systemd, " +
+			"and the user must be root or have passwordless sudo. Configure keys and known hosts in the provider's `ssh`. Set exactly " +
+			"one of `local`, `ssh` and `gce`.",
 		Attributes: map[string]schema.Attribute{
-			"user": schema.StringAttribute{Optional: true, MarkdownDescription: "User to log in as, for nodes that name none.", Validators: []validator.String{validate.User()}},
+			"user": schema.StringAttribute{Optional: true, MarkdownDescription: "Default SSH user of the nodes.", Validators: []validator.String{validate.User()}},
 			"port": portAttribute(22, "Port of the SSH servers."),
 		},
 	}
@@ -33,14 +34,15 @@ func machineAttributes() map[string]schema.Attribute {
 	return map[string]schema.Attribute{
 		"address": schema.StringAttribute{
 			Optional: true,
-			MarkdownDescription: "Name or IP address of the machine, where Terraform logs in. With `ssh`, every node has one. " +
-				"It can be changed in place: each machine has on record which node it is, and a machine that is not this node is refused.",
+			MarkdownDescription: "Host name or IP address that Terraform connects to. Required with `ssh`. It can be changed in place: each machine " +
+				"records its node identity, and a machine that is not this node is rejected.",
 			Validators: []validator.String{address()},
 		},
 		"cluster_address": schema.StringAttribute{
 			Optional: true,
-			MarkdownDescription: "IP address that the node listens on, for the other nodes and for clients. Default: `address`, if that is an IP address. With `gce`: a fixed internal address; by default, the node keeps the one that it gets. " +
-				"With `ssh` it can be changed for one node in an apply, which restarts the engine of that node. With `gce` it cannot be changed yet.",
+			MarkdownDescription: "IP address that the node listens on, for other nodes and clients. Default: `address`, if that is an IP address. With " +
+				"`ssh`, it can be changed for one node per apply, which restarts that engine. With `gce`, it is a static internal address " +
+				"that cannot be changed yet; by default, the node keeps the address that it is assigned.",
 			Validators: []validator.String{clusterAddress()},
 		},
 		"port": schema.Int64Attribute{Optional: true, MarkdownDescription: "Port of this machine's SSH server. Default: `ssh.port`.",
@@ -48,8 +50,8 @@ func machineAttributes() map[string]schema.Attribute {
 		"user": schema.StringAttribute{Optional: true, MarkdownDescription: "User on this machine. Default: `ssh.user`.", Validators: []validator.String{validate.User()}},
 		"host_keys": schema.ListAttribute{
 			ElementType: types.StringType, Optional: true,
-			MarkdownDescription: "The machine's host key: a line of `known_hosts` or of `ssh_host_*_key.pub`, or a fingerprint `SHA256:…`. With several, the machine may show any of them. " +
-				"Default: what the provider's `known_hosts_file` says.",
+			MarkdownDescription: "The machine's host keys, each a line of `known_hosts` or `ssh_host_*_key.pub`, or a `SHA256:…` fingerprint. The machine " +
+				"may present any of them. Default: the keys in the provider's `known_hosts_file`.",
 			Validators: []validator.List{listvalidator.SizeAtLeast(1), listvalidator.ValueStringsAre(hostKey())},
 		},
 		"stores": schema.ListNestedAttribute{
@@ -73,10 +75,11 @@ func deviceAttributes() map[string]schema.Attribute {
 	return map[string]schema.Attribute{
 		"match": schema.SingleNestedAttribute{
 			Optional: true,
-			MarkdownDescription: "With `ssh`: which device it is. Everything given has to match, and only one device may. Default: the only blank disk that is large enough and that no other `match` names. " +
-				"A disk that holds the store already is recognized, whatever its name is now. `holdfast devices` on the machine lists its disks.",
+			MarkdownDescription: "With `ssh`: selects the device. Exactly one device must match all specified attributes. Default: the only blank disk " +
+				"that is large enough and that no other `match` selects. A disk that already holds the store is recognized even if its " +
+				"name changed. Run `holdfast devices` on the machine to list its disks.",
 			Attributes: map[string]schema.Attribute{
-				"name":       text("The kernel's name: `nvme1n1`, `sdb`. It may change with a restart, so prefer one of the others."),
+				"name":       text("Kernel device name, such as `nvme1n1` or `sdb`. It can change on reboot, so prefer another attribute."),
 				"serial":     text("Serial number."),
 				"wwn":        text("World wide name."),
 				"by_id":      text("Name of the disk's link in `/dev/disk/by-id`."),
@@ -85,8 +88,8 @@ func deviceAttributes() map[string]schema.Attribute {
 		},
 		"wipe": schema.SingleNestedAttribute{
 			Optional: true,
-			MarkdownDescription: "With `ssh`: the file system on the device that may be destroyed, as `blkid` names it. Without it, only a blank disk is formatted. " +
-				"Remove it once the cluster exists.",
+			MarkdownDescription: "With `ssh`: the file system on the device that may be destroyed, as reported by `blkid`. Without it, only a blank disk " +
+				"is formatted. Remove it once the cluster exists.",
 			Attributes: map[string]schema.Attribute{
 				"type": schema.StringAttribute{Required: true, MarkdownDescription: "Type of that file system: `ext4`, `xfs` …", Validators: []validator.String{validate.NotEmpty()}},
 				"uuid": schema.StringAttribute{Required: true, MarkdownDescription: "UUID of that file system.", Validators: []validator.String{validate.NotEmpty()}},
@@ -99,26 +102,30 @@ func deviceAttributes() map[string]schema.Attribute {
 func tlsAttribute() schema.Attribute {
 	return schema.SingleNestedAttribute{
 		Optional: true,
-		MarkdownDescription: "The cluster's certificates. Unless `ca_certificates` is set, the nodes issue them: the CA key is only on the servers' boot and data disks, and a node's own key never leaves it. " +
-			"Nodes with other addresses than loopback always have certificates, also without this block. With `local` there are none.",
+		MarkdownDescription: "TLS configuration. Unless `ca_certificates` is set, the nodes issue the certificates: the CA key exists only on the " +
+			"servers' boot and data disks, and a node's key never leaves it. Nodes with non-loopback addresses always use TLS, even " +
+			"without this block. `local` clusters do not use TLS.",
 		Attributes: map[string]schema.Attribute{
 			"hosts": schema.ListAttribute{ElementType: types.StringType, Optional: true,
-				MarkdownDescription: "More names and addresses for the certificate of every node, such as those of a load balancer. It always has the node's name, its `cluster_address` and loopback.",
-				Validators:          []validator.List{listvalidator.ValueStringsAre(tlsHost())}},
+				MarkdownDescription: "Additional names and addresses for every node certificate, such as those of a load balancer. The node's name, its " +
+					"`cluster_address` and loopback are always included.",
+				Validators: []validator.List{listvalidator.ValueStringsAre(tlsHost())}},
 			"certificate_rotation": schema.StringAttribute{Optional: true,
 				MarkdownDescription: "Arbitrary string. When it changes, every node gets a new key and certificate, or those in `tls_certificates`. Engines reload them without a restart."},
 			"ca_certificates": schema.StringAttribute{Optional: true,
 				MarkdownDescription: "Certificates of your own CA, in PEM. Requires `tls_certificates`. Setting or changing it causes no restart, but it cannot be removed again. See [TLS and certificates](../guides/tls.md#in-terraform)."},
 			"ca_rotation": schema.StringAttribute{Optional: true,
-				MarkdownDescription: "Any word. When it changes, the cluster gets a new CA, and every node a certificate of it, while the cluster serves. Clients need the new `ca.crt` and new certificates afterwards; to give them theirs first, use `holdfast tls rotate -ca -hold`."},
+				MarkdownDescription: "Arbitrary string. A change rotates the CA and reissues every node certificate without downtime. Clients then need the " +
+					"new `ca.crt` and new certificates; to distribute those first, use `holdfast tls rotate -ca -hold`."},
 		},
 	}
 }
 
 // provisionAttribute is provision: what is done on machines before disks and engines.
 func provisionAttribute() schema.Attribute {
-	return steps.OnNodes("With `ssh` and `gce`: steps that run on the machines as root, in this order, before disks and engines. Each machine records them: " +
-		"a step runs again when it was edited, and when somebody changed the file that it wrote. Steps have to be idempotent. Plan and state contain them, so put secrets into `provision_secrets`.")
+	return steps.OnNodes("With `ssh` and `gce`: steps that run on the machines as root, in order, before disks and engines are set up. Each " +
+		"machine records them, and a step runs again if it was edited or the file that it wrote was modified. Steps must be " +
+		"idempotent. They are stored in plan and state, so put secrets in `provision_secrets`.")
 }
 
 // secretsAttributes are provision_secrets and its version.
@@ -126,12 +133,13 @@ func secretsAttributes() map[string]schema.Attribute {
 	return map[string]schema.Attribute{
 		"provision_secrets": schema.MapAttribute{
 			ElementType: types.StringType, Optional: true, Sensitive: true, WriteOnly: true,
-			MarkdownDescription: "Secrets of the provisioning steps by name; steps refer to them in `secret_env` and `secret_vars`. They are in no plan and no state, are sent to the agents with every apply, and are stored on no machine. " +
-				"Values may be ephemeral. Needs Terraform 1.11 or OpenTofu 1.11. Terraform cannot see that a secret changed: change `provision_secrets_version` with it.",
+			MarkdownDescription: "Secrets for the provisioning steps, by name, referenced in `secret_env` and `secret_vars`. They are sent to the agents " +
+				"on every apply, are never stored in plan, state or on a machine, and may be ephemeral. Requires Terraform 1.11 or " +
+				"OpenTofu 1.11. Terraform cannot detect a change, so also change `provision_secrets_version`.",
 		},
 		"provision_secrets_version": schema.StringAttribute{
 			Optional:            true,
-			MarkdownDescription: "Any word or number. Change it when only secrets changed, so that there is something to apply. Steps whose secrets differ run again.",
+			MarkdownDescription: "Arbitrary string or number. Change it to trigger an apply when only secrets changed. Steps whose secrets changed run again.",
 		},
 	}
 }

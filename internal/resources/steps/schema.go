@@ -24,8 +24,8 @@ func OnNodes(text string) schema.Attribute {
 		return schema.ListAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: s}
 	}
 	return attribute(text, map[string]schema.Attribute{
-		"only":   names("Nodes that the step is for. Default: all."),
-		"except": names("Nodes that the step is not for."),
+		"only":   names("Nodes on which the step runs. Default: all."),
+		"except": names("Nodes on which the step does not run."),
 	})
 }
 
@@ -37,22 +37,22 @@ func attribute(of string, more map[string]schema.Attribute) schema.Attribute {
 		return schema.MapAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: s}
 	}
 	attributes := map[string]schema.Attribute{
-		"name":         schema.StringAttribute{Required: true, MarkdownDescription: "Name of the step: letters, digits, dots, dashes, underscores. It identifies the step: under another name, it is a new one."},
-		"pause_before": text("Time to wait before the step, as Go writes durations.", validate.Duration()),
-		"timeout":      text("How long one attempt may take. Default `5m`.", validate.Duration()),
-		"retries":      schema.Int64Attribute{Optional: true, MarkdownDescription: "Number of further attempts after one that failed. Default `0`."},
-		"backoff":      text("Time before the first further attempt; it doubles each time, up to a minute. Default `1s`.", validate.Duration()),
-		"then":         text("`all`: whenever this step runs, all later ones do."),
+		"name":         schema.StringAttribute{Required: true, MarkdownDescription: "Name of the step: letters, digits, dots, dashes and underscores. A renamed step counts as a new step."},
+		"pause_before": text("Time to wait before the step, as a Go duration.", validate.Duration()),
+		"timeout":      text("Timeout of each attempt. Default `5m`.", validate.Duration()),
+		"retries":      schema.Int64Attribute{Optional: true, MarkdownDescription: "Number of retries after a failure. Default `0`."},
+		"backoff":      text("Delay before the first retry. It doubles with each retry, up to a minute. Default `1s`.", validate.Duration()),
+		"then":         text("`all`: whenever this step runs, all later steps also run."),
 		"file": schema.SingleNestedAttribute{
 			Optional: true, MarkdownDescription: "A file with this content. Exactly one of `file` and `shell`.",
 			Attributes: map[string]schema.Attribute{
-				"path":        schema.StringAttribute{Required: true, MarkdownDescription: "Absolute path. Missing parent directories are made."},
+				"path":        schema.StringAttribute{Required: true, MarkdownDescription: "Absolute path. Missing parent directories are created."},
 				"content":     text("Content of the file, unless there is a `template`."),
 				"template":    text("Content as a Go template, with the variables as `{{.name}}`."),
 				"vars":        values("Variables of the template."),
-				"secret_vars": values("Variables that are secrets: names in `provision_secrets`, by name of the variable."),
-				"owner":       text("Name or number of its owner. Default: root."),
-				"group":       text("Name or number of its group. Default: root's."),
+				"secret_vars": values("Secret template variables: maps each variable to a name in `provision_secrets`."),
+				"owner":       text("Name or UID of the file's owner. Default: root."),
+				"group":       text("Name or GID of the file's group. Default: root's group."),
 				"mode":        text("Permissions, octal. Default `0644`, with secrets `0600`.", validate.FileMode()),
 			},
 		},
@@ -61,11 +61,11 @@ func attribute(of string, more map[string]schema.Attribute) schema.Attribute {
 			Attributes: map[string]schema.Attribute{
 				"inline":           schema.ListAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: "List of commands. Exactly one of `inline` and `script`."},
 				"script":           text("A whole script."),
-				"env":              values("Environment of the commands, beside PATH, LANG, HOME, USER, HOLDFAST_NODE and HOLDFAST_STEP."),
-				"secret_env":       values("Environment variables that are secrets: names in `provision_secrets`, by name of the variable."),
+				"env":              values("Environment of the commands, in addition to PATH, LANG, HOME, USER, HOLDFAST_NODE and HOLDFAST_STEP."),
+				"secret_env":       values("Secret environment variables: maps each variable to a name in `provision_secrets`."),
 				"user":             text("User that runs them. Default: root."),
 				"dir":              text("Working directory. Default `/`."),
-				"valid_exit_codes": schema.ListAttribute{ElementType: types.Int64Type, Optional: true, MarkdownDescription: "Exit codes that mean success. Default: 0 alone."},
+				"valid_exit_codes": schema.ListAttribute{ElementType: types.Int64Type, Optional: true, MarkdownDescription: "Exit codes that mean success. Default: only 0."},
 			},
 		},
 	}
