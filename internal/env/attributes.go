@@ -27,9 +27,9 @@ type LocalObject struct {
 const (
 	LocalText     = "The cluster on this machine: `holdfast_cluster.NAME.local`."
 	DirectoryText = "Absolute path of the cluster's directory."
-	LocationText  = "Where the cluster is, on this machine or over SSH: `holdfast_cluster.NAME.location`. Instead of `local`."
-	IDText        = "UUID that the cluster must have: `holdfast_cluster.NAME.id`. With it, Terraform makes the cluster before it asks, and no other cluster is ever taken for it."
-	TokenText     = "The environment has the token for a cluster with ACLs, in `HOLDFAST_HTTP_TOKEN` or in the file of `HOLDFAST_HTTP_TOKEN_FILE`."
+	LocationText  = "Location of the cluster, local or over SSH: `holdfast_cluster.NAME.location`. An alternative to `local`."
+	IDText        = "UUID that the cluster must have: `holdfast_cluster.NAME.id`. The reference makes Terraform create the cluster first, and any other cluster is rejected."
+	TokenText     = "The ACL token is read from `HOLDFAST_HTTP_TOKEN`, or from the file in `HOLDFAST_HTTP_TOKEN_FILE`."
 )
 
 // LocalAttribute is the attribute local of a data source.

@@ -45,14 +45,15 @@ func gceAttribute() schema.Attribute {
 	keys := []path.Expression{path.MatchRoot("gce").AtName("credentials"), path.MatchRoot("gce").AtName("credentials_file")}
 	return schema.SingleNestedAttribute{
 		Optional: true,
-		MarkdownDescription: "Access to Compute Engine, for clusters with `gce`. None of it is in a state, and all of it may be ephemeral. Default credentials: `" + credentialsVariable + "` " +
-			"(the JSON itself, or its file), then what Google's libraries find: `GOOGLE_APPLICATION_CREDENTIALS`, `gcloud auth application-default login`, the machine's own service account.",
+		MarkdownDescription: "Compute Engine access, for clusters with `gce`. These values are never stored in state and may be ephemeral. Default " +
+			"credentials: `" + credentialsVariable + "` (JSON or a file path), then Application Default Credentials: `GOOGLE_APPLICATION_CREDENTIALS`, `gcloud auth " +
+			"application-default login`, or the machine's service account.",
 		Attributes: map[string]schema.Attribute{
-			"credentials": schema.StringAttribute{Optional: true, Sensitive: true, MarkdownDescription: "The credentials themselves, in JSON, such as a service account's key.",
+			"credentials": schema.StringAttribute{Optional: true, Sensitive: true, MarkdownDescription: "Credentials in JSON, such as a service account key.",
 				Validators: []validator.String{stringvalidator.ConflictsWith(keys[1])}},
-			"credentials_file": schema.StringAttribute{Optional: true, MarkdownDescription: "File of the credentials; `~/` is the home directory.",
+			"credentials_file": schema.StringAttribute{Optional: true, MarkdownDescription: "Path of the credentials file; `~/` expands to the home directory.",
 				Validators: []validator.String{stringvalidator.ConflictsWith(keys[0])}},
-			"endpoint": schema.StringAttribute{Optional: true, MarkdownDescription: "Another endpoint than Google's, for an emulator. Without credentials, it is used without logging in. Default: `" + endpointVariable + "`."},
+			"endpoint": schema.StringAttribute{Optional: true, MarkdownDescription: "Custom API endpoint, such as an emulator. Without credentials, requests to it are unauthenticated. Default: `" + endpointVariable + "`."},
 		},
 	}
 }

@@ -78,8 +78,8 @@ func (p *holdfast) Schema(_ context.Context, _ provider.SchemaRequest, resp *pro
 		Attributes: map[string]schema.Attribute{
 			"binary": schema.StringAttribute{
 				Optional: true,
-				MarkdownDescription: "Path of the `holdfast` binary that machines shall run: agent, engine and command line in one. " +
-					"Default: `HOLDFAST_BINARY`, one beside the provider's executable, one on `PATH`.",
+				MarkdownDescription: "Path of the `holdfast` binary to install on machines. It contains the host agent, the engine and the CLI. Default: " +
+					"`HOLDFAST_BINARY`, then the provider's directory, then `PATH`.",
 			},
 			"ssh": sshAttribute(),
 			"gce": gceAttribute(),

@@ -60,20 +60,24 @@ func sshAttribute() schema.Attribute {
 	keys := []path.Expression{path.MatchRoot("ssh").AtName("private_key"), path.MatchRoot("ssh").AtName("private_key_file"), path.MatchRoot("ssh").AtName("agent_socket")}
 	return schema.SingleNestedAttribute{
 		Optional: true,
-		MarkdownDescription: "How Terraform logs in to machines, for clusters with `ssh` and `gce`. None of it is in a state, and all of it may be ephemeral. Default key: " +
-			"`HOLDFAST_SSH_PRIVATE_KEY` (the key itself), then what `ssh` shows: the keys of the ssh-agent at `SSH_AUTH_SOCK`, and those in `~/.ssh`.",
+		MarkdownDescription: "SSH connection settings, for clusters with `ssh` or `gce`. These values are never stored in state and may be ephemeral. " +
+			"Default key: the contents of `HOLDFAST_SSH_PRIVATE_KEY`, then the keys of the ssh-agent at `SSH_AUTH_SOCK` and those in " +
+			"`~/.ssh`.",
 		Attributes: map[string]schema.Attribute{
-			"private_key": schema.StringAttribute{Optional: true, Sensitive: true, MarkdownDescription: "The private key itself, in PEM form.",
+			"private_key": schema.StringAttribute{Optional: true, Sensitive: true, MarkdownDescription: "Private key in PEM format.",
 				Validators: []validator.String{stringvalidator.ConflictsWith(keys[1], keys[2])}},
-			"private_key_file": schema.StringAttribute{Optional: true, MarkdownDescription: "File of the private key; `~/` is the home directory. A public key stands for the one in the ssh-agent that belongs to it. A certificate beside it (`FILE-cert.pub`) is shown, too.",
+			"private_key_file": schema.StringAttribute{Optional: true, MarkdownDescription: "Path of the private key; `~/` expands to the home directory. A public key selects the matching key in the ssh-agent. A " +
+				"certificate next to it (`FILE-cert.pub`) is also presented.",
 				Validators: []validator.String{stringvalidator.ConflictsWith(keys[0], keys[2])}},
-			"private_key_passphrase": schema.StringAttribute{Optional: true, Sensitive: true, MarkdownDescription: "Passphrase that opens the private key."},
-			"agent_socket": schema.StringAttribute{Optional: true, MarkdownDescription: "Socket of an ssh-agent, whose keys are all tried.",
+			"private_key_passphrase": schema.StringAttribute{Optional: true, Sensitive: true, MarkdownDescription: "Passphrase of the private key."},
+			"agent_socket": schema.StringAttribute{Optional: true, MarkdownDescription: "Socket of an ssh-agent. All of its keys are tried.",
 				Validators: []validator.String{stringvalidator.ConflictsWith(keys[0], keys[1])}},
 			"known_hosts_file": schema.StringAttribute{Optional: true,
-				MarkdownDescription: "File with the host keys of machines that have no `host_keys` of their own; several with spaces between. Default: those of `ssh`, `~/.ssh/known_hosts` first."},
+				MarkdownDescription: "Known hosts file for machines without `host_keys`; separate several with spaces. Default: the files that `ssh` uses, " +
+					"`~/.ssh/known_hosts` first."},
 			"record_host_keys": schema.BoolAttribute{Optional: true,
-				MarkdownDescription: "Add the host key of an unknown machine to that file, the first of several. **Whoever answers at the first contact is trusted** and pinned from then on. A machine that shows another key than the pinned one is always refused. Default `false`.",
+				MarkdownDescription: "Add the host key of an unknown machine to the first known hosts file. **The host that responds to the first connection " +
+					"is trusted**, and its key is pinned. A machine that presents a different key is always rejected. Default `false`.",
 			},
 			"jump": schema.ListNestedAttribute{
 				Optional: true, MarkdownDescription: "Jump hosts to connect through, in order.",
@@ -83,11 +87,11 @@ func sshAttribute() schema.Attribute {
 					"port":    schema.Int64Attribute{Optional: true, MarkdownDescription: "Port. Default `22`.", Validators: []validator.Int64{int64validator.Between(1, 65535)}},
 					"host_keys": schema.ListAttribute{ElementType: types.StringType, Optional: true, Validators: []validator.List{listvalidator.SizeAtLeast(1)},
 						MarkdownDescription: "Host keys of the jump host. Default: those in `known_hosts_file`."},
-					"private_key_file": schema.StringAttribute{Optional: true, MarkdownDescription: "As `private_key_file` of the machines, for the jump host. Default: the key for all machines."},
+					"private_key_file": schema.StringAttribute{Optional: true, MarkdownDescription: "Path of the private key for the jump host, like `private_key_file`. Default: the key for the machines."},
 				}},
 			},
 			"boot_timeout": schema.StringAttribute{Optional: true,
-				MarkdownDescription: "How long an apply waits for a machine that does not answer, as it may be starting; as Go writes durations. Default `2m`.",
+				MarkdownDescription: "How long an apply waits for a machine that may still be booting, as a Go duration. Default `2m`.",
 				Validators:          []validator.String{positiveDuration{}}},
 		},
 	}

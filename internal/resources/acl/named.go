@@ -40,10 +40,10 @@ var nameRE = regexp.MustCompile(`^[A-Za-z0-9_-]{1,128}$`)
 func namedAttributes(what string, own map[string]schema.Attribute) map[string]schema.Attribute {
 	own["id"] = schema.StringAttribute{Computed: true, MarkdownDescription: "ID of the " + what + ".", PlanModifiers: []planmodifier.String{stringplanmodifier.UseStateForUnknown()}}
 	own["name"] = schema.StringAttribute{
-		Required: true, MarkdownDescription: "Name of the " + what + ": letters, digits, `-` and `_`, 128 at most. It can be changed; tokens keep the " + what + ".",
+		Required: true, MarkdownDescription: "Name of the " + what + ": up to 128 letters, digits, `-` and `_`. It can be changed; tokens keep the " + what + ".",
 		Validators: []validator.String{stringvalidator.RegexMatches(nameRE, "has to be of letters, digits, - and _, 128 of them at most")},
 	}
-	own["description"] = schema.StringAttribute{Optional: true, Computed: true, Default: stringdefault.StaticString(""), MarkdownDescription: "What it is for."}
+	own["description"] = schema.StringAttribute{Optional: true, Computed: true, Default: stringdefault.StaticString(""), MarkdownDescription: "Human-readable description."}
 	return attributes(own)
 }
 

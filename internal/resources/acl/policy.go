@@ -56,12 +56,13 @@ func (r *Policy) Metadata(_ context.Context, req resource.MetadataRequest, resp 
 // Schema implements resource.Resource.
 func (r *Policy) Schema(_ context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
 	resp.Schema = schema.Schema{
-		MarkdownDescription: "Rules that say what somebody may do in a cluster with ACLs, as in Consul. Tokens have them.",
+		MarkdownDescription: "An ACL policy: a named set of rules that grants permissions to tokens, as in Consul.",
 		Attributes: namedAttributes("policy", map[string]schema.Attribute{
 			"rules": schema.StringAttribute{
 				Required: true, Validators: []validator.String{rules{}},
-				MarkdownDescription: "Rules in HCL or JSON, for `key`, `session`, `service`, `node`, `agent`, `event` and `query`, each also with `_prefix`, and for `acl`, `operator` and `keyring`. " +
-					"What no rule is about is allowed or denied by the cluster's setting `acl.default_policy`. [Which request needs what](../reference/http-api.md#tokens).",
+				MarkdownDescription: "Rules in HCL or JSON, for `key`, `session`, `service`, `node`, `agent`, `event` and `query`, each also with `_prefix`, " +
+					"and for `acl`, `operator` and `keyring`. The cluster setting `acl.default_policy` applies to requests that no rule " +
+					"matches. See the [required permissions](../reference/http-api.md#tokens).",
 			},
 		}),
 	}

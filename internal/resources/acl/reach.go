@@ -42,7 +42,7 @@ type Where struct {
 // attributes are those of Where beside a resource's own.
 func attributes(own map[string]schema.Attribute) map[string]schema.Attribute {
 	own["location"] = schema.StringAttribute{
-		Optional: true, MarkdownDescription: "Where the cluster is: `holdfast_cluster.NAME.location`. Exactly one of `location` and `endpoints`.",
+		Optional: true, MarkdownDescription: "Location of the cluster: `holdfast_cluster.NAME.location`. Set exactly one of `location` and `endpoints`.",
 		Validators: []validator.String{env.LocationValidator(), stringvalidator.ExactlyOneOf(path.MatchRoot("location"), path.MatchRoot("endpoints"))},
 	}
 	const replaced = "Another cluster has policies and tokens of its own."
@@ -56,7 +56,8 @@ func attributes(own map[string]schema.Attribute) map[string]schema.Attribute {
 	}
 	own["endpoints"] = schema.MapAttribute{
 		ElementType: types.StringType, Optional: true, Validators: []validator.Map{mapvalidator.SizeAtLeast(1)},
-		MarkdownDescription: "URLs of nodes' HTTP APIs, by any name, for nodes that Terraform can connect to and that ask for no certificate. " + env.TokenText,
+		MarkdownDescription: "URLs of the nodes' HTTP APIs, keyed by any name. The nodes must be reachable from Terraform and must not require a " +
+			"client certificate. " + env.TokenText,
 	}
 	return own
 }

@@ -28,8 +28,8 @@ type Rights struct {
 
 // rightsAttributes are those of Rights beside a resource's own.
 func rightsAttributes(what string, own map[string]schema.Attribute) map[string]schema.Attribute {
-	own["policies"] = names("Policies, by ID or name. `holdfast_acl_policy.NAME.id` also has a policy made before the " + what + ". `global-management` allows everything.")
-	own["service_identities"] = names("Names of services that the " + what + " may register, and from which it may find others.")
+	own["policies"] = names("Policies, by ID or name. With `holdfast_acl_policy.NAME.id`, the policy is created before the " + what + ". `global-management` grants all permissions.")
+	own["service_identities"] = names("Names of services that the " + what + " may register. Each also allows service discovery.")
 	own["node_identities"] = names("Names of nodes that the " + what + " may register.")
 	return own
 }

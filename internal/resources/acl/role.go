@@ -55,7 +55,7 @@ func (r *Role) Metadata(_ context.Context, req resource.MetadataRequest, resp *r
 // Schema implements resource.Resource.
 func (r *Role) Schema(_ context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
 	resp.Schema = schema.Schema{
-		MarkdownDescription: "What several tokens may do in a cluster with ACLs. A change of the role changes all of them at once.",
+		MarkdownDescription: "An ACL role: a set of permissions that several tokens share. A change applies to all of them.",
 		Attributes:          namedAttributes("role", rightsAttributes("role", map[string]schema.Attribute{})),
 	}
 }

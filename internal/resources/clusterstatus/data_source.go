@@ -81,8 +81,9 @@ func (d *DataSource) Schema(_ context.Context, _ datasource.SchemaRequest, resp 
 		return schema.Int64Attribute{Computed: true, MarkdownDescription: s}
 	}
 	resp.Schema = schema.Schema{
-		MarkdownDescription: "The health of a cluster and the current state of every node: its agent and engine, the leader, and its indexes. " +
-			"All of it changes by itself, so an output of it makes `terraform plan` report a change after an election. It is read before an apply changes the cluster; with `depends_on = [holdfast_cluster.NAME]`, after that.",
+		MarkdownDescription: "The health of a cluster and the current state of every node: agent, engine, leader and indexes. These values change at " +
+			"runtime, so an output that uses them shows a change in `terraform plan` after an election. The data source is read " +
+			"before an apply changes the cluster, or afterwards with `depends_on = [holdfast_cluster.NAME]`.",
 		Attributes: map[string]schema.Attribute{
 			"local":      env.LocalAttribute(),
 			"location":   env.LocationAttribute(),
@@ -105,28 +106,30 @@ func (d *DataSource) Schema(_ context.Context, _ datasource.SchemaRequest, resp 
 				}},
 			},
 			"on_secondary": schema.ListAttribute{ElementType: types.StringType, Computed: true,
-				MarkdownDescription: "Names, in order, of the nodes where a log writes to its side because its disk hangs. Empty if no disk hangs."},
+				MarkdownDescription: "Sorted names of the nodes with a log that has failed over because its disk stalls. Empty if no disk stalls."},
 			"nodes": schema.MapNestedAttribute{
 				Computed: true, MarkdownDescription: "The nodes by name.",
 				NestedObject: schema.NestedAttributeObject{Attributes: map[string]schema.Attribute{
-					"agent":               text("`running` or `unreachable`."),
-					"agent_version":       text("Version of the host agent."),
-					"engine":              text("`running`, `starting`, `unresponsive`, `stopped`, `failed`, `held`, `none`; `unknown` if the agent does not answer."),
-					"engine_version":      text("Version of the engine."),
-					"engine_restarts":     number("How often the engine was started again after it ended by itself, since the agent started."),
-					"last_exit":           text("How the engine's previous process ended, with the end of its log; empty if there was none."),
-					"state":               text("Role in the partition `default`: `Leader`, `Follower`, `Candidate`, `Shutdown` or, without a log yet, `Waiting`; `Client` for a node that is no server; empty if the engine does not answer."),
-					"voter":               schema.BoolAttribute{Computed: true, MarkdownDescription: "Whether the server votes, as its spec says."},
+					"agent":           text("`running` or `unreachable`."),
+					"agent_version":   text("Version of the host agent."),
+					"engine":          text("`running`, `starting`, `unresponsive`, `stopped`, `failed`, `held`, `none`; `unknown` if the agent does not respond."),
+					"engine_version":  text("Version of the engine."),
+					"engine_restarts": number("Number of automatic restarts after unexpected engine exits, since the agent started."),
+					"last_exit":       text("How the previous engine process exited, with its last log lines; empty if no process has exited."),
+					"state": text("Role in the partition `default`: `Leader`, `Follower`, `Candidate`, `Shutdown` or, without a log yet, `Waiting`; " +
+						"`Client` for a client node; empty if the engine does not respond."),
+					"voter":               schema.BoolAttribute{Computed: true, MarkdownDescription: "Whether the server is a voter in its spec."},
 					"address":             text("Address of the server RPC, host:port."),
 					"http_address":        text("Address of the HTTP API, host:port."),
-					"term":                number("Raft's term as the node knows it."),
+					"term":                number("Current raft term of the node."),
 					"commit_index":        number("Last raft entry that the node knows to be committed."),
 					"applied_index":       number("Last raft entry that the node has applied."),
-					"keys":                number("Keys in the partition `default` as the node has them."),
-					"on_secondary":        schema.ListAttribute{ElementType: types.StringType, Computed: true, MarkdownDescription: "Directories of the stores whose log writes to its side because the store's disk hangs. `holdfast_stores` says more."},
-					"certificate_expires": text("When the node's certificate expires, in RFC 3339; empty if it has none. The agent renews it before."),
-					"ca_expires":          text("When the newest CA that the node trusts expires, in RFC 3339; empty if it has none. Change the cluster's `tls.ca_rotation` to replace it."),
-					"problems":            schema.ListAttribute{ElementType: types.StringType, Computed: true, MarkdownDescription: "The `findings` about this node, without their remedies. Empty on a healthy node."},
+					"keys":                number("Number of keys in the node's copy of the partition `default`."),
+					"on_secondary":        schema.ListAttribute{ElementType: types.StringType, Computed: true, MarkdownDescription: "Directories of the stores whose log has failed over because their disk stalls. See `holdfast_stores` for details."},
+					"certificate_expires": text("Expiry time of the node's certificate, in RFC 3339; empty without TLS. The agent renews the certificate before it expires."),
+					"ca_expires": text("Expiry time of the newest CA that the node trusts, in RFC 3339; empty without TLS. Change the cluster's " +
+						"`tls.ca_rotation` to rotate it."),
+					"problems": schema.ListAttribute{ElementType: types.StringType, Computed: true, MarkdownDescription: "The `findings` about this node, without their remedies. Empty on a healthy node."},
 				}},
 			},
 		},

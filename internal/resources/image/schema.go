@@ -45,42 +45,51 @@ func (r *Resource) Schema(ctx context.Context, _ resource.SchemaRequest, resp *r
 		return schema.MapAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: s}
 	}
 	attributes := map[string]schema.Attribute{
-		"project": schema.StringAttribute{Required: true, MarkdownDescription: "Project of the image. Another one makes another image.",
+		"project": schema.StringAttribute{Required: true, MarkdownDescription: "Project of the image. A change builds a new image.",
 			Validators: []validator.String{validate.Project()}, PlanModifiers: []planmodifier.String{stringplanmodifier.RequiresReplace()}},
-		"name": schema.StringAttribute{Required: true, MarkdownDescription: "Beginning of the image's name, 52 characters at most; the rest identifies the content. It has to be unique among the `holdfast_image` of a project, as left-over machines are found by it.",
+		"name": schema.StringAttribute{Required: true, MarkdownDescription: "Prefix of the image's name, up to 52 characters; the suffix identifies the content. It must be unique among the " +
+			"`holdfast_image` resources of a project, because it identifies leftover build machines.",
 			Validators: []validator.String{validate.CloudName("name of an image")}},
-		"source_image": withDefault(defaultSource, "Path of the image, or of the family, to start from: Linux with systemd and Google's guest agent, which boots by UEFI. Another path makes another image. A newer image of the family does not: see `triggers`.", validate.NotEmpty()),
-		"disk_gb": schema.Int64Attribute{Optional: true, MarkdownDescription: "Size of the image in GB. Default: that of the source. Another size makes another image.",
+		"source_image": withDefault(defaultSource, "Path of the base image or image family: Linux with systemd, Google's guest agent and UEFI boot. A change builds a new "+
+			"image. A newer image in the family does not: see `triggers`.", validate.NotEmpty()),
+		"disk_gb": schema.Int64Attribute{Optional: true, MarkdownDescription: "Size of the image in GB. Default: that of the source. A change builds a new image.",
 			Validators: []validator.Int64{int64validator.Between(minDiskGB, maxDiskGB)}},
-		"provision": steps.Attribute("Steps that run on the machine as root, in this order, after agent and engine were installed. Any change of them makes another image. Plan and state contain them, so put secrets into `provision_secrets`."),
+		"provision": steps.Attribute("Steps that run on the build machine as root, in order, after the agent and engine are installed. Any change builds a new " +
+			"image. Steps are stored in plan and state, so put secrets in `provision_secrets`."),
 		"provision_secrets": schema.MapAttribute{ElementType: types.StringType, Optional: true, Sensitive: true, WriteOnly: true,
-			MarkdownDescription: "Secrets of the steps by name; steps refer to them in `secret_env` and `secret_vars`. They are in no plan, state or process list, but what a step writes of them into a file is in the image. Values may be ephemeral. A changed secret alone makes no other image: see `triggers`."},
-		"triggers": texts("Any words. When they change, the image is made again. For what Terraform cannot see: a newer image of the source's family, another secret, another `holdfast` binary."),
+			MarkdownDescription: "Secrets for the steps, by name, referenced in `secret_env` and `secret_vars`. They never appear in plan, state or " +
+				"process list, but a secret that a step writes to a file is in the image. Values may be ephemeral. Changing only a secret " +
+				"does not build a new image: see `triggers`."},
+		"triggers": texts("Arbitrary strings that rebuild the image when they change. Use them for changes that Terraform cannot detect: a newer " +
+			"image in the source family, a changed secret, or a new `holdfast` binary."),
 
 		"family": optional("Family of the image. It can be changed in place.", validate.CloudName("family")),
-		"labels": texts("Labels of the image, beside its own, which begin with `holdfast-`. They can be changed in place."),
+		"labels": texts("Additional labels of the image. Its own labels start with `holdfast-`. They can be changed in place."),
 
-		"zone":             schema.StringAttribute{Required: true, MarkdownDescription: "Zone of the build machine, on which the image is made. A change of its zone, or of anything else of the build machine, is for the next image.", Validators: []validator.String{validate.Zone()}},
-		"machine_type":     withDefault(defaultMachine, "Machine type of the build machine.", validate.CloudName("machine type")),
-		"network":          optional("Name or path of the build machine's network. Terraform has to reach port 22 there. Optional if there is a `subnetwork`.", validate.NotEmpty()),
+		"zone":         schema.StringAttribute{Required: true, MarkdownDescription: "Zone of the build machine. Changes to this or any other attribute of the build machine apply to the next build.", Validators: []validator.String{validate.Zone()}},
+		"machine_type": withDefault(defaultMachine, "Machine type of the build machine.", validate.CloudName("machine type")),
+		"network": optional("Name or path of the build machine's network. Terraform must be able to reach port 22 there. Optional if there is a "+
+			"`subnetwork`.", validate.NotEmpty()),
 		"subnetwork":       optional("Subnetwork of the build machine: its name in the zone's region, or its path. Default: the network's own.", validate.NotEmpty()),
-		"boot_disk_type":   optional("Type of the build machine's disk. Default: `pd-balanced`, or `hyperdisk-balanced` if the machine type takes no other.", validate.CloudName("type of a disk")),
+		"boot_disk_type":   optional("Type of the build machine's disk. Default: `pd-balanced`, or `hyperdisk-balanced` if the machine type requires it.", validate.CloudName("type of a disk")),
 		"tags":             schema.ListAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: "Network tags of the build machine, such as one for which a firewall rule opens port 22.", Validators: []validator.List{listvalidator.ValueStringsAre(validate.CloudName("tag"))}},
-		"external_address": schema.BoolAttribute{Optional: true, Computed: true, Default: booldefault.StaticBool(false), MarkdownDescription: "Give the build machine an external address, which Terraform logs in to, and which steps reach the internet from. Default `false`."},
+		"external_address": schema.BoolAttribute{Optional: true, Computed: true, Default: booldefault.StaticBool(false), MarkdownDescription: "Assign the build machine an external address, for Terraform's SSH connection and the steps' internet access. Default `false`."},
 		"user":             withDefault(defaultUser, "User to log in to the build machine as, which the guest agent creates with the provider's key.", validate.User()),
 		"os_login":         schema.BoolAttribute{Optional: true, MarkdownDescription: "Log in to the build machine by OS Login, as `gce.os_login` of `holdfast_cluster` does."},
 
 		"id":            computed("`PROJECT/IMAGE`."),
-		"image_name":    computed("Name of the image. It follows from the content."),
-		"image":         computed("Path of the image, as `gce.image` of `holdfast_cluster` takes it. Known once the image exists."),
-		"made_from":     computed("The image that it was made from; for a family, the one that was the newest."),
-		"binary_sha256": computed("SHA-256 of the `holdfast` binary in it. A cluster whose provider has another one installs that on its machines, whatever is in the image."),
+		"image_name":    computed("Name of the image, derived from its content."),
+		"image":         computed("Path of the image, for `gce.image` of `holdfast_cluster`. Known once the image exists."),
+		"made_from":     computed("The source image; for a family, the newest image at build time."),
+		"binary_sha256": computed("SHA-256 of the `holdfast` binary in the image. If a cluster's provider has a different binary, it installs that one instead."),
 		"timeouts":      timeouts.Attributes(ctx, timeouts.Opts{Create: true, Update: true, Delete: true}),
 	}
 	resp.Schema = schema.Schema{
-		MarkdownDescription: "An image of Compute Engine for a cluster's machines, with agent, engine and whatever else they need. It is made over SSH on a temporary machine, which is deleted afterwards; host keys and machine ID are removed from the image. " +
-			"Machines with such an image need no internet and no steps that install packages.\n\nThe content of an image decides its name, so a plan shows when there will be another one. The machines of a cluster that uses it are then replaced, one at a time, and keep their disks. " +
-			"If an apply is killed, its machine stays; the next apply deletes it.",
+		MarkdownDescription: "A Compute Engine image for a cluster's machines, with the agent, the engine and their dependencies. It is built over SSH " +
+			"on a temporary machine, and its host keys and machine ID are removed. Machines that use it need no internet access and " +
+			"no package installation steps.\n\nThe image's name is derived from its content, so the plan shows when a new one will be " +
+			"built. The machines of a cluster that uses it are then replaced one at a time, and keep their disks. If an apply is " +
+			"killed, the next apply deletes the leftover build machine.",
 		Attributes: attributes,
 	}
 }

@@ -21,24 +21,27 @@ import (
 func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
 	notEmpty := []validator.String{stringvalidator.LengthAtLeast(1)}
 	resp.Schema = schema.Schema{
-		MarkdownDescription: "A file with all keys of a cluster, saved and checked while writes go on, each time that `triggers` change. " +
-			"For a snapshot before a change of the cluster: the cluster `depends_on` it, so that it is saved first.\n\n" +
-			"Without `recipients`, the file is as confidential as the data. It is never deleted by Terraform, also not when the resource is destroyed. For regular backups, let the cluster [back itself up](../guides/backup.md).",
+		MarkdownDescription: "A snapshot file of a cluster, saved and verified without blocking writes whenever `triggers` changes. To save one before " +
+			"the cluster changes, add this resource to the cluster's `depends_on`.\n\nWithout `recipients`, the file is as sensitive " +
+			"as the data. Terraform never deletes it, even on destroy. For regular backups, use [scheduled " +
+			"backups](../guides/backup.md).",
 		Attributes: map[string]schema.Attribute{
 			"location": schema.StringAttribute{
 				Optional: true,
-				MarkdownDescription: env.LocationText + " Write it out: a reference to the cluster would have the cluster changed first. Exactly one of `location` and `endpoints`. " +
-					"While no cluster is there, as in the first apply, nothing is saved, and the apply says so.",
+				MarkdownDescription: env.LocationText + " Use a literal value: with a reference, Terraform would change the cluster first. Set exactly one of `location` and " +
+					"`endpoints`. If the cluster does not exist yet, nothing is saved, and the apply reports that.",
 				Validators: []validator.String{env.LocationValidator(), stringvalidator.ExactlyOneOf(path.MatchRoot("location"), path.MatchRoot("endpoints"))},
 			},
 			"endpoints": schema.MapAttribute{
 				ElementType: types.StringType, Optional: true,
-				MarkdownDescription: "URLs of nodes' HTTP APIs, by any name, for nodes that Terraform can connect to and that ask for no certificate. " + env.TokenText,
-				Validators:          []validator.Map{mapvalidator.SizeAtLeast(1)},
+				MarkdownDescription: "URLs of the nodes' HTTP APIs, keyed by any name. The nodes must be reachable from Terraform and must not require a " +
+					"client certificate. " + env.TokenText,
+				Validators: []validator.Map{mapvalidator.SizeAtLeast(1)},
 			},
 			"file": schema.StringAttribute{
 				Required: true, Validators: notEmpty,
-				MarkdownDescription: "Path of the file, where Terraform runs. A file of that name is replaced once the new one is whole, so put what the triggers say into the name: `\"before-${var.holdfast_version}.snap\"`.",
+				MarkdownDescription: "Path of the file on the machine that runs Terraform. An existing file is replaced once the new one is complete, so " +
+					"include the trigger values in the name: `\"before-${var.holdfast_version}.snap\"`.",
 			},
 			"partition": schema.StringAttribute{
 				Optional: true, Validators: notEmpty, MarkdownDescription: "The one partition to save. Default: all.",
@@ -46,7 +49,7 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 			"recipients": env.RecipientsAttribute("Encrypt the file to these [age](../guides/backup.md#encryption) public keys. No plaintext is written to the disk."),
 			"triggers": schema.MapAttribute{
 				ElementType: types.StringType, Optional: true,
-				MarkdownDescription: "Any values. If one changes, or `file`, `partition` or `recipients`, the next apply saves a new snapshot.",
+				MarkdownDescription: "Arbitrary values. A change to them, or to `file`, `partition` or `recipients`, saves a new snapshot.",
 			},
 			"snapshot_id": schema.StringAttribute{Computed: true, MarkdownDescription: "ID of the newest snapshot, as `holdfast snapshot inspect` shows it. Null while nothing was saved."},
 			"created":     schema.StringAttribute{Computed: true, MarkdownDescription: "When it was saved, in RFC 3339."},
