@@ -36,7 +36,7 @@ TFVARS := $(if $(BACKEND),-var backend=$(BACKEND)) \
 PLACE := $(if $(filter /%,$(DIRECTORY)),$(DIRECTORY),$(EXAMPLE)/$(or $(DIRECTORY),.holdfast))
 
 .PHONY: help
-help: ## this list
+help: ## list the targets
 	@grep -hE '^[a-z][a-z-]*:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | awk -F'\t' '{printf "  make %-12s %s\n", $$1, $$2}'
 
 # ---- build -------------------------------------------------------------------
@@ -58,7 +58,7 @@ $(BIN)/tofu: tools/go.mod tools/go.sum
 terraform: $(BIN)/dev.tfrc $(if $(filter $(BIN)/tofu,$(TERRAFORM)),$(BIN)/tofu)
 
 .PHONY: deps
-deps: ## install the Debian packages that disks need, where they are missing
+deps: ## install missing Debian packages for disk management
 	@scripts/deps.sh
 
 .PHONY: deps-browser deps-tests
@@ -87,7 +87,7 @@ include release.mk
 # ---- a cluster on this machine -----------------------------------------------
 
 .PHONY: run
-run: apply ## build, apply examples/local, show it, write a key and read it elsewhere
+run: apply ## build, apply examples/local, show its status, write a key and read it from another node
 	@scripts/tour.sh "$(TERRAFORM)" $(EXAMPLE) $(BIN)/holdfast
 
 .PHONY: apply
@@ -95,49 +95,49 @@ apply: build deps terraform ## apply examples/local again (BACKEND=, FAILOVER_MO
 	@$(TERRAFORM) -chdir=$(EXAMPLE) apply -auto-approve -input=false $(NOCOLOR) $(TFVARS)
 
 .PHONY: plan
-plan: build terraform ## terraform plan -detailed-exitcode on examples/local: 0 nothing differs, 2 something does
+plan: build terraform ## terraform plan -detailed-exitcode on examples/local: 0 means no changes, 2 means changes
 	@$(TERRAFORM) -chdir=$(EXAMPLE) plan -detailed-exitcode -input=false $(NOCOLOR) $(TFVARS)
 
 .PHONY: drift
-drift: build terraform ## stop the engine of a node of make run by hand, and have a plan show it; make apply starts it again
+drift: build terraform ## stop one engine of make run and show the drift in a plan; make apply restarts it
 	@scripts/drift.sh "$(TERRAFORM)" $(EXAMPLE) $(PLACE) $(NOCOLOR) $(TFVARS)
 
 .PHONY: stop
 # Without a refresh: before a destroy that is a plan, and one without the variables of
 # the apply may be a change that is refused. The state knows what to destroy.
-stop: build terraform ## destroy the cluster of make run; nothing stays behind
+stop: build terraform ## destroy the cluster of make run and remove its files
 	@$(TERRAFORM) -chdir=$(EXAMPLE) destroy -refresh=false -auto-approve -input=false $(NOCOLOR) $(TFVARS)
 
 .PHONY: drill
-drill: build ## as root: hang the leader's data disk for 5 s under load, in the cluster of make run (DRILL_ARGS=…, DIRECTORY=)
+drill: build ## as root: stall the leader's data disk for 5 s under load, in the cluster of make run (DRILL_ARGS=…, DIRECTORY=)
 	@$(BIN)/holdfast drill stall -directory $(PLACE) $(DRILL_ARGS)
 
 # ---- a cluster on an emulated Compute Engine -----------------------------------
 
 .PHONY: run-gce plan-gce stop-gce
-run-gce: build deps-containers terraform ## as root: examples/gce without an account: the emulator, machines in containers, apply
+run-gce: build deps-containers terraform ## as root: apply examples/gce to an emulator, with containers as machines; needs no account
 	@GO="$(GO)" scripts/gce.sh run "$(TERRAFORM)" $(BIN)
 
-plan-gce: build terraform ## terraform plan -detailed-exitcode of it
+plan-gce: build terraform ## terraform plan -detailed-exitcode on the cluster of make run-gce
 	@scripts/gce.sh plan "$(TERRAFORM)" $(BIN)
 
-stop-gce: build terraform ## destroy the cluster of make run-gce, and end the emulator
+stop-gce: build terraform ## destroy the cluster of make run-gce, and stop the emulator
 	@scripts/gce.sh stop "$(TERRAFORM)" $(BIN)
 
 .PHONY: bench
-bench: build deps ## throughput and latency beside the bare disk (PEERS=1: beside etcd too; as root, TOPOLOGY=zones, regions or all; BENCH_ARGS=…)
+bench: build deps ## throughput and latency compared with the raw disk (PEERS=1: also with etcd; as root, TOPOLOGY=zones, regions or all; BENCH_ARGS=…)
 	@cd test/bench && $(GO) run $(if $(and $(PEERS),$(TOPOLOGY)),-tags peers) . -holdfast $(BIN)/holdfast $(if $(TOPOLOGY),-topology $(TOPOLOGY)) $(if $(PEERS),-peers) $(BENCH_ARGS)
 
 .PHONY: bench-stall
-bench-stall: build deps ## as root: what clients see while disks hang, as medians of five runs (PEERS=1: of etcd too; SCENARIO=all, SHORT=1, BENCH_ARGS=…)
+bench-stall: build deps ## as root: client latency and errors during disk stalls, as medians of five runs (PEERS=1: also for etcd; SCENARIO=all, SHORT=1, BENCH_ARGS=…)
 	@cd test/bench && $(GO) run . -holdfast $(BIN)/holdfast -dir /var/tmp -scenario $(or $(SCENARIO),all) $(if $(SHORT),-short) $(if $(PEERS),-peers) $(BENCH_ARGS)
 
 .PHONY: bench-growth
-bench-growth: build deps ## one node with ten million keys, 5 GB of values, 1,000 connections and a full log, each beside a tenth (GROWTH=all, BENCH_ARGS=…)
+bench-growth: build deps ## one node with ten million keys, 5 GB of values, 1,000 connections and a full log, each compared with a tenth of that (GROWTH=all, BENCH_ARGS=…)
 	@cd test/bench && $(GO) run . -holdfast $(BIN)/holdfast -growth $(or $(GROWTH),all) $(BENCH_ARGS)
 
 .PHONY: bench-snapshots
-bench-snapshots: build ## how long it takes to save and to restore a million keys, and what clients see of it (BENCH_ARGS=…)
+bench-snapshots: build ## time to save and restore a million keys, and the effect on clients (BENCH_ARGS=…)
 	@$(GO) run ./test/snapshots -holdfast $(BIN)/holdfast $(BENCH_ARGS)
 
 .PHONY: bench-overload
@@ -194,7 +194,7 @@ test: build deps terraform $(BIN)/testreport ## lint, unit, compat and a short a
 	@echo "make test passed."$(if $(filter SHORT=1,$(UNIT_ARGS))," Long tests ran in their short form. make test-all runs them in full and adds the race detector and all end-to-end tests.")
 
 .PHONY: test-all
-test-all: deps-all test ## make test in full, then race, testgce, testacc, testclients and testpackage; as root for all of it
+test-all: deps-all test ## make test in full, then race, testgce, testacc, testclients and testpackage; needs root to run everything
 	@$(MAKE) $(SUBMAKE) -o deps-tests -o deps-containers -j2 testgce testclients race testsweeps-short testpackage SHORT=1
 	@$(MAKE) $(SUBMAKE) testacc ACC_SKIP='$(ACC_SHORT)|$(ACC_LONG)'
 	@$(MAKE) $(SUBMAKE) skipped
@@ -212,7 +212,7 @@ testsweeps: $(BIN)/testreport ## the long form of the cluster tests, and the exh
 	@$(RACE) ./test/cluster/... $(GCE)/... ./engine/failover/... ./engine/kv/... ./engine/logstore/... | $(REPORT)
 
 .PHONY: check
-check: ## a first look: the tests of engine and agent that need neither root nor Terraform, without the long ones
+check: ## quick check: the short engine and agent tests that need neither root nor Terraform
 	$(GO) test -short -timeout 15m ./engine/... ./hostagent/...
 
 # The slowest packages start first, so that none of them runs alone at the end.
@@ -234,7 +234,7 @@ unit-modules: $(BIN)/testreport ## the same for the benchmarks and the bucket te
 .PHONY: compat
 # Oldest first.
 RELEASES := 38dbf5e 73de1d1
-compat: build terraform ## what was released is still there, and what it wrote is read (test/released/README.md)
+compat: build terraform ## check that released interfaces and data formats are still supported (test/released/README.md)
 	@cd tools/compat && GOROOT=$$($(GO) env GOROOT) $(GO) test ./... && for r in $(RELEASES); do $(GO) run . -dir ../.. ../../test/released/$$r/api.txt; done
 	@$(GO) test -vet=off -c -o $(BIN)/released.test ./test/released
 	cd test/released && printf '%s\n' $(RELEASES) | HOLDFAST_TEST_COMPAT=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) xargs -P0 -n1 $(BIN)/released.test -test.timeout 10m -release
@@ -265,15 +265,15 @@ race: $(BIN)/testreport ## the tests of concurrent packages under the race detec
 	@$(RACE) $(RACE_WHOLE) $(RACE_SHORT) | $(REPORT)
 
 .PHONY: script
-script: ## the command line, feature by feature, as a user runs it (make unit has it, too)
+script: ## the command line, feature by feature, as a user runs it (included in make unit)
 	$(GO) test -count=1 -timeout 10m ./hostagent/cli/...
 
 .PHONY: browser
-browser: deps-browser ## look at the console in headless Chromium; screenshots in bin/screenshots
+browser: deps-browser ## test the console in headless Chromium; screenshots in bin/screenshots
 	HOLDFAST_SCREENSHOTS=$(BIN)/screenshots $(GO) test -count=1 -timeout 10m -run Browser -v ./engine/console/
 
 .PHONY: uplot
-uplot: ## put the pinned uPlot into the console again (npm)
+uplot: ## copy the pinned uPlot version into the console (npm)
 	@scripts/uplot.sh
 
 .PHONY: fault
@@ -282,7 +282,7 @@ FAULT_TIME ?= $(if $(FAULT_SEED)$(FAULT_VIRTUAL),,10m)
 FAULT_RELEASE := $(if $(FAULT_TIME),$(shell git cat-file -e $(lastword $(RELEASES)) 2>/dev/null && echo $(BIN)/released/$(lastword $(RELEASES))))
 fault: export HOLDFAST_RELEASED_BINARY = $(FAULT_RELEASE)
 # Two runs with one seed have the same faults and the same clients, and goroutines that differ: so it is repeated five times.
-fault: deps $(FAULT_RELEASE) ## clusters under stalls, errors, full disks, cuts, kills and power cuts, for FAULT_TIME=10m or FAULT_VIRTUAL=24h; FAULT_SEED=N repeats a history
+fault: deps $(FAULT_RELEASE) ## clusters under stalls, errors, full disks, network partitions, kills and power failures, for FAULT_TIME=10m or FAULT_VIRTUAL=24h; FAULT_SEED=N repeats a history
 ifeq ($(FAULT_TIME)$(FAULT_VIRTUAL),)
 	HOLDFAST_FAULT_SEED=$(FAULT_SEED) HOLDFAST_FAULT_COUNT=1 HOLDFAST_FAULT_TRACE=1 $(GO) test -count=5 -failfast -timeout 0 -v -run '^TestHistories$$' ./test/fault
 else
@@ -298,32 +298,32 @@ ACC_LONG  := ^TestAcc(AmongStores|Backend|BrokenNode|Drifted|DriftCheck|Killed|K
 testacc: build deps terraform $(BIN)/testreport ## acceptance tests with a real terraform
 	@$(ACC) -parallel $(JOBS) -run '^TestAcc[A-Z]' -skip '$(ACC_SKIP)' ./internal/provider | $(REPORT)
 
-testacc-short: build terraform $(BIN)/testreport ## one of them: a cluster is created, used, changed and destroyed
+testacc-short: build terraform $(BIN)/testreport ## one acceptance test: create, use, update and destroy a cluster
 	@$(ACC) -run '$(ACC_SHORT)' ./internal/provider | $(REPORT)
 
 .PHONY: testclients
-testclients: deps-tests terraform $(BIN)/testreport ## clients that people have for Consul: its own for Go, Terraform's backend, consul-template, Patroni
+testclients: deps-tests terraform $(BIN)/testreport ## test with Consul clients: the Go API, Terraform's backend, consul-template, Patroni
 	@cd test/clients && $(GO) vet ./... && TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) $(ISOLATED) -timeout 10m ./... | $(REPORT)
 
 .PHONY: testvault
-testvault: ## Vault's storage for Consul, with a token; builds some minutes the first time
+testvault: ## test Vault's Consul storage backend with a token; the first build takes several minutes
 	cd test/clients && HOLDFAST_TEST_VAULT=1 $(GO) test -count=1 -timeout 15m -run TestVault .
 
 .PHONY: testpackage
-testpackage: package deps-tests deps-containers terraform $(BIN)/testreport ## install a release: .deb and .rpm, and the life of a cluster by its files alone, far from the source
+testpackage: package deps-tests deps-containers terraform $(BIN)/testreport ## install the .deb and .rpm, and test a cluster's lifecycle with only the release files
 	@HOLDFAST_RELEASE=$(BIN)/release TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) $(ISOLATED) -count=1 -timeout 10m ./test/packages/ | $(REPORT)
 
 .PHONY: testgce
-testgce: build deps-containers terraform $(BIN)/testreport ## as root: the whole life of a cluster on an emulated Compute Engine, whose machines are containers (SHORT=1: its main path)
+testgce: build deps-containers terraform $(BIN)/testreport ## as root: a cluster's lifecycle on an emulated Compute Engine, whose machines are containers (SHORT=1: its main path)
 	@$(ACC) $(if $(SHORT),-short,-timeout 90m) -p 1 ./test/gcefake/containers ./test/gce | $(REPORT)
 
 .PHONY: capture
-capture: ## as root: record this machine's block devices as a test case; look at it before you share it (OUT=FILE.txtar)
+capture: ## as root: record this machine's block devices as a test case; review it before sharing (OUT=FILE.txtar)
 	@mkdir -p $(BIN)
 	$(GO) run ./hostagent/blockdev/capture $(or $(OUT),$(BIN)/capture.txtar)
 
 .PHONY: testvm
-testvm: build deps-vm terraform ## as root: whole machines, QEMU guests of Debian with systemd (VM_ARGS="-run Cluster/reboot")
+testvm: build deps-vm terraform ## as root: test dedicated hosts, as Debian QEMU guests with systemd (VM_ARGS="-run Cluster/reboot")
 	HOLDFAST_TEST_VM=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test -count=1 -timeout 60m -v $(VM_ARGS) ./test/vm/
 ifeq ($(VM_ARGS),)
 	@$(MAKE) testvm-gce
@@ -370,16 +370,16 @@ $(BIN)/tfplugindocs: tools/go.mod tools/go.sum
 	cd tools && $(GO) build -o $@ github.com/hashicorp/terraform-plugin-docs/cmd/tfplugindocs
 
 .PHONY: generate
-generate: build terraform $(BIN)/tfplugindocs ## docs/ from schema, templates and examples, and from what the programs say of themselves
+generate: build terraform $(BIN)/tfplugindocs ## generate docs/ from the schema, templates, examples and command help
 	@scripts/docs.sh "$(TERRAFORM)" $(BIN)/tfplugindocs
 	@$(GO) test -count=1 -run Generated ./docs/reference -update
 
 .PHONY: docs-check
-docs-check: build $(BIN)/dev.tfrc $(BIN)/tfplugindocs ## docs/ is what make generate would write
+docs-check: build $(BIN)/dev.tfrc $(BIN)/tfplugindocs ## check that the generated docs are up to date
 	@$(GO) test -vet=off ./docs/reference
 	@if command -v "$(TERRAFORM)" >/dev/null; then scripts/docs.sh --check "$(TERRAFORM)" $(BIN)/tfplugindocs; \
 	else echo "docs/ is not checked: no terraform or tofu on PATH (make terraform builds one)" >&2; fi
 
 .PHONY: clean
-clean: ## remove what was built (a running cluster is left alone: make stop first)
+clean: ## remove build output (does not stop a running cluster: run make stop first)
 	rm -rf $(BIN)

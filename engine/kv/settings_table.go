@@ -64,7 +64,7 @@ var settingsTable = []Setting{
 		Kind:    KindChoice,
 		Choices: []string{"allow", "deny"},
 		Default: func(bool) string { return "allow" },
-		Help:    "whether clients may do what no rule is about, once `acl.enabled` is true",
+		Help:    "whether requests that no rule matches are allowed, if `acl.enabled` is true",
 		Level:   5,
 	},
 	{
@@ -72,7 +72,7 @@ var settingsTable = []Setting{
 		Kind:    KindChoice,
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "false" },
-		Help:    "whether clients need a token with the right to do what they ask for",
+		Help:    "whether ACLs are enforced",
 		Level:   5,
 	},
 	{
@@ -93,14 +93,14 @@ var settingsTable = []Setting{
 			return "20s"
 		},
 		Min: 100 * time.Millisecond, Max: time.Hour,
-		Help: "how long one sync may take before the engine ends itself",
+		Help: "how long one sync may take before the engine exits",
 	},
 	{
 		Name:    SettingHedge,
 		Kind:    KindAutoDuration,
 		Default: func(bool) string { return auto },
 		Max:     time.Second,
-		Help:    "how long an operation waits for the data disk before it goes to the side disk as well; 0s: both at once",
+		Help:    "how long an operation waits for the data disk before it is also written to the side disk; 0s: both concurrently",
 		Level:   4,
 	},
 	{

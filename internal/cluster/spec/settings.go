@@ -34,11 +34,11 @@ type Setting struct {
 
 // Settings are all that there are.
 var Settings = []Setting{
-	{Name: SettingACLPolicy, Default: "allow", WithFailover: "allow", Help: "whether clients may do what no rule is about, once `acl.enabled` is true", Choices: []string{"allow", "deny"}},
-	{Name: SettingACL, Default: "false", WithFailover: "false", Help: "whether clients need a token with the right to do what they ask for", Choices: []string{"false", "true"}},
+	{Name: SettingACLPolicy, Default: "allow", WithFailover: "allow", Help: "whether requests that no rule matches are allowed, if `acl.enabled` is true", Choices: []string{"allow", "deny"}},
+	{Name: SettingACL, Default: "false", WithFailover: "false", Help: "whether ACLs are enforced", Choices: []string{"false", "true"}},
 	{"consistency.hash_interval", "1m", "1m", 0, 24 * time.Hour, "how often servers compare a hash of their data while it changes; `0s` disables the comparison", nil},
-	{SettingMaxSync, "20s", "40s", 100 * time.Millisecond, time.Hour, "how long one sync may take before the engine gives the disk up and ends itself", nil},
-	{SettingHedge, auto, auto, 0, time.Second, "how long an operation waits for the data disk before it goes to the side disk as well; `0s` writes to both at once", nil},
+	{SettingMaxSync, "20s", "40s", 100 * time.Millisecond, time.Hour, "how long one sync may take before the engine exits", nil},
+	{SettingHedge, auto, auto, 0, time.Second, "how long an operation waits for the data disk before it is also written to the side disk; `0s` writes to both concurrently", nil},
 	{SettingThreshold, "100ms", "100ms", time.Millisecond, 2 * time.Hour, "how long a disk operation may take before the log fails over", nil},
 }
 
