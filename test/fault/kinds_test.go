@@ -164,7 +164,15 @@ func (w *world) kinds() []kind {
 		}},
 		{"leader's network is slow", 3, func(rnd *rand.Rand, a, _ string) func() func() {
 			partition, by := pick(rnd, w.partitionNames()...), 60*time.Millisecond+upTo(rnd, 100*time.Millisecond)
-			return func() func() { return w.net.Slow(cmp.Or(w.leader(partition), w.byName[a]).name, by, 0) }
+			return func() func() {
+				end := w.net.Slow(cmp.Or(w.leader(partition), w.byName[a]).name, by, 0)
+				return func() {
+					w.tasks.Go(func() {
+						time.Sleep(15 * time.Second) // leader placement ignores shorter delays
+						end()
+					})
+				}
+			}
 		}},
 		{"leader cut off from the other servers", 3, func(rnd *rand.Rand, a, _ string) func() func() {
 			partition := pick(rnd, w.partitionNames()...)
