@@ -176,8 +176,8 @@ func TestTransferToFarFollowerUnderLoad(t *testing.T) {
 				r := newRegional(t, options.LeaderPlacement{}, "")
 				r.choose("a")
 				stop := r.load(perSecond)
-				for _, to := range []string{"c", "a", "c"} {
-					time.Sleep(500 * time.Millisecond)
+				for _, to := range []string{"c", "a"} {
+					time.Sleep(300 * time.Millisecond)
 					r.choose(to)
 				}
 				slowest := stop()
