@@ -5,6 +5,9 @@ package kv
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -73,6 +76,36 @@ func TestBytes(t *testing.T) {
 		restored := New()
 		if err := restored.Restore(&snapshot); err != nil || restored.Bytes() != m.Bytes() {
 			t.Errorf("step %d: %d bytes, and %d after a restore: %v", i, m.Bytes(), restored.Bytes(), err)
+		}
+	}
+}
+
+// The quota protects a server only if Bytes is close to the memory that the data occupies.
+func TestBytesMatchesTheHeap(t *testing.T) {
+	heap := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc) //nolint:gosec // the size of a heap
+	}
+	for _, size := range []int{0, 1000} {
+		padding := strings.Repeat("x", size)
+		for name, next := range map[string]func(id string) Command{
+			"keys":     func(id string) Command { return Command{Op: OpPut, Key: id, Value: []byte(padding)} },
+			"sessions": func(id string) Command { return NewSession(&Session{ID: id, Node: "n", Name: padding}) },
+			"services": func(id string) Command {
+				return registration(t, &api.CatalogRegistration{Node: id[:1], Service: &api.NodeService{Service: id, Tags: []string{padding}}})
+			},
+		} {
+			m := contenders(t, 6)
+			before := heap()
+			for i := range 1000 {
+				apply(t, m, next(fmt.Sprintf("%x", sha256.Sum256([]byte{byte(i), byte(i >> 8)}))[:36]))
+			}
+			used := heap() - before
+			if used > m.Bytes()*5/4 {
+				t.Errorf("%s with %d bytes occupy %d bytes, and count as %d", name, size, used, m.Bytes())
+			}
 		}
 	}
 }
