@@ -48,7 +48,7 @@ type File struct {
 
 	ACL         ACL        `json:"acl,omitzero"`
 	HTTPConfig  HTTPConfig `json:"http_config,omitzero"`
-	EnableDebug bool       `json:"enable_debug,omitempty"`
+	EnableDebug *bool      `json:"enable_debug,omitempty"`
 	// OtherSecurityKeys are the values, by path, of the security keys that have no field. Config checks that each is satisfied.
 	OtherSecurityKeys map[string]string `json:"-"`
 

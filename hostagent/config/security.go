@@ -38,7 +38,7 @@ type Unenforced struct {
 func (f *File) security(c *Config) error {
 	f.acl(c)
 	f.httpConfig(c)
-	c.Access.EnableDebug = f.EnableDebug
+	c.Access.EnableDebug = f.EnableDebug != nil && *f.EnableDebug
 	if c.TLS == nil && (f.VerifyIncoming != nil && *f.VerifyIncoming || f.VerifyIncomingHTTPS != nil && *f.VerifyIncomingHTTPS) {
 		c.unenforced("verify_incoming", noCertificates, addCertificates)
 	}
