@@ -37,8 +37,8 @@ func newRegional(t *testing.T, policy options.LeaderPlacement, released string) 
 	t.Helper()
 	ips := map[string]string{"a": "10.0.0.1", "b": "10.0.0.2", "c": "10.0.0.3"}
 	r := &regional{t: t, links: virtual.NewNetwork(0, ips)}
-	for name, delay := range map[string]time.Duration{"a": 12, "b": 1, "c": 19} {
-		r.links.Slow(name, delay*time.Millisecond, 0)
+	for name, delay := range map[string]time.Duration{"a": 12 * time.Millisecond, "b": time.Millisecond, "c": 19 * time.Millisecond} {
+		r.links.Slow(name, delay, 0)
 	}
 	r.Cluster = New(t, Options{Side: true, Configure: func(c *node.Config) {
 		c.Timing, c.Locality, c.LeaderPlacement = node.Timing{}, "region="+c.Node+",zone=1", policy
