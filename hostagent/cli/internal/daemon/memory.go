@@ -33,7 +33,8 @@ func gcPercent(live uint64) int {
 // well enough to delete some.
 func softLimit(memory, live int64) int64 {
 	const step = 16 << 20 // each change stops the program for a moment
-	margin := max(memory/10, min(memory/4, 128<<20))
+	// ulimit -d also counts the heap that the runtime has released, so fragmentation needs space too.
+	margin := max(memory/10, min(memory/8*3, 192<<20))
 	return max(memory-margin, (live+live/8)/step*step+step)
 }
 
