@@ -137,6 +137,7 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline) (err error) {
 	}
 	discovery.Announce(n.front.Mux(), cfg.discovery(), first.members.Servers)
 	n.front.StartGossip(frontend.RoleServer, n.services, cfg.Stores[0].Path, first.members.Others)
+	n.front.Mux().WatchPaths()
 	n.front.Mux().Serve()
 	if err := n.SetBackup(cfg.Backup); err != nil {
 		return err

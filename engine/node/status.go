@@ -59,6 +59,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 		add(health.Other, p.Log().Problem(), p.members.Problem(), p.DiskFull())
 		placement = cmp.Or(placement, p.members.PlacementProblem())
 	}
+	add(health.PartialPartition, n.front.Mux().Problems()...)
 	add(health.DataQuota, n.quota.Problem())
 	add(health.Placement, placement)
 	add(health.PreferredLocality, n.partitions[0].placer.Problem())

@@ -47,6 +47,7 @@ const (
 	SetupPending       Kind = "setup_pending"
 	Joining            Kind = "joining"
 	Lagging            Kind = "lagging"
+	PartialPartition   Kind = "partial_partition"
 	DataQuota          Kind = "data_quota"
 	Overloaded         Kind = "overloaded"
 	Backup             Kind = "backup"
@@ -104,6 +105,7 @@ var kinds = []kindInfo{
 	{SetupPending, repairable, "The cluster does not accept clients yet"},
 	{Joining, down | repairable, "A server is not a full member of the cluster yet"},
 	{Lagging, noQuorum, "A server lags behind the leader"},
+	{PartialPartition, noQuorum, "Two servers reach each other only through a third"},
 	{DataQuota, 0, "The data is near or above its quota"},
 	{Overloaded, 0, "A node refuses requests because it is overloaded"},
 	{Backup, 0, "Backups are failing"},

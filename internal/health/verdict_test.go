@@ -149,6 +149,10 @@ func TestJudge(t *testing.T) {
 			c["a"].Host = []Finding{{Kind: Other, Severity: Notice, Summary: "no backup"}, {Kind: Other, Severity: Notice, Summary: "slow side disk", Remedy: "Replace it."}}
 		}, "degraded 1 ready=abcnx stop=abcn",
 			[]string{"critical certificate x", "warning backup a", "warning other b", "warning other b", "notice other a", "notice placement a"}},
+		{"a partial partition", func(c cluster) {
+			c["a"].Report.Problems = []api.Problem{{What: "b only through c", Next: "Fix it", Kind: "partial_partition"}}
+			c["b"].Report.Problems = []api.Problem{{What: "a only through c", Next: "Fix it", Kind: "partial_partition"}}
+		}, "degraded 0 ready=abcnx stop=", []string{"warning partial_partition a", "warning partial_partition b"}},
 		{"a backup is late", func(c cluster) { c["a"].Report.Backup = &api.Backup{Interval: "1h", NextAt: noon.Add(-time.Hour)} },
 			"healthy 1 ready=abcnx stop=abcn", nil},
 		{"a backup is overdue", func(c cluster) {

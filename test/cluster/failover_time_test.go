@@ -4,6 +4,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,11 +29,8 @@ type wan struct {
 
 // wanDelay returns the one-way delay between two servers.
 func wanDelay(w virtual.Way) time.Duration {
-	rtt := map[[2]string]time.Duration{{"a", "b"}: 26, {"b", "c"}: 40, {"a", "c"}: 62}[pair(w.From, w.To)]
-	if rtt == 0 {
-		rtt = 30
-	}
-	return rtt * time.Millisecond / 2
+	ms := map[[2]string]int{{"a", "b"}: 26, {"b", "c"}: 40, {"a", "c"}: 62}[pair(w.From, w.To)]
+	return time.Duration(cmp.Or(ms, 30)) * time.Millisecond / 2
 }
 
 // wanPort translates the loopback addresses of a Cluster to those of the machines.

@@ -17,7 +17,7 @@
 // Random faults overlap freely (kinds_test.go):
 //
 //	disks     hang before or after a call takes effect, are slow, fail writes and syncs, are full
-//	network   cut between two nodes, in one direction, or around a node; delay; low bandwidth; resets
+//	network   cut between two nodes or the leader and a follower, in one direction, or around a node; delay; low bandwidth; resets
 //	process   a server or client node is killed, stopped or paused, or leaves; leadership is transferred
 //	power     cut on one machine or all, also during a raft snapshot: unsynced writes are lost, torn or kept
 //	data      a server returns with empty stores or without its logs, one server at a time

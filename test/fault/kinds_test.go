@@ -182,6 +182,17 @@ func (w *world) kinds() []kind {
 				return w.separate([]string{leader.name}, namesOf(w.all[:maxServers]))
 			}
 		}},
+		{"leader cut off from one follower", 3, func(rnd *rand.Rand, a, b string) func() func() {
+			partition := pick(rnd, w.partitionNames()...)
+			return func() func() {
+				leader, follower := cmp.Or(w.leader(partition), w.byName[a]).name, b
+				if leader == b {
+					follower = a
+				}
+				w.note("%s and %s cannot reach each other", leader, follower)
+				return w.separate([]string{leader}, []string{follower})
+			}
+		}},
 		{"leader lost with what it was ahead", 5, func(_ *rand.Rand, a, b string) func() func() {
 			return func() func() { return w.loseAhead(a, b) }
 		}},

@@ -7,4 +7,6 @@
 // Before a handler sees a byte, the Mux has checked the caller's certificate and role, the cluster ID, the server ID that the
 // caller expects and, through a Fence, that both logs have the same lineage. The package also has the two encodings
 // that the protocols share: checksummed frames and JSON messages.
+//
+// Two servers that cannot reach each other connect through a third (path.go, tunnel.go). The protocols above do not notice.
 package peernet

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -54,6 +55,9 @@ type Mux struct {
 	slots chan struct{} // one per handshake in progress; depth maxHandshakes; never closed
 	wg    sync.WaitGroup
 
+	ctx    context.Context // of paths and tunnels
+	cancel context.CancelFunc
+
 	mu struct {
 		sync.Mutex
 		clusterID string // empty until the node has found its cluster
@@ -62,6 +66,8 @@ type Mux struct {
 		conns     map[net.Conn]struct{} // in their handshake
 		logged    map[string]time.Time  // when a refusal was last logged, by its reason
 		nodes     map[string]bool       // names of the expected servers
+		servers   []contract.Server
+		paths     map[Peer]*path // to the other servers, by name and address; nil before WatchPaths
 		closed    bool
 	}
 }
@@ -96,6 +102,7 @@ func NewMux(o Options) *Mux {
 		network: o.Network, node: o.Node, security: o.Security, log: o.Logger.Named("server"),
 		slots: make(chan struct{}, min(cmp.Or(o.MaxHandshakes, maxHandshakes), maxHandshakes)),
 	}
+	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.mu.clusterID = o.ClusterID
 	m.SetServers(o.Servers)
 	m.mu.routes = make(map[Route]handler)
@@ -118,7 +125,7 @@ func (m *Mux) SetClusterID(clusterID string) {
 	m.mu.clusterID = clusterID
 }
 
-// SetServers sets the only nodes that may connect as servers. It has no effect without TLS.
+// SetServers sets the only nodes that may connect as servers, which is enforced only with TLS, and that tunnels may lead to.
 func (m *Mux) SetServers(servers []contract.Server) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -126,6 +133,8 @@ func (m *Mux) SetServers(servers []contract.Server) {
 	for _, s := range servers {
 		m.mu.nodes[s.Name] = true
 	}
+	m.mu.servers = slices.Clone(servers)
+	m.updatePathsLocked()
 }
 
 // Handle passes the connections of a route that are addressed to id to fn, which owns them and must not block.
@@ -334,13 +343,20 @@ func (m *Mux) permitFor(r Route) (permit, error) {
 
 // Dial connects to another node and performs the handshake for a route.
 func (m *Mux) Dial(ctx context.Context, to Peer, r Route) (net.Conn, error) {
+	return m.dial(ctx, m.connectorFor(to, r), to, r)
+}
+
+// A connectFunc opens a connection to the server port at an address.
+type connectFunc func(ctx context.Context, address string) (net.Conn, error)
+
+func (m *Mux) dial(ctx context.Context, connect connectFunc, to Peer, r Route) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, HandshakeTimeout)
 	defer cancel()
 	allowed, err := m.permitFor(r)
 	if err != nil {
 		return nil, err
 	}
-	conn, err := m.network.Dial(ctx, to.Addr)
+	conn, err := connect(ctx, to.Addr)
 	if err != nil {
 		return nil, err
 	}
@@ -386,8 +402,10 @@ func (m *Mux) introduce(conn net.Conn, to Peer, r Route, id lineage.ID) error {
 	return conn.SetDeadline(time.Time{})
 }
 
-// Close stops accepting, aborts handshakes and waits for them. Connections that were passed to handlers stay open.
+// Close stops accepting, aborts handshakes and waits for them. It closes tunnels and the connections of paths. Connections
+// that were passed to handlers stay open.
 func (m *Mux) Close() {
+	m.cancel()
 	m.mu.Lock()
 	m.mu.closed = true
 	for conn := range m.mu.conns {

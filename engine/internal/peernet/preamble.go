@@ -52,7 +52,9 @@ const (
 	KindAPI       Kind = 6 // requests that client nodes relay; of no partition
 	KindDiscovery Kind = 7 // discovery of servers; of no partition
 	KindAppend    Kind = 8
-	KindProbe     Kind = 9 // leader placement
+	KindProbe     Kind = 9  // leader placement
+	KindPing      Kind = 10 // checks the path to a server; of no partition
+	KindTunnel    Kind = 11 // to another server; of no partition
 )
 
 // forClientNodes reports whether a client node may use the kind.
