@@ -37,27 +37,23 @@ func newRegional(t *testing.T, policy options.LeaderPlacement, released string) 
 	t.Helper()
 	ips := map[string]string{"a": "10.0.0.1", "b": "10.0.0.2", "c": "10.0.0.3"}
 	r := &regional{t: t, links: virtual.NewNetwork(0, ips)}
-	for name, delay := range map[string]time.Duration{"a": 12 * time.Millisecond, "b": time.Millisecond, "c": 19 * time.Millisecond} {
-		r.links.Slow(name, delay, 0)
-	}
+	r.links.Delay(wanDelay)
 	r.Cluster = New(t, Options{Side: true, Configure: func(c *node.Config) {
 		c.Timing, c.Locality, c.LeaderPlacement = node.Timing{}, "region="+c.Node+",zone=1", policy
-		c.Network = &regionalPort{Port: r.links.Attach(c.Node), self: c.Node, released: released, servers: c.Servers, ips: ips}
+		c.Network = &regionalPort{wanPort{r.links.Attach(c.Node), ips, c.Servers}, c.Node, released}
 	}})
 	return r
 }
 
-// regionalPort routes the loopback addresses of the servers to their machines.
+// regionalPort drops the probes from and to the released server.
 type regionalPort struct {
-	*virtual.Port
+	wanPort
 	self, released string
-	servers        []node.Server
-	ips            map[string]string
 }
 
 func (p *regionalPort) Dial(ctx context.Context, address string) (net.Conn, error) {
 	peer := p.servers[slices.IndexFunc(p.servers, func(s node.Server) bool { return s.Address == address })].Name
-	conn, err := p.Port.Dial(ctx, strings.Replace(address, "127.0.0.1", p.ips[peer], 1))
+	conn, err := p.wanPort.Dial(ctx, address)
 	if err == nil && (peer == p.released || p.self == p.released) {
 		conn = probeless{conn}
 	}
