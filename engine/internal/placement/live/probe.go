@@ -24,6 +24,10 @@ const (
 	maxRedial = 16 * time.Second
 	// idleTimeout is how long an accepted connection waits for the next request.
 	idleTimeout = 30 * time.Second
+	// The kernel's round trip follows a change by an eighth per packet. So a probe that took laggingBy longer than that is
+	// repeated at once, up to maxRepeats times in a row. A busy process only causes a few more probes.
+	laggingBy  = 50 * time.Millisecond
+	maxRepeats = 7
 )
 
 type request struct {
@@ -72,16 +76,19 @@ func (p *Placer) probe(ctx context.Context, to peernet.Peer) error {
 	defer closeWith(ctx, conn)()
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
-	for {
-		got, rtt, err := exchange(conn, request{})
+	for repeats := 0; ; {
+		got, took, err := exchange(conn, request{})
 		if err != nil {
 			return err
 		}
 		p.adopt(got.History)
 		p.mu.Lock()
-		p.mu.meter.Add(time.Now(), to.ID, rtt)
+		p.mu.meter.Add(time.Now(), to.ID, took.network)
 		p.mu.reports[raft.ServerID(to.ID)] = received{got.Report, time.Now()}
 		p.mu.Unlock()
+		if repeats = took.repeats(repeats); repeats > 0 {
+			continue
+		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -101,24 +108,39 @@ func (p *Placer) announce(ctx context.Context, to peernet.Peer, h placement.Hist
 	return got.Report, err
 }
 
-// exchange sends one request, and returns the response and the round-trip time. If the kernel has measured a lower time,
-// that counts: it does not include how long either process waited for a CPU.
-func exchange(conn net.Conn, req request) (got response, rtt time.Duration, err error) {
+// A roundTrip is the duration of a probe.
+type roundTrip struct {
+	elapsed time.Duration
+	// network is the kernel's measurement if that is lower. It does not include how long either process waited for a CPU.
+	network time.Duration
+}
+
+// repeats returns the number of the next immediate repetition, or 0 if there is none. done is the number of this one.
+func (r roundTrip) repeats(done int) int {
+	if done == maxRepeats || r.elapsed < r.network+laggingBy {
+		return 0
+	}
+	return done + 1
+}
+
+// exchange sends one request and returns the response.
+func exchange(conn net.Conn, req request) (got response, took roundTrip, err error) {
 	start := time.Now()
 	if err := conn.SetDeadline(start.Add(peernet.HandshakeTimeout)); err != nil {
-		return got, 0, err
+		return got, took, err
 	}
 	if err := peernet.WriteMessage(conn, req); err != nil {
-		return got, 0, err
+		return got, took, err
 	}
 	if err := peernet.ReadMessage(conn, &got); err != nil {
-		return got, 0, err
+		return got, took, err
 	}
-	rtt = time.Since(start)
+	took.elapsed = time.Since(start)
+	took.network = took.elapsed
 	if kernel, ok := socket.RoundTrip(peernet.Socket(conn)); ok {
-		rtt = min(rtt, kernel)
+		took.network = min(took.elapsed, kernel)
 	}
-	return got, rtt, nil
+	return got, took, nil
 }
 
 // accept takes ownership of a connection and responds to its probes.

@@ -35,11 +35,11 @@ func TestSlowProcessIsNotDistant(t *testing.T) {
 	}
 	least := time.Hour
 	for range 3 {
-		_, rtt, err := exchange(conn, request{})
+		_, took, err := exchange(conn, request{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		least = min(least, rtt)
+		least = min(least, took.network)
 	}
 	if least >= busy {
 		t.Errorf("the round trip of %v includes the time in the process", least)
