@@ -139,9 +139,7 @@ func TestConvertKilled(t *testing.T) {
 		_, want := contents(t, dir, from)
 		var steps []string
 		_, err := convert(t.Context(), dir, small(to), func(step string) {
-			if err := os.CopyFS(filepath.Join(killed, fmt.Sprint(len(steps))), os.DirFS(dir)); err != nil {
-				t.Fatal(err)
-			}
+			copyOpenLog(t, filepath.Join(killed, fmt.Sprint(len(steps))), dir)
 			steps = append(steps, step)
 		})
 		if err != nil || len(steps) != 8 {
@@ -171,6 +169,20 @@ func TestConvertKilled(t *testing.T) {
 				t.Errorf("%s → %s, killed before %q, again: in %s, %s", from, to, step, is, cmp.Diff(want, got))
 			}
 		}
+	}
+}
+
+// copyOpenLog copies the directory of an open log. It starts over if the log renames its spare file meanwhile.
+func copyOpenLog(t *testing.T, to, from string) {
+	t.Helper()
+	err := os.CopyFS(to, os.DirFS(from))
+	for tries := 10; errors.Is(err, os.ErrNotExist) && tries > 0; tries-- {
+		if err = os.RemoveAll(to); err == nil {
+			err = os.CopyFS(to, os.DirFS(from))
+		}
+	}
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 
