@@ -189,7 +189,7 @@ endif
 test: build deps terraform $(BIN)/testreport ## lint, unit, compat and a short acceptance test; needs no root
 	@: > $(SKIPPED)
 	@$(MAKE) $(SUBMAKE) -j2 lint unit $(UNIT_ARGS)
-	@$(MAKE) $(SUBMAKE) -j2 testacc-short compat unit-modules $(UNIT_ARGS)
+	@$(MAKE) $(SUBMAKE) -j2 unit-modules compat testacc-short $(UNIT_ARGS)
 	@$(MAKE) $(SUBMAKE) skipped
 	@echo "make test passed."$(if $(filter SHORT=1,$(UNIT_ARGS))," Long tests ran in their short form. make test-all runs them in full and adds the race detector and all end-to-end tests.")
 
