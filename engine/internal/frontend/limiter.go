@@ -76,7 +76,8 @@ type connLimiter struct {
 		sync.Mutex
 		conns     map[net.Conn]*clientConn // by the connection that the listener returned
 		admitted  int
-		byAddress map[string]int // the admitted connections that are not relayed
+		direct    int            // the admitted connections that are not relayed
+		byAddress map[string]int // the same, by address
 		excess    []*clientConn  // oldest first
 		full      time.Time      // when a client was last refused, or a listener had no descriptor
 		logged    time.Time      // when that was last logged
@@ -199,7 +200,7 @@ func (c *connLimiter) admitLocked(cc *clientConn) {
 			Limit: admission.MaxConnsPerClient, Why: fmt.Sprintf("%s has reached the limit of %d connections per client", cc.Address, c.perAddress),
 			Next: "Close or share connections, or raise limits.http_max_conns_per_client",
 		}
-	case c.mu.admitted >= limit && !c.replaceLocked(cc.since):
+	case c.mu.admitted >= limit && !c.replaceLocked(cc.since, cc.Relayed && c.mu.direct <= c.limit/32):
 		cc.Refusal = &admission.Refusal{Limit: admission.MaxConns, Why: fmt.Sprintf("all %d connections of the node are busy", c.limit), Next: admission.RaiseMaxConns}
 		c.mu.full = cc.since
 		telemetry.Process().Counter("http.connections.refused").Add(1)
@@ -222,6 +223,7 @@ func (c *connLimiter) countLocked(cc *clientConn, delta int) {
 	if cc.Relayed {
 		return
 	}
+	c.mu.direct += delta
 	if c.mu.byAddress[cc.Address] += delta; c.mu.byAddress[cc.Address] == 0 {
 		delete(c.mu.byAddress, cc.Address)
 	}
@@ -239,15 +241,15 @@ func (c *connLimiter) uncountLocked(cc *clientConn) {
 }
 
 // replaceLocked closes the connection that has been replaceable the longest. It prefers a stalled one, because the client of
-// an idle one may be about to send a write. It returns false if all are busy.
-func (c *connLimiter) replaceLocked(now time.Time) bool {
+// an idle one may be about to send a write. It returns false if all are busy. onlyRelayed spares direct clients.
+func (c *connLimiter) replaceLocked(now time.Time, onlyRelayed bool) bool {
 	for {
 		var victim *clientConn
 		var oldest time.Time
 		victimIdle := true
 		for _, cc := range c.mu.conns {
 			since, ok := cc.replaceable(now)
-			if !ok || cc.standing != admitted {
+			if !ok || cc.standing != admitted || onlyRelayed && !cc.Relayed {
 				continue
 			}
 			state, _ := cc.current()

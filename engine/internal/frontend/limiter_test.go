@@ -216,3 +216,26 @@ func TestClientNodesLeaveConnections(t *testing.T) {
 		}
 	}
 }
+
+// A client node replaces the idle connections of direct clients only if they exceed their reserve.
+func TestClientNodesSpareIdleConnections(t *testing.T) {
+	for direct, want := range map[int]standing{2: excess, 3: admitted} {
+		c, now := newConnLimiter(admission.Limits{MaxConns: 64}, 2, hclog.NewNullLogger()), time.Now()
+		admit := func(relayed bool, state http.ConnState, since time.Time) standing {
+			conn, _ := net.Pipe()
+			cc := c.findLocked(conn, relayed)
+			cc.state, cc.since = state, since
+			c.admitLocked(cc)
+			return cc.standing
+		}
+		for range direct {
+			admit(false, http.StateIdle, now.Add(-time.Minute))
+		}
+		for range 62 - direct {
+			admit(true, http.StateActive, now)
+		}
+		if got := admit(true, http.StateNew, now); got != want {
+			t.Errorf("beside %d idle direct connections: standing %d, want %d", direct, got, want)
+		}
+	}
+}
