@@ -39,7 +39,7 @@ type outcome struct {
 	// Leader is the leader's node before the first stall and after the last.
 	LeaderBefore string           `json:"leader_before"`
 	LeaderAfter  string           `json:"leader_after"`
-	Restarts     int              `json:"restarts"` // of nodes that ended by themselves
+	Restarts     int              `json:"restarts"` // of nodes that exited unexpectedly
 	Control      baredisk.Latency `json:"bare_disk"`
 	// Victim is what the first stall's node is at the end: leader, follower …
 	Victim string `json:"victim_after,omitempty"`

@@ -189,7 +189,7 @@ func (o outcome) remarks(s scenario) (lines []string) {
 		say("the next commit came after %s; when the stall ended, the leader was %s; %s is %s at the end, with %s", short(st.Pause), st.Leader, st.Node, orBack(o.Victim), o.kept(st.Node))
 	}
 	if o.Restarts > 0 {
-		say("nodes that ended by themselves and were started again: %d", o.Restarts)
+		say("nodes that exited and were restarted: %d", o.Restarts)
 	}
 	if len(o.PerSecond) > 0 && s.name != "leader" && s.name != "both" {
 		say("writes per second by their mean: lowest %.2f, highest %.2f", o.Lowest, o.Highest)
