@@ -16,6 +16,7 @@ package kv
 //	6  byte-equal replicas; OpExpireDelay and the tables of lock delays and lock indexes; KeepACLs
 //	7  ACL objects with an owner (auth methods, binding rules, login tokens); enroll rules; IfUnchanged; OpAdvance; settings that say so
 //	   Ports, Locality, Proxy and Connect in the catalog
+//	8  the settings for repairs, scrubbing and the exit after a long stall
 const (
 	FirstLevel = 1
 	// MaxLevel was the newest level before level 6.
@@ -29,10 +30,12 @@ const (
 
 	// Level7 is the level from which the log and snapshots may contain what the list above names for it.
 	Level7 = 7
+	// Level8 is the same for level 8.
+	Level8 = 8
 )
 
 // LatestLevel returns the newest level that this program supports.
-func LatestLevel() uint64 { return Level7 }
+func LatestLevel() uint64 { return Level8 }
 
 // Level is the least level at which the operation may be written.
 func (o Op) Level() uint64 {

@@ -16,6 +16,12 @@ const (
 	// SettingMaxSyncDuration is how long one sync may take before the engine
 	// gives the disk up and ends itself.
 	SettingMaxSyncDuration = "storage.max_sync_duration"
+	// SettingMaxSyncExit is when an engine exits after SettingMaxSyncDuration: ExitIfQuorum or ExitAlways.
+	SettingMaxSyncExit = "storage.max_sync_exit"
+	// SettingAutoRepair is whether a server repairs corrupt files without an operator.
+	SettingAutoRepair = "storage.auto_repair"
+	// SettingScrubInterval is how often a server reads all its files to verify their checksums. Zero disables it.
+	SettingScrubInterval = "storage.scrub_interval"
 	// SettingACL says whether clients need a right for what they do.
 	SettingACL = SettingsOfACL + "enabled"
 	// SettingACLDefault says whether they may what no rule is about: "allow" or "deny".
@@ -26,6 +32,14 @@ const (
 	SettingCleanupDeadServers = "autopilot.cleanup_dead_servers"
 	// SettingStabilizationTime is how long a server must stay caught up before it becomes a voter.
 	SettingStabilizationTime = "autopilot.server_stabilization_time"
+)
+
+// Values of SettingMaxSyncExit.
+const (
+	// ExitIfQuorum keeps a server running on its side disk unless the other servers have a healthy quorum.
+	ExitIfQuorum = "if-quorum"
+	// ExitAlways makes it exit whatever the state of the other servers.
+	ExitAlways = "always"
 )
 
 // SettingKind is the form of a setting's value.
@@ -104,6 +118,14 @@ var settingsTable = []Setting{
 		Level:   6,
 	},
 	{
+		Name:    SettingAutoRepair,
+		Kind:    KindChoice,
+		Choices: []string{"false", "true"},
+		Default: func(bool) string { return "true" },
+		Help:    "whether a server with a corrupt file repairs itself from its memory or from the other servers",
+		Level:   Level8,
+	},
+	{
 		Name: SettingMaxSyncDuration,
 		Kind: KindDuration,
 		Default: func(failover bool) string {
@@ -113,7 +135,23 @@ var settingsTable = []Setting{
 			return "20s"
 		},
 		Min: 100 * time.Millisecond, Max: time.Hour,
-		Help: "how long one sync may take before the engine exits",
+		Help: "how long one sync may take before the engine exits; see `storage.max_sync_exit`",
+	},
+	{
+		Name:    SettingMaxSyncExit,
+		Kind:    KindChoice,
+		Choices: []string{ExitAlways, ExitIfQuorum},
+		Default: func(bool) string { return ExitIfQuorum },
+		Help:    "whether a server that writes to its side disk exits after `storage.max_sync_duration` always, or only if the others have a healthy quorum",
+		Level:   Level8,
+	},
+	{
+		Name:    SettingScrubInterval,
+		Kind:    KindDuration,
+		Default: func(bool) string { return "1h" },
+		Max:     30 * 24 * time.Hour,
+		Help:    "how often a server reads its files to find corruption; `0s` disables scrubbing",
+		Level:   Level8,
 	},
 	{
 		Name:    SettingHedge,
