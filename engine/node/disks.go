@@ -1,0 +1,50 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package node
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
+)
+
+// storeOptions connects the node's stores to its configuration and to its handling of failed disks.
+func (n *Node) storeOptions() stores.Options {
+	cfg := &n.cfg
+	return stores.Options{
+		Cluster: cfg.Cluster, ClusterID: cfg.ClusterID, Node: cfg.Node, NodeID: cfg.NodeID, Stores: cfg.Stores, Failover: cfg.Failover, LogStore: cfg.RaftLogStore,
+		ConvertLog: cfg.ConvertLog, MaxSyncDefault: cfg.MaxSyncDefault, OpenTimeout: cfg.OpenTimeout, Disks: cfg.Disks, Fatal: n.diskFailed, Logger: n.log,
+	}
+}
+
+// fatalResignTimeout is how long a node that fails because of its disk tries to transfer leadership.
+const fatalResignTimeout = 500 * time.Millisecond
+
+// diskFailed stops the node while a call hangs in the kernel, which keeps the process and its sockets alive for as long as
+// the disk hangs. It closes every socket, so that peers and clients move to other nodes, and only then reports the failure,
+// which makes the caller exit. If the log is on its side disk, transferring leadership first saves an election.
+//
+// A node that is still starting has no clients: Start fails with the error.
+func (n *Node) diskFailed(err error) {
+	if !n.up.Load() {
+		n.front.Sever()
+		n.front.Fail(err)
+		return
+	}
+	n.log.Error("the node is shutting down: its disk accepts no writes", "error", err)
+	ctx, cancel := context.WithTimeout(context.Background(), fatalResignTimeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, p := range n.partitions {
+		wg.Go(func() { p.Resign(ctx) })
+	}
+	wg.Wait()
+	n.front.Sever()
+	for _, p := range n.partitions {
+		p.Sever()
+	}
+	n.front.Fail(err)
+}
