@@ -39,7 +39,10 @@ var Settings = []Setting{
 	{Name: "autopilot.cleanup_dead_servers", Default: "true", WithFailover: "true", Help: "whether a voter that stays unresponsive is demoted until it returns", Choices: []string{"false", "true"}},
 	{"autopilot.server_stabilization_time", "10s", "10s", 0, time.Hour, "how long a server must stay caught up before it becomes a voter", nil},
 	{"consistency.hash_interval", "1m", "1m", 0, 24 * time.Hour, "how often servers compare a hash of their data while it changes; `0s` disables the comparison", nil},
-	{SettingMaxSync, "20s", "40s", 100 * time.Millisecond, time.Hour, "how long one sync may take before the engine exits", nil},
+	{Name: "storage.auto_repair", Default: "true", WithFailover: "true", Help: "whether a server with a corrupt file repairs itself from its memory or from the other servers", Choices: []string{"false", "true"}},
+	{SettingMaxSync, "20s", "40s", 100 * time.Millisecond, time.Hour, "how long one sync may take before the engine exits; see `storage.max_sync_exit`", nil},
+	{Name: "storage.max_sync_exit", Default: "if-quorum", WithFailover: "if-quorum", Help: "whether a server that writes to its side disk exits after `storage.max_sync_duration` always, or only if the others have a healthy quorum", Choices: []string{"always", "if-quorum"}},
+	{"storage.scrub_interval", "1h", "1h", 0, 30 * 24 * time.Hour, "how often a server reads its files to find corruption; `0s` disables scrubbing", nil},
 	{SettingHedge, auto, auto, 0, time.Second, "how long an operation waits for the data disk before it is also written to the side disk; `0s` writes to both concurrently", nil},
 	{SettingThreshold, "100ms", "100ms", time.Millisecond, 2 * time.Hour, "how long a disk operation may take before the log fails over", nil},
 }
