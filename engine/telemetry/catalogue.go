@@ -102,6 +102,7 @@ var catalogue = []Description{
 	{"log.buffered.bytes", "gauge", perSink, "Bytes of log lines that wait for the sink."},
 	{"log.messages.dropped", "counter", perSink, "Log lines that were dropped because the sink's buffer was full."},
 	{"log.sink.errors", "counter", perSink, "Writes to the sink that failed."},
+	{"process.unlocked_bytes", "gauge", nil, "Bytes of the program's files that are not locked in memory. Above 0, a stalled boot disk can stop this node."},
 	{"security.certificate.ending", "gauge", []string{"certificate"}, "1 while the certificate is about to expire."},
 	{"security.certificate.expiration.ca", "gauge", nil, "When the CA expires, in seconds since 1970."},
 	{"security.certificate.expiration.node", "gauge", nil, "When the node's certificate expires, in seconds since 1970."},

@@ -59,6 +59,8 @@ const (
 	Overridden         Kind = "configuration_overridden"
 	Services           Kind = "services_not_synced"
 	DuplicateName      Kind = "duplicate_name"
+	BootDisk           Kind = "boot_disk_hung"
+	NotLocked          Kind = "program_not_locked"
 	Other              Kind = "other"
 	FailoverOff        Kind = "failover_off"
 	Placement          Kind = "placement"
@@ -106,6 +108,7 @@ var kinds = []kindInfo{
 	{SideFull, 0, "A side disk is almost full"},
 	{FailedOver, atRisk, "A log has failed over to its side disk"},
 	{SideUnhealthy, 0, "A side disk is unhealthy"},
+	{BootDisk, 0, "A log or configuration file does not respond"},
 	{SetupPending, repairable, "The cluster does not accept clients yet"},
 	{Migrating, 0, "A migration into the cluster is not complete"},
 	{Joining, down | repairable, "A server is not a full member of the cluster yet"},
@@ -124,6 +127,7 @@ var kinds = []kindInfo{
 	{PreferredLocality, 0, "No voter is in the preferred locality"},
 	{Other, 0, "A node reports a problem"},
 	{FailoverOff, 0, "A log cannot fail over to its side disk"},
+	{NotLocked, 0, "The program is not locked in memory"},
 	{Placement, 0, "The voters are not spread over enough localities"},
 }
 
