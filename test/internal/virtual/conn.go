@@ -15,9 +15,10 @@ import (
 
 // stream is one direction of a connection.
 type stream struct {
-	f    *Network
-	way  Way
-	wake chan struct{} // depth 1; never closed
+	f      *Network
+	way    Way
+	dialed Way           // from the machine that opened the connection
+	wake   chan struct{} // depth 1; never closed
 
 	mu struct {
 		sync.Mutex
@@ -31,12 +32,14 @@ type stream struct {
 
 // part is what one Write sent, or the end.
 type part struct {
-	at    time.Time // when it arrives
-	bytes []byte    // nil: the writer closed
+	at      time.Time     // when it arrives
+	bytes   []byte        // nil: the writer closed
+	arrived bool          // the reader has taken some of it
+	timeout time.Duration // after which it was last retransmitted
 }
 
-func newStream(f *Network, w Way) *stream {
-	return &stream{f: f, way: w, wake: make(chan struct{}, 1)}
+func newStream(f *Network, w, dialed Way) *stream {
+	return &stream{f: f, way: w, dialed: dialed, wake: make(chan struct{}, 1)}
 }
 
 func (s *stream) nudge() {
@@ -67,7 +70,7 @@ const burst = 16 << 10
 func (s *stream) send(b []byte) error {
 	delay, perByte := s.f.speed(s.way)
 	at := time.Now().Add(delay)
-	unheard := s.f.blocked(s.way.From, s.way.To) != nil
+	unheard := s.f.blocked(s.dialed) != nil
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -86,16 +89,16 @@ func (s *stream) send(b []byte) error {
 	}
 	for ; perByte > 0 && len(b) > burst; b = b[burst:] {
 		at = at.Add(burst * perByte)
-		s.mu.parts = append(s.mu.parts, part{at, b[:burst]})
+		s.mu.parts = append(s.mu.parts, part{at: at, bytes: b[:burst]})
 	}
-	s.mu.parts = append(s.mu.parts, part{at.Add(time.Duration(len(b)) * perByte), b})
+	s.mu.parts = append(s.mu.parts, part{at: at.Add(time.Duration(len(b)) * perByte), bytes: b})
 	return nil
 }
 
 func (s *stream) read(b []byte) (int, error) {
 	for {
-		cut := s.f.isCut(s.way)
-		n, wait, err := s.take(b, cut)
+		cut, largest := s.f.losses(s)
+		n, wait, err := s.take(b, cut, largest)
 		if n > 0 || err != nil {
 			return n, err
 		}
@@ -113,7 +116,7 @@ func (s *stream) read(b []byte) (int, error) {
 }
 
 // take returns what has arrived, or how long to wait for what may come; -1 for ever.
-func (s *stream) take(b []byte, cut bool) (n int, wait time.Duration, err error) {
+func (s *stream) take(b []byte, cut bool, largest int) (n int, wait time.Duration, err error) {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -128,7 +131,12 @@ func (s *stream) take(b []byte, cut bool) (n int, wait time.Duration, err error)
 	var next time.Time
 	if len(s.mu.parts) > 0 && !cut {
 		head := &s.mu.parts[0]
+		if !head.arrived && !now.Before(head.at) && len(head.bytes) > largest {
+			head.timeout = min(max(2*head.timeout, minRetransmission), maxRetransmission)
+			head.at = now.Add(head.timeout)
+		}
 		if next = head.at; !now.Before(next) {
+			head.arrived = true
 			if head.bytes == nil {
 				return 0, 0, io.EOF
 			}

@@ -27,8 +27,10 @@ type Network struct {
 	mu        sync.Mutex
 	listeners map[string]*listener // by address
 	cuts      map[Way]int          // how many faults cut it
-	disturbed map[Way]time.Time    // when a cut last started or ended
-	healed    chan struct{}        // closed and replaced when a cut ends
+	firewalls map[Way]int          // how many faults block the connections that are opened this way
+	limits    map[Way][]int        // for each fault, the largest packet that passes
+	disturbed map[Way]time.Time    // when one of these last started or ended
+	healed    chan struct{}        // closed and replaced when a fault starts or ends
 	links     map[string]link      // by machine
 	streams   map[*stream]struct{}
 	extra     func(Way) time.Duration // set by Delay; may be nil
@@ -55,45 +57,34 @@ const firstPort = 32768
 func NewNetwork(hop time.Duration, ips map[string]string) *Network {
 	return &Network{
 		hop: hop, ips: ips, lastPort: firstPort - 1, listeners: map[string]*listener{}, cuts: map[Way]int{}, disturbed: map[Way]time.Time{}, healed: make(chan struct{}),
-		links: map[string]link{}, streams: map[*stream]struct{}{},
+		firewalls: map[Way]int{}, limits: map[Way][]int{}, links: map[string]link{}, streams: map[*stream]struct{}{},
 	}
 }
 
 // Cut cuts ways, or takes a cut back.
 func (f *Network) Cut(undo bool, ways ...Way) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, w := range ways {
-		f.disturbed[w] = time.Now()
+	f.disturb(ways, func(w Way) {
 		if undo {
 			f.cuts[w]--
 		} else {
 			f.cuts[w]++
 		}
+	})
+}
+
+// disturb calls change for each way with f.mu held, and wakes all readers and dialers.
+func (f *Network) disturb(ways []Way, change func(Way)) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, w := range ways {
+		f.disturbed[w] = time.Now()
+		change(w)
 	}
-	if undo {
-		close(f.healed)
-		f.healed = make(chan struct{})
-	}
+	close(f.healed)
+	f.healed = make(chan struct{})
 	for s := range f.streams {
 		s.nudge()
 	}
-}
-
-func (f *Network) isCut(w Way) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.cuts[w] > 0
-}
-
-// blocked returns nil if neither direction between two machines is cut, or else a channel that is closed when that may have changed.
-func (f *Network) blocked(a, b string) <-chan struct{} {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.cuts[Way{a, b}]+f.cuts[Way{b, a}] > 0 {
-		return f.healed
-	}
-	return nil
 }
 
 // ClearSince reports whether no fault has affected a way since t.
@@ -105,7 +96,7 @@ func (f *Network) ClearSince(w Way, t time.Time) bool {
 			return false
 		}
 	}
-	return f.cuts[w] == 0 && !f.disturbed[w].After(t)
+	return f.cuts[w]+f.firewalls[w]+len(f.limits[w]) == 0 && !f.disturbed[w].After(t)
 }
 
 // Slow delays the traffic of a machine, and limits the bandwidth of each of its connections.
@@ -254,7 +245,7 @@ func (p *Port) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		case <-ctx.Done():
 			return nil, fmt.Errorf("dial %s: %w", addr, ctx.Err())
 		}
-		healed := p.f.blocked(p.name, peer)
+		healed := p.f.blocked(there)
 		if healed == nil {
 			break
 		}
@@ -272,7 +263,7 @@ func (p *Port) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if l == nil {
 		return nil, fmt.Errorf("dial %s: %w", addr, syscall.ECONNREFUSED)
 	}
-	out, in := newStream(p.f, there), newStream(p.f, back)
+	out, in := newStream(p.f, there, there), newStream(p.f, back, there)
 	select {
 	case l.accept <- &conn{in: out, out: in, local: peer, remote: p.name}:
 	default:
