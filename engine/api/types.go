@@ -211,6 +211,10 @@ type Partition struct {
 	// Waiting says what the server waits for before it is a member of the group,
 	// empty when it is one. In the state Waiting it has no log yet.
 	Waiting string `json:"waiting,omitempty"`
+	// NotReady is why the server is not ready in this partition. It is empty while it is ready, and from older versions.
+	NotReady string `json:"not_ready,omitempty"`
+	// NoProgress is why this server, the leader, cannot commit writes. It is empty while it can, and on followers.
+	NoProgress string `json:"no_progress,omitempty"`
 	// Error is the first background failure of the group, empty when well.
 	Error string `json:"error,omitempty"`
 	// StateHash is nil until the server has compared its data with the other servers.

@@ -51,7 +51,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 		for _, p := range problems {
 			if p != nil {
 				found = append(found, *p)
-				found[len(found)-1].Kind = string(kind)
+				found[len(found)-1].Kind = cmp.Or(p.Kind, string(kind))
 			}
 		}
 	}

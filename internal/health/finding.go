@@ -32,6 +32,9 @@ const (
 	Diverged           Kind = "diverged"
 	LogCorrupt         Kind = "log_corrupt"
 	NoLeader           Kind = "no_leader"
+	NoProgress         Kind = "no_progress"
+	NotServing         Kind = "not_ready"
+	LinkFailed         Kind = "link_failed"
 	Unreachable        Kind = "unreachable"
 	EngineUnresponsive Kind = "engine_unresponsive"
 	EngineHeld         Kind = "engine_held"
@@ -96,6 +99,7 @@ var kinds = []kindInfo{
 	{Diverged, 0, "Servers have different data"},
 	{LogCorrupt, 0, "A raft log is corrupt"},
 	{NoLeader, 0, "The cluster has no leader"},
+	{NoProgress, 0, "The leader cannot commit writes"},
 	{Unreachable, down | repairable, "Nodes cannot be reached"},
 	{EngineUnresponsive, down | repairable, "An engine does not respond"},
 	{EngineHeld, down, "An engine is blocked by a disk"},
@@ -103,6 +107,7 @@ var kinds = []kindInfo{
 	{EngineStopped, down | repairable, "An engine is stopped"},
 	{EngineStarting, down | repairable, "An engine is starting"},
 	{CutOff, down, "A node is cut off from the leader"},
+	{LinkFailed, noQuorum, "A network link between two nodes fails"},
 	{DiskFailed, noQuorum | atRisk, "A data disk is failing"},
 	{DiskHung, noQuorum | atRisk, "A data disk does not respond"},
 	{SideFull, 0, "A side disk is almost full"},
@@ -113,6 +118,7 @@ var kinds = []kindInfo{
 	{Migrating, 0, "A migration into the cluster is not complete"},
 	{Joining, down | repairable, "A server is not a full member of the cluster yet"},
 	{Lagging, noQuorum, "A server lags behind the leader"},
+	{NotServing, down, "A server is not ready"},
 	{PartialPartition, noQuorum, "Two servers reach each other only through a third"},
 	{DataQuota, 0, "The data is near or above its quota"},
 	{Overloaded, 0, "A node refuses requests because it is overloaded"},
@@ -190,7 +196,7 @@ func (f Finding) String() string { return strings.TrimSpace(f.Problem() + ". " +
 func (f Finding) BlocksStop(server string) bool {
 	switch f.Node {
 	case "":
-		return f.Kind == NoLeader
+		return f.Kind == NoLeader || f.Kind == NoProgress
 	case server:
 		return f.Kind.has(atRisk)
 	}
