@@ -102,7 +102,7 @@ func (f *walFile) Sync() error {
 const metaName = "wal-meta.json"
 
 // A MetaStore is raft-wal's metadata and stable store in one small file, replaced
-// as a whole with every change.
+// as a whole with every change. Like a commit of bbolt, that takes two flushes.
 type MetaStore struct {
 	fs vfs.FS
 
@@ -170,11 +170,18 @@ func (m *MetaStore) CommitState(s types.PersistentState) error {
 
 // SetStable implements types.MetaStore.
 func (m *MetaStore) SetStable(key, value []byte) error {
+	return m.SetAllStable(map[string][]byte{string(key): value})
+}
+
+// SetAllStable stores several values atomically.
+func (m *MetaStore) SetAllStable(values map[string][]byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	next := metaState{State: m.now.State, Stable: map[string][]byte{}}
 	maps.Copy(next.Stable, m.now.Stable)
-	next.Stable[string(key)] = append([]byte{}, value...)
+	for key, value := range values {
+		next.Stable[key] = append([]byte{}, value...)
+	}
 	return m.commitLocked(next)
 }
 
