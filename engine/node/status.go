@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
@@ -125,10 +126,12 @@ func (n *Node) Host() httpapi.Host {
 func (n *Node) measure(now time.Time) {
 	n.backups.Measure()
 	n.quota.Measure()
+	telemetry.Process().Gauge("peer.failed_links").Set(float64(len(n.front.Mux().Problems())))
 	n.history.Observe(new(n.Stores()), now)
 	for _, p := range n.partitions {
 		p.Log().Measure(p.DiskFull() != nil)
 		p.hashes.Measure()
+		telemetry.Process().Gauge("server.ready", telemetry.Label{Name: "partition", Value: p.Name()}).SetBool(p.Ready() == nil)
 	}
 	if config, err := n.partitions[0].Configuration(); err == nil && n.Gossip() != nil {
 		n.differences.Compare(config, n.Gossip(), now)

@@ -56,6 +56,10 @@ var catalogue = []Description{
 	{"kv.forwarded", "counter", perPartition, "Attempts of a write that were forwarded to the leader."},
 	{"kv.retries", "counter", perPartition, "Attempts of a write after its first one."},
 
+	// Readiness and the links between nodes.
+	{"peer.failed_links", "gauge", nil, "Links to other servers that fail, including those that a tunnel replaces."},
+	{"server.ready", "gauge", perPartition, "1 while this server can serve reads and writes of the partition."},
+
 	// Leader placement.
 	{"placement.quorum_latency", "gauge", perPartition, "Round-trip time in which this server reaches a majority of the voters, in ms; 0 if unknown."},
 	{"placement.transfers", "counter", []string{"partition", "reason"}, "Leadership transfers from this server, by reason: latency, locality, slow_leader or manual."},
