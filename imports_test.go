@@ -43,16 +43,16 @@ var layers = []struct{ name, packages string }{
 	{"front end", "engine/internal/frontend"},
 	{"HTTP API", "engine/httpapi/... engine/console"},
 	{"features", "engine/internal/session engine/internal/catalog engine/internal/auth engine/internal/enrollment engine/internal/setup engine/internal/migrate engine/internal/backup/live"},
-	{"membership", "engine/internal/membership engine/internal/survey engine/internal/statehash engine/internal/discovery engine/internal/placement/live"},
+	{"membership", "engine/internal/membership engine/internal/repair engine/internal/survey engine/internal/statehash engine/internal/discovery engine/internal/placement/live"},
 	{"replica", "engine/internal/replica"},
 	{"replication", "engine/internal/raftnet/... engine/internal/raftlog engine/internal/forward engine/internal/stores"},
 	{"server port", "engine/internal/peernet"},
 	{"contracts", "engine/internal/feature engine/internal/contract"},
 	{"components", `engine/kv engine/failover engine/logstore/... engine/verify engine/store engine/vfs/... engine/mountinfo engine/options
-		engine/telemetry engine/internal/acl engine/internal/admission engine/internal/backup/... engine/internal/brief engine/internal/checks engine/internal/distance
+		engine/telemetry engine/internal/acl engine/internal/admission engine/internal/backup/... engine/internal/brief engine/internal/checks engine/internal/damage engine/internal/distance
 		engine/internal/divergence engine/internal/gossip engine/internal/lineage engine/internal/names engine/internal/prepared
 		engine/internal/balancer engine/internal/compress engine/internal/login engine/internal/filter engine/internal/pattern engine/internal/placement engine/internal/probe engine/internal/servicedef engine/internal/profiling engine/internal/reclaim engine/internal/quorum engine/internal/readiness engine/internal/relay engine/internal/revocation engine/internal/socket engine/internal/stdlog`},
-	{"base", `engine/api engine/internal/direct engine/internal/seal
+	{"base", `engine/api engine/internal/checked engine/internal/direct engine/internal/seal
 		internal/aclrules internal/backupcrypt internal/bounded internal/build internal/enroll/protocol internal/health internal/memlimit internal/memlock internal/migration internal/nearest internal/nodename internal/resident internal/step internal/textfile/...`},
 }
 

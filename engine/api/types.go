@@ -185,6 +185,8 @@ type Store struct {
 	Failover          Failover    `json:"failover"`
 	// Verification is nil where the log is not verified.
 	Verification *Verification `json:"verification,omitempty"`
+	// Integrity is nil from older versions.
+	Integrity *Integrity `json:"integrity,omitempty"`
 }
 
 // Partition is one raft group as this node sees it.

@@ -84,6 +84,13 @@ var catalogue = []Description{
 	{"storage.wal.failover.switch.count", "gauge", perStore, "Switches between primary and secondary, in either direction."},
 	{"storage.wal.failover.write_and_sync.latency", "sample", perStore, "Time until a log operation is durable on the first disk, in ms."},
 
+	// Scrubbing and repairs.
+	{"storage.corrupt_files", "gauge", perPartition, "Corrupt files of this server that are not repaired yet."},
+	{"storage.corruptions", "counter", perPartition, "Corrupt files that this server has found."},
+	{"storage.repairs", "counter", perPartition, "Repairs that this server has completed from its memory, or started by rejoining the cluster."},
+	{"storage.scrub.bytes", "counter", perPartition, "Bytes that the scrubber has read."},
+	{"storage.scrub.last_completed", "gauge", perPartition, "When the scrubber last finished reading all files, in seconds since 1970; 0 if it has not."},
+
 	// Verification of the raft log (engine/verify).
 	{"raft.logstore.verifier.checkpoints_written", "counter", nil, "Checksums of log ranges that this node wrote as leader."},
 	{"raft.logstore.verifier.dropped_reports", "counter", nil, "Ranges that were not read back because the one before was still being read."},

@@ -31,6 +31,8 @@ const (
 	PartitionFailed    Kind = "partition_failed"
 	Diverged           Kind = "diverged"
 	LogCorrupt         Kind = "log_corrupt"
+	FileCorrupt        Kind = "file_corrupt"
+	CorruptionKept     Kind = "corrupt_files_kept"
 	NoLeader           Kind = "no_leader"
 	NoProgress         Kind = "no_progress"
 	NotServing         Kind = "not_ready"
@@ -98,6 +100,7 @@ var kinds = []kindInfo{
 	{PartitionFailed, down, "A partition has failed on a server"},
 	{Diverged, 0, "Servers have different data"},
 	{LogCorrupt, 0, "A raft log is corrupt"},
+	{FileCorrupt, noQuorum | repairable, "A file of a server is corrupt"},
 	{NoLeader, 0, "The cluster has no leader"},
 	{NoProgress, 0, "The leader cannot commit writes"},
 	{Unreachable, down | repairable, "Nodes cannot be reached"},
@@ -134,6 +137,7 @@ var kinds = []kindInfo{
 	{Other, 0, "A node reports a problem"},
 	{FailoverOff, 0, "A log cannot fail over to its side disk"},
 	{NotLocked, 0, "The program is not locked in memory"},
+	{CorruptionKept, 0, "Corrupt files are kept after a repair"},
 	{Placement, 0, "The voters are not spread over enough localities"},
 }
 
