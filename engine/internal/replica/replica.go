@@ -93,9 +93,10 @@ type Replica struct {
 	resigning  bool          // no view becomes ready any more; guarded by viewMu
 	catchingUp atomic.Bool   // catchUp is running
 
-	transferring atomic.Bool               // TransferLeader is running
-	deferWrites  atomic.Bool               // it waits for its target to catch up or be elected
-	stalledAt    atomic.Pointer[time.Time] // when the watchdog last saw this server stalled as leader
+	transferring atomic.Bool                // TransferLeader is running
+	deferWrites  atomic.Bool                // it waits for its target to catch up or be elected
+	stalledAt    atomic.Pointer[time.Time]  // when the watchdog last saw this server stalled as leader
+	commitWait   atomic.Pointer[commitWait] // nil unless this server leads and has uncommitted entries
 
 	// Shutdown signals these in the order of their declaration.
 	stopping     atomic.Bool

@@ -63,6 +63,7 @@ func (r *Replica) watchdog(stop <-chan struct{}) {
 			return
 		}
 		now := time.Now()
+		r.trackCommit(now)
 		if !r.leads() {
 			tried = nil
 			continue
