@@ -1,0 +1,64 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package vfs
+
+import (
+	"errors"
+	"io"
+	"os"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// directAlign is the alignment of buffers, offsets and lengths that O_DIRECT accepts on all common disks.
+const directAlign = 4096
+
+// OpenUncached implements UncachedOpener with O_DIRECT. On a file system without it, reads use the page cache.
+func (fsys OS) OpenUncached(name string) (File, error) {
+	f, err := os.OpenFile(name, os.O_RDONLY|unix.O_DIRECT, 0)
+	if errors.Is(err, unix.EINVAL) {
+		return fsys.Open(name)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return directFile{osFile{f}}, nil
+}
+
+type directFile struct{ osFile }
+
+// ReadAt reads the aligned range around p.
+func (f directFile) ReadAt(p []byte, off int64) (int, error) {
+	skip := int(off % directAlign)
+	size := (skip + len(p) + directAlign - 1) &^ (directAlign - 1)
+	buf := make([]byte, size+directAlign)
+	buf = buf[-uintptr(unsafe.Pointer(&buf[0]))&(directAlign-1):][:size] //nolint:gosec // only the address is used
+	got := 0
+	err := f.control(func(fd int) error {
+		for got < skip+len(p) {
+			n, err := unix.Pread(fd, buf[got:], off-int64(skip)+int64(got))
+			if errors.Is(err, unix.EINVAL) { // the disk needs a larger alignment
+				if _, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, 0); err == nil { //nolint:gosec // a descriptor
+					n, err = unix.Pread(fd, buf[got:], off-int64(skip)+int64(got))
+				}
+			}
+			if err != nil {
+				return err
+			}
+			if got += n; n == 0 || n%directAlign != 0 {
+				break // the end of the file
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return 0, &os.PathError{Op: "read", Path: f.Name(), Err: err}
+	}
+	n := copy(p, buf[min(skip, got):got])
+	if n < len(p) {
+		return n, io.EOF
+	}
+	return n, nil
+}
