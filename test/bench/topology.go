@@ -32,21 +32,24 @@ type topologyOptions struct {
 
 // register defines the flags. The function that it returns selects the rows once they are parsed.
 func (t *topologyOptions) register(f *flag.FlagSet) func() error {
-	topology := f.String("topology", "", "measure across a simulated network with TLS: `zones`, regions or all")
+	topology := f.String("topology", "", "measure across a simulated network with TLS: `zones`, regions or all; or on slow disks: flushes")
 	rows := f.String("rows", "", "measure only these rows of the topologies: comma-separated `names`; see -list")
 	f.DurationVar(&t.soak, "soak", 20*time.Minute, "duration of the row elections")
 	f.StringVar(&t.engineConfig, "engine-config", "", "additional configuration `file` for the engines of a topology")
 	f.StringVar(&t.artifacts, "artifacts", "", "`directory` that receives the server logs of a topology, and the leader's CPU profiles")
 	return func() (err error) {
 		switch {
-		case !slices.Contains([]string{"", "zones", "regions", "all"}, *topology):
-			return fmt.Errorf("-topology %s: use zones, regions or all", *topology)
+		case !slices.Contains([]string{"", "zones", "regions", "all", "flushes"}, *topology):
+			return fmt.Errorf("-topology %s: use zones, regions, all or flushes", *topology)
 		case t.soak <= 0:
 			return fmt.Errorf("-soak %v: use a positive duration", t.soak)
 		case *rows != "":
 			t.rows, err = choose("-rows", *rows, targets.Rows(), func(r targets.Row) string { return r.Name })
 		case *topology != "":
 			t.rows = slices.DeleteFunc(targets.Rows(), func(r targets.Row) bool {
+				if r.Topology == cluster.Flushes || *topology == cluster.Flushes.Name {
+					return r.Topology.Name != *topology
+				}
 				return r.Soak || *topology != "all" && (*topology == "zones") != (r.Topology == cluster.Zones)
 			})
 		}

@@ -18,6 +18,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/netns"
 )
 
@@ -32,16 +33,26 @@ type Cluster struct {
 	network *netns.Network
 	servers []*server
 	disks   []string
+	slow    []*faultdisk.Disk
 
 	anyLeader bool
 }
+
+// Storage is where servers keep their data. On disks, each has a data disk, and a side disk if it can use one.
+type Storage int
+
+// The kinds of storage.
+const (
+	Memory       Storage = iota
+	HangingDisks         // see Cluster.Hang
+	SlowDisks            // see Cluster.DelayFlushes
+)
 
 // Options describe a cluster.
 type Options struct {
 	Name     string // prefix of its artifacts
 	Topology Topology
-	// Disks gives each server a data disk that can hang, and a side disk if it can use one. Otherwise data is in memory.
-	Disks bool
+	Storage  Storage
 	// AnyLeader keeps the elected leader. Otherwise PlaceLeader transfers leadership to A.
 	AnyLeader bool
 }
@@ -62,7 +73,7 @@ func New(ctx context.Context, system System, env Environment, o Options) (_ *Clu
 	}
 	c.Shape(o.Topology)
 	for i := range Size {
-		if err := c.addServer(ctx, i, o.Disks); err != nil {
+		if err := c.addServer(ctx, i, o.Storage); err != nil {
 			return nil, err
 		}
 	}
@@ -80,20 +91,28 @@ func New(ctx context.Context, system System, env Environment, o Options) (_ *Clu
 // tuneTCP makes results independent of the machine's default congestion control, and keeps the device from dropping bursts.
 const tuneTCP = `PATH=$PATH:/usr/sbin:/sbin; ip link set tun0 txqueuelen 20000; ip route replace 192.0.2.0/24 dev tun0 congctl cubic`
 
-func (c *Cluster) addServer(ctx context.Context, i int, disks bool) (err error) {
+func (c *Cluster) addServer(ctx context.Context, i int, storage Storage) (err error) {
 	s := &server{name: Name(i), host: c.network.Hosts[i], dir: filepath.Join(c.dir, Name(i)), certs: c.env.Certs.dirs[i]}
 	s.data, s.log = s.dir, filepath.Join(cmp.Or(c.env.Artifacts, c.dir), c.name+"-"+s.name+".log")
 	c.servers = append(c.servers, s)
-	if disks {
-		if s.data, err = c.createDisk(ctx, "data-"+s.name); err == nil && c.system.usesSideDisk() {
-			s.side, err = c.createDisk(ctx, "side-"+s.name)
+	if storage != Memory {
+		if s.data, err = c.createDisk(ctx, storage, "data-"+s.name); err == nil && c.system.usesSideDisk() {
+			s.side, err = c.createDisk(ctx, storage, "side-"+s.name)
 		}
 	}
 	return errors.Join(err, os.Mkdir(s.dir, 0o700), os.MkdirAll(filepath.Dir(s.log), 0o750),
 		s.host.Do(func() error { return run(exec.CommandContext(ctx, "sh", "-ec", tuneTCP)) }))
 }
 
-func (c *Cluster) createDisk(ctx context.Context, name string) (string, error) {
+func (c *Cluster) createDisk(ctx context.Context, storage Storage, name string) (string, error) {
+	if storage == SlowDisks {
+		disk, err := faultdisk.New(filepath.Join(c.dir, name), faultdisk.Options{})
+		if err != nil {
+			return "", err
+		}
+		c.slow = append(c.slow, disk)
+		return disk.Dir, nil
+	}
 	disk, err := c.env.Disks.Create(ctx, c.name+"-"+name)
 	if err == nil {
 		c.disks = append(c.disks, disk)
@@ -103,6 +122,7 @@ func (c *Cluster) createDisk(ctx context.Context, name string) (string, error) {
 
 // Close kills the servers, and deletes their data and their network.
 func (c *Cluster) Close() (err error) {
+	err = c.DelayFlushes(0) // a process cannot exit during a flush
 	for i, s := range c.servers {
 		c.Kill(i)
 		if s.client != nil {
@@ -112,6 +132,9 @@ func (c *Cluster) Close() (err error) {
 	c.network.Close()
 	for _, disk := range c.disks {
 		err = errors.Join(err, c.env.Disks.Remove(disk))
+	}
+	for _, disk := range c.slow {
+		err = errors.Join(err, disk.Close())
 	}
 	return errors.Join(err, os.RemoveAll(c.dir))
 }
@@ -145,9 +168,17 @@ func (c *Cluster) Settle(ctx context.Context) error {
 	return c.env.Disks.Settle(ctx)
 }
 
-// Hang freezes the data disk of a server, and returns after d. The cluster needs Options.Disks.
+// Hang freezes the data disk of a server, and returns after d. The cluster needs HangingDisks.
 func (c *Cluster) Hang(ctx context.Context, server int, d time.Duration) error {
 	return c.env.Disks.Hang(ctx, c.servers[server].data, d)
+}
+
+// DelayFlushes adds d to every flush of every disk. The cluster needs SlowDisks.
+func (c *Cluster) DelayFlushes(d time.Duration) (err error) {
+	for _, disk := range c.slow {
+		err = errors.Join(err, disk.Set(faultdisk.Fault{FlushDelay: d}))
+	}
+	return err
 }
 
 // Profile adds a CPU profile of A during the next d to the artifacts. It does nothing for etcd, or without artifacts.

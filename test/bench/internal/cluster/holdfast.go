@@ -25,15 +25,21 @@ import (
 type Holdfast struct {
 	Binary     string
 	ConfigFile string // optional; overrides the generated configuration
+	NoSideDisk bool   // failover is disabled
 }
 
 // Connections is the size of the connection pool of a Holdfast client. etcd's client multiplexes one connection.
 const Connections = 64
 
 // Name implements System.
-func (Holdfast) Name() string { return "holdfast" }
+func (h Holdfast) Name() string {
+	if h.NoSideDisk {
+		return "disabled"
+	}
+	return "holdfast"
+}
 
-func (Holdfast) usesSideDisk() bool { return true }
+func (h Holdfast) usesSideDisk() bool { return !h.NoSideDisk }
 
 func (h Holdfast) command(s *server) ([]string, error) {
 	var join []string

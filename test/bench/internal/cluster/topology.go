@@ -35,6 +35,8 @@ var (
 	Regions = Topology{"regions", 26 * time.Millisecond, 40 * time.Millisecond, 62 * time.Millisecond, 0}
 	// Remote is two servers in one region and the third in another.
 	Remote = Topology{"remote", 500 * time.Microsecond, 62 * time.Millisecond, 62 * time.Millisecond, 0}
+	// Flushes is one zone, for the rows that slow down its disks.
+	Flushes = Topology{"flushes", 500 * time.Microsecond, 500 * time.Microsecond, 500 * time.Microsecond, 0}
 )
 
 // QuorumRoundTrip is the time that A needs to reach a majority.

@@ -22,17 +22,15 @@ type Plan struct {
 	Warmup, Duration time.Duration
 	Soak             time.Duration // replaces Duration in the row with Row.Soak
 	Environment      cluster.Environment
-	Holdfast, Etcd   cluster.System // Etcd is optional
+	Holdfast         cluster.Holdfast
+	Etcd             cluster.System // optional
 	Progress         func(format string, args ...any)
 }
 
 // Run measures the rows.
 func (p *Plan) Run(ctx context.Context) (report Report, err error) {
-	systems := []cluster.System{p.Holdfast}
-	if p.Etcd != nil {
-		systems = append(systems, p.Etcd)
-	}
 	for _, row := range p.Rows {
+		systems := p.systems(row)
 		runs := max(p.Runs, row.minRuns)
 		if row.Soak {
 			runs = 1
@@ -53,6 +51,19 @@ func (p *Plan) Run(ctx context.Context) (report Report, err error) {
 	return report, nil
 }
 
+// systems returns the system that a row measures, and then its peer if it has one.
+func (p *Plan) systems(row Row) []cluster.System {
+	measured, disabled := p.Holdfast, p.Holdfast
+	measured.NoSideDisk, disabled.NoSideDisk = row.noSideDisk, true
+	switch {
+	case row.besideDisabled:
+		return []cluster.System{measured, disabled}
+	case p.Etcd != nil:
+		return []cluster.System{measured, p.Etcd}
+	}
+	return []cluster.System{measured}
+}
+
 // runOnce returns one sample per system.
 func (p *Plan) runOnce(ctx context.Context, row Row, run int, systems []cluster.System) (_ []Sample, err error) {
 	clusters := make([]*cluster.Cluster, len(systems))
@@ -63,7 +74,7 @@ func (p *Plan) runOnce(ctx context.Context, row Row, run int, systems []cluster.
 			}
 		}
 	}()
-	options := cluster.Options{Name: fmt.Sprintf("%s-%d", row.Name, run+1), Topology: row.Topology, Disks: row.disks, AnyLeader: row.anyLeader}
+	options := cluster.Options{Name: fmt.Sprintf("%s-%d", row.Name, run+1), Topology: row.Topology, Storage: row.storage, AnyLeader: row.anyLeader}
 	if err := forEach(systems, 0, true, func(i int) (err error) {
 		clusters[i], err = cluster.New(ctx, systems[i], p.Environment, options)
 		return err

@@ -33,15 +33,15 @@ type Verdict string
 const (
 	Met     Verdict = "met"
 	Missed  Verdict = "missed"
-	Unknown Verdict = "unknown" // the target is relative, and there is no figure for etcd
+	Unknown Verdict = "unknown" // the target is relative, and there is no figure for the peer
 )
 
 // Result is a measured row.
 type Result struct {
 	Row
 	Holdfast Series   `json:"holdfast"`
-	Etcd     Series   `json:"etcd,omitzero"`
-	Ratio    *float64 `json:"ratio,omitempty"` // of Holdfast's median to etcd's
+	Peer     Series   `json:"peer,omitzero"`   // etcd, unless the title names another
+	Ratio    *float64 `json:"ratio,omitempty"` // of Holdfast's median to the peer's
 	Verdict  Verdict  `json:"verdict"`
 }
 
@@ -72,10 +72,10 @@ func (s Series) failure() string {
 	return ""
 }
 
-func newResult(row Row, holdfast, etcd []Sample) Result {
-	r := Result{Row: row, Holdfast: newSeries(holdfast), Etcd: newSeries(etcd), Verdict: Missed}
-	if r.Etcd.Median > 0 {
-		r.Ratio = new(r.Holdfast.Median / r.Etcd.Median)
+func newResult(row Row, holdfast, peer []Sample) Result {
+	r := Result{Row: row, Holdfast: newSeries(holdfast), Peer: newSeries(peer), Verdict: Missed}
+	if r.Peer.Median > 0 {
+		r.Ratio = new(r.Holdfast.Median / r.Peer.Median)
 	}
 	value := &r.Holdfast.Median
 	if row.Target.Relative {
@@ -94,6 +94,9 @@ func newResult(row Row, holdfast, etcd []Sample) Result {
 func (u Unit) format(v float64) string {
 	switch u {
 	case PerSecond, Count:
+		if u == PerSecond && v < 100 {
+			return fmt.Sprintf("%.1f%s", v, u)
+		}
 		return fmt.Sprintf("%.0f%s", v, u)
 	default:
 		return fmt.Sprintf("%.2f %s", v, u)
@@ -135,9 +138,9 @@ func (r Report) Write(w io.Writer) error {
 			ratio = fmt.Sprintf("x%.2f", *row.Ratio)
 		}
 		fmt.Fprintf(&table, "%s\t%s: %s\t%d\t%s\t%s\t%s\t%s\t%s\n", row.Name, row.Topology.Name, row.Title, len(row.Holdfast.Samples),
-			row.Etcd.format(row.Unit), row.Holdfast.format(row.Unit), ratio, row.Target.format(row.Unit), row.Verdict)
+			row.Peer.format(row.Unit), row.Holdfast.format(row.Unit), ratio, row.Target.format(row.Unit), row.Verdict)
 		topologies = append(topologies, row.Topology.String()+"\n")
-		for system, s := range map[string]Series{"etcd": row.Etcd, "holdfast": row.Holdfast} {
+		for system, s := range map[string]Series{"peer": row.Peer, "holdfast": row.Holdfast} {
 			if failure := s.failure(); failure != "" {
 				failures = append(failures, fmt.Sprintf("* %s, %s: %s\n", row.Name, system, failure))
 			}
@@ -146,7 +149,7 @@ func (r Report) Write(w io.Writer) error {
 	slices.Sort(topologies)
 	slices.Sort(failures)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(t, "%s\nrow\tmeasurement\truns\tetcd\tholdfast\tratio\ttarget\tverdict\n%s%s",
+	fmt.Fprintf(t, "%s\nrow\tmeasurement\truns\tpeer\tholdfast\tratio\ttarget\tverdict\n%s%s",
 		strings.Join(slices.Compact(topologies), ""), &table, strings.Join(failures, ""))
 	return t.Flush()
 }

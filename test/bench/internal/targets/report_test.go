@@ -56,7 +56,7 @@ func TestReport(t *testing.T) {
 	}
 	const want = `regions: round trips a-b 26ms, b-c 40ms, a-c 62ms; 0s added to each sync
 
-row   measurement      runs  etcd    holdfast   ratio  target      verdict
+row   measurement      runs  peer    holdfast   ratio  target      verdict
 rate  regions: writes  3     2000/s  2100/s     x1.05  >= x1.05    met
 slow  regions: moved   1     -       20.00 s *  -      <= 15.00 s  missed
 * slow, holdfast: it stays

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package targets measures Holdfast and etcd across zones and regions, and compares the results with Holdfast's
+// Package targets measures Holdfast and etcd across zones and regions and on slow disks, and compares the results with Holdfast's
 // performance targets. Every run of a row gets new clusters.
 package targets
 
@@ -27,7 +27,7 @@ const (
 type Target struct {
 	Bound    float64 `json:"bound"`
 	AtLeast  bool    `json:"at_least"` // otherwise at most
-	Relative bool    `json:"relative"` // the bound is on the ratio to etcd's median
+	Relative bool    `json:"relative"` // the bound is on the ratio to the peer's median
 }
 
 // Row is one measurement with its target.
@@ -44,13 +44,15 @@ type Row struct {
 	// concurrent rows mostly wait, so both systems are measured at the same time.
 	concurrent bool
 	minRuns    int
-	disks      bool // see cluster.Options
+	storage    cluster.Storage
 	anyLeader  bool
+	// noSideDisk measures Holdfast with failover disabled. besideDisabled makes that the peer, instead of etcd.
+	noSideDisk, besideDisabled bool
 }
 
 // Rows returns all rows.
 func Rows() []Row {
-	return []Row{
+	return append([]Row{
 		{
 			Name: "latency", Title: "median write at 200 writes/s", Topology: cluster.Regions,
 			Unit: RoundTrips, Target: Target{Bound: 1.1}, measure: latency,
@@ -85,7 +87,7 @@ func Rows() []Row {
 		},
 		{
 			Name: "hang", Title: "slowest write while the leader's data disk hangs", Topology: cluster.Regions,
-			Unit: RoundTrips, Target: Target{Bound: 3}, measure: diskHangs, concurrent: true, minRuns: 5, disks: true,
+			Unit: RoundTrips, Target: Target{Bound: 3}, measure: diskHangs, concurrent: true, minRuns: 5, storage: cluster.HangingDisks,
 		},
 		{
 			// A manual transfer would suspend leader placement.
@@ -100,5 +102,5 @@ func Rows() []Row {
 			Name: "elections", Title: "elections with 5 % packet loss and all CPUs busy", Topology: cluster.Regions,
 			Unit: Count, measure: elections, concurrent: true, Soak: true,
 		},
-	}
+	}, flushRows()...)
 }
