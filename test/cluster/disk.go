@@ -5,7 +5,7 @@ package cluster
 
 import (
 	"context"
-	"slices"
+	"errors"
 	"strings"
 	"sync"
 	"time"
@@ -30,6 +30,34 @@ type Disk struct {
 	hang   *vfstest.Hang // nil unless frozen
 	held   int
 	fail   []error // of the next writes to the log, in order
+
+	flushTime time.Duration // see Slow
+	idleAt    time.Time     // when the last queued flush completes
+}
+
+// Slow makes every flush take the given time, or none if that is 0. The flushes of a disk run one at a time.
+func (d *Disk) Slow(flush time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.flushTime = flush
+}
+
+// SlowDisks calls Slow on the data disks and side disks of all nodes.
+func (c *Cluster) SlowDisks(flush time.Duration) {
+	for _, m := range c.nodes {
+		for _, d := range m.disks.all {
+			d.Slow(flush)
+		}
+	}
+}
+
+// queueFlush returns how long a flush takes that is issued now.
+func (d *Disk) queueFlush() time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	took := max(time.Until(d.idleAt), 0) + d.flushTime
+	d.idleAt = time.Now().Add(took)
+	return took
 }
 
 // Freeze holds every write from here on.
@@ -93,7 +121,26 @@ type disks struct {
 	syncTime time.Duration // added to every write to a log
 }
 
-func newDisks() *disks { return &disks{stall: vfstest.NewStall(vfs.OS{})} }
+func newDisks() *disks {
+	ds := &disks{stall: vfstest.NewStall(vfs.OS{})}
+	ds.stall.Latency = func(op vfstest.Op) time.Duration {
+		if d := ds.of(op.Path); d != nil && op.Kind&vfstest.Syncs != 0 {
+			return d.queueFlush()
+		}
+		return 0
+	}
+	return ds
+}
+
+// of returns the disk that holds a path, or nil.
+func (ds *disks) of(path string) *Disk {
+	for _, d := range ds.all {
+		if strings.HasPrefix(path+"/", d.dir+"/") {
+			return d
+		}
+	}
+	return nil
+}
 
 func (ds *disks) add(dir string) {
 	d := &Disk{dir: dir, stall: ds.stall}
@@ -110,8 +157,7 @@ func (ds *disks) OpenLog(dir string, o logstore.Options) (logstore.Store, string
 	if err != nil {
 		return nil, warning, err
 	}
-	i := slices.IndexFunc(ds.all, func(d *Disk) bool { return strings.HasPrefix(dir, d.dir+"/") })
-	return &heldLog{Store: s, disk: ds.all[i], syncTime: ds.syncTime}, warning, nil
+	return &heldLog{Store: s, disk: ds.of(dir), syncTime: ds.syncTime}, warning, nil
 }
 
 // ConvertLog implements node.Converter.
@@ -126,28 +172,79 @@ type heldLog struct {
 	syncTime time.Duration
 }
 
-func (l *heldLog) do(f func() error) error {
+// commitFlushes is the cost of a bbolt transaction. Both backends keep stable values in bbolt, and raft-wal also its list of
+// segments.
+const commitFlushes = 2
+
+func (l *heldLog) do(flushes int, f func() error) error {
 	time.Sleep(l.syncTime)
+	for range flushes {
+		time.Sleep(l.disk.queueFlush())
+	}
 	if err := l.disk.pass(); err != nil {
 		return err
 	}
 	return f()
 }
 
-func (l *heldLog) StoreLog(e *raft.Log) error {
-	return l.do(func() error { return l.Store.StoreLog(e) })
-}
+func (l *heldLog) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
 
 func (l *heldLog) StoreLogs(es []*raft.Log) error {
-	return l.do(func() error { return l.Store.StoreLogs(es) })
+	flushes := 1
+	if l.Backend() == logstore.BoltDB {
+		flushes = commitFlushes
+	}
+	return l.do(flushes, func() error { return l.Store.StoreLogs(es) })
 }
 
 func (l *heldLog) DeleteRange(low, high uint64) error {
-	return l.do(func() error { return l.Store.DeleteRange(low, high) })
+	return l.do(commitFlushes, func() error { return l.Store.DeleteRange(low, high) })
 }
 
-func (l *heldLog) Set(k, v []byte) error { return l.do(func() error { return l.Store.Set(k, v) }) }
+func (l *heldLog) Set(k, v []byte) error {
+	return l.do(commitFlushes, func() error { return l.Store.Set(k, v) })
+}
 
 func (l *heldLog) SetUint64(k []byte, n uint64) error {
-	return l.do(func() error { return l.Store.SetUint64(k, n) })
+	return l.do(commitFlushes, func() error { return l.Store.SetUint64(k, n) })
+}
+
+// SetAll implements logstore.BatchSetter.
+func (l *heldLog) SetAll(values map[string][]byte, numbers map[string]uint64) error {
+	return l.do(commitFlushes, func() (err error) {
+		if s, ok := l.Store.(logstore.BatchSetter); ok {
+			return s.SetAll(values, numbers)
+		}
+		for k, n := range numbers {
+			err = errors.Join(err, l.Store.SetUint64([]byte(k), n))
+		}
+		for k, v := range values {
+			err = errors.Join(err, l.Store.Set([]byte(k), v))
+		}
+		return err
+	})
+}
+
+// Scrub implements logstore.Scrubber.
+func (l *heldLog) Scrub(ctx context.Context, pace func(bytes int) error) error {
+	if s, ok := l.Store.(logstore.Scrubber); ok {
+		return s.Scrub(ctx, pace)
+	}
+	return nil
+}
+
+// DroppedTail implements logstore.TailReporter.
+func (l *heldLog) DroppedTail() (tail logstore.DroppedTail, dropped bool) {
+	if s, ok := l.Store.(logstore.TailReporter); ok {
+		return s.DroppedTail()
+	}
+	return tail, false
+}
+
+// ForgetDroppedTail implements logstore.TailReporter.
+func (l *heldLog) ForgetDroppedTail() error {
+	if s, ok := l.Store.(logstore.TailReporter); ok {
+		return l.do(1, s.ForgetDroppedTail)
+	}
+	return nil
 }
