@@ -50,7 +50,9 @@ type Options struct {
 	// OnWrite receives the latency of each write, and OnFail the first background failure. None of the three may block.
 	OnWrite func(time.Duration)
 	OnFail  func(error)
-	Logger  hclog.Logger
+	// OnCorrupt receives every error of a read that found a corrupt file. It must not block, and may be nil.
+	OnCorrupt func(error)
+	Logger    hclog.Logger
 }
 
 // A Replica is this server's member of one raft group. It implements feature.Replica.

@@ -4,6 +4,8 @@
 package replica
 
 import (
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -42,4 +44,28 @@ func (r *Replica) Uncommitted() (wait time.Duration, lacking []raft.Server) {
 		}
 	}
 	return time.Since(w.since), lacking
+}
+
+// uncommittedLimit is how long a leader may commit nothing. It is longer than the switch to a tunnel, and than a commit
+// on disks that need a second per flush.
+func (r *Replica) uncommittedLimit() time.Duration {
+	return 5 * max(time.Second, r.opts.Timing.ElectionTimeout)
+}
+
+// NoProgress returns an error while this server leads and its entries have stayed uncommitted for too long, whatever the
+// cause. It does not block.
+func (r *Replica) NoProgress() error {
+	wait, lacking := r.Uncommitted()
+	if wait < r.uncommittedLimit() {
+		return nil
+	}
+	cause := "it cannot store or apply its entries"
+	if len(lacking) > 0 {
+		names := make([]string, len(lacking))
+		for i, s := range lacking {
+			names[i] = string(s.ID)
+		}
+		cause = "no acknowledgement from " + strings.Join(names, ", ")
+	}
+	return fmt.Errorf("the leader %s has committed nothing for %v: %s", r.id, wait.Truncate(time.Second), cause)
 }
