@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resident"
 )
 
 // Properties are what udev's database or blkid say of a device, by udev's
@@ -123,6 +125,7 @@ func blkid(ctx context.Context, path string) (Properties, error) {
 	cmd.Env = []string{"LC_ALL=C", "PATH=/usr/sbin:/sbin:/usr/bin:/bin"}
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
+	resident.Prefetch(cmd)
 	out, err := cmd.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		switch exit.ExitCode() {

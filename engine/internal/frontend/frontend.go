@@ -60,6 +60,8 @@ type Options struct {
 
 	Restrictions   httpapi.Restrictions
 	ConfigProblems []api.Problem // for Problems
+	// HostProblems returns the current problems of the process around the node, from memory. It may be nil.
+	HostProblems func() []api.Problem
 
 	// Times, Reload and Stop are as in httpapi.Config.
 	Times  httpapi.Times
@@ -166,6 +168,9 @@ func (f *Frontend) Every(interval time.Duration, fn func(now time.Time)) {
 // Problems returns the limits that the front end is approaching. It reads memory only.
 func (f *Frontend) Problems(now time.Time) (found []api.Problem) {
 	found = append(found, f.opts.ConfigProblems...)
+	if f.opts.HostProblems != nil {
+		found = append(found, f.opts.HostProblems()...)
+	}
 	for _, p := range []*api.Problem{f.limiter.problem(now), f.admit.Problem(now)} {
 		if p != nil {
 			p.Kind = string(health.Overloaded)

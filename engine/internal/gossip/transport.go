@@ -6,15 +6,17 @@ package gossip
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"net"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resident"
 )
 
 // Dial connects to the gossip of a node. Without a name it is whoever has the address.
@@ -309,12 +311,10 @@ func resolve(ctx context.Context, address string) (net.IP, int, error) {
 	if ip := net.ParseIP(host); ip != nil {
 		return ip, port, nil
 	}
-	ips, err := net.DefaultResolver.LookupIP(ctx, "ip", host)
+	ips, err := resident.LookupHost(ctx, host)
 	if err != nil {
 		return nil, 0, err
 	}
-	if len(ips) == 0 {
-		return nil, 0, errors.New("no address for " + host)
-	}
-	return ips[0], port, nil
+	ip, _, _ := strings.Cut(ips[0], "%") // without an IPv6 zone
+	return net.ParseIP(ip), port, nil
 }

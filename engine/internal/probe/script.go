@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/servicedef"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resident"
 )
 
 // pipeGrace is how long a process that outlives its script may keep the script's output open.
@@ -22,6 +23,7 @@ func script(ctx context.Context, args []string) (status, output string) {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...) //nolint:gosec // the operator has enabled script checks
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &out, pipeGrace
 	killGroupOnCancel(cmd)
+	resident.Prefetch(cmd)
 	switch err := cmd.Run(); {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay):
 		return api.HealthPassing, string(out)

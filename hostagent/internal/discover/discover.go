@@ -11,6 +11,8 @@ import (
 	"context"
 	"net"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resident"
 )
 
 // Check is what is wrong with an entry, nil for nothing. It asks nobody.
@@ -34,7 +36,7 @@ func addressesOf(ctx context.Context, entry, port string) ([]string, error) {
 	if net.ParseIP(host) != nil {
 		return joined([]string{host}, own), nil
 	}
-	hosts, err := net.DefaultResolver.LookupHost(ctx, host)
+	hosts, err := resident.LookupHost(ctx, host)
 	return joined(hosts, own), err
 }
 

@@ -18,6 +18,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resident"
 )
 
 const (
@@ -59,6 +61,7 @@ func (w *Watch) runScript(ctx context.Context, change Change, out io.Writer) err
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(change.JSON), out, out
 	cmd.SysProcAttr, cmd.WaitDelay = &syscall.SysProcAttr{Setpgid: true}, outputGrace
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	resident.Prefetch(cmd)
 	if err := cmd.Run(); !errors.Is(err, exec.ErrWaitDelay) {
 		return err
 	}
