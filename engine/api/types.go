@@ -254,6 +254,9 @@ type Failover struct {
 	HungNS int64 `json:"hung_ns"`
 	// PrimaryError is the primary's newest error, empty since it answered again.
 	PrimaryError string `json:"primary_error,omitempty"`
+	// Outlasting means that the data disk has stalled or failed for longer than storage.max_sync_duration, and that the
+	// engine keeps serving from its side disk because the other servers have no healthy quorum.
+	Outlasting bool `json:"outlasting,omitempty"`
 }
 
 // Switch is the newest change of a log's active directory.
@@ -315,4 +318,6 @@ type Side struct {
 	BudgetBytes  int64  `json:"budget_bytes"`
 	Alarm        bool   `json:"alarm"`
 	Error        string `json:"error,omitempty"`
+	// TimeLeftNS estimates when the journal is full at its recent rate of growth. It is 0 unless the journal grows.
+	TimeLeftNS int64 `json:"time_left_ns,omitempty"`
 }

@@ -75,6 +75,8 @@ var catalogue = []Description{
 	{"storage.wal.failover.hedge.count", "gauge", perStore, "Slow operations that were written to both disks without a switch."},
 	{"storage.wal.failover.journal.budget.bytes", "gauge", perStore, "Size limit of the journal on the secondary, in bytes."},
 	{"storage.wal.failover.journal.bytes", "gauge", perStore, "Bytes in the journal that the data disk does not have yet."},
+	{"storage.wal.failover.journal.seconds_left", "gauge", perStore, "Estimated time until the journal on the secondary is full, in seconds. It is -1 unless the journal grows."},
+	{"storage.wal.failover.outlasting", "gauge", perStore, "1 while the engine serves from the secondary beyond storage.max_sync_duration."},
 	{"storage.wal.failover.primary.duration", "gauge", perStore, "Time that the log has written to its data disk since the engine started, in ns."},
 	{"storage.wal.failover.primary.hung", "gauge", perStore, "Age of the call on the data disk that is in progress, in ns."},
 	{"storage.wal.failover.secondary.duration", "gauge", perStore, "Time that the log has written to the secondary since the engine started, in ns."},
