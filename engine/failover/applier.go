@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // The applier is the one goroutine that writes to the primary. It runs the
@@ -48,6 +50,10 @@ func (l *Log) runApplier() {
 		select {
 		case <-l.stop:
 			return
+		case <-l.broken:
+			return
+		case done := <-l.rewrites:
+			done <- l.rewriteMetadata()
 		default:
 		}
 		switch l.step() {
@@ -143,7 +149,7 @@ func (l *Log) fenceDueLocked(now time.Time) bool {
 		led.applied > led.fenced && now.Sub(l.mu.fenced) > probeEvery
 }
 
-// batchLocked takes the head of the queue: one operation, or consecutive
+// batchLocked takes the head of the queue: one operation, those of one SetAll, or consecutive
 // appends together with their entries. While the epoch is closing it ends with
 // what was journaled, so that the fence comes next and, should the closing be
 // called off, the journal goes on without a gap.
@@ -153,7 +159,11 @@ func (l *Log) batchLocked() (batch []*op, entries []*raft.Log) {
 	}
 	head := l.mu.queue[0]
 	if head.kind != opAppend {
-		return l.mu.queue[:1:1], nil
+		n := 1
+		for head.lead != 0 && n < len(l.mu.queue) && l.mu.queue[n].lead == head.lead {
+			n++
+		}
+		return l.mu.queue[:n:n], nil
 	}
 	led := &l.mu.led
 	n, size := 1, head.size
@@ -245,14 +255,19 @@ func (l *Log) applyBatch(batch []*op, entries []*raft.Log) {
 	keep := l.keeps(batch[0])
 	for {
 		start := l.begin(false)
-		err := l.apply(batch[0], entries)
+		var err error
+		if batch[0].lead != 0 && len(batch) > 1 {
+			err = l.applySets(batch)
+		} else {
+			err = l.apply(batch[0], entries)
+		}
 		l.cfg.Metrics.PrimarySync(time.Since(start))
 		if err == nil {
 			l.onApplied(batch, start)
 			return
 		}
 		l.failed(err)
-		if !l.reopen(keep) {
+		if l.stopIfCorrupt(err) || !l.reopen(keep) {
 			return
 		}
 	}
@@ -271,7 +286,7 @@ func (l *Log) apply(o *op, entries []*raft.Log) error {
 		}
 		// boltdb would leave a hole without a word.
 		if l.pLast != 0 && entries[0].Index != l.pLast+1 {
-			return fmt.Errorf("%w: cannot append at %d to a log that ends at %d", ErrDamaged, entries[0].Index, l.pLast)
+			return inFile(l.cfg.Dir, damaged("cannot append at %d to a log that ends at %d", entries[0].Index, l.pLast))
 		}
 		if err := l.primary.StoreLogs(entries); err != nil {
 			return err
@@ -404,7 +419,7 @@ func (l *Log) compact(to uint64) {
 	if err != nil {
 		l.compactAfter = start.Add(compactRetry)
 		l.failed(fmt.Errorf("compacting: %w", err))
-		if l.reopen(l.pLast) {
+		if errors.Is(err, vfs.ErrCorrupt) || l.reopen(l.pLast) { // reopening repairs no file
 			l.callOver() // the piece is tried again later, and nobody waits for it
 		}
 		return

@@ -75,21 +75,29 @@ func readRecord(fsys vfs.FS, dir string) (logRecord, error) {
 	if err != nil {
 		return rec, err
 	}
+	return decodeLogRecord(path, b)
+}
+
+func decodeLogRecord(path string, b []byte) (logRecord, error) {
+	var rec logRecord
 	var f recordFile
 	if err := json.Unmarshal(b, &f); err != nil {
-		return rec, fmt.Errorf("%w: %s: %w", ErrDamaged, path, err)
+		return rec, inFile(path, damage{err})
 	}
 	if f.Format != recordFormat {
-		return rec, fmt.Errorf("%s is a %q, not a %q", path, f.Format, recordFormat)
+		return rec, inFile(path, damaged("its format is %q, not %q", f.Format, recordFormat))
+	}
+	if f.Version < recordVersion {
+		return rec, inFile(path, damaged("it has no valid version"))
 	}
 	if f.Version != recordVersion {
 		return rec, fmt.Errorf("%s has version %d, but this binary supports version %d: run the version that wrote it", path, f.Version, recordVersion)
 	}
 	if crc32.Checksum(f.Record, castagnoli) != f.CRC {
-		return rec, fmt.Errorf("%w: %s: checksum mismatch", ErrDamaged, path)
+		return rec, inFile(path, damaged("checksum mismatch"))
 	}
 	if err := json.Unmarshal(f.Record, &rec); err != nil {
-		return rec, fmt.Errorf("%w: %s: %w", ErrDamaged, path, err)
+		return rec, inFile(path, damage{err})
 	}
 	return rec, nil
 }

@@ -170,6 +170,7 @@ func (j *journal) nextFile(s *Side, fenced seq, need int64) error {
 		}
 		if found != nil {
 			j.current, j.off = found, journalStart
+			found.synced, found.uses = 0, found.uses+1
 			return nil
 		}
 		if !j.making || need > j.fileSize-journalStart {

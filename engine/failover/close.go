@@ -93,6 +93,8 @@ func (l *Log) letGo() error {
 	var errs []error
 	if led.pending() == 0 {
 		errs = append(errs, l.disarm(led))
+	} else {
+		errs = append(errs, l.corruption)
 	}
 	l.primaryM.Lock()
 	if l.primary != nil {

@@ -54,7 +54,8 @@ type Config struct {
 	Hedge time.Duration
 	// Fatal is called once, without locks, when the primary has been hanging (ErrHung) or
 	// failing (ErrFailing) for MaxSync, be there a side or not, and when a configuration of raft's
-	// was refused, before the caller is told. It should end the process.
+	// was refused, before the caller is told. It is also called when a corrupt file (vfs.ErrCorrupt) prevents
+	// writes to the primary. It should end the process.
 	Fatal func(error)
 	// Leader reports whether this node leads the log's raft group. Only a
 	// leader's append ends with ErrStalled, and none that holds a configuration. Never where nil. Called without locks.

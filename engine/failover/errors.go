@@ -6,7 +6,10 @@ package failover
 import (
 	"errors"
 	"fmt"
+	"io"
 	"syscall"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 var (
@@ -51,6 +54,31 @@ func diskAdvice(err error) error {
 		return fmt.Errorf("%w. Free up space on it: %w", ErrFull, err)
 	case errors.Is(err, syscall.EROFS):
 		return fmt.Errorf("%w. Mount it read-write. If the kernel remounted it read-only, run fsck and check the disk for errors: %w", ErrReadOnly, err)
+	}
+	return err
+}
+
+// A damage matches ErrDamaged, and describes what is wrong with a file.
+type damage struct{ err error }
+
+func damaged(format string, args ...any) error { return damage{fmt.Errorf(format, args...)} }
+
+func (d damage) Error() string   { return d.err.Error() }
+func (d damage) Unwrap() []error { return []error{ErrDamaged, d.err} }
+
+// inFile adds a path to an error. Damage becomes a vfs.CorruptError.
+func inFile(path string, err error) error {
+	if errors.Is(err, ErrDamaged) {
+		return &vfs.CorruptError{Path: path, Err: err}
+	}
+	return fmt.Errorf("%s: %w", path, err)
+}
+
+// readExactly fills b from a file that must be long enough.
+func readExactly(f vfs.File, b []byte, off int64) error {
+	_, err := f.ReadAt(b, off)
+	if errors.Is(err, io.EOF) {
+		return damaged("the file ends before byte %d", off+int64(len(b)))
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"path/filepath"
+	"sync/atomic"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
@@ -50,6 +51,9 @@ type fenceFile struct {
 	counter uint64
 	newest  fence // in one slot
 	counts  fence // what the other slot has at least
+	unnamed bool  // a replacement failed, so it is unknown which file has the name after a crash
+	// writes is odd from the start of a write until one succeeds. A slot may be incomplete meanwhile.
+	writes atomic.Uint64
 }
 
 // openFence opens the fence of the log in dir, or makes one that names nothing
@@ -60,7 +64,7 @@ func openFence(fsys vfs.FS, dir string, sum uint32, may bool) (*fenceFile, fence
 	f, err := fsys.OpenReadWrite(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if !may {
-			return nil, fence{}, fmt.Errorf("%w: the fence %s is missing, and a side disk is armed. Restore the file. "+startEmpty, ErrDamaged, path)
+			return nil, fence{}, inFile(path, damaged("the fence is missing, and a side disk is armed. Restore the file. "+startEmpty))
 		}
 		return createFence(fsys, path, sum)
 	}
@@ -68,8 +72,8 @@ func openFence(fsys vfs.FS, dir string, sum uint32, may bool) (*fenceFile, fence
 		return nil, fence{}, err
 	}
 	b := make([]byte, 2*fenceSlot)
-	if _, err := f.ReadAt(b, 0); err != nil {
-		return nil, fence{}, errors.Join(fmt.Errorf("reading the fence %s: %w", path, err), f.Close())
+	if err := readExactly(f, b, 0); err != nil {
+		return nil, fence{}, errors.Join(inFile(path, err), f.Close())
 	}
 	ff := &fenceFile{fs: fsys, path: path, file: f, sum: sum}
 	var at fence
@@ -90,7 +94,7 @@ func openFence(fsys vfs.FS, dir string, sum uint32, may bool) (*fenceFile, fence
 		}
 	}
 	if !found {
-		return nil, fence{}, errors.Join(append(errs, fmt.Errorf("%w: no slot of the fence %s can be read", ErrDamaged, path), f.Close())...)
+		return nil, fence{}, errors.Join(inFile(path, damaged("no slot of the fence can be read: %w; %w", errs[0], errs[1])), f.Close())
 	}
 	return ff, at, nil
 }
@@ -132,6 +136,11 @@ func (f *fenceFile) settle(v fence) error {
 // counts with the next write. After an error the slot may have the old one, the new one or none, and
 // the next write goes to the same slot: the other has the newest that is certain.
 func (f *fenceFile) write(v fence) error {
+	if f.unnamed {
+		if err := f.replace(); err != nil {
+			return err
+		}
+	}
 	if f.file == nil {
 		file, err := f.fs.OpenReadWrite(f.path)
 		if err != nil {
@@ -139,15 +148,9 @@ func (f *fenceFile) write(v fence) error {
 		}
 		f.file = file
 	}
+	f.writes.Or(1)
 	counter := f.counter + 1
-	b := []byte(fenceMagic)
-	le := binary.LittleEndian
-	b = le.AppendUint32(b, fenceVersion)
-	b = le.AppendUint32(b, 0)
-	b = le.AppendUint64(b, counter)
-	b = le.AppendUint64(b, v.epoch)
-	b = le.AppendUint64(b, uint64(v.seq))
-	le.PutUint32(b[12:], crc32.Update(f.sum, castagnoli, b[16:]))
+	b := encodeFence(counter, v, f.sum)
 	_, err := f.file.WriteAt(b, int64(counter%2)*fenceSlot) //nolint:gosec // 0 or 1
 	if err == nil {
 		err = f.file.SyncData()
@@ -157,7 +160,35 @@ func (f *fenceFile) write(v fence) error {
 		return fmt.Errorf("writing the fence %s: %w", f.path, err)
 	}
 	f.counter, f.counts, f.newest = counter, f.newest, v
+	f.writes.Add(1)
 	return nil
+}
+
+// replace writes a new file with the newest fence in both slots.
+func (f *fenceFile) replace() error {
+	b := make([]byte, 2*fenceSlot)
+	for _, counter := range []uint64{f.counter + 1, f.counter + 2} {
+		copy(b[counter%2*fenceSlot:], encodeFence(counter, f.newest, f.sum))
+	}
+	_ = f.Close() // every write to it was synced
+	f.unnamed = true
+	if err := vfs.WriteFileAtomic(f.fs, f.path, b); err != nil {
+		return fmt.Errorf("replacing the fence %s: %w", f.path, err)
+	}
+	f.counter, f.unnamed = f.counter+2, false
+	return nil
+}
+
+func encodeFence(counter uint64, v fence, sum uint32) []byte {
+	b := []byte(fenceMagic)
+	le := binary.LittleEndian
+	b = le.AppendUint32(b, fenceVersion)
+	b = le.AppendUint32(b, 0)
+	b = le.AppendUint64(b, counter)
+	b = le.AppendUint64(b, v.epoch)
+	b = le.AppendUint64(b, uint64(v.seq))
+	le.PutUint32(b[12:], crc32.Update(sum, castagnoli, b[16:]))
+	return b
 }
 
 // Close closes the file.
@@ -172,14 +203,14 @@ func (f *fenceFile) Close() error {
 
 func decodeFence(b []byte, sum uint32) (counter uint64, v fence, err error) {
 	if len(b) < fenceSize || string(b[:len(fenceMagic)]) != fenceMagic {
-		return 0, v, fmt.Errorf("%w: fence slot has no magic number", ErrDamaged)
+		return 0, v, damaged("fence slot has no magic number")
 	}
 	le := binary.LittleEndian
 	if got := le.Uint32(b[8:]); got != fenceVersion {
 		return 0, v, fmt.Errorf("the fence has version %d, but this binary supports version %d: run the version that wrote it", got, fenceVersion)
 	}
 	if crc32.Update(sum, castagnoli, b[16:fenceSize]) != le.Uint32(b[12:]) {
-		return 0, v, fmt.Errorf("%w: fence slot checksum mismatch", ErrDamaged)
+		return 0, v, damaged("fence slot checksum mismatch")
 	}
 	return le.Uint64(b[16:]), fence{epoch: le.Uint64(b[24:]), seq: seq(le.Uint64(b[32:]))}, nil
 }

@@ -74,7 +74,7 @@ type journalHeader struct {
 var ErrForeignJournal = errors.New("the journal belongs to another log")
 
 // ErrDamaged is returned when records that were durable cannot be read any
-// more. Starting without them could lose acknowledged writes and votes.
+// more. Starting without them could lose acknowledged writes and votes. The error is also a vfs.CorruptError.
 var ErrDamaged = errors.New("the side journal is corrupt")
 
 // A journalFile is one file. The side's mutex guards what changes.
@@ -83,6 +83,9 @@ type journalFile struct {
 	file vfs.File
 	size int64
 	used int64 // bytes up to the end of the newest record
+	// synced is the end of the records that this process has made durable, and uses how often it has started at the front.
+	synced int64
+	uses   int
 	// newest is the newest record handed to it. The file is free once the fence
 	// has passed that and no call on it is outstanding.
 	newest      seq
@@ -147,7 +150,7 @@ func decodeHeader(b []byte) (journalHeader, error) {
 	var h journalHeader
 	const fixed = len(journalMagic) + 12
 	if len(b) < fixed || string(b[:len(journalMagic)]) != journalMagic {
-		return h, fmt.Errorf("%w: not a journal file (no magic number)", ErrDamaged)
+		return h, damaged("not a journal file (no magic number)")
 	}
 	le := binary.LittleEndian
 	rest := b[len(journalMagic):]
@@ -156,10 +159,10 @@ func decodeHeader(b []byte) (journalHeader, error) {
 	}
 	n, sum := int(le.Uint32(rest[4:])), le.Uint32(rest[8:])
 	if n > len(b)-fixed || crc32.Checksum(b[fixed:fixed+n], castagnoli) != sum {
-		return h, fmt.Errorf("%w: header checksum mismatch", ErrDamaged)
+		return h, damaged("header checksum mismatch")
 	}
 	if err := json.Unmarshal(b[fixed:fixed+n], &h); err != nil {
-		return h, fmt.Errorf("%w: header: %w", ErrDamaged, err)
+		return h, damaged("header: %w", err)
 	}
 	return h, nil
 }
@@ -196,18 +199,18 @@ func openJournalFiles(fsys vfs.FS, dir string, id Identity) (files []*journalFil
 		}
 		files = append(files, &journalFile{num: num, file: f})
 		header := make([]byte, journalStart)
-		if _, err := f.ReadAt(header, 0); err != nil {
-			return fail(fmt.Errorf("%w: %s: reading the header: %w", ErrDamaged, path, err))
+		if err := readExactly(f, header, 0); err != nil {
+			return fail(inFile(path, err))
 		}
 		got, err := decodeHeader(header)
 		if err != nil {
-			return fail(fmt.Errorf("%s: %w", path, err))
+			return fail(inFile(path, err))
 		}
 		if got.Identity != id {
 			return fail(fmt.Errorf("%s: %w: it is %+v, this log is %+v", path, ErrForeignJournal, got.Identity, id))
 		}
 		if journal != "" && got.Journal != "" && got.Journal != journal {
-			return fail(fmt.Errorf("%s: %w: the directory contains files of two journals", path, ErrDamaged))
+			return fail(inFile(path, damaged("the directory contains files of two journals")))
 		}
 		journal = cmp.Or(journal, got.Journal)
 	}
@@ -319,7 +322,7 @@ func segments(runs []run, sum uint32) ([]segment, error) {
 			continue
 		}
 		if heads[first.epoch] {
-			return nil, fmt.Errorf("%w: epoch %d starts twice", ErrDamaged, first.epoch)
+			return nil, damaged("epoch %d starts twice", first.epoch)
 		}
 		heads[first.epoch] = true
 		starts = append(starts, r)
@@ -388,7 +391,7 @@ func chain(runs []run, sum uint32, fenced fence) ([]record, error) {
 				continue
 			}
 			if rec.op.seq <= newest {
-				return nil, fmt.Errorf("%w: operation %d of epoch %d is older than operation %d of an earlier epoch", ErrDamaged, rec.op.seq, s.epoch, newest)
+				return nil, damaged("operation %d of epoch %d is older than operation %d of an earlier epoch", rec.op.seq, s.epoch, newest)
 			}
 			out = append(out, rec)
 			newest = rec.op.seq
@@ -400,9 +403,9 @@ func chain(runs []run, sum uint32, fenced fence) ([]record, error) {
 		switch {
 		case d <= fenced.seq || d <= last:
 		case ok:
-			return nil, fmt.Errorf("%w: operation %d of epoch %d was durable; the chain ends at %d", ErrDamaged, d, epoch, last)
+			return nil, damaged("operation %d of epoch %d was durable; the chain ends at %d", d, epoch, last)
 		case epoch >= fenced.epoch:
-			return nil, fmt.Errorf("%w: the start of epoch %d is missing; operation %d in it was durable", ErrDamaged, epoch, d)
+			return nil, damaged("the start of epoch %d is missing; operation %d in it was durable", epoch, d)
 		}
 	}
 	return out, nil

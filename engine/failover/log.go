@@ -39,6 +39,7 @@ type Log struct {
 		bytes   int64                  // of the records of queue
 		unacked []*op                  // waited for, in sequence order
 		hedge   hedge
+		writes  recent // from submission to acknowledgement
 
 		threshold, maxSync time.Duration
 		call               call      // what the primary is busy with
@@ -69,6 +70,10 @@ type Log struct {
 	armAfter     time.Time // no record of armed sides before that: one could not be written
 	backoff      time.Duration
 	release      func() error // the log's lock
+
+	corruption error           // why the applier has stopped; set before broken is closed
+	broken     chan struct{}   // closed by the applier
+	rewrites   chan chan error // RewriteMetadata → applier; depth 1; never closed
 
 	setting  chan struct{} // depth 1: full while a stable value is being written
 	wake     chan struct{} // depth 1, to the applier
@@ -241,6 +246,15 @@ func (l *Log) submit(o *op, waited bool) error {
 }
 
 func (l *Log) submitLocked(o *op, waited bool) error {
+	if err := l.enqueueLocked(o, waited); err != nil {
+		return err
+	}
+	l.dispatchLocked(o.since)
+	return nil
+}
+
+// enqueueLocked numbers an operation and makes it visible.
+func (l *Log) enqueueLocked(o *op, waited bool) error {
 	if l.mu.closed {
 		return ErrClosed
 	}
@@ -266,11 +280,15 @@ func (l *Log) submitLocked(o *op, waited bool) error {
 	if waited {
 		l.mu.unacked = append(l.mu.unacked, o)
 	}
+	return nil
+}
+
+// dispatchLocked passes new operations to the disks.
+func (l *Log) dispatchLocked(now time.Time) {
 	// What arrives while the head is late does not wait for a hedge of its own.
-	l.hedgeLocked(l.mu.queue[0], o.since)
+	l.hedgeLocked(l.mu.queue[0], now)
 	l.issueLocked()
 	l.poke()
-	return nil
 }
 
 // poke wakes the applier.
@@ -329,11 +347,19 @@ func (l *Log) sideFailedLocked(err error) {
 	l.cfg.Logger.Error("cannot write to the side disk: writes wait for the primary", "side", l.side.Dir(), "error", err)
 }
 
+// ackableLocked reports whether o may be acknowledged. The records of one SetAll have different keys, so replaying some of
+// them over a primary that has all changes nothing.
+func (l *Log) ackableLocked(o *op) bool {
+	led := &l.mu.led
+	return led.ackable(o.seq) || o.lead != 0 && led.applied >= o.seq && !led.replayableBelow(o.lead)
+}
+
 // ackLocked answers every waiting operation that may be acknowledged.
 func (l *Log) ackLocked() {
 	n := 0
-	for n < len(l.mu.unacked) && l.mu.led.ackable(l.mu.unacked[n].seq) {
+	for n < len(l.mu.unacked) && l.ackableLocked(l.mu.unacked[n]) {
 		o := l.mu.unacked[n]
+		l.mu.writes.add(time.Since(o.since))
 		if o.ahead {
 			l.mu.took = append(l.mu.took, time.Since(o.since))
 		}

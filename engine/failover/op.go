@@ -35,6 +35,7 @@ type op struct {
 	key   []byte      // opSet, opSetUint64
 	value []byte      // opSet; opSetUint64: 8 bytes, big endian
 	size  int         // bytes of its journal record, header included
+	lead  seq         // opSet, opSetUint64: the first operation of the same call
 	ahead bool        // any number of callers wait for it, or none
 
 	// done gets one value when the operation is acknowledged or given up;

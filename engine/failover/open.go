@@ -164,6 +164,7 @@ func newLog(cfg *Config, id Identity, primary Store, f *fenceFile, lock io.Close
 	l := &Log{
 		cfg: *cfg, fs: cfg.FS, id: id, side: cfg.Side, primary: primary, fence: f, release: lock.Close, piece: cfg.CompactionPiece,
 		setting: make(chan struct{}, 1), wake: make(chan struct{}, 1), watching: make(chan struct{}, 1),
+		broken: make(chan struct{}), rewrites: make(chan chan error, 1),
 		settled: make(chan struct{}), stop: make(chan struct{}), drained: make(chan struct{}),
 	}
 	l.ending.done = make(chan struct{})
@@ -280,7 +281,7 @@ func (o *opening) replay(l *Log, journals []armedJournal, sum uint32, fenced fen
 	}
 	records, err := chain(runs, sum, fenced)
 	if err != nil {
-		return fmt.Errorf("the journals of the log %s: %w. Restore the side disk. "+startEmpty, o.cfg.Dir, err)
+		return fmt.Errorf("the journal of the log %s: %w. Restore the side disk. "+startEmpty, o.cfg.Dir, inFile(journals[0].journal.dir, err))
 	}
 	o.doing("replaying %d operations onto %s", len(records), o.cfg.Dir)
 	at := fenced

@@ -8,6 +8,8 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // A primary that failed is closed and opened again: a failed handle is not safe to use. Who
@@ -26,6 +28,8 @@ func (l *Log) reading() (Store, error) {
 		l.primaryM.RUnlock()
 		select {
 		case <-back:
+		case <-l.broken:
+			return nil, l.corruption
 		case <-l.stop:
 			return nil, ErrClosed
 		}
@@ -33,7 +37,7 @@ func (l *Log) reading() (Store, error) {
 }
 
 // reopen closes the primary and opens it again. keep is the last index that has to be there
-// still. It goes on until it succeeds, and returns false when the log is being stopped.
+// still. It goes on until it succeeds, and returns false when the log is being stopped or is corrupt.
 func (l *Log) reopen(keep uint64) bool {
 	for l.pause() {
 		l.begin(false)
@@ -42,8 +46,21 @@ func (l *Log) reopen(keep uint64) bool {
 			return true
 		}
 		l.failed(fmt.Errorf("reopening the primary in %s: %w", l.cfg.Dir, err))
+		if l.stopIfCorrupt(err) {
+			break
+		}
 	}
 	return false
+}
+
+// stopIfCorrupt stops the applier and calls Fatal if err reports a corrupt file, which no retry repairs.
+func (l *Log) stopIfCorrupt(err error) bool {
+	if !errors.Is(err, vfs.ErrCorrupt) {
+		return false
+	}
+	l.corruption = err
+	close(l.broken) // the watcher calls Fatal
+	return true
 }
 
 func (l *Log) reopenOnce(keep uint64) error {
@@ -54,7 +71,7 @@ func (l *Log) reopenOnce(keep uint64) error {
 	}
 	first, last, err := bounds(primary)
 	if err == nil && last < keep {
-		err = fmt.Errorf("%w: it ends at %d, but %d was durable", ErrDamaged, last, keep)
+		err = inFile(l.cfg.Dir, damaged("the log ends at %d, but %d was durable", last, keep))
 	}
 	if err != nil {
 		return errors.Join(err, primary.Close())

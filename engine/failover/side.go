@@ -233,6 +233,9 @@ func (s *Side) wrote(touched map[*journalFile]error, errs []error) {
 	s.mu.writing = inFlight{}
 	for f := range touched {
 		f.outstanding = false
+		if errors.Join(errs...) == nil {
+			f.synced = f.used
+		}
 	}
 	for _, err := range errs {
 		if err != nil && !errors.Is(err, ErrJournalFull) {

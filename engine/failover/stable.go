@@ -4,6 +4,8 @@
 package failover
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -54,28 +56,106 @@ func (l *Log) readStable() error {
 }
 
 // Set stores a value. Durable when it returns.
-func (l *Log) Set(key, value []byte) error { return l.set(opSet, key, slices.Clone(value)) }
+func (l *Log) Set(key, value []byte) error {
+	return l.SetAll(map[string][]byte{string(key): value}, nil)
+}
 
 // SetUint64 stores a number. Durable when it returns. ErrOlderTerm for a term of raft's that
 // is older than the one that is there.
 func (l *Log) SetUint64(key []byte, n uint64) error {
-	return l.set(opSetUint64, key, binary.BigEndian.AppendUint64(nil, n))
+	return l.SetAll(nil, map[string]uint64{string(key): n})
 }
 
-func (l *Log) set(kind opKind, key, value []byte) error {
+// SetAll stores values and numbers with one sync of the journal, and with one call on a primary that has a method of the
+// same signature. They are durable when it returns. It stores nothing if it returns ErrOlderTerm.
+//
+// A crash may leave a prefix of them, in an order that is safe for raft: first the current term, and last the term of
+// the vote, which makes the candidate valid.
+func (l *Log) SetAll(values map[string][]byte, numbers map[string]uint64) error {
 	l.setting <- struct{}{}
 	defer func() { <-l.setting }()
-	if k := string(key); k == keyCurrentTerm || k == keyLastVoteTerm {
-		if held, _ := l.GetUint64(key); kind == opSetUint64 && beUint64(value) < held {
-			return fmt.Errorf("%w: %s is %d in %s, and cannot be set to %d", ErrOlderTerm, k, held, l.cfg.Dir, beUint64(value))
-		}
+	var ops []*op
+	add := func(kind opKind, key string, value []byte) {
+		o := newOp(kind)
+		o.key, o.value = []byte(key), value
+		ops = append(ops, o)
 	}
-	o := newOp(kind)
-	o.key, o.value = slices.Clone(key), value
-	if err := l.submit(o, true); err != nil {
+	for key, value := range values {
+		if _, both := numbers[key]; both {
+			return fmt.Errorf("key %q cannot be set to both a value and a number", key)
+		}
+		add(opSet, key, slices.Clone(value))
+	}
+	for key, n := range numbers {
+		if key == keyCurrentTerm || key == keyLastVoteTerm {
+			if held, _ := l.GetUint64([]byte(key)); n < held {
+				return fmt.Errorf("%w: %s is %d in %s, and cannot be set to %d", ErrOlderTerm, key, held, l.cfg.Dir, n)
+			}
+		}
+		add(opSetUint64, key, binary.BigEndian.AppendUint64(nil, n))
+	}
+	if len(ops) == 0 {
+		return nil
+	}
+	slices.SortFunc(ops, func(a, b *op) int {
+		return cmp.Or(cmp.Compare(setRank(a.key), setRank(b.key)), bytes.Compare(a.key, b.key))
+	})
+	if err := l.submitTogether(ops); err != nil {
 		return err
 	}
-	return l.wait(o, 0)
+	return l.wait(ops[len(ops)-1], 0)
+}
+
+func setRank(key []byte) int {
+	switch string(key) {
+	case keyCurrentTerm:
+		return -1
+	case keyLastVoteTerm:
+		return 1
+	}
+	return 0
+}
+
+// submitTogether submits operations so that each disk receives them in one piece. The caller waits for the last one.
+func (l *Log) submitTogether(ops []*op) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	lead := l.mu.led.last + 1
+	for i, o := range ops {
+		o.lead = lead
+		if err := l.enqueueLocked(o, i == len(ops)-1); err != nil {
+			return err
+		}
+	}
+	l.dispatchLocked(ops[0].since)
+	return nil
+}
+
+// A batchSetter is a Store that writes several keys in one transaction.
+type batchSetter interface {
+	SetAll(values map[string][]byte, numbers map[string]uint64) error
+}
+
+// applySets runs the operations of one SetAll on the primary.
+func (l *Log) applySets(ops []*op) error {
+	primary, ok := l.primary.(batchSetter)
+	if !ok {
+		for _, o := range ops {
+			if err := l.apply(o, nil); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	values, numbers := map[string][]byte{}, map[string]uint64{}
+	for _, o := range ops {
+		if o.kind == opSet {
+			values[string(o.key)] = o.value
+		} else {
+			numbers[string(o.key)] = beUint64(o.value)
+		}
+	}
+	return primary.SetAll(values, numbers)
 }
 
 // Get returns a value, or the primary's own error for a key that is not there.

@@ -137,6 +137,9 @@ func (l *Log) runWatcher() {
 		select {
 		case <-l.watching:
 		case <-t.C:
+		case <-l.broken:
+			l.fatal(l.corruption)
+			return
 		case <-l.stop:
 			return
 		}

@@ -1,0 +1,176 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package failover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+)
+
+// A scrubber is a Store that can verify its files. It must tolerate concurrent writes and Close.
+type scrubber interface {
+	Scrub(ctx context.Context, pace func(bytes int) error) error
+}
+
+// Scrub verifies the checksums of the log's files: the fence, failover.json, the journal's headers, the records that a
+// restart would need, and the primary if it has a method of the same signature. It calls pace with the size of each
+// read, and stops if that returns an error. It delays no write, but waits for a stalled disk.
+//
+// It returns a vfs.CorruptError for the first damaged file. After any other error, the check is incomplete.
+func (l *Log) Scrub(ctx context.Context, pace func(bytes int) error) error {
+	step := func(bytes int) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		return pace(bytes)
+	}
+	if err := l.scrubMetadata(step); err != nil {
+		return err
+	}
+	if err := l.scrubJournal(step); err != nil {
+		return err
+	}
+	l.primaryM.RLock() // not held during the scrub, which would delay a reopening, and with it all reads
+	primary := l.primary
+	l.primaryM.RUnlock()
+	if primary == nil {
+		return fmt.Errorf("cannot verify the log in %s: it is not open", l.cfg.Dir)
+	}
+	if s, ok := primary.(scrubber); ok {
+		return s.Scrub(ctx, pace)
+	}
+	return nil
+}
+
+func (l *Log) scrubMetadata(pace func(int) error) error {
+	read := func(path string) ([]byte, error) {
+		b, err := readFile(l.fs, path)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil, inFile(path, damaged("the file is missing"))
+		}
+		if err != nil {
+			return nil, err
+		}
+		return b, pace(len(b))
+	}
+	path := filepath.Join(l.cfg.Dir, recordName)
+	b, err := read(path)
+	if err != nil {
+		return err
+	}
+	if _, err := decodeLogRecord(path, b); err != nil {
+		return ownFile(path, err)
+	}
+	writes := l.fence.writes.Load()
+	if b, err = read(l.fence.path); err != nil || writes%2 == 1 || l.fence.writes.Load() != writes {
+		return err
+	}
+	if len(b) < 2*fenceSlot {
+		return inFile(l.fence.path, damaged("the file has only %d bytes", len(b)))
+	}
+	for slot := range 2 {
+		if _, _, err := decodeFence(b[slot*fenceSlot:], l.fence.sum); err != nil {
+			return ownFile(l.fence.path, err)
+		}
+	}
+	return nil
+}
+
+// ownFile classifies a decoding error in a file that this process has read or written before. Even an unknown version is
+// damage there.
+func ownFile(path string, err error) error {
+	if corrupt := (*vfs.CorruptError)(nil); errors.As(err, &corrupt) {
+		return err
+	}
+	return inFile(path, damage{err})
+}
+
+func (l *Log) scrubJournal(pace func(int) error) error {
+	l.mu.Lock()
+	j, armed := l.mu.side.journal, l.mu.side.armed
+	l.mu.Unlock()
+	if !armed {
+		return nil
+	}
+	l.side.mu.Lock()
+	files := slices.Clone(j.files)
+	l.side.mu.Unlock()
+	for _, f := range files {
+		end, uses := l.neededPart(f)
+		b := make([]byte, end)
+		err := readExactly(f.file, b, 0)
+		if err == nil {
+			err = verifyJournalFile(b, j.sum)
+		}
+		// A file that was reused or removed during the read is not needed any more.
+		if endNow, usesNow := l.neededPart(f); err != nil && usesNow == uses && endNow >= end && !errors.Is(err, fs.ErrClosed) {
+			return inFile(journalPath(j.dir, f.num), err)
+		}
+		if err := pace(len(b)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// neededPart returns how many bytes of a journal file a restart would rely on, and how often the file has been used.
+func (l *Log) neededPart(f *journalFile) (end int64, uses int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.side.mu.Lock()
+	defer l.side.mu.Unlock()
+	if f.newest <= l.mu.led.fenced {
+		return journalStart, f.uses
+	}
+	return max(f.synced, journalStart), f.uses
+}
+
+// verifyJournalFile checks that b is a header and complete records.
+func verifyJournalFile(b []byte, sum uint32) error {
+	if _, err := decodeHeader(b); err != nil {
+		return damage{err}
+	}
+	for at := journalStart; at < len(b); {
+		r, err := decodeRecord(b[at:], sum)
+		if err != nil {
+			return damaged("at byte %d: %w", at, err)
+		}
+		at += r.op.size
+	}
+	return nil
+}
+
+// RewriteMetadata replaces the fence and failover.json with what the log has in memory, which repairs any damage to them.
+// They are durable when it returns.
+func (l *Log) RewriteMetadata(ctx context.Context) error {
+	done := make(chan error, 1) // sent by the applier, once
+	for requests := l.rewrites; ; requests = nil {
+		select {
+		case requests <- done:
+			l.poke()
+		case err := <-done:
+			return err
+		case <-l.drained:
+			return ErrClosed
+		case <-ctx.Done():
+			return fmt.Errorf("rewriting the metadata of the log %s: %w", l.cfg.Dir, ctx.Err())
+		}
+	}
+}
+
+// rewriteMetadata runs on the applier.
+func (l *Log) rewriteMetadata() error {
+	l.begin(true)
+	defer l.callOver()
+	if err := writeRecord(l.fs, l.cfg.Dir, l.record); err != nil {
+		return err
+	}
+	return l.fence.replace()
+}
