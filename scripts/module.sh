@@ -27,7 +27,7 @@ version=$(sed -n 's/.*_v\([0-9.]*[0-9]\).*/\1/p' <<<"$(basename "$google")")
 mirror() { mkdir -p "$work/mirror/$1/$platform" && ln -s "$2" "$work/mirror/$1/$platform/"; }
 mirror "registry.terraform.io/hashicorp/google/${version:-7.0.0}" "$google"
 mirror "registry.opentofu.org/hashicorp/google/${version:-7.0.0}" "$google"
-mirror registry.terraform.io/holdfastdb/holdfast/0.1.0 "$bin/terraform-provider-holdfast"
+mirror registry.terraform.io/holdfastdb/holdfast/0.3.0 "$bin/terraform-provider-holdfast"
 export TF_CLI_CONFIG_FILE=$work/mirror.tfrc
 printf 'provider_installation {\n  filesystem_mirror { path = "%s" }\n}\n' "$work/mirror" >"$TF_CLI_CONFIG_FILE"
 

@@ -5,12 +5,19 @@
 package build
 
 import (
+	"regexp"
 	"runtime/debug"
 	"strings"
 )
 
-// Version returns the version that the linker set, as make has it do. Where it set none, it is that of the module, which
-// `go install MODULE@VERSION` and a build in a checkout of git know.
+// development is the version of every build that is not a release. GNUmakefile reads it from this line.
+const development = "0.3.0-dev"
+
+// untagged matches the module version of a commit without a tag, or of a modified checkout.
+var untagged = regexp.MustCompile(`\d{14}-[0-9a-f]{12}$|\+dirty$`)
+
+// Version returns the version that the linker set. Without one, it returns the tag that was built, as by
+// `go install MODULE@VERSION`, or else the development version.
 func Version(linked string) string {
 	module := ""
 	if info, ok := debug.ReadBuildInfo(); ok {
@@ -23,8 +30,8 @@ func choose(linked, module string) string {
 	switch {
 	case linked != "":
 		return linked
-	case module == "", module == "(devel)":
-		return "dev"
+	case module == "", module == "(devel)", untagged.MatchString(module):
+		return development
 	}
 	return strings.TrimPrefix(module, "v") // as releases name it
 }
