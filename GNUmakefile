@@ -7,7 +7,7 @@ SHELL := /bin/bash
 
 GO      ?= go
 BIN     := $(CURDIR)/bin
-VERSION ?= 0.1.0-dev
+VERSION ?= $(shell sed -n 's/^const development = "\(.*\)"/\1/p' internal/build/version.go)
 LDFLAGS := -s -w -X main.version=$(VERSION)
 EXAMPLE := examples/local
 
@@ -132,6 +132,10 @@ bench: build deps ## throughput and latency compared with the raw disk (PEERS=1:
 bench-stall: build deps ## as root: client latency and errors during disk stalls, as medians of five runs (PEERS=1: also for etcd; SCENARIO=all, SHORT=1, BENCH_ARGS=…)
 	@cd test/bench && $(GO) run . -holdfast $(BIN)/holdfast -dir /var/tmp -scenario $(or $(SCENARIO),all) $(if $(SHORT),-short) $(if $(PEERS),-peers) $(BENCH_ARGS)
 
+.PHONY: bench-outage
+bench-outage: build deps ## as root: stall all data and boot disks for 10 minutes under load (BENCH_ARGS="-power-cut 8m")
+	@$(GO) run ./test/outage -binary $(BIN)/holdfast $(BENCH_ARGS)
+
 .PHONY: bench-growth
 bench-growth: build deps ## one node with ten million keys, 5 GB of values, 1,000 connections and a full log, each compared with a tenth of that (GROWTH=all, BENCH_ARGS=…)
 	@cd test/bench && $(GO) run . -holdfast $(BIN)/holdfast -growth $(or $(GROWTH),all) $(BENCH_ARGS)
@@ -232,8 +236,8 @@ unit-modules: $(BIN)/testreport ## the same for the benchmarks and the bucket te
 	  (cd $$module && $(GO) vet ./... && $(TEST) -timeout 5m ./... | $(REPORT)); done
 
 .PHONY: compat
-# Oldest first.
-RELEASES := 38dbf5e 73de1d1
+# Oldest first: 0.1.0, 0.1.1 and 0.2.0.
+RELEASES := 38dbf5e 73de1d1 4da97906
 compat: build terraform ## check that released interfaces and data formats are still supported (test/released/README.md)
 	@cd tools/compat && GOROOT=$$($(GO) env GOROOT) $(GO) test ./... && for r in $(RELEASES); do $(GO) run . -dir ../.. ../../test/released/$$r/api.txt; done
 	@$(GO) test -vet=off -c -o $(BIN)/released.test ./test/released

@@ -59,6 +59,14 @@ func (p program) run(t *testing.T, args ...string) (code int, out string) {
 	return cmd.ProcessState.ExitCode(), string(b) + stderr.String()
 }
 
+// must runs a command line that has to succeed.
+func (p program) must(t *testing.T, args ...string) {
+	t.Helper()
+	if code, out := p.run(t, args...); code != 0 {
+		t.Fatalf("holdfast %s: exit code %d: %s", strings.Join(args, " "), code, out)
+	}
+}
+
 // noFlag ends every command line of TestFlags, so that none does anything. It stands there twice: a
 // flag before it that wants a value takes the first.
 const noFlag = "-no-command-has-this-flag"
@@ -141,7 +149,7 @@ func listFlags(t *testing.T, p program, command []string) (lines []string) {
 // sample is a flag with a value that its command takes.
 func sample(t *testing.T, p program, command, arg string) string {
 	t.Helper()
-	for _, value := range []string{"", "=x", "=1", "=1s", "=1MiB", "=info", "=path=/x", "=a=127.0.0.1:1", "=127.0.0.1:1", "=user@127.0.0.1:1", "=a=b", "=json", "=key"} {
+	for _, value := range []string{"", "=x", "=1", "=1s", "=1MiB", "=info", "=path=/x", "=a=127.0.0.1:1", "=127.0.0.1:1", "=user@127.0.0.1:1", "=a=b", "=json", "=key", "=/bin/true"} {
 		if p.refused(t, command, arg+value) == "" {
 			return arg + value
 		}

@@ -30,7 +30,7 @@ func TestConfigurations(t *testing.T) {
 		if err != nil {
 			return nil, err
 		}
-		c.Warnings = nil // sentences for a person
+		c.Warnings, c.Alerts, c.Ignored = nil, nil, nil // sentences for a person
 		return c, nil
 	})
 }

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"filippo.io/age"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
@@ -22,6 +24,9 @@ const (
 	dataArchive  = "data.tar.gz"
 	certsArchive = "certs.tar.gz"
 	backupFile   = "backup.snap"
+	// encryptedFile has the same data as backupFile, and identityFile decrypts it.
+	encryptedFile = "backup.snap.age"
+	identityFile  = "backup.identity"
 )
 
 // stored are the datasets in dataArchive: one in the raft snapshot and one in the log after it.
@@ -55,22 +60,36 @@ func TestData(t *testing.T) {
 		}
 	})
 
+	checkRestore := func(t *testing.T, file string, restore func(*deployment)) {
+		t.Helper()
+		d := newDeployment(t, binary, "a")
+		d.start(t, binary, nil)
+		d.denyByDefault(t)
+		restore(d)
+		containsAll(t, file, readStored(t, d), slices.DeleteFunc(slices.Clone(want), notRestored.MatchString))
+		for _, s := range stored {
+			s.checkEnforced(t, d.client)
+			s.checkCascade(t, d.servers[0])
+		}
+	}
+
 	t.Run("backup", func(t *testing.T) {
 		t.Parallel()
 		backup, err := os.ReadFile(filepath.Join(*release, backupFile))
 		if err != nil {
 			t.Fatal(err)
 		}
-		d := newDeployment(t, binary, "a")
-		d.start(t, binary, nil)
-		d.denyByDefault(t)
-		d.servers[0].must(t, "PUT", "/v1/snapshot", string(backup))
-		containsAll(t, backupFile, readStored(t, d), slices.DeleteFunc(slices.Clone(want), notRestored.MatchString))
-		for _, s := range stored {
-			s.checkEnforced(t, d.client)
-			s.checkCascade(t, d.servers[0])
-		}
+		checkRestore(t, backupFile, func(d *deployment) { d.servers[0].must(t, "PUT", "/v1/snapshot", string(backup)) })
 	})
+
+	if hasLevel7() {
+		t.Run("encrypted backup", func(t *testing.T) {
+			t.Parallel()
+			checkRestore(t, encryptedFile, func(d *deployment) {
+				d.cli(binary).must(t, "snapshot", "restore", "-identity-file="+recordedPath(t, identityFile), recordedPath(t, encryptedFile))
+			})
+		})
+	}
 
 	t.Run("certificates", checkCertificates)
 }
@@ -131,6 +150,9 @@ func writeData(t *testing.T, binary string) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if hasLevel7() {
+		writeEncrypted(t, d.cli(binary))
+	}
 	d.stop(t)
 	if after := d.snapshotIndexes(t, d.servers[0]); !slices.Equal(before, after) {
 		t.Fatalf("the second dataset must be in the log only, but snapshots advanced from %v to %v", before, after)
@@ -140,6 +162,29 @@ func writeData(t *testing.T, binary string) []string {
 		pack(t, archive, map[string]string{name: filepath.Join(d.dir, name)}, func(string) bool { return true })
 	}
 	return lines
+}
+
+// writeEncrypted saves a snapshot that is encrypted to a new identity.
+func writeEncrypted(t *testing.T, cli program) {
+	t.Helper()
+	identity, err := age.GenerateX25519Identity()
+	if err == nil {
+		err = os.WriteFile(recordedPath(t, identityFile), []byte("# This key was created for the recording and protects nothing.\n"+identity.String()+"\n"), 0o644)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	cli.must(t, "snapshot", "save", "-recipient="+identity.Recipient().String(), recordedPath(t, encryptedFile))
+}
+
+// recordedPath returns the absolute path of a file of the release.
+func recordedPath(t *testing.T, name string) string {
+	t.Helper()
+	path, err := filepath.Abs(filepath.Join(*release, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
 
 func (p *process) status(t *testing.T) api.NodeStores {

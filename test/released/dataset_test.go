@@ -61,6 +61,13 @@ func (s dataset) write(t *testing.T, d *deployment) {
 	}
 	send("DELETE", "/v1/acl/token/"+s.uuid("revoked accessor"), "")
 
+	if hasLevel7() {
+		s.writeLogins(t, p)
+		send("PUT", "/v1/acl/policy", `{"Name": "@-enroll", "Rules": "enroll_prefix \"web-\" { policy = \"write\" }"}`)
+		send("PUT", "/v1/catalog/register", `{"Node": "@-cache", "Address": "192.0.2.4", "Locality": {"Region": "us-east4", "Zone": "us-east4-a"},
+			"Service": {"Service": "@-cache", "Locality": {"Region": "us-east4"}, "Ports": [{"Name": "data", "Port": 6379, "Default": true}, {"Name": "metrics", "Port": 9121}]}}`)
+	}
+
 	for _, node := range []*process{p, d.client} {
 		node.must(t, "PUT", "/v1/agent/service/register", s.expand(`{"Name": "@-local", "Port": 80, "Tags": ["v1"], "Meta": {"version": "1"}, "Check": {"TTL": "1h"}}`))
 	}
@@ -80,11 +87,15 @@ func (s dataset) waitLocalServices(t *testing.T, p *process) {
 // read returns every replicated value of the dataset, one per line. Keys are read from the node's own replica.
 func (s dataset) read(t *testing.T, p *process) (lines []string) {
 	t.Helper()
-	for _, path := range []string{
+	paths := []string{
 		"/v1/kv/@/?recurse&stale", "/v1/kv/@/?recurse&stale&partition=p2", "/v1/kv/@/deleted?stale", "/v1/kv/@/tree/?recurse&stale",
 		"/v1/session/node/@-db", "/v1/health/service/@-orders", "/v1/query/@/explain", "/v1/query/@-all-orders/explain", "/v1/query/@-deleted/explain",
 		"/v1/acl/policy/name/@", "/v1/acl/role/name/@", "/v1/acl/token/" + s.uuid("valid accessor"),
-	} {
+	}
+	if hasLevel7() {
+		paths = slices.Concat(paths, loginPaths, []string{"/v1/acl/policy/name/@-enroll", "/v1/catalog/service/@-cache"})
+	}
+	for _, path := range paths {
 		path = s.expand(path)
 		r, err := p.as(t, managementToken, "GET", path, "")
 		if err != nil && r.status != http.StatusNotFound {
@@ -123,22 +134,33 @@ func (s dataset) readLocal(t *testing.T, d *deployment) (lines []string) {
 	return lines
 }
 
+// access is a request without a body, and the status that it must get.
+type access struct {
+	what, token, method, path string
+	want                      int
+}
+
+func (s dataset) checkStatuses(t *testing.T, p *process, requests []access) {
+	t.Helper()
+	for _, c := range requests {
+		if r, err := p.as(t, c.token, c.method, s.expand(c.path), ""); r.status != c.want {
+			t.Errorf("%s, dataset %s, %s: status %d, want %d: %v", p.name, s, c.what, r.status, c.want, err)
+		}
+	}
+}
+
 // checkEnforced checks that the dataset's tokens and lock are in effect.
 func (s dataset) checkEnforced(t *testing.T, p *process) {
 	t.Helper()
-	for _, c := range []struct {
-		what, token, method, path string
-		want                      int
-	}{
+	s.checkStatuses(t, p, []access{
 		{"valid token", s.uuid("valid"), "GET", "/v1/kv/@/value", http.StatusOK},
 		{"key outside the policy", s.uuid("valid"), "PUT", "/v1/kv/other", http.StatusForbidden},
 		{"revoked token", s.uuid("revoked"), "GET", "/v1/kv/@/value", http.StatusForbidden},
 		{"no token", "", "PUT", "/v1/kv/@/value", http.StatusForbidden},
 		{"second bootstrap", "", "PUT", "/v1/acl/bootstrap", http.StatusForbidden},
-	} {
-		if r, err := p.as(t, c.token, c.method, s.expand(c.path), ""); r.status != c.want {
-			t.Errorf("%s, dataset %s, %s: status %d, want %d: %v", p.name, s, c.what, r.status, c.want, err)
-		}
+	})
+	if hasLevel7() {
+		s.checkLogins(t, p)
 	}
 	p.must(t, "PUT", "/v1/session/renew/"+s.holder(t, p), "")
 	contender := p.create(t, "PUT", "/v1/session/create", s.expand(`{"Node": "@-db", "NodeChecks": []}`))
@@ -161,6 +183,9 @@ func (s dataset) checkCascade(t *testing.T, p *process) {
 		if r, err := p.as(t, managementToken, "GET", s.expand(path), ""); r.status != http.StatusNotFound {
 			t.Errorf("%s outlived its session: status %d, %v", s.expand(path), r.status, err)
 		}
+	}
+	if hasLevel7() {
+		s.checkLoginCascade(t, p)
 	}
 }
 

@@ -20,6 +20,12 @@ var update = flag.Bool("update", false, "write the files of -release with the pr
 // firstRelease has no sessions, catalog, ACLs or client nodes.
 const firstRelease = "38dbf5e"
 
+// secondRelease has no auth methods or encrypted snapshots.
+const secondRelease = "73de1d1"
+
+// hasLevel7 reports whether the release is 0.2.0 or later.
+func hasLevel7() bool { return *release != firstRelease && *release != secondRelease }
+
 var release = flag.String("release", firstRelease, "the `commit` to compare with")
 
 // TestMain leaves the tests to make compat, which builds what they run: make unit would run them twice.

@@ -94,31 +94,72 @@ var deploymentCalls = []string{
 	"snapshot verify backup.snap", "snapshot inspect backup.snap", "snapshot verify missing.snap", "snapshot restore -only-empty backup.snap",
 }
 
+// level7Requests are the routes that 0.2.0 added.
+func level7Requests(t *testing.T) []request {
+	t.Helper()
+	const s = dataset("routes")
+	return slices.Concat(
+		gets("/_status/ready", "/v1/operator/usage", "/v1/operator/keyring", "/v1/operator/setup",
+			"/v1/acl/auth-methods", "/v1/acl/auth-method/log", "/v1/acl/binding-rules", "/v1/acl/binding-rule/RULE"),
+		[]request{
+			{"PUT", "/v1/acl/auth-method", s.authMethod(t, "new")},
+			{"PUT", "/v1/acl/auth-method/new", s.authMethod(t, "new")},
+			{"PUT", "/v1/acl/binding-rule", `{"AuthMethod": "new", "BindType": "node", "BindName": "new"}`},
+			{"PUT", "/v1/acl/binding-rule/RULE", `{"AuthMethod": "routes", "BindType": "service", "BindName": "renamed"}`},
+			{"POST", "/v1/acl/login", s.loginRequest("routes", "writers")},
+			{"POST", "/v1/acl/logout", ""},
+			{"DELETE", "/v1/acl/binding-rule/RULE", ""},
+			{"DELETE", "/v1/acl/auth-method/new", ""},
+			{"PUT", "/v1/agent/token/default", `{"Token": ""}`},
+			{"OPTIONS", "/_status/cluster", ""},
+			{"OPTIONS", "/v1/agent/drain", ""},
+			{"OPTIONS", "/v1/coordinate/update", ""},
+		},
+	)
+}
+
+// level7Calls are command lines that 0.2.0 added.
+var level7Calls = []string{
+	"acl auth-method list", "acl auth-method read -name log", "acl auth-method read -name missing", "acl binding-rule list -method log",
+	"login -method log -bearer-token-file " + identityFile, "logout",
+	"snapshot verify " + encryptedFile, "snapshot verify -identity-file " + identityFile + " " + encryptedFile,
+	"snapshot restore -dry-run -identity-file " + identityFile + " " + encryptedFile,
+}
+
 // checkRoutes compares responses and exit codes with those of the release.
 func checkRoutes(t *testing.T, d *deployment, binary string) {
 	t.Helper()
 	p := d.servers[0]
-	client := &http.Client{Transport: authorized{p.http.Transport, strings.NewReplacer(
+	ids := []string{
 		"SESSION", p.create(t, "PUT", "/v1/session/create", `{"Node": "log-db", "TTL": "1h", "NodeChecks": []}`),
 		"QUERY", p.create(t, "POST", "/v1/query", `{"Name": "routes", "Service": {"Service": "new"}}`),
 		"POLICY", p.create(t, "PUT", "/v1/acl/policy", `{"Name": "routes"}`),
 		"ROLE", p.create(t, "PUT", "/v1/acl/role", `{"Name": "routes"}`),
 		"TOKEN", decode[struct{ AccessorID string }](t, p.must(t, "PUT", "/v1/acl/token", "{}")).AccessorID,
-	)}}
-	sameAnswers(t, "server.txt", "Responses of a server with TLS and ACLs: status, headers and JSON fields.", client, p.url, slices.Concat(nodeRequests, clusterRequests))
+	}
+	requests, calls, files := slices.Concat(nodeRequests, clusterRequests), deploymentCalls, []string{backupFile}
+	if hasLevel7() {
+		requests, calls, files = append(requests, level7Requests(t)...), slices.Concat(calls, level7Calls), append(files, encryptedFile, identityFile)
+		p.must(t, "PUT", "/v1/acl/auth-method", dataset("routes").authMethod(t, "routes"))
+		ids = append(ids, "RULE", p.create(t, "PUT", "/v1/acl/binding-rule", `{"AuthMethod": "routes", "BindType": "service", "BindName": "routes"}`))
+	}
+	client := &http.Client{Transport: authorized{p.http.Transport, strings.NewReplacer(ids...)}}
+	sameAnswers(t, "server.txt", "Responses of a server with TLS and ACLs: status, headers and JSON fields.", client, p.url, requests)
 	sameAnswers(t, "client.txt", "Responses of a client node: status, headers and JSON fields.", client, d.client.url, nodeRequests)
 
-	backup, err := filepath.Abs(filepath.Join(*release, backupFile))
-	if err == nil {
-		err = os.Symlink(backup, filepath.Join(d.dir, backupFile))
+	for _, file := range files {
+		if err := os.Symlink(recordedPath(t, file), filepath.Join(d.dir, file)); err != nil {
+			t.Fatal(err)
+		}
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	cli := program{path: binary, dir: d.dir, addr: p.url, env: []string{
+	d.cli(binary).sameExits(t, "exits-server.txt", "Exit codes of holdfast with these arguments, against a server with TLS and ACLs.", calls)
+}
+
+// cli returns the command line, with the management token and the address of the first server.
+func (d *deployment) cli(binary string) program {
+	return program{path: binary, dir: d.dir, addr: d.servers[0].url, env: []string{
 		"HOLDFAST_CACERT=certs/ca.crt", "HOLDFAST_CLIENT_CERT=certs/client.test.crt", "HOLDFAST_CLIENT_KEY=certs/client.test.key", "HOLDFAST_HTTP_TOKEN=" + managementToken,
 	}}
-	cli.sameExits(t, "exits-server.txt", "Exit codes of holdfast with these arguments, against a server with TLS and ACLs.", deploymentCalls)
 }
 
 // authorized adds the management token to requests and fills in the IDs in their URLs.

@@ -4,7 +4,12 @@
 package released
 
 import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
 	"encoding/json"
+	"encoding/pem"
 	"fmt"
 	"maps"
 	"os"
@@ -197,7 +202,7 @@ func TestExamples(t *testing.T) {
 		if !strings.Contains(string(text), "required_providers") {
 			tf.File(t, filepath.Join(name, "provider.tf"), provider)
 		}
-		for kind, label := range map[string]string{"holdfast_cluster": "orders", "holdfast_acl_policy": "app"} {
+		for kind, label := range map[string]string{"holdfast_cluster": "orders", "holdfast_acl_policy": "app", "holdfast_acl_auth_method": "nomad"} {
 			if strings.Contains(string(text), kind+"."+label+".") && !strings.Contains(string(text), fmt.Sprintf("%q %q", kind, label)) {
 				referenced, err := os.ReadFile(filepath.Join(filepath.Dir(path), "resources-"+kind+"-resource.tf"))
 				if err != nil {
@@ -216,8 +221,22 @@ func TestExamples(t *testing.T) {
 		main += module + "}\n"
 	}
 	tf.File(t, "main.tf", main)
+	tf.File(t, "app.csr", certificateRequest(t)) // an example reads it
 	tf.Must(t, 0, "get")
 	if code, out := tf.Run(t, "validate"); code != 0 {
 		t.Errorf("a configuration of the release is refused:\n%s", out)
 	}
+}
+
+func certificateRequest(t *testing.T) string {
+	t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	der, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}))
 }

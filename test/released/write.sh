@@ -7,7 +7,12 @@
 set -euo pipefail
 
 top=$(git -C "$(dirname "$0")" rev-parse --show-toplevel)
-commit=$(git -C "$top" rev-parse --short=7 "$1^{commit}")
+# The folder is named like the argument, which is also how RELEASES in GNUmakefile names the commit.
+commit=$1
+if [[ $(git -C "$top" rev-parse "$commit^{commit}") != "$commit"* ]]; then
+  echo "$commit is not an abbreviated commit hash. Pass the output of: git rev-parse --short $commit" >&2
+  exit 1
+fi
 out=$top/test/released/$commit
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -15,9 +20,15 @@ trap 'rm -rf "$work"' EXIT
 mkdir -p "$out/examples" "$work/source"
 git -C "$top" archive "$commit" | tar -x -C "$work/source"
 cd "$work/source"
-(cd examples && find . -name '*.tf') | while read -r file; do
+# The modules need other providers, which make compat does not download.
+(cd examples && find . -name '*.tf' -not -path './modules/*') | while read -r file; do
   name=${file#./}
-  cp "examples/$file" "$out/examples/${name//\//-}"
+  dir=examples/$(dirname "$name")
+  if [ ! -f "$dir/main.tf" ]; then
+    cp "examples/$file" "$out/examples/${name//\//-}"
+  elif [ "${name##*/}" = main.tf ]; then # a root module, whose files refer to each other
+    cat "$dir"/*.tf >"$out/examples/${name//\//-}"
+  fi
 done
 (cd "$top/tools/compat" && go run . -write -dir "$work/source") > "$work/api.txt"
 mv "$work/api.txt" "$out/api.txt"
@@ -26,9 +37,10 @@ mv "$work/api.txt" "$out/api.txt"
 main=$([ -d cmd/holdfast ] && echo ./cmd/holdfast || echo ./hostagent)
 CGO_ENABLED=0 go build -trimpath -o bin/holdfast "$main"
 CGO_ENABLED=0 go build -trimpath -o bin/terraform-provider-holdfast .
+rm -rf test/released
 mkdir -p test/released
 cp "$top"/test/released/*.go test/released/
 rm test/released/upgrade*_test.go # they record nothing, and use API that the release lacks
 cp -r "$out" test/released/
-HOLDFAST_TEST_COMPAT=1 HOLDFAST_BINARY=$work/source/bin/holdfast go test -count=1 ./test/released -update -release "$commit"
+HOLDFAST_TEST_COMPAT=1 HOLDFAST_BINARY=$work/source/bin/holdfast go test -vet=off -count=1 ./test/released -update -release "$commit"
 cp -r "test/released/$commit" "$top/test/released/"
