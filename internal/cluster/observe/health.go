@@ -105,7 +105,7 @@ func (n Node) health(role health.Role) health.Node {
 func hostFinding(p agentapi.Problem, running bool) health.Finding {
 	f := health.Finding{Kind: health.KindOf(p.Kind), Severity: health.Warning, Summary: p.What, Detail: p.Why, Remedy: p.Next}
 	f.Transient = p.Passing || running && !p.Beside
-	if p.Beside && p.Kind == "" {
+	if p.Beside && p.Kind == "" || f.Kind == health.NotLocked {
 		f.Severity = health.Notice
 	}
 	return f
