@@ -44,7 +44,11 @@ type Options struct {
 	Gate time.Duration
 	// Every is the time between two looks; 100 ms.
 	Every time.Duration
-	// Tell, if set, is told of each step when it begins, and now and then while it is busy.
+	// Recovering, if set, describes a recovery that is in progress and ends automatically, or returns the empty string. While
+	// there is one, a closed gate does not time out until it has waited for RecoveryTime.
+	Recovering   Gate
+	RecoveryTime time.Duration
+	// Tell, if set, is told of each step when it begins, and now and then while it is busy or waits for a recovery.
 	Tell func(text string)
 }
 
@@ -157,8 +161,10 @@ func (g Gate) wait(ctx context.Context, o Options) (string, error) {
 	if g == nil {
 		return "", nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, o.Gate, ErrGateTimeout)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	limit := timeout{options: &o, start: time.Now(), timer: time.AfterFunc(o.Gate, func() { cancel(ErrGateTimeout) })}
+	defer limit.timer.Stop()
 	tick := time.NewTicker(o.Every)
 	defer tick.Stop()
 	last := "nothing was observed yet"
@@ -171,6 +177,7 @@ func (g Gate) wait(ctx context.Context, o Options) (string, error) {
 			return "", nil
 		case err == nil && (first || ctx.Err() == nil): // an interrupted observation reports nodes as unreachable
 			last = why
+			limit.extend(ctx)
 		}
 		select {
 		case <-ctx.Done():
@@ -180,5 +187,36 @@ func (g Gate) wait(ctx context.Context, o Options) (string, error) {
 			return last, ctx.Err()
 		case <-tick.C:
 		}
+	}
+}
+
+const (
+	// recoveryPoll is the least time between two calls of Options.Recovering, and recoveryReport between two reports of it.
+	recoveryPoll   = time.Second
+	recoveryReport = 10 * time.Second
+)
+
+// timeout ends the wait for a gate.
+type timeout struct {
+	options                 *Options
+	timer                   *time.Timer
+	start, polled, reported time.Time
+}
+
+// extend restarts the timer while a recovery is in progress, up to Options.RecoveryTime.
+func (t *timeout) extend(ctx context.Context) {
+	o := t.options
+	if o.Recovering == nil || time.Since(t.polled) < recoveryPoll {
+		return
+	}
+	what, err := o.Recovering(ctx)
+	if t.polled = time.Now(); what == "" || err != nil { // the gate reports a failed observation
+		return
+	}
+	left := max(o.Gate, o.RecoveryTime) - time.Since(t.start)
+	t.timer.Reset(min(o.Gate, left))
+	if left > 0 && time.Since(t.reported) >= recoveryReport {
+		t.reported = time.Now()
+		o.Tell(fmt.Sprintf("%s (for at most %v more)", what, left.Round(time.Second)))
 	}
 }

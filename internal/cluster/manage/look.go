@@ -166,7 +166,7 @@ func (s *Seen) known() map[string]plan.Known {
 		if server && !k.HoldsData() { // it does not answer, and was made all the same
 			k.Stores = make([]platform.Directory, max(len(s.Is.Stores), 1))
 		}
-		k.OnSide = n.OnSecondary()
+		k.Stalled = n.Stalled()
 		all[name] = k
 	}
 	return all

@@ -153,7 +153,7 @@ func (c *Cluster) planHold(p *Plan) {
 func (c *Cluster) planChanges(ctx context.Context, p *Plan) {
 	s, known := p.seen, p.seen.known()
 	p.refuse(plan.Refusals(s.Is, c.Want, known)...)
-	if damaged := plan.MayRepair(c.Want, plan.Repairs(c.Want, s.Nodes), plan.Nodes(c.Want, s.Nodes)); damaged != nil {
+	if damaged := plan.MayRepair(c.Want, plan.Repairs(c.Want, s.Nodes), plan.AfterFailback(plan.Nodes(c.Want, s.Nodes))); damaged != nil {
 		p.refuse(*damaged)
 	}
 	if stranger := plan.Strangers(c.Want, known, s.Machines); stranger != nil {

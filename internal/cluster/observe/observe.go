@@ -83,10 +83,30 @@ func (n Node) leads(partition string) bool {
 
 // OnSecondary returns the paths of the node's stores whose log writes to its side disk.
 func (n Node) OnSecondary() []string {
+	return n.stores(func(log *api.Failover) bool { return log.Verdict().State == api.LogFailedOver })
+}
+
+// stallTime is how long a data disk may be unresponsive merely because its machine is busy.
+const stallTime = 5 * time.Second
+
+// Stalled returns the paths of the node's stores whose data disk hangs or fails now.
+func (n Node) Stalled() []string {
+	return n.stores(func(log *api.Failover) bool { return log.PrimaryError != "" || log.Verdict().Hung >= stallTime })
+}
+
+// FailingBack returns the paths of the node's stores whose log writes to its side disk although the data disk responds.
+func (n Node) FailingBack() []string {
+	return n.stores(func(log *api.Failover) bool {
+		v := log.Verdict()
+		return v.State == api.LogFailedOver && v.Hung == 0 && log.PrimaryError == ""
+	})
+}
+
+func (n Node) stores(matches func(*api.Failover) bool) []string {
 	paths := []string{}
 	if n.Status.Engine.Stores != nil {
 		for _, s := range n.Status.Engine.Stores.Stores {
-			if s.Failover.Verdict().State == api.LogFailedOver {
+			if matches(&s.Failover) {
 				paths = append(paths, s.Path)
 			}
 		}

@@ -102,8 +102,8 @@ func TestRefusals(t *testing.T) {
 		"the backend": {change: func(d *spec.Cluster) { clustertest.SetBackend(d, "boltdb") }},
 		"the backend, while a disk hangs": {
 			change: func(d *spec.Cluster) { clustertest.SetBackend(d, "boltdb") },
-			now:    func(known map[string]Known) { k := known["b"]; k.OnSide = []string{"/srv/data1"}; known["b"] = k },
-			want:   []string{"raft_logstore.backend: the data disk of b is stalled, or stalled recently (/srv/data1): no log can be converted until it recovers"},
+			now:    func(known map[string]Known) { k := known["b"]; k.Stalled = []string{"/srv/data1"}; known["b"] = k },
+			want:   []string{"raft_logstore.backend: the data disk of b hangs or fails (/srv/data1): no log can be converted until it recovers"},
 		},
 		"the backend, while a server is down": {
 			change: func(d *spec.Cluster) { clustertest.SetBackend(d, "boltdb") },

@@ -65,10 +65,10 @@ func degraded(old, want spec.Cluster, known map[string]Known) *problem.Error {
 		return nil
 	}
 	for _, name := range want.Names() {
-		if on := known[name].OnSide; len(on) > 0 {
-			return &problem.Error{Field: "raft_logstore.backend", What: "A log has failed over to its side disk",
-				Why:  fmt.Sprintf("the data disk of %s is stalled, or stalled recently (%s): no log can be converted until it recovers", name, strings.Join(on, ", ")),
-				Next: "Plan again when `holdfast node status` shows the log on its data disk; it fails back automatically. Nothing was changed."}
+		if on := known[name].Stalled; len(on) > 0 {
+			return &problem.Error{Field: "raft_logstore.backend", What: "A data disk is stalled",
+				Why:  fmt.Sprintf("the data disk of %s hangs or fails (%s): no log can be converted until it recovers", name, strings.Join(on, ", ")),
+				Next: "Check that disk, and plan again when `holdfast status` shows that it responds. Nothing was changed."}
 		}
 	}
 	down := stopped(want, known)

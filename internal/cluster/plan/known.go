@@ -21,8 +21,8 @@ type Known struct {
 	Running bool
 	// Backend is that of the log on its disks; "boltdb, wal" where stores differ.
 	Backend string
-	// OnSide says that a log of the node writes to its side. Where that is not known, it is empty.
-	OnSide []string
+	// Stalled are the stores whose data disk hangs or fails. It is empty if that is unknown.
+	Stalled []string
 	// Stores and SideDisk are its directories. A node with stores holds data.
 	Stores   []platform.Directory
 	SideDisk *platform.Directory

@@ -32,6 +32,9 @@ type Node struct {
 	Leads int
 	// Findings are the health verdict's findings about this node and about the whole cluster.
 	Findings []health.Finding
+	// Stalled is true if a data disk hangs or fails. FailingBack are the stores whose log is about to return to its data disk.
+	Stalled     bool
+	FailingBack []string
 	// Restart lists why the engine has to restart: "ports.http: 8501 → 8500".
 	Restart []string
 	// Reasons are the attributes of those changes.
@@ -66,7 +69,7 @@ func Nodes(d spec.Cluster, nodes observe.Nodes) []Node {
 			Findings: slices.Concat(verdict.Of(name), verdict.Of("")),
 			Restart:  Changes(n.Status.Engine.RestartRequired), Reasons: attributes(n.Status.Engine.RestartRequired)}
 		if !node.Client {
-			node.ReadTime = n.Status.ReadTime()
+			node.ReadTime, node.Stalled, node.FailingBack = n.Status.ReadTime(), len(n.Stalled()) > 0, n.FailingBack()
 			node.log(d.Nodes[name].LogStore, n.Status.Engine.Stores)
 		}
 		for _, leader := range verdict.Leaders {

@@ -30,6 +30,10 @@ type Leaving struct {
 // of their configuration; and only then its disks go. The lists of the others still have it until then.
 func (w *Apply) leave(ctx context.Context) error {
 	left := w.Plan.Of(plan.KindLeave).Nodes()
+	o := w.steps()
+	o.Recovering = failback(func(ctx context.Context) ([]plan.Node, error) {
+		return plan.Nodes(w.Want, observe.Agents(ctx, w.Leaving.From, append(w.Want.Names(), left...))), nil
+	})
 	return step.Run(ctx, func(ctx context.Context) (*step.Step, error) {
 		if len(left) == 0 {
 			return nil, nil
@@ -62,7 +66,7 @@ func (w *Apply) leave(ctx context.Context) error {
 				return err
 			},
 		}, w.Leaving.From, name), nil
-	}, w.steps())
+	}, o)
 }
 
 // forget stops the engine of a client, where its agent answers, and has the others forget it at once. They would by themselves, in days.

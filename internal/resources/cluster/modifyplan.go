@@ -105,7 +105,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	}
 	now := was.effectiveOf(ctx, &resp.Diagnostics)
 	repairs, mayNot := r.repairs(ctx, old, want)
-	refused := append(plan.Refusals(old, want, r.onSide(ctx, want, knownOf(now))), mayNot...)
+	refused := append(plan.Refusals(old, want, r.withStalls(ctx, want, knownOf(now))), mayNot...)
 	for _, p := range refused {
 		resp.Diagnostics.Append(diags.Error(p))
 	}
@@ -199,8 +199,8 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	}
 }
 
-// onSide adds which logs write to their sides, where a plan depends on it: no state has what changes by itself.
-func (r *Resource) onSide(ctx context.Context, want spec.Cluster, known map[string]plan.Known) map[string]plan.Known {
+// withStalls adds the stalled data disks if the plan depends on them. The state does not record them.
+func (r *Resource) withStalls(ctx context.Context, want spec.Cluster, known map[string]plan.Known) map[string]plan.Known {
 	if !plan.Converts(want, known) {
 		return known
 	}
@@ -210,7 +210,7 @@ func (r *Resource) onSide(ctx context.Context, want spec.Cluster, known map[stri
 	}
 	for name, n := range observe.Agents(ctx, p, want.Names()) {
 		k := known[name]
-		k.OnSide = n.OnSecondary()
+		k.Stalled = n.Stalled()
 		known[name] = k
 	}
 	return known
@@ -227,7 +227,7 @@ func (r *Resource) repairs(ctx context.Context, old, want spec.Cluster) (notices
 		return nil, nil // an apply says so
 	}
 	nodes := observe.Agents(ctx, p, want.Names())
-	if p := plan.MayRepair(want, plan.Repairs(want, nodes), plan.Nodes(want, nodes)); p != nil {
+	if p := plan.MayRepair(want, plan.Repairs(want, nodes), plan.AfterFailback(plan.Nodes(want, nodes))); p != nil {
 		return nil, []problem.Error{*p}
 	}
 	return plan.RepairNotice(old, want, nodes), nil

@@ -1,0 +1,39 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package plan
+
+import (
+	"testing"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
+)
+
+// Only a disk that hangs or fails makes a plan refuse. Every failover makes an apply wait.
+func TestFailback(t *testing.T) {
+	for name, tc := range map[string]struct {
+		log              api.Failover
+		stalled, returns bool
+	}{
+		"the disk responds again": {returns: true},
+		"a call is late":          {log: api.Failover{HungNS: int64(2 * time.Second)}},
+		"the disk hangs":          {log: api.Failover{HungNS: int64(6 * time.Second)}, stalled: true},
+		"the disk fails":          {log: api.Failover{PrimaryError: "input/output error"}, stalled: true},
+	} {
+		tc.log.Active = api.Secondary
+		seen := observe.Node{Name: "b"}
+		seen.Status.Engine = agentapi.Engine{State: agentapi.EngineRunning, Stores: &api.NodeStores{Node: "b", Stores: []api.Store{{Path: "/data", Failover: tc.log}}}}
+		nodes := Nodes(clustertest.ThreeNodes(), observe.Nodes{"b": seen})
+		if got := AfterFailback(nodes)[0].problemOf(health.FailedOver) != ""; got != tc.stalled || (len(seen.Stalled()) > 0) != tc.stalled {
+			t.Errorf("%s: a plan sees the failover: %t; stalled: %v", name, got, seen.Stalled())
+		}
+		if nodes[0].problemOf(health.FailedOver) == "" || (Failback(nodes) != "") != tc.returns {
+			t.Errorf("%s: an apply sees %+v, and waits for %q", name, nodes[0].Findings, Failback(nodes))
+		}
+	}
+}
