@@ -79,7 +79,15 @@ func (s *Source) Running() *api.RunningConfig {
 
 // Reloaded returns the report of an engine that ran with old and has reloaded next. Attributes that need a restart
 // keep their values.
-func Reloaded(old, next *api.RunningConfig) *api.RunningConfig {
+func Reloaded(old, next *api.RunningConfig) *api.RunningConfig { return reloaded(old, next, false) }
+
+// RunningAfterReload is Reloaded for an engine that runs with c. A retry_join that is a static list takes effect immediately.
+func (c *Config) RunningAfterReload(next *Config) *api.RunningConfig {
+	static := func(c *Config) bool { return c.Finds == nil && c.Client == nil }
+	return reloaded(c.Running, next.Running, static(c) && static(next))
+}
+
+func reloaded(old, next *api.RunningConfig, staticList bool) *api.RunningConfig {
 	r := &api.RunningConfig{Files: old.Files, Values: maps.Clone(next.Values), Sources: map[string]string{}}
 	maps.Copy(r.Sources, next.Sources)
 	keep := func(to, from map[string]string, attribute string) {
@@ -90,7 +98,7 @@ func Reloaded(old, next *api.RunningConfig) *api.RunningConfig {
 		}
 	}
 	for _, c := range agentapi.Compare(old.Values, next.Values, old.Values["node"]) {
-		if c.Restart {
+		if c.Restart && (!staticList || c.Attribute != "retry_join" && c.Attribute != "bootstrap_expect") {
 			keep(r.Values, old.Values, c.Attribute)
 			keep(r.Sources, old.Sources, c.Attribute)
 		}

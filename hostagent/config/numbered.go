@@ -1,0 +1,44 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+)
+
+// Numbered reports whether several servers are called n1, n2 and so on in the order of the list, as those of a retry_join without
+// names are.
+func (c *Config) Numbered() bool {
+	for i, s := range c.Servers {
+		if s.Name != fmt.Sprintf("n%d", i+1) {
+			return false
+		}
+	}
+	return len(c.Servers) > 1
+}
+
+// CheckRenumbering refuses a next configuration whose numbered list gives the name of one current server to another.
+func (c *Config) CheckRenumbering(next *Config) error {
+	if !next.Numbered() {
+		return nil
+	}
+	var named []string
+	renamed := ""
+	for _, was := range c.Servers {
+		named = append(named, fmt.Sprintf("%q", was.Name+"="+was.Address))
+		i := slices.IndexFunc(next.Servers, func(s agentapi.Server) bool { return s.Address == was.Address })
+		if i >= 0 && next.Servers[i].Name != was.Name {
+			renamed = fmt.Sprintf("the server at %s would be renamed from %s to %s", was.Address, was.Name, next.Servers[i].Name)
+		}
+	}
+	if renamed == "" {
+		return nil
+	}
+	return &agentapi.Error{What: "the configuration is refused", Why: "retry_join numbers its servers in address order, so " + renamed,
+		Next: "Name all servers in the list, starting with the current ones: " + strings.Join(named, ", ") + ".", Field: "retry_join"}
+}
