@@ -83,7 +83,20 @@ type Restore struct {
 // An Error means that nothing was changed, unless it says so of a partition. Where the connection
 // breaks it is ErrOutcomeUnknown.
 func (c *Client) RestoreSnapshot(ctx context.Context, archive io.ReaderAt, size int64, o Restore) error {
+	return c.sendSnapshot(ctx, http.MethodPut, archive, size, o)
+}
+
+// CheckRestore returns the error with which RestoreSnapshot would be refused now, and changes nothing. Servers before
+// 0.3.0 respond with status 405.
+func (c *Client) CheckRestore(ctx context.Context, archive io.ReaderAt, size int64, o Restore) error {
+	return c.sendSnapshot(ctx, http.MethodPost, archive, size, o)
+}
+
+func (c *Client) sendSnapshot(ctx context.Context, method string, archive io.ReaderAt, size int64, o Restore) error {
 	q := partitionQuery(o.Partition)
+	if method == http.MethodPost {
+		q.Set("dry-run", "")
+	}
 	if o.OtherCluster {
 		q.Set("other-cluster", "")
 	}
@@ -104,6 +117,6 @@ func (c *Client) RestoreSnapshot(ctx context.Context, archive io.ReaderAt, size 
 	if c.sign != nil && c.more.Get("X-Consul-Token") == "" { // a 403 may be lost while the archive is being sent
 		c.signs.Store(true)
 	}
-	_, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/snapshot", query: q, file: io.NewSectionReader(archive, 0, size)})
+	_, _, _, err := c.call(ctx, request{method: method, path: "/v1/snapshot", query: q, file: io.NewSectionReader(archive, 0, size)})
 	return err
 }

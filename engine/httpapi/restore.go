@@ -18,15 +18,34 @@ type Restorer interface {
 	Restore(ctx context.Context, archive io.Reader, o RestoreOptions) error
 }
 
+// RestoreChecker is a Restorer that supports dry runs.
+type RestoreChecker interface {
+	// CheckRestore reads an archive and returns the error with which Restore would refuse it now. It changes no data.
+	CheckRestore(ctx context.Context, archive io.Reader, o RestoreOptions) error
+}
+
 var (
-	errStaleRestore = &statusError{http.StatusInternalServerError, "stale not allowed for restore"} // Consul's text
-	errRestoring    = &statusError{http.StatusTooManyRequests, "this node is already restoring a snapshot: wait until it has finished"}
+	errRestoreMethod = &statusError{http.StatusMethodNotAllowed, "use PUT to restore a snapshot, or POST with ?dry-run to check it"}
+	errStaleRestore  = &statusError{http.StatusInternalServerError, "stale not allowed for restore"} // Consul's text
+	errRestoring     = &statusError{http.StatusTooManyRequests, "this node is already restoring a snapshot: wait until it has finished"}
 )
 
-// restore answers PUT /v1/snapshot.
+// restore serves PUT /v1/snapshot, and POST for a dry run. A dry run has its own method because earlier releases ignore the
+// parameter, and would restore the archive.
 func (h *handler) restore(w http.ResponseWriter, r *http.Request, p *params) error {
 	if h.restorer == nil {
 		return &statusError{http.StatusNotImplemented, "this node does not support restoring snapshots"}
+	}
+	restore, dryRun := h.restorer.Restore, r.URL.Query().Has("dry-run")
+	if dryRun != (r.Method == http.MethodPost) {
+		return errRestoreMethod
+	}
+	if dryRun {
+		checker, ok := h.restorer.(RestoreChecker)
+		if !ok {
+			return &statusError{http.StatusNotImplemented, "this node does not support a dry run of a restore"}
+		}
+		restore = checker.CheckRestore
 	}
 	if p.stale {
 		return errStaleRestore
@@ -36,7 +55,7 @@ func (h *handler) restore(w http.ResponseWriter, r *http.Request, p *params) err
 		o.Partition = p.partition
 	}
 	rc := http.NewResponseController(w)
-	err := h.restoreOne(r, o)
+	err := h.restoreOne(func() error { return restore(r.Context(), r.Body, o) })
 	auditFailure(r.Context(), err)
 	_ = rc.SetWriteDeadline(time.Now().Add(archiveTime)) // that of the whole answer may be over
 	if err == nil || rc.EnableFullDuplex() != nil {
@@ -52,11 +71,11 @@ func (h *handler) restore(w http.ResponseWriter, r *http.Request, p *params) err
 }
 
 // restoreOne restores while no other restore is under way here.
-func (h *handler) restoreOne(r *http.Request, o RestoreOptions) error {
+func (h *handler) restoreOne(restore func() error) error {
 	select {
 	case h.restoring <- struct{}{}:
 		defer func() { <-h.restoring }()
-		return h.restorer.Restore(r.Context(), r.Body, o)
+		return restore()
 	default:
 		return errRestoring
 	}

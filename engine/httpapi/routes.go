@@ -63,7 +63,7 @@ var routes = []route{
 	{"/v1/session/node/", "GET", (*handler).sessionsOfNode, perSession, fastPath},
 	{"/v1/session/list", "GET", (*handler).allSessions, perSession, fastPath},
 	{"/v1/txn", "PUT", (*handler).txn, perTxnOp, fastPath},
-	{"/v1/snapshot", "GET,PUT", (*handler).snapshot, aclWriteRight, netHTTP}, // contains every key and token
+	{"/v1/snapshot", "GET,PUT,POST", (*handler).snapshot, aclWriteRight, netHTTP}, // contains every key and token
 
 	{"/v1/agent/self", "GET", (*handler).agentSelf, agentRight, netHTTP},
 	{"/v1/agent/members", "GET", (*handler).agentMembers, perNode, netHTTP},

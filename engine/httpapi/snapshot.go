@@ -45,7 +45,7 @@ var (
 // snapshot answers /v1/snapshot, Consul's path of what is an archive here: a
 // snapshot is what raft takes of a state machine.
 func (h *handler) snapshot(w http.ResponseWriter, r *http.Request, p *params) error {
-	if r.Method == http.MethodPut {
+	if r.Method == http.MethodPut || r.Method == http.MethodPost {
 		return h.restore(w, r, p)
 	}
 	if h.archiver == nil {

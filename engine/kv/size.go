@@ -11,6 +11,14 @@ import (
 // rowBytes is approximately the memory of a row, including its nodes in the radix tree.
 func rowBytes(name, value []byte) int64 { return int64(len(name)+len(value)) + 400 }
 
+// EntryBytes returns approximately what a key or an exported row adds to Bytes.
+func EntryBytes(e *Entry) int64 {
+	if e.Key == "" {
+		return rowBytes(nil, e.Value)
+	}
+	return int64(len(e.Key)) + itemBytes(nil, e.Value)
+}
+
 // checkBytes is the size to which the row of an existing check may always grow. It fits the output of any check that a
 // node runs.
 const checkBytes = 8 << 10
@@ -28,6 +36,28 @@ func (m *StateMachine) LoadBytes() int64 {
 		return 0
 	}
 	return l.bytes + tableBytes(&l.tables)
+}
+
+// ACLBytes is the part of Bytes that the ACL table uses.
+func (m *StateMachine) ACLBytes() int64 { return m.view.Load().tables[tableACL].bytes }
+
+// ACLRows returns the names of the rows that an encoded command concerns, or nil unless all are in the ACL table.
+func ACLRows(cmd []byte) (names []string) {
+	var f frame
+	if _, err := f.decode(cmd); err != nil || f.op != OpObjects {
+		return nil
+	}
+	ops, err := decodeTxn(f.value, maxVerb)
+	if err != nil {
+		return nil
+	}
+	for _, o := range ops {
+		if table, _, _ := o.verb.catalog(); table != tableACL {
+			return nil
+		}
+		names = append(names, string(o.key))
+	}
+	return names
 }
 
 func tableBytes(all *[tables]table) (total int64) {

@@ -21,6 +21,7 @@ import (
 func (n *Node) newBackups() *live.Backups {
 	return live.New(live.Options{
 		Cluster: n.cfg.Cluster, ClusterID: n.cfg.ClusterID, Node: n.cfg.Node, Partitions: n.partitionNames(), Prefix: n.backupPrefix, Logger: n.log,
+		Usage: n.quota.Usage, Memory: n.cfg.Limits.Memory,
 		Opened:  func() <-chan struct{} { return n.gate.Opened() },
 		Replica: func(name string) (feature.Replica, error) { return n.partition(name) },
 	})
@@ -77,4 +78,12 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, o httpapi.RestoreOption
 		return n.restoreDuringSetup(ctx, r, o)
 	}
 	return n.backups.Restore(ctx, r, o)
+}
+
+// CheckRestore implements httpapi.RestoreChecker.
+func (n *Node) CheckRestore(ctx context.Context, r io.Reader, o httpapi.RestoreOptions) error {
+	if n.gate.Pending() {
+		return n.backups.CheckRestore(ctx, r, o, n.gate.Require)
+	}
+	return n.backups.CheckRestore(ctx, r, o, nil)
 }

@@ -12,7 +12,7 @@ import (
 
 // newMigration returns the migration gate for the replica of the default partition.
 func (n *Node) newMigration(r feature.Replica) *migrate.Gate {
-	return migrate.New(r, migrate.Options{ClusterID: n.cfg.ClusterID, Datacenter: n.cfg.datacenter(), OtherPartitions: n.partitionNames()[1:]})
+	return migrate.New(r, migrate.Options{ClusterID: n.cfg.ClusterID, Datacenter: n.cfg.datacenter(), OtherPartitions: n.partitionNames()[1:], Usage: n.quota.Usage})
 }
 
 // Migration serves holdfast migrate through the HTTP API. The type is internal, so other modules cannot use it.

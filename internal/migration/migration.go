@@ -27,6 +27,9 @@ const (
 // Header marks the 503 response of a cluster that accepts no clients until a migration is complete.
 const Header = "Holdfast-Migration-Pending"
 
+// Record is the name of the row in the ACL table that exists while a migration is in progress.
+const Record = "migration"
+
 // MaxBody is the largest request.
 const MaxBody = 4 << 20
 
@@ -57,6 +60,8 @@ type State struct {
 	// OtherPartitions are not part of a migration.
 	OtherPartitions []string `json:"other_partitions,omitempty"`
 	Pending         *Pending `json:"pending,omitempty"`
+	// Data is the size of the data and its quota. Servers before 0.3.0 do not report it.
+	Data api.DataUsage `json:"data,omitzero"`
 }
 
 // Pending is a migration in progress. The cluster accepts no clients.

@@ -114,7 +114,7 @@ func TestLocalServicesAtTheQuota(t *testing.T) {
 	})
 }
 
-// A store above its quota opens, and a snapshot is restored if it fits by itself.
+// A store above its quota opens, and restores its own snapshots.
 func TestStoreAboveItsQuota(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -137,7 +137,7 @@ func TestStoreAboveItsQuota(t *testing.T) {
 		if _, err := n.Apply(t.Context(), "", kv.Command{Op: kv.OpPut, Key: "new"}); !errors.Is(err, node.ErrQuota) {
 			t.Errorf("a new key: %v", err)
 		}
-		c.expectResponse(n, "PUT /v1/snapshot", large, http.StatusInsufficientStorage, "nothing was restored")
+		c.expectResponse(n, "PUT /v1/snapshot", large, http.StatusOK, "")
 		c.expectResponse(n, "PUT /v1/snapshot", small, http.StatusOK, "")
 		c.Put("a", "new", "v")
 	})

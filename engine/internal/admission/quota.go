@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/migration"
 )
 
 // ErrQuota is wrapped by the error for a write that would add data beyond the quota. The write had no effect. Servers
@@ -29,7 +30,10 @@ func ParseQuotaError(text string) error {
 const (
 	// warnPercent is the usage from which the status has a warning.
 	warnPercent = 80
-	raiseQuota  = "Delete data, or give the servers more memory, or raise limits.data_quota"
+	// aclReserve is how much the ACL table may grow while the quota is exceeded. Deleting data requires a token, which an
+	// operator may first have to obtain by a login, a bootstrap or a new policy.
+	aclReserve = 1 << 20
+	raiseQuota = "Delete data, or give the servers more memory, or raise limits.data_quota"
 )
 
 // A Quota limits the memory that the partitions of a server use for data. Writes that are already admitted may exceed it.
@@ -37,7 +41,9 @@ type Quota struct {
 	limit  int64 // 0 is unlimited
 	log    hclog.Logger
 	states atomic.Pointer[[]*kv.StateMachine]
-	logged string // the problem that Measure logged last
+	// aclCeiling is the size at which the ACL table has used its reserve. It is 0 until the reserve is needed.
+	aclCeiling atomic.Int64
+	logged     string // the problem that Measure logged last
 }
 
 // NewQuota returns a quota of limit bytes. Zero is unlimited.
@@ -64,16 +70,30 @@ func (q *Quota) Check(state *kv.StateMachine, cmd []byte) error {
 	if q.limit == 0 {
 		return nil
 	}
-	if kv.OpOf(cmd) == kv.OpLoad { // it replaces the data, so only its own size counts
-		if c, _, err := kv.DecodeCommand(cmd); err == nil && c.Index > 0 && q.sum((*kv.StateMachine).LoadBytes) >= q.limit {
+	if kv.OpOf(cmd) == kv.OpLoad { // earlier releases send loads without CheckRestore
+		if c, _, err := kv.DecodeCommand(cmd); err == nil && c.Index > 0 && !strings.HasPrefix(c.Key, CheckedLoad) && q.sum((*kv.StateMachine).LoadBytes) >= q.limit {
 			return fmt.Errorf("%w: the snapshot needs more than the quota of %s. Give the servers more memory, or raise limits.data_quota", ErrQuota, mebibytes(q.limit))
 		}
 		return nil
 	}
-	if used := q.sum((*kv.StateMachine).Bytes); used >= q.limit && state.Grows(cmd) {
+	if used := q.sum((*kv.StateMachine).Bytes); used >= q.limit && state.Grows(cmd) && !q.exempt(state, cmd) {
 		return fmt.Errorf("%w: %s. %s", ErrQuota, q.describe(used), raiseQuota)
 	}
 	return nil
+}
+
+// exempt reports whether a command that adds data may be needed to get below the quota again.
+func (q *Quota) exempt(state *kv.StateMachine, cmd []byte) bool {
+	rows := kv.ACLRows(cmd)
+	if len(rows) == 0 {
+		return false
+	}
+	if _, pending := state.Catalog().Object(kv.ACL, migration.Record); len(rows) == 1 && rows[0] == migration.Record {
+		return pending // an abort rewrites the record, and a new migration must not close a full cluster
+	}
+	size := state.ACLBytes()
+	q.aclCeiling.CompareAndSwap(0, size+aclReserve)
+	return size < q.aclCeiling.Load()
 }
 
 func (q *Quota) describe(used int64) string {
@@ -97,9 +117,13 @@ func (q *Quota) Usage() *api.DataUsage {
 	return &api.DataUsage{Bytes: q.sum((*kv.StateMachine).Bytes), QuotaBytes: q.limit}
 }
 
-// Measure sets the gauges, and logs a change of Problem. One goroutine calls it periodically.
+// Measure sets the gauges, renews the reserve for ACLs below the quota, and logs a change of Problem. One goroutine calls it periodically.
 func (q *Quota) Measure() {
-	telemetry.Process().Gauge("storage.data.size").Set(float64(q.sum((*kv.StateMachine).Bytes)))
+	used := q.sum((*kv.StateMachine).Bytes)
+	if used < q.limit {
+		q.aclCeiling.Store(0)
+	}
+	telemetry.Process().Gauge("storage.data.size").Set(float64(used))
 	telemetry.Process().Gauge("storage.data.quota").Set(float64(q.limit))
 	switch p := q.Problem(); {
 	case p != nil && p.What != q.logged:

@@ -45,6 +45,8 @@ type Meta struct {
 	Node       string // that wrote it
 	Created    time.Time
 	Partitions []Partition
+	// DataQuota is that of the node, in bytes. It is 0 if there is no quota, and in archives of 0.2.0 and earlier.
+	DataQuota int64 `json:",omitempty"`
 
 	// Stale: nobody was asked whether there is anything newer. The node had last heard of
 	// a leader LastContact milliseconds before. Where it knew of none, Unapplied is how many

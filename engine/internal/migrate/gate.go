@@ -32,7 +32,7 @@ var (
 )
 
 const (
-	recordName = "migration"
+	recordName = migration.Record
 	// confirmTimeout is how long a client's request waits to learn whether the migration has just completed.
 	confirmTimeout = 250 * time.Millisecond
 )
@@ -52,6 +52,8 @@ type record struct {
 type Options struct {
 	ClusterID, Datacenter string
 	OtherPartitions       []string
+	// Usage returns the size of the server's data and its quota.
+	Usage func() *api.DataUsage
 }
 
 // Gate is the state of a migration on one server. It is safe for concurrent use.
@@ -146,7 +148,7 @@ func (g *Gate) State(ctx context.Context) (migration.State, error) {
 	}
 	return migration.State{
 		ClusterID: g.opts.ClusterID, Datacenter: g.opts.Datacenter, OtherPartitions: g.opts.OtherPartitions, Level: m.Level(), Pending: g.pending(m.Catalog()),
-		Index: max(m.Index(), catalogIndex(m)), KeyIndex: m.Read(kv.Query{Kind: kv.QueryGet}).Index,
+		Index: max(m.Index(), catalogIndex(m)), KeyIndex: m.Read(kv.Query{Kind: kv.QueryGet}).Index, Data: *g.opts.Usage(),
 	}, nil
 }
 

@@ -19,6 +19,7 @@ import (
 // keyState is what is known of a key of the target.
 type keyState struct {
 	digest migration.Digest
+	size   int64  // as the quota counts it
 	index  uint64 // a lower bound of its ModifyIndex
 	copied bool   // it follows the source without further consent
 	seen   uint64 // the last pass in which the source had it
@@ -30,7 +31,7 @@ func (r *runner) loadKeys(ctx context.Context) error {
 	err := r.target.Keys(ctx, func(k *migration.Key) error {
 		if k.Unsupported == "" {
 			copied := r.keys[string(k.Name)].copied || r.pending != nil && k.ModifyIndex > r.pending.KeyIndex
-			keys[string(k.Name)] = keyState{digest: k.Digest(), index: k.ModifyIndex, copied: copied}
+			keys[string(k.Name)] = keyState{digest: k.Digest(), size: keyBytes(k), index: k.ModifyIndex, copied: copied}
 		}
 		return nil
 	})
@@ -99,8 +100,11 @@ func (p *keyPass) compare(k *migration.Key) error {
 	default:
 		p.conflicts, write = append(p.conflicts, Item{migration.KindKey, name, "the target has another value"}), false
 	}
+	if write {
+		p.growth += keyBytes(k) - state.size
+	}
 	if write && p.out != nil {
-		state.digest, state.index = digest, k.ModifyIndex
+		state.digest, state.size, state.index = digest, keyBytes(k), k.ModifyIndex
 		r.keys[name] = state
 		return p.out.put(k)
 	}

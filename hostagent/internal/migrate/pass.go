@@ -44,8 +44,11 @@ func (r *runner) pass(ctx context.Context, write bool, interrupt <-chan struct{}
 	r.report.fill(writes, &r.lastKeys.findings, &plan.findings)
 	r.report.NotCopied = slices.Concat([]string{}, NotCopied(&tables), r.from.Notes)
 	r.report.Locks, r.report.SourceIndex = append([]Lock{}, r.lastKeys.locks...), r.source.Index()
-	if err := r.refusal(); err != nil || !write {
+	if err := r.refusal(); err != nil {
 		return changes + plan.changes(), err
+	}
+	if !write {
+		return changes + plan.changes(), r.quotaRefusal(r.lastKeys.growth + plan.growth)
 	}
 	for i := range plan.put {
 		r.markCopied(&plan.put[i])

@@ -59,6 +59,7 @@ func planObjects(source, target objects, c consent) *objectPlan {
 		}
 		if p.put = append(p.put, o); old == nil && o.Replaces == "" {
 			count.Create++
+			p.growth += objectBytes(&o)
 		} else {
 			count.Update++
 		}

@@ -66,6 +66,8 @@ type Lock struct {
 type findings struct {
 	counts                 map[migration.Kind]*Count
 	unsupported, conflicts []Item
+	// growth is approximately how many bytes the writes add to the target. Deletions are not subtracted, because they may come last.
+	growth int64
 }
 
 func (f *findings) count(kind migration.Kind) *Count {

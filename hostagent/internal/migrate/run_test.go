@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/migration"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
@@ -31,7 +32,12 @@ type side struct {
 
 func start(t *testing.T) *side {
 	t.Helper()
-	c := cluster.New(t, cluster.Options{Servers: 1, ID: uuid.NewString()})
+	return startWithQuota(t, 0)
+}
+
+func startWithQuota(t *testing.T, quota int64) *side {
+	t.Helper()
+	c := cluster.New(t, cluster.Options{Servers: 1, ID: uuid.NewString(), Configure: func(cfg *node.Config) { cfg.Limits.DataQuota = quota }})
 	s := &side{t: t, address: c.Node(c.Leader("default")).HTTPAddr(), root: uuid.NewString()}
 	s.Client = s.as(s.root)
 	cluster.Eventually(t, "ACLs are enabled", func() error {

@@ -19,7 +19,7 @@ func (bs *Backups) Archive(ctx context.Context, partition string, c contract.Con
 	if partition == "" {
 		names = bs.opts.Partitions
 	}
-	a := &Archive{meta: backup.Meta{Cluster: bs.opts.Cluster, ClusterID: bs.opts.ClusterID, Node: bs.opts.Node, Created: time.Now().UTC()}}
+	a := &Archive{meta: backup.Meta{Cluster: bs.opts.Cluster, ClusterID: bs.opts.ClusterID, Node: bs.opts.Node, Created: time.Now().UTC(), DataQuota: bs.opts.usage().QuotaBytes}}
 	meta := contract.Meta{KnownLeader: true}
 	var states []*kv.StateMachine
 	for _, name := range names {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/agent"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
@@ -32,7 +33,18 @@ type Options struct {
 	// Opened returns a channel that is closed once the cluster's setup is complete. Scheduled backups wait for it, because
 	// an earlier one would be empty. It may be nil.
 	Opened func() <-chan struct{}
+	// Usage returns the size of the server's data and its quota. If it is nil, there is no quota.
+	Usage func() *api.DataUsage
+	// Memory is how many bytes the server may use, or 0 if that is unknown.
+	Memory int64
 	Logger hclog.Logger
+}
+
+func (o *Options) usage() api.DataUsage {
+	if o.Usage == nil {
+		return api.DataUsage{}
+	}
+	return *o.Usage()
 }
 
 // Backups saves and restores the partitions of a server, and runs scheduled backups.

@@ -14,6 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/feature"
@@ -46,13 +48,24 @@ func (bs *Backups) RestoreInitial(ctx context.Context, r io.Reader, o contract.R
 	return bs.run(ctx, r, &restore{options: o, closed: closed})
 }
 
+// CheckRestore reads an archive and returns the error with which Restore would refuse it now. It changes no data. If closed is not
+// nil, it checks for RestoreInitial.
+func (bs *Backups) CheckRestore(ctx context.Context, r io.Reader, o contract.RestoreOptions, closed func(context.Context) error) error {
+	return bs.run(ctx, r, &restore{options: o, closed: closed, dryRun: true})
+}
+
 func (bs *Backups) run(ctx context.Context, r io.Reader, restore *restore) error {
-	restore.opts, restore.id = &bs.opts, fmt.Sprintf("%x", rand.Uint64())
+	restore.opts, restore.id = &bs.opts, fmt.Sprintf("%s%x", admission.CheckedLoad, rand.Uint64())
 	m, err := backup.Read(r, backup.Visitor{Meta: func(m *backup.Meta) error { return restore.begin(ctx, m) }, Key: func(p *backup.Partition, e *kv.Entry, encoded []byte) error {
 		l := restore.loads[p.Name]
-		switch {
-		case l == nil:
+		if l == nil {
 			return nil
+		}
+		restore.size.Bytes += kv.EntryBytes(e)
+		if err := admission.CheckRestore(restore.size, restore.usage, bs.opts.Memory); err != nil {
+			return err
+		}
+		switch {
 		case e.Key == "": // older servers would mistake the row for a key, or not know its table
 			if err := contract.RequireLevel(l.replica.State().Level(), kv.LevelOfRow(e)); err != nil {
 				return err
@@ -85,6 +98,9 @@ func (bs *Backups) run(ctx context.Context, r io.Reader, restore *restore) error
 		restore.discard(context.WithoutCancel(ctx))
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
+	if restore.dryRun {
+		return nil
+	}
 	// All data is verified and stored on a majority.
 	done := 0
 	for _, p := range m.Partitions {
@@ -116,6 +132,10 @@ type restore struct {
 	id      string
 	loads   map[string]*load
 	closed  func(context.Context) error // nil except for RestoreInitial
+	dryRun  bool                        // no load is sent
+
+	size  admission.Restore // of what has been read so far
+	usage api.DataUsage     // when the restore began
 }
 
 // begin validates the archive's metadata before anything is sent.
@@ -166,7 +186,8 @@ func (r *restore) begin(ctx context.Context, m *backup.Meta) error {
 	if has := machineMemory(); need > has {
 		return fmt.Errorf("%w: the snapshot has %d MB of keys, but this machine has %d MB of memory", contract.ErrRefused, need>>20, has>>20)
 	}
-	r.loads = loads
+	r.loads, r.usage = loads, r.opts.usage()
+	r.size = admission.Restore{Own: m.ClusterID == r.opts.ClusterID, SourceQuota: m.DataQuota}
 	return nil
 }
 
@@ -237,6 +258,10 @@ func (l *load) add(ctx context.Context, encoded []byte) error {
 
 // flush sends the buffer. last means that nothing follows, and creates the load even if it has no keys.
 func (l *load) flush(ctx context.Context, last bool) error {
+	if l.restore.dryRun {
+		l.buf = l.buf[:0]
+		return nil
+	}
 	if len(l.buf) == 0 && (!last || l.started) {
 		return nil
 	}

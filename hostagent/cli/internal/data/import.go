@@ -95,13 +95,19 @@ func (o *importFile) importKeys(ctx context.Context, in *importSource, tables *t
 		return err
 	}
 	defer done()
-	there, example, err := o.there(ctx, c, in.keys)
+	there, example, growth, err := o.there(ctx, c, in.keys)
 	if err != nil {
 		return err
 	}
 	if there > 0 && !o.force {
 		return &agentapi.Error{What: "nothing was imported", Why: fmt.Sprintf("the cluster already has %d of the %d keys, such as %q", there, len(in.keys), example),
 			Next: "Use -force to overwrite them with the values in the file."}
+	}
+	// A client node reports no usage, and the status needs a permission that an import does not.
+	if status, err := c.Stores(ctx); err == nil && status.Data != nil {
+		if err := migrate.CheckQuota(*status.Data, growth); err != nil {
+			return &agentapi.Error{What: "nothing was imported", Why: err.Error(), Next: "Give the servers more memory, raise limits.data_quota, or delete data.", Err: err}
+		}
 	}
 	report := &migrate.Report{}
 	if tables != nil {
@@ -121,17 +127,21 @@ func (o *importFile) importKeys(ctx context.Context, in *importSource, tables *t
 	return o.report(len(in.keys), there, report)
 }
 
-// there counts the keys that the cluster has.
-func (o *importFile) there(ctx context.Context, c *api.Client, keys map[string]bool) (n int, example string, err error) {
+// there counts the keys that the cluster has. growth is the size of the others.
+func (o *importFile) there(ctx context.Context, c *api.Client, keys map[string]int64) (n int, example string, growth int64, err error) {
+	for _, size := range keys {
+		growth += size
+	}
 	names, _, err := c.Keys(ctx, "", "", api.Read{Partition: o.Partition})
 	for _, name := range names {
-		if keys[name] {
+		if size := keys[name]; size > 0 {
+			growth -= size
 			if n++; n == 1 {
 				example = name
 			}
 		}
 	}
-	return n, example, err
+	return n, example, growth, err
 }
 
 func (o *importFile) report(keys, there int, r *migrate.Report) error {

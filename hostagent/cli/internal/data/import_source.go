@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/consuldata"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/migration"
@@ -22,17 +23,17 @@ type importSource struct {
 	contents *consuldata.Snapshot
 	skipped  []migrate.Item
 	// keys is set by validate.
-	keys map[string]bool
+	keys map[string]int64 // with the size that the quota counts
 }
 
 // validate reads the whole file.
 func (s *importSource) validate(skipUnsupported bool) error {
-	s.keys = map[string]bool{}
+	s.keys = map[string]int64{}
 	err := s.each(func(e consuldata.Entry) error {
-		if s.keys[e.Key] {
+		if s.keys[e.Key] > 0 {
 			return fmt.Errorf("it contains the key %q twice", e.Key)
 		}
-		s.keys[e.Key] = true
+		s.keys[e.Key] = kv.EntryBytes(&kv.Entry{Key: e.Key, Value: e.Value})
 		return nil
 	})
 	if err == nil && len(s.skipped) > 0 && !skipUnsupported {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"net/http"
 	"os"
 	"strings"
 
@@ -20,7 +21,8 @@ var snapshotRestoreCommand = command.Command{
 	Usage:    "[options] FILE",
 	Help: `Replaces the cluster's keys, sessions, locks, catalog, prepared queries, and ACL tokens, policies
 and roles with those in FILE. EVERYTHING WRITTEN SINCE THE FILE WAS SAVED IS LOST, so save the cluster
-first. The effects on tokens and locks are printed before the restore starts; -dry-run stops there.
+first. The effects on tokens and locks are printed before the restore starts. -dry-run prints
+them too, has a server check FILE, and fails if the restore would be refused.
 
 Tokens that are not in FILE stop working, possibly including yours, and deleted tokens that are in
 FILE work again. -keep-acls prevents both. A restore never reopens ACL bootstrap. A lock that its
@@ -40,7 +42,7 @@ An encrypted file is decrypted here, in memory: the servers never receive the id
 		flags.BoolVar(&o.otherCluster, "other-cluster", false, "allow a snapshot of another cluster")
 		flags.BoolVar(&o.onlyEmpty, "only-empty", false, "fail if the cluster contains keys")
 		flags.BoolVar(&o.keepACLs, "keep-acls", false, "keep the cluster's ACL tokens, policies and roles, and ignore those in FILE")
-		flags.BoolVar(&o.dryRun, "dry-run", false, "verify FILE and print the effects on tokens and locks, without restoring")
+		flags.BoolVar(&o.dryRun, "dry-run", false, "check that FILE can be restored and print the effects on tokens and locks, without restoring")
 		flags.BoolVar(&o.json, "json", false, "print JSON")
 		o.identity.define(flags)
 		return o.run
@@ -72,15 +74,12 @@ func (o *snapshotRestore) run(ctx context.Context, args []string) error {
 		return err
 	}
 	effects := o.inspect(ctx, c, m).describe()
-	if o.dryRun && o.json {
-		return command.PrintJSON(o.Env.Stdout, struct{ Effects []string }{effects})
-	}
+	what := api.Restore{Partition: o.Partition, OtherCluster: o.otherCluster, OnlyEmpty: o.onlyEmpty, KeepACLs: o.keepACLs}
 	if o.dryRun {
-		fmt.Fprintln(o.Env.Stdout, strings.Join(effects, "\n"))
-		return nil
+		return o.reportDryRun(effects, c.CheckRestore(ctx, plain, plain.Size(), what))
 	}
 	fmt.Fprintln(o.Env.Stderr, strings.Join(effects, "\n"))
-	err = c.RestoreSnapshot(ctx, plain, plain.Size(), api.Restore{Partition: o.Partition, OtherCluster: o.otherCluster, OnlyEmpty: o.onlyEmpty, KeepACLs: o.keepACLs})
+	err = c.RestoreSnapshot(ctx, plain, plain.Size(), what)
 	if errors.Is(err, api.ErrOutcomeUnknown) {
 		return fmt.Errorf("the connection to the node was lost, so the cluster may have either the old keys or those of %s: %w", args[0], err)
 	}
@@ -92,4 +91,16 @@ func (o *snapshotRestore) run(ctx context.Context, args []string) error {
 	}
 	fmt.Fprintln(o.Env.Stdout, "Restored snapshot")
 	return nil
+}
+
+// reportDryRun prints the effects, and returns the server's refusal.
+func (o *snapshotRestore) reportDryRun(effects []string, refusal error) error {
+	if e, ok := errors.AsType[*api.Error](refusal); ok && e.Status == http.StatusMethodNotAllowed {
+		effects, refusal = append(effects, "Warning: the server runs a version that cannot check a restore, so it may still refuse this one."), nil
+	}
+	if o.json {
+		return errors.Join(refusal, command.PrintJSON(o.Env.Stdout, struct{ Effects []string }{effects}))
+	}
+	fmt.Fprintln(o.Env.Stdout, strings.Join(effects, "\n"))
+	return refusal
 }

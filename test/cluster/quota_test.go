@@ -1,0 +1,79 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+)
+
+// A snapshot of data above the quota is restored by its cluster and by an equal one. A smaller cluster refuses it. A dry run
+// always has the status of the restore, and changes nothing.
+func TestRestoreAboveTheQuota(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		const quota = 1 << 20
+		value := strings.Repeat("v", 500_000)
+		c := New(t, Options{Configure: limitedTo(&node.Limits{DataQuota: quota})})
+		leader := c.Leader("default")
+		c.atLevel(leader, kv.LatestLevel())
+		for i := range 3 {
+			c.Put(leader, fmt.Sprint("k", i), value)
+		}
+		c.expectResponse(c.Node(leader), "PUT /v1/kv/more", "v", http.StatusInsufficientStorage, "")
+		archive := c.expectResponse(c.Node(leader), "GET /v1/snapshot", "", http.StatusOK, "")
+		restore := func(c *Cluster, at interface{ HTTPAddr() string }, query string, status int) {
+			t.Helper()
+			c.expectResponse(at, "DELETE /v1/kv/k2", "", http.StatusOK, "")
+			c.expectResponse(at, "POST /v1/snapshot?dry-run"+query, archive, status, "")
+			c.expectResponse(at, "GET /v1/kv/k2", "", http.StatusNotFound, "")
+			c.expectResponse(at, "PUT /v1/snapshot?"+query, archive, status, "")
+			if status == http.StatusOK {
+				c.expectResponse(at, "GET /v1/kv/k2?raw", "", http.StatusOK, value)
+			}
+		}
+		restore(c, c.Node(c.Follower("default")), "", http.StatusOK)
+		restore(c, c.client("web", "a"), "", http.StatusOK)
+		c.expectResponse(c.Node(leader), "PUT /v1/snapshot?dry-run", archive, http.StatusMethodNotAllowed, "POST")
+		c.expectResponse(c.Node(leader), "POST /v1/snapshot", archive, http.StatusMethodNotAllowed, "PUT")
+
+		for quota, status := range map[int64]int{quota: http.StatusOK, quota / 2: http.StatusInsufficientStorage} {
+			other := New(t, Options{Servers: 1, ID: uuid.NewString(), Configure: func(cfg *node.Config) { cfg.Limits.DataQuota = quota }})
+			other.atLevel(other.Leader("default"), kv.LatestLevel())
+			restore(other, other.Node("a"), "&other-cluster", status)
+		}
+	})
+}
+
+// At the quota an operator can still obtain a token that deletes data, but ACLs cannot grow without a bound.
+func TestACLsAtTheQuota(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 1, Configure: limitedTo(&node.Limits{DataQuota: 64 << 10})})
+		c.atLevel(c.Leader("default"), kv.LatestLevel())
+		n, root, cleaner := c.Node("a"), uuid.NewString(), uuid.NewString()
+		c.Put("a", "ballast", strings.Repeat("v", 64<<10))
+		c.expectResponse(n, "PUT /v1/operator/settings", `{"settings": {"acl.enabled": "true"}}`, http.StatusOK, "")
+		c.expectResponse(n, "PUT /v1/acl/bootstrap", `{"BootstrapSecret": "`+root+`"}`, http.StatusOK, "")
+		c.expectResponse(n, "PUT /v1/operator/settings?token="+root, `{"settings": {"acl.default_policy": "deny"}}`, http.StatusOK, "")
+		c.expectResponse(n, "PUT /v1/acl/policy?token="+root, `{"Name": "clean", "Rules": "key_prefix \"\" { policy = \"write\" }"}`, http.StatusOK, "")
+		c.expectResponse(n, "PUT /v1/acl/token?token="+root, `{"SecretID": "`+cleaner+`", "Policies": [{"Name": "clean"}]}`, http.StatusOK, "")
+
+		for i, status := 0, http.StatusOK; status != http.StatusInsufficientStorage; i++ {
+			if status != http.StatusOK || i > 40 {
+				t.Fatalf("policy %d: status %d", i, status)
+			}
+			status, _ = c.ask(n, http.MethodPut, "/v1/acl/policy?token="+root, fmt.Sprintf(`{"Name": "p%d", "Rules": "#%s"}`, i, strings.Repeat("x", 32<<10)))
+		}
+		c.expectResponse(n, "DELETE /v1/kv/ballast?token="+cleaner, "", http.StatusOK, "true")
+	})
+}
