@@ -128,6 +128,8 @@ type Config struct {
 	ScriptChecks ScriptChecks
 	// ConfigProblems are reported unchanged in /_status/stores.
 	ConfigProblems []api.Problem
+	// HostProblems returns further problems for /_status/stores. It must not block, and may be nil.
+	HostProblems func() []api.Problem
 	// Times limit the durations that clients may request.
 	Times httpapi.Times
 	// Limits restrict memory, data, connections and request rates.
@@ -471,7 +473,7 @@ func (c *Config) frontend() frontend.Options {
 		ServerAddress: c.serverAddress(), AdvertiseAddress: c.AdvertiseAddress, HTTPAddress: c.HTTPAddress, HTTPSAddress: c.HTTPSAddress,
 		Limits: c.Limits, RetryWindow: c.RetryWindow, LoadBalancer: c.LoadBalancer, Listeners: c.Listeners,
 		HTTPHosts: c.HTTPHosts, DisableFastPath: c.DisableHTTPFastPath, DNSAddress: c.DNSAddress, Domain: c.Domain, DNS: c.DNS,
-		Restrictions: c.Restrictions, ConfigProblems: c.ConfigProblems,
+		Restrictions: c.Restrictions, ConfigProblems: c.ConfigProblems, HostProblems: c.HostProblems,
 		Gossip: c.Gossip, Network: c.Network, ListenHTTP: c.ListenHTTP, Security: c.Security, Times: c.Times, Reload: c.Reload, Stop: c.Stop, Logger: c.Logger,
 	}
 }
