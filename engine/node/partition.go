@@ -11,8 +11,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/auth"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/catalog"
@@ -85,8 +83,11 @@ func (n *Node) openPartition(ctx context.Context, clock *stores.Deadline, i int)
 	var p *partition
 	closeLog := log.Close
 	err = clock.Extend(store.ReadTime(log.StorePath), func() error {
-		snapshots, err := raftlog.OpenSnapshots(log.Dir, n.log.With("partition", log.Partition))
+		snapshots, err := raftlog.OpenSnapshots(log.Dir, func(error) {}, n.log.With("partition", log.Partition))
 		if err != nil {
+			return err
+		}
+		if err := snapshots.Select(log); err != nil {
 			return err
 		}
 		p = n.connect(log, snapshots)
@@ -107,7 +108,7 @@ func (n *Node) openPartition(ctx context.Context, clock *stores.Deadline, i int)
 }
 
 // connect builds the next partition on a log and installs its features.
-func (n *Node) connect(log *stores.Log, snapshots raft.SnapshotStore) *partition {
+func (n *Node) connect(log *stores.Log, snapshots *raftlog.Snapshots) *partition {
 	cfg, endpoint, isDefault := &n.cfg, n.front.Mux().Endpoint(log.Partition), len(n.partitions) == 0
 	o := replica.Options{
 		Node: cfg.Node, Address: cfg.AdvertiseAddress, Log: log, Endpoint: endpoint, Timing: cfg.Timing, LogStore: cfg.RaftLogStore,
@@ -125,7 +126,7 @@ func (n *Node) connect(log *stores.Log, snapshots raft.SnapshotStore) *partition
 		Cluster: cfg.Cluster, ClusterID: cfg.ClusterID, Node: cfg.Node, Partitions: len(cfg.Stores), Heartbeat: cfg.Timing.HeartbeatTimeout, Interval: n.stores.HashInterval,
 	})
 	p.members = membership.New(r, membership.Options{
-		Node: cfg.Node, Endpoint: endpoint, Hashes: p.hashes, Servers: cfg.Servers, Joins: cfg.Joins, New: cfg.New, Timing: cfg.Timing,
+		Node: cfg.Node, Endpoint: endpoint, Hashes: p.hashes, Snapshots: snapshots, Servers: cfg.Servers, Joins: cfg.Joins, New: cfg.New, Timing: cfg.Timing,
 		NodeID: cfg.NodeID, Version: cfg.Version, Locality: cfg.Locality, ACLPolicy: auth.DefaultPolicy,
 		Settings: func() kv.Settings { return cmp.Or(o.Default, r).State().Settings() },
 	})

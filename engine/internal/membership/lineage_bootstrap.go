@@ -4,8 +4,6 @@
 package membership
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -13,7 +11,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // bootstrap records the lineage of a server without a log before it takes a step, and returns the step that the lineages of
@@ -69,14 +66,9 @@ func (l *lineageTracker) join(step quorum.Step, peers []lineage.Peer) (quorum.St
 // setSnapshotsAside renames the directory of snapshots that outlived a log of another lineage, so that raft does not
 // restore them.
 func (m *Manager) setSnapshotsAside() error {
-	dir := filepath.Join(m.r.Log().Dir, "snapshots")
-	if entries, err := os.ReadDir(dir); err != nil || len(entries) == 0 {
-		return err
+	aside, err := m.opts.Snapshots.SetAside(unusedSuffix + time.Now().UTC().Format("-20060102T150405Z"))
+	if aside != "" {
+		m.log.Warn("renamed the snapshots of another bootstrap or recovery", "to", aside)
 	}
-	aside := dir + unusedSuffix + time.Now().UTC().Format("-20060102T150405Z")
-	m.log.Warn("renaming snapshots of another bootstrap or recovery", "to", aside)
-	if err := os.Rename(dir, aside); err != nil {
-		return err
-	}
-	return vfs.OS{}.MkdirAll(dir)
+	return err
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftlog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/replica"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/statehash"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -25,9 +26,10 @@ import (
 
 // Options configure a manager.
 type Options struct {
-	Node     string
-	Endpoint *peernet.Endpoint
-	Hashes   *statehash.Checker
+	Node      string
+	Endpoint  *peernet.Endpoint
+	Hashes    *statehash.Checker
+	Snapshots *raftlog.Snapshots
 	// Servers are all servers that the cluster is meant to have, including this one.
 	Servers []contract.Server
 	// Joins means that this server never bootstraps a log. New means that no server of the cluster has ever run,

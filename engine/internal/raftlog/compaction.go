@@ -139,6 +139,7 @@ type Compactor struct {
 	log    logSizes
 	full   atomic.Pointer[api.Problem] // why new data is refused, or nil
 	busy   atomic.Bool                 // a snapshot is in progress
+	purge  atomic.Bool                 // Purge is in progress
 	next   time.Time                   // the earliest next snapshot on a full disk
 }
 
@@ -186,6 +187,25 @@ func (c *Compactor) Run(stop <-chan struct{}, r *raft.Raft, reload Reload, maxTr
 	}
 }
 
+// Purge takes a snapshot and deletes all entries that it covers, except the last one of the log.
+func (c *Compactor) Purge(r *raft.Raft, reload Reload, await func(raft.Future) error) error {
+	c.purge.Store(true)
+	defer c.purge.Store(false) // the next check restores the length of the log
+	if err := reload(c.retain(1)); err != nil {
+		return err
+	}
+	return await(r.Snapshot())
+}
+
+// retain returns the change that makes raft keep a number of entries before a snapshot, unless Purge is in progress.
+func (c *Compactor) retain(entries uint64) func(*raft.ReloadableConfig) {
+	return func(rc *raft.ReloadableConfig) {
+		if rc.TrailingLogs = entries; c.purge.Load() {
+			rc.TrailingLogs = 1
+		}
+	}
+}
+
 // check adjusts the length of the log, and reports whether the caller must take a snapshot.
 func (c *Compactor) check(rf *raft.Raft, reload Reload, maxTrailing uint64, now time.Time) bool {
 	was := c.full.Load()
@@ -209,7 +229,7 @@ func (c *Compactor) check(rf *raft.Raft, reload Reload, maxTrailing uint64, now 
 	}
 	rc := rf.ReloadableConfig()
 	if keep := min(maxTrailing, c.log.trailing(rf.LastIndex(), d.keep)); keep != rc.TrailingLogs {
-		if err := reload(func(rc *raft.ReloadableConfig) { rc.TrailingLogs = keep }); err != nil {
+		if err := reload(c.retain(keep)); err != nil {
 			c.logger.Error("could not set the number of trailing log entries", "entries", keep, "error", err)
 		}
 	}

@@ -6,11 +6,14 @@ package raftlog
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // Guard is the log store that raft uses. It corrects two cases in which raft's memory and its log disagree:
@@ -20,6 +23,8 @@ import (
 //   - After a snapshot has replaced the log, raft still remembers later entries that only this server had. It then rejects
 //     every append, and the leader resends the same snapshot forever. So an empty log reports such an entry as present,
 //     with a term that no entry has, and raft overwrites it like any other conflicting entry.
+//
+// It also contains corrupt entries, over which raft would panic or retry without a pause.
 type Guard struct {
 	raft.LogStore
 	Snapshots raft.SnapshotStore
@@ -28,6 +33,8 @@ type Guard struct {
 	Refused func(error)
 	Applied func() uint64   // raft's applied index
 	Inspect func(*raft.Log) // sees every entry that is read; may be nil
+	Running func() bool     // whether raft has started
+	Corrupt func(error)     // receives the error of every read that finds corruption; may be nil
 	pending pendingReads
 }
 
@@ -59,6 +66,9 @@ func (l *Guard) GetLog(index uint64, e *raft.Log) error {
 	if err == nil && l.Inspect != nil {
 		l.Inspect(e)
 	}
+	if errors.Is(err, vfs.ErrCorrupt) && l.Corrupt != nil {
+		return l.contain(index, err)
+	}
 	if !errors.Is(err, raft.ErrLogNotFound) || !l.empty() {
 		return err
 	}
@@ -71,6 +81,25 @@ func (l *Guard) GetLog(index uint64, e *raft.Log) error {
 		e.Term = list[0].Term
 	}
 	return nil
+}
+
+// contain returns the error that raft gets for a corrupt entry. If the entry is not applied yet, it does not return.
+func (l *Guard) contain(index uint64, err error) error {
+	l.Corrupt(err)
+	switch {
+	case !l.Running():
+		return err
+	case index > l.Applied():
+		l.Refused(fmt.Errorf("log entry %d cannot be applied: %w", index, err))
+		runtime.Goexit() // raft would panic over an error, and must not continue without the entry
+	case !l.Leads():
+		return err
+	}
+	if list, lerr := l.Snapshots.List(); lerr == nil && len(list) > 0 && index <= list[0].Index {
+		return raft.ErrLogNotFound // the follower receives that snapshot instead
+	}
+	time.Sleep(corruptPause)
+	return err
 }
 
 // DeleteRange implements raft.LogStore.

@@ -25,9 +25,9 @@ type pacedSink struct {
 func paced(sink raft.SnapshotSink, dir string) *pacedSink {
 	s := &pacedSink{SnapshotSink: sink}
 	if dir != "" {
-		s.file, _ = os.Open(filepath.Join(dir, "snapshots", sink.ID()+".tmp", "state.bin")) // raft's names
+		s.file, _ = os.Open(filepath.Join(dir, SnapshotDir, sink.ID()+incompleteSuffix, stateFile))
 		s.pacer = vfs.NewPacer(s.file)
-		s.older, _ = filepath.Glob(filepath.Join(dir, "snapshots", "*[0-9]", "state.bin"))
+		s.older, _ = filepath.Glob(filepath.Join(dir, SnapshotDir, "*[0-9]", stateFile))
 	}
 	return s
 }
@@ -41,7 +41,7 @@ func (s *pacedSink) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// Close makes the snapshot durable. Raft then deletes the oldest one, whose blocks are freed gradually.
+// Close makes the snapshot durable. The store then deletes the oldest one, whose blocks are freed gradually.
 func (s *pacedSink) Close() error { return reclaim.After(s.SnapshotSink.Close, s.older...) }
 
 // done closes the file.

@@ -6,37 +6,11 @@ package raftlog
 import (
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
-
-const snapshotsKept = 2
-
-// OpenSnapshots opens the snapshot store in dir, which the caller has locked. It removes incomplete snapshots,
-// which raft would ignore and never delete.
-func OpenSnapshots(dir string, log hclog.Logger) (raft.SnapshotStore, error) {
-	incomplete, err := filepath.Glob(filepath.Join(dir, "snapshots", "*.tmp"))
-	if err != nil {
-		return nil, err
-	}
-	for _, path := range incomplete {
-		if err := os.RemoveAll(path); err != nil {
-			return nil, err
-		}
-		log.Info("removing an incomplete snapshot", "path", path)
-	}
-	snaps, err := raft.NewFileSnapshotStoreWithLogger(dir, snapshotsKept, log.Named("snapshot"))
-	if err != nil {
-		return nil, err
-	}
-	return snaps, vfs.OS{}.SyncDir(dir) // raft creates its directory without a sync
-}
 
 // Snapshot returns a snapshot of the state machine. Once it is persisted, the log up to here counts as compacted.
 func (c *Compactor) Snapshot(m *kv.StateMachine) raft.FSMSnapshot {
