@@ -93,6 +93,7 @@ type failover struct {
 	PendingBytes        int64       `tfsdk:"pending_bytes"`
 	HungNS              int64       `tfsdk:"hung_ns"`
 	PrimaryError        string      `tfsdk:"primary_error"`
+	Outlasting          bool        `tfsdk:"outlasting"`
 }
 
 type lastSwitch struct {
@@ -108,6 +109,7 @@ type side struct {
 	FreeBytes    int64  `tfsdk:"free_bytes"`
 	JournalBytes int64  `tfsdk:"journal_bytes"`
 	BudgetBytes  int64  `tfsdk:"budget_bytes"`
+	TimeLeftNS   int64  `tfsdk:"time_left_ns"`
 	Alarm        bool   `tfsdk:"alarm"`
 	Error        string `tfsdk:"error"`
 }
@@ -193,13 +195,16 @@ func describeFailover(f api.Failover) failover {
 		SwitchCount: int64(f.SwitchCount), HedgeCount: int64(f.HedgeCount),
 		PrimaryDurationNS: f.PrimaryDurationNS, SecondaryDurationNS: f.SecondaryDurationNS, HedgeNS: f.HedgeNS,
 		Replayed: int64(f.Replayed), Pending: int64(f.Pending), PendingBytes: f.PendingBytes,
-		HungNS: f.HungNS, PrimaryError: f.PrimaryError,
+		HungNS: f.HungNS, PrimaryError: f.PrimaryError, Outlasting: f.Outlasting,
 	}
 	if s := f.LastSwitch; s != nil {
 		d.LastSwitch = &lastSwitch{At: s.At.Format(time.RFC3339Nano), Reason: s.Reason}
 	}
 	for _, s := range f.Sides {
-		d.Sides = append(d.Sides, side(s))
+		d.Sides = append(d.Sides, side{
+			Path: s.Path, Device: s.Device, Healthy: s.Healthy, Armed: s.Armed, FreeBytes: s.FreeBytes,
+			JournalBytes: s.JournalBytes, BudgetBytes: s.BudgetBytes, TimeLeftNS: s.TimeLeftNS, Alarm: s.Alarm, Error: s.Error,
+		})
 	}
 	return d
 }

@@ -102,6 +102,7 @@ func failoverAttributes() map[string]schema.Attribute {
 			"free_bytes":    number("Free space in bytes."),
 			"journal_bytes": number("Size in bytes of the journaled operations that the data disk does not have yet."),
 			"budget_bytes":  number("Limit of `journal_bytes`."),
+			"time_left_ns":  number("Estimated time until the journal is full; 0 unless it grows."),
 			"alarm":         flag("Whether 80% of `budget_bytes` is used."),
 			"error":         text("Why the directory cannot be used; empty if it is usable."),
 		}),
@@ -118,6 +119,7 @@ func failoverAttributes() map[string]schema.Attribute {
 		"pending":       number("Operations not yet written to the data disk."),
 		"pending_bytes": number("Bytes of entries not yet written to the data disk."),
 		"hung_ns":       number("Duration of the call in progress on the data disk; 0 if it is idle."),
+		"outlasting":    flag("Whether the engine keeps serving from its side disk after `storage.max_sync_duration`, because the other servers have no healthy quorum."),
 		"primary_error": text("Most recent error of the data disk; empty once it responds again."),
 	}
 }
