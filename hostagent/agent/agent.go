@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
@@ -56,6 +57,8 @@ type Options struct {
 	// stays in the agent's unit, and is rotated.
 	LogFile string
 	Logger  hclog.Logger
+	// LogProblems returns the problems of Logger's output, for the status. It must not block, and may be nil.
+	LogProblems func() []api.Problem
 }
 
 // supervisor keeps the engine as it is wanted, and never two. Package supervise has one
@@ -95,6 +98,11 @@ type Agent struct {
 	token    sync.Mutex    // held by whoever makes the engine's token
 	judging  sync.Mutex    // held by whoever restarts the engine, until a new program is judged
 	trial    trialClock    // guarded by judging
+	// unlocked has the problem of a program that is not locked in memory. It is set before the agent serves.
+	unlocked []agentapi.Problem
+	// otherProgram and dropIns are what the status needs from the boot disk.
+	otherProgram lastKnown[bool]
+	dropIns      lastKnown[[]string]
 	// turn holds a token, taken by whoever changes the node: one at a time, and before
 	// mu. It is never closed.
 	turn chan struct{}
@@ -146,6 +154,9 @@ func Run(ctx context.Context, opts Options) (err error) {
 	if err != nil {
 		return err
 	}
+	resident, release := context.WithCancel(ctx)
+	defer release()
+	a.stayResident(resident)
 	if err := os.MkdirAll(filepath.Dir(opts.Socket), 0o700); err != nil {
 		return fmt.Errorf("create the socket directory: %w", err)
 	}

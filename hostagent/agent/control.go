@@ -85,6 +85,9 @@ func (a *Agent) wishConversion(convert bool) error {
 
 // again restarts the engine, with the newest program, and waits for the new one.
 func (a *Agent) again(ctx context.Context) error {
+	if err := a.needBootDisk(); err != nil {
+		return err
+	}
 	a.judging.Lock()
 	defer a.judging.Unlock()
 	if err := a.take(); err != nil {

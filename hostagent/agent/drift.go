@@ -80,7 +80,7 @@ func (a *Agent) drift(running *api.RunningConfig, spec *agentapi.Spec) drift {
 	changes := valueChanges(running.Values, want, spec)
 	var dropIns []string
 	if a.opts.Systemd && len(changes) > 0 {
-		dropIns = units.EngineOverrides("/")
+		dropIns = a.dropIns.get(units.EngineUnit, func() []string { return units.EngineOverrides("/") })
 	}
 	return classify(changes, running, filepath.Join(a.engineDir(), engineFile), dropIns)
 }

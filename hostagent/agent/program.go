@@ -34,9 +34,13 @@ func (a *Agent) programLocked() []agentapi.Problem {
 // programChange is the restart that an engine needs because its program is not the agent's. An upgrade is taken
 // over by a restart that is asked for, one node after the other, and not by the first crash.
 func (a *Agent) programChange(pid int, version string) []agentapi.Change {
-	differs, err := a.program.Differs("/proc/" + strconv.Itoa(pid) + "/exe")
-	if err != nil || !differs {
-		return nil //nolint:nilerr // it has just ended
+	exe := "/proc/" + strconv.Itoa(pid) + "/exe"
+	differs := a.otherProgram.get(exe, func() bool {
+		differs, err := a.program.Differs(exe)
+		return differs && err == nil // it fails if the engine has just exited
+	})
+	if !differs {
+		return nil
 	}
 	c := agentapi.Change{Attribute: "binary", From: version, To: a.opts.Version, Restart: true}
 	if c.From == c.To {
@@ -61,6 +65,10 @@ func (a *Agent) judge(ctx context.Context) error {
 		return nil
 	case ctx.Err() != nil: // what was seen may be cut off
 		return ctx.Err()
+	}
+	if err := a.needBootDisk(); err != nil {
+		a.trial.read = time.Now()
+		return nil //nolint:nilerr // the trial continues when the disk responds
 	}
 	return a.goBack(ctx, why)
 }

@@ -21,6 +21,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
 
+// diskUnresponsive is the What of the problem of a data or side disk that is stalled.
+const diskUnresponsive = "a disk is unresponsive"
+
 // Status implements agentapi.Backend.
 func (a *Agent) Status(ctx context.Context) agentapi.Status {
 	a.mu.Lock()
@@ -28,6 +31,7 @@ func (a *Agent) Status(ctx context.Context) agentapi.Status {
 	problems := append([]agentapi.Problem{}, a.mu.problems...)
 	steps := a.mu.steps.status // replaced, never changed
 	a.mu.Unlock()
+	problems = append(problems, a.ownProblems()...)
 	st := agentapi.Status{
 		Provision: steps,
 		Agent:     agentapi.Agent{Version: a.opts.Version, SHA256: a.sum(), PID: os.Getpid(), StartedAt: a.started, AcceptsOptions: true, SupportsSetup: true},
@@ -77,7 +81,7 @@ func (a *Agent) Status(ctx context.Context) agentapi.Status {
 		case err == nil, errors.Is(err, os.ErrNotExist) && (st.Converging != nil || len(a.problemsNow()) > 0):
 			// what is missing is being made, or told by the convergence
 		case errors.Is(err, status.ErrNoAnswer):
-			problems = append(problems, problem("a disk is unresponsive", err, "Check the disk; the status shows its last known state."))
+			problems = append(problems, problem(diskUnresponsive, err, "Check the disk; the status shows its last known state."))
 		default:
 			problems = append(problems, problem("a directory cannot be inspected", err, "See the error."))
 		}
@@ -146,7 +150,7 @@ func (a *Agent) engine(ctx context.Context, spec *agentapi.Spec, hash string) (a
 	}
 	d := a.drift(run.config, spec)
 	e.RestartRequired, e.Overridden = a.restartRequired(run, d, spec, hash, e.Version), d.overridden
-	return e, append(problems, d.problems()...)
+	return e, slices.Concat(problems, d.problems(), a.otherProgram.problems())
 }
 
 // endBound is for how long a process that has to end may take until it counts as held.

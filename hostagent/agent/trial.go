@@ -18,16 +18,24 @@ import (
 // trialBound is how long the engine of a new binary may take to become a full member, once it has read its data.
 const trialBound = 3 * time.Minute
 
+// observationGap is the longest time between two observations of a trial by an agent that is not blocked.
+const observationGap = 2 * time.Minute
+
 // trialClock tells whether the engine of a new program has had its time.
 type trialClock struct {
-	read time.Time // when an engine was last seen to read its data, within the time for that
+	read time.Time // when an engine was last seen to read its data, within the time for that, or a stall was noticed
+	seen time.Time // the previous observation
 }
 
 // late takes note of the node as it is now, in a trial that began then.
 func (c *trialClock) late(began, now time.Time, st agentapi.Status) bool {
-	if reads(st.Engine) && now.Sub(began) <= st.ReadTime() {
+	// A stalled disk is no evidence against a program. If it is the boot disk, it has blocked the observations.
+	stalled := c.seen.After(began) && now.Sub(c.seen) > observationGap ||
+		slices.ContainsFunc(st.Problems, func(p agentapi.Problem) bool { return p.What == diskUnresponsive })
+	if stalled || reads(st.Engine) && now.Sub(began) <= st.ReadTime() {
 		c.read = now
 	}
+	c.seen = now
 	return min(now.Sub(began), now.Sub(c.read)) > trialBound
 }
 

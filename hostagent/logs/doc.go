@@ -27,12 +27,10 @@
 // line at once and keeps 10MiB. buffered-writes is the older name of
 // the same wish, one second and 256KiB; both at once are refused, as there.
 //
-// A file that takes longer than HOLDFAST_LOG_MAX_SYNC_DURATION (20s; 40s where
-// the log of the store may fail over; 0 is never) to take one write ends the
-// process, as CockroachDB's does, whether it is buffered or not: its disk is
-// taken for dead. The last words go to the other sinks, for two seconds at most;
-// nothing waits for the disk. Standard error, whatever file that is, never ends
-// the process.
+// [Logs.Problems] reports a blocked write to a file or to standard error. If one
+// write to a file takes longer than Options.MaxSync, the other sinks receive an
+// error. Unless Options.Tolerate says otherwise, the process then exits, after at
+// most two seconds for those sinks. Standard error never causes an exit.
 //
 // On disk, in a group's dir: holdfast.log (holdfast-GROUP.log for a group that is
 // not called default), put aside as holdfast.TIME.log when it has reached

@@ -35,6 +35,8 @@ type Options struct {
 	// once, after the other sinks had lastWords to write why. Nothing happens
 	// where it is nil.
 	Fatal func(error)
+	// Tolerate, if set, is called when a write exceeds MaxSync. If it returns true, the stall is logged and Fatal is not called.
+	Tolerate func() bool
 }
 
 const (
@@ -249,16 +251,4 @@ func (l *Logs) Close(ctx context.Context) error {
 		return fmt.Errorf("these log sinks did not close: %s: %w", strings.Join(left, ", "), ctx.Err())
 	}
 	return nil
-}
-
-// stalled ends the process because of a sink whose write takes too long.
-func (l *Logs) stalled(s *sink) {
-	l.fatal.Do(func() {
-		l.log.Error("the disk of a log file is stalled: exiting", "sink", s.Name, "file", s.key, "limit", l.opts.MaxSync)
-		ctx, cancel := context.WithTimeout(context.Background(), lastWords)
-		defer cancel()
-		others := slices.DeleteFunc(slices.Clone(l.routes().all), func(o *sink) bool { return o == s })
-		_ = flush(ctx, others) // as far as they can
-		l.opts.Fatal(fmt.Errorf("%w: %s accepted no write within %v", ErrStalled, s.key, l.opts.MaxSync))
-	})
 }

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -50,6 +51,8 @@ type sink struct {
 	// longer. 0 is for ever.
 	limit   time.Duration
 	stalled func(*sink)
+	// busySince is when the running call of the output started, or nil.
+	busySince atomic.Pointer[time.Time]
 	// failed is told of the first error after a success.
 	failed func(*sink, error)
 
@@ -167,6 +170,7 @@ func (s *sink) ended() bool {
 // that had the same files. It ends after close; cancelling ctx ends its network calls.
 func (s *sink) run(ctx context.Context, after []<-chan struct{}) {
 	defer close(s.done)
+	s.busySince.Store(new(time.Now())) // a predecessor may be blocked
 	for _, c := range after {
 		<-c
 	}
@@ -275,6 +279,8 @@ func (s *sink) deliver(ctx context.Context, batch []record, healthy bool) bool {
 
 // watched runs one call of the output and tells when it takes too long.
 func (s *sink) watched(call func() error) error {
+	s.busySince.Store(new(time.Now()))
+	defer s.busySince.Store(nil)
 	if s.limit > 0 {
 		defer time.AfterFunc(s.limit, func() { s.stalled(s) }).Stop()
 	}

@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resident"
 )
 
 const (
@@ -60,6 +62,7 @@ func runShell(ctx context.Context, node string, s *Step, g given) error {
 	}
 	cmd.Env = environment(node, s, who)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: who.credential}
+	resident.Prefetch(cmd)
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", shellPath, err)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resident"
 )
 
 // Info is what is remembered of an engine's process.
@@ -76,6 +77,7 @@ func (e *Engine) Launch() (Process, error) {
 	if err := CloseOnExec(); err != nil {
 		return nil, err
 	}
+	resident.Prefetch(cmd)
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", e.Binary, err)
 	}

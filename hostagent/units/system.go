@@ -18,6 +18,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resident"
 )
 
 // System is a host on which actions are done.
@@ -89,6 +90,7 @@ func (l Local) Delete(path string) error {
 func (l Local) Run(ctx context.Context, argv ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(), "LC_ALL=C", "SYSTEMD_COLORS=0", "SYSTEMD_PAGER=")
+	resident.Prefetch(cmd)
 	out, err := cmd.CombinedOutput()
 	if err != nil && ctx.Err() != nil { // and not "signal: killed", which it was by us
 		err = fmt.Errorf("it timed out: %w", context.Cause(ctx))

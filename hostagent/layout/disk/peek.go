@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resident"
 )
 
 // peekMost is how much of a list of files is read; what is in nobody's way is short.
@@ -45,6 +46,7 @@ func peek(ctx context.Context, w Disk, device string) (id store.Identity, entrie
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
+	resident.Prefetch(cmd)
 	out, err := cmd.Output()
 	if err != nil {
 		return store.Identity{}, nil, fmt.Errorf("looking into %s: %w: %s", device, err, bytes.TrimSpace(stderr.Bytes()))

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resident"
 )
 
 // toolEnv is what the tools see: messages in English, and where they are.
@@ -47,6 +48,7 @@ func (s *system) tool(ctx context.Context, name string, args ...string) *exec.Cm
 	cmd.Env = toolEnv
 	cmd.WaitDelay = time.Second
 	cmd.ExtraFiles = []*os.File{s.lock}
+	resident.Prefetch(cmd)
 	return cmd
 }
 

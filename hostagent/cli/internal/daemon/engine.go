@@ -114,7 +114,8 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 	}
 	listed := c
 	c = chooseName(c)
-	sinks, stalled, err := openLogs(env, c)
+	var onLogStall logStallPolicy
+	sinks, stalled, err := openLogs(env, c, &onLogStall)
 	if err != nil {
 		return err
 	}
@@ -140,6 +141,7 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(signals)
 
+	unlocked := stayResident(pacing, log)
 	certs, err := openCerts(c, log)
 	if err != nil {
 		return err
@@ -154,6 +156,7 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 	if cfg.Limits = limitsOf(c.Limits, memory.Bytes); c.Client == nil {
 		log.Info("memory limits", "memory_mib", memory.Bytes>>20, "source", string(memory.Source), "data_quota_mib", cfg.Limits.DataQuota>>20)
 	}
+	cfg.ConfigProblems, cfg.HostProblems = append(cfg.ConfigProblems, unlocked...), sinks.Problems
 	var report atomic.Pointer[api.RunningConfig]
 	report.Store(c.Running)
 	cfg.OwnerToken, cfg.RunningConfig = owner, report.Load
@@ -204,9 +207,14 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 	}
 	pipes := newPipeListener()
 	cfg.Listeners.InProcess = pipes
+	stopExtending := extendStartTimeout(env, log)
 	started, err := startNode(ctx, c, cfg)
+	stopExtending()
 	if err != nil {
 		return cannotStart(err)
+	}
+	if server, ok := started.(*node.Node); ok {
+		onLogStall.server.Store(server)
 	}
 	defer writePIDFile(c.PIDFile, log)()
 	n := withWatches{started, watcher.NewSet(pipes.dial, log.Named("watch"))}

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/google/uuid"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
@@ -38,35 +40,54 @@ func ownerTokenBeside(files []string) func(secret string) bool {
 		return nil
 	}
 	t := &ownerToken{path: filepath.Join(filepath.Dir(files[0]), agentapi.EngineTokenFile)}
+	t.load()
 	return t.is
 }
 
+// is is called for every request with a token, so an ACL token must never wait for the file. The agent's secret is not a UUID.
 func (t *ownerToken) is(secret string) bool {
 	if t.matches(secret) {
 		return true
 	}
-	t.mu.Lock()
-	if t.mu.busy || time.Since(t.mu.read) < ownerAgain {
-		t.mu.Unlock()
+	done := t.refresh()
+	if done == nil || uuid.Validate(secret) == nil {
 		return false
 	}
-	t.mu.busy = true
-	t.mu.Unlock()
-	done := make(chan struct{}) // closed when the file was read
-	go func() {
-		defer close(done)
-		b, err := os.ReadFile(t.path)
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		if t.mu.busy, t.mu.read = false, time.Now(); err == nil || os.IsNotExist(err) {
-			t.mu.secret = strings.TrimSpace(string(b))
-		}
-	}()
 	select {
 	case <-done:
 	case <-time.After(ownerWait):
 	}
 	return t.matches(secret)
+}
+
+// refresh reads the file in the background, and returns a channel that is closed afterwards. It returns nil if the file
+// was read recently, or if a read is blocked.
+func (t *ownerToken) refresh() <-chan struct{} {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.mu.busy || time.Since(t.mu.read) < ownerAgain {
+		return nil
+	}
+	t.mu.busy = true
+	done := make(chan struct{})
+	go func() { // ends when the disk responds
+		defer close(done)
+		t.load()
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.mu.busy, t.mu.read = false, time.Now()
+	}()
+	return done
+}
+
+// load reads the file. If that fails, the previous secret remains valid.
+func (t *ownerToken) load() {
+	b, err := os.ReadFile(t.path)
+	if err == nil || os.IsNotExist(err) {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.mu.secret = strings.TrimSpace(string(b))
+	}
 }
 
 func (t *ownerToken) matches(secret string) bool {

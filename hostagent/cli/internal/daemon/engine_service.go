@@ -4,9 +4,12 @@
 package daemon
 
 import (
+	"fmt"
 	"net"
 	"os"
 	"strconv"
+	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -26,7 +29,31 @@ func writePIDFile(path string, log hclog.Logger) (remove func()) {
 }
 
 // notifyReady completes the start of a systemd unit of Type=notify, such as the one in Consul's packages.
-func notifyReady(env *command.Env, log hclog.Logger) {
+func notifyReady(env *command.Env, log hclog.Logger) { notify(env, log, "READY=1") }
+
+// extendStartTimeout keeps systemd from killing an engine of Type=notify until stop is called. Replaying the journal of a
+// long stall can exceed TimeoutStartSec, and the engine gives up by itself when a disk makes no progress.
+func extendStartTimeout(env *command.Env, log hclog.Logger) (stop func()) {
+	const interval = 10 * time.Second
+	done := make(chan struct{}) // closed by stop
+	var extending sync.WaitGroup
+	extending.Go(func() {
+		for {
+			select {
+			case <-time.After(interval):
+				notify(env, log, fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", 3*interval.Microseconds()))
+			case <-done:
+				return
+			}
+		}
+	})
+	return func() {
+		close(done)
+		extending.Wait()
+	}
+}
+
+func notify(env *command.Env, log hclog.Logger, state string) {
 	socket := env.Getenv("NOTIFY_SOCKET")
 	if socket == "" {
 		return
@@ -34,7 +61,7 @@ func notifyReady(env *command.Env, log hclog.Logger) {
 	conn, err := net.Dial("unixgram", socket)
 	if err == nil {
 		defer conn.Close()
-		_, err = conn.Write([]byte("READY=1"))
+		_, err = conn.Write([]byte(state))
 	}
 	if err != nil {
 		log.Warn("cannot notify systemd", "error", err)

@@ -53,15 +53,16 @@ blocks on a disk or a server, in any configuration. When a sink's buffer is full
 messages are dropped, counted (log.messages.dropped) and reported in the log. SIGHUP reloads
 logs.yaml and reopens the files.
 
-Environment: if one write to a log file takes longer than HOLDFAST_LOG_MAX_SYNC_DURATION, the disk
-is considered failed and the process exits. The default is 20s, or 40s with wal_failover; 0 disables
-the limit. It does not apply to standard error.`
+Environment: if one write to a log file takes longer than HOLDFAST_LOG_MAX_SYNC_DURATION, the engine
+logs an error to the other sinks and keeps serving. A server exits instead if the cluster setting
+storage.max_sync_exit is "always". The default is 20s, or 40s with wal_failover; 0 disables the
+limit. It does not apply to standard error.`
 
 // openLogs starts the log of an engine. From here on standard error is written
 // without waiting for it, also what is said when the command ends. The channel gets
-// one error, when the disk of a log file is taken for dead; whoever gets it ends the
+// one error, when a log file is stalled and the policy demands an exit; whoever gets it ends the
 // process in an orderly way, and where nobody does in time it just ends.
-func openLogs(env *command.Env, c *config.Config) (*logs.Logs, <-chan error, error) {
+func openLogs(env *command.Env, c *config.Config, policy *logStallPolicy) (*logs.Logs, <-chan error, error) {
 	sinks, err := readLogs(c)
 	if err != nil {
 		return nil, nil, err
@@ -73,7 +74,7 @@ func openLogs(env *command.Env, c *config.Config) (*logs.Logs, <-chan error, err
 	stalled := make(chan error, 1) // from the log's Fatal, once
 	l, err := logs.Open(sinks, logs.Options{
 		Name: "holdfast", Level: hclog.LevelFromString(c.Log.Level), Stderr: env.Stderr, Metrics: telemetry.Process(),
-		MaxSync: limit, Fatal: func(err error) {
+		MaxSync: limit, Tolerate: policy.tolerate, Fatal: func(err error) {
 			stalled <- err
 			time.AfterFunc(shutdownBound+2*time.Second, func() { os.Exit(command.ExitFailed) })
 		},

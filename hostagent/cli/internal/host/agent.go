@@ -12,11 +12,13 @@ import (
 	"os/signal"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agent"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
 
@@ -86,6 +88,16 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options, logFile
 	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	opts.Version, opts.Logger = env.Version, hclog.New(&hclog.LoggerOptions{Name: "agent", Level: lvl, Output: out})
+	// The agent logs while it holds locks that the status needs, so a stalled disk must not block a log call.
+	sinks, err := logs.Open(logs.Default(), logs.Options{Name: "agent", Level: lvl, Stderr: out})
+	if err != nil {
+		return err
+	}
+	defer func() {
+		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
+		_ = sinks.Close(bounded) // there is no other log to report it in
+	}()
+	opts.Version, opts.Logger, opts.LogProblems = env.Version, sinks.Logger(), sinks.Problems
 	return agent.Run(ctx, opts)
 }

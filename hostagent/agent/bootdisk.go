@@ -1,0 +1,106 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package agent
+
+import (
+	"context"
+	"errors"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/status"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/memlock"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resident"
+)
+
+// firstLookBound is how long the status waits for a value that it has never read.
+const firstLookBound = 2 * time.Second
+
+// stayResident lets the agent report its status while the boot disk is stalled, until ctx is done.
+func (a *Agent) stayResident(ctx context.Context) {
+	go resident.Keep(ctx) // not waited for: a disk may block it
+	if p := memlock.Program().Problem("agent"); p != nil {
+		a.log.Warn(p.What, "why", p.Why, "next", p.Next)
+		a.unlocked = []agentapi.Problem{{Kind: p.Kind, What: p.What, Why: p.Why, Next: p.Next + ".", At: a.started, Beside: true}}
+	}
+	a.sum() // reads the whole program
+}
+
+// ownProblems are those of the agent's own process.
+func (a *Agent) ownProblems() (found []agentapi.Problem) {
+	found = append(found, a.unlocked...)
+	if a.opts.LogProblems != nil {
+		for _, p := range a.opts.LogProblems() {
+			found = append(found, agentapi.Problem{Kind: p.Kind, What: "agent: " + p.What, Why: p.Why, Next: p.Next + ".", At: time.Now(), Beside: true})
+		}
+	}
+	return found
+}
+
+// lastKnown is a value that the status reads from the boot disk. The zero value is ready.
+type lastKnown[T any] struct {
+	work status.Bounded
+	mu   struct {
+		sync.Mutex
+		subject string
+		value   T
+		err     error // of the last get
+	}
+}
+
+// get returns the result of read, or the last one for the same subject if read is blocked. The first read of a subject
+// gets more time, because it has no earlier result.
+func (k *lastKnown[T]) get(subject string, read func() T) (value T) {
+	bound := lookBound
+	k.mu.Lock()
+	if k.mu.subject != subject && k.mu.err == nil {
+		bound = firstLookBound
+	}
+	k.mu.Unlock()
+	err := k.work.Do(subject, bound, func() error {
+		fresh := read()
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		k.mu.subject, k.mu.value = subject, fresh
+		return nil
+	})
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.mu.err = err; k.mu.subject == subject {
+		value = k.mu.value
+	}
+	return value
+}
+
+// problems reports that the last get timed out. That may be a single slow read, so the problem is passing.
+func (k *lastKnown[T]) problems() []agentapi.Problem {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.mu.err == nil {
+		return nil
+	}
+	return []agentapi.Problem{{
+		Kind: string(health.BootDisk), What: "the boot disk is unresponsive", Why: k.mu.err.Error(), At: time.Now(), Beside: true, Passing: true,
+		Next: "Check the disk. A running engine does not need it, but cannot be restarted until it responds.",
+	}}
+}
+
+// needBootDisk refuses a restart while the disk of the node's directory is stalled: the engine would stop, and its
+// successor could not start. Other errors, such as a full disk, do not prevent a start.
+func (a *Agent) needBootDisk() error {
+	err := a.disks.Do(a.opts.Dir, diskBound, func() error {
+		f, err := os.CreateTemp(a.opts.Dir, ".probe-")
+		if err != nil {
+			return err
+		}
+		return errors.Join(os.Remove(f.Name()), f.Sync(), f.Close())
+	})
+	if !errors.Is(err, status.ErrNoAnswer) {
+		return nil
+	}
+	return &agentapi.Error{What: "the engine was not restarted, because the boot disk is unresponsive", Why: err.Error(), Next: "Check the disk, and try again when it responds."}
+}
