@@ -1,0 +1,188 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+const (
+	keyPrefix     = "outage/"
+	keysPerWriter = 40
+	versionSize   = 8
+	// writerInterval is the time between two writes of one writer. It is above maxLatency, so that only a write that has
+	// missed the target delays the next one.
+	writerInterval = 125 * time.Millisecond
+	writeTimeout   = 15 * time.Second
+)
+
+// tally sums up writes.
+type tally struct {
+	succeeded, failed, slow int
+	slowest                 time.Duration
+	firstErr                error
+}
+
+func (t tally) String() string {
+	return fmt.Sprintf("%d succeeded, %d failed, %d above %v, slowest %v", t.succeeded, t.failed, t.slow, maxLatency, t.slowest.Round(time.Millisecond))
+}
+
+// writes is the tally of one phase. It is safe for concurrent use.
+type writes struct {
+	mu sync.Mutex
+	t  tally
+}
+
+func (w *writes) add(latency time.Duration, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err != nil {
+		w.t.failed, w.t.firstErr = w.t.failed+1, cmp.Or(w.t.firstErr, err)
+	} else {
+		w.t.succeeded++
+	}
+	if latency > maxLatency {
+		w.t.slow++
+	}
+	w.t.slowest = max(w.t.slowest, latency)
+}
+
+func (w *writes) snapshot() tally {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.t
+}
+
+// load writes to all servers at a fixed rate, without retries. Each key has one writer, which gives it increasing versions.
+type load struct {
+	cluster *cluster
+	size    int
+	phase   atomic.Pointer[writes]
+	// acknowledged is the last acknowledged version of each key of each writer. Read it only after stop.
+	acknowledged [][keysPerWriter]uint64
+	total        atomic.Uint64 // acknowledged writes
+	stop         func()        // waits for the writes in flight
+}
+
+func startLoad(ctx context.Context, c *cluster, o options) *load {
+	writers := max(servers, int(time.Duration(o.rate)*writerInterval/time.Second))
+	l := &load{cluster: c, size: o.size, acknowledged: make([][keysPerWriter]uint64, writers)}
+	l.record(new(writes))
+	stopped := make(chan struct{}) // closed by stop
+	var running sync.WaitGroup
+	l.stop = sync.OnceFunc(func() {
+		close(stopped)
+		running.Wait()
+	})
+	start, gap := time.Now(), time.Second/time.Duration(o.rate)
+	for writer := range writers {
+		running.Go(func() {
+			client := &http.Client{Transport: &http.Transport{TLSClientConfig: c.tls}, Timeout: writeTimeout}
+			defer client.CloseIdleConnections()
+			due := start.Add(time.Duration(writer) * gap)
+			for version := uint64(1); ; version++ {
+				select {
+				case <-stopped:
+					return
+				case <-time.After(time.Until(due)):
+				}
+				sent := time.Now()
+				err := l.put(ctx, client, writer, version)
+				l.phase.Load().add(time.Since(sent), err)
+				// A writer that is late skips its turns, so that a burst does not follow a slow write.
+				for now := time.Now(); !due.After(now); {
+					due = due.Add(time.Duration(writers) * gap)
+				}
+			}
+		})
+	}
+	return l
+}
+
+// record counts the writes that finish from now on in w.
+func (l *load) record(w *writes) { l.phase.Store(w) }
+
+func keyName(writer, key int) string { return fmt.Sprintf("%s%d/%d", keyPrefix, writer, key) }
+
+// value is the version, followed by incompressible bytes that depend on it.
+func value(writer int, version uint64, size int) []byte {
+	var seed [32]byte
+	binary.BigEndian.PutUint64(seed[:], version)
+	binary.BigEndian.PutUint64(seed[versionSize:], uint64(writer)) //nolint:gosec // an index
+	b := make([]byte, size)
+	_, _ = rand.NewChaCha8(seed).Read(b) // it never fails
+	copy(b, seed[:versionSize])
+	return b
+}
+
+func (l *load) put(ctx context.Context, client *http.Client, writer int, version uint64) error {
+	key := int(version % keysPerWriter)
+	url := l.cluster.machines[writer%servers].url() + "/v1/kv/" + keyName(writer, key)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPut, url, bytes.NewReader(value(writer, version, l.size)))
+	if err != nil {
+		return err
+	}
+	req.Header.Set(tokenHeader, l.cluster.token)
+	resp, err := client.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if body = bytes.TrimSpace(body); err != nil || resp.StatusCode != http.StatusOK || string(body) != "true" {
+		return cmp.Or(err, fmt.Errorf("%s: %s", resp.Status, body))
+	}
+	l.acknowledged[writer][key] = version
+	l.total.Add(1)
+	return nil
+}
+
+// verify reads all keys, and describes those that lack an acknowledged write.
+func (l *load) verify(ctx context.Context) ([]string, error) {
+	client, err := l.cluster.client(l.cluster.machines[0], l.cluster.token)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	pairs, _, err := client.List(ctx, keyPrefix, api.Read{Consistent: true})
+	if err != nil {
+		return nil, fmt.Errorf("reading the keys: %w", err)
+	}
+	return l.lost(pairs), nil
+}
+
+func (l *load) lost(pairs []api.KVPair) (lost []string) {
+	stored, index := map[string][]byte{}, uint64(0)
+	for _, p := range pairs {
+		stored[p.Key], index = p.Value, max(index, p.ModifyIndex)
+	}
+	for writer, versions := range l.acknowledged {
+		for key, want := range versions {
+			name, got := keyName(writer, key), uint64(0)
+			if v := stored[name]; len(v) == l.size && bytes.Equal(v, value(writer, binary.BigEndian.Uint64(v), l.size)) {
+				got = binary.BigEndian.Uint64(v)
+			}
+			if got < want {
+				lost = append(lost, fmt.Sprintf("%s (version %d, but %d was acknowledged)", name, got, want))
+			}
+		}
+	}
+	// Overwritten values cannot be read, but each has advanced the index.
+	if total := l.total.Load(); index < total {
+		lost = append(lost, fmt.Sprintf("overwritten keys (the index is %d after %d acknowledged writes)", index, total))
+	}
+	return lost
+}

@@ -1,0 +1,146 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+)
+
+const (
+	observeInterval  = time.Second
+	progressInterval = 15 * time.Second
+	statusTimeout    = 10 * time.Second
+)
+
+// observations are the worst that a monitor has seen since its baseline.
+type observations struct {
+	growth        int64 // bytes of resident memory, of one engine
+	slowestStatus time.Duration
+	agentErr      error
+	exit          string // how an engine exited
+}
+
+// monitor observes the engines through their agents, and prints the progress.
+type monitor struct {
+	observations
+	cluster *cluster
+	load    *load
+	say     func(format string, args ...any)
+
+	baseline, latest [servers]sample
+	printed          time.Time
+}
+
+// sample is one observation of a machine.
+type sample struct {
+	engine   agentapi.Engine
+	failover api.Failover // of the last response of the engine
+	resident int64
+	took     time.Duration
+	err      error
+}
+
+func (m *monitor) observe(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	_ = m.cluster.each(func(n *machine) error { // the samples have the errors
+		s, start := &m.latest[n.index], time.Now()
+		status, err := n.agent.Status(ctx)
+		if s.took, s.err = time.Since(start), err; err == nil {
+			s.engine = status.Engine
+		}
+		if s.engine.Stores != nil && len(s.engine.Stores.Stores) > 0 {
+			s.failover = s.engine.Stores.Stores[0].Failover
+		}
+		s.resident = n.resident(s.engine.PID)
+		return nil
+	})
+	for i, s := range m.latest {
+		m.growth = max(m.growth, s.resident-m.baseline[i].resident)
+		m.slowestStatus, m.agentErr = max(m.slowestStatus, s.took), cmp.Or(m.agentErr, s.err)
+		if was := m.baseline[i].engine.PID; was != 0 && (s.engine.PID != was || s.resident == 0) {
+			m.exit = cmp.Or(m.exit, m.cluster.machines[i].name+": "+cmp.Or(s.engine.LastExit, "the agent has not reported why"))
+		}
+	}
+	if time.Since(m.printed) >= progressInterval {
+		m.printed = time.Now()
+		var machines []string
+		for i, s := range m.latest {
+			machines = append(machines, fmt.Sprintf("%s: %d MiB, %s, %d MiB pending", m.cluster.machines[i].name, s.resident>>20, s.failover.Active, s.failover.PendingBytes>>20))
+		}
+		m.say("%v; %s", m.load.phase.Load().snapshot(), strings.Join(machines, "; "))
+	}
+}
+
+// setBaseline forgets what was observed so far.
+func (m *monitor) setBaseline(ctx context.Context) error {
+	m.observe(ctx)
+	m.baseline, m.observations = m.latest, observations{}
+	for i, s := range m.baseline {
+		if s.err != nil || s.resident == 0 {
+			return errors.Join(fmt.Errorf("the engine of %s does not run before the stall", m.cluster.machines[i].name), s.err)
+		}
+	}
+	return nil
+}
+
+// watchFor observes the cluster for d.
+func (m *monitor) watchFor(ctx context.Context, d time.Duration) error {
+	end := time.Now().Add(d)
+	return m.watchUntil(ctx, d+time.Minute, func() bool { return time.Now().After(end) })
+}
+
+func (m *monitor) watchUntil(ctx context.Context, timeout time.Duration, done func() bool) error {
+	return retry(ctx, timeout, observeInterval, func() error {
+		if m.observe(ctx); !done() {
+			return errors.New("the logs have not failed back")
+		}
+		return nil
+	})
+}
+
+// onSideDisk counts the logs that write to their side disks.
+func (m *monitor) onSideDisk() (n int) {
+	for _, s := range m.latest {
+		if s.failover.Active == "secondary" {
+			n++
+		}
+	}
+	return n
+}
+
+func (m *monitor) failedBack() bool {
+	for _, s := range m.latest {
+		if s.err != nil || s.engine.Stores == nil || s.failover.Active != "primary" {
+			return false
+		}
+	}
+	return true
+}
+
+// retry calls f until it succeeds, and returns its last error after the timeout.
+func retry(ctx context.Context, timeout, interval time.Duration, f func() error) error {
+	for deadline := time.Now().Add(timeout); ; {
+		err := f()
+		if err == nil {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("after %v: %w", timeout, err)
+		}
+		select {
+		case <-time.After(interval):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
