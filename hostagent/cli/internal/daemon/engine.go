@@ -147,11 +147,6 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 		return err
 	}
 	keepID(c)
-	if c.Finds == nil {
-		if err := identify(c, log); err != nil {
-			return cannotStart(err)
-		}
-	}
 	cfg := nodeConfig(c, env.Version, log)
 	if cfg.Limits = limitsOf(c.Limits, memory.Bytes); c.Client == nil {
 		log.Info("memory limits", "memory_mib", memory.Bytes>>20, "source", string(memory.Source), "data_quota_mib", cfg.Limits.DataQuota>>20)
@@ -186,15 +181,18 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 		if c.Finds.Expect != 1 {
 			notifyReady(env, log) // waiting for the other servers may take longer than systemd allows for a start
 		}
-		err := findServers(ctx, c, listed, &cfg, signals, log)
-		if errors.Is(err, errListed) {
-			c, err = listed, useListName(listed, &cfg, log)
+		if err = findServers(ctx, c, listed, &cfg, signals, log); errors.Is(err, errListed) {
+			c = listed
+			useListName(c, &cfg, log)
 		}
-		if errors.Is(err, errStopped) {
-			return nil
-		} else if err != nil {
-			return cannotStart(err)
-		}
+	}
+	if c.Finds == nil {
+		err = identifyListed(ctx, c, &cfg, signals, func() { notifyReady(env, log) }, log)
+	}
+	if errors.Is(err, errStopped) {
+		return nil
+	} else if err != nil {
+		return cannotStart(err)
 	}
 	asked := make(chan chan error) // by clients; never closed
 	cfg.Reload = func(ctx context.Context) error { return askToReload(ctx, asked) }
@@ -344,6 +342,9 @@ func reload(ctx context.Context, c *config.Config, n withWatches, sinks *logs.Lo
 		if next.OwnName == c.Node {
 			next = next.WithOwnName()
 		}
+		err = c.CheckRenumbering(next)
+	}
+	if err == nil {
 		to, err = readLogs(next)
 	}
 	if err != nil {
@@ -377,7 +378,7 @@ func reload(ctx context.Context, c *config.Config, n withWatches, sinks *logs.Lo
 		names = append(names, fmt.Sprintf("datacenter %q → %q", c.Datacenter, next.Datacenter))
 	}
 	if c.Running != nil {
-		c.Running = config.Reloaded(c.Running, next.Running)
+		c.Running = c.RunningAfterReload(next)
 		names = nil
 		for _, ch := range agentapi.Compare(c.Running.Values, next.Running.Values, c.Node) {
 			names = append(names, fmt.Sprintf("%s %q → %q", ch.Attribute, ch.From, ch.To))

@@ -40,9 +40,8 @@ func checkCerts(c *config.Config) error {
 }
 
 // useListName makes a server without a store start from the static list after all.
-func useListName(c *config.Config, cfg *node.Config, log hclog.Logger) error {
+func useListName(c *config.Config, cfg *node.Config, log hclog.Logger) {
 	log.Warn("node_name is not used: the cluster knows this server by its place in retry_join", "name", c.Node)
 	cfg.ClusterID, cfg.Node, cfg.NodeID, cfg.Servers, cfg.ConfigHash = c.Cluster.ID, c.Node, c.NodeID, serversOf(c), c.Hash()
 	cfg.FindServers, cfg.Gossip.Lookup = false, nil
-	return identify(c, log)
 }
