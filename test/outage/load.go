@@ -157,7 +157,7 @@ func (l *load) verify(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	defer client.Close()
-	pairs, _, err := client.List(ctx, keyPrefix, api.Read{Consistent: true})
+	pairs, _, err := client.List(ctx, keyPrefix, api.Read{Consistency: api.Consistent})
 	if err != nil {
 		return nil, fmt.Errorf("reading the keys: %w", err)
 	}
