@@ -18,8 +18,12 @@ var (
 	ErrQuota = admission.ErrQuota
 	// ErrStopping is returned for requests that a shutdown interrupts.
 	ErrStopping = contract.ErrStopping
-	// ErrLogDamaged is returned by Start if an entry of the log cannot be read.
+	// ErrLogDamaged is returned by Start if an entry of the log cannot be read, or a file of a partition is corrupt and was
+	// not repaired. In that case the error also wraps a *vfs.CorruptError.
 	ErrLogDamaged = contract.ErrLogDamaged
+	// ErrRepairPending is returned by Start if a file is corrupt, and the other servers do not permit the repair yet.
+	// The caller should try again later.
+	ErrRepairPending = membership.ErrRejoinLater
 	// ErrLogLost is returned by Start if the log of a bootstrapped partition is gone, and with it votes and acknowledged entries.
 	ErrLogLost = membership.ErrLogLost
 	// ErrOrder is returned by Start if a store holds the log of another partition than its position in Config.Stores selects.

@@ -65,11 +65,28 @@ type Node struct {
 //
 // If a disk does not respond within Config.OpenTimeout, Start fails with failover.ErrHung. The hung call keeps the store
 // locked, so the caller must exit the process.
+//
+// If a corrupt file prevents the start, it sets the partition's data aside and joins as a new server, provided that the
+// leader permits it. Otherwise it fails with ErrLogDamaged, and possibly ErrRepairPending.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
 	cfg.setDefaults()
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
+	for repaired := -1; ; {
+		n, err := startOnce(ctx, cfg)
+		corrupt, ok := errors.AsType[*corruptPartition](err)
+		if !ok || corrupt.store <= repaired { // the disk has also corrupted the new files
+			return n, err
+		}
+		if refusal := setAside(ctx, cfg, corrupt); refusal != nil {
+			return nil, fmt.Errorf("%w; %w", err, refusal)
+		}
+		repaired = corrupt.store
+	}
+}
+
+func startOnce(ctx context.Context, cfg Config) (*Node, error) {
 	n := &Node{
 		cfg: cfg, log: cfg.Logger, started: time.Now(),
 		origin: rand.Uint64() | 1, // random, and never 0
@@ -195,6 +212,7 @@ func (n *Node) awaitReady(ctx context.Context) {
 func (n *Node) Done() <-chan struct{} { return n.front.Done() }
 
 // Wait waits for Done. It returns why the engine failed, wrapping ErrFailed, or nil after a Shutdown.
+// If the error also wraps vfs.ErrCorrupt, the caller should call Shutdown and then Start, which repairs the file.
 func (n *Node) Wait() error { return n.front.Wait() }
 
 // HTTPAddr returns the host:port that the HTTP API listens on.

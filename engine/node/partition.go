@@ -15,25 +15,29 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/auth"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/damage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/membership"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/placement/live"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftlog"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/repair"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/replica"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/session"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/statehash"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // A partition is one raft group of the node, with the features that are connected to it.
 type partition struct {
 	*replica.Replica
-	members  *membership.Manager
-	placer   *live.Placer
-	hashes   *statehash.Checker
-	sessions *session.Manager
-	catalog  *catalog.Registrar
+	members   *membership.Manager
+	placer    *live.Placer
+	hashes    *statehash.Checker
+	sessions  *session.Manager
+	catalog   *catalog.Registrar
+	integrity *repair.Repairer
 
 	transfer, remove replica.Operation
 }
@@ -68,6 +72,9 @@ func (n *Node) openPartitions(ctx context.Context, clock *stores.Deadline) error
 		}
 		if err := n.openPartition(ctx, clock, i); err != nil {
 			n.held.Store(errors.Is(err, failover.ErrHung))
+			if file, ok := errors.AsType[*vfs.CorruptError](err); ok && !n.held.Load() {
+				return &corruptPartition{store: i, file: file}
+			}
 			return fmt.Errorf("partition %q in %s: %w", PartitionName(i), filepath.Join(s.Path, "raft", PartitionName(i)), err)
 		}
 	}
@@ -76,6 +83,9 @@ func (n *Node) openPartitions(ctx context.Context, clock *stores.Deadline) error
 }
 
 func (n *Node) openPartition(ctx context.Context, clock *stores.Deadline, i int) error {
+	if err := damage.Condemned(n.stores.ClosedLog(i).Dir); err != nil {
+		return err
+	}
 	log, err := n.stores.OpenLog(ctx, clock, i)
 	if err != nil {
 		return err
@@ -83,14 +93,16 @@ func (n *Node) openPartition(ctx context.Context, clock *stores.Deadline, i int)
 	var p *partition
 	closeLog := log.Close
 	err = clock.Extend(store.ReadTime(log.StorePath), func() error {
-		snapshots, err := raftlog.OpenSnapshots(log.Dir, func(error) {}, n.log.With("partition", log.Partition))
+		logger := n.log.With("partition", log.Partition)
+		findings := repair.NewFindings(log.Partition, logger)
+		snapshots, err := raftlog.OpenSnapshots(log.Dir, findings.Report, logger)
 		if err != nil {
 			return err
 		}
 		if err := snapshots.Select(log); err != nil {
 			return err
 		}
-		p = n.connect(log, snapshots)
+		p = n.connect(log, snapshots, findings)
 		closeLog = p.Shutdown
 		return p.members.Start()
 	})
@@ -108,11 +120,11 @@ func (n *Node) openPartition(ctx context.Context, clock *stores.Deadline, i int)
 }
 
 // connect builds the next partition on a log and installs its features.
-func (n *Node) connect(log *stores.Log, snapshots *raftlog.Snapshots) *partition {
+func (n *Node) connect(log *stores.Log, snapshots *raftlog.Snapshots, findings *damage.Registry) *partition {
 	cfg, endpoint, isDefault := &n.cfg, n.front.Mux().Endpoint(log.Partition), len(n.partitions) == 0
 	o := replica.Options{
 		Node: cfg.Node, Address: cfg.AdvertiseAddress, Log: log, Endpoint: endpoint, Timing: cfg.Timing, LogStore: cfg.RaftLogStore,
-		RetryWindow: cfg.RetryWindow, Origin: n.origin, OnWrite: n.writes.Add, OnFail: n.front.Fail, Logger: n.log,
+		RetryWindow: cfg.RetryWindow, Origin: n.origin, OnWrite: n.writes.Add, OnFail: n.front.Fail, OnCorrupt: findings.Report, Logger: n.log,
 		Quota: n.quota, Memory: cfg.Limits.Memory / int64(len(cfg.Stores)),
 	}
 	if isDefault {
@@ -130,9 +142,12 @@ func (n *Node) connect(log *stores.Log, snapshots *raftlog.Snapshots) *partition
 		NodeID: cfg.NodeID, Version: cfg.Version, Locality: cfg.Locality, ACLPolicy: auth.DefaultPolicy,
 		Settings: func() kv.Settings { return cmp.Or(o.Default, r).State().Settings() },
 	})
+	p.integrity = repair.New(r, repair.Options{
+		Findings: findings, Snapshots: snapshots, Members: p.members, Settings: func() kv.Settings { return n.activeSettings(cmp.Or(o.Default, r)) },
+	})
 	p.placer = live.New(r, live.Options{
 		Endpoint: endpoint, Policy: cfg.LeaderPlacement, Locality: cfg.Locality, DownAfter: membership.RulesOf(&cfg.Timing).Answering,
-		Unfit: func() string { return n.unfitToLead(p) }, OnLatency: n.front.SetRoundTrip,
+		Unfit: func() string { return cmp.Or(n.unfitToLead(p), p.integrity.Unfit()) }, OnLatency: n.front.SetRoundTrip,
 	})
 	p.transfer = replica.Operation{Path: "/transfer-leader", Do: p.placer.TransferLeader}
 	p.remove = replica.Operation{Path: "/remove-server", Do: p.members.Remove}

@@ -15,6 +15,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // FileName is the identity file's name in a store's directory.
@@ -126,6 +128,25 @@ func Read(dir string) (Identity, error) {
 	}
 	return id, nil
 }
+
+// Scrub verifies the identity file of an open store, from the disk rather than the page cache. It returns a
+// *vfs.CorruptError if the file is corrupt or missing.
+func Scrub(dir string) error {
+	path := filepath.Join(dir, FileName)
+	data, err := vfs.ReadAll(vfs.OSUncached, path)
+	if err == nil {
+		_, err = decode(data)
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err != nil {
+		return &vfs.CorruptError{Path: path, Err: err}
+	}
+	return nil
+}
+
+// Rewrite durably replaces a corrupt identity file. The caller holds the store's lock.
+func Rewrite(dir string, id Identity) error { return write(dir, id) }
 
 // noIdentity tells a directory that is free from one that is somebody's.
 func noIdentity(dir string) error {

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
@@ -46,9 +45,20 @@ type envelope struct {
 }
 
 // Load reads the record in dir. Without a file it returns the zero Record.
-func Load(dir string) (Record, error) {
+func Load(dir string) (Record, error) { return load(vfs.OS{}.Open, dir) }
+
+// Scrub verifies the record in dir, from the disk rather than the page cache.
+func Scrub(dir string) error {
+	_, err := load(vfs.OSUncached, dir)
+	if errors.Is(err, errVersion) { // this process has read or written it before
+		return &vfs.CorruptError{Path: filepath.Join(dir, FileName), Err: errCorrupt}
+	}
+	return err
+}
+
+func load(open func(string) (vfs.File, error), dir string) (Record, error) {
 	path := filepath.Join(dir, FileName)
-	data, err := os.ReadFile(path)
+	data, err := vfs.ReadAll(open, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return Record{}, nil
 	}
@@ -56,6 +66,9 @@ func Load(dir string) (Record, error) {
 		return Record{}, err
 	}
 	r, err := decode(data)
+	if errors.Is(err, errCorrupt) {
+		return Record{}, &vfs.CorruptError{Path: path, Err: err}
+	}
 	if err != nil {
 		return Record{}, fmt.Errorf("%s: %w", path, err)
 	}
@@ -76,7 +89,7 @@ func Save(dir string, r Record) error {
 }
 
 var (
-	errCorrupt = errors.New("the file is corrupt: reset this server with holdfast operator reset-server")
+	errCorrupt = errors.New("it does not match its format or checksum")
 	errVersion = errors.New("a newer version of Holdfast wrote the file: upgrade this server")
 )
 

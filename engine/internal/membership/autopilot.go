@@ -48,6 +48,7 @@ type autopilot struct {
 	termStart     time.Time            // the start of that term
 	healthySince  map[string]time.Time // by server ID
 	noDemoteUntil time.Time            // no demotion before this time, because the last one failed
+	granted       grant
 }
 
 // A joinRequest is a server's latest request to join, or to gain or lose its vote.
@@ -159,16 +160,7 @@ func (a *autopilot) lead(v *replica.View) {
 		return
 	}
 	view := a.view(v, now)
-	a.mu.Lock()
-	for id, r := range a.mu.requests {
-		if now.Sub(r.at) > max(5*time.Second, 3*a.interval) {
-			delete(a.mu.requests, id)
-			continue
-		}
-		view.Asking = append(view.Asking, r.server)
-	}
-	a.mu.Unlock()
-	slices.SortFunc(view.Asking, func(a, b quorum.Server) int { return strings.Compare(a.ID, b.ID) })
+	view.Asking = a.asking(now)
 	rules := a.currentRules()
 	if now.Before(a.noDemoteUntil) {
 		rules.DemoteAfter = 0
@@ -188,6 +180,21 @@ func (a *autopilot) lead(v *replica.View) {
 	a.mu.Lock()
 	a.mu.why = why
 	a.mu.Unlock()
+}
+
+// asking returns the servers whose requests are current, and forgets the others.
+func (a *autopilot) asking(now time.Time) (servers []quorum.Server) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for id, r := range a.mu.requests {
+		if now.Sub(r.at) > max(5*time.Second, 3*a.interval) {
+			delete(a.mu.requests, id)
+			continue
+		}
+		servers = append(servers, r.server)
+	}
+	slices.SortFunc(servers, func(a, b quorum.Server) int { return strings.Compare(a.ID, b.ID) })
+	return servers
 }
 
 // currentRules applies the cluster's autopilot settings, which override this server's configuration.

@@ -9,6 +9,7 @@
 //	votefloor.go  a restarted server asks what it may have acknowledged
 //	autopilot.go  the leader adds, promotes, demotes and removes servers
 //	health.go     the leader's view of the servers, which the others follow
+//	rejoin.go     the leader permits a server to set a corrupt log aside
 //	level.go      the format level rises when all servers support it
 //	lineage.go    logs of different bootstraps and recoveries are kept apart
 //	recover.go    peers.json recovers from the loss of a majority

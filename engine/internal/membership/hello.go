@@ -45,6 +45,10 @@ type hello struct {
 	Raise bool `json:"raise,omitempty"`
 	// Check asks the leader for a checkpoint, if log verification is enabled.
 	Check bool `json:"check,omitempty"`
+	// Barrier asks the leader to append an entry, without which an idle server cannot take a new snapshot.
+	Barrier bool `json:"barrier,omitempty"`
+	// Rejoin asks the leader for permission to set a corrupt log aside.
+	Rejoin *rejoinRequest `json:"rejoin,omitempty"`
 	// Hash is the sender's state hash. The response to a request that has one has the receiver's.
 	Hash *divergence.Report `json:"hash,omitempty"`
 }
@@ -66,6 +70,8 @@ type helloResponse struct {
 	ActiveLevel uint64 `json:"active_level,omitempty"`
 	// Why is the leader's reason for not granting the request yet.
 	Why string `json:"why,omitempty"`
+	// Decision is the leader's response to Rejoin.
+	Decision *rejoinResponse `json:"decision,omitempty"`
 	// Replaced names the server that has permanently replaced the sender, or is noReplacement.
 	Replaced string `json:"replaced,omitempty"`
 }
@@ -180,12 +186,18 @@ func (m *Manager) respond(conn net.Conn, from string) error {
 			if h.Check {
 				m.r.Checkpoints().Request()
 			}
-			if h.Raise {
+			switch {
+			case h.Raise:
 				w.Why = m.raiseFor(conn)
-			} else {
+			case h.Barrier:
+				rf.Barrier(peernet.HandshakeTimeout) // the sender waits for the entry
+			case h.Rejoin != nil:
+				m.autopilot.decideRejoin(v, &h, &w)
+			default:
 				w.Why, w.Replaced = m.autopilot.handleHello(h)
 			}
 		}
 	}
+	m.rejoins.observe(&h, &w)
 	return peernet.WriteMessage(conn, &w)
 }

@@ -44,6 +44,21 @@ func (m *Manager) requestCheckpoints(ctx context.Context) {
 	}
 }
 
+// RequestBarrier asks the leader to append an entry that changes nothing. Older versions ignore the request.
+func (m *Manager) RequestBarrier(ctx context.Context) error {
+	v := m.r.View()
+	switch {
+	case v.Self:
+		return m.r.WaitFor(ctx, func() raft.Future { return m.r.Raft().Load().Barrier(peernet.HandshakeTimeout) })
+	case v.Addr == "":
+		return contract.ErrNoLeader
+	}
+	h := m.hello()
+	h.Barrier = true
+	_, err := m.ask(ctx, peernet.NodeOf(v.ID), v.Addr, h)
+	return err
+}
+
 // LeaderLevel implements replica.Peers.
 func (m *Manager) LeaderLevel(ctx context.Context, leader peernet.Peer) (uint64, error) {
 	w, err := m.greet(ctx, peernet.NodeOf(leader.ID), leader.Addr)

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -36,6 +37,8 @@ type lineageTracker struct {
 	m *Manager
 	peernet.Fence
 
+	saving sync.Mutex // held while the file and the record in memory differ
+
 	request   atomic.Pointer[peersRequest] // this server's peers.json; nil without one
 	suspended atomic.Bool                  // the fence is closed, and the log no longer changes
 	problem   atomic.Pointer[api.Problem]
@@ -53,11 +56,20 @@ func (l *lineageTracker) load(m *Manager) error {
 
 // save makes r durable, and then uses it.
 func (l *lineageTracker) save(r lineage.Record) error {
+	l.saving.Lock()
+	defer l.saving.Unlock()
 	if err := lineage.Save(l.m.r.Log().Dir, r); err != nil {
 		return fmt.Errorf("saving the lineage: %w", err)
 	}
 	l.use(r)
 	return nil
+}
+
+// RewriteLineage replaces the lineage file with the record in memory.
+func (m *Manager) RewriteLineage() error {
+	m.lineage.saving.Lock()
+	defer m.lineage.saving.Unlock()
+	return lineage.Save(m.r.Log().Dir, m.lineage.Record())
 }
 
 func (l *lineageTracker) use(r lineage.Record) {

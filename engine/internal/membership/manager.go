@@ -64,6 +64,7 @@ type Manager struct {
 	lineage   lineageTracker
 	autopilot *autopilot
 	health    *healthTracker
+	rejoins   rejoinReports
 }
 
 // New returns the manager of a replica that has not started.

@@ -176,13 +176,16 @@ func (l *lineageTracker) resume() error {
 
 // switchTo moves a suspended server to a lineage.
 func (l *lineageTracker) switchTo(ctx context.Context, next lineage.Record) error {
+	l.saving.Lock()
 	if err := lineage.Save(l.m.r.Log().Dir, next); err != nil {
+		l.saving.Unlock()
 		return fmt.Errorf("saving the lineage: %w", err)
 	}
 	// The request is withdrawn first, or the others would take it for a request to recover the new lineage.
 	request := l.request.Swap(nil)
 	l.suspended.Store(false)
 	l.use(next)
+	l.saving.Unlock()
 	if err := errors.Join(request.dispose(os.Remove), l.appendMembership(ctx)); err != nil {
 		return err
 	}

@@ -71,6 +71,15 @@ func (r *Replica) Snapshot(ctx context.Context, c contract.Consistency) (s featu
 	return s, err
 }
 
+// Compact takes a raft snapshot. With purge, it also deletes all entries that the snapshot covers, except the last one of
+// the log. The replica must be running.
+func (r *Replica) Compact(purge bool) error {
+	if purge {
+		return r.compactor.Purge(r.raft, r.running.Reload, r.Wait)
+	}
+	return r.Wait(r.raft.Snapshot())
+}
+
 // awaitLeaderState waits until this server has every change that was acknowledged before the call.
 func (r *Replica) awaitLeaderState(ctx context.Context) error {
 	// No key has an empty name, and for a missing key the leader returns the index of the last change of any key.

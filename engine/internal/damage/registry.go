@@ -1,0 +1,126 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package damage
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+)
+
+// A Finding is a corrupt file.
+type Finding struct {
+	Err     *vfs.CorruptError
+	FoundAt time.Time
+	// ReadAt is when raft last failed to read the file. It is zero if only the scrubber has found it.
+	ReadAt time.Time
+	// Rounds counts the repairs from memory that were completed since it was found.
+	Rounds int
+	// Kept means that the evidence is safe from a repair.
+	Kept bool
+}
+
+// A Registry holds the findings of one partition, one per file. It is safe for concurrent use, and does no I/O.
+type Registry struct {
+	onNew func(*vfs.CorruptError)
+	added chan struct{} // a new finding → the repairer; depth 1; never closed
+
+	mu struct {
+		sync.Mutex
+		all []Finding // the oldest first
+	}
+}
+
+// NewRegistry returns an empty registry. onNew is called for each new finding.
+func NewRegistry(onNew func(*vfs.CorruptError)) *Registry {
+	return &Registry{onNew: onNew, added: make(chan struct{}, 1)}
+}
+
+// Added receives a value after Report has added a finding.
+func (r *Registry) Added() <-chan struct{} { return r.added }
+
+// Report records the corrupt files in the error of a read.
+func (r *Registry) Report(err error) {
+	if r.add(Files(err), time.Now()) {
+		select {
+		case r.added <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func (r *Registry) add(files []*vfs.CorruptError, readAt time.Time) bool {
+	var added []*vfs.CorruptError
+	r.mu.Lock()
+	for _, file := range files {
+		if i := r.indexLocked(file.Path); i < 0 {
+			r.mu.all, added = append(r.mu.all, Finding{Err: file, FoundAt: time.Now(), ReadAt: readAt}), append(added, file)
+		} else if !readAt.IsZero() {
+			r.mu.all[i].ReadAt = readAt
+		}
+	}
+	r.mu.Unlock()
+	for _, file := range added {
+		r.onNew(file)
+	}
+	return len(added) > 0
+}
+
+func (r *Registry) indexLocked(path string) int {
+	return slices.IndexFunc(r.mu.all, func(f Finding) bool { return f.Err.Path == path })
+}
+
+// Scrubbed records the corrupt files that a scrub has found. If it was complete, it also removes and returns the findings
+// that neither it nor a read has confirmed since it started.
+func (r *Registry) Scrubbed(files []*vfs.CorruptError, started time.Time, complete bool) (gone []Finding) {
+	r.add(files, time.Time{})
+	if !complete {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.mu.all = slices.DeleteFunc(r.mu.all, func(f Finding) bool {
+		if f.ReadAt.After(started) || slices.ContainsFunc(files, func(file *vfs.CorruptError) bool { return file.Path == f.Err.Path }) {
+			return false
+		}
+		gone = append(gone, f)
+		return true
+	})
+	return gone
+}
+
+// Update changes the finding for a path, if it exists.
+func (r *Registry) Update(path string, change func(*Finding)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if i := r.indexLocked(path); i >= 0 {
+		change(&r.mu.all[i])
+	}
+}
+
+// All returns the findings, the oldest first.
+func (r *Registry) All() []Finding {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.mu.all)
+}
+
+// Files returns all corrupt files that an error names.
+func Files(err error) (files []*vfs.CorruptError) {
+	switch e := err.(type) { //nolint:errorlint // it walks the tree, of which errors.As finds only the first match
+	case nil:
+		return nil
+	case *vfs.CorruptError:
+		return []*vfs.CorruptError{e}
+	case interface{ Unwrap() []error }:
+		for _, err := range e.Unwrap() {
+			files = append(files, Files(err)...)
+		}
+		return files
+	}
+	return Files(errors.Unwrap(err))
+}
