@@ -15,7 +15,8 @@ groups:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: the log of store {{ $labels.store }} has been on its side disk for over a minute"
           description: >-
             The data disk of store {{ $labels.store }} (partition {{ $labels.partition }}) is stalled or slow; writes continue on the side disk. Check
-            the disk now: after storage.max_sync_duration the engine exits. If the disk does not recover, replace it.
+            the disk now: the engine exits once the other servers have a healthy quorum, and otherwise writes until the side disk is full. If the
+            disk does not recover, replace it.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastlogonsecondary
 
       - alert: HoldfastPrimaryHung
@@ -24,8 +25,8 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: the disk of store {{ $labels.store }} has not responded for {{ $value | humanizeDuration }}"
           description: >-
-            An operation on the data disk has been running for {{ $value | humanizeDuration }}. At storage.max_sync_duration the engine exits. Before
-            then, make sure that the other voters are healthy, and check the disk and its kernel messages.
+            An operation on the data disk has been running for {{ $value | humanizeDuration }}. At storage.max_sync_duration the engine exits, unless
+            it has a side disk and the quorum needs it. Make sure that the other voters are healthy, and check the disk and its kernel messages.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastprimaryhung
 
       - alert: HoldfastSecondaryInUse
@@ -82,6 +83,28 @@ groups:
             node's writes block until one of the disks responds. Reduce the write load and restore the data disk; another node becomes the leader if
             necessary.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastjournalfilling
+
+      - alert: HoldfastSideDiskRunningOut
+        expr: 0 <= storage_wal_failover_journal_seconds_left{job="holdfast"} < 900
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the side disk of store {{ $labels.store }} is full in {{ $value | humanizeDuration }}"
+          description: >-
+            The data disk accepts no writes, and the journal on the side disk grows. When it is full, this server's writes wait for the data disk.
+            Reduce the write load to gain time, and restore the data disk.
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastsidediskrunningout
+
+      - alert: HoldfastProgramNotLocked
+        expr: process_unlocked_bytes{job="holdfast"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the engine is not locked in memory"
+          description: >-
+            If the boot disk stalls, this node can stop although its side disk is healthy. Raise the engine's limit of locked memory (LimitMEMLOCK, or
+            ulimit -l), and restart it.
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastprogramnotlocked
 
       - alert: HoldfastFsyncSlow
         expr: >-
@@ -147,6 +170,28 @@ groups:
             No follower has received a heartbeat for at least a minute, so no partition has a leader and writes fail. `holdfast status` shows terms
             and states: a rising term means that voters cannot reach each other, and a constant one that too few are running.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastnoleader
+
+      - alert: HoldfastNotReady
+        expr: server_ready{job="holdfast"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the server cannot serve partition {{ $labels.partition }}"
+          description: >-
+            The engine runs, but requests through it fail: it has no leader, cannot forward to it, lags behind it, or leads without committing.
+            `holdfast status` names the cause.
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastnotready
+
+      - alert: HoldfastLinkFailing
+        expr: peer_failed_links{job="holdfast"} > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: {{ $value }} links to other servers fail"
+          description: >-
+            A connection between two servers fails in one direction, in both, or for large packets. Requests may still succeed through a third server.
+            `holdfast status` names the link; check its firewall rules and its MTU.
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastlinkfailing
 
       - alert: HoldfastElections
         expr: sum by (cluster, partition) (increase(kv_elected{job="holdfast"}[15m])) > 3
@@ -272,6 +317,27 @@ groups:
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastreplicasdiffer
 
       # Corruption does not heal: these fire until the engine is restarted.
+      - alert: HoldfastFileCorrupt
+        expr: storage_corrupt_files{job="holdfast"} > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: {{ $value }} corrupt files of partition {{ $labels.partition }} are not repaired"
+          description: >-
+            The server has not repaired itself within five minutes. `holdfast status` names the files, and what the repair waits for. Do not restart
+            or stop the other servers.
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastfilecorrupt
+
+      - alert: HoldfastCorruptionFound
+        expr: increase(storage_corruptions{job="holdfast"}[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: a file of partition {{ $labels.partition }} was found corrupt"
+          description: >-
+            A checksum did not match, so this node's disk, controller or memory has damaged data. The server repairs itself and keeps the damaged
+            file. Check the kernel's messages, and replace the disk if this happens again.
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastcorruptionfound
+
       - alert: HoldfastLogCorrupt
         expr: raft_logstore_verifier_read_checksum_failures{job="holdfast"} > 0
         labels: {severity: critical}

@@ -331,3 +331,48 @@ tests:
       - expr: *firing
         eval_time: 20m
         exp_samples: []
+
+  - name: the side disk fills during a long stall
+    interval: 1m
+    input_series: # on node b, the journal does not grow
+      - {series: 'storage_wal_failover_journal_seconds_left{job="holdfast",cluster="c",node="a",partition="default",store="s1"}', values: '1200-60x15'}
+      - {series: 'storage_wal_failover_journal_seconds_left{job="holdfast",cluster="c",node="b",partition="default",store="s2"}', values: '-1x15'}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 7m
+        exp_samples: [{labels: '{alertname="HoldfastSideDiskRunningOut",severity="critical",node="a"}', value: 1}]
+
+  - name: a server runs without serving, beside one that restarts
+    interval: 1m
+    input_series:
+      - {series: 'server_ready{job="holdfast",cluster="c",node="a",partition="default"}', values: '1 0x15'}
+      - {series: 'server_ready{job="holdfast",cluster="c",node="b",partition="default"}', values: '1 0 1x15'}
+      - {series: 'peer_failed_links{job="holdfast",cluster="c",node="a"}', values: '0 1x15'}
+      - {series: 'process_unlocked_bytes{job="holdfast",cluster="c",node="b"}', values: '3e7x15'}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="HoldfastNotReady",severity="critical",node="a"}', value: 1}
+          - {labels: '{alertname="HoldfastLinkFailing",severity="warning",node="a"}', value: 1}
+          - {labels: '{alertname="HoldfastProgramNotLocked",severity="warning",node="b"}', value: 1}
+
+  - name: one corrupt file is repaired, and another is not
+    interval: 1m
+    input_series:
+      - {series: 'storage_corrupt_files{job="holdfast",cluster="c",node="a",partition="default"}', values: '0 1 0x80'}
+      - {series: 'storage_corruptions{job="holdfast",cluster="c",node="a",partition="default"}', values: '0 1x80'}
+      - {series: 'storage_corrupt_files{job="holdfast",cluster="c",node="b",partition="default"}', values: '1x80'}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 3m
+        exp_samples: [{labels: '{alertname="HoldfastCorruptionFound",severity="warning",node="a"}', value: 1}]
+      - expr: *firing
+        eval_time: 70m
+        exp_samples: [{labels: '{alertname="HoldfastFileCorrupt",severity="critical",node="b"}', value: 1}]
