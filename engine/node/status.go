@@ -41,6 +41,7 @@ func (n *Node) Stores() api.NodeStores {
 		s := p.Log().Report()
 		s.Partitions, s.Verification = []api.Partition{p.hashes.Annotate(p.members.Report())}, p.Verification()
 		s.Partitions[0].Placement = p.placer.Status()
+		s.Integrity = p.integrity.Status()
 		out.Stores = append(out.Stores, s)
 	}
 	return out
@@ -62,6 +63,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 			add(health.Diverged, &difference)
 		}
 		add(health.Other, p.Log().Problem(), p.members.Problem(), p.DiskFull())
+		found = append(found, p.integrity.Problems()...)
 		placement = cmp.Or(placement, p.members.PlacementProblem())
 	}
 	add(health.PartialPartition, n.front.Mux().Problems()...)
@@ -131,6 +133,7 @@ func (n *Node) measure(now time.Time) {
 	for _, p := range n.partitions {
 		p.Log().Measure(p.DiskFull() != nil)
 		p.hashes.Measure()
+		p.integrity.Measure()
 		telemetry.Process().Gauge("server.ready", telemetry.Label{Name: "partition", Value: p.Name()}).SetBool(p.Ready() == nil)
 	}
 	if config, err := n.partitions[0].Configuration(); err == nil && n.Gossip() != nil {
