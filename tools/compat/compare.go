@@ -104,7 +104,7 @@ func changes(fset *token.FileSet, r released, now *types.Package, all map[string
 		Importer:         today(all),
 		IgnoreFuncBodies: true,
 		Error: func(err error) { // a name of another package that it was written with
-			if e, ok := err.(types.Error); ok { //nolint:errorlint // go/types hands over this very type
+			if e, ok := errors.AsType[types.Error](err); ok && !e.Soft { // a generic function without a body is a soft error
 				gone = append(gone, e.Msg)
 			}
 		},

@@ -39,6 +39,8 @@ const (
 	Both = A | B
 )
 
+func Clone[V any](v V) V { return v }
+
 const Tenth = 0.1
 
 var ErrGone = io.EOF
@@ -64,6 +66,7 @@ func TestChanges(t *testing.T) {
 		{name: "a bit less", from: "Both = A | B", to: "Both = A", want: "Both: value changed from 3 to 1"},
 		{name: "another value", from: "0.1", to: "0.2", want: "Tenth: value changed from 0.1 to 0.2"},
 		{name: "no function", from: "func Open", to: "func open", want: "Open: removed"},
+		{name: "no generic function", from: "func Clone", to: "func clone", want: "Clone: removed"},
 		{name: "another parameter", from: "name string)", to: "name []string)", want: "Open: changed from func(string) (*T, error) to func([]string) (*T, error)"},
 		{name: "no method", from: "Close()", to: "Shut()", want: "(*T).Close: removed"},
 		{name: "no variable", from: "ErrGone", to: "errGone", want: "ErrGone: removed"},
