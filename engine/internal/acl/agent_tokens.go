@@ -4,7 +4,6 @@
 package acl
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checked"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
@@ -94,7 +94,7 @@ func (c *Config) LoadTokens(dir string) error {
 	name, record := filepath.Join(dir, TokensFile), tokensRecord{Version: tokensVersion}
 	text, err := os.ReadFile(name)
 	if err == nil {
-		err = json.Unmarshal(text, &record)
+		err = checked.Unmarshal(text, &record)
 	}
 	switch {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
@@ -131,7 +131,7 @@ func (c *Config) SetToken(kind TokenKind, secret string) error {
 	maps.Copy(set, t.mu.set)
 	set[kind] = secret
 	if t.mu.dir != "" {
-		text, err := json.Marshal(tokensRecord{tokensVersion, set})
+		text, err := checked.Marshal(tokensRecord{tokensVersion, set})
 		if err == nil {
 			err = vfs.OS{}.MkdirAll(t.mu.dir)
 		}

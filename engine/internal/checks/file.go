@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -20,6 +19,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checked"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/servicedef"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
@@ -82,7 +82,7 @@ func (a *Agent) readFiles() (map[string]*file, error) {
 		b, err := readFile(a.cfg.FS, name)
 		var f file
 		if err == nil {
-			err = json.Unmarshal(b, &f)
+			err = checked.Unmarshal(b, &f)
 		}
 		switch {
 		case err != nil:
@@ -156,7 +156,7 @@ func (a *Agent) writeFile(f *file, onSide bool) error {
 		return removeFile(a.cfg.FS, name)
 	}
 	slices.SortFunc(f.Checks, func(x, y savedCheck) int { return strings.Compare(x.Definition.CheckID, y.Definition.CheckID) })
-	b, err := json.Marshal(f)
+	b, err := checked.Marshal(f)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checked"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
@@ -42,7 +43,7 @@ func (a *Agent) readSide() (files []*file, exists bool) {
 		var r result
 		b, err := readFile(a.cfg.SideFS, a.cfg.SideFile)
 		if r.err = err; err == nil {
-			r.err = json.Unmarshal(b, &r.files)
+			r.files, r.err = decodeSideFile(b)
 		}
 		done <- r
 	}()
@@ -59,6 +60,31 @@ func (a *Agent) readSide() (files []*file, exists bool) {
 		return nil, true
 	}
 	return slices.DeleteFunc(r.files, func(f *file) bool { return f == nil || f.Version != fileVersion }), true
+}
+
+// encodeSideFile returns a JSON array of files, each with its checksum.
+func encodeSideFile(files []*file) (_ []byte, err error) {
+	all := make([]json.RawMessage, len(files))
+	for i, f := range files {
+		if all[i], err = checked.Marshal(f); err != nil {
+			return nil, err
+		}
+	}
+	return json.Marshal(all)
+}
+
+func decodeSideFile(data []byte) ([]*file, error) {
+	var all []json.RawMessage
+	if err := json.Unmarshal(data, &all); err != nil {
+		return nil, err
+	}
+	files := make([]*file, len(all))
+	for i := range all {
+		if err := checked.Unmarshal(all[i], &files[i]); err != nil {
+			return nil, err
+		}
+	}
+	return files, nil
 }
 
 // saveToSide keeps the side file equal to the unsaved files while the data disk is late, until the agent is closed.
@@ -119,7 +145,7 @@ func (a *Agent) writeSide() (exists bool, err error) {
 		err = removeFile(a.cfg.SideFS, a.cfg.SideFile)
 	} else {
 		var b []byte
-		if b, err = json.Marshal(slices.Collect(maps.Values(files))); err == nil {
+		if b, err = encodeSideFile(slices.Collect(maps.Values(files))); err == nil {
 			err = vfs.WriteFileAtomic(a.cfg.SideFS, a.cfg.SideFile, b)
 		}
 	}

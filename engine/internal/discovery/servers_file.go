@@ -4,13 +4,13 @@
 package discovery
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checked"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
@@ -30,7 +30,7 @@ type KnownServers struct {
 // SaveServers writes the ServersFile of a store.
 func SaveServers(store string, k KnownServers) error {
 	k.Version = 1
-	b, err := json.Marshal(k)
+	b, err := checked.Marshal(k)
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func SavedServers(store string) (k KnownServers, err error) {
 		return k, nil
 	}
 	if err == nil {
-		err = json.Unmarshal(b, &k)
+		err = checked.Unmarshal(b, &k)
 	}
 	if err == nil && k.Version != 1 {
 		err = fmt.Errorf("unsupported version %d: this binary supports version 1", k.Version)

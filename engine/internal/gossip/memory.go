@@ -4,7 +4,6 @@
 package gossip
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checked"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
@@ -79,7 +79,7 @@ func recall(dir string) (memory, error) {
 		return memory{}, err
 	}
 	var m memory
-	if err := json.Unmarshal(b, &m); err != nil {
+	if err := checked.Unmarshal(b, &m); err != nil {
 		return memory{}, fmt.Errorf("%s: %w", name, err)
 	}
 	if m.Version != memoryVersion {
@@ -90,7 +90,7 @@ func recall(dir string) (memory, error) {
 
 func (m memory) save(dir string) error {
 	m.Version = memoryVersion
-	b, err := json.Marshal(m)
+	b, err := checked.Marshal(m)
 	if err != nil {
 		return err
 	}
