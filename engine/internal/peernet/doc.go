@@ -9,4 +9,5 @@
 // that the protocols share: checksummed frames and JSON messages.
 //
 // Two servers that cannot reach each other connect through a third (path.go, tunnel.go). The protocols above do not notice.
+// A link that fails in one direction, for new connections or for large packets, counts as broken too (probe.go, fault.go).
 package peernet

@@ -153,7 +153,7 @@ func (m *Mux) Listen(address string) error {
 		return err
 	}
 	if m.security != nil {
-		ln = &securedListener{ln, m.listenerTLS(), m.security}
+		ln = &securedListener{ln, fullRecords(m.listenerTLS()), m.security}
 	}
 	m.listeners = append(m.listeners, ln)
 	return nil

@@ -7,6 +7,8 @@ import (
 	"context"
 	"net"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resident"
 )
 
 // A Network connects nodes. Implementations are safe for concurrent use.
@@ -33,7 +35,7 @@ func (TCP) Listen(address string) (net.Listener, error) {
 // Dial implements Network.
 func (TCP) Dial(ctx context.Context, address string) (net.Conn, error) {
 	d := net.Dialer{KeepAliveConfig: KeepAlive}
-	return d.DialContext(ctx, "tcp", address)
+	return resident.Dial(ctx, &d, address)
 }
 
 // Addr is an unresolved host:port.

@@ -6,55 +6,65 @@ package peernet
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 )
 
-// Every server pings every other. If nothing arrives from one for a while, and it responds through a tunnel but not directly,
-// all connections of partitions to it move to that tunnel. They move back when the direct link works again. A move closes
-// the connections, and their users retry as after any other broken connection. Each server decides only about the connections
-// that it dials.
+// Every server pings every other, and regularly tests the link with large packets and with a new connection (probe.go). If
+// the direct link fails a test that a tunnel passes, the connections of partitions move to that tunnel. They move back when
+// the direct link works again. A move closes the connections, and their users retry as after any other broken connection.
+// Each server decides only about the connections that it dials. Without a tunnel, it reports the fault (fault.go).
 //
 // Gossip and client nodes use no tunnels: both have their own ways around a broken link.
 
 const (
-	pingInterval = 500 * time.Millisecond
-	// pingTimeout is how long a ping connection may be silent before it is replaced.
-	pingTimeout = 10 * time.Second
 	// pathCheckInterval is the interval between decisions about a path.
 	pathCheckInterval = 250 * time.Millisecond
 	// suspectAfter is the silence after which tunnels are tried. It allows for two retransmissions of a ping.
 	suspectAfter = 1500 * time.Millisecond
-	// minProbeTimeout is the least time that the direct link gets to complete a handshake.
-	minProbeTimeout = time.Second
+	// largeInterval is how often large packets are tested, and redialInterval how often a new connection is.
+	largeInterval  = 2 * time.Second
+	redialInterval = 4 * time.Second
+	// tunnelHeadStart is how long the search for a tunnel runs before the direct link is probed again.
+	tunnelHeadStart = 500 * time.Millisecond
 	// restoreAfter is how long the direct link must work before connections move back to it.
 	restoreAfter = 2 * time.Second
-	// unsupportedFor is how long a server that rejects pings is left alone. It may be upgraded meanwhile.
-	unsupportedFor = 10 * time.Second
 )
 
 // A path chooses the link to one server.
 type path struct {
-	mux         *Mux
-	to          Peer // its ID is the node name
-	ctx         context.Context
-	stop        context.CancelFunc
-	link        atomic.Pointer[link] // written by watch
+	mux  *Mux
+	to   Peer // its ID is the node name
+	ctx  context.Context
+	stop context.CancelFunc
+
+	link      atomic.Pointer[link]      // written by watch
+	diagnosis atomic.Pointer[diagnosis] // written by watch; never nil
+	reads     atomic.Uint64             // grows while data arrives on connections that were dialed
+	pinged    atomic.Pointer[time.Time] // when the server last pinged this one; nil before that
+
+	pong        atomic.Pointer[pong] // written by ping; nil without a connection
 	unsupported atomic.Bool          // the server rejected the last ping connection
+
+	// The rest belongs to watch.
+	retired     *link         // a direct link that accepts no new connections, and whose established ones work
+	probe       *probe        // of the current link; nil if large packets did not pass on it
+	trip        time.Duration // of the last ping
+	seen        uint64        // reads at the time heard
+	heard       time.Time
+	checked     time.Time // when the current link was last tested
+	dialed      time.Time // when a probe of it was last opened
+	directSince time.Time // of the current series of successful probes of a bypassed link
 }
 
 // WatchPaths makes a server take part in pings and tunnels, until Close. It is called before Serve.
 func (m *Mux) WatchPaths() {
-	m.Handle(Route{Kind: KindPing}, m.node, func(conn net.Conn, _ string) { m.wg.Go(func() { m.servePing(conn) }) })
+	m.Handle(Route{Kind: KindPing}, m.node, func(conn net.Conn, from string) { m.wg.Go(func() { m.servePing(conn, from) }) })
 	m.Handle(Route{Kind: KindTunnel}, m.node, func(conn net.Conn, from string) { m.wg.Go(func() { m.serveTunnel(conn, from) }) })
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -78,9 +88,10 @@ func (m *Mux) updatePathsLocked() {
 		if s.Name == m.node || m.mu.paths[to] != nil {
 			continue
 		}
-		p := &path{mux: m, to: to}
+		p := &path{mux: m, to: to, heard: time.Now(), checked: time.Now()}
 		p.ctx, p.stop = context.WithCancel(m.ctx)
-		p.link.Store(m.newLink(p.ctx, to, Peer{}))
+		p.link.Store(p.newLink(Peer{}))
+		p.diagnosis.Store(new(diagnosis))
 		m.mu.paths[to] = p
 		m.wg.Go(p.ping)
 		m.wg.Go(p.watch)
@@ -109,37 +120,6 @@ func (m *Mux) othersThan(node string) (others []Peer) {
 	return others
 }
 
-// Problems reports each server that this one reaches through a tunnel.
-func (m *Mux) Problems() (found []*api.Problem) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for to, p := range m.mu.paths {
-		if l := p.link.Load(); !l.direct() {
-			found = append(found, &api.Problem{
-				What: fmt.Sprintf("server %s is reachable only through server %s", to.ID, l.via.ID),
-				Why:  fmt.Sprintf("direct connections to %s fail", to.Addr),
-				Next: fmt.Sprintf("Check the routes and firewall rules between %s and %s, and keep %s running until then", m.node, to.ID, l.via.ID),
-			})
-		}
-	}
-	slices.SortFunc(found, func(a, b *api.Problem) int { return strings.Compare(a.What, b.What) })
-	return found
-}
-
-// servePing echoes bytes until the connection closes.
-func (m *Mux) servePing(conn net.Conn) {
-	defer func() { _ = conn.Close() }() // the caller reconnects
-	defer context.AfterFunc(m.ctx, func() { _ = conn.Close() })()
-	for b := make([]byte, 1); conn.SetDeadline(time.Now().Add(pingTimeout)) == nil; {
-		if _, err := io.ReadFull(conn, b); err != nil {
-			return
-		}
-		if _, err := conn.Write(b); err != nil {
-			return
-		}
-	}
-}
-
 // sleep reports whether d has passed before the path was stopped.
 func (p *path) sleep(d time.Duration) bool {
 	select {
@@ -150,111 +130,174 @@ func (p *path) sleep(d time.Duration) bool {
 	}
 }
 
-// ping keeps data arriving over the current link, for as long as that works.
-func (p *path) ping() {
-	for pause := time.Duration(0); p.sleep(pause); {
-		conn, err := p.mux.dial(p.ctx, p.link.Load().connect, p.to, Route{Kind: KindPing})
-		p.unsupported.Store(errors.Is(err, ErrRejected))
-		if pause = pingInterval; p.unsupported.Load() {
-			pause = unsupportedFor
-		}
-		if err == nil {
-			p.echo(conn)
-			pause = 0
-		}
-	}
+// newLink returns a link for the connections of partitions and for pings.
+func (p *path) newLink(via Peer) *link {
+	l := p.mux.newLink(p.ctx, p.to, via)
+	l.reads = &p.reads
+	return l
 }
 
-// echo pings until the connection fails, and closes it.
-func (p *path) echo(conn net.Conn) {
-	defer func() { _ = conn.Close() }() // it has failed
-	for b := make([]byte, 1); p.sleep(pingInterval) && conn.SetDeadline(time.Now().Add(pingTimeout)) == nil; {
-		if _, err := conn.Write(b); err != nil {
-			return
-		}
-		if _, err := io.ReadFull(conn, b); err != nil {
-			return
-		}
-	}
-}
-
-// watch replaces a silent link, and returns to the direct one.
+// watch tests the current link, replaces it if it fails, and returns to the direct one.
 func (p *path) watch() {
-	var (
-		reads        uint64
-		heard        = time.Now()
-		directSince  time.Time // of the current series of successful direct probes
-		probeTimeout = minProbeTimeout
-	)
 	for p.sleep(pathCheckInterval) {
-		l := p.link.Load()
-		if n := l.reads.Load(); n != reads || l.direct() && p.unsupported.Load() {
-			reads, heard = n, time.Now()
-		}
-		via := l.via
-		switch {
-		case time.Since(heard) >= suspectAfter:
-			start := time.Now()
-			via = p.findTunnel()
-			// The direct link is probed last, because the server may have just started or resumed.
-			probeTimeout = max(minProbeTimeout, time.Since(start))
-			if via != (Peer{}) && p.probe(p.ctx, Peer{}, probeTimeout) == nil {
-				via = Peer{}
+		l, d, silent := p.link.Load(), p.diagnosis.Load(), p.silent()
+		switch since := time.Since(p.checked); {
+		case l.direct() && p.unsupported.Load():
+			p.heard = time.Now()
+			p.diagnosis.Store(new(diagnosis))
+		case !d.bypassed && d.fault != NoFault:
+			if since >= suspectAfter || d.fault == Unreachable && !silent {
+				p.diagnose()
 			}
-			if heard = time.Now(); l.reads.Load() != reads {
-				continue // the link is slow, not broken
-			}
-		case l.direct():
-		case p.probe(p.ctx, Peer{}, probeTimeout) != nil:
-			directSince = time.Time{}
-		case directSince.IsZero():
-			directSince = time.Now()
-		case time.Since(directSince) >= restoreAfter:
-			via = Peer{}
-		}
-		if via != l.via && p.ctx.Err() == nil {
-			p.move(via)
-			reads, heard, directSince = 0, time.Now(), time.Time{}
+		case silent && (since >= suspectAfter || p.checked.Before(p.heard.Add(suspectAfter))), since >= largeInterval && !p.check():
+			p.diagnose()
+		case !l.direct():
+			p.restore()
 		}
 	}
 }
 
-// move replaces the link and closes the connections of the previous one.
-func (p *path) move(via Peer) {
-	if via == (Peer{}) {
-		p.mux.log.Info("connecting to a server directly again", "server", p.to.ID)
-	} else {
-		p.mux.log.Warn("cannot reach a server directly: connecting through another", "server", p.to.ID, "through", via.ID)
+// silent reports whether no connection has received data for suspectAfter.
+func (p *path) silent() bool {
+	if n := p.reads.Load(); n != p.seen {
+		p.seen, p.heard = n, time.Now()
 	}
-	p.link.Swap(p.mux.newLink(p.ctx, p.to, via)).close()
+	return time.Since(p.heard) >= suspectAfter
 }
 
-// findTunnel returns the server through which this path's server responds first, or zero if there is none.
-func (p *path) findTunnel() (first Peer) {
+// check reports whether the current link carries large packets and, if that test is due, accepts a connection.
+func (p *path) check() bool {
+	p.checked = time.Now()
+	if p.probe != nil {
+		if passed := p.repeatProbe(); !passed || time.Since(p.dialed) < redialInterval {
+			return passed
+		}
+	}
+	next, _, err := p.openProbe(p.ctx, p.link.Load().via, p.probeTimeout())
+	if err == nil {
+		p.setProbe(next)
+	}
+	return err == nil
+}
+
+// repeatProbe reports whether large packets pass on the established probe, and discards it otherwise.
+func (p *path) repeatProbe() bool {
+	if p.probe != nil && !p.probe.repeat(p.probeTimeout()) {
+		p.setProbe(nil)
+	}
+	return p.probe != nil
+}
+
+func (p *path) setProbe(next *probe) {
+	p.probe.close()
+	p.probe, p.dialed = next, time.Now()
+}
+
+// diagnose chooses a link after the current one has failed a test: the direct one if it works, and otherwise a tunnel.
+// While it searches for one, it publishes the fault.
+func (p *path) diagnose() {
 	ctx, cancel := context.WithCancel(p.ctx)
+	var search sync.WaitGroup
+	defer search.Wait()
 	defer cancel()
-	var found sync.Once
-	var probes sync.WaitGroup
-	for _, via := range p.mux.othersThan(p.to.ID) {
-		probes.Go(func() {
-			if p.probe(ctx, via, HandshakeTimeout) == nil {
-				found.Do(func() { first = via })
-				cancel()
-			}
-		})
+	found := make(chan Peer, 1) // from the search; never closed
+	search.Go(func() { found <- p.findTunnel(ctx) })
+	defer func() { p.checked = time.Now() }()
+	for searching := true; searching && p.ctx.Err() == nil; {
+		var via Peer
+		select {
+		case via = <-found:
+			searching = false
+		case <-time.After(tunnelHeadStart):
+		}
+		// The direct link is probed last, because the server may have just started or resumed.
+		d := p.probeDirect()
+		switch l := p.link.Load(); {
+		case p.ctx.Err() != nil:
+		case d.cause == nil:
+			p.use(Peer{}, d)
+			return
+		case d.fault != NoFault && via != (Peer{}):
+			d.bypassed = true
+			p.use(via, d)
+		case l.direct():
+			p.diagnosis.Store(d)
+		case !searching: // the tunnel has failed too
+			p.move(Peer{}, d)
+		}
 	}
-	probes.Wait()
-	return first
 }
 
-// probe returns nil if the server completes a handshake in time, through via or, if that is zero, directly.
-func (p *path) probe(ctx context.Context, via Peer, timeout time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	conn, err := p.mux.dial(ctx, p.mux.newLink(ctx, p.to, via).connect, p.to, Route{Kind: KindPing})
-	if err != nil {
-		return err
+// use chooses a way that has just passed a probe. Even if that is the current link, its connections are replaced if they are
+// silent, because a firewall may have forgotten them, and after a loss of large packets, because TCP may not retransmit those
+// for minutes.
+func (p *path) use(via Peer, d *diagnosis) {
+	if was := p.diagnosis.Load(); via != p.link.Load().via || p.silent() || was.fault == LargePacketLoss && !was.bypassed {
+		p.move(via, d)
 	}
-	_ = conn.Close() // only the handshake was needed
-	return nil
+	p.diagnosis.Store(d)
+}
+
+// probeDirect tests the direct link. The result has no cause if the link works.
+func (p *path) probeDirect() *diagnosis {
+	prompt := func() bool { last := p.pong.Load(); return last.recent() && last.trip <= maxProbeTrip }
+	before, pingedBefore := prompt(), p.pingsUs()
+	next, stalled, err := p.openProbe(p.ctx, Peer{}, p.probeTimeout())
+	if err == nil || errors.Is(err, ErrRejected) { // a rejection has crossed the link too
+		p.setProbe(next)
+		return new(diagnosis)
+	}
+	previous := p.diagnosis.Load()
+	d := &diagnosis{cause: err, fault: previous.fault}
+	if !previous.bypassed || p.silent() { // otherwise the pings have used the tunnel
+		e := evidence{stalled: stalled, largePass: !p.silent() && p.repeatProbe()}
+		e.silent, e.pings = p.silent(), before && prompt()
+		d.fault = e.fault()
+	}
+	d.alive = d.fault != Unreachable || pingedBefore && p.pingsUs()
+	return d
+}
+
+// pingsUs reports whether the server's own pings arrive.
+func (p *path) pingsUs() bool {
+	last := p.pinged.Load()
+	return last != nil && time.Since(*last) < 2*pingInterval+p.trip
+}
+
+// restore returns to the direct link once that has worked for restoreAfter.
+func (p *path) restore() {
+	next, _, err := p.openProbe(p.ctx, Peer{}, p.probeTimeout())
+	next.close()
+	switch {
+	case err != nil:
+		p.directSince = time.Time{}
+	case p.directSince.IsZero():
+		p.directSince = time.Now()
+	case time.Since(p.directSince) >= restoreAfter:
+		p.move(Peer{}, new(diagnosis))
+	}
+}
+
+// move replaces the link and closes the connections of the previous one, unless they work and could not be replaced.
+func (p *path) move(via Peer, d *diagnosis) {
+	old := p.link.Swap(p.newLink(via))
+	p.diagnosis.Store(d)
+	switch {
+	case via != Peer{}:
+		p.mux.log.Warn("cannot reach a server directly: connecting through another", "server", p.to.ID, "through", via.ID, "because", d.describe(p.mux.node, p.to))
+	case !old.direct():
+		p.mux.log.Info("connecting to a server directly again", "server", p.to.ID)
+	}
+	switch {
+	case d.fault != NoNewConnections && p.retired != nil:
+		p.retired.close()
+		p.retired = nil
+	case d.fault == NoNewConnections && p.retired == nil && old.direct():
+		p.retired = old
+	}
+	if old != p.retired {
+		old.close()
+	}
+	p.setProbe(nil)
+	p.heard, p.directSince = time.Now(), time.Time{}
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -152,7 +153,6 @@ func TestPathStaysDirect(t *testing.T) {
 	}{
 		"the far end is a released version":           {[]string{"a"}, func(n *mesh) { n.block("a", "b", true, true) }},
 		"the server in between is a released version": {[]string{"c"}, func(n *mesh) { n.block("a", "b", true, true) }},
-		"open connections deliver data":               {nil, func(n *mesh) { n.block("a", "b", true, false) }},
 		"the server is isolated":                      {nil, func(n *mesh) { n.block("a", "b", true, true); n.block("a", "c", true, true) }},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -169,6 +169,58 @@ func TestPathStaysDirect(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Connections that work are not closed, because it may be impossible to replace them.
+func TestPathWithoutNewConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newMesh(t)
+		established, err := n.dial("b", "a")
+		if err != nil {
+			t.Fatal(err)
+		}
+		n.block("a", "b", true, false)
+		time.Sleep(2 * redialInterval)
+		if conn, err := n.dial("b", "a"); err != nil || !echoes(conn) || !echoes(established) {
+			t.Errorf("a new or an established connection does not work: %v", err)
+		}
+		n.block("a", "c", true, false)
+		time.Sleep(3 * redialInterval)
+		got := n.muxes["c"].Problems()
+		if len(got) != 1 || got[0].What != "the link from server c to server a fails" || !strings.HasPrefix(got[0].Why, "new connections") || got[0].Failing {
+			t.Errorf("problems: %v", got)
+		}
+		if !echoes(established) {
+			t.Error("the established connection was closed when the tunnel failed")
+		}
+	})
+}
+
+func TestEvidence(t *testing.T) {
+	for e, want := range map[evidence]Fault{
+		{silent: true}:                Unreachable,
+		{silent: true, stalled: true}: Unreachable, // a paused server accepts connections
+		{stalled: true}:               NoFault,     // a congested link
+		{pings: true}:                 NoNewConnections,
+		{pings: true, stalled: true, largePass: true}: NoNewConnections, // a server that has no file descriptors left
+		{pings: true, stalled: true}:                  LargePacketLoss,
+	} {
+		if got := e.fault(); got != want {
+			t.Errorf("%+v: fault %d, want %d", e, got, want)
+		}
+	}
+}
+
+// Version 0.2.0 echoes every byte of a ping connection.
+func TestPathToServerThatOnlyEchoes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newMesh(t, "a")
+		n.muxes["a"].Handle(Route{Kind: KindPing}, "a", func(conn net.Conn, _ string) { go func() { _, _ = io.Copy(conn, conn) }() })
+		time.Sleep(3 * unsupportedFor)
+		if link, problems := n.muxes["b"].Endpoint("default").Link("a"), n.muxes["b"].Problems(); link != (Link{}) || len(problems) > 0 {
+			t.Errorf("link %+v, problems %v", link, problems)
+		}
+	})
 }
 
 func TestTunnelTargets(t *testing.T) {

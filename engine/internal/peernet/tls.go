@@ -52,7 +52,7 @@ type authenticated interface {
 // secure performs the TLS handshake on a dialed connection. It closes the connection unless the peer proves to be node
 // before ctx is done, and to have a role that may accept the kind.
 func secure(ctx context.Context, raw net.Conn, s Security, node string, kind Kind) (net.Conn, error) {
-	conn := &securedConn{tls.Client(raw, s.Dial(node)), s}
+	conn := &securedConn{tls.Client(raw, fullRecords(s.Dial(node))), s}
 	err := conn.HandshakeContext(ctx)
 	if err == nil && kind != KindGossip && !conn.MayServe() {
 		err = errClientNode
@@ -62,6 +62,23 @@ func secure(ctx context.Context, raw net.Conn, s Security, node string, kind Kin
 		return nil, err
 	}
 	return conn, nil
+}
+
+// fullRecords returns a copy of a configuration whose connections do not start with small records. Those would pass a link
+// that loses large packets, and so would a probe.
+func fullRecords(c *tls.Config) *tls.Config {
+	if c == nil {
+		return nil
+	}
+	full := c.Clone()
+	full.DynamicRecordSizingDisabled = true
+	if c.GetConfigForClient != nil {
+		full.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			chosen, err := c.GetConfigForClient(hello)
+			return fullRecords(chosen), err
+		}
+	}
+	return full
 }
 
 // VerifyServer checks that the named node is at an address and has a server's certificate. It does nothing without TLS.

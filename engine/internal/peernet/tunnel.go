@@ -71,7 +71,7 @@ type link struct {
 	ctx     context.Context // its cancellation aborts dials and closes the connections
 	close   context.CancelFunc
 	conns   ConnSet
-	reads   atomic.Uint64 // grows while data arrives from the server
+	reads   *atomic.Uint64 // if set, grows while data arrives from the server
 }
 
 // newLink returns a link that lasts until it is closed or ctx is done.
@@ -87,10 +87,10 @@ func (l *link) direct() bool { return l.via == Peer{} }
 // connect returns a connection to the server's port, before any handshake. It is a connectFunc.
 func (l *link) connect(ctx context.Context, address string) (net.Conn, error) {
 	conn, err := l.open(ctx, address)
-	if err != nil {
-		return nil, err
+	if err != nil || l.reads == nil {
+		return conn, err
 	}
-	return &countedConn{conn, &l.reads}, nil
+	return &countedConn{conn, l.reads}, nil
 }
 
 func (l *link) open(ctx context.Context, address string) (net.Conn, error) {

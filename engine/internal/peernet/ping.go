@@ -1,0 +1,135 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package peernet
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"time"
+)
+
+// On a connection of KindPing the caller sends one byte at a time:
+//
+//	request     response
+//	askReport   one byte: a report
+//	askLarge    largeFollows and largeBytes of padding. The caller then sends as much padding, and receives one byte
+//	any other   the same byte
+//
+// Version 0.2.0 echoes every byte, which tells the caller that it supports neither request.
+const (
+	askReport    = 1
+	askLarge     = 2
+	largeFollows = 3
+	// largeBytes fills a jumbo frame, so that the largest packet that either end sends has to pass.
+	largeBytes = 9 << 10
+)
+
+// A report is what a server states about its own paths in the response to a ping.
+type report byte
+
+const (
+	reportValid     report = 0x80 // distinguishes a report from an echo
+	reportNoPath    report = 0x01 // it has no working path to the caller
+	reportConnected report = 0x02 // it has working paths to a majority of the voters
+)
+
+func (r report) has(flag report) bool { return r&reportValid != 0 && r&flag != 0 }
+
+const (
+	pingInterval = 500 * time.Millisecond
+	// pingTimeout is how long a ping connection may be silent before it is replaced.
+	pingTimeout = 10 * time.Second
+	// unsupportedFor is how long a server that rejects pings is left alone. It may be upgraded meanwhile.
+	unsupportedFor = 10 * time.Second
+)
+
+// servePing responds to pings until the connection closes.
+func (m *Mux) servePing(conn net.Conn, from string) {
+	defer func() { _ = conn.Close() }() // the caller reconnects
+	defer context.AfterFunc(m.ctx, func() { _ = conn.Close() })()
+	for b := make([]byte, 1); conn.SetDeadline(time.Now().Add(pingTimeout)) == nil; {
+		if _, err := io.ReadFull(conn, b); err != nil {
+			return
+		}
+		switch b[0] {
+		case askReport:
+			b[0] = byte(m.reportTo(from))
+		case askLarge:
+			large := make([]byte, 1+largeBytes)
+			large[0] = largeFollows
+			if _, err := conn.Write(large); err != nil {
+				return
+			}
+			if _, err := io.ReadFull(conn, large[1:]); err != nil {
+				return
+			}
+		}
+		if _, err := conn.Write(b); err != nil {
+			return
+		}
+	}
+}
+
+// exchange sends a request and returns the first byte of the response.
+func exchange(conn net.Conn, request []byte) (byte, error) {
+	if _, err := conn.Write(request); err != nil {
+		return 0, err
+	}
+	var b [1]byte
+	_, err := io.ReadFull(conn, b[:])
+	return b[0], err
+}
+
+// exchangeLarge passes a large packet in each direction, if the server supports that.
+func exchangeLarge(conn net.Conn) error {
+	if first, err := exchange(conn, []byte{askLarge}); err != nil || first != largeFollows {
+		return err
+	}
+	padding := make([]byte, largeBytes)
+	if _, err := io.ReadFull(conn, padding); err != nil {
+		return err
+	}
+	_, err := exchange(conn, padding)
+	return err
+}
+
+// ping keeps small packets arriving over the current link, for as long as that works.
+func (p *path) ping() {
+	for pause := time.Duration(0); p.sleep(pause); {
+		conn, err := p.mux.dial(p.ctx, p.link.Load().connect, p.to, Route{Kind: KindPing})
+		p.unsupported.Store(errors.Is(err, ErrRejected))
+		if pause = pingInterval; p.unsupported.Load() {
+			pause = unsupportedFor
+		}
+		if err == nil {
+			p.echo(conn)
+		}
+	}
+}
+
+// A pong is the latest response to a ping.
+type pong struct {
+	at     time.Time
+	trip   time.Duration
+	report report
+}
+
+// recent reports whether the server still responds to pings.
+func (p *pong) recent() bool { return p != nil && time.Since(p.at) < suspectAfter+p.trip }
+
+// echo pings until the connection fails, and closes it.
+func (p *path) echo(conn net.Conn) {
+	defer func() { _ = conn.Close() }() // it has failed
+	defer p.pong.Store(nil)
+	for pause := time.Duration(0); p.sleep(pause) && conn.SetDeadline(time.Now().Add(pingTimeout)) == nil; pause = pingInterval {
+		sent := time.Now()
+		b, err := exchange(conn, []byte{askReport})
+		if err != nil {
+			return
+		}
+		p.pong.Store(&pong{at: time.Now(), trip: time.Since(sent), report: report(b)})
+	}
+}

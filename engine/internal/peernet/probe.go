@@ -1,0 +1,91 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package peernet
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"time"
+)
+
+const (
+	// minProbeTimeout is the least time that a probe gets. On a slow network it gets probeTrips round trips.
+	minProbeTimeout = time.Second
+	probeTrips      = 10
+	// maxProbeTrip is the round trip above which a failed probe proves nothing, because a handshake may time out.
+	maxProbeTrip = HandshakeTimeout / 4
+)
+
+// A probe is a connection that tests whether a way to a server carries large packets. It has its own link, so that it can
+// be closed alone, and so that its traffic does not hide the silence of the other connections.
+type probe struct {
+	link *link
+	conn net.Conn
+}
+
+// openProbe connects to the path's server and exchanges large packets, through via or, if that is zero, directly. The probe
+// lasts until it is closed or ctx is done. stalled means that the server accepted the connection and the time ran out.
+func (p *path) openProbe(ctx context.Context, via Peer, timeout time.Duration) (_ *probe, stalled bool, err error) {
+	b := &probe{link: p.mux.newLink(ctx, p.to, via)}
+	connected := false
+	timer := time.AfterFunc(timeout, b.link.close)
+	b.conn, err = p.mux.dial(b.link.ctx, func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := b.link.connect(ctx, address)
+		connected = err == nil
+		return conn, err
+	}, p.to, Route{Kind: KindPing})
+	if err == nil {
+		err = exchangeLarge(b.conn)
+	}
+	if !timer.Stop() {
+		err = context.DeadlineExceeded
+	}
+	if err != nil {
+		b.close()
+		var late interface{ Timeout() bool }
+		return nil, connected && errors.As(err, &late) && late.Timeout(), err
+	}
+	return b, false, nil
+}
+
+// repeat exchanges large packets again, and reports whether they passed in time.
+func (b *probe) repeat(timeout time.Duration) bool {
+	timer := time.AfterFunc(timeout, b.link.close)
+	err := exchangeLarge(b.conn)
+	return timer.Stop() && err == nil
+}
+
+func (b *probe) close() {
+	if b != nil {
+		b.link.close()
+	}
+}
+
+// probeTimeout returns how long a probe of the direct link, or of the current one, may take.
+func (p *path) probeTimeout() time.Duration {
+	if last := p.pong.Load(); last != nil {
+		p.trip = min(last.trip, maxProbeTrip)
+	}
+	return max(minProbeTimeout, probeTrips*p.trip)
+}
+
+// findTunnel returns the server through which this path's server responds first, or zero if there is none.
+func (p *path) findTunnel(ctx context.Context) (first Peer) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var found sync.Once
+	var probes sync.WaitGroup
+	for _, via := range p.mux.othersThan(p.to.ID) {
+		probes.Go(func() {
+			if _, _, err := p.openProbe(ctx, via, 2*HandshakeTimeout); err == nil {
+				found.Do(func() { first = via })
+				cancel()
+			}
+		})
+	}
+	probes.Wait()
+	return first
+}
