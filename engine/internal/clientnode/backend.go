@@ -56,7 +56,7 @@ func (c *Client) Stores() api.NodeStores {
 		ConfigHash: c.cfg.ConfigHash, Stores: []api.Store{}, Problems: append(c.front.Problems(time.Now()), c.access.problems()...),
 	}
 	out.LoadBalancer = c.front.BalancerStatus()
-	out.Problems = slices.Concat(out.Problems, c.nameProblems(), c.services.Problems())
+	out.Problems = slices.Concat(out.Problems, c.nameProblems(), c.services.Problems(), c.servers.Problems(c.cfg.Node))
 	if c.cfg.RunningConfig != nil {
 		out.Config = c.cfg.RunningConfig()
 	}

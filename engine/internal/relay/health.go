@@ -22,7 +22,7 @@ type health int
 const (
 	down       health = iota
 	leaderless        // it can serve stale reads
-	notReady          // it is starting, lagging, draining or diverged, or another partition has no leader
+	notReady          // it is starting, lagging, draining or diverged, another partition has no leader, or requests do not reach it
 	ready
 )
 
@@ -48,6 +48,9 @@ type probe struct {
 
 	suspect   bool // a request has failed since the last probe
 	responded bool // a request was served since the probe in flight started
+
+	tested  time.Time // when the path of requests was last tested (path.go)
+	pathErr error     // why it fails, or nil
 }
 
 // preference is the health by which servers are chosen. A failed request does not affect the others in flight.
@@ -149,14 +152,32 @@ func (r *Relay) markResponded(server string) {
 }
 
 func (r *Relay) refresh(server string, p *probe) {
+	start := time.Now()
 	h := r.check(r.Context, server)
+	prompt := time.Since(start) < probeTimeout/4 // otherwise a failed test would say nothing about the path
+	r.mu.Lock()
+	last := *p
+	r.mu.Unlock()
+	tested, pathErr := last.tested, last.pathErr
+	switch {
+	case h != ready:
+		tested, pathErr = time.Time{}, nil
+	case r.Probes != nil && prompt && (last.suspect || pathErr != nil || time.Since(tested) >= pathInterval):
+		tested, pathErr = time.Now(), r.testPath(server, pathErr)
+	}
 	r.mu.Lock()
 	was := p.health
+	if p.responded && !errors.Is(pathErr, errLargePackets) {
+		pathErr = nil // requests do arrive
+	}
+	if pathErr != nil {
+		h = notReady
+	}
 	if h == down && p.responded {
 		h = was // an overloaded server drops connections, and moving all its requests would overload the next one
 	}
 	close(p.running)
-	*p = probe{health: h, at: time.Now()}
+	*p = probe{health: h, at: time.Now(), tested: tested, pathErr: pathErr}
 	r.mu.Unlock()
 	if h != was {
 		r.Logger.Debug("server health changed", "server", server, "health", h)
@@ -196,11 +217,15 @@ type statusError int
 // Error implements error.
 func (s statusError) Error() string { return fmt.Sprintf("status %d", int(s)) }
 
+func (r *Relay) newProbe(ctx context.Context, server, path string) (*http.Request, error) {
+	return http.NewRequestWithContext(ctx, http.MethodGet, cmp.Or(r.Scheme, "http")+"://"+server+path, http.NoBody)
+}
+
 // get sends a request without a token to one server, and decodes the response into out unless that is nil.
 func (r *Relay) get(ctx context.Context, server, path string, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, cmp.Or(r.Scheme, "http")+"://"+server+path, http.NoBody)
+	req, err := r.newProbe(ctx, server, path)
 	if err != nil {
 		return err
 	}

@@ -27,9 +27,10 @@ type Members struct {
 	// Gossiped returns the node names, by address, of the live nodes that claim to be servers.
 	Gossiped func() map[string]string
 
-	list  atomic.Pointer[[]string]
-	ready atomic.Bool
-	names map[string]string // of the members, by address; used by Run only
+	list    atomic.Pointer[[]string]
+	ready   atomic.Bool
+	reached atomic.Bool       // some member responded at the last check
+	names   map[string]string // of the members, by address; used by Run only
 }
 
 // List returns the members' addresses.
@@ -50,6 +51,7 @@ func (m *Members) Run(ctx context.Context) {
 		m.learnNames()
 		server, h := m.Relay.choose(ctx, nil)
 		m.ready.Store(h == ready)
+		m.reached.Store(h != down)
 		if h == ready {
 			if time.Since(read) >= membersInterval {
 				if peers := m.peers(ctx, server); len(peers) > 0 {

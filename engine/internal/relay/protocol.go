@@ -22,6 +22,8 @@ const (
 	resultHeader = "Holdfast-Result"
 	// callerHeader has the address and the certificate's name of the application that sent a request, as a URL query.
 	callerHeader = "Holdfast-Caller"
+	// paddingHeader makes a request and its response large.
+	paddingHeader = "Holdfast-Padding"
 	// notReadyHeader is httpapi.NotReadyHeader: the attempt had no effect.
 	notReadyHeader = "Holdfast-Not-Ready"
 	// setupHeader is api.SetupHeader: no server accepts clients yet, so a retry is futile.
@@ -49,8 +51,11 @@ type (
 	accepted    struct{ request, response http.Header }
 )
 
-// Accept prepares a request from an authenticated client node for CallerOf, Retried, Secret and SetFinal.
+// Accept prepares a request from an authenticated client node for CallerOf, Retried, Secret and SetFinal. It returns padding.
 func Accept(w http.ResponseWriter, r *http.Request) *http.Request {
+	if padding, ok := r.Header[paddingHeader]; ok {
+		w.Header()[paddingHeader] = padding
+	}
 	return r.WithContext(context.WithValue(r.Context(), acceptedKey{}, accepted{r.Header, w.Header()}))
 }
 

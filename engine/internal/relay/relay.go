@@ -39,6 +39,7 @@ type Relay struct {
 	Transport http.RoundTripper
 	Scheme    string
 	// Probes, if set, replaces Transport for probes, so that they do not wait for a connection behind a burst of requests.
+	// The connections of Transport are then tested separately (path.go).
 	Probes http.RoundTripper
 	// Window is how long a request waits for a server that can serve it.
 	Window time.Duration
