@@ -28,6 +28,9 @@ func (n *Node) findings(groups []group, now time.Time) []Finding {
 		}
 		all = slices.Concat(all, Disks(n.Report, now), integrity(n.Report), reported(n.Report), overdueBackup(n, now))
 	}
+	if n.Role == Client {
+		all = n.clientLinks(all, groups)
+	}
 	for _, f := range n.Host {
 		repeated := slices.ContainsFunc(all, func(own Finding) bool { return own.Summary == f.Summary }) ||
 			n.Report != nil && slices.ContainsFunc(n.Report.Problems, func(p api.Problem) bool { return p.What == f.Summary })
@@ -39,6 +42,16 @@ func (n *Node) findings(groups []group, now time.Time) []Finding {
 		all[i].Node, all[i].Role = n.Name, n.Role
 	}
 	return all
+}
+
+// clientLinks omits a client's findings about its links if another finding explains them. A client that has just started
+// has them too.
+func (n *Node) clientLinks(all []Finding, groups []group) []Finding {
+	explained := n.Leaderless || slices.ContainsFunc(groups, func(g group) bool { return g.leader == "" })
+	for i := range all {
+		all[i].Transient = all[i].Transient || all[i].Kind == LinkFailed
+	}
+	return slices.DeleteFunc(all, func(f Finding) bool { return explained && f.Kind == LinkFailed })
 }
 
 // process reports an engine that is not known to run.
@@ -107,7 +120,7 @@ func reported(r *api.NodeStores) (all []Finding) {
 		switch {
 		case p.Failing, f.Kind == Diverged:
 			f.Severity = Critical
-		case f.Kind == Placement:
+		case f.Kind == Placement, f.Kind == NotLocked:
 			f.Severity = Notice
 		}
 		all = append(all, f)

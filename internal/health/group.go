@@ -20,6 +20,7 @@ const electionTime = 10 * time.Second
 type group struct {
 	name, leader string
 	term, commit uint64 // the leader's term, and the highest commit index
+	noProgress   string // why the leader cannot commit, or the empty string
 }
 
 // groupsOf returns the reported partitions in the order of their names.
@@ -34,7 +35,10 @@ func groupsOf(nodes []Node) []group {
 				leader = nodes[i].Name
 			}
 			if leader != "" && (g.leader == "" || p.Term > g.term) && mayLead(nodes, leader, p.Name) {
-				g.leader, g.term = leader, p.Term
+				g.leader, g.term, g.noProgress = leader, p.Term, ""
+			}
+			if g.leader == nodes[i].Name && p.Term == g.term {
+				g.noProgress = p.NoProgress
 			}
 			byName[p.Name] = g
 		}
@@ -53,8 +57,19 @@ func mayLead(nodes []Node, name, partition string) bool {
 	return p.State == "Leader"
 }
 
-// findings reports a missing leader, unless every server has a more specific reason, such as a pending bootstrap.
+// commits reports whether the group has a leader that is not known to be unable to commit.
+func (g group) commits() bool { return g.leader != "" && g.noProgress == "" }
+
+// findings reports a leader that cannot commit. It reports a missing leader unless every server has a more specific reason,
+// such as a pending bootstrap.
 func (g group) findings(nodes []Node) []Finding {
+	if g.noProgress != "" {
+		return []Finding{{
+			Kind: NoProgress, Severity: Critical, Partition: g.name, Detail: g.noProgress,
+			Summary: fmt.Sprintf("%s, the leader of partition %s, cannot commit writes", g.leader, g.name),
+			Remedy:  "Check the servers' disks, and the network between them. Leadership moves automatically if another server can commit.",
+		}}
+	}
 	if g.leader != "" {
 		return nil
 	}
@@ -128,6 +143,10 @@ func (g group) member(n *Node) []Finding {
 		f.Kind, f.Transient = Lagging, true
 		f.Summary, f.Detail = "the server lags in partition "+g.name, fmt.Sprintf("it is %d entries behind", g.commit-p.AppliedIndex)
 		f.Remedy = "If it does not catch up, check its disk, CPU and network."
+	case p.NotReady != "" && g.commits():
+		f.Kind, f.Transient, f.Detail = NotServing, true, p.NotReady
+		f.Summary = "the server is not ready in partition " + g.name
+		f.Remedy = "If this lasts, check its disk, and its network link to the leader."
 	default:
 		return nil
 	}

@@ -21,9 +21,12 @@ type Follower struct {
 	Index  uint64
 	// Diverged is true if its data differs from the leader's.
 	Diverged bool
+	// Blocking is true if it lacks entries that the leader has long been unable to commit. The commit index then stands
+	// still, so the distance to it means nothing.
+	Blocking bool
 }
 
 // Healthy reports whether the leader can rely on the server for its quorum.
 func (f Follower) Healthy(commit uint64, maxSilence time.Duration) bool {
-	return f.Silent <= maxSilence && CaughtUp(f.Index, commit) && !f.Diverged
+	return f.Silent <= maxSilence && CaughtUp(f.Index, commit) && !f.Diverged && !f.Blocking
 }

@@ -18,7 +18,7 @@ type Status string
 const (
 	Healthy     Status = "healthy"      // there is no finding above Notice
 	Degraded    Status = "degraded"     // every partition has a leader, and something needs attention
-	Unavailable Status = "unavailable"  // a partition has no leader
+	Unavailable Status = "unavailable"  // a partition has no leader, or one that cannot commit
 	NotObserved Status = "not_observed" // too little was observed to know whether there is a leader
 )
 
@@ -29,7 +29,7 @@ type Verdict struct {
 	Leaders map[string]string `json:"-"`
 	// FailureTolerance is how many more voters can fail before a partition loses its quorum.
 	FailureTolerance int `json:"failure_tolerance"`
-	// Ready names the nodes that run, are full members, and know the leader of every partition.
+	// Ready names the nodes that run, are full members, and know the leader of every partition, which can commit.
 	Ready []string `json:"-"`
 	// Findings are ordered by urgency.
 	Findings []Finding `json:"findings"`
@@ -50,7 +50,7 @@ func Judge(nodes []Node, now time.Time) Verdict {
 		n := &nodes[i]
 		own := n.findings(groups, now)
 		v.Findings = append(v.Findings, own...)
-		if !slices.ContainsFunc(own, Finding.NotReady) && n.knowsLeaders(v.Leaders) {
+		if !slices.ContainsFunc(own, Finding.NotReady) && n.knowsLeaders(v.Leaders) && !slices.ContainsFunc(groups, func(g group) bool { return g.noProgress != "" }) {
 			v.Ready = append(v.Ready, n.Name)
 		}
 	}
@@ -87,7 +87,7 @@ func (v Verdict) status(nodes []Node, groups []group) Status {
 	switch {
 	case len(groups) == 0 && !observed(nodes):
 		return NotObserved
-	case len(groups) == 0, slices.ContainsFunc(groups, func(g group) bool { return g.leader == "" }):
+	case len(groups) == 0, slices.ContainsFunc(groups, func(g group) bool { return !g.commits() }):
 		return Unavailable
 	case slices.ContainsFunc(v.Findings, func(f Finding) bool { return f.Severity != Notice }):
 		return Degraded
@@ -96,7 +96,7 @@ func (v Verdict) status(nodes []Node, groups []group) Status {
 }
 
 func (v Verdict) tolerance(nodes []Node, g group) int {
-	if g.leader == "" {
+	if !g.commits() {
 		return 0
 	}
 	voters, healthy := 0, 0

@@ -65,6 +65,37 @@ func (c cluster) failOver(name string, ago, hung time.Duration) {
 	log.Active, log.HungNS, log.LastSwitch = api.Secondary, int64(hung), &api.Switch{At: noon.Add(-ago), Reason: "late"}
 }
 
+func TestProgress(t *testing.T) {
+	link := api.Problem{Kind: string(LinkFailed), What: "a link fails", Failing: true}
+	for name, tc := range map[string]struct {
+		fault func(cluster)
+		want  string
+	}{
+		"the leader commits nothing": {func(c cluster) {
+			c.partition("a", 0).NoProgress, c.partition("a", 0).NotReady, c.partition("b", 0).NotReady = "why", "why", "why"
+		}, "unavailable, tolerance 0, ready []: no_progress@"},
+		"a deposed leader commits nothing": {func(c cluster) {
+			*c.partition("c", 0) = api.Partition{Name: "default", State: "Leader", Term: 3, NoProgress: "why"}
+		}, "degraded, tolerance 0, ready [a b n x]: cut_off@c"},
+		"a follower cannot forward": {func(c cluster) { c.partition("b", 1).NotReady = "why" }, "degraded, tolerance 0, ready [a c n x]: not_ready@b"},
+		"a client's link fails":     {func(c cluster) { c["x"].Report.Problems = []api.Problem{link} }, "degraded, tolerance 1, ready [a b c n x]: link_failed@x"},
+		"a client without a leader": {func(c cluster) {
+			c["x"].Report.Problems, c["x"].Leaderless = []api.Problem{link}, true
+		}, "degraded, tolerance 1, ready [a b c n]: cut_off@x"},
+	} {
+		c := newCluster()
+		tc.fault(c)
+		v := c.judge()
+		got := fmt.Sprintf("%s, tolerance %d, ready %v:", v.Status, v.FailureTolerance, v.Ready)
+		for _, f := range v.Findings {
+			got += fmt.Sprintf(" %s@%s", f.Kind, f.Node)
+		}
+		if got != tc.want {
+			t.Errorf("%s:\n got %s\nwant %s", name, got, tc.want)
+		}
+	}
+}
+
 func (c cluster) judge() Verdict {
 	var nodes []Node
 	for _, name := range names {

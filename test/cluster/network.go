@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -102,6 +103,17 @@ func (n *network) loseAnswer(node string) {
 	n.deaf[node] = true
 }
 
+// silenceForwarding discards from now on what a node writes to its established connections for forwarding.
+func (n *network) silenceForwarding(node string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for c := range n.conns {
+		if c.node == node && c.forwards.Load() {
+			c.silent.Store(true)
+		}
+	}
+}
+
 // isDeaf tells whether the answer is yet to be lost.
 func (n *network) isDeaf(node string) bool {
 	n.mu.Lock()
@@ -151,23 +163,34 @@ type conn struct {
 	// first is what was written first: a preamble, whose sixth byte tells
 	// raft's connections from those for forwarding. Written before any read.
 	first []byte
+	// applying is set if the last frame was more than a probe.
+	applying         atomic.Bool
+	forwards, silent atomic.Bool // see silenceForwarding
 }
 
 const (
 	kindForward = 2
 	kindHello   = 3
+	// maxProbeFrame is more than the frame of a forwarding probe, and less than that of any write.
+	maxProbeFrame = 16
 )
 
 // Write implements net.Conn.
 func (c *conn) Write(b []byte) (int, error) {
 	if c.first == nil {
 		c.first = bytes.Clone(b[:min(len(b), 6)])
+		c.forwards.Store(len(c.first) == 6 && c.first[5] == kindForward)
 		c.net.mu.Lock()
 		only := c.net.hello[c.pair]
 		c.net.mu.Unlock()
 		if only && len(c.first) == 6 && c.first[5] != kindHello {
 			return 0, errCut
 		}
+	} else {
+		c.applying.Store(len(b) > maxProbeFrame)
+	}
+	if c.silent.Load() {
+		return len(b), nil
 	}
 	return c.Conn.Write(b)
 }
@@ -175,7 +198,7 @@ func (c *conn) Write(b []byte) (int, error) {
 // Read implements net.Conn.
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if n == 0 || len(c.first) < 6 || c.first[5] != kindForward {
+	if n == 0 || len(c.first) < 6 || c.first[5] != kindForward || !c.applying.Load() {
 		return n, err
 	}
 	c.net.mu.Lock()

@@ -10,6 +10,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -28,6 +29,7 @@ type Link struct {
 	wake  chan struct{} // Send → Run; depth 1; never closed
 	// pages has one element per page in flight, except first pages; depth maxPagesInFlight; never closed.
 	pages chan struct{}
+	reads atomic.Uint64 // grows while data arrives
 
 	mu struct {
 		sync.Mutex
@@ -220,7 +222,7 @@ func (l *Link) close() {
 
 // read dispatches replies until the connection breaks.
 func (l *Link) read(from *outbox) error {
-	r := bufio.NewReaderSize(from.conn, 64<<10)
+	r := bufio.NewReaderSize(countedReader{from.conn, &l.reads}, 64<<10)
 	var buf []byte
 	for {
 		var err error

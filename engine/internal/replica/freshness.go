@@ -36,6 +36,8 @@ type freshness struct {
 	contact  *readiness.Contact
 	current  *readiness.Contact // like contact, but a follower counts only appends whose commit index it has applied
 
+	forwarding atomic.Pointer[forwarding] // nil before the first leader other than this server
+
 	startedEmpty atomic.Bool // there was no log
 
 	// What the log entries after the snapshot may do, as found at the start.
@@ -142,6 +144,8 @@ func (r *Replica) publishSettings() {
 func (r *Replica) watchContact() {
 	tick := time.NewTicker(contactInterval)
 	defer tick.Stop()
+	r.Spawn(r.watchForwarding)
+	r.Spawn(r.watchLinks)
 	var lag readiness.Lag
 	for previous := new(View); r.inService() == nil; {
 		v := r.view.Load()
@@ -152,7 +156,7 @@ func (r *Replica) watchContact() {
 			at = time.Now()
 		case v.Self:
 			at = r.trans.LeaseStart(v.Term)
-		case !r.stalled(): // heartbeats arrive even while no entry can be stored
+		default:
 			at = r.raft.LastContact()
 		}
 		r.fresh.contact.Update(at)

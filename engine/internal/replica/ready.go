@@ -22,15 +22,33 @@ func (r *Replica) Ready() error {
 	if err := r.inService(); err != nil {
 		return err
 	}
+	v := r.view.Load()
 	switch {
-	case r.view.Load().Addr == "" || time.Since(r.fresh.contact.Last()) > 2*(r.opts.Timing.HeartbeatTimeout+contactInterval):
-		return fmt.Errorf("%w: partition %q has no leader, or cannot store its entries", contract.ErrNotReady, r.name)
+	case v.Addr == "" || time.Since(r.fresh.contact.Last()) > r.contactTimeout():
+		return fmt.Errorf("%w: partition %q has no leader", contract.ErrNotReady, r.name)
 	case !r.fresh.caughtUp.Load():
 		return r.errCatchingUp()
-	case r.trans.Leader().Commit > r.running.Applied()+maxReadyLag, time.Since(r.fresh.current.Last()) >= r.leaderLossTimeout():
+	}
+	if err := r.cannotWrite(v); err != nil {
+		return fmt.Errorf("%w: partition %q: %w", contract.ErrNotReady, r.name, err)
+	}
+	if r.trans.Leader().Commit > r.running.Applied()+maxReadyLag || time.Since(r.fresh.current.Last()) >= r.leaderLossTimeout() {
 		return fmt.Errorf("%w: partition %q lags behind its leader", contract.ErrNotReady, r.name)
 	}
 	return nil
+}
+
+// contactTimeout is how long a ready server may go without contact with its leader.
+func (r *Replica) contactTimeout() time.Duration {
+	return 2 * (r.opts.Timing.HeartbeatTimeout + contactInterval)
+}
+
+// cannotWrite returns why a write through this server would fail although there is a leader, or nil.
+func (r *Replica) cannotWrite(v *View) error {
+	if v.Self {
+		return r.cannotCommit()
+	}
+	return r.cannotForward(v)
 }
 
 // serving returns nil if the replica may serve a request for data. Requests other than stale reads go to the

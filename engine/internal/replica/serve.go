@@ -26,6 +26,10 @@ func (r *Replica) Serve(kind forward.Kind, body []byte, to forward.Sink) {
 		r.write(body, to)
 		return
 	}
+	if forward.IsProbe(body) {
+		to.Send(forward.ProbeReply(r.cannotCommit()))
+		return
+	}
 	q, tail, err := forward.DecodeRead(body)
 	switch {
 	case err != nil:

@@ -5,6 +5,7 @@ package replica
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/hashicorp/raft"
 
@@ -62,6 +63,14 @@ func (r *Replica) Report() api.Partition {
 	}
 	if !view.Self && r.raft.LastContact().IsZero() {
 		s.LastContactMS = -1
+	}
+	if err := r.Ready(); err != nil {
+		s.NotReady = strings.TrimPrefix(err.Error(), contract.ErrNotReady.Error()+": ")
+	}
+	if view.Self {
+		if err := r.cannotCommit(); err != nil {
+			s.NoProgress = err.Error()
+		}
 	}
 	if err := r.failure.Load(); err != nil {
 		s.Error = (*err).Error()

@@ -1,0 +1,261 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+)
+
+// The times after the start of a fault from which readiness implies that a write succeeds.
+const serverBound, clientBound = 10 * time.Second, 15 * time.Second
+
+// A site is the servers a, b and c and the client node x on separate machines, with TLS, default-deny ACLs and the default
+// timing. a leads.
+type site struct {
+	*Cluster
+	cluster atomic.Pointer[Cluster] // the same, for the nodes that dial before New returns
+	links   *virtual.Network
+	x       *node.Client
+	closed  sync.Map // virtual.Way → bool: new connections time out
+}
+
+type sitePort struct {
+	*virtual.Port
+	site *site
+	name string
+}
+
+var siteIPs = map[string]string{"a": "10.0.0.1", "b": "10.0.0.2", "c": "10.0.0.3", "x": "10.0.0.4"}
+
+// Dial implements node.Network.
+func (p sitePort) Dial(ctx context.Context, address string) (net.Conn, error) {
+	c := p.site.cluster.Load()
+	if c == nil {
+		return nil, errors.New("the cluster is starting")
+	}
+	c.net.mu.Lock()
+	to := c.net.names[address]
+	c.net.mu.Unlock()
+	if _, closed := p.site.closed.Load(virtual.Way{From: p.name, To: to}); closed {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	_, port, _ := net.SplitHostPort(address) // an invalid address is refused
+	return p.Port.Dial(ctx, net.JoinHostPort(siteIPs[to], port))
+}
+
+func newSite(t *testing.T) *site {
+	t.Helper()
+	s, issue := &site{links: virtual.NewNetwork(virtual.LocalHop, siteIPs)}, ownCA(t)
+	s.Cluster = New(t, Options{ID: clusterID, Configure: func(cfg *node.Config) {
+		if secured(issue)(cfg); cfg.Node != "" {
+			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+			cfg.Network, cfg.Timing = sitePort{s.links.Attach(cfg.Node), s, cfg.Node}, node.Timing{}
+		}
+	}})
+	s.cluster.Store(s.Cluster)
+	(&wan{Cluster: s.Cluster}).lead("a")
+	s.awaitResponse(s.Node("a"), "/v1/acl/token/self?token=root", "global-management")
+	s.x = s.clientOn(sitePort{s.links.Attach("x"), s, "x"}, "x", "a", func(cfg *node.Config) { cfg.Security = issue(clientNodeRole, "x") })
+	s.awaitHealthy()
+	s.expectResponse(s.x, "PUT /v1/kv/k", "v", http.StatusForbidden, "")
+	time.Sleep(2 * time.Second) // the leader registers the nodes
+	return s
+}
+
+func (s *site) api(name string) interface{ HTTPAddr() string } {
+	if name == "x" {
+		return s.x
+	}
+	return s.Node(name)
+}
+
+// verdict judges the servers and the given client nodes, as holdfast status does.
+func (c *Cluster) verdict(clients ...*node.Client) health.Verdict {
+	var nodes []health.Node
+	add := func(role health.Role, report api.NodeStores) {
+		nodes = append(nodes, health.Node{Name: report.Node, Role: role, Engine: health.Running, Report: &report})
+	}
+	for _, name := range c.Names() {
+		add(health.Voter, c.Node(name).Stores())
+	}
+	for _, client := range clients {
+		add(health.Client, client.Stores())
+	}
+	return health.Judge(nodes, time.Now())
+}
+
+// ready returns the names of the nodes whose readiness check passes.
+func (s *site) ready() (names string) {
+	for _, name := range []string{"a", "b", "c", "x"} {
+		if status, _ := s.ask(s.api(name), http.MethodGet, "/_status/ready", ""); status == http.StatusOK {
+			names += name
+		}
+	}
+	return names
+}
+
+func (s *site) awaitHealthy() {
+	s.tb.Helper()
+	Eventually(s.tb, "a healthy cluster", func() error {
+		time.Sleep(200 * time.Millisecond)
+		// The certificates of the tests are short-lived.
+		findings := slices.DeleteFunc(s.verdict(s.x).Findings, func(f health.Finding) bool { return f.Severity == health.Notice || f.Kind == health.Certificate })
+		if ready := s.ready(); len(findings) > 0 || ready != "abcx" {
+			return fmt.Errorf("ready: %s; findings: %v", ready, findings)
+		}
+		return nil
+	})
+}
+
+// ways parses directions such as "ab ac".
+func ways(pairs string) (all []virtual.Way) {
+	for pair := range strings.FieldsSeq(pairs) {
+		all = append(all, virtual.Way{From: pair[:1], To: pair[1:]})
+	}
+	return all
+}
+
+func dropsLarge(size int, pairs string) func(*site) func() {
+	return func(s *site) func() { return s.links.DropLarge(size, ways(pairs)...) }
+}
+
+func firewall(pairs string) func(*site) func() {
+	return func(s *site) func() { return s.links.Firewall(ways(pairs)...) }
+}
+
+func refusesNew(pairs string) func(*site) func() {
+	return func(s *site) func() {
+		for _, w := range ways(pairs) {
+			s.closed.Store(w, true)
+		}
+		return s.closed.Clear
+	}
+}
+
+// The cluster is idle while the fault starts, so only probes can reveal it.
+func TestReadyImpliesWrite(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name    string
+		fault   func(*site) (end func())
+		ready   string
+		moves   bool // leadership
+		finding string
+	}{
+		{"the leader's large packets are lost", dropsLarge(1500, "ab ac"), "bcx", true, "the link from server a to server b fails: large packets"},
+		{"large packets to one follower are lost", dropsLarge(1500, "ab"), "abcx", false, "server b is reachable only through server c: large packets"},
+		{"jumbo frames from one follower are lost", dropsLarge(8500, "ba"), "abcx", false, "server a is reachable only through server c: large packets"},
+		{"all large packets of one follower are lost", dropsLarge(1500, "ba bc"), "acx", false, "large packets between this server and a, the leader, are lost"},
+		{"all large packets between servers are lost", dropsLarge(1500, "ab ac ba bc ca cb"), "", false, "a, the leader of partition default, cannot commit writes"},
+		{"the leader's port is closed", firewall("ba ca xa"), "bcx", true, "the link from server b to server a fails: connections from b"},
+		{"the leader's port is closed to one follower", firewall("ba"), "abcx", false, "server a is reachable only through server c"},
+		{"one follower can connect to no server", firewall("ba bc"), "acx", false, "this server cannot forward requests to a, the leader"},
+		{"the leader's port is closed to new connections", refusesNew("ba ca xa"), "abcx", false, "the link from server b to server a fails: new connections"},
+		{"one follower gets no new connections to the leader", refusesNew("ba"), "abcx", false, "server a is reachable only through server c: new connections"},
+		{"the client node's large packets are lost", dropsLarge(1500, "xa xb xc"), "abc", false, "the link from node x to the server at"},
+		{"large packets to the client node are lost", dropsLarge(1500, "ax bx cx"), "abc", false, "large packets are lost"},
+		{"the client node's large packets reach one server", dropsLarge(1500, "xa xb"), "abcx", false, ""},
+		{"the client node can connect to no server", firewall("xa xb xc"), "abc", false, "the links from node x to all servers fail"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				s := newSite(t)
+				end := tc.fault(s)
+				time.Sleep(serverBound)
+				if got, want := strings.TrimSuffix(s.ready(), "x"), strings.TrimSuffix(tc.ready, "x"); got != want {
+					t.Errorf("the servers %q are ready, want %q", got, want)
+				}
+				time.Sleep(clientBound - serverBound)
+				v := s.verdict(s.x)
+				if got := s.ready(); got != tc.ready || (v.Leaders["default"] != "a") != tc.moves {
+					t.Errorf("%q are ready and %q leads, want %q", got, v.Leaders["default"], tc.ready)
+				}
+				if !strings.Contains(fmt.Sprint(v.Findings), tc.finding) {
+					t.Errorf("no finding contains %q: %v", tc.finding, v.Findings)
+				}
+				for _, name := range tc.ready {
+					s.expectResponse(s.api(string(name)), "PUT /v1/kv/k?token=root", strings.Repeat("v", 64<<10), http.StatusOK, "true")
+				}
+				end()
+				s.awaitHealthy()
+				s.expectResponse(s.api("a"), "PUT /v1/kv/k?token=root", strings.Repeat("v", 64<<10), http.StatusOK, "true")
+			})
+		})
+	}
+}
+
+// A tunnel replaces the link before a write that is already in flight times out.
+func TestLargeWriteTakesTunnel(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		dropsLarge(1500, "ba")(s)
+		s.expectResponse(s.api("b"), "PUT /v1/kv/k?token=root", strings.Repeat("v", 4000), http.StatusOK, "true")
+	})
+}
+
+// Only the connection for forwarding stops delivering, as when a firewall forgets it.
+func TestSilentForwardingConnection(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{})
+		follower := c.Follower("default")
+		c.Put(follower, "k", "1")
+		c.net.silenceForwarding(follower)
+		time.Sleep(4 * time.Second)
+		if err := c.Node(follower).Ready(); err == nil || c.verdict().Status == health.Healthy {
+			t.Errorf("the follower is ready, or the cluster is healthy: %v", err)
+		}
+		c.Put(follower, "k", "2")
+		Eventually(t, "the follower to be ready", c.Node(follower).Ready)
+	})
+}
+
+// Both followers acknowledge heartbeats and no entries, and neither could lead.
+func TestLeaderWithoutProgress(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{})
+		leader := c.Leader("default")
+		c.Put(leader, "k", "1")
+		for _, name := range c.Names() {
+			if name != leader {
+				c.Data(name).Freeze()
+			}
+		}
+		if _, err := c.Node(leader).Apply(t.Context(), "default", kv.Command{Op: kv.OpPut, Key: "k"}); err == nil {
+			t.Fatal("a write succeeded")
+		}
+		for _, name := range c.Names() {
+			if c.Node(name).Ready() == nil {
+				t.Errorf("%s is ready", name)
+			}
+		}
+		if v := c.verdict(); v.Status != health.Unavailable || v.Findings[0].Kind != health.NoProgress || v.FailureTolerance != 0 || len(v.Ready) > 0 {
+			t.Errorf("verdict: %+v", v)
+		}
+		c.Thaw()
+		for _, name := range c.Names() {
+			Eventually(t, name+" to be ready", c.Node(name).Ready)
+		}
+	})
+}
