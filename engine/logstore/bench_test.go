@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	wal "github.com/hashicorp/raft-wal"
+	"go.etcd.io/bbolt"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
@@ -67,7 +69,7 @@ func runArms(b *testing.B, arms []*arm) {
 }
 
 // BenchmarkAppend measures the durable append of one entry by each backend, and
-// by raft-wal as it comes, beside a raw append and fdatasync to a file that was
+// by the libraries as they come, beside a raw append and fdatasync to a file that was
 // written with zeros: /raw is the ratio of the medians.
 func BenchmarkAppend(b *testing.B) {
 	for _, size := range []int{400, 20_000} {
@@ -82,6 +84,7 @@ func BenchmarkAppend(b *testing.B) {
 				{name: "wal", step: storeAppend(openBench(b, dir, logstore.WAL), data)},
 				{name: "stock-wal", step: storeAppend(openStock(b, dir), data)},
 				{name: "boltdb", step: storeAppend(openBench(b, dir, logstore.BoltDB), data)},
+				{name: "stock-boltdb", step: storeAppend(openStockBolt(b, dir), data)},
 			}
 			b.ResetTimer()
 			runArms(b, arms)
@@ -176,6 +179,13 @@ func openBench(b *testing.B, dir string, backend logstore.Backend) logstore.Stor
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = s.Close() })
+	return s
+}
+
+func openStockBolt(b *testing.B, dir string) *raftboltdb.BoltStore {
+	s, err := raftboltdb.New(raftboltdb.Options{Path: filepath.Join(dir, "stock.db"), BoltOptions: &bbolt.Options{FreelistType: bbolt.FreelistMapType}})
+	must(b, err)
+	b.Cleanup(func() { must(b, s.Close()) })
 	return s
 }
 

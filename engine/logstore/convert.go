@@ -57,6 +57,9 @@ func convert(ctx context.Context, dir string, o Options, at func(step string)) (
 		return c, err
 	}
 	to, _ := Parse(string(o.Backend)) // Validate has parsed it
+	if err := checkNotEmptied(dir); err != nil {
+		return c, err
+	}
 	held, err := lock(dir)
 	if err != nil {
 		return c, err
@@ -194,6 +197,7 @@ func copyEntries(ctx context.Context, to, from backendStore, first, last uint64)
 type votes struct {
 	term, lastVote      uint64 // 0: never set
 	candidate, promised string
+	droppedTail         string
 }
 
 // KeyPromised is set where a server promised to begin its log with the others, which is in no entry.
@@ -212,14 +216,15 @@ func readVotes(s raft.StableStore) (v votes, err error) {
 		}
 		return err
 	}
-	var candidate, promised []byte
-	var errs [4]error
+	var candidate, promised, droppedTail []byte
+	var errs [5]error
 	v.term, errs[0] = s.GetUint64(keyTerm)
 	v.lastVote, errs[1] = s.GetUint64(keyLastVote)
 	candidate, errs[2] = s.Get(keyCandidate)
 	promised, errs[3] = s.Get(KeyPromised)
-	v.candidate, v.promised = string(candidate), string(promised)
-	return v, errors.Join(set(errs[0]), set(errs[1]), set(errs[2]), set(errs[3]))
+	droppedTail, errs[4] = s.Get([]byte(walstore.KeyDroppedTail))
+	v.candidate, v.promised, v.droppedTail = string(candidate), string(promised), string(droppedTail)
+	return v, errors.Join(set(errs[0]), set(errs[1]), set(errs[2]), set(errs[3]), set(errs[4]))
 }
 
 func (v votes) write(s raft.StableStore) error {
@@ -235,6 +240,9 @@ func (v votes) write(s raft.StableStore) error {
 	}
 	if v.promised != "" {
 		errs = append(errs, s.Set(KeyPromised, []byte(v.promised)))
+	}
+	if v.droppedTail != "" {
+		errs = append(errs, s.Set([]byte(walstore.KeyDroppedTail), []byte(v.droppedTail)))
 	}
 	return errors.Join(errs...)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/boltstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/walstore"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // Detect says which backend's log lies in dir, one partition's directory. A
@@ -53,7 +54,8 @@ func Detect(dir string) (b Backend, found bool, err error) {
 			return "", false, err
 		}
 		if segment != "" {
-			return "", false, fmt.Errorf("%w: %s has log segments (%s) but no %s; restore the file. This server's vote is in %s: do not move it away while the server is a voter",
+			return "", false, vfs.Corrupt(filepath.Join(walDir, walstore.MetaFileName),
+				"%w: %s has log segments (%s) but no %s; restore the file. This server's vote is in %s: do not move it away while the server is a voter",
 				ErrIncomplete, walDir, segment, walstore.MetaFileName, dir)
 		}
 	}
@@ -70,6 +72,27 @@ func Detect(dir string) (b Backend, found bool, err error) {
 		return WAL, true, nil
 	}
 	return "", false, nil
+}
+
+// checkNotEmptied refuses an empty database where a log was open before, which the lock file shows. The database was
+// complete then, so it has been truncated or zeroed, and a new log would forget votes and entries.
+func checkNotEmptied(dir string) error {
+	exists := func(path string) bool {
+		_, err := os.Stat(path)
+		return err == nil
+	}
+	if !exists(filepath.Join(dir, lockName)) {
+		return nil
+	}
+	if _, found, err := Detect(dir); err != nil || found {
+		return nil //nolint:nilerr // the caller runs Detect under the lock
+	}
+	for _, path := range []string{filepath.Join(dir, boltstore.FileName), filepath.Join(dir, walstore.DirName, walstore.MetaFileName)} {
+		if exists(path) {
+			return vfs.Corrupt(path, "%w: it is empty, but a log was open here before", ErrIncomplete)
+		}
+	}
+	return nil
 }
 
 // emptyLimit is more than either database has written when it holds its first

@@ -25,7 +25,7 @@
 // every file as it is.
 //
 // Not here: the cache of recent entries (raft.NewLogCache, unless
-// raft_logstore.disable_log_cache is set), verification of checksums and the
+// raft_logstore.disable_log_cache is set), comparison with the leader's log and the
 // failover to a side disk are layers above, put there by their users. A Store
 // is opened again after an error by its user, not by itself.
 package logstore

@@ -126,14 +126,14 @@ func readRecord(dir string) (r record, found bool, err error) {
 		return r, false, err
 	}
 	if err := json.Unmarshal(b, &r); err != nil || r.Format != recordFormat {
-		return r, false, fmt.Errorf("%w: %s is not a conversion record: %w", ErrIncomplete, path, errors.Join(err, errors.New("it was written by another application, or is corrupt")))
+		return r, false, vfs.Corrupt(path, "%w: it is not a conversion record: %w", ErrIncomplete, errors.Join(err, errors.New("it was written by another application, or is corrupt")))
 	}
 	if r.Version > recordVersion {
 		return r, false, fmt.Errorf("%s has version %d, but this binary supports %d. %s", path, r.Version, recordVersion, recordNextStep)
 	}
 	for _, b := range []Backend{r.From, r.To} {
 		if _, err := Parse(string(b)); err != nil || b == "" {
-			return r, false, fmt.Errorf("%w: %s specifies an unknown backend: %q", ErrIncomplete, path, b)
+			return r, false, vfs.Corrupt(path, "%w: it specifies an unknown backend: %q", ErrIncomplete, b)
 		}
 	}
 	return r, true, nil

@@ -84,6 +84,9 @@ func Open(dir string, o Options) (s Store, warning string, err error) {
 	if err := (vfs.OS{}).Mkdir(dir); err != nil {
 		return nil, "", fmt.Errorf("opening raft log: %w", err)
 	}
+	if err := checkNotEmptied(dir); err != nil {
+		return nil, "", fmt.Errorf("opening raft log: %w", err)
+	}
 	held, err := lock(dir)
 	if err != nil {
 		return nil, "", fmt.Errorf("opening raft log: %w", err)
@@ -115,7 +118,7 @@ func Open(dir string, o Options) (s Store, warning string, err error) {
 	}
 	b, err := openBackend(dir, effective, o)
 	if errors.Is(err, boltstore.ErrTimeout) {
-		err = fmt.Errorf("%w: a process other than holdfast has %s open: %w", ErrLocked, boltstore.FileName, err)
+		err = fmt.Errorf("%w: a process other than holdfast has %s open: %w", ErrLocked, fileOf(effective), err)
 	}
 	if err != nil {
 		return nil, "", fmt.Errorf("opening raft log %s (%s): %w", dir, effective, err)
@@ -143,6 +146,8 @@ type backendStore interface {
 	raft.StableStore
 	raft.MonotonicLogStore
 	io.Closer
+	Scrubber
+	BatchSetter
 	Err() error
 	Failed() <-chan struct{}
 }
@@ -172,6 +177,17 @@ type store struct {
 
 // Backend implements Store.
 func (s *store) Backend() Backend { return s.backend }
+
+// DroppedTail implements TailReporter. A boltdb log has a record if it was converted from a wal that had one.
+func (s *store) DroppedTail() (DroppedTail, bool) { return walstore.ReadDroppedTail(s) }
+
+// ForgetDroppedTail implements TailReporter.
+func (s *store) ForgetDroppedTail() error {
+	if _, dropped := s.DroppedTail(); !dropped {
+		return nil
+	}
+	return s.Set([]byte(walstore.KeyDroppedTail), nil)
+}
 
 // Close implements Store. The lock goes last, so that whoever gets it finds the
 // files at rest.

@@ -33,7 +33,7 @@ type DroppedTail = walstore.DroppedTail
 //
 // After a crash, a last batch with unwritten sectors is almost always a write that was never acknowledged. It can also be
 // an acknowledged batch of which the disk lost a sector, and the file does not show which. Open removes such a batch
-// and records that durably. The boltdb backend commits atomically and never reports one.
+// and records that durably. The boltdb backend commits atomically and never removes one.
 type TailReporter interface {
 	// DroppedTail returns what was removed since the last ForgetDroppedTail, across restarts. It does no I/O.
 	DroppedTail() (tail DroppedTail, dropped bool)

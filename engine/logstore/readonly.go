@@ -36,12 +36,16 @@ type reader interface {
 	FirstIndex() (uint64, error)
 	LastIndex() (uint64, error)
 	GetLog(index uint64, log *raft.Log) error
+	Scan() (damage []error, torn int64, err error)
 	io.Closer
 }
 
 // OpenReadOnly opens the log in dir, one partition's directory, for reading. It
 // returns ErrNoLog where there is none and ErrLocked while an engine has it open.
 func OpenReadOnly(dir string) (_ *ReadOnly, err error) {
+	if err := checkNotEmptied(dir); err != nil {
+		return nil, fmt.Errorf("opening raft log: %w", err)
+	}
 	b, found, err := Detect(dir)
 	if err != nil {
 		return nil, fmt.Errorf("opening raft log: %w", err)
@@ -55,7 +59,7 @@ func OpenReadOnly(dir string) (_ *ReadOnly, err error) {
 	}
 	r := &ReadOnly{backend: b, lock: held}
 	if b == BoltDB {
-		r.reader, err = boltstore.OpenReadOnly(dir)
+		r.reader, err = boltstore.Inspect(dir)
 	} else {
 		r.reader, err = walstore.OpenReadOnly(filepath.Join(dir, walstore.DirName))
 	}
@@ -95,14 +99,8 @@ func lockShared(dir string) (*os.File, error) {
 // Backend names the implementation.
 func (r *ReadOnly) Backend() Backend { return r.backend }
 
-// Scan checks the log against the checksums that its backend keeps, where it
-// keeps any (wal): see walstore.ReadOnly.Scan.
-func (r *ReadOnly) Scan() (damage []error, torn int64, err error) {
-	if w, ok := r.reader.(*walstore.ReadOnly); ok {
-		return w.Scan()
-	}
-	return nil, 0, nil
-}
+// Scan checks the log against its checksums: see walstore.ReadOnly.Scan.
+func (r *ReadOnly) Scan() (damage []error, torn int64, err error) { return r.reader.Scan() }
 
 // Close implements io.Closer.
 func (r *ReadOnly) Close() error {

@@ -141,7 +141,7 @@ func TestReadOnly(t *testing.T) {
 }
 
 // TestReadOnlyScan: a bit in the middle of a wal is found by the checksums that
-// it was written with; one in the last batch looks like a write cut short.
+// it was written with, and so is one in the last batch.
 func TestReadOnlyScan(t *testing.T) {
 	for _, tc := range []struct {
 		name, mark string
@@ -151,7 +151,7 @@ func TestReadOnlyScan(t *testing.T) {
 	}{
 		{"in a sealed segment", "entry 30 of term 1 ", "fails its checksum and is not the last one", false, 2000},
 		{"in the tail", "entry 1920 of term 2 ", "fails its checksum and is not the last one", false, 2000},
-		{"in the last batch", "entry 1990 of term 2 ", "", true, 1950},
+		{"in the last batch", "entry 1990 of term 2 ", "was written completely", false, 2000},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "default")

@@ -27,10 +27,12 @@ import (
 // touching the disk, until the store is closed and opened again. Reads go on.
 // Err and Failed report it.
 //
+// Corruption: every read is verified. A damaged file is reported as a
+// *vfs.CorruptError, never as raft.ErrLogNotFound.
+//
 // No method has a deadline: while the disk hangs, the call hangs.
 type Store interface {
-	// FirstIndex and LastIndex return 0 for an empty log. They touch no disk on
-	// wal; on boltdb they read a memory-mapped page.
+	// FirstIndex and LastIndex return 0 for an empty log. They touch no disk.
 	//
 	// GetLog returns raft.ErrLogNotFound, unwrapped (raft compares with ==),
 	// below the first and above the last index. Data and Extensions are copies.

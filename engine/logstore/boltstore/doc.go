@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package boltstore keeps a raft log in raft-boltdb: one bbolt file, raft.db,
+// Package boltstore keeps a raft log in raft-boltdb's format: one bbolt file, raft.db,
 // with log entries, votes and terms.
 //
 // An append is a commit of a B+tree: two fdatasyncs and, as the file grows or
@@ -13,6 +13,10 @@
 // crash leaves no file or one that opens. (bbolt makes a file in several
 // steps, and one that is cut short in between does not open again.) A commit is
 // atomic by bbolt's two meta pages.
+//
+// Every entry has a checksum (entry.go), and every commit records which entries exist (runs.go) and a checksum of terms
+// and votes (package boltfile). raft-boltdb ignores all three. Open adds them to whatever raft-boltdb has written
+// (protect.go). Before that, only damage to the structure or the encoding can be detected.
 //
 // The store does not retry and does not reopen itself: after an error it refuses
 // writes (the contract in package logstore says why).

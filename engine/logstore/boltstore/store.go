@@ -4,21 +4,23 @@
 package boltstore
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"time"
 
+	metrics "github.com/hashicorp/go-metrics"
+	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/internal/boltfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/internal/guard"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 const (
@@ -27,9 +29,8 @@ const (
 
 	newFileName = FileName + ".new"
 
-	// lockTimeout is for somebody's tool that has the file open: without one
-	// bbolt waits for ever.
-	lockTimeout = time.Second
+	// entryOverhead is enough for the field names and numbers of an encoded entry.
+	entryOverhead = 112
 )
 
 // ErrTimeout is returned by Open when another process holds the file.
@@ -42,69 +43,33 @@ type Options struct {
 	NoFreelistSync bool
 }
 
-// Store is a raft-boltdb log. It implements the methods of logstore.Store under
+// Store is a log in raft-boltdb's format. It implements the methods of logstore.Store under
 // their contract.
 type Store struct {
 	*guard.Guard
 
-	path string
-	bolt *raftboltdb.BoltStore
+	log *reader
 }
 
 // Open opens raft.db in dir, which exists, and makes an empty one where there
-// is none or one of no length.
+// is none or one of no length. It reads every page that is in use, and adds checksums to entries that have none.
 func Open(dir string, o Options) (*Store, error) {
 	path := filepath.Join(dir, FileName)
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
-		err = create(dir, o)
+		err = boltfile.Create(path, filepath.Join(dir, newFileName), layout)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := boltfile.Settle(path); err != nil {
-		return nil, err
-	}
-	b, err := openBolt(path, o)
+	log, err := openReader(path, boltfile.Options{NoFreelistSync: o.NoFreelistSync})
 	if err != nil {
 		return nil, err
 	}
-	return &Store{Guard: guard.New(path), path: path, bolt: b}, nil
-}
-
-// create makes an empty raft.db.
-func create(dir string, o Options) error {
-	path := filepath.Join(dir, newFileName)
-	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+	if err := log.protect(); err != nil {
+		return nil, errors.Join(fmt.Errorf("adding checksums to %s: %w", path, err), log.Close())
 	}
-	b, err := openBolt(path, o)
-	if err != nil {
-		return err
-	}
-	// raft-boltdb has committed its buckets, and with them synced the file.
-	if err := b.Close(); err != nil {
-		return err
-	}
-	if err := os.Rename(path, filepath.Join(dir, FileName)); err != nil {
-		return err
-	}
-	return vfs.OS{}.SyncDir(dir)
-}
-
-func openBolt(path string, o Options) (*raftboltdb.BoltStore, error) {
-	b, err := raftboltdb.New(raftboltdb.Options{
-		Path: path,
-		BoltOptions: &bbolt.Options{
-			Timeout:        lockTimeout,
-			NoFreelistSync: o.NoFreelistSync,
-			FreelistType:   bbolt.FreelistMapType,
-		},
-	})
-	if err != nil {
-		return nil, fmt.Errorf("opening %s: %w", path, err)
-	}
-	return b, nil
+	return &Store{Guard: guard.New(path), log: log}, nil
 }
 
 // IsMonotonic implements raft.MonotonicLogStore.
@@ -116,7 +81,7 @@ func (s *Store) FirstIndex() (uint64, error) {
 		return 0, err
 	}
 	defer s.Leave()
-	return s.bolt.FirstIndex()
+	return s.log.FirstIndex()
 }
 
 // LastIndex implements raft.LogStore.
@@ -125,7 +90,7 @@ func (s *Store) LastIndex() (uint64, error) {
 		return 0, err
 	}
 	defer s.Leave()
-	return s.bolt.LastIndex()
+	return s.log.LastIndex()
 }
 
 // GetLog implements raft.LogStore.
@@ -134,9 +99,9 @@ func (s *Store) GetLog(index uint64, log *raft.Log) error {
 		return err
 	}
 	defer s.Leave()
-	err := s.bolt.GetLog(index, log)
+	err := s.log.GetLog(index, log)
 	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
-		return fmt.Errorf("reading entry %d of raft log %s: %w", index, s.path, err)
+		return fmt.Errorf("reading entry %d of raft log %s: %w", index, s.log.path, err)
 	}
 	return err
 }
@@ -149,7 +114,34 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
-	return s.mutate("appending to", func() error { return s.bolt.StoreLogs(logs) })
+	start, size := time.Now(), 0
+	err := s.mutate("appending to", func(tx *boltfile.Tx) error {
+		rs := decodeRuns(tx.Before().Summary())
+		pairs := make([]boltfile.Pair, len(logs))
+		encoder := codec.NewEncoderBytes(new([]byte), encoding)
+		for i, log := range logs {
+			body := make([]byte, 0, len(log.Data)+len(log.Extensions)+entryOverhead+crc32.Size)
+			encoder.ResetBytes(&body)
+			if err := encoder.Encode(log); err != nil {
+				return err
+			}
+			key := keyOf(log.Index)
+			pairs[i] = boltfile.Pair{Key: key, Value: seal(key, body)}
+			rs = rs.with(log.Index, log.Term)
+			size += len(body)
+			metrics.AddSample([]string{"raft", "boltdb", "logSize"}, float32(len(body)))
+		}
+		tx.SetSummary(rs.encode())
+		return tx.Put(pairs)
+	})
+	if err != nil {
+		return err
+	}
+	metrics.AddSample([]string{"raft", "boltdb", "logsPerBatch"}, float32(len(logs)))
+	metrics.AddSample([]string{"raft", "boltdb", "logBatchSize"}, float32(size))
+	metrics.AddSample([]string{"raft", "boltdb", "writeCapacity"}, float32(float64(len(logs))/max(time.Since(start), 1).Seconds()))
+	metrics.MeasureSince([]string{"raft", "boltdb", "storeLogs"}, start)
+	return nil
 }
 
 // DeleteRange implements raft.LogStore.
@@ -157,52 +149,64 @@ func (s *Store) DeleteRange(first, last uint64) error {
 	if first > last {
 		return nil
 	}
-	return s.mutate("truncating", func() error { return s.bolt.DeleteRange(first, last) })
+	return s.mutate("truncating", func(tx *boltfile.Tx) error {
+		tx.SetSummary(decodeRuns(tx.Before().Summary()).without(first, last).encode())
+		return tx.DeleteRange(keyOf(first), keyOf(last))
+	})
 }
 
 // Set implements raft.StableStore.
 func (s *Store) Set(key, val []byte) error {
-	return s.mutate("storing a vote or term in", func() error { return s.bolt.Set(key, val) })
+	return s.SetAll(map[string][]byte{string(key): val}, nil)
 }
 
 // SetUint64 implements raft.StableStore.
 func (s *Store) SetUint64(key []byte, val uint64) error {
-	return s.mutate("storing a vote or term in", func() error { return s.bolt.SetUint64(key, val) })
+	return s.SetAll(nil, map[string]uint64{string(key): val})
 }
 
-// mutate runs one mutation; bbolt orders them.
-func (s *Store) mutate(what string, do func() error) error {
+// SetAll implements logstore.BatchSetter.
+func (s *Store) SetAll(values map[string][]byte, numbers map[string]uint64) error {
+	all := make(map[string][]byte, len(values)+len(numbers))
+	maps.Copy(all, values)
+	for key, n := range numbers {
+		all[key] = binary.BigEndian.AppendUint64(nil, n)
+	}
+	return s.mutate("storing a vote or term in", func(tx *boltfile.Tx) error { return tx.Set(confBucket, all) })
+}
+
+// mutate commits one mutation.
+func (s *Store) mutate(what string, change func(*boltfile.Tx) error) error {
 	if err := s.Enter(); err != nil {
 		return err
 	}
 	defer s.Leave()
-	return s.Mutate(what, nil, do)
+	return s.Mutate(what, nil, func() error { return s.log.db.Update(change) })
 }
 
-// Get implements raft.StableStore.
+// Get implements raft.StableStore. It returns what Open verified or what was set since.
 func (s *Store) Get(key []byte) ([]byte, error) {
 	if err := s.Enter(); err != nil {
 		return nil, err
 	}
 	defer s.Leave()
-	val, err := s.bolt.Get(key)
-	if errors.Is(err, raftboltdb.ErrKeyNotFound) || err == nil && len(val) == 0 {
+	val := s.log.db.Get(confBucket, key)
+	if len(val) == 0 {
 		return nil, guard.ErrKeyNotFound
 	}
-	return val, err
+	return val, nil
 }
 
 // GetUint64 implements raft.StableStore.
 func (s *Store) GetUint64(key []byte) (uint64, error) {
-	if err := s.Enter(); err != nil {
+	val, err := s.Get(key)
+	if err != nil {
 		return 0, err
 	}
-	defer s.Leave()
-	val, err := s.bolt.GetUint64(key)
-	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
-		return 0, guard.ErrKeyNotFound
+	if len(val) != 8 {
+		return 0, fmt.Errorf("the value of %q in %s is not a number", key, s.log.path)
 	}
-	return val, err
+	return binary.BigEndian.Uint64(val), nil
 }
 
 // Close implements io.Closer.
@@ -210,5 +214,5 @@ func (s *Store) Close() error {
 	if !s.Guard.Close() {
 		return nil
 	}
-	return s.bolt.Close()
+	return s.log.Close()
 }

@@ -19,15 +19,7 @@ import (
 // and begins another. The sealed one would keep the length that was reserved for
 // it until a snapshot drops it: some conflicts with a new leader, and the disk is full.
 
-// segmentWriter is a segment that gives back what it does not need when it is
-// sealed early.
-type segmentWriter struct {
-	types.SegmentWriter
-	files *files
-	info  types.SegmentInfo
-}
-
-// ForceSeal implements types.SegmentWriter.
+// ForceSeal implements types.SegmentWriter, and frees the space that the segment does not need.
 func (w *segmentWriter) ForceSeal() (uint64, error) {
 	indexStart, err := w.SegmentWriter.ForceSeal()
 	if err == nil {

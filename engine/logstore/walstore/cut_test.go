@@ -141,8 +141,8 @@ func TestPowerCutWhileTruncating(t *testing.T) {
 		}
 		return s.Close()
 	}, func(p vfstest.Point, left *vfstest.Mem) {
-		if p.Op.Kind == vfstest.Remove && strings.HasSuffix(p.Op.Path, ".wal") || filepath.Base(p.Op.Path) == spareTmpName {
-			return // the keeper's, beside an operation that may end meanwhile
+		if p.Op.Kind == vfstest.Remove && strings.HasSuffix(p.Op.Path, ".wal") || slices.Contains([]string{spareTmpName, markName}, filepath.Base(p.Op.Path)) {
+			return // background work, beside an operation that may end meanwhile
 		}
 		for range 2 { // the start that mends it, and one after that
 			s := memOpen(t, left)

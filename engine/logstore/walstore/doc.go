@@ -25,12 +25,17 @@
 // (repair.go): raft-wal 0.4.1 cannot append to a segment that was sealed when
 // the process died, and keeps the remains of torn batches behind its tail.
 //
+// Reads do not go through raft-wal, which verifies no checksums: segment.go verifies every entry, and metadb.go the
+// list of segments, terms and votes. tail.go distinguishes a torn write from corruption.
+//
 // # On disk
 //
 //	wal-meta.db              raft-wal's list of segments; votes and terms (bbolt)
 //	<base index>-<id>.wal    segments, raft-wal's format unchanged
 //	spare                    zeros, one segment long, synced; becomes a segment
 //	spare.tmp                a spare in the making
+//	durable-end              how far the last segment is known to be synced (mark.go)
+//	<segment>.dropped-<n>    a copy of a torn batch that was removed at offset n; never read
 //
 // A stock raft-wal opens the same directory, and this package opens one that a
 // stock raft-wal has written.

@@ -33,12 +33,24 @@ func (f *filer) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
 	if errors.Is(err, syscall.ENOSPC) {
 		w, err = f.createShort(info)
 	}
+	if err == nil {
+		w, err = f.files.newSegmentWriter(w, info, &survey{base: info.BaseIndex})
+	}
 	if err != nil {
 		// raft-wal only logs it when it happens in its rotation.
 		f.fail(err)
 		return nil, err
 	}
-	return &segmentWriter{w, f.files, info}, nil
+	return w, nil
+}
+
+// Open implements types.SegmentFiler. The segment is verified when it is first read.
+func (f *filer) Open(info types.SegmentInfo) (types.SegmentReader, error) {
+	r, err := openSegment(f.files.fs, f.files.path(segment.FileName(info)), info, nil)
+	if err != nil {
+		return nil, err
+	}
+	return r, nil
 }
 
 // createShort makes a segment on a disk that has no room for a whole one: the log
@@ -73,5 +85,10 @@ func (f *filer) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error)
 	if err != nil {
 		return nil, err
 	}
-	return &segmentWriter{w, f.files, info}, nil
+	found := f.files.tail
+	f.files.tail = nil
+	if found == nil { // repair has just listed the segment
+		found = &survey{base: info.BaseIndex}
+	}
+	return f.files.newSegmentWriter(w, info, found)
 }

@@ -34,7 +34,11 @@ type files struct {
 	fs     vfs.FS
 	dir    string
 	keeper *keeper
+	marker *marker
 	log    hclog.Logger
+
+	// tail describes the tail segment from its repair until raft-wal opens it.
+	tail *survey
 }
 
 var _ types.VFS = (*files)(nil)

@@ -5,31 +5,37 @@ package walstore
 
 import (
 	"bytes"
-	"encoding/binary"
 	"hash/crc32"
 	"testing"
 )
 
 // FuzzTail: the end of a segment is found in any bytes, and what is said of it lies in them.
 func FuzzTail(f *testing.F) {
-	var b []byte
-	b = append(b, make([]byte, fileHeaderLen)...)
-	frame := func(typ byte, value uint32, body string) {
-		b = append(b, typ, 0, 0, 0)
-		b = append(binary.LittleEndian.AppendUint32(b, value), body...)
+	b := fileHeader(firstSegment)
+	for index, start := byte(1), 0; index <= 3; index, start = index+1, len(b) {
+		b = append(appendFrameHeader(b, frameEntry, 24), index, 1, 0, 4, 'd', 'a', 't', 'a')
+		b = append(b, make([]byte, 1+timeLen)...)
+		b = appendFrameHeader(b, frameCommit, crc32.Checksum(b[start:], castagnoli))
 	}
-	frame(frameEntry, 8, "12345678")
-	frame(frameCommit, crc32.Checksum(b, castagnoli), "")
 	f.Add(b)
 	f.Add(append(bytes.Clone(b), make([]byte, 100)...))
-	if s, err := scanTail(bytes.NewReader(b), int64(len(b))); err != nil || s.end != int64(len(b)) || s.entries != 1 {
-		f.Fatalf("the first one is no segment: %+v, %v", s, err)
+	f.Add(append(bytes.Clone(b[:50]), b[58:]...))
+	scan := func(b []byte) (tailScan, error) {
+		return scanTail(&frames{r: bytes.NewReader(b), size: int64(len(b))}, "segment", firstSegment, 0)
+	}
+	if s, err := scan(b); err != nil || s.end != int64(len(b)) || s.lastIndex != 3 || s.damage != nil {
+		f.Fatalf("the first seed is not a segment: %+v, %v", s, err)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		size := int64(len(b))
-		s, err := scanTail(bytes.NewReader(b), size)
-		if err == nil && (s.last < 0 || s.last > s.end || s.end > size || s.indexStart > uint64(size)) { //nolint:gosec // a length
-			t.Fatalf("%+v in %d bytes", s, size)
+		s, err := scan(b)
+		if err != nil || s.last < 0 || s.last > s.end || s.end > size || s.indexStart > uint64(size) { //nolint:gosec // a length
+			t.Fatalf("%+v, %v in %d bytes", s, err, size)
+		}
+		for _, e := range s.entries {
+			if e != (location{}) && crc32.Checksum(b[e.offset+frameHeaderLen:][:e.length], castagnoli) != e.crc {
+				t.Fatalf("the entry at %+v has another checksum", e)
+			}
 		}
 	})
 }

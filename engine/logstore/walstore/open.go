@@ -6,7 +6,6 @@ package walstore
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 
 	"github.com/hashicorp/go-hclog"
 	wal "github.com/hashicorp/raft-wal"
@@ -16,7 +15,6 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	_ "github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stdlog" // raft-wal replaces the standard logger
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/internal/boltfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/internal/guard"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
@@ -69,13 +67,10 @@ func Open(dir string, o Options) (*Store, error) {
 	if err := (vfs.OS{}).Mkdir(dir); err != nil {
 		return nil, err
 	}
-	if err := boltfile.Settle(filepath.Join(dir, MetaFileName)); err != nil {
-		return nil, err
-	}
 	return open(config{
 		dir:         dir,
 		fs:          vfs.OS{},
-		meta:        &metadb.BoltMetaDB{},
+		meta:        &metaDB{},
 		segmentSize: o.SegmentSizeMB << 20,
 		log:         o.Logger,
 		metrics:     o.Metrics,
@@ -84,7 +79,8 @@ func Open(dir string, o Options) (*Store, error) {
 
 // OpenOn opens the log in dir, which exists, on a file system that a test owns.
 // The database of segments, terms and votes is meta, since bbolt writes to the
-// operating system's files alone. segmentSize is in bytes.
+// operating system's files alone. segmentSize is in bytes. SetAll is atomic only
+// if meta has the method SetAllStable(map[string][]byte) error.
 func OpenOn(fsys vfs.FS, dir string, segmentSize int, meta types.MetaStore) (*Store, error) {
 	return open(config{dir: dir, fs: fsys, meta: meta, segmentSize: segmentSize})
 }
@@ -110,17 +106,18 @@ func open(c config) (*Store, error) {
 	if err := c.fs.SyncDir(c.dir); err != nil {
 		return nil, err
 	}
-	s := &Store{Guard: guard.New(c.dir), dir: c.dir}
+	s := &Store{Guard: guard.New(c.dir), dir: c.dir, metrics: c.metrics}
 	s.keeper = newKeeper(c.fs, c.dir, int64(c.segmentSize), c.log)
 	if err := s.keeper.adopt(); err != nil {
 		return nil, err
 	}
-	f := &files{fs: c.fs, dir: c.dir, keeper: s.keeper, log: c.log}
-	m := &meta{MetaStore: c.meta, files: f, segmentSize: uint32(c.segmentSize), fail: s.Fail}
+	f := &files{fs: c.fs, dir: c.dir, keeper: s.keeper, marker: newMarker(c.fs, c.dir, c.log), log: c.log}
+	s.meta = &meta{MetaStore: c.meta, files: f, segmentSize: uint32(c.segmentSize), fail: s.Fail}
 
 	go s.keeper.run()
+	go f.marker.run()
 	w, err := wal.Open(c.dir,
-		wal.WithMetaStore(m),
+		wal.WithMetaStore(s.meta),
 		wal.WithSegmentFiler(&filer{Filer: segment.NewFiler(c.dir, f), files: f, fail: s.Fail}),
 		wal.WithSegmentSize(c.segmentSize),
 		wal.WithLogger(c.log),
@@ -128,6 +125,7 @@ func open(c config) (*Store, error) {
 	)
 	if err != nil {
 		s.keeper.close()
+		f.marker.close()
 		// raft-wal leaves the meta database open, and locked, when it fails.
 		return nil, errors.Join(err, c.meta.Close())
 	}

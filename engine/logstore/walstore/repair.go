@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft-wal/segment"
@@ -21,6 +23,9 @@ type meta struct {
 	files       *files
 	segmentSize uint32
 	fail        func(error)
+
+	// state is the last one that was loaded or committed.
+	state atomic.Pointer[types.PersistentState]
 }
 
 // Load implements types.MetaStore. raft-wal calls it once, before it looks at
@@ -30,11 +35,19 @@ func (m *meta) Load(dir string) (types.PersistentState, error) {
 	if err != nil {
 		return state, err
 	}
-	repaired, changed, err := m.files.repair(state, m.segmentSize)
+	durable, err := readMark(m.files.fs, dir)
+	if err != nil {
+		return state, err
+	}
+	if err := checkSegments(m.files.fs, dir, state, durable); err != nil {
+		return state, err
+	}
+	repaired, changed, err := m.repair(state, durable)
 	if err != nil {
 		return state, err
 	}
 	m.files.cutSealed(repaired.Segments) // first, for what follows wants room
+	m.state.Store(&repaired)
 	if !changed {
 		return state, nil
 	}
@@ -50,15 +63,28 @@ func (m *meta) CommitState(state types.PersistentState) error {
 	if err != nil {
 		// raft-wal only logs it when it happens in its rotation.
 		m.fail(fmt.Errorf("list of segments: %w", err))
+		return err
 	}
-	return err
+	m.state.Store(&state)
+	return nil
+}
+
+// segments returns the current list of segments. A segment leaves it before its file is removed.
+func (m *meta) segments() []types.SegmentInfo { return m.state.Load().Segments }
+
+func (m *meta) segment(id uint64) (info types.SegmentInfo, listed bool) {
+	for _, s := range m.segments() {
+		if s.ID == id {
+			return s, true
+		}
+	}
+	return info, false
 }
 
 // repair finishes what a crash interrupted in the tail segment of state.
 //
-// What follows the last commit is the torn remains of one batch that was never
-// acknowledged. raft-wal would only step over it; a later, shorter batch would
-// then be followed by frames of the old one. It is overwritten with zeros.
+// It changes nothing if the tail is corrupt (see scanTail). A torn batch is recorded, copied and then overwritten with
+// zeros: raft-wal would only step over it, and a later, shorter batch would be followed by frames of the old one.
 //
 // The last batch may be in the page cache alone, where its sync failed: it is written
 // again, so that nothing is built on what the disk does not have.
@@ -68,7 +94,8 @@ func (m *meta) CommitState(state types.PersistentState) error {
 // append ("segment is sealed"). Here the seal is entered into the state with a
 // new tail behind it, as the interrupted rotation would have done; raft-wal
 // makes the file.
-func (f *files) repair(state types.PersistentState, segmentSize uint32) (_ types.PersistentState, changed bool, err error) {
+func (m *meta) repair(state types.PersistentState, durable *mark) (_ types.PersistentState, changed bool, err error) {
+	f := m.files
 	last := len(state.Segments) - 1
 	if last < 0 || !state.Segments[last].SealTime.IsZero() {
 		return state, false, nil
@@ -77,44 +104,30 @@ func (f *files) repair(state types.PersistentState, segmentSize uint32) (_ types
 	path := f.path(segment.FileName(tail))
 	file, err := f.fs.OpenReadWrite(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return state, false, nil // raft-wal makes it
+		return state, false, m.checkLength(path, tail, 0, tail.BaseIndex, durable) // raft-wal creates it
 	}
 	if err != nil {
 		return state, false, err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
 
-	size, err := file.Size()
+	scan, err := m.repairTail(file, path, tail, durable)
 	if err != nil {
 		return state, false, err
 	}
-	scan, err := scanTail(file, size)
-	if err != nil {
-		return state, false, fmt.Errorf("segment %s: %w", path, err)
-	}
-	cleared, err := clearFrom(file, scan.end, size)
-	if err != nil {
-		return state, false, fmt.Errorf("clearing a torn write in segment %s: %w", path, err)
-	}
-	if err := vfs.Rewrite(file, scan.last, scan.end); err != nil {
-		return state, false, fmt.Errorf("syncing the last write in segment %s: %w", path, err)
-	}
-	if cleared > 0 {
-		f.log.Info("removed a partial write left by a crash; it was never acknowledged",
-			"path", path, "offset", scan.end, "bytes", cleared)
-	}
 	if scan.indexStart == 0 {
+		f.tail = scan
 		return state, false, nil
 	}
 	now := time.Now()
 	tail.SealTime = now
-	tail.MaxIndex = tail.BaseIndex + scan.entries - 1
+	tail.MaxIndex = scan.next() - 1
 	tail.IndexStart = scan.indexStart
 	next := types.SegmentInfo{
 		ID:         state.NextSegmentID,
 		BaseIndex:  tail.MaxIndex + 1,
 		MinIndex:   tail.MaxIndex + 1,
-		SizeLimit:  segmentSize,
+		SizeLimit:  m.segmentSize,
 		Codec:      tail.Codec,
 		CreateTime: now,
 	}
@@ -123,4 +136,61 @@ func (f *files) repair(state types.PersistentState, segmentSize uint32) (_ types
 		NextSegmentID: state.NextSegmentID + 1,
 		Segments:      append(append([]types.SegmentInfo(nil), state.Segments[:last]...), tail, next),
 	}, true, nil
+}
+
+// repairTail leaves the file durable, with only zeros after its last sound batch.
+func (m *meta) repairTail(file vfs.File, path string, info types.SegmentInfo, durable *mark) (*survey, error) {
+	in, err := framesOf(file)
+	if err != nil {
+		return nil, err
+	}
+	scan, err := scanTail(in, path, info, durable.lastIn(info.ID))
+	if err != nil {
+		return nil, fmt.Errorf("segment %s: %w", path, err)
+	}
+	if scan.damage != nil {
+		return nil, fmt.Errorf("%w; this server's vote is in the log, so it must not start with an empty one while it is a voter", scan.damage)
+	}
+	if scan.torn {
+		first, last := scan.tornEntries()
+		if err := m.recordDropped(path, first, last); err != nil {
+			return nil, fmt.Errorf("recording a torn write in segment %s: %w", path, err)
+		}
+		if err := m.files.keepRemains(file, path, scan.end, scan.dirty); err != nil {
+			m.files.log.Warn("cannot keep a copy of the incomplete batch", "path", path, "error", err)
+		}
+		m.files.log.Info("removing an incomplete batch left by a crash", "path", path, "offset", scan.end,
+			"bytes", scan.dirty-scan.end, "first_index", first)
+	} else if scan.indexStart == 0 {
+		if err := m.checkLength(path, info, in.size, scan.next(), durable); err != nil {
+			return nil, err
+		}
+	}
+	if err := vfs.WriteZeros(file, scan.end, min(scan.dirty, in.size)); err != nil {
+		return nil, fmt.Errorf("clearing a torn write in segment %s: %w", path, err)
+	}
+	if err := vfs.Rewrite(file, scan.last, scan.end); err != nil {
+		return nil, fmt.Errorf("syncing the last write in segment %s: %w", path, err)
+	}
+	// Only deleted entries are damaged, but raft-wal would take the damage for the end of the log.
+	if len(scan.gaps) > 0 && scan.indexStart == 0 {
+		if _, err := file.WriteAt(sealBatch(scan.entries), scan.end); err != nil {
+			return nil, err
+		}
+		scan.indexStart = uint64(scan.end + frameHeaderLen) //nolint:gosec // an offset
+		return scan.survey, file.SyncData()
+	}
+	return scan.survey, nil
+}
+
+// checkLength records a tail that is missing or shorter than it was created. A crash during its creation leaves that, but so
+// does damage. With a mark, damage has been ruled out. Without a term, the server has not acknowledged anything.
+func (m *meta) checkLength(path string, info types.SegmentInfo, size int64, next uint64, durable *mark) error {
+	if durable != nil || size >= int64(min(info.SizeLimit, firstSegmentSize)) {
+		return nil
+	}
+	if term, err := m.term(); err != nil || term == 0 {
+		return err
+	}
+	return m.recordDropped(path, next, math.MaxUint64)
 }

@@ -5,6 +5,7 @@ package walstore
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -18,6 +19,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
+
+var firstSegment = types.SegmentInfo{BaseIndex: 1, MinIndex: 1, Codec: wal.CodecBinaryV1}
 
 var errTest = errors.New("test: disk error")
 
@@ -38,7 +41,7 @@ func (m *failingMeta) CommitState(s types.PersistentState) error {
 func testOpen(t *testing.T, dir string, meta types.MetaStore, size int) *Store {
 	t.Helper()
 	if meta == nil {
-		meta = &metadb.BoltMetaDB{}
+		meta = &metaDB{}
 	}
 	s, err := open(config{dir: dir, fs: vfs.OS{}, meta: meta, segmentSize: size})
 	if err != nil {
@@ -165,6 +168,9 @@ func TestTornTail(t *testing.T) {
 			clear(content[before.end:])
 			copy(content[before.end:], tear(batch))
 			if err := os.WriteFile(path, content, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.Remove(filepath.Join(dir, markName)); err != nil { // it follows the sync, which a crash prevented
 				t.Fatal(err)
 			}
 
@@ -341,7 +347,12 @@ func scanFile(t *testing.T, path string) tailScan {
 	if err != nil {
 		t.Fatal(err)
 	}
-	scan, err := scanTail(f, info.Size())
+	s := firstSegment
+	if _, err := fmt.Sscanf(filepath.Base(path), "%020d-%016x.wal", &s.BaseIndex, &s.ID); err != nil {
+		t.Fatal(err)
+	}
+	s.MinIndex = s.BaseIndex
+	scan, err := scanTail(&frames{r: f, size: info.Size()}, path, s, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

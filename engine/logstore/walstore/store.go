@@ -4,13 +4,17 @@
 package walstore
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
+	"github.com/hashicorp/raft-wal/metrics"
 	"github.com/hashicorp/raft-wal/segment"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/internal/guard"
@@ -30,9 +34,11 @@ const maxBatchBytes = 1 << 30
 type Store struct {
 	*guard.Guard
 
-	dir    string
-	wal    *wal.WAL
-	keeper *keeper
+	dir     string
+	wal     *wal.WAL
+	meta    *meta
+	keeper  *keeper
+	metrics metrics.Collector
 
 	// write orders mutations of the log, so that each can be checked against
 	// the log that it will meet. Held during disk I/O.
@@ -175,6 +181,28 @@ func (s *Store) SetUint64(key []byte, val uint64) error {
 	return s.set(func() error { return s.wal.SetUint64(key, val) })
 }
 
+// SetAll implements logstore.BatchSetter.
+func (s *Store) SetAll(values map[string][]byte, numbers map[string]uint64) error {
+	all := make(map[string][]byte, len(values)+len(numbers))
+	maps.Copy(all, values)
+	for key, n := range numbers {
+		all[key] = binary.LittleEndian.AppendUint64(nil, n)
+	}
+	return s.set(func() error {
+		s.metrics.IncrementCounter("stable_sets", 1)
+		if db, ok := s.meta.MetaStore.(interface{ SetAllStable(map[string][]byte) error }); ok {
+			return db.SetAllStable(all)
+		}
+		// This is the order in which raft stores a term and a vote.
+		for _, key := range append(slices.Sorted(maps.Keys(numbers)), slices.Sorted(maps.Keys(values))...) {
+			if err := s.meta.SetStable([]byte(key), all[key]); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
 func (s *Store) set(do func() error) error {
 	if err := s.Enter(); err != nil {
 		return err
@@ -216,5 +244,6 @@ func (s *Store) Close() error {
 	// raft-wal first: the segments that it drops last go to the keeper.
 	err := s.wal.Close()
 	s.keeper.close()
+	s.meta.files.marker.close()
 	return err
 }

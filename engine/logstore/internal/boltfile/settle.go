@@ -1,7 +1,6 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package boltfile makes sure of a database of bbolt before it is opened.
 package boltfile
 
 import (

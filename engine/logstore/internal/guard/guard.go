@@ -7,6 +7,7 @@
 package guard
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -113,4 +114,20 @@ func (g *Guard) Close() bool {
 		g.mu.idle.Wait()
 	}
 	return true
+}
+
+// Step runs one step of a scrub. Close waits for read, which returns how many bytes it read, but not for pace.
+func Step(ctx context.Context, g *Guard, pace func(bytes int) error, read func() (int, error)) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := g.Enter(); err != nil {
+		return err
+	}
+	n, err := read()
+	g.Leave()
+	if err != nil {
+		return err
+	}
+	return pace(n)
 }

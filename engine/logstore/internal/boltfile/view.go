@@ -1,0 +1,161 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package boltfile
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+)
+
+// metaAttempts is how often a reader reads a meta page before it reports damage. A read can overlap a commit's write.
+const metaAttempts = 3
+
+// A View is the large bucket as one transaction left it.
+type View struct {
+	*snapshot
+	large   []byte
+	summary []byte
+}
+
+// Summary returns the summary that belongs to the view. See DB.Summary.
+func (v *View) Summary() []byte { return v.summary }
+
+// Walk visits the keys in [from, to]. A nil bound is open.
+func (v *View) Walk(from, to []byte, visit Visitor) error {
+	return walk{snapshot: v.snapshot, from: from, to: to, visit: visit}.bucket(v.large)
+}
+
+// View calls read with the latest view. It does not wait for a commit's syncs.
+func (db *DB) View(read func(*View) error) error {
+	return db.pinned(db.file, func(s *snapshot, st *state) error {
+		buckets, err := s.buckets()
+		if err != nil {
+			return err
+		}
+		return read(&View{snapshot: s, large: buckets[db.layout.Large], summary: st.summary})
+	})
+}
+
+// pinned calls read within a read transaction of bbolt, whose only purpose is to keep commits from reusing its pages.
+func (db *DB) pinned(r io.ReaderAt, read func(*snapshot, *state) error) error {
+	pageSize, err := db.checkMetas()
+	if err != nil {
+		return err
+	}
+	for {
+		known := db.states.Load()
+		tx, err := db.bolt.Begin(false)
+		if err != nil {
+			return err
+		}
+		//nolint:gosec // bbolt converts them from unsigned numbers
+		m := meta{pageSize: pageSize, txid: uint64(tx.ID()), pages: uint64(tx.Size() / pageSize), root: uint64(tx.Cursor().Bucket().RootPage())}
+		for _, st := range []*state{known.durable, known.committing} {
+			if st != nil && st.txid == m.txid {
+				defer tx.Rollback() //nolint:errcheck // it wrote nothing
+				return read(&snapshot{source: source{db.path, r}, meta: m}, st)
+			}
+		}
+		if err := tx.Rollback(); err != nil {
+			return err
+		}
+		if db.states.Load() == known {
+			return db.lostCommit(m.txid, known.durable.txid)
+		}
+	}
+}
+
+func (db *DB) lostCommit(found, want uint64) error {
+	return db.corrupt("its meta pages end with transaction %d, but %d was committed", found, want)
+}
+
+// checkMetas checks the meta pages before a read transaction. If both are invalid or missing, bbolt panics while it
+// holds its locks.
+func (db *DB) checkMetas() (pageSize int64, err error) {
+	for range metaAttempts {
+		var m meta
+		if m, _, err = db.metas(); !errors.Is(err, vfs.ErrCorrupt) {
+			return m.pageSize, err
+		}
+	}
+	return 0, err
+}
+
+// Scrub verifies everything but the large bucket on the disk, and returns how many bytes it read.
+func (db *DB) Scrub() (int, error) {
+	return db.uncached(func(s *snapshot, st *state, _ *counter) error {
+		var newer, older meta
+		var err error
+		for range metaAttempts {
+			if newer, older, err = s.metas(); !errors.Is(err, vfs.ErrCorrupt) {
+				break
+			}
+		}
+		if err != nil {
+			return err
+		}
+		if newer.txid < st.txid {
+			return db.lostCommit(newer.txid, st.txid)
+		}
+		if _, err := db.recheck(s, st); err != nil {
+			return err
+		}
+		for _, m := range []meta{newer, older} {
+			if m.txid == st.txid {
+				s.meta.freelist = m.freelist
+				return s.checkFreelist()
+			}
+		}
+		return nil // later commits have replaced the free list
+	})
+}
+
+// ScrubView is like View, but reads the disk rather than the page cache. It returns how many bytes it read, and read
+// can ask for that number so far.
+func (db *DB) ScrubView(read func(v *View, bytes func() int) error) (int, error) {
+	return db.uncached(func(s *snapshot, st *state, c *counter) error {
+		large, err := db.recheck(s, st)
+		if err != nil {
+			return err
+		}
+		return read(&View{snapshot: s, large: large, summary: st.summary}, func() int { return c.bytes })
+	})
+}
+
+func (db *DB) uncached(read func(*snapshot, *state, *counter) error) (int, error) {
+	file, err := vfs.OpenUncached(vfs.OS{}, db.path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, db.corrupt("it is missing")
+	}
+	if err != nil {
+		return 0, err
+	}
+	defer file.Close() //nolint:errcheck // read only
+	c := &counter{r: file}
+	err = db.pinned(c, func(s *snapshot, st *state) error { return read(s, st, c) })
+	return c.bytes, err
+}
+
+// recheck verifies that the file still holds st, and returns the large bucket's description.
+func (db *DB) recheck(s *snapshot, st *state) (large []byte, err error) {
+	found, large, err := s.load(db.layout)
+	if err == nil && st.protected && !found.protected {
+		err = db.corrupt("the manifest of transaction %d is missing", st.txid)
+	}
+	return large, err
+}
+
+// counter counts the bytes that are read.
+type counter struct {
+	r     io.ReaderAt
+	bytes int
+}
+
+func (c *counter) ReadAt(b []byte, off int64) (int, error) {
+	c.bytes += len(b)
+	return c.r.ReadAt(b, off)
+}

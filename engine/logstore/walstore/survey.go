@@ -1,0 +1,175 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package walstore
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+)
+
+// corruptError makes a vfs.CorruptError also match raft-wal's ErrCorrupt.
+type corruptError struct{ error }
+
+func (e corruptError) Unwrap() []error { return []error{e.error, types.ErrCorrupt} }
+
+func corrupt(path, format string, args ...any) error {
+	return corruptError{vfs.Corrupt(path, format, args...)}
+}
+
+// matchBoth makes an error that matches vfs.ErrCorrupt also match raft-wal's ErrCorrupt.
+func matchBoth(err error) error {
+	if errors.Is(err, vfs.ErrCorrupt) {
+		return corruptError{err}
+	}
+	return err
+}
+
+// A survey is the result of verifying every batch of a segment.
+type survey struct {
+	base uint64
+	// entries has one location per index from base on.
+	entries []location
+	// gaps are the damaged parts that a later batch follows.
+	gaps []gap
+	// last and end delimit the last sound batch, and indexStart is set if that seals the segment.
+	last, end  int64
+	indexStart uint64
+	// rest is what follows the last gap or sound batch, unless the segment is sealed.
+	rest batch
+	// dirty is where the bytes that are not zero end, or rest.start if that is later. It is 0 for an intact sealed segment.
+	dirty int64
+	// foreign is true for an intact file that is another segment.
+	foreign bool
+}
+
+// A gap is a damaged part of a segment, which held the entries below next.
+type gap struct {
+	offset int64
+	next   uint64
+}
+
+// next returns the index after the last entry.
+func (s *survey) next() uint64 { return s.base + uint64(len(s.entries)) }
+
+// survey reads a segment once. It continues after a damaged batch, so that damage to deleted entries costs nothing.
+func (f *frames) survey(info types.SegmentInfo) (*survey, error) {
+	s := &survey{base: info.BaseIndex}
+	if h := f.at(0, fileHeaderLen); len(h) == fileHeaderLen && !bytes.Equal(h, fileHeader(info)) {
+		base := binary.LittleEndian.Uint64(h[8:])
+		s.foreign = f.batch(0, base, base).sound
+	}
+	for off := int64(0); !s.foreign && s.indexStart == 0; {
+		b := f.batch(off, s.next(), s.base)
+		if b.sound {
+			s.entries = append(s.entries, b.entries...)
+			s.last, s.end, s.indexStart, off = b.start, b.end, b.indexStart, b.end
+			continue
+		}
+		if s.dirty == 0 {
+			_, s.dirty = f.written(off, f.size)
+		}
+		start, index := f.laterBatch(b, s.next(), s.base, s.dirty)
+		if index == 0 {
+			s.rest = b
+			break
+		}
+		s.gaps = append(s.gaps, gap{off, index})
+		s.entries = append(s.entries, make([]location, index-s.next())...)
+		off = start
+	}
+	return s, f.err
+}
+
+// laterBatch finds the first batch that starts after a bad one and before end, and returns its offset and first index, or zeros. A batch
+// is recognized by its checksum or by the commit before it.
+func (f *frames) laterBatch(bad batch, badIndex, base uint64, end int64) (start int64, index uint64) {
+	// The length of the last entry that was read may be the damage, so the search resumes inside that entry.
+	resume := func(b batch) int64 {
+		if len(b.entries) == 0 {
+			return b.start + frameHeaderLen
+		}
+		return int64(b.entries[len(b.entries)-1].offset) + frameHeaderLen
+	}
+	for off := resume(bad); off < end && f.err == nil; {
+		index, _ := f.varint(off + frameHeaderLen)
+		fit := uint64((off - bad.start) / frameLen(minEntryLen)) //nolint:gosec // off is larger
+		if index <= badIndex || index-badIndex > fit || !f.looksLikeEntry(off) {
+			off += frameHeaderLen
+			continue
+		}
+		if f.looksLikeCommit(off - frameHeaderLen) {
+			return off, index
+		}
+		b := f.batch(off, index, base)
+		if b.sound {
+			return off, index
+		}
+		off = resume(b)
+	}
+	return 0, 0
+}
+
+// surveySealed is survey for a segment that wal-meta.db lists as sealed.
+func (f *frames) surveySealed(info types.SegmentInfo) (*survey, error) {
+	s, err := f.survey(info)
+	if err != nil || len(s.gaps) == 0 {
+		return s, err
+	}
+	// What the search found after a gap could be the data of an entry, so the index must confirm it.
+	for i := s.gaps[0].next - s.base; i < uint64(len(s.entries)); i++ {
+		listed := f.at(int64(info.IndexStart+4*i), 4) //nolint:gosec // checkSegments bounds IndexStart
+		if len(listed) < 4 || binary.LittleEndian.Uint32(listed) != s.entries[i].offset {
+			s.entries[i] = location{}
+		}
+	}
+	return s, f.err
+}
+
+// problem explains why an entry is unreadable, or returns "" if it is intact.
+func (s *survey) problem(index uint64) string {
+	switch {
+	case s.foreign:
+		return "the file header belongs to another segment"
+	case index >= s.next():
+		return fmt.Sprintf("the batch at offset %d is damaged or missing, but was written completely", s.rest.start)
+	case s.entries[index-s.base] != location{}:
+		return ""
+	}
+	offset := s.gaps[0].offset
+	for _, g := range s.gaps {
+		if index < g.next {
+			offset = g.offset
+			break
+		}
+	}
+	return fmt.Sprintf("the batch at offset %d fails its checksum and is not the last one", offset)
+}
+
+// require returns an error unless the entries first to last are intact.
+func (s *survey) require(path string, first, last uint64) error {
+	for index := first; index <= last; index++ {
+		if problem := s.problem(index); problem != "" {
+			return corrupt(path, "entry %d: %s", index, problem)
+		}
+	}
+	return nil
+}
+
+// requireSealed returns an error unless the entries of a sealed segment and its index are intact.
+func (s *survey) requireSealed(path string, info types.SegmentInfo) error {
+	if err := s.require(path, info.MinIndex, info.MaxIndex); err != nil {
+		return err
+	}
+	// An index that is a batch of its own is not covered by any entry.
+	if s.indexStart == 0 && uint64(s.rest.start+frameHeaderLen) == info.IndexStart { //nolint:gosec // an offset
+		return corrupt(path, "the index at offset %d fails its checksum", info.IndexStart)
+	}
+	return nil
+}
