@@ -203,7 +203,7 @@ func (im image) damages(seed uint64, n int) (all []damage) {
 			}
 		}
 		all = append(all, damage{file: name, kind: "truncate"}, damage{file: name, kind: "flip", offset: len(b) - 1})
-		if name != "raft.db" { // a log without any file is a new one
+		if name != "raft.db" { // this looks like a new log; only the store knows that it had one
 			all = append(all, damage{file: name, kind: "remove"})
 		}
 		for range min(n, len(used)) {

@@ -51,9 +51,10 @@ type Options struct {
 // *vfs.CorruptError. An error of Update is sticky.
 type DB struct {
 	source
-	file   *os.File
-	layout Layout
-	bolt   *bbolt.DB
+	file     *os.File
+	layout   Layout
+	pageSize int64
+	bolt     *bbolt.DB
 
 	write  sync.Mutex // held during Update
 	failed error      // guarded by write
@@ -137,10 +138,11 @@ func (db *DB) openBolt(o bbolt.Options) error {
 
 // verify reads every page that is in use.
 func (db *DB) verify(inspect func(*View) error) error {
-	m, _, err := db.metas()
+	m, err := db.newestMeta()
 	if err != nil {
 		return err
 	}
+	db.pageSize = m.pageSize
 	s := &snapshot{source: source{db.path, newPrefetcher(db.file)}, meta: m, used: map[uint64]struct{}{}}
 	st, large, err := s.load(db.layout)
 	if err != nil {
@@ -166,7 +168,7 @@ func (db *DB) reopenForWriting(noFreelistSync bool) error {
 	if err := db.openBolt(bbolt.Options{NoFreelistSync: noFreelistSync}); err != nil {
 		return err
 	}
-	m, _, err := db.metas()
+	m, err := db.newestMeta()
 	if err != nil {
 		return err
 	}

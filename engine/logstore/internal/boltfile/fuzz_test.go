@@ -41,7 +41,7 @@ func FuzzPages(f *testing.F) {
 		s := &snapshot{source: source{"db", bytes.NewReader(b)}, used: map[uint64]struct{}{}}
 		var large []byte
 		var err error
-		if s.meta, _, err = s.metas(); err == nil {
+		if s.meta, err = s.newestMeta(); err == nil {
 			_, large, err = s.load(layout)
 		}
 		if err == nil {

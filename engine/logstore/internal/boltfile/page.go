@@ -98,18 +98,17 @@ func (s source) meta(off int64) (meta, error) {
 	return m, nil
 }
 
-// metas reads both meta pages.
-func (s source) metas() (newer, older meta, err error) {
-	if newer, err = s.meta(0); err != nil {
-		return meta{}, meta{}, err
+// newestMeta checks both meta pages and returns the newer one.
+func (s source) newestMeta() (meta, error) {
+	first, err := s.meta(0)
+	if err != nil {
+		return meta{}, err
 	}
-	if older, err = s.meta(newer.pageSize); err != nil {
-		return meta{}, meta{}, err
+	second, err := s.meta(first.pageSize)
+	if err != nil || second.txid > first.txid {
+		return second, err
 	}
-	if older.txid > newer.txid {
-		newer, older = older, newer
-	}
-	return newer, older, nil
+	return first, nil
 }
 
 // node is a branch or leaf page whose elements lie within it and are sorted.

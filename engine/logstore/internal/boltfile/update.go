@@ -31,7 +31,7 @@ func (db *DB) Update(change func(*Tx) error) error {
 
 func (db *DB) updateLocked(change func(*Tx) error) error {
 	st := db.states.Load().durable
-	m, _, err := db.metas()
+	m, err := db.newestMeta()
 	if err != nil {
 		return err
 	}

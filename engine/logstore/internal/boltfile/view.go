@@ -11,9 +11,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// metaAttempts is how often a reader reads a meta page before it reports damage. A read can overlap a commit's write.
-const metaAttempts = 3
-
 // A View is the large bucket as one transaction left it.
 type View struct {
 	*snapshot
@@ -42,8 +39,7 @@ func (db *DB) View(read func(*View) error) error {
 
 // pinned calls read within a read transaction of bbolt, whose only purpose is to keep commits from reusing its pages.
 func (db *DB) pinned(r io.ReaderAt, read func(*snapshot, *state) error) error {
-	pageSize, err := db.checkMetas()
-	if err != nil {
+	if err := db.checkAnyMeta(); err != nil {
 		return err
 	}
 	for {
@@ -53,7 +49,7 @@ func (db *DB) pinned(r io.ReaderAt, read func(*snapshot, *state) error) error {
 			return err
 		}
 		//nolint:gosec // bbolt converts them from unsigned numbers
-		m := meta{pageSize: pageSize, txid: uint64(tx.ID()), pages: uint64(tx.Size() / pageSize), root: uint64(tx.Cursor().Bucket().RootPage())}
+		m := meta{pageSize: db.pageSize, txid: uint64(tx.ID()), pages: uint64(tx.Size() / db.pageSize), root: uint64(tx.Cursor().Bucket().RootPage())}
 		for _, st := range []*state{known.durable, known.committing} {
 			if st != nil && st.txid == m.txid {
 				defer tx.Rollback() //nolint:errcheck // it wrote nothing
@@ -73,60 +69,72 @@ func (db *DB) lostCommit(found, want uint64) error {
 	return db.corrupt("its meta pages end with transaction %d, but %d was committed", found, want)
 }
 
-// checkMetas checks the meta pages before a read transaction. If both are invalid or missing, bbolt panics while it
-// holds its locks.
-func (db *DB) checkMetas() (pageSize int64, err error) {
-	for range metaAttempts {
-		var m meta
-		if m, _, err = db.metas(); !errors.Is(err, vfs.ErrCorrupt) {
-			return m.pageSize, err
+// checkAnyMeta precedes a read transaction: if neither meta page is valid, bbolt panics while it holds its locks. One may
+// be invalid because a commit is writing it.
+func (db *DB) checkAnyMeta() error {
+	check := func() error {
+		_, err := db.meta(db.pageSize)
+		if errors.Is(err, vfs.ErrCorrupt) {
+			// The second page must still exist, or bbolt faults on it.
+			if err = db.read(make([]byte, pageHeaderLen+metaLen), db.pageSize); err == nil {
+				_, err = db.meta(0)
+			}
 		}
+		return err
 	}
-	return 0, err
+	return db.confirm(check)
+}
+
+// confirm repeats a check of the meta pages that found damage, while no commit can write them. The caller must not be in a
+// read transaction, for which a commit may wait.
+func (db *DB) confirm(check func() error) error {
+	if err := check(); !errors.Is(err, vfs.ErrCorrupt) {
+		return err
+	}
+	db.write.Lock()
+	defer db.write.Unlock()
+	return check()
 }
 
 // Scrub verifies everything but the large bucket on the disk, and returns how many bytes it read.
 func (db *DB) Scrub() (int, error) {
-	return db.uncached(func(s *snapshot, st *state, _ *counter) error {
-		var newer, older meta
-		var err error
-		for range metaAttempts {
-			if newer, older, err = s.metas(); !errors.Is(err, vfs.ErrCorrupt) {
-				break
+	return db.uncached(func(c *counter) error {
+		var newer meta
+		err := db.confirm(func() (err error) {
+			durable := db.states.Load().durable.txid
+			if newer, err = (source{db.path, c}).newestMeta(); err == nil && newer.txid < durable {
+				return db.lostCommit(newer.txid, durable)
 			}
-		}
+			return err
+		})
 		if err != nil {
 			return err
 		}
-		if newer.txid < st.txid {
-			return db.lostCommit(newer.txid, st.txid)
-		}
-		if _, err := db.recheck(s, st); err != nil {
-			return err
-		}
-		for _, m := range []meta{newer, older} {
-			if m.txid == st.txid {
-				s.meta.freelist = m.freelist
-				return s.checkFreelist()
+		return db.pinned(c, func(s *snapshot, st *state) error {
+			if _, err := db.recheck(s, st); err != nil || newer.txid != st.txid {
+				return err // a later commit has just written a new free list
 			}
-		}
-		return nil // later commits have replaced the free list
+			s.meta.freelist = newer.freelist
+			return s.checkFreelist()
+		})
 	})
 }
 
 // ScrubView is like View, but reads the disk rather than the page cache. It returns how many bytes it read, and read
 // can ask for that number so far.
 func (db *DB) ScrubView(read func(v *View, bytes func() int) error) (int, error) {
-	return db.uncached(func(s *snapshot, st *state, c *counter) error {
-		large, err := db.recheck(s, st)
-		if err != nil {
-			return err
-		}
-		return read(&View{snapshot: s, large: large, summary: st.summary}, func() int { return c.bytes })
+	return db.uncached(func(c *counter) error {
+		return db.pinned(c, func(s *snapshot, st *state) error {
+			large, err := db.recheck(s, st)
+			if err != nil {
+				return err
+			}
+			return read(&View{snapshot: s, large: large, summary: st.summary}, func() int { return c.bytes })
+		})
 	})
 }
 
-func (db *DB) uncached(read func(*snapshot, *state, *counter) error) (int, error) {
+func (db *DB) uncached(read func(*counter) error) (int, error) {
 	file, err := vfs.OpenUncached(vfs.OS{}, db.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, db.corrupt("it is missing")
@@ -136,7 +144,7 @@ func (db *DB) uncached(read func(*snapshot, *state, *counter) error) (int, error
 	}
 	defer file.Close() //nolint:errcheck // read only
 	c := &counter{r: file}
-	err = db.pinned(c, func(s *snapshot, st *state) error { return read(s, st, c) })
+	err = read(c)
 	return c.bytes, err
 }
 
