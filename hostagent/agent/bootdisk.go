@@ -22,7 +22,7 @@ const firstLookBound = 2 * time.Second
 
 // stayResident lets the agent report its status while the boot disk is stalled, until ctx is done.
 func (a *Agent) stayResident(ctx context.Context) {
-	go resident.Keep(ctx) // not waited for: a disk may block it
+	resident.Keep(ctx)
 	if p := memlock.Program().Problem("agent"); p != nil {
 		a.log.Warn(p.What, "why", p.Why, "next", p.Next)
 		a.unlocked = []agentapi.Problem{{Kind: p.Kind, What: p.What, Why: p.Why, Next: p.Next + ".", At: a.started, Beside: true}}

@@ -26,33 +26,45 @@ var resolverFiles = []string{"/etc/hosts", "/etc/resolv.conf", "/etc/nsswitch.co
 const refreshInterval = time.Minute
 
 // Keep loads what the standard library would load lazily, and keeps the resolver's files open until ctx is done. The kernel
-// does not evict the path or the inode of an open file, so a stat needs no disk. Keep may block on the disk: do not wait for it.
+// does not evict the path or the inode of an open file, so a stat needs no disk.
+//
+// It starts a goroutine that follows replaced files and ends with ctx. Nothing waits for it, because the disk may block it.
 func Keep(ctx context.Context) {
 	_, _ = time.Now().Zone()
-	_, _ = x509.SystemCertPool() // whoever needs them gets the error
-	tick := time.NewTicker(refreshInterval)
-	defer tick.Stop()
-	open := map[string]io.Closer{}
-	defer func() {
-		for _, f := range open {
-			_ = f.Close() // read only
-		}
-	}()
-	for {
-		for _, name := range resolverFiles {
-			if f, err := os.Open(name); err == nil { // each file is optional
-				if previous := open[name]; previous != nil {
-					_ = previous.Close() // read only
-				}
-				open[name] = f
+	open := openFiles{}
+	open.refresh(ctx)
+	go func() {
+		defer open.close()
+		_, _ = x509.SystemCertPool() // slow, and whoever needs the CAs gets the error
+		for {
+			select {
+			case <-time.After(refreshInterval):
+				open.refresh(ctx)
+			case <-ctx.Done():
+				return
 			}
 		}
-		_, _ = offlineResolver.LookupHost(ctx, "localhost") // parses the files that have changed
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
+	}()
+}
+
+// openFiles are the resolver's files, by name.
+type openFiles map[string]io.Closer
+
+func (o openFiles) refresh(ctx context.Context) {
+	for _, name := range resolverFiles {
+		if f, err := os.Open(name); err == nil { // each file is optional
+			if previous := o[name]; previous != nil {
+				_ = previous.Close() // read only
+			}
+			o[name] = f
 		}
+	}
+	_, _ = offlineResolver.LookupHost(ctx, "localhost") // parses the files that have changed
+}
+
+func (o openFiles) close() {
+	for _, f := range o {
+		_ = f.Close() // read only
 	}
 }
 

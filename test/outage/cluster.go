@@ -149,7 +149,10 @@ func (c *cluster) enableACLs(ctx context.Context) error {
 		return err
 	}
 	defer owner.Close()
-	if err := owner.SetSettings(ctx, map[string]*string{"acl.enabled": new("true"), "acl.default_policy": new("deny")}); err != nil {
+	err = retry(ctx, startTimeout, pollInterval, func() error { // until the new cluster has reached its feature level
+		return owner.SetSettings(ctx, map[string]*string{"acl.enabled": new("true"), "acl.default_policy": new("deny")})
+	})
+	if err != nil {
 		return err
 	}
 	policy, err := owner.SetACLPolicy(ctx, api.ACLPolicy{Name: "outage", Rules: fmt.Sprintf(`key_prefix %q { policy = "write" }`, keyPrefix)})

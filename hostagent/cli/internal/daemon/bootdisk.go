@@ -19,7 +19,7 @@ import (
 
 // stayResident makes the engine independent of the boot disk until ctx is done. It returns what prevents that.
 func stayResident(ctx context.Context, log hclog.Logger) []api.Problem {
-	go resident.Keep(ctx) // not waited for: a disk may block it
+	resident.Keep(ctx)
 	r := memlock.Program()
 	telemetry.Process().Gauge("process.unlocked_bytes").Set(float64(r.Unlocked))
 	if p := r.Problem("engine"); p != nil {

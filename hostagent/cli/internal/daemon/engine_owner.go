@@ -44,13 +44,15 @@ func ownerTokenBeside(files []string) func(secret string) bool {
 	return t.is
 }
 
-// is is called for every request with a token, so an ACL token must never wait for the file. The agent's secret is not a UUID.
+// mayBeOwner excludes ACL tokens, which are UUIDs. Every request with a token is checked, and must not wait for the boot disk.
+func mayBeOwner(secret string) bool { return uuid.Validate(secret) != nil }
+
 func (t *ownerToken) is(secret string) bool {
 	if t.matches(secret) {
 		return true
 	}
 	done := t.refresh()
-	if done == nil || uuid.Validate(secret) == nil {
+	if done == nil || !mayBeOwner(secret) {
 		return false
 	}
 	select {
