@@ -83,8 +83,10 @@ const (
 	OpExpireDelay Op = 18
 	// OpAdvance raises the indexes of the partition and of its catalog above Index (advance.go).
 	OpAdvance Op = 19
+	// OpIdle starts, stops or advances the idle timers of sessions (idle.go). The partition's index does not change.
+	OpIdle Op = 20
 
-	maxOp = OpAdvance
+	maxOp = OpIdle
 )
 
 // String is the operation's name in messages.
@@ -92,7 +94,7 @@ func (o Op) String() string {
 	names := [...]string{OpPut: "put", OpDelete: "delete", OpDeleteTree: "delete-tree",
 		OpCAS: "cas", OpDeleteCAS: "delete-cas", OpSettings: "settings", OpBarrier: "barrier", OpLevel: "level",
 		OpLoad: "load", OpSwitch: "switch", OpSession: "session", OpEndSession: "end-session", OpLock: "lock", OpUnlock: "unlock", OpTxn: "txn", OpCatalog: "catalog", OpObjects: "objects",
-		OpExpireDelay: "expire-delay", OpAdvance: "advance"}
+		OpExpireDelay: "expire-delay", OpAdvance: "advance", OpIdle: "idle"}
 	if int(o) < len(names) && names[o] != "" {
 		return names[o]
 	}
@@ -134,6 +136,8 @@ func (c *Command) Validate() error {
 		return c.validateLoad()
 	case c.Op == OpAdvance:
 		return c.validateAdvance()
+	case c.Op == OpIdle:
+		return c.validateIdle()
 	case c.Op.hasTxn():
 		return c.validateTxn()
 	case c.Op == OpSession:

@@ -16,7 +16,7 @@ import (
 var tableNames = map[tableID]string{
 	tableSessions: "sessions", tableLocks: "locks", tableNodes: "nodes", tableServices: "services", tableChecks: "checks",
 	tableNews: "catalog_indexes", tableACL: "acl", tableQueries: "prepared_queries",
-	tableDelays: "lock_delays", tableLockIndexes: "lock_indexes",
+	tableDelays: "lock_delays", tableLockIndexes: "lock_indexes", tableIdle: "idle_timers",
 }
 
 // Checksums returns a checksum for each non-empty table, by name, and the number of bytes covered.

@@ -187,6 +187,7 @@ func (t *txn) switchToLoad(f *frame, res *Result) {
 			t.tables[i].changed, t.tables[i].loaded = at, at
 		}
 	}
+	t.tables[tableIdle] = table{}
 	t.forgetNews(catalogAt)
 	t.holdAll()
 	t.delayDisplacedLocks(&old)

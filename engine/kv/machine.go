@@ -187,6 +187,9 @@ func (t *txn) apply(f *frame) Result {
 	case OpAdvance:
 		t.advance(f)
 		return Result{Index: t.index, OK: true}
+	case OpIdle:
+		t.idle(f)
+		return Result{Index: t.index, OK: true}
 	case OpExpireDelay:
 		t.expireDelay(f.key, f.index)
 		return Result{Index: t.index, OK: true}

@@ -59,6 +59,7 @@ func randomCommand(t *testing.T, r *rand.Rand, m *StateMachine) Command {
 		{Op: OpDeleteTree, Key: key[:r.IntN(3)]},
 		{Op: OpLock, Key: key, Session: session},
 		{Op: OpEndSession, Key: session},
+		[]Command{StartIdleSessions(), StopIdleSession(session), StartIdleNode(node), StopIdleNode(node), AdvanceIdle(time.Second)}[r.IntN(5)],
 		transaction(TxnOp{Verb: Verb(1 + r.IntN(int(lastKeyVerb))), Key: key, Session: session}),
 		transaction(TxnOp{Verb: VerbDeleteNode, Key: node}),
 		transaction(ACL.Set(&Object{Name: []string{BootstrapName, key}[r.IntN(2)], JSON: []byte("{}")}), Queries.Set(&Object{Name: key, Alias: node, Session: session, JSON: []byte("{}")})),

@@ -123,6 +123,9 @@ func (t *txn) endSession(id []byte) {
 	}
 	t.tables[tableSessions].delete(id, t.index)
 	t.unlinkSession(&s, t.index)
+	if t.tables[tableIdle].get(id) != nil {
+		t.tables[tableIdle].delete(id, t.index)
+	}
 	t.changes.tables[tableSessions] = true
 	t.deleteObjectsOf(id)
 	keys := t.locksOf(s.ID)

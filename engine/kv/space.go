@@ -20,7 +20,7 @@ func (m *StateMachine) AddsData(cmd []byte) bool {
 	}
 	v := m.view.Load()
 	switch f.op {
-	case OpDelete, OpDeleteTree, OpDeleteCAS, OpEndSession, OpExpireDelay, OpSettings, OpBarrier, OpLevel, OpSwitch, OpAdvance:
+	case OpDelete, OpDeleteTree, OpDeleteCAS, OpEndSession, OpExpireDelay, OpSettings, OpBarrier, OpLevel, OpSwitch, OpAdvance, OpIdle:
 		return false
 	case OpUnlock:
 		return v.addsData(txnOp{verb: VerbUnlock, key: f.key, value: f.value, session: f.session})

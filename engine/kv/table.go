@@ -37,11 +37,13 @@ const (
 	tableDelays tableID = 9
 	// tableLockIndexes has the LockIndex of keys that a restore removed (load_locks.go).
 	tableLockIndexes tableID = 10
+	// tableIdle has the idle timers of sessions and nodes (idle.go).
+	tableIdle tableID = 11
 
 	// archivedTables is the first table that is neither exported nor replaced by a restore.
 	archivedTables = tableDelays
 
-	tables = 11 // the first number that is free
+	tables = 12 // the first number that is free
 )
 
 // query is the kind of query that reads a table, and stands for it among those who wait.

@@ -9,11 +9,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -53,6 +55,123 @@ func TestSessionEnds(t *testing.T) {
 		})
 		if _, err := c.Node(follower).RenewSession(t.Context(), "default", "s"); !errors.Is(err, httpapi.ErrNoSession) {
 			t.Errorf("renewed after its end: %v", err)
+		}
+	})
+}
+
+// Elections follow each other faster than a TTL expires or a node fails.
+func TestElectionsDoNotExtendSessions(t *testing.T) {
+	t.Parallel()
+	const ttl = 10 * time.Second
+	for name, elect := range map[string]func(c *Cluster, leader string){
+		"transfers": func(c *Cluster, leader string) {
+			time.Sleep(700 * time.Millisecond)
+			_ = c.Node(leader).TransferLeader(context.Background(), "default", "") // the next round repeats it
+		},
+		"restarts": func(c *Cluster, leader string) {
+			time.Sleep(3 * time.Second)
+			c.Kill(leader)
+			c.Start(leader)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				c := New(t, Options{})
+				c.atLevel("a", kv.LatestLevel())
+				for _, s := range []kv.Session{{ID: "dead", TTLValue: ttl}, {ID: "live", TTLValue: ttl}, {ID: "on a", Node: "a"}, {ID: "on a failed node", Node: "gone"}} {
+					if s.Node != "" {
+						s.NodeChecks = []string{"serfHealth"}
+					}
+					if res := c.apply("a", kv.NewSession(&s)); !res.OK {
+						t.Fatalf("creating %q: %+v", s.ID, res)
+					}
+				}
+				lived := map[string]time.Duration{}
+				for start := time.Now(); time.Since(start) < 4*ttl; {
+					leader := c.Leader("default")
+					if _, err := c.Node(leader).RenewSession(t.Context(), "default", "live"); err != nil {
+						t.Fatal(err)
+					}
+					for _, id := range c.sessions(leader) {
+						lived[id] = time.Since(start)
+					}
+					elect(c, leader)
+				}
+				t.Log(lived)
+				if got := c.sessions("a"); !slices.Equal(got, []string{"live", "on a"}) {
+					t.Errorf("the sessions %q remain", got)
+				}
+				if lived["dead"] < 2*ttl-4*time.Second || lived["dead"] > 3*ttl || lived["on a failed node"] > 2*ttl {
+					t.Errorf("the sessions were last seen after %v", lived)
+				}
+			})
+		})
+	}
+}
+
+// sessions returns the IDs of all sessions.
+func (c *Cluster) sessions(via string) (ids []string) {
+	c.tb.Helper()
+	a, _, err := c.Node(via).Read(c.tb.Context(), "default", kv.Query{Kind: kv.QuerySessions}, httpapi.Default)
+	if err != nil {
+		c.tb.Fatal(err)
+	}
+	for _, e := range a.Entries {
+		ids = append(ids, e.Key)
+	}
+	return ids
+}
+
+// Time without a leader does not count, and only the first renewal after an election writes to the log.
+func TestSessionOutlastsOutage(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		const ttl = 10 * time.Second
+		c := New(t, Options{})
+		c.atLevel("a", kv.LatestLevel())
+		c.apply("a", kv.NewSession(&kv.Session{ID: "s", TTLValue: ttl}))
+		for range 2 {
+			c.Isolate("a", true)
+			c.Isolate("b", true)
+			time.Sleep(3 * ttl)
+			c.Isolate("a", false)
+			c.Isolate("b", false)
+			time.Sleep(ttl / 2)
+		}
+		leader := c.Node(c.Leader("default"))
+		renew := func(times int) (lastIndex uint64) {
+			for range times {
+				if _, err := leader.RenewSession(t.Context(), "default", "s"); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(ttl / 10)
+			}
+			return leader.Stores().Stores[0].Partitions[0].LastIndex
+		}
+		if before, after := renew(10), renew(20); after > before+1 { // the state hash may add a marker
+			t.Errorf("20 renewals appended %d log entries", after-before)
+		}
+	})
+}
+
+// No lease is valid by the time its acknowledgement arrives.
+func TestRenewalOverLongRoundTrips(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		w := newWAN(t, 3, func(cfg *node.Config) {
+			cfg.Timing = node.Timing{HeartbeatTimeout: 3 * time.Second, ElectionTimeout: 3 * time.Second, LeaderLeaseTimeout: 1500 * time.Millisecond}
+		})
+		w.atLevel("a", kv.LatestLevel())
+		w.apply("a", kv.NewSession(&kv.Session{ID: "s", TTLValue: time.Minute}))
+		w.links.Delay(func(virtual.Way) time.Duration { return 300 * time.Millisecond })
+		time.Sleep(15 * time.Second)
+		for _, name := range w.Names() {
+			if _, err := w.Node(name).RenewSession(t.Context(), "default", "s"); err != nil {
+				t.Errorf("through %s: %v", name, err)
+			}
+			if err := w.Node(name).Ready(); err != nil || w.reportsPartialPartition(name) {
+				t.Errorf("%s mistakes the slow links for failing ones: %v", name, err)
+			}
 		}
 	})
 }

@@ -43,8 +43,9 @@ type Replica interface {
 // A Leader is the replica during one term of leadership, after it has applied the entries of all earlier terms.
 type Leader interface {
 	Term() uint64
-	// HasLease reports whether it is certain that no other server has been elected.
-	HasLease() bool
+	// Confirm returns nil if no other server had been elected when it was called. Like a default read it relies on the
+	// lease, and asks a majority if round trips are too long for that. Otherwise it returns contract.ErrNotLeader or ctx's error.
+	Confirm(ctx context.Context) error
 	// LastContact returns when the server on a node last acknowledged this leader: now for the leader itself, and zero
 	// if it never has. isServer is false for a node that is not in the raft configuration.
 	LastContact(node string) (at time.Time, isServer bool)

@@ -4,6 +4,7 @@
 package replica
 
 import (
+	"context"
 	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
@@ -26,6 +27,22 @@ type pendingRead struct {
 	q    kv.Query
 	view *View // the leadership to confirm
 	to   forward.Sink
+}
+
+// Confirm implements feature.Leader, with a read of the empty key.
+func (l *leadership) Confirm(ctx context.Context) error {
+	c := l.r.calls.Read(&kv.Query{Kind: kv.QueryGet}, contract.Default, l.r.opts.RetryWindow)
+	c.Serve(l.r)
+	select {
+	case <-c.Done:
+	case <-ctx.Done():
+		return l.r.cancelAttempt(c, new(attempt), ctx.Err())
+	}
+	defer c.Release()
+	if c.Reply.Outcome != forward.OK || !l.current() {
+		return contract.ErrNotLeader
+	}
+	return nil
 }
 
 // submit serves the read once a majority has confirmed the leader in a round that starts after this call.

@@ -24,25 +24,27 @@ const (
 )
 
 // An expirer decides on the leader which sessions to invalidate, because the state machine has no clock. Its state is not
-// replicated: the next leader restarts every TTL.
+// replicated: the next leader restarts every TTL, less what the idle timers show (idle.go).
 type expirer struct {
 	mu struct {
 		sync.Mutex
-		term    uint64               // of the fields below; 0 unless this server leads
-		since   time.Time            // when this server started to lead
-		until   map[string]time.Time // when each session expires, by ID
-		expired map[string]bool      // invalidation in progress, so no longer renewable
+		term    uint64                   // of the fields below; 0 unless this server leads
+		since   time.Time                // when this server started to lead
+		unseen  map[string]time.Duration // for how long earlier leaders had not heard from a node
+		until   map[string]time.Time     // when each session expires, by ID
+		expired map[string]bool          // invalidation in progress, so no longer renewable
 	}
 	all []kv.Session // as of the index at; both are for expireSessions only
 	at  uint64
 }
 
-// lead resets the state if the term has changed.
-func (e *expirer) lead(term uint64, now time.Time) {
+// lead resets the state if the term has changed. unseen has the idle timers of nodes.
+func (e *expirer) lead(term uint64, now time.Time, unseen map[string]time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.mu.term != term {
 		e.mu.term, e.mu.since, e.mu.until, e.mu.expired = term, now, map[string]time.Time{}, map[string]bool{}
+		e.mu.unseen = unseen
 	}
 }
 
@@ -59,8 +61,9 @@ func (e *expirer) track(all []kv.Session) {
 	maps.DeleteFunc(e.mu.expired, func(id string, _ bool) bool { return !exists[id] })
 }
 
-// due returns the IDs of the sessions to invalidate. lastSeen returns when a node was last alive.
-func (e *expirer) due(now time.Time, lastSeen func(node string) time.Time) []string {
+// due returns the IDs of the sessions to invalidate. idle returns the idle timer of a session, and lastSeen when a node was
+// last alive.
+func (e *expirer) due(now time.Time, idle func(id string) (time.Duration, bool), lastSeen func(node string) time.Time) []string {
 	var due []string
 	failed := map[string]bool{} // by node
 	e.mu.Lock()
@@ -70,7 +73,8 @@ func (e *expirer) due(now time.Time, lastSeen func(node string) time.Time) []str
 		if s.TTLValue > 0 {
 			until, known := e.mu.until[s.ID]
 			if !known {
-				until = now.Add(ttlFactor * s.TTLValue)
+				passed, _ := idle(s.ID)
+				until = now.Add(ttlFactor*s.TTLValue - passed)
 				e.mu.until[s.ID] = until
 			}
 			if now.After(until) {
@@ -80,7 +84,7 @@ func (e *expirer) due(now time.Time, lastSeen func(node string) time.Time) []str
 		if slices.Contains(s.NodeChecks, contract.SerfHealth) {
 			gone, known := failed[s.Node]
 			if !known {
-				gone = min(now.Sub(lastSeen(s.Node)), now.Sub(e.mu.since)) > contract.FailAfter
+				gone = min(now.Sub(lastSeen(s.Node)), now.Sub(e.mu.since)+e.mu.unseen[s.Node]) > contract.FailAfter
 				failed[s.Node] = gone
 			}
 			if gone {

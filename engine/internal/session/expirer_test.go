@@ -26,25 +26,33 @@ func TestKeeper(t *testing.T) {
 	for _, step := range []struct {
 		after time.Duration
 		term  uint64
+		idle  time.Duration // of all timers
 		renew string
 		want  []string
 	}{
-		{0, 1, "", nil},
-		{10 * time.Second, 1, "", nil},
-		{11 * time.Second, 1, "", []string{"on b", "on nobody"}},
-		{30 * time.Second, 1, "ttl", []string{"on b", "on nobody"}}, // and again, until the end is applied
-		{60 * time.Second, 1, "", []string{"on b", "on nobody"}},
-		{61 * time.Second, 1, "", []string{"on b", "on nobody", "ttl"}},
-		{62 * time.Second, 2, "", nil}, // another term: all have their full time again
-		{91 * time.Second, 2, "", []string{"on b", "on nobody"}},
-		{93 * time.Second, 2, "", []string{"on b", "on nobody", "ttl"}},
+		{0, 1, 0, "", nil},
+		{10 * time.Second, 1, 0, "", nil},
+		{11 * time.Second, 1, 0, "", []string{"on b", "on nobody"}},
+		{30 * time.Second, 1, 0, "ttl", []string{"on b", "on nobody"}}, // and again, until the end is applied
+		{60 * time.Second, 1, 0, "", []string{"on b", "on nobody"}},
+		{61 * time.Second, 1, 0, "", []string{"on b", "on nobody", "ttl"}},
+		{62 * time.Second, 2, 0, "", nil}, // another term: all have their full time again
+		{91 * time.Second, 2, 0, "", []string{"on b", "on nobody"}},
+		{93 * time.Second, 2, 0, "", []string{"on b", "on nobody", "ttl"}},
+		{100 * time.Second, 3, 8 * time.Second, "", nil}, // the timers count
+		{103 * time.Second, 3, 11 * time.Second, "", []string{"on b", "on nobody"}},
+		{122 * time.Second, 3, 30 * time.Second, "", []string{"on b", "on nobody"}},
+		{123 * time.Second, 3, 31 * time.Second, "", []string{"on b", "on nobody", "ttl"}},
+		{130 * time.Second, 4, 29 * time.Second, "ttl", []string{"on b", "on nobody"}},
+		{160 * time.Second, 4, 0, "", []string{"on b", "on nobody"}},
 	} {
 		now := start.Add(step.after)
-		e.lead(step.term, now)
+		e.lead(step.term, now, map[string]time.Duration{"a": step.idle, "b": step.idle, "x": step.idle})
+		idle := func(string) (time.Duration, bool) { return step.idle, step.idle > 0 }
 		if step.renew != "" {
 			e.renew(step.term, &kv.Session{ID: step.renew, TTLValue: 15 * time.Second}, now)
 		}
-		if got := e.due(now, func(node string) time.Time { return heard[node] }); !slices.Equal(got, step.want) {
+		if got := e.due(now, idle, func(node string) time.Time { return heard[node] }); !slices.Equal(got, step.want) {
 			t.Errorf("after %v in term %d: %q are due, want %q", step.after, step.term, got, step.want)
 		}
 	}

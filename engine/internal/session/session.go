@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -40,7 +41,9 @@ func (m *Manager) Hooks() feature.Hooks {
 		Admit:    func(cmd []byte) ([]byte, *kv.Result, error) { return m.delays.screenLocks(cmd, m.leads) },
 		Restored: func() { m.delays.timers.Start(m.replica.State().LockDelays()...) },
 		Routes: map[string]feature.Route{
-			"PUT /sessions/{id}/renew": func(l feature.Leader, r *http.Request) (any, error) { return m.renew(l, r.PathValue("id")) },
+			"PUT /sessions/{id}/renew": func(l feature.Leader, r *http.Request) (any, error) {
+				return m.renew(r.Context(), l, r.PathValue("id"))
+			},
 		},
 	}
 }
@@ -52,7 +55,7 @@ func (m *Manager) Renew(ctx context.Context, id string) (s kv.Session, err error
 	err = m.replica.AtLeader(ctx, feature.Call{
 		Method: http.MethodPut, Path: "/sessions/" + url.PathEscape(id) + "/renew", Response: &s,
 		Local: func(l feature.Leader) (err error) {
-			s, err = m.renew(l, id)
+			s, err = m.renew(ctx, l, id)
 			return err
 		},
 	})
@@ -62,10 +65,23 @@ func (m *Manager) Renew(ctx context.Context, id string) (s kv.Session, err error
 	return s, err
 }
 
-// renew needs the lease: a deposed leader would confirm a session that its successor lets expire.
-func (m *Manager) renew(l feature.Leader, id string) (kv.Session, error) {
-	if !l.HasLease() {
-		return kv.Session{}, contract.ErrNotLeader
+// renew restarts the TTL on the leader, and stops the session's idle timer, which later leaders would deduct.
+func (m *Manager) renew(ctx context.Context, l feature.Leader, id string) (kv.Session, error) {
+	s, err := m.restartTTL(ctx, l, id)
+	if _, running := m.replica.State().IdleTimers().Session(id); err != nil || !running {
+		return s, err
+	}
+	if _, err := m.replica.Apply(ctx, kv.StopIdleSession(id)); err != nil {
+		return kv.Session{}, fmt.Errorf("%w: %w", contract.ErrNotLeader, err) // the caller retries
+	}
+	// If a successor has applied the command, it had already deducted the timer.
+	return m.restartTTL(ctx, l, id)
+}
+
+// restartTTL confirms the leadership first: a deposed leader would renew a session that its successor lets expire.
+func (m *Manager) restartTTL(ctx context.Context, l feature.Leader, id string) (kv.Session, error) {
+	if err := l.Confirm(ctx); err != nil {
+		return kv.Session{}, err
 	}
 	s, ok := m.replica.State().Session(id)
 	if !ok || !m.expirer.renew(l.Term(), &s, time.Now()) {
@@ -77,21 +93,19 @@ func (m *Manager) renew(l feature.Leader, id string) (kv.Session, error) {
 // expireSessions invalidates the sessions that are due, for one term.
 func (m *Manager) expireSessions(ctx context.Context, l feature.Leader) {
 	e, state := &m.expirer, m.replica.State()
-	e.lead(l.Term(), time.Now())
-	defer e.lead(0, time.Time{})
-	tick := time.NewTicker(checkInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	since := time.Now()
+	e.lead(l.Term(), since, state.IdleTimers().Nodes())
+	defer e.lead(0, time.Time{}, nil)
+	var timers sync.WaitGroup
+	defer timers.Wait()
+	timers.Go(func() { m.runIdleTimers(ctx, l, since) })
+	// The first check is immediate, because the term may be short.
+	for pause := time.Duration(0); sleep(ctx, pause); pause = checkInterval {
 		if changed := state.SessionsChanged(); changed != e.at {
 			e.track(state.Sessions(""))
 			e.at = changed
 		}
-		for due := range slices.Chunk(e.due(time.Now(), func(node string) time.Time { return m.lastSeen(l, node) }), sessionsPerEntry) {
+		for due := range slices.Chunk(e.due(time.Now(), state.IdleTimers().Session, func(node string) time.Time { return m.lastSeen(l, node) }), sessionsPerEntry) {
 			var cmds []kv.Command
 			for _, id := range due {
 				cmds = append(cmds, kv.Command{Op: kv.OpEndSession, Key: id})
