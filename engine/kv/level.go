@@ -16,7 +16,7 @@ package kv
 //	6  byte-equal replicas; OpExpireDelay and the tables of lock delays and lock indexes; KeepACLs
 //	7  ACL objects with an owner (auth methods, binding rules, login tokens); enroll rules; IfUnchanged; OpAdvance; settings that say so
 //	   Ports, Locality, Proxy and Connect in the catalog
-//	8  the settings for repairs, scrubbing and the exit after a long stall
+//	8  OpIdle and the table of idle timers; the settings for repairs, scrubbing and the exit after a long stall
 const (
 	FirstLevel = 1
 	// MaxLevel was the newest level before level 6.
@@ -52,6 +52,8 @@ func (o Op) Level() uint64 {
 		return 5
 	case o == OpAdvance:
 		return Level7
+	case o == OpIdle:
+		return Level8
 	}
 	return 6
 }
