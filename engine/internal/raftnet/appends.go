@@ -128,6 +128,7 @@ func (c *appendConn) roundTrip(req *raft.AppendEntriesRequest, resp *raft.Append
 
 // send sends an append or a heartbeat to a follower, and waits for the response.
 func (t *Transport) send(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	t.stores.sending(id, req)
 	viaRaft := func() error { return t.NetworkTransport.AppendEntries(id, target(id, addr), req, resp) }
 	if isHeartbeat(req) || t.dial == nil {
 		return viaRaft()

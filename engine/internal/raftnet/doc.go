@@ -10,10 +10,13 @@
 //	backlog.go          The transport sends entries that raft did not pass to it.
 //	announce.go         The transport reports commits to followers.
 //	votefloor.go        A server that may have lost its votes or entries does not vote below what its peers remember.
+//	votes.go            A term and its vote are stored together, before raft casts that vote.
+//	campaign.go         A candidate requests votes while it stores its own, and counts none before.
 //	heartbeat.go        A heartbeat bypasses raft's main loop only if it changes nothing. No vote follows a start too soon.
 //	silence.go          A follower starts an election as soon as the leader's lease has expired, and never votes before.
 //	transport.go        A candidate with a longer log need not be a voter in the local configuration.
 //
 // The other files change only how messages travel: appends have their own connections and encoding, and resume as soon as a
-// follower returns. Pre-votes are ordered so that an election has one candidate (prevote.go).
+// follower returns. Pre-votes are ordered so that an election has one candidate (prevote.go), and the election
+// timeout follows the disks (timeout.go).
 package raftnet

@@ -89,6 +89,22 @@ func (h *Handle) LastPosition() lineage.Position {
 	return end
 }
 
+// lastEntry returns the position that raft compares in an election. Raft must have started.
+func (h *Handle) lastEntry() lineage.Position {
+	stats := h.Load().Stats()
+	end, snapshot := positionOf(stats, "log"), positionOf(stats, "snapshot")
+	if end.Index < snapshot.Index {
+		return snapshot
+	}
+	return end
+}
+
+// campaigns reports whether raft is a candidate in a term, or is storing that term as one.
+func (h *Handle) campaigns(term uint64) bool {
+	r := h.Load()
+	return r != nil && r.State() == raft.Candidate && r.CurrentTerm() <= term
+}
+
 // SnapshotPosition returns the end of the latest snapshot. Raft must have started.
 func (h *Handle) SnapshotPosition() lineage.Position { return positionOf(h.Load().Stats(), "snapshot") }
 

@@ -29,6 +29,9 @@ import (
 // exclusive is the weight of exclusive access to Transport.barrier. A heartbeat on the fast path has weight 1.
 const exclusive = math.MaxInt64
 
+// followPoll is how often a heartbeat that waits for the main loop tries the fast path again.
+const followPoll = 20 * time.Millisecond
+
 // SetHeartbeatHandler implements raft.Transport. pass handles a heartbeat outside raft's main loop.
 func (t *Transport) SetHeartbeatHandler(pass func(raft.RPC)) {
 	if pass == nil {
@@ -37,18 +40,34 @@ func (t *Transport) SetHeartbeatHandler(pass func(raft.RPC)) {
 	}
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		t.Observe(rpc)
-		if t.barrier.TryAcquire(1) {
-			follows := t.follows(rpc)
-			if follows {
-				pass(rpc)
-			}
-			t.barrier.Release(1)
-			if follows {
-				return
-			}
-		}
-		_ = t.deliverExclusively(t.ctx, rpc) // the connection's goroutine waits for the response anyway
+		t.heartbeat(rpc, pass) // the connection's goroutine waits for the response anyway
 	})
+}
+
+// heartbeat passes a heartbeat to raft. Unless it has a newer term, it does not hold the barrier while it waits for the main
+// loop: behind a slow write, it would keep the leader's heartbeats waiting until its lease expires.
+func (t *Transport) heartbeat(rpc raft.RPC, pass func(raft.RPC)) {
+	for t.barrier.Acquire(t.ctx, 1) == nil {
+		follows := t.follows(rpc)
+		if follows {
+			pass(rpc)
+		}
+		t.barrier.Release(1)
+		if follows {
+			return
+		}
+		if t.newer(rpc) {
+			_ = t.deliverExclusively(t.ctx, rpc)
+			return
+		}
+		select {
+		case t.requests <- rpc:
+			return
+		case <-time.After(followPoll): // an append that raft is still storing may have named the leader
+		case <-t.ctx.Done():
+			return
+		}
+	}
 }
 
 // follows reports whether raft follows the sender of an append, in the append's term.
@@ -66,9 +85,13 @@ func (t *Transport) deliverExclusively(ctx context.Context, rpc raft.RPC) error 
 	}
 	defer t.barrier.Release(exclusive)
 	// Checked behind the barrier, so that no heartbeat is acknowledged between the check and the vote.
-	if req, ok := rpc.Command.(*raft.RequestVoteRequest); ok && !req.LeadershipTransfer && t.checkLease() != nil {
-		rpc.Respond(&raft.RequestVoteResponse{RPCHeader: req.RPCHeader}, nil)
-		return nil
+	if req, ok := rpc.Command.(*raft.RequestVoteRequest); ok {
+		if !req.LeadershipTransfer && t.checkLease() != nil {
+			rpc.Respond(&raft.RequestVoteResponse{RPCHeader: req.RPCHeader}, nil)
+			return nil
+		}
+		t.campaign.asked.Store(req)
+		defer t.campaign.asked.Store(nil)
 	}
 	caller, response := rpc.RespChan, make(chan raft.RPCResponse, 1) // buffered: the receiver may have left
 	rpc.RespChan = response
@@ -106,10 +129,10 @@ func (t *Transport) vote(rpc raft.RPC, req *raft.RequestVoteRequest) {
 			return
 		}
 	}
-	if err := t.mayVote(req.Term, position{Term: req.LastLogTerm, Index: req.LastLogIndex}); err != nil {
+	if err := t.mayVote(req.Term, claimOf(req)); err != nil {
 		rpc.Respond(&raft.RequestVoteResponse{RPCHeader: req.RPCHeader}, err)
 		return
 	}
-	t.acceptCandidate(&req.RPCHeader, position{Term: req.LastLogTerm, Index: req.LastLogIndex})
+	t.acceptCandidate(&req.RPCHeader, claimOf(req))
 	_ = t.deliverExclusively(t.ctx, rpc)
 }

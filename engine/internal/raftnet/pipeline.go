@@ -121,6 +121,7 @@ func (p *pipeline) send(req *raft.AppendEntriesRequest) (*pipelined, error) {
 		return nil, raft.ErrPipelineShutdown
 	}
 	f, end := &pipelined{start: time.Now(), req: req}, endOf(req)
+	p.t.stores.sending(p.id, req)
 	p.last = *req
 	p.last.Entries, p.last.PrevLogEntry, p.last.PrevLogTerm = nil, end.Index, end.Term
 	if err := p.conn.writeRequest(req); err != nil {

@@ -71,7 +71,9 @@ func (b *ballot) withdraw(c candidate) {
 // firstRound returns the last contact with the leader, and whether an early election may be in progress or about to start.
 func (t *Transport) firstRound() (round time.Time, ok bool) {
 	c := t.contact()
-	return c.at, time.Since(c.at) < 2*t.silenceLimit(c)
+	limit := t.silenceLimit(c)
+	// Raft gives up on the leader only after it has stored the last appends.
+	return c.at, limit > 0 && time.Since(c.at) < 2*(limit+t.writeTime())
 }
 
 // preVote passes a pre-vote request to raft, or refuses it.

@@ -61,6 +61,13 @@ func (r *roundTrips) record(id raft.ServerID, trip time.Duration, self raft.Serv
 	}
 }
 
+// to returns the shortest recent round trip to a follower, or 0.
+func (r *roundTrips) to(id raft.ServerID) time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return min(r.followers[id].current, r.followers[id].previous)
+}
+
 // QuorumRoundTrip returns how long the network takes to reach a majority and return its responses. It is the latest estimate
 // from a term that this server led, or 0.
 func (t *Transport) QuorumRoundTrip() time.Duration { return time.Duration(t.trips.quorum.Load()) }

@@ -126,6 +126,7 @@ func (t *Transport) WatchLeader(stop <-chan struct{}, expectElection func()) {
 		case <-stop:
 			return
 		}
+		t.adjustElectionTimeout()
 		c := t.contact()
 		s.advance(time.Now(), c.at, step, interval/2)
 		step = interval
@@ -139,9 +140,9 @@ func (t *Transport) WatchLeader(stop <-chan struct{}, expectElection func()) {
 				step = min(step, limit-s.duration)
 			} else if limit < usual {
 				// A lower timeout makes raft check immediately. It refuses to if its own last contact, which follows a
-				// write to the disk, is more recent.
-				if step = interval / 10; time.Since(r.LastContact()) >= limit {
-					want = limit
+				// write to the disk, is more recent than that timeout. The lease is the lowest that it accepts.
+				if step = interval / 10; time.Since(r.LastContact()) >= t.leaseTime {
+					want = t.leaseTime
 				}
 			}
 		}

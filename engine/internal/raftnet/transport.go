@@ -48,7 +48,10 @@ type Transport struct {
 	appends   *appendConns
 	pipelines pipelineSet
 	trips     roundTrips
+	stores    storeTimes
 	ballot    ballot
+	campaign  campaign
+	timer     electionTimer
 	votersOf  atomic.Pointer[raft.Server] // the first server of the configuration that the lease knows
 
 	requests chan raft.RPC // admit, deliver, deliverExclusively → raft; unbuffered; never closed
@@ -296,6 +299,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 // accepted records that a follower accepted a request, and waits until raft may learn that. Every success passes through it.
 func (t *Transport) accepted(id raft.ServerID, req *raft.AppendEntriesRequest, sent time.Time) error {
 	t.acks.acked(id, req)
+	t.stores.acked(id, req, sent)
 	last := endOf(req).Index
 	t.lease.acked(id, req.Term, sent, last)
 	if len(req.Entries) == 0 || t.ahead == nil {
@@ -304,18 +308,13 @@ func (t *Transport) accepted(id raft.ServerID, req *raft.AppendEntriesRequest, s
 	return t.ahead.awaitRelease(id, req.Term, last)
 }
 
-// RequestVote implements raft.Transport.
-func (t *Transport) RequestVote(id raft.ServerID, addr raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if err := t.mayCampaign(); err != nil {
-		return err
-	}
-	return t.NetworkTransport.RequestVote(id, target(id, addr), args, resp)
-}
-
 // RequestPreVote implements raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if err := t.mayCampaign(); err != nil {
 		return err
+	}
+	if !t.awaitCandidate() {
+		return errYielded
 	}
 	if err := t.awaitHeartbeats(); err != nil {
 		return err
@@ -331,17 +330,6 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, a
 // TimeoutNow implements raft.Transport.
 func (t *Transport) TimeoutNow(id raft.ServerID, addr raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
 	return t.NetworkTransport.TimeoutNow(id, target(id, addr), args, resp)
-}
-
-// mayCampaign returns nil if this server may request votes.
-func (t *Transport) mayCampaign() error {
-	if t.stalled() {
-		return errStalledNode
-	}
-	if t.floor == nil {
-		return nil
-	}
-	return t.floor.AllowsCandidate(t.last())
 }
 
 // mayVote returns nil if this server may vote for a candidate.
