@@ -13,4 +13,6 @@
 //   - Every move leads to a server that ranks strictly higher, by a margin. A constant network therefore has no cycle.
 //   - The reason for a move must hold without interruption for some time.
 //   - Each attempt doubles the pause before the next one. The servers share this History, so it outlasts a change of leader.
+//
+// Separately, a leader with bad disks or uncommitted entries decides from its Health whether to give way (depose.go).
 package placement

@@ -29,8 +29,8 @@
 //
 // # Hanging disks
 //
-// The log fails over to its side disk without raft noticing. If no disk accepts an append, or the log has been on the side
-// disk for a while, the leader transfers leadership (watchdog.go).
+// The log fails over to its side disk without raft noticing. A leader whose disks hang or are slow, or whose entries stay
+// uncommitted, gives way if another server is healthier (watchdog.go).
 //
 // # Goroutines
 //

@@ -68,12 +68,14 @@ type Replica struct {
 	compactor *raftlog.Compactor
 	floor     raftnet.VoteFloor
 	hooks     hooks
+	checker   Checker
 
 	// Start sets these before running.
 	id          string
 	peers       Peers
 	checkpoints *raftlog.Checkpoints // nil without verification
 	trans       *raftnet.Transport
+	votes       *raftnet.Votes
 	rpc         *leaderRPC
 	raft        *raft.Raft
 	running     raftnet.Handle
@@ -95,10 +97,11 @@ type Replica struct {
 	resigning  bool          // no view becomes ready any more; guarded by viewMu
 	catchingUp atomic.Bool   // catchUp is running
 
-	transferring atomic.Bool                // TransferLeader is running
-	deferWrites  atomic.Bool                // it waits for its target to catch up or be elected
-	stalledAt    atomic.Pointer[time.Time]  // when the watchdog last saw this server stalled as leader
-	commitWait   atomic.Pointer[commitWait] // nil unless this server leads and has uncommitted entries
+	transferring  atomic.Bool                // TransferLeader is running
+	deferWrites   atomic.Bool                // it waits for its target to catch up or be elected
+	stalledAt     atomic.Pointer[time.Time]  // when the watchdog last saw this server stalled as leader
+	steppedDownAt atomic.Pointer[time.Time]  // when it last gave way because nothing was committed
+	commitWait    atomic.Pointer[commitWait] // nil unless this server leads and has uncommitted entries
 
 	// Shutdown signals these in the order of their declaration.
 	stopping     atomic.Bool

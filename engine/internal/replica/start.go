@@ -54,6 +54,7 @@ func (r *Replica) Start(id string, peers Peers) error {
 		Entry:     func(index uint64, e *raft.Log) error { return r.guard.Load().LogStore.GetLog(index, e) },
 		LeaseTime: o.Timing.LeaderLeaseTimeout, Stalled: r.stalled, OnLeader: r.wakeWatcher, Spawn: r.Spawn, Await: r.Wait, Logger: r.log.Named("raft-net"),
 	})
+	r.votes = raftnet.NewVotes(o.Log, r.trans)
 	o.Endpoint.Handle(peernet.KindAppend, id, r.acceptAppends)
 	r.checkpoints = raftlog.NewCheckpoints(r.name, o.LogStore.Verification, o.Logger, ahead, r.snapshots)
 	r.rpc = newLeaderRPC(r)
@@ -70,7 +71,7 @@ func (r *Replica) Start(id string, peers Peers) error {
 	r.wg.Go(func() { r.watchCatchUp(entries) })
 	r.wg.Go(r.watchContact)
 	r.wg.Go(func() { r.trans.WatchLeader(r.raftStopped, r.prepareElection) })
-	r.wg.Go(func() { r.watchdog(r.raftStopped) })
+	r.wg.Go(func() { newWatchdog(r).run(r.raftStopped) })
 	r.wg.Go(func() { r.coalescer.reap(r.raftStopped) })
 	r.wg.Go(func() { r.compactor.Run(r.raftStopped, r.raft, r.running.Reload, o.Timing.TrailingLogs, r.Wait) })
 	r.wg.Go(func() { r.checkpoints.Run(r.raftStopped, r.raft) })
@@ -87,10 +88,11 @@ func (r *Replica) startRaft(entries raft.LogStore) (_ raft.LogStore, err error) 
 	}
 	guard := &raftlog.Guard{
 		LogStore: entries, Snapshots: r.snapshots, Refused: r.failAndBlock, Applied: r.running.Applied, Inspect: r.inspectAtStart,
-		Leads: func() bool { return r.Running() && r.raft.State() == raft.Leader },
+		Leads:   func() bool { return r.Running() && r.raft.State() == raft.Leader },
+		Running: r.Running, Corrupt: r.opts.OnCorrupt,
 	}
 	r.guard.Store(guard)
-	if r.raft, err = newRaft(raftConfig(&r.opts.Timing, r.id, r.log), &fsm{r}, guard, r.opts.Log, r.snapshots, r.trans); err != nil {
+	if r.raft, err = newRaft(raftConfig(&r.opts.Timing, r.id, r.log), &fsm{r}, guard, r.votes, r.snapshots, r.trans); err != nil {
 		return nil, err
 	}
 	r.running.Store(r.raft)

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/placement"
 )
 
 const (
@@ -22,6 +23,10 @@ const (
 	transferPoll = 2 * time.Millisecond
 	// stallMemory is how long a leader whose disks have stalled stays unfit, so that a short stall is not missed.
 	stallMemory = 3 * time.Second
+	// transferTimeout is how long raft may take to transfer before the follower is told directly.
+	transferTimeout = 150 * time.Millisecond
+	// maxSuccessorSilence is how recently a follower must have responded to count as healthy.
+	maxSuccessorSilence = time.Second
 )
 
 // ErrTransferPending means that the caller stopped waiting for a transfer, which may still succeed.
@@ -111,6 +116,27 @@ func (r *Replica) transferTarget(ctx context.Context, id string) (raft.Server, e
 	return servers[i], nil
 }
 
+// Successor returns the voter with the longest log that has responded recently and is not among tried. ok is false if no
+// such voter has all entries that may be committed.
+func (r *Replica) Successor(now time.Time, tried []raft.ServerID) (best raft.Server, ok bool) {
+	f := r.raft.GetConfiguration() // from memory
+	if f.Error() != nil {
+		return raft.Server{}, false
+	}
+	// Entries on a majority may be committed. A voter that lacks some would disrupt the cluster and lose the election.
+	most := r.raft.CommitIndex()
+	for _, s := range f.Configuration().Servers {
+		a := r.trans.Ack(s.ID)
+		if s.Suffrage != raft.Voter || string(s.ID) == r.id || slices.Contains(tried, s.ID) {
+			continue
+		}
+		if a.Last >= most && now.Sub(a.Sent) < maxSuccessorSilence {
+			best, most, ok = s, a.Last, true
+		}
+	}
+	return best, ok
+}
+
 // poll reports whether met returns true within transferStep, and before ctx is done.
 func poll(ctx context.Context, met func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, transferStep)
@@ -129,16 +155,69 @@ func poll(ctx context.Context, met func() bool) bool {
 
 // Unfit returns why this server should not become leader, or the empty string. It does not block.
 func (r *Replica) Unfit() string {
-	stalledAt := r.stalledAt.Load()
+	stalledAt, steppedDownAt := r.stalledAt.Load(), r.steppedDownAt.Load()
 	switch {
 	case r.stalled(), stalledAt != nil && time.Since(*stalledAt) < stallMemory:
 		return "its disks are stalled"
 	case !r.opts.Log.OnSideSince().IsZero():
 		return "its log is on the side disk"
+	case steppedDownAt != nil && time.Since(*steppedDownAt) < placement.ForgetTroubleAfter:
+		return "it recently stepped down because it could not commit"
 	case r.DiskFull() != nil:
 		return "its disk is full"
 	case r.Ready() != nil && r.view.Load().Addr != "": // without a leader, no server is ready
 		return "it is not ready"
 	}
 	return ""
+}
+
+// forceTransfer makes a follower start an election immediately.
+//
+// It requests a transfer from raft, which then accepts no more entries that other servers might receive and the next leader
+// lack. But raft's main loop may hang too, as in a membership change, so it falls back to forceElection.
+func (r *Replica) forceTransfer(to raft.Server) {
+	r.confirmReads()
+	done := make(chan error, 1) // buffered: the caller may be gone
+	if !r.Spawn(func() { done <- r.Wait(r.raft.LeadershipTransferToServer(to.ID, to.Address)) }) {
+		return
+	}
+	select {
+	case err := <-done:
+		if err != nil {
+			r.log.Warn("raft did not transfer leadership: telling the server to start an election", "to", to.ID, "error", err)
+		}
+	case <-time.After(transferTimeout): // raft also blocks while it persists the next leader's term
+	}
+	if r.leads() {
+		r.forceElection(to)
+	}
+}
+
+// forceElection tells a follower, through the transport, to start an election. Its vote request is marked as a transfer, so
+// the others grant it although they receive this leader's heartbeats. Waiting clients have had no response, and retry with
+// the new leader.
+func (r *Replica) forceElection(to raft.Server) {
+	r.confirmReads()
+	if err := r.trans.ForceElection(to); err != nil {
+		r.log.Warn("the server did not become the leader", "to", to.ID, "error", err)
+	}
+}
+
+// TransferTo transfers leadership through raft, and logs the reason and any failure.
+func (r *Replica) TransferTo(to raft.Server, why string) {
+	r.log.Warn("transferring leadership to another server", "to", to.ID, "because", why)
+	r.confirmReads()
+	if err := r.Wait(r.raft.LeadershipTransferToServer(to.ID, to.Address)); err != nil {
+		r.log.Warn("leadership transfer failed: the server did not become the leader", "to", to.ID, "error", err)
+	}
+}
+
+// confirmReads makes a majority confirm default reads for the rest of the term. A server that is told to start an election
+// does not wait for the lease to expire, and may receive that request late.
+func (r *Replica) confirmReads() {
+	r.viewMu.Lock()
+	defer r.viewMu.Unlock()
+	if v := r.view.Load(); v.Self && !v.confirm {
+		r.publishLocked(&View{Addr: v.Addr, ID: v.ID, Term: v.Term, Self: true, Ready: v.Ready, confirm: true})
+	}
 }

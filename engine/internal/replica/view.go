@@ -180,3 +180,19 @@ func (r *Replica) WaitFor(ctx context.Context, start func() raft.Future) error {
 		return ctx.Err()
 	}
 }
+
+// leads reports whether raft is the leader now. It does not block, and returns false before raft runs.
+func (r *Replica) leads() bool {
+	rf := r.running.Load()
+	return rf != nil && r.state(rf) == raft.Leader
+}
+
+// state returns raft's state. A leader whose main loop hangs does not notice the leader of a newer term, and counts as a
+// follower.
+func (r *Replica) state(rf *raft.Raft) raft.RaftState {
+	s := rf.State()
+	if s == raft.Leader && r.trans.Leader().Term > rf.CurrentTerm() {
+		return raft.Follower
+	}
+	return s
+}

@@ -4,175 +4,239 @@
 package replica
 
 import (
-	"fmt"
+	"context"
 	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
-)
 
-// The watchdog moves leadership away from a server with unhealthy disks.
-//
-// If every disk hangs, it requests a transfer from raft, which then accepts no more entries that other servers might
-// receive and the next leader lack. But raft's main loop may hang too, as in a membership change. So it then tells an
-// up-to-date follower, through the transport, to start an election. That vote request is marked as a transfer, so the
-// others grant it although they receive this leader's heartbeats. Waiting clients have had no response, and retry with the
-// new leader.
-//
-// If the log is on its side disk, the server can lead but has no disk to spare. After a while it requests a normal
-// transfer.
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/placement"
+)
 
 const (
 	watchdogTick = 20 * time.Millisecond
-	// maxDoublings limits how often Timing.HandOverAfter doubles. It doubles each time this server is re-elected while its
-	// log is on the side disk, because the others may be no healthier.
-	maxDoublings = 4
-	// nextCandidateAfter is when another follower is tried, if the previous one was not elected.
+	// nextCandidateAfter is when another follower is tried, if the previous one was not elected. The time for its election
+	// is added.
 	nextCandidateAfter = 300 * time.Millisecond
-	// transferTimeout is how long raft may take to transfer before the follower is told directly.
-	transferTimeout = 150 * time.Millisecond
 	// retryAllAfter is when followers that were not elected are tried again.
 	retryAllAfter = 2 * time.Second
-	// maxSuccessorSilence is how recently a follower must have responded to count as healthy.
-	maxSuccessorSilence = time.Second
+	// recheckAfter is the pause after a check that failed.
+	recheckAfter = 100 * time.Millisecond
+	// slowGap is how long after a slow write the disks still count as slow.
+	slowGap = 2 * time.Second
+	// stayLogInterval limits how often a leader logs that it has no healthier successor.
+	stayLogInterval = time.Minute
 )
 
-// stalled reports whether an append hangs on every disk of the log, or the read of an entry to be applied hangs.
-func (r *Replica) stalled() bool {
+// A Checker has another server test its disks. With ifFit, a server that is unfit to lead skips the write.
+type Checker func(ctx context.Context, s raft.Server, ifFit bool) (placement.Check, error)
+
+// UseChecker sets how the watchdog checks other servers. It must be called before Start.
+func (r *Replica) UseChecker(c Checker) { r.checker = c }
+
+// TestDisk returns how long a write to the log takes. The replica must be running.
+func (r *Replica) TestDisk(ctx context.Context) (time.Duration, error) { return r.votes.Rewrite(ctx) }
+
+// diskWait returns for how long a write has been waiting for every disk of the log, or the read of an entry to be applied.
+func (r *Replica) diskWait() time.Duration {
 	late := r.opts.Log.Stalled()
 	if guard := r.guard.Load(); guard != nil {
 		late = max(late, guard.Stalled())
 	}
-	return late > r.opts.Log.StallLimit()
+	return late
 }
 
-// watchdog runs independently of raft's main loop until stop is closed.
-func (r *Replica) watchdog(stop <-chan struct{}) {
+// stalled reports whether the log's disks hang, as opposed to being slow.
+func (r *Replica) stalled() bool { return r.diskWait() > r.opts.Log.StallLimit() }
+
+// A watchdog moves leadership away from a server that is in trouble. It gathers the input of placement.Health.Decide and
+// acts on the verdict, independently of raft's main loop. Only its own goroutine uses its fields.
+type watchdog struct {
+	r        *Replica
+	results  chan checked // the goroutines of checks → run; unbuffered; never closed
+	attempts map[placement.Trouble]attempts
+	loggedAt time.Time // that there is no successor
+	tenure
+}
+
+// tenure is what the watchdog knows about the term that this server leads.
+type tenure struct {
+	term              uint64
+	since             time.Time
+	slowSince, slowAt time.Time // the first and the latest slow write of a series
+	checks            map[raft.ServerID]checked
+	tried             []raft.ServerID
+	triedUntil        time.Time // until when the last of them may still be elected
+}
+
+// attempts are those to give way for one trouble.
+type attempts struct {
+	count int
+	at    time.Time
+	term  uint64
+}
+
+// checked is the latest check of a follower.
+type checked struct {
+	id      raft.ServerID
+	result  *placement.Check // nil if it failed
+	at      time.Time
+	running bool // the next one
+}
+
+func newWatchdog(r *Replica) *watchdog {
+	return &watchdog{r: r, results: make(chan checked), attempts: map[placement.Trouble]attempts{}}
+}
+
+// run watches until stop is closed.
+func (w *watchdog) run(stop <-chan struct{}) {
 	tick := time.NewTicker(watchdogTick)
 	defer tick.Stop()
-	var (
-		lastForced time.Time       // when a follower was last told to start an election
-		tried      []raft.ServerID // the followers tried during this stall
-		lastMoved  time.Time       // the last transfer because of the side disk
-		doublings  int
-	)
 	for {
 		select {
 		case <-tick.C:
+		case c := <-w.results:
+			w.checks[c.id] = c
 		case <-stop:
 			return
 		}
 		now := time.Now()
-		r.trackCommit(now)
-		if !r.leads() {
-			tried = nil
-			continue
+		w.r.trackCommit(now)
+		if w.r.leads() {
+			w.watch(now)
 		}
-		if r.stalled() {
-			r.stalledAt.Store(new(now))
-			if now.Sub(lastForced) < nextCandidateAfter {
-				continue
-			}
-			if to, ok := r.Successor(now, tried); ok {
-				lastForced, tried = now, append(tried, to.ID)
-				r.Spawn(func() { r.forceTransfer(to) })
-			} else if now.Sub(lastForced) >= retryAllAfter {
-				tried = nil // they may have been unreachable only briefly
-			}
-			continue
-		}
-		tried = nil
-		since := r.opts.Log.OnSideSince()
-		after := r.opts.Timing.HandOverAfter << doublings
+	}
+}
+
+func (w *watchdog) watch(now time.Time) {
+	if term := w.r.raft.CurrentTerm(); term != w.term {
+		w.tenure = tenure{term: term, since: now, checks: map[raft.ServerID]checked{}}
+	}
+	symptoms := w.symptoms(now)
+	if len(symptoms) == 0 || now.Before(w.triedUntil) {
+		return
+	}
+	if now.Sub(w.triedUntil) >= retryAllAfter {
+		w.tried = nil // they may have been unreachable only briefly
+	}
+	voters := slices.DeleteFunc(slices.Clone(w.r.running.Servers()), func(s raft.Server) bool {
+		return s.Suffrage != raft.Voter || string(s.ID) == w.r.id
+	})
+	health := placement.Health{Symptoms: symptoms, Followers: w.followers(now, voters)}
+	v := health.Decide()
+	for _, s := range voters {
 		switch {
-		case since.IsZero() && now.Sub(lastMoved) > r.opts.Timing.HandOverAfter<<maxDoublings:
-			doublings = 0
-		case !since.IsZero() && now.Sub(since) >= after && now.Sub(lastMoved) >= after:
-			if to, ok := r.Successor(now, nil); ok {
-				lastMoved, doublings = now, min(doublings+1, maxDoublings)
-				r.Spawn(func() {
-					r.TransferTo(to, fmt.Sprintf("the log has been on its side disk since %s, and the other server's disk is healthy", since.Format(time.RFC3339)))
-				})
-			}
+		case string(s.ID) == v.To:
+			w.giveWay(now, s, v)
+			return
+		case slices.Contains(v.Check, string(s.ID)):
+			w.check(now, s, v.IfFit)
 		}
 	}
-}
-
-// leads reports whether raft is the leader now. It does not block, and returns false before raft runs.
-func (r *Replica) leads() bool {
-	rf := r.running.Load()
-	return rf != nil && r.state(rf) == raft.Leader
-}
-
-// state returns raft's state. A leader whose main loop hangs does not notice the leader of a newer term, and counts as a
-// follower.
-func (r *Replica) state(rf *raft.Raft) raft.RaftState {
-	s := rf.State()
-	if s == raft.Leader && r.trans.Leader().Term > rf.CurrentTerm() {
-		return raft.Follower
+	if v.Why != "" && now.Sub(w.loggedAt) >= stayLogInterval && len(voters) > 0 {
+		w.loggedAt = now
+		w.r.log.Warn("this server remains the leader, because no other is known to be healthier and able to win an election", "although", v.Why)
 	}
-	return s
 }
 
-// Successor returns the voter with the longest log that has responded recently and is not among tried. ok is false if no
-// such voter has all entries that may be committed.
-func (r *Replica) Successor(now time.Time, tried []raft.ServerID) (best raft.Server, ok bool) {
-	f := r.raft.GetConfiguration() // from memory
-	if f.Error() != nil {
-		return raft.Server{}, false
-	}
-	// Entries on a majority may be committed. A voter that lacks some would disrupt the cluster and lose the election.
-	most := r.raft.CommitIndex()
-	for _, s := range f.Configuration().Servers {
-		a := r.trans.Ack(s.ID)
-		if s.Suffrage != raft.Voter || string(s.ID) == r.id || slices.Contains(tried, s.ID) {
-			continue
+// symptoms returns the troubles that this server has now.
+func (w *watchdog) symptoms(now time.Time) (symptoms []placement.Symptom) {
+	r := w.r
+	add := func(t placement.Trouble, lasted, limit time.Duration) {
+		if lasted <= limit/2 {
+			return
 		}
-		if a.Last >= most && now.Sub(a.Sent) < maxSuccessorSilence {
-			best, most, ok = s, a.Last, true
+		s := placement.Symptom{Trouble: t, For: lasted, Limit: limit}
+		if a := w.attempts[t]; now.Sub(a.at) < placement.ForgetTroubleAfter {
+			s.Backoff = placement.Backoff{Count: a.count, Age: now.Sub(a.at), Retry: a.term == w.term}
 		}
+		symptoms = append(symptoms, s)
 	}
-	return best, ok
+	wait, limit := r.diskWait(), r.opts.Log.StallLimit()
+	if wait > limit {
+		r.stalledAt.Store(new(now))
+	}
+	add(placement.Stalled, wait, limit)
+	if c := r.commitWait.Load(); c != nil {
+		add(placement.Uncommitted, now.Sub(c.since), r.uncommittedLimit())
+	}
+	if since := r.opts.Log.OnSideSince(); !since.IsZero() {
+		add(placement.OnSide, min(now.Sub(since), now.Sub(w.since)), r.opts.Timing.HandOverAfter)
+	}
+	if wait > placement.SlowWrite {
+		if now.Sub(w.slowAt) > slowGap {
+			w.slowSince = now
+		}
+		w.slowAt = now
+		add(placement.SlowDisks, now.Sub(w.slowSince), r.opts.Timing.HandOverAfter)
+	}
+	return symptoms
 }
 
-// forceTransfer makes a follower start an election immediately.
-func (r *Replica) forceTransfer(to raft.Server) {
-	r.log.Warn("all disks of the log are stalled: transferring leadership to another server", "to", to.ID)
-	r.confirmReads()
-	done := make(chan error, 1) // buffered: the caller may be gone
-	if !r.Spawn(func() { done <- r.Wait(r.raft.LeadershipTransferToServer(to.ID, to.Address)) }) {
+func (w *watchdog) followers(now time.Time, voters []raft.Server) []placement.Follower {
+	followers, commit := make([]placement.Follower, len(voters)), w.r.raft.CommitIndex()
+	for i, s := range voters {
+		ack, f := w.r.trans.Ack(s.ID), &followers[i]
+		*f = placement.Follower{
+			ID: string(s.ID), Responds: now.Sub(ack.Sent) < maxSuccessorSilence, Last: ack.Last, Complete: ack.Last >= commit,
+			Tried: slices.Contains(w.tried, s.ID),
+		}
+		f.Storing, f.Stored = w.r.trans.StoreTimes(s.ID, w.term)
+		if c := w.checks[s.ID]; c.result != nil {
+			f.Check = new(*c.result)
+			f.Check.Age = now.Sub(c.at)
+		}
+	}
+	return followers
+}
+
+// check starts a check of a follower, unless one is running or has just failed.
+func (w *watchdog) check(now time.Time, s raft.Server, ifFit bool) {
+	c := w.checks[s.ID]
+	if c.running || c.result == nil && now.Sub(c.at) < recheckAfter {
 		return
 	}
-	select {
-	case err := <-done:
-		if err != nil {
-			r.log.Warn("raft did not transfer leadership: telling the server to start an election", "to", to.ID, "error", err)
+	c.running = w.r.Spawn(func() {
+		next := checked{id: s.ID}
+		if result, err := w.r.checker(w.r.ctx, s, ifFit); err == nil {
+			next.result = &result
 		}
-	case <-time.After(transferTimeout): // raft also blocks while it persists the next leader's term
-	}
-	if !r.leads() {
-		return
-	}
-	if err := r.trans.ForceElection(to); err != nil {
-		r.log.Warn("the server did not become the leader", "to", to.ID, "error", err)
-	}
+		next.at = time.Now()
+		select {
+		case w.results <- next:
+		case <-w.r.ctx.Done():
+		}
+	})
+	w.checks[s.ID] = c
 }
 
-// TransferTo transfers leadership through raft, and logs the reason and any failure.
-func (r *Replica) TransferTo(to raft.Server, why string) {
-	r.log.Warn("transferring leadership to another server", "to", to.ID, "because", why)
-	r.confirmReads()
-	if err := r.Wait(r.raft.LeadershipTransferToServer(to.ID, to.Address)); err != nil {
-		r.log.Warn("leadership transfer failed: the server did not become the leader", "to", to.ID, "error", err)
+// giveWay starts to move leadership to a follower.
+func (w *watchdog) giveWay(now time.Time, to raft.Server, v placement.Verdict) {
+	r, a := w.r, w.attempts[v.Trouble]
+	if now.Sub(a.at) >= placement.ForgetTroubleAfter {
+		a = attempts{}
 	}
-}
-
-// confirmReads makes a majority confirm default reads for the rest of the term. A server that is told to start an election
-// does not wait for the lease to expire, and may receive that request late.
-func (r *Replica) confirmReads() {
-	r.viewMu.Lock()
-	defer r.viewMu.Unlock()
-	if v := r.view.Load(); v.Self && !v.confirm {
-		r.publishLocked(&View{Addr: v.Addr, ID: v.ID, Term: v.Term, Self: true, Ready: v.Ready, confirm: true})
+	if a.term != w.term || v.Trouble >= placement.OnSide {
+		a.count++
+	}
+	w.attempts[v.Trouble] = attempts{a.count, now, w.term}
+	w.tried, w.triedUntil = append(w.tried, to.ID), now.Add(nextCandidateAfter)
+	if disk := w.checks[to.ID].result.Disk; disk != nil {
+		w.triedUntil = w.triedUntil.Add(3 * disk.Took) // two votes and an append
+	}
+	switch v.Trouble {
+	case placement.Stalled:
+		r.log.Warn("all disks of the log are stalled: transferring leadership to another server", "to", to.ID, "because", v.Why)
+		r.Spawn(func() { r.forceTransfer(to) })
+	case placement.Uncommitted:
+		// Raft's transfer would wait for the follower to catch up. This server has the longest log, so it would win any
+		// election in which it took part.
+		r.log.Warn("the followers respond but do not acknowledge entries: stepping down. Check the network from this server, such as its MTU",
+			"to", to.ID, "because", v.Why)
+		r.steppedDownAt.Store(new(now))
+		r.trans.Abstain(r.uncommittedLimit())
+		r.Spawn(func() { r.forceElection(to) })
+	default:
+		r.Spawn(func() { r.TransferTo(to, v.Why) })
 	}
 }

@@ -55,7 +55,8 @@ type Placer struct {
 		own       placement.Report
 		unfitAt   time.Time // when this server was last seen unfit
 		reports   map[raft.ServerID]received
-		history   placement.History // as of historyAt
+		checks    map[peernet.Peer]chan *check // of the running probes
+		history   placement.History            // as of historyAt
 		historyAt time.Time
 		// leadsSince and decision are zero unless this server leads.
 		leadsSince time.Time
@@ -72,6 +73,8 @@ type received struct {
 func New(r *replica.Replica, o Options) *Placer {
 	p := &Placer{r: r, opts: o, started: time.Now(), metrics: newMetrics(r.Name())}
 	p.mu.policy, p.mu.unfitAt, p.mu.reports = o.Policy.WithDefaults(), p.started, map[raft.ServerID]received{}
+	p.mu.checks = map[peernet.Peer]chan *check{}
+	r.UseChecker(p.check)
 	r.Use(feature.Hooks{Run: p.run, Lead: p.lead})
 	return p
 }
@@ -137,17 +140,21 @@ func (p *Placer) otherVoters() (others []string, votes bool) {
 	return others, votes
 }
 
+// unfit returns why this server should not become leader, or the empty string.
+func (p *Placer) unfit() string {
+	if why := p.opts.Unfit(); why != "" {
+		return why
+	}
+	if _, votes := p.otherVoters(); !votes {
+		return "it does not vote"
+	}
+	return p.r.Unfit()
+}
+
 // refresh updates this server's report.
 func (p *Placer) refresh() {
-	others, votes := p.otherVoters()
-	unfit := p.opts.Unfit()
-	switch {
-	case unfit != "":
-	case !votes:
-		unfit = "it does not vote"
-	default:
-		unfit = p.r.Unfit()
-	}
+	others, _ := p.otherVoters()
+	unfit := p.unfit()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()

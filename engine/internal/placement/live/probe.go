@@ -33,26 +33,36 @@ const (
 type request struct {
 	// History is set just before a transfer to the receiver.
 	History *placement.History `json:"history,omitempty"`
+	// TestDisk makes the receiver write to its log before it responds. With IfFit it does so only if it is fit to lead.
+	TestDisk bool `json:"test_disk,omitempty"`
+	IfFit    bool `json:"if_fit,omitempty"`
 }
 
 type response struct {
-	Report  placement.Report  `json:"report"`
-	History placement.History `json:"history,omitzero"`
+	Report  placement.Report    `json:"report"`
+	History placement.History   `json:"history,omitzero"`
+	Disk    *placement.DiskTest `json:"disk,omitempty"`
 }
 
 // startProbe probes a server until ctx is done or stop is called.
 func (p *Placer) startProbe(ctx context.Context, to peernet.Peer) (stop context.CancelFunc) {
 	ctx, stop = context.WithCancel(ctx)
+	checks := make(chan *check) // Check → this goroutine; unbuffered; never closed
+	p.mu.Lock()
+	p.mu.checks[to] = checks
+	p.mu.Unlock()
 	p.r.Spawn(func() {
-		defer p.forget(raft.ServerID(to.ID))
+		defer p.forget(to, checks)
 		for pause := interval; ; {
-			err := p.probe(ctx, to)
+			err := p.probe(ctx, to, checks)
 			if !errors.Is(err, peernet.ErrRejected) {
 				pause = interval
 			}
 			select {
 			case <-time.After(pause):
 				pause = min(2*pause, maxRedial)
+			case c := <-checks:
+				c.finish(nil, err)
 			case <-ctx.Done():
 				return
 			}
@@ -61,14 +71,17 @@ func (p *Placer) startProbe(ctx context.Context, to peernet.Peer) (stop context.
 	return stop
 }
 
-func (p *Placer) forget(id raft.ServerID) {
+func (p *Placer) forget(to peernet.Peer, checks chan *check) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.mu.reports, id)
+	delete(p.mu.reports, raft.ServerID(to.ID))
+	if p.mu.checks[to] == checks {
+		delete(p.mu.checks, to)
+	}
 }
 
 // probe connects to a server and probes it until that fails.
-func (p *Placer) probe(ctx context.Context, to peernet.Peer) error {
+func (p *Placer) probe(ctx context.Context, to peernet.Peer, checks <-chan *check) error {
 	conn, err := p.opts.Endpoint.Dial(ctx, to, peernet.KindProbe)
 	if err != nil {
 		return err
@@ -91,6 +104,11 @@ func (p *Placer) probe(ctx context.Context, to peernet.Peer) error {
 		}
 		select {
 		case <-tick.C:
+		case c := <-checks:
+			got, _, err := exchange(conn, request{TestDisk: true, IfFit: c.ifFit})
+			if c.finish(&got, err); err != nil {
+				return err
+			}
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -126,7 +144,11 @@ func (r roundTrip) repeats(done int) int {
 // exchange sends one request and returns the response.
 func exchange(conn net.Conn, req request) (got response, took roundTrip, err error) {
 	start := time.Now()
-	if err := conn.SetDeadline(start.Add(peernet.HandshakeTimeout)); err != nil {
+	timeout := peernet.HandshakeTimeout
+	if req.TestDisk {
+		timeout += diskTestTimeout
+	}
+	if err := conn.SetDeadline(start.Add(timeout)); err != nil {
 		return got, took, err
 	}
 	if err := peernet.WriteMessage(conn, req); err != nil {
@@ -169,9 +191,13 @@ func (p *Placer) respond(req request) response {
 		p.adopt(*req.History)
 		p.refresh()
 	}
+	var disk *placement.DiskTest
+	if req.TestDisk {
+		disk = p.testDisk(req.IfFit)
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return response{Report: p.mu.own, History: p.historyLocked()}
+	return response{Report: p.mu.own, History: p.historyLocked(), Disk: disk}
 }
 
 // closeWith closes a connection when ctx is done or the returned function is called.
