@@ -26,6 +26,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
@@ -141,7 +142,37 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(signals)
 
-	unlocked := stayResident(pacing, log)
+	p := process{
+		env: env, owner: owner, load: load, sinks: sinks, stalled: stalled, onLogStall: &onLogStall, memory: memory, signals: signals,
+		unlocked: stayResident(pacing, log),
+	}
+	return restartForRepairs(ctx, signals, log, func() { notifyReady(env, log) }, func(again bool) error {
+		if again {
+			if listed, err = load(); err != nil {
+				return err
+			}
+			c = chooseName(listed)
+		}
+		return p.serve(ctx, c, listed)
+	})
+}
+
+// A process is what outlasts the restart of an engine that repairs itself.
+type process struct {
+	env        *command.Env
+	owner      func(secret string) bool
+	load       func() (*config.Config, error)
+	sinks      *logs.Logs
+	stalled    <-chan error
+	onLogStall *logStallPolicy
+	memory     memlimit.Limit
+	signals    chan os.Signal
+	unlocked   []api.Problem
+}
+
+// serve starts the engine, and returns when it has stopped.
+func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
+	env, sinks, log, memory, signals := p.env, p.sinks, p.sinks.Logger(), p.memory, p.signals
 	certs, err := openCerts(c, log)
 	if err != nil {
 		return err
@@ -151,10 +182,10 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 	if cfg.Limits = limitsOf(c.Limits, memory.Bytes); c.Client == nil {
 		log.Info("memory limits", "memory_mib", memory.Bytes>>20, "source", string(memory.Source), "data_quota_mib", cfg.Limits.DataQuota>>20)
 	}
-	cfg.ConfigProblems, cfg.HostProblems = append(cfg.ConfigProblems, unlocked...), sinks.Problems
+	cfg.ConfigProblems, cfg.HostProblems = append(cfg.ConfigProblems, p.unlocked...), sinks.Problems
 	var report atomic.Pointer[api.RunningConfig]
 	report.Store(c.Running)
-	cfg.OwnerToken, cfg.RunningConfig = owner, report.Load
+	cfg.OwnerToken, cfg.RunningConfig = p.owner, report.Load
 	if cfg.MaxSyncDefault, err = maxSyncDefault(env); err != nil {
 		return err
 	}
@@ -209,10 +240,10 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 	started, err := startNode(ctx, c, cfg)
 	stopExtending()
 	if err != nil {
-		return cannotStart(err)
+		return startFailed(c, err)
 	}
 	if server, ok := started.(*node.Node); ok {
-		onLogStall.server.Store(server)
+		p.onLogStall.server.Store(server)
 	}
 	defer writePIDFile(c.PIDFile, log)()
 	n := withWatches{started, watcher.NewSet(pipes.dial, log.Named("watch"))}
@@ -226,14 +257,16 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 			defer certs.Wake()
 		}
 		defer func() { report.Store(c.Running) }()
-		return reload(ctx, c, n, sinks, load)
+		return reload(ctx, c, n, sinks, p.load)
 	}
 	for {
 		select {
 		case answer := <-asked:
 			answer <- takeOver()
 		case <-n.Done():
-			if err := n.Wait(); err != nil {
+			if err := n.Wait(); errors.Is(err, vfs.ErrCorrupt) && shutdown(n, signals, asked) == nil {
+				return restartError{err}
+			} else if err != nil {
 				return &agentapi.Error{What: "the engine failed", Why: err.Error(), Next: "See the log above. It is safe to restart the engine once the cause is fixed."}
 			}
 			return nil
@@ -252,7 +285,7 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 		case <-stop:
 			log.Info("stopping", "because", "a client requested that this node leave")
 			return shutdown(n, signals, asked)
-		case err := <-stalled:
+		case err := <-p.stalled:
 			// Also in order: a thread that a disk holds would keep the sockets open.
 			e := &agentapi.Error{What: "the engine terminated itself", Why: err.Error(), Next: "Check the disk that holds the log file, or set HOLDFAST_LOG_MAX_SYNC_DURATION=0s to continue without it."}
 			if err := shutdown(n, signals, asked); err != nil {

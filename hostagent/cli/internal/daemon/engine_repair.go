@@ -1,0 +1,63 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package daemon
+
+import (
+	"context"
+	"errors"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+)
+
+// The backoff between the starts of an engine that has a corrupt file.
+const (
+	minRepairDelay = 500 * time.Millisecond
+	maxRepairDelay = 10 * time.Second
+)
+
+// A restartError means that the engine has stopped because of a corrupt file, which a later start repairs.
+type restartError struct{ error }
+
+// startFailed returns the error of an engine that did not start. One that waits for its repair exits only if it has an
+// agent, which restarts it and shows the reason in its status.
+func startFailed(c *config.Config, err error) error {
+	switch {
+	case errors.Is(err, node.ErrRepairPending) && len(c.StoreIDs) == 0:
+		return restartError{err}
+	case errors.Is(err, node.ErrRepairPending):
+		return &agentapi.Error{What: "the engine cannot start yet", Why: err.Error(), Next: "The agent keeps restarting it."}
+	}
+	return cannotStart(err)
+}
+
+// restartForRepairs calls serve until it returns something other than a restartError, or a signal stops the process.
+// waiting is called before each pause.
+func restartForRepairs(ctx context.Context, signals <-chan os.Signal, log hclog.Logger, waiting func(), serve func(again bool) error) error {
+	err := serve(false)
+	for delay := minRepairDelay; ; delay = min(2*delay, maxRepairDelay) {
+		cause, ok := errors.AsType[restartError](err)
+		if !ok {
+			return err
+		}
+		log.Error("the engine does not serve because of a corrupt file, and will start again", "in", delay, "error", cause.error)
+		waiting()
+		select {
+		case <-time.After(delay):
+		case sig := <-signals:
+			if sig != syscall.SIGHUP {
+				return nil
+			}
+		case <-ctx.Done():
+			return nil
+		}
+		err = serve(true)
+	}
+}
