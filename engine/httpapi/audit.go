@@ -43,6 +43,7 @@ var auditedActions = map[endpoint]string{
 	{"PUT", migration.CompletePath}:                 "migration.complete",
 	{"GET", "/v1/snapshot"}:                         "snapshot.save",
 	{"PUT", "/v1/snapshot"}:                         "snapshot.restore",
+	{"POST", "/v1/snapshot"}:                        "snapshot.check",
 	{"PUT", "/v1/agent/reload"}:                     "agent.reload",
 	{"PUT", "/v1/agent/join/"}:                      "agent.join",
 	{"PUT", "/v1/agent/drain"}:                      "agent.drain",
