@@ -35,7 +35,11 @@ func (l *Log) StoreAhead(entries []*raft.Log) error {
 		return err
 	}
 	l.mu.Lock()
-	full := l.mu.bytes > l.cfg.JournalBudget/aheadShare
+	waiting := l.mu.bytes
+	if l.cfg.MemoryBudget > 0 {
+		waiting = min(waiting, l.mu.held)
+	}
+	full := waiting > l.cfg.JournalBudget/aheadShare
 	l.mu.Unlock()
 	if full {
 		return l.await(last, nil)
@@ -85,7 +89,7 @@ func (l *Log) await(o *op, over <-chan struct{}) error {
 	t := l.timer()
 	defer func() { t.Stop(); l.timers.Put(t) }()
 	for next := o.hedge; ; {
-		t.Reset(next - time.Since(o.since))
+		t.Reset(next - l.clock.since(o.since))
 		select {
 		case err := <-o.done:
 			o.done <- err

@@ -33,10 +33,11 @@ const (
 // A call is what the primary is busy with, from the first attempt on until one
 // succeeds.
 type call struct {
-	since   time.Time // of the first attempt; zero while the primary is idle
-	attempt inFlight  // in progress; none between two attempts
-	chore   bool
-	err     error // of the newest attempt
+	since        time.Time // of the first attempt; zero while the primary is idle
+	attempt      inFlight  // in progress; none between two attempts
+	chore        bool
+	readsJournal bool  // the applier waits for spilled entries
+	err          error // of the newest attempt
 }
 
 func (c call) age(now time.Time) time.Duration { return inFlight{since: c.since}.age(now) }
@@ -62,7 +63,7 @@ func (l *Log) runApplier() {
 		case finished:
 			return
 		case idle:
-			if again := l.choreIn(time.Now()); again > 0 {
+			if again := l.choreIn(l.clock.now()); again > 0 {
 				probe.Reset(again)
 			} else {
 				probe.Stop()
@@ -104,15 +105,15 @@ const (
 // chore.
 func (l *Log) step() stepResult {
 	l.mu.Lock()
-	if l.fenceDueLocked(time.Now()) {
+	if l.fenceDueLocked(l.clock.now()) {
 		l.mu.Unlock()
 		l.writeFence()
 		return worked
 	}
-	batch, entries := l.batchLocked()
-	if len(batch) > 0 {
+	if batch := l.batchLocked(); len(batch) > 0 {
+		l.mu.pinned = max(l.mu.pinned, batch[len(batch)-1].seq)
 		l.mu.Unlock()
-		l.applyBatch(batch, entries)
+		l.applyBatch(batch)
 		return worked
 	}
 	compactTo, arming := l.mu.compactTo, l.armingLocked()
@@ -121,10 +122,10 @@ func (l *Log) step() stepResult {
 	switch {
 	case closed:
 		return finished
-	case arming && !time.Now().Before(l.armAfter):
+	case arming && !l.clock.now().Before(l.armAfter):
 		l.writeArmed()
 		return worked
-	case compactTo > l.pFirst && l.pFirst != 0 && l.primary != nil && !time.Now().Before(l.compactAfter):
+	case compactTo > l.pFirst && l.pFirst != 0 && l.primary != nil && !l.clock.now().Before(l.compactAfter):
 		l.compact(compactTo)
 		return worked
 	case open:
@@ -146,50 +147,32 @@ func (l *Log) fenceDueLocked(now time.Time) bool {
 	}
 	head := l.mu.queue[0]
 	return head.kind != opAppend && !led.mayShorten(head.seq) ||
-		led.applied > led.fenced && now.Sub(l.mu.fenced) > probeEvery
+		led.applied > led.fenced && now.Sub(l.mu.fenced) > max(probeEvery, lateFactor*min(l.mu.calls.sustained(), maxSlow))
 }
 
 // batchLocked takes the head of the queue: one operation, those of one SetAll, or consecutive
-// appends together with their entries. While the epoch is closing it ends with
+// appends. While the epoch is closing it ends with
 // what was journaled, so that the fence comes next and, should the closing be
 // called off, the journal goes on without a gap.
-func (l *Log) batchLocked() (batch []*op, entries []*raft.Log) {
+func (l *Log) batchLocked() []*op {
 	if len(l.mu.queue) == 0 {
-		return nil, nil
+		return nil
 	}
-	head := l.mu.queue[0]
-	if head.kind != opAppend {
-		n := 1
-		for head.lead != 0 && n < len(l.mu.queue) && l.mu.queue[n].lead == head.lead {
-			n++
-		}
-		return l.mu.queue[:n:n], nil
+	head, led, n := l.mu.queue[0], &l.mu.led, 1
+	if head.kind == opAppend {
+		n, _ = mergeable(l.mu.queue, maxOp, func(o *op) bool {
+			return !led.open || !led.closing || o.seq <= led.closeAt || head.seq > led.closeAt
+		})
 	}
-	led := &l.mu.led
-	n, size := 1, head.size
-	for n < len(l.mu.queue) {
-		o, before := l.mu.queue[n], l.mu.queue[n-1].logs
-		if o.kind != opAppend || o.logs[0].Index != before[len(before)-1].Index+1 || size+o.size > maxOp {
-			break
-		}
-		if led.open && led.closing && o.seq > led.closeAt && head.seq <= led.closeAt {
-			break
-		}
-		size += o.size
+	for head.lead != 0 && n < len(l.mu.queue) && l.mu.queue[n].lead == head.lead {
 		n++
 	}
-	if n == 1 {
-		return l.mu.queue[:1:1], head.logs
-	}
-	for _, o := range l.mu.queue[:n] {
-		entries = append(entries, o.logs...)
-	}
-	return l.mu.queue[:n:n], entries
+	return l.mu.queue[:n:n]
 }
 
 // begin starts the clock of a call on the primary.
 func (l *Log) begin(chore bool) time.Time {
-	now := time.Now()
+	now := l.clock.now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.call.since.IsZero() {
@@ -223,7 +206,7 @@ func (l *Log) failed(err error) {
 	l.cfg.Logger.Error("the primary log failed; retrying", "dir", l.cfg.Dir, "error", err)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now := time.Now()
+	now := l.clock.now()
 	if l.mu.call.chore {
 		l.mu.choreEnd = now
 	}
@@ -251,7 +234,11 @@ func (l *Log) pause() bool {
 
 // applyBatch brings a batch onto the primary, however long that takes and
 // however often the primary has to be opened again for it.
-func (l *Log) applyBatch(batch []*op, entries []*raft.Log) {
+func (l *Log) applyBatch(batch []*op) {
+	entries, ok := l.load(batch)
+	if !ok {
+		return
+	}
 	keep := l.keeps(batch[0])
 	for {
 		start := l.begin(false)
@@ -261,7 +248,7 @@ func (l *Log) applyBatch(batch []*op, entries []*raft.Log) {
 		} else {
 			err = l.apply(batch[0], entries)
 		}
-		l.cfg.Metrics.PrimarySync(time.Since(start))
+		l.cfg.Metrics.PrimarySync(l.clock.since(start))
 		if err == nil {
 			l.onApplied(batch, start)
 			return
@@ -312,7 +299,7 @@ func (l *Log) apply(o *op, entries []*raft.Log) error {
 func (l *Log) keeps(o *op) uint64 {
 	switch o.kind {
 	case opAppend:
-		return min(l.pLast, o.logs[0].Index-1)
+		return min(l.pLast, o.firstIndex()-1)
 	case opTruncate:
 		return min(l.pLast, o.index-1)
 	case opReset:
@@ -342,15 +329,17 @@ func (l *Log) removeFrom(index uint64) error {
 // onApplied takes a batch from the queue, acknowledges what may be, and decides
 // whether the epoch is over.
 func (l *Log) onApplied(batch []*op, start time.Time) {
-	now := time.Now()
+	now := l.clock.now()
 	defer l.report()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	size := 0
 	for _, o := range batch {
 		size += o.size
+		l.mu.held -= o.memory()
 	}
 	newest := batch[len(batch)-1].seq
+	clear(l.mu.queue[:len(batch)])
 	l.mu.queue = l.mu.queue[len(batch):]
 	if len(l.mu.queue) == 0 {
 		l.mu.queue = nil
@@ -360,8 +349,8 @@ func (l *Log) onApplied(batch []*op, start time.Time) {
 	l.mu.view.applied(newest)
 	l.endLocked(now)
 	l.mu.hedge.observe(now, now.Sub(start), size, l.mu.threshold)
-	l.mu.mode.primaryAnswered(now, now.Sub(start), l.mu.threshold)
-	l.failbackLocked(now, start)
+	l.answeredLocked(now, now.Sub(start))
+	l.failbackLocked(now, start, size)
 	l.ackLocked()
 }
 
@@ -377,7 +366,7 @@ func (l *Log) writeFence() {
 	}
 	start := l.begin(false)
 	err := l.fence.write(v)
-	l.cfg.Metrics.PrimarySync(time.Since(start))
+	l.cfg.Metrics.PrimarySync(l.clock.since(start))
 	if err != nil {
 		l.failed(err)
 		l.pause()
@@ -386,13 +375,13 @@ func (l *Log) writeFence() {
 	defer l.report()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now := time.Now()
+	now := l.clock.now()
 	l.endLocked(now)
 	l.mu.fenced = now
 	l.mu.wantsFence = l.mu.wantsFence && l.fence.counts.seq < v.seq
-	l.mu.mode.primaryAnswered(now, now.Sub(start), l.mu.threshold)
+	l.answeredLocked(now, now.Sub(start))
 	l.mu.led.onFenced(l.fence.counts.seq)
-	l.failbackLocked(now, start)
+	l.failbackLocked(now, start, 0)
 	l.ackLocked()
 }
 
@@ -414,7 +403,7 @@ func (l *Log) compact(to uint64) {
 	high := min(l.pFirst+l.piece-1, to-1, l.pLast)
 	start := l.begin(true)
 	err := l.primary.DeleteRange(l.pFirst, high)
-	took := time.Since(start)
+	took := l.clock.since(start)
 	l.cfg.Metrics.PrimarySync(took)
 	if err != nil {
 		l.compactAfter = start.Add(compactRetry)
@@ -435,5 +424,5 @@ func (l *Log) compact(to uint64) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.endLocked(time.Now())
+	l.endLocked(l.clock.now())
 }

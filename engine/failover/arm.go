@@ -71,9 +71,15 @@ func (l *Log) runArmer() {
 // tend looks once, and returns when to look again.
 func (l *Log) tend() time.Duration {
 	l.mu.Lock()
-	threshold := l.mu.threshold
+	now := l.clock.now()
+	// Disarming costs the primary two syncs, so the side disk must be much slower than its call in progress too.
+	limit := max(l.sideLimitLocked(), lateFactor*min(l.mu.call.age(now), maxSlow))
+	if l.slownessLocked() > 0 {
+		l.side.remeasure()
+	}
+	l.tendSpaceLocked(now)
 	l.mu.Unlock()
-	trouble, mounts := l.side.trouble(threshold), l.side.mounts()
+	trouble, mounts := l.side.trouble(limit), l.side.mounts()
 
 	l.mu.Lock()
 	a := &l.mu.side
@@ -140,7 +146,7 @@ func (l *Log) remake(old *journal, mounts uint64) time.Duration {
 	if !l.letGoOf(old) {
 		return tendEvery
 	}
-	j, runs, err := lockJournal(l.fs, sideDir(l.side.Dir(), l.id.Store, l.id.Partition), l.id, &l.cfg)
+	j, runs, err := lockJournal(l.fs, sideDir(l.side.Dir(), l.id.Store, l.id.Partition), l.id, &l.cfg, func() {})
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
@@ -154,12 +160,10 @@ func (l *Log) remake(old *journal, mounts uint64) time.Duration {
 	a := &l.mu.side
 	*a = armament{journal: j, mounts: mounts, want: true}
 	for _, r := range runs {
-		for _, rec := range r.records {
-			a.epoch = max(a.epoch, rec.epoch)
-		}
+		a.epoch = max(a.epoch, r.epoch)
 		r.file.newest = 0 // not armed: the fence has passed all that was ever needed
 	}
-	j.prepare(l.side)
+	j.prepare(l.side, l.mu.led.fenced)
 	l.poke()
 	return tendEvery
 }
@@ -207,7 +211,7 @@ func (l *Log) writeArmed() {
 	if err == nil && !rec.equal(l.record) {
 		err = writeRecord(l.fs, l.cfg.Dir, rec)
 	}
-	l.cfg.Metrics.PrimarySync(time.Since(start))
+	l.cfg.Metrics.PrimarySync(l.clock.since(start))
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
@@ -215,7 +219,7 @@ func (l *Log) writeArmed() {
 		return
 	}
 	l.record = rec
-	l.endLocked(time.Now())
+	l.endLocked(l.clock.now())
 	if a.unrecorded = nil; a.want != want || a.journal != journal {
 		return // the armer changed its mind meanwhile
 	}
@@ -253,7 +257,7 @@ func (l *Log) unrecordedLocked(err error) {
 	if a.unrecorded == nil || a.unrecorded.Error() != err.Error() {
 		l.cfg.Logger.Error("cannot write the record of armed side disks; retrying while the log accepts writes", "error", err)
 	}
-	now := time.Now()
+	now := l.clock.now()
 	a.unrecorded, l.armAfter = err, now.Add(tendEvery)
 	l.mu.choreEnd, l.mu.call = now, call{}
 	l.settle.Do(func() { close(l.settled) })

@@ -67,7 +67,7 @@ func (r *logRecord) equal(other logRecord) bool {
 func readRecord(fsys vfs.FS, dir string) (logRecord, error) {
 	var rec logRecord
 	path := filepath.Join(dir, recordName)
-	b, err := readFile(fsys, path)
+	b, err := readFile(fsys.Open, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		rec.Log = rand.Text()
 		return rec, writeRecord(fsys, dir, rec)
@@ -115,8 +115,8 @@ func writeRecord(fsys vfs.FS, dir string, rec logRecord) error {
 	return vfs.WriteFileAtomic(fsys, filepath.Join(dir, recordName), b)
 }
 
-func readFile(fsys vfs.FS, path string) ([]byte, error) {
-	f, err := fsys.Open(path)
+func readFile(open func(string) (vfs.File, error), path string) ([]byte, error) {
+	f, err := open(path)
 	if err != nil {
 		return nil, err
 	}

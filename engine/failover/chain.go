@@ -13,7 +13,7 @@ import (
 )
 
 // ErrJournalFull is returned to a log whose journal has no free file left, or
-// that holds its budget in memory: the primary has been hanging for longer than
+// has exceeded its budget: the primary has been hanging for longer than
 // the side's share lasts. The log then does as if the side hung.
 var ErrJournalFull = errors.New("the side journal is full")
 
@@ -24,29 +24,36 @@ type journal struct {
 	header   journalHeader
 	sum      uint32
 	fileSize int64
-	maxFiles int
+	maxFiles int       // within the budget
+	grows    bool      // it may exceed maxFiles by the side disk's headroom
 	lock     io.Closer // of the journal's directory; nil where the caller holds none
 
 	// Guarded by the side's mutex; a file's contents belong to the writer.
-	files   []*journalFile
-	making  bool
-	makeErr error // why the newest file could not be made; nil since one was
-	closed  bool  // no file is to be made any more
+	files     []*journalFile
+	current   *journalFile    // changed only by the writer
+	waiting   []*journalWrite // in the order of their arrival
+	writing   inFlight        // the writer's call
+	hasWriter bool
+	fenced    seq     // the newest fence that the log has reported
+	growth    float64 // bytes per second
+	removals  int     // how many surplus files may be removed before the log reports again
+	making    bool    // the maker has been asked to create or remove a file
+	makeErr   error   // why it last failed; nil since it succeeded
+	closed    bool    // no file is to be made any more
 
 	// The writer's own.
-	current *journalFile
-	off     int64
-	prev    uint32
-	epoch   uint64
-	broken  error                 // sticky within an epoch: the chain is cut, and nothing is written behind the cut
-	wrote   map[*journalFile]bool // by the batch in progress
-	buf     []byte
-	newest  seq // in buf
+	off    int64
+	prev   uint32
+	epoch  uint64
+	broken error                 // sticky within an epoch: the chain is cut, and nothing is written behind the cut
+	wrote  map[*journalFile]bool // by the batch in progress
+	buf    []byte
+	newest seq // in buf
 }
 
 // openJournal opens the journal of a log on a side and returns what recovery
 // has to look at. The files that a chain begins with exist when it returns.
-func openJournal(fsys vfs.FS, dir string, id Identity, fileSize int64, maxFiles int) (*journal, []run, error) {
+func openJournal(fsys vfs.FS, dir string, id Identity, fileSize int64, maxFiles int, progress func()) (*journal, []run, error) {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return nil, nil, err
 	}
@@ -54,7 +61,7 @@ func openJournal(fsys vfs.FS, dir string, id Identity, fileSize int64, maxFiles 
 		fs: fsys, dir: dir, sum: logSum(id.Log),
 		fileSize: fileSize, maxFiles: max(maxFiles, initialFiles), wrote: map[*journalFile]bool{},
 	}
-	files, name, err := openJournalFiles(fsys, dir, id)
+	files, name, err := openJournalFiles(fsys, dir, id, progress)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -69,16 +76,14 @@ func openJournal(fsys vfs.FS, dir string, id Identity, fileSize int64, maxFiles 
 	for _, f := range j.files {
 		r, err := readRun(f, j.sum)
 		if err != nil {
-			return nil, nil, errors.Join(fmt.Errorf("%s: %w", journalPath(dir, f.num), err), j.Close())
+			return nil, nil, errors.Join(inFile(f.path, err), j.Close())
 		}
-		if n := len(r.records); n > 0 {
-			f.newest = r.records[n-1].op.seq
-			j.epoch = max(j.epoch, r.records[n-1].epoch)
-		}
+		f.newest, j.epoch = r.last, max(j.epoch, r.epoch)
+		progress()
 		runs = append(runs, r)
 	}
 	for len(j.files) < initialFiles {
-		f, err := createJournalFile(fsys, dir, j.nextNumber(), fileSize, j.header)
+		f, err := createJournalFile(fsys, dir, j.nextNumber(), fileSize, j.header, func() bool { return false })
 		if err != nil {
 			return nil, nil, errors.Join(err, j.Close())
 		}
@@ -105,7 +110,9 @@ func (j *journal) append(s *Side, w *journalWrite) error {
 		return j.broken
 	}
 	if w.epoch != j.epoch || j.current == nil {
+		s.mu.Lock()
 		j.epoch, j.prev, j.current, j.broken = w.epoch, j.sum, nil, nil
+		s.mu.Unlock()
 	}
 	j.buf = j.buf[:0]
 	for _, o := range w.ops {
@@ -117,6 +124,7 @@ func (j *journal) append(s *Side, w *journalWrite) error {
 				return j.cut(err)
 			}
 		}
+		o.file, o.off = j.current, j.off+int64(len(j.buf))
 		j.buf, j.prev = appendRecord(j.buf, o, j.sum, j.prev, w.epoch, w.durable)
 		j.newest = o.seq
 	}
@@ -153,19 +161,20 @@ func (j *journal) nextFile(s *Side, fenced seq, need int64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	asked := false
+	j.fenced = max(j.fenced, fenced)
 	for {
 		var found *journalFile
 		spare := 0
 		for _, f := range j.files {
 			switch {
-			case f == j.current || !f.free(fenced):
+			case f == j.current || !f.free(j.fenced):
 			case found == nil && need <= f.size-journalStart:
 				found = f
 			default:
 				spare++
 			}
 		}
-		if spare < 2 && !asked {
+		if spare < spareFiles && !asked {
 			asked = j.askLocked(s)
 		}
 		if found != nil {
@@ -177,51 +186,6 @@ func (j *journal) nextFile(s *Side, fenced seq, need int64) error {
 			return errors.Join(fmt.Errorf("%w: %d files of %d bytes hold data that is not yet on the primary, and a record of %d bytes does not fit", ErrJournalFull, len(j.files), j.fileSize, need), j.makeErr)
 		}
 		s.made.Wait()
-	}
-}
-
-// askLocked has another file made, if the journal may have one.
-func (j *journal) askLocked(s *Side) bool {
-	if j.making || j.closed || len(j.files) >= j.maxFiles {
-		return false
-	}
-	select {
-	case s.makers <- j:
-		j.making = true
-	default: // many journals are waiting for files; the next need asks again
-	}
-	return j.making
-}
-
-// prepare has files made beside the writer, so that the first epoch finds them.
-func (j *journal) prepare(s *Side) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(j.files) < preparedFiles {
-		j.askLocked(s)
-	}
-}
-
-// makeFile adds one file. A failure shows in the status until one succeeds: the
-// journal is as large as it is, and the next need asks again. The maker calls it.
-func (j *journal) makeFile(s *Side) {
-	s.mu.Lock()
-	num, closed := j.nextNumber(), j.closed
-	s.mu.Unlock()
-	var f *journalFile
-	var err error
-	if !closed {
-		f, err = createJournalFile(j.fs, j.dir, num, j.fileSize, j.header)
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	j.making, j.makeErr = false, sideAdvice(j.dir, err)
-	s.made.Broadcast()
-	if f != nil {
-		j.files = append(j.files, f) // closed with the others
-		if len(j.files) < preparedFiles {
-			j.askLocked(s)
-		}
 	}
 }
 

@@ -45,7 +45,10 @@ func (l *Log) Close(ctx context.Context) error {
 			late = errors.Join(late, err)
 		}
 	}
-	l.halt.Do(func() { close(l.stop) })
+	l.halt.Do(func() {
+		close(l.stop)
+		l.clock.stop()
+	})
 	if late != nil {
 		// A primary that fails and does not hang lets go at once.
 		select {

@@ -4,6 +4,7 @@
 package failover
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -53,10 +54,17 @@ type Config struct {
 	// a time.
 	Hedge time.Duration
 	// Fatal is called once, without locks, when the primary has been hanging (ErrHung) or
-	// failing (ErrFailing) for MaxSync, be there a side or not, and when a configuration of raft's
+	// failing (ErrFailing) for MaxSync, unless Outlast prevents it, and when a configuration of raft's
 	// was refused, before the caller is told. It is also called when a corrupt file (vfs.ErrCorrupt) prevents
 	// writes to the primary. It should end the process.
 	Fatal func(error)
+	// Outlast, if set, decides whether the log continues on a working side disk after MaxSync. It is called without locks,
+	// once per second for as long as the primary stalls or fails, and may block until ctx is done. Fatal is called as soon as
+	// it returns false, or the side disk fails, is full, or has stalled for MaxSync too.
+	Outlast func(ctx context.Context) bool
+	// Progress is called during Open whenever a part of the journal has been read or replayed, so that the caller can
+	// extend its deadline. It must not block.
+	Progress func()
 	// Leader reports whether this node leads the log's raft group. Only a
 	// leader's append ends with ErrStalled, and none that holds a configuration. Never where nil. Called without locks.
 	Leader func() bool
@@ -66,6 +74,9 @@ type Config struct {
 	// Journal bounds, in bytes: of one file, and of all of this log's.
 	JournalFileSize int64
 	JournalBudget   int64
+	// MemoryBudget, if positive, is how many bytes of entries that the primary lacks are held in memory. Older ones are
+	// read back from the journal, which may then exceed JournalBudget by the headroom of its Side.
+	MemoryBudget int64
 	// CompactionPiece is how many entries the first call removes from the front
 	// of the primary; default 512. Later ones are as large as takes a few
 	// milliseconds, since a piece delays the operation behind it.
@@ -127,6 +138,9 @@ func (c *Config) setDefaults() {
 	}
 	if c.Metrics == nil {
 		c.Metrics = noMetrics{}
+	}
+	if c.Progress == nil {
+		c.Progress = func() {}
 	}
 	if c.Fatal == nil {
 		c.Fatal = func(error) {}

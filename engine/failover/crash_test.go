@@ -77,6 +77,7 @@ const (
 func crashStory(t *testing.T, seed uint64, forget vfstest.Match) (bad []error, points int) {
 	m := newMachine(t, vfstest.NewMem(walDir, sidePut), func(c *Config) {
 		c.JournalFileSize, c.JournalBudget = crashJournal, 8*crashJournal
+		c.MemoryBudget = 1 // spill everything that can be
 		if seed%2 == 1 {
 			c.Hedge = HedgeAtOnce
 		}

@@ -33,7 +33,7 @@ func TestTornHeadOfAChain(t *testing.T) {
 		side.Wait(1)
 		m.powerCut(vfstest.KeepAll())
 		overwrite(t, m.mem, journalPath(journalDir, 1), journalStart, make([]byte, 64))
-		if b, err := readFile(m.mem, journalPath(journalDir, 2)); err != nil || bytes.Equal(b[journalStart:journalStart+64], make([]byte, 64)) {
+		if b, err := readFile(m.mem.Open, journalPath(journalDir, 2)); err != nil || bytes.Equal(b[journalStart:journalStart+64], make([]byte, 64)) {
 			t.Fatalf("the second file was not written: %v", err)
 		}
 		m.start()
@@ -70,7 +70,7 @@ func TestSideWriteLandsLate(t *testing.T) {
 				side.Release()
 				time.Sleep(5 * time.Second)
 				m.until("the side", healthy)
-				if b, err := readFile(m.mem, journalPath(journalDir, 1)); err != nil || !bytes.Contains(b, []byte("old")) {
+				if b, err := readFile(m.mem.Open, journalPath(journalDir, 1)); err != nil || !bytes.Contains(b, []byte("old")) {
 					t.Errorf("the write did not land: %v", err)
 				}
 				m.restart(end)

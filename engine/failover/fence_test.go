@@ -42,7 +42,7 @@ func TestOneSlotOfTheFence(t *testing.T) {
 				m.powerCut(vfstest.LoseAll())
 
 				path := dataDir + "/" + fenceName
-				b, err := readFile(m.mem, path)
+				b, err := readFile(m.mem.Open, path)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -39,16 +39,22 @@ func FuzzJournalFiles(f *testing.F) {
 			}
 			runs = append(runs, r)
 		}
-		records, err := chain(runs, sum, fenced)
+		runs, err := chain(runs, sum, fenced)
 		if err != nil {
 			return
 		}
 		last := fenced.seq
-		for _, r := range records {
-			if r.op.seq <= last || r.epoch < fenced.epoch {
-				t.Fatalf("operation %d of epoch %d is replayed behind %d; the fence is %+v", r.op.seq, r.epoch, last, fenced)
+		for _, r := range runs {
+			ops, err := r.above(fenced.seq, sum)
+			if err != nil {
+				t.Fatal(err)
 			}
-			last = r.op.seq
+			for _, o := range ops {
+				if o.seq <= last || r.epoch < fenced.epoch {
+					t.Fatalf("operation %d of epoch %d is replayed behind %d; the fence is %+v", o.seq, r.epoch, last, fenced)
+				}
+				last = o.seq
+			}
 		}
 	})
 }

@@ -22,13 +22,14 @@ import (
 // Every method is safe for concurrent use. StoreLogs, Set, SetUint64 and a
 // DeleteRange that removes the end of the log return once the change is
 // durable, on the primary or on the side. GetLog reads the primary's disk for
-// entries that it has, and Get and GetUint64 for keys that are not raft's and were not
+// entries that it has (and the side disk for spilled ones), and Get and GetUint64 for keys that are not raft's and were not
 // written here; no other method waits for it.
 type Log struct {
-	cfg  Config
-	fs   vfs.FS
-	id   Identity
-	side *Side // nil: no failover
+	cfg   Config
+	fs    vfs.FS
+	id    Identity
+	side  *Side // nil: no failover
+	clock clock
 
 	mu struct {
 		sync.Mutex
@@ -37,13 +38,19 @@ type Log struct {
 		stable  map[string]stableValue // what raft reads, and every value that was written here
 		queue   []*op                  // not applied yet, in sequence order
 		bytes   int64                  // of the records of queue
-		unacked []*op                  // waited for, in sequence order
+		held    int64                  // bytes of memory that queue occupies
+		pinned  seq                    // operations up to here stay as they are in queue: they are spilled, being applied, or no appends
+		extents extentCache
+		growth  growth
+		unacked []*op // waited for, in sequence order
 		hedge   hedge
+		calls   recent // of operations and fences on the primary
 		writes  recent // from submission to acknowledgement
 
 		threshold, maxSync time.Duration
 		call               call      // what the primary is busy with
 		choreEnd           time.Time // when the newest chore on the primary ended
+		submitted          time.Time // of the newest operation
 		fenced             time.Time // when the newest fence ended
 		wantsFence         bool      // somebody waits for a fence, though the epoch goes on
 		compactTo          uint64    // entries below it may leave the primary
@@ -54,6 +61,8 @@ type Log struct {
 		hedging            bool            // the epoch is a hedge so far
 		took               []time.Duration // of operations ahead of the disk, for report
 		mode               mode
+		switched           time.Time // when the mode last changed, by the system's clock
+		outlasting         bool      // the primary is beyond MaxSync, and Outlast has returned true
 		closed             bool
 	}
 
@@ -78,6 +87,7 @@ type Log struct {
 	setting  chan struct{} // depth 1: full while a stable value is being written
 	wake     chan struct{} // depth 1, to the applier
 	watching chan struct{} // depth 1, to the watcher: something is late
+	overdue  chan struct{} // depth 1, watcher → runOutlast: the primary is beyond MaxSync
 	settled  chan struct{} // closed when the side is armed, or known not to be
 	settle   sync.Once
 	stop     chan struct{} // closed by Close
@@ -114,14 +124,23 @@ func (l *Log) LastIndex() (uint64, error) {
 
 // GetLog fills in the entry at index; raft.ErrLogNotFound outside the log.
 func (l *Log) GetLog(index uint64, out *raft.Log) error {
-	l.mu.Lock()
-	entry, inPrimary, err := l.mu.view.get(index)
-	if err == nil && !inPrimary {
-		*out = *entry
-	}
-	l.mu.Unlock()
-	if err != nil || !inPrimary {
-		return err
+	for {
+		l.mu.Lock()
+		o, err := l.mu.view.get(index)
+		l.mu.Unlock()
+		if err != nil {
+			return err
+		}
+		if o == nil {
+			break
+		}
+		entries, err := l.entriesOf(o)
+		if err == nil {
+			*out = *entries[index-o.firstIndex()]
+		}
+		if !errors.Is(err, errApplied) {
+			return err
+		}
 	}
 	primary, err := l.reading()
 	if err != nil {
@@ -183,9 +202,10 @@ func (l *Log) appendOps(entries []*raft.Log, ahead bool) (last *op, err error) {
 			return nil, err
 		}
 	}
+	limit := min(maxOp, int(l.cfg.JournalFileSize)-journalStart-recordSize(&op{kind: opAppend})) // a record fits into one file
 	for len(entries) > 0 {
 		n, size := 1, entryBytes(entries[0])
-		for n < len(entries) && size+entryBytes(entries[n]) <= maxOp {
+		for n < len(entries) && size+entryBytes(entries[n]) <= limit {
 			size += entryBytes(entries[n])
 			n++
 		}
@@ -259,10 +279,12 @@ func (l *Log) enqueueLocked(o *op, waited bool) error {
 		return ErrClosed
 	}
 	o.size = recordSize(o)
-	o.since = time.Now()
+	o.since = l.clock.now()
+	l.mu.submitted = o.since
+	o.seq = l.mu.led.last + 1
 	switch o.kind {
 	case opAppend:
-		if err := l.mu.view.append(l.mu.led.last+1, o.logs); err != nil {
+		if err := l.mu.view.append(o); err != nil {
 			return err
 		}
 	case opTruncate:
@@ -273,10 +295,11 @@ func (l *Log) enqueueLocked(o *op, waited bool) error {
 	case opSet, opSetUint64:
 		l.mu.stable[string(o.key)] = stableValue{value: o.value}
 	}
-	o.seq = l.mu.led.submit(o.kind == opAppend)
-	o.hedge = l.mu.hedge.after(o.since, o.size, l.mu.threshold)
+	l.mu.led.submit(o.kind == opAppend)
+	o.hedge = l.hedgeAfterLocked(o.since, o.size)
 	l.mu.queue = append(l.mu.queue, o)
 	l.mu.bytes += int64(o.size)
+	l.mu.held += o.memory()
 	if waited {
 		l.mu.unacked = append(l.mu.unacked, o)
 	}
@@ -307,14 +330,13 @@ func (l *Log) issueLocked() {
 	if from > to || l.mu.sideErr != nil {
 		return
 	}
-	if l.mu.bytes > l.cfg.JournalBudget {
-		l.sideFailedLocked(fmt.Errorf("%w: %d bytes are waiting for the primary, and the budget is %d", ErrJournalFull, l.mu.bytes, l.cfg.JournalBudget))
+	if l.overBudgetLocked() {
+		l.sideFailedLocked(fmt.Errorf("%w: %d bytes are waiting for the primary, and the budget is %d", ErrJournalFull, l.mu.bytes, l.budgetLocked()))
 		return
 	}
 	// The queue holds every operation above applied, and toIssue names none
 	// below: while the epoch is closing the applier does not go past closeAt.
-	at := int(from - l.mu.queue[0].seq) //nolint:gosec // within the queue
-	ops := l.mu.queue[at : at+int(to-from)+1]
+	ops := l.mu.queue[l.positionLocked(from) : l.positionLocked(to)+1]
 	led.onIssued(to)
 	w := &journalWrite{journal: l.mu.side.journal, epoch: led.epoch, ops: slices.Clone(ops), fenced: led.fenced, result: l.onJournaled}
 	if led.durable >= led.first {
@@ -339,6 +361,7 @@ func (l *Log) onJournaled(epoch uint64, upTo seq, took time.Duration, err error)
 	}
 	l.mu.led.onDurable(epoch, upTo)
 	l.ackLocked()
+	l.spillLocked()
 }
 
 // sideFailedLocked gives the open epoch's journal up.
@@ -359,9 +382,9 @@ func (l *Log) ackLocked() {
 	n := 0
 	for n < len(l.mu.unacked) && l.ackableLocked(l.mu.unacked[n]) {
 		o := l.mu.unacked[n]
-		l.mu.writes.add(time.Since(o.since))
+		l.mu.writes.add(l.clock.since(o.since))
 		if o.ahead {
-			l.mu.took = append(l.mu.took, time.Since(o.since))
+			l.mu.took = append(l.mu.took, l.clock.since(o.since))
 		}
 		o.done <- nil
 		l.mu.unacked[n] = nil

@@ -104,7 +104,8 @@ func (m *machine) config() Config {
 		FS: fsys, Dir: dataDir, Side: m.side, Cluster: "c", Node: "a", Store: "s", Partition: "default",
 		Open:            func() (Store, error) { return vfstest.OpenWAL(fsys, walDir, segment) },
 		JournalFileSize: 64 << 10, JournalBudget: 1 << 20,
-		Fatal: func(err error) { m.fatal <- err },
+		MemoryBudget: 2 << 10, // every longer stall spills
+		Fatal:        func(err error) { m.fatal <- err },
 	}
 }
 

@@ -41,7 +41,6 @@ type mode struct {
 	// before it, so that what is cumulative never falls: whoever computes a rate
 	// would take that for a restart.
 	shown      time.Time
-	lastSwitch time.Time
 	lastReason string
 }
 
@@ -57,7 +56,7 @@ func (m *mode) failOver(now time.Time, reason string) bool {
 		m.hold = minHold
 	}
 	m.primary, _ = m.spent(now)
-	m.turn(now, true, reason)
+	m.turn(true, reason)
 	return true
 }
 
@@ -68,7 +67,7 @@ func (m *mode) failBack(now time.Time) {
 	}
 	_, m.secondary = m.spent(now)
 	m.back = now
-	m.turn(now, false, m.why)
+	m.turn(false, m.why)
 }
 
 // spent is how long writes went to each disk. It never falls.
@@ -85,10 +84,10 @@ func (m *mode) spent(now time.Time) (primary, secondary time.Duration) {
 	return primary, secondary
 }
 
-func (m *mode) turn(now time.Time, over bool, reason string) {
+func (m *mode) turn(over bool, reason string) {
 	m.failedOver, m.since = over, m.shown
 	m.switches++
-	m.lastSwitch, m.lastReason = now, reason
+	m.lastReason = reason
 }
 
 // primaryAnswered notes a completed call on the primary.
@@ -104,7 +103,7 @@ func (m *mode) primaryAnswered(now time.Time, took, threshold time.Duration) {
 // primaryFailed notes an error of the primary.
 func (m *mode) primaryFailed(time.Time) { m.wellSince = time.Time{} }
 
-// mayFailBack reports whether a drained primary has been well for long enough.
-func (m *mode) mayFailBack(now time.Time) bool {
-	return !m.failedOver || (!m.wellSince.IsZero() && now.Sub(m.wellSince) >= m.hold)
+// healthyFor reports whether the primary has responded in time for at least hold.
+func (m *mode) healthyFor(now time.Time, hold time.Duration) bool {
+	return !m.wellSince.IsZero() && now.Sub(m.wellSince) >= hold
 }

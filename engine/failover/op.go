@@ -38,11 +38,44 @@ type op struct {
 	lead  seq         // opSet, opSetUint64: the first operation of the same call
 	ahead bool        // any number of callers wait for it, or none
 
+	// file and off locate its record. The side disk's writer sets them before it reports the record as durable.
+	file *journalFile
+	off  int64
+	// spilled is set if the op stands for consecutive appends that are only in the journal. It then has no logs, the seq of
+	// the last one, and their total size.
+	spilled *extent
+
 	// done gets one value when the operation is acknowledged or given up;
 	// depth 1, sent by whoever acknowledges, never closed. One that is ahead keeps it.
 	done  chan error
 	since time.Time     // when it was submitted
 	hedge time.Duration // H: when it is late
+}
+
+// firstIndex and lastIndex are the bounds of an append.
+func (o *op) firstIndex() uint64 {
+	if o.spilled != nil {
+		return o.spilled.first
+	}
+	return o.logs[0].Index
+}
+
+func (o *op) lastIndex() uint64 {
+	if o.spilled != nil {
+		return o.spilled.last
+	}
+	return o.logs[len(o.logs)-1].Index
+}
+
+// opOverhead is about how many bytes of memory an operation needs besides its record.
+const opOverhead = 512
+
+// memory is about how many bytes o occupies.
+func (o *op) memory() int64 {
+	if o.spilled != nil {
+		return opOverhead
+	}
+	return int64(o.size + opOverhead)
 }
 
 // shortens reports whether o may make the log shorter.

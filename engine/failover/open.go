@@ -4,7 +4,6 @@
 package failover
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -15,8 +14,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
@@ -164,7 +161,7 @@ func newLog(cfg *Config, id Identity, primary Store, f *fenceFile, lock io.Close
 	l := &Log{
 		cfg: *cfg, fs: cfg.FS, id: id, side: cfg.Side, primary: primary, fence: f, release: lock.Close, piece: cfg.CompactionPiece,
 		setting: make(chan struct{}, 1), wake: make(chan struct{}, 1), watching: make(chan struct{}, 1),
-		broken: make(chan struct{}), rewrites: make(chan chan error, 1),
+		overdue: make(chan struct{}, 1), broken: make(chan struct{}), rewrites: make(chan chan error, 1),
 		settled: make(chan struct{}), stop: make(chan struct{}), drained: make(chan struct{}),
 	}
 	l.ending.done = make(chan struct{})
@@ -175,11 +172,15 @@ func newLog(cfg *Config, id Identity, primary Store, f *fenceFile, lock io.Close
 }
 
 func (l *Log) start() {
-	l.mu.mode.since = time.Now()
+	l.clock.start()
+	l.mu.mode.since = l.clock.now()
 	go l.runApplier()
 	l.owned.Go(l.runWatcher)
 	if l.side != nil {
 		go l.runArmer()
+		if l.cfg.Outlast != nil {
+			l.owned.Go(l.runOutlast)
+		}
 	}
 }
 
@@ -238,7 +239,7 @@ func (o *opening) openJournal(dir string, id Identity) (*journal, []run, error) 
 		return nil, nil, fmt.Errorf("%w: it has %d of at least %d files of the log %s. "+lostSide,
 			ErrSideMissing, found, initialFiles, o.cfg.Dir)
 	}
-	j, runs, err := lockJournal(o.cfg.FS, dir, id, &o.cfg)
+	j, runs, err := lockJournal(o.cfg.FS, dir, id, &o.cfg, o.cfg.Progress)
 	if err == nil {
 		o.closers = append(o.closers, j)
 	}
@@ -246,7 +247,7 @@ func (o *opening) openJournal(dir string, id Identity) (*journal, []run, error) 
 }
 
 // lockJournal opens a journal, or makes it, and holds its lock.
-func lockJournal(fsys vfs.FS, dir string, id Identity, cfg *Config) (*journal, []run, error) {
+func lockJournal(fsys vfs.FS, dir string, id Identity, cfg *Config, progress func()) (*journal, []run, error) {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return nil, nil, sideAdvice(dir, err)
 	}
@@ -257,115 +258,15 @@ func lockJournal(fsys vfs.FS, dir string, id Identity, cfg *Config) (*journal, [
 	case err != nil:
 		return nil, nil, sideAdvice(dir, err)
 	}
-	j, runs, err := openJournal(fsys, dir, id, cfg.JournalFileSize, int(cfg.JournalBudget/cfg.JournalFileSize))
+	j, runs, err := openJournal(fsys, dir, id, cfg.JournalFileSize, int(cfg.JournalBudget/cfg.JournalFileSize), progress)
 	if err == nil {
-		j.lock = lock
+		j.lock, j.grows = lock, cfg.MemoryBudget > 0
 		return j, runs, nil
 	}
 	if err = errors.Join(err, lock.Close()); !errors.Is(err, ErrForeignJournal) && !errors.Is(err, ErrDamaged) {
 		err = sideAdvice(dir, err)
 	}
 	return nil, nil, err
-}
-
-// replay brings the primary up to what the journals hold above the fence, and
-// fences it, so that nothing is ever replayed twice over later operations. The
-// fence also begins a life: no epoch number is ever used again, whatever a torn
-// journal still shows of it.
-func (o *opening) replay(l *Log, journals []armedJournal, sum uint32, fenced fence) error {
-	var runs []run
-	epoch := fenced.epoch
-	for _, j := range journals {
-		runs = append(runs, j.runs...)
-		epoch = max(epoch, j.journal.epoch)
-	}
-	records, err := chain(runs, sum, fenced)
-	if err != nil {
-		return fmt.Errorf("the journal of the log %s: %w. Restore the side disk. "+startEmpty, o.cfg.Dir, inFile(journals[0].journal.dir, err))
-	}
-	o.doing("replaying %d operations onto %s", len(records), o.cfg.Dir)
-	at := fenced
-	if len(records) > 0 {
-		// One that was read need not be on the disk: its sync may have failed.
-		if err := l.fence.settle(at); err != nil {
-			return err
-		}
-	}
-	appends := !slices.ContainsFunc(records, func(r record) bool { return r.op.kind != opAppend })
-	for i := 0; i < len(records); {
-		r := &records[i]
-		if at.seq > fenced.seq && r.op.shortens() {
-			// A crash behind this operation must not replay those before it onto
-			// the log that it makes: mayShorten.
-			at.epoch = r.epoch
-			if err := l.fence.settle(at); err != nil {
-				return err
-			}
-			fenced = at
-		}
-		n, entries := mergeAppends(records[i:])
-		if appends {
-			entries = l.missing(entries)
-		}
-		if appends && len(entries) == 0 {
-			i += n
-			at.seq = records[i-1].op.seq
-			continue
-		}
-		if err := l.apply(&r.op, entries); err != nil {
-			return fmt.Errorf("replaying operation %d onto %s: %w", r.op.seq, o.cfg.Dir, err)
-		}
-		i += n
-		at.seq = records[i-1].op.seq
-	}
-	at.epoch = nextLife(epoch)
-	if err := l.fence.settle(at); err != nil {
-		return err
-	}
-	l.mu.led = ledger{last: at.seq, applied: at.seq, fenced: at.seq, epoch: at.epoch, either: o.cfg.Hedge != HedgeAuto}
-	l.mu.hedge.fixed = o.cfg.Hedge
-	l.mu.replayed = len(records)
-	if len(records) > 0 {
-		o.cfg.Logger.Info("replayed the side journal", "dir", o.cfg.Dir, "operations", len(records))
-	}
-	return nil
-}
-
-// missing leaves out the first entries that the primary has as they are. What follows them
-// there may have been acknowledged, and stays (rule 19).
-func (l *Log) missing(entries []*raft.Log) []*raft.Log {
-	for len(entries) > 0 && l.pLast != 0 && entries[0].Index >= l.pFirst && entries[0].Index <= l.pLast {
-		var has raft.Log
-		e := entries[0]
-		if l.primary.GetLog(e.Index, &has) != nil || has.Term != e.Term || has.Type != e.Type ||
-			!bytes.Equal(has.Data, e.Data) || !bytes.Equal(has.Extensions, e.Extensions) {
-			break
-		}
-		entries = entries[1:]
-	}
-	return entries
-}
-
-// nextLife is the epoch that a process begins above epoch: its own ones are
-// above that, and below the next life's.
-func nextLife(epoch uint64) uint64 { return (epoch>>32 + 1) << 32 }
-
-// mergeAppends returns how many records the first one can be replayed with, and
-// their entries where it is an append.
-func mergeAppends(records []record) (n int, entries []*raft.Log) {
-	if records[0].op.kind != opAppend {
-		return 1, nil
-	}
-	size := 0
-	for _, r := range records {
-		if r.op.kind != opAppend || n > 0 && (r.op.logs[0].Index != entries[len(entries)-1].Index+1 || size+r.op.size > maxOp) {
-			break
-		}
-		size += r.op.size
-		entries = append(entries, r.op.logs...)
-		n++
-	}
-	return n, entries
 }
 
 // keep keeps the configured side armed if it was, and forgets the ones that
@@ -387,7 +288,7 @@ func (o *opening) keep(l *Log, journals []armedJournal) error {
 	}
 	for _, j := range journals {
 		if j.journal == l.mu.side.journal {
-			j.journal.prepare(l.side)
+			j.journal.prepare(l.side, l.mu.led.fenced)
 			continue
 		}
 		if err := j.journal.Close(); err != nil {

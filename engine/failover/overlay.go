@@ -5,6 +5,8 @@ package failover
 
 import (
 	"fmt"
+	"slices"
+	"sort"
 
 	"github.com/hashicorp/raft"
 )
@@ -13,55 +15,43 @@ import (
 // primary does not have yet on top.
 //
 //	first            base                 last
-//	  ├───── primary ──┼───── memory ───────┤
+//	  ├───── primary ──┼──── operations ────┤
 //
 // Below first and above last there is nothing; from base on, entries come from
-// memory; below base, from the primary. It is pure; the log's mutex guards it.
+// operations that the primary lacks; below base, from the primary. It is pure; the log's mutex guards it.
 //
-// Invariant: mem[i] is the entry base+i, and base+len(mem) == last+1 unless
-// the log is empty.
+// Invariant: the spans cover base to last without gaps, in the order of their operations.
 type overlay struct {
 	first, last uint64 // 0, 0: empty
 	base        uint64
-	mem         []memEntry
-	bytes       int // of the entries in mem
+	spans       []span
 }
 
-// A memEntry stays in memory until the primary has applied the operation that
-// wrote it.
-type memEntry struct {
-	log *raft.Log
-	by  seq
+// A span is the entries of an append that are still part of the log. It starts after the previous span.
+type span struct {
+	op   *op
+	last uint64
 }
 
 func (o *overlay) empty() bool { return o.last == 0 }
 
-// append makes the suffix from the first entry's index on these entries.
-func (o *overlay) append(by seq, logs []*raft.Log) error {
-	from := logs[0].Index
-	if err := contiguous(logs); err != nil {
+// append makes the suffix from the first entry's index on the entries of by.
+func (o *overlay) append(by *op) error {
+	from := by.firstIndex()
+	if err := contiguous(by.logs); err != nil {
 		return err
 	}
-	switch {
-	case o.empty():
-		o.first, o.base, o.last = from, from, from-1
-		o.mem = nil
-	case from > o.last+1:
+	if !o.empty() && from > o.last+1 {
 		return fmt.Errorf("cannot append at %d after a log that ends at %d", from, o.last)
-	case from <= o.last:
-		o.truncate(from)
-		if o.empty() {
-			o.first, o.base = from, from
-		}
 	}
-	if len(o.mem) == 0 {
+	if o.truncate(from); o.empty() {
+		o.first = from
+	}
+	if len(o.spans) == 0 {
 		o.base = from
 	}
-	for _, l := range logs {
-		o.mem = append(o.mem, memEntry{l, by})
-		o.bytes += entryBytes(l)
-	}
-	o.last = logs[len(logs)-1].Index
+	o.last = by.lastIndex()
+	o.spans = append(o.spans, span{by, o.last})
 	return nil
 }
 
@@ -85,11 +75,11 @@ func (o *overlay) truncate(index uint64) {
 		o.reset()
 		return
 	case index > o.base:
-		o.drop(o.mem[index-o.base:])
-		o.mem = o.mem[:index-o.base]
+		at := o.find(index - 1)
+		o.spans[at].last = index - 1
+		o.spans = slices.Delete(o.spans, at+1, len(o.spans))
 	default:
-		o.drop(o.mem)
-		o.mem, o.base = nil, index
+		o.spans, o.base = nil, index
 	}
 	o.last = index - 1
 }
@@ -99,45 +89,53 @@ func (o *overlay) truncatePrefix(first uint64) {
 	if o.empty() || first <= o.first {
 		return
 	}
-	o.first = first
-	for len(o.mem) > 0 && o.base < first {
-		o.drop(o.mem[:1])
-		o.mem, o.base = o.mem[1:], o.base+1
-	}
+	o.drop(o.find(first))
+	o.first, o.base = first, max(o.base, first)
 }
 
 // reset removes everything.
 func (o *overlay) reset() { *o = overlay{} }
 
 // applied lets go of what the primary has.
-func (o *overlay) applied(by seq) {
-	n := 0
-	for n < len(o.mem) && o.mem[n].by <= by {
-		n++
-	}
-	o.drop(o.mem[:n])
-	o.mem = o.mem[n:]
-	o.base += uint64(n) //nolint:gosec // small
-	if len(o.mem) == 0 {
-		o.mem = nil
+func (o *overlay) applied(by seq) { o.drop(o.after(by)) }
+
+// spill replaces the operations that a spilled one stands for.
+func (o *overlay) spill(spilled *op) {
+	if from, to := o.after(spilled.spilled.from-1), o.after(spilled.seq); from < to {
+		o.spans = slices.Replace(o.spans, from, to, span{spilled, o.spans[to-1].last})
 	}
 }
 
-// get returns the entry at index: from memory, or inPrimary.
-func (o *overlay) get(index uint64) (l *raft.Log, inPrimary bool, err error) {
+// get returns the operation that has the entry at index, or nil if the primary has it.
+func (o *overlay) get(index uint64) (*op, error) {
 	switch {
 	case o.empty() || index < o.first || index > o.last:
-		return nil, false, raft.ErrLogNotFound
+		return nil, raft.ErrLogNotFound
 	case index < o.base:
-		return nil, true, nil
+		return nil, nil
 	}
-	return o.mem[index-o.base].log, false, nil
+	return o.spans[o.find(index)].op, nil
 }
 
-func (o *overlay) drop(gone []memEntry) {
-	for i := range gone {
-		o.bytes -= entryBytes(gone[i].log)
-		gone[i].log = nil
+// find returns the position of the first span that reaches index.
+func (o *overlay) find(index uint64) int {
+	return sort.Search(len(o.spans), func(i int) bool { return o.spans[i].last >= index })
+}
+
+// after returns the position of the first span of an operation after s.
+func (o *overlay) after(s seq) int {
+	return sort.Search(len(o.spans), func(i int) bool { return o.spans[i].op.seq > s })
+}
+
+// drop removes the first n spans.
+func (o *overlay) drop(n int) {
+	if n == 0 {
+		return
+	}
+	o.base = o.spans[n-1].last + 1
+	clear(o.spans[:n])
+	if o.spans = o.spans[n:]; len(o.spans) == 0 {
+		o.spans = nil
 	}
 }
 

@@ -5,6 +5,7 @@ package failover
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -20,10 +21,12 @@ func TestOverlayModel(t *testing.T) {
 		primary := map[uint64]string{}
 		type pending struct {
 			by seq
+			op *op
 			do func()
 		}
 		var queue []pending
 		var next seq
+		journal := map[*op][]*raft.Log{} // the entries of spilled operations
 		var first, last uint64
 
 		content := func(l *raft.Log) string { return string(l.Data) }
@@ -41,7 +44,8 @@ func TestOverlayModel(t *testing.T) {
 				for i := range n {
 					logs = append(logs, entry(from+i, uint64(next), string(rune('a'+next%26))))
 				}
-				if err := o.append(next, logs); err != nil {
+				by := &op{seq: next, kind: opAppend, logs: logs}
+				if err := o.append(by); err != nil {
 					rt.Fatal(err)
 				}
 				for i := range want {
@@ -56,7 +60,7 @@ func TestOverlayModel(t *testing.T) {
 					want[l.Index] = content(l)
 				}
 				last = from + n - 1
-				queue = append(queue, pending{next, func() {
+				queue = append(queue, pending{next, by, func() {
 					for i := range primary {
 						if i >= from {
 							delete(primary, i)
@@ -82,7 +86,7 @@ func TestOverlayModel(t *testing.T) {
 				if last = at - 1; last < first {
 					first, last = 0, 0
 				}
-				queue = append(queue, pending{next, func() {
+				queue = append(queue, pending{next, &op{kind: opTruncate}, func() {
 					for i := range primary {
 						if i >= at {
 							delete(primary, i)
@@ -103,6 +107,31 @@ func TestOverlayModel(t *testing.T) {
 				}
 				first = to
 			},
+			"spill": func(rt *rapid.T) {
+				if len(queue) == 0 {
+					rt.Skip()
+				}
+				at := rapid.IntRange(0, len(queue)-1).Draw(rt, "at")
+				var ops []*op
+				for _, p := range queue[at:] {
+					ops = append(ops, p.op)
+				}
+				if ops[0].logs == nil {
+					rt.Skip()
+				}
+				n, _ := mergeable(ops, 0, func(o *op) bool { return o.logs != nil })
+				spilled := &op{seq: ops[n-1].seq, kind: opAppend, spilled: &extent{from: ops[0].seq, first: ops[0].firstIndex(), last: ops[n-1].lastIndex()}}
+				parts := slices.Clone(queue[at : at+n])
+				for _, p := range parts {
+					journal[spilled] = append(journal[spilled], p.op.logs...)
+				}
+				queue = slices.Replace(queue, at, at+n, pending{spilled.seq, spilled, func() {
+					for _, p := range parts {
+						p.do()
+					}
+				}})
+				o.spill(spilled)
+			},
 			"the primary applies": func(rt *rapid.T) {
 				if len(queue) == 0 {
 					rt.Skip()
@@ -118,15 +147,16 @@ func TestOverlayModel(t *testing.T) {
 				if o.first != first || o.last != last {
 					rt.Fatalf("bounds %d to %d, want %d to %d", o.first, o.last, first, last)
 				}
-				bytes := 0
-				for _, e := range o.mem {
-					bytes += entryBytes(e.log)
-				}
-				if bytes != o.bytes || !o.empty() && o.base+uint64(len(o.mem)) != o.last+1 {
-					rt.Fatalf("base %d, %d in memory (%d bytes, counted %d), last %d", o.base, len(o.mem), bytes, o.bytes, o.last)
+				if n := len(o.spans); !o.empty() && (n == 0 && o.base != o.last+1 || n > 0 && o.spans[n-1].last != o.last) {
+					rt.Fatalf("base %d, spans %v, last %d", o.base, o.spans, o.last)
 				}
 				for i := uint64(0); i <= last+2; i++ {
-					l, inPrimary, err := o.get(i)
+					by, err := o.get(i)
+					inPrimary := by == nil
+					var l *raft.Log
+					if by != nil {
+						l = append(journal[by], by.logs...)[i-by.firstIndex()]
+					}
 					text, ok := want[i]
 					switch {
 					case !ok && !errors.Is(err, raft.ErrLogNotFound):

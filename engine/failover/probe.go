@@ -53,6 +53,8 @@ type health struct {
 	known   bool      // a probe has ended
 	err     error     // of the newest probe, or of a write since
 	used    time.Time // when the disk last did what it was told
+	syncs   recent    // of probes and journal writes
+	wanted  bool      // a log depends on a current latency
 	mounts  uint64    // how often the path did not lead to what was open
 }
 
@@ -69,9 +71,27 @@ func (s *Side) Err() error {
 func (s *Side) hangs(patience time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now := time.Now()
-	w := s.mu.writing
-	return w.age(now) > patience+perByte(w.bytes) || s.mu.health.probing.age(now) > max(patience, probePatience)
+	now := s.clock.now()
+	for j := range s.mu.journals {
+		if j.writing.age(now) > patience+perByte(j.writing.bytes) {
+			return true
+		}
+	}
+	return s.mu.health.probing.age(now) > max(patience, probePatience)
+}
+
+// latency is how long a sync has recently taken.
+func (s *Side) latency() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.health.syncs.sustained()
+}
+
+// remeasure requests a probe unless the disk has just been written.
+func (s *Side) remeasure() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.health.wanted = true
 }
 
 func perByte(n int) time.Duration { return time.Duration(n) * time.Second / sideFloor }
@@ -110,7 +130,7 @@ func (s *Side) runProber() {
 			}
 			return
 		}
-		if s.probeDue(time.Now()) {
+		if s.probeDue(s.clock.now()) {
 			file = s.probe(file)
 		} else if file != nil {
 			file = s.look(file)
@@ -127,7 +147,11 @@ func (s *Side) probeDue(now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h := &s.mu.health
-	if h.known && h.err == nil && (now.Sub(h.used) < probeIdle || s.mu.writing.age(now) > 0) {
+	idle := probeIdle
+	if h.wanted {
+		idle, h.wanted = probeRetry, false
+	}
+	if h.known && h.err == nil && (now.Sub(h.used) < idle || s.writingLocked(now) > 0) {
 		return false
 	}
 	h.probing = inFlight{since: now}
@@ -137,6 +161,7 @@ func (s *Side) probeDue(now time.Time) bool {
 // probe writes and syncs the probe file, opening it first where file is nil, and
 // returns it, nil after an error.
 func (s *Side) probe(file vfs.File) vfs.File {
+	var start time.Time
 	err := func() (err error) {
 		if file == nil {
 			if file, err = s.openProbe(); err != nil {
@@ -146,6 +171,7 @@ func (s *Side) probe(file vfs.File) vfs.File {
 				return err
 			}
 		}
+		start = s.clock.now()
 		stamp := binary.LittleEndian.AppendUint64(nil, uint64(time.Now().UnixNano())) //nolint:gosec // any bytes do
 		if _, err := file.WriteAt(stamp, 0); err != nil {
 			return err
@@ -161,7 +187,8 @@ func (s *Side) probe(file vfs.File) vfs.File {
 	h := &s.mu.health
 	h.probing, h.known = inFlight{}, true
 	if h.err = sideAdvice(s.dir, err); err == nil {
-		h.used = time.Now()
+		h.used = s.clock.now()
+		h.syncs.add(h.used.Sub(start))
 	}
 	return file
 }
@@ -187,7 +214,7 @@ func nameProbe(f vfs.File) error {
 // none is there.
 func (s *Side) look(file vfs.File) vfs.File {
 	s.mu.Lock()
-	s.mu.health.probing = inFlight{since: time.Now()}
+	s.mu.health.probing = inFlight{since: s.clock.now()}
 	s.mu.Unlock()
 	open, there := make([]byte, probeIDLen), make([]byte, probeIDLen)
 	_, err := file.ReadAt(open, probeID)

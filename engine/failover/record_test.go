@@ -37,7 +37,7 @@ func sampleOps() []*op {
 }
 
 var compareOps = cmp.Options{
-	cmp.AllowUnexported(op{}), cmpopts.IgnoreFields(op{}, "done", "since"), cmpopts.EquateEmpty(),
+	cmp.AllowUnexported(op{}), cmpopts.IgnoreFields(op{}, "done", "since", "file", "spilled"), cmpopts.EquateEmpty(),
 }
 
 func TestRecordRoundTrip(t *testing.T) {
@@ -166,7 +166,7 @@ func (p *pieces) run(t *testing.T, durable seq, seqs ...seq) run {
 			t.Fatal(err)
 		}
 		p.prev = crc
-		r.records = append(r.records, rec)
+		r.extend(&rec)
 	}
 	return r
 }
@@ -194,16 +194,14 @@ func TestChain(t *testing.T) {
 		}, []seq{1, 2, 3, 4, 5}, nil},
 		"a torn tail between two files: what is behind it was never durable": {func(p *pieces) built {
 			p.start(1)
-			a := p.run(t, 0, 1, 2, 3)
+			a, _ := p.run(t, 0, 1, 2), p.run(t, 0, 3)
 			b := p.run(t, 0, 4)
-			a.records = a.records[:2]
 			return built{[]run{a, b}, fence{0, 0}}
 		}, []seq{1, 2}, nil},
 		"a hole where something was durable": {func(p *pieces) built {
 			p.start(1)
-			a := p.run(t, 0, 1, 2, 3)
+			a, _ := p.run(t, 0, 1, 2), p.run(t, 0, 3)
 			b := p.run(t, 3, 4)
-			a.records = a.records[:2]
 			return built{[]run{a, b}, fence{0, 0}}
 		}, nil, ErrDamaged},
 		"the first file of a durable chain is gone": {func(p *pieces) built {
@@ -268,7 +266,9 @@ func TestChain(t *testing.T) {
 			}
 			var seqs []seq
 			for _, r := range got {
-				seqs = append(seqs, r.op.seq)
+				for s := max(r.first, b.fenced.seq+1); s <= r.last; s++ {
+					seqs = append(seqs, s)
+				}
 			}
 			if diff := cmp.Diff(tc.want, seqs); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)

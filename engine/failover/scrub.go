@@ -49,9 +49,11 @@ func (l *Log) Scrub(ctx context.Context, pace func(bytes int) error) error {
 	return nil
 }
 
+func (l *Log) openUncached(path string) (vfs.File, error) { return vfs.OpenUncached(l.fs, path) }
+
 func (l *Log) scrubMetadata(pace func(int) error) error {
 	read := func(path string) ([]byte, error) {
-		b, err := readFile(l.fs, path)
+		b, err := readFile(l.openUncached, path)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil, inFile(path, damaged("the file is missing"))
 		}
@@ -104,18 +106,38 @@ func (l *Log) scrubJournal(pace func(int) error) error {
 	l.side.mu.Unlock()
 	for _, f := range files {
 		end, uses := l.neededPart(f)
-		b := make([]byte, end)
-		err := readExactly(f.file, b, 0)
-		if err == nil {
-			err = verifyJournalFile(b, j.sum)
+		if end == 0 {
+			continue
 		}
+		err := l.scrubJournalFile(f.path, end, j.sum, pace)
 		// A file that was reused or removed during the read is not needed any more.
-		if endNow, usesNow := l.neededPart(f); err != nil && usesNow == uses && endNow >= end && !errors.Is(err, fs.ErrClosed) {
-			return inFile(journalPath(j.dir, f.num), err)
-		}
-		if err := pace(len(b)); err != nil {
+		if endNow, usesNow := l.neededPart(f); err != nil && usesNow == uses && endNow >= end {
 			return err
 		}
+	}
+	return nil
+}
+
+// scrubJournalFile verifies the first bytes of a file, which it reads in steps.
+func (l *Log) scrubJournalFile(path string, bytes int64, sum uint32, pace func(int) error) error {
+	f, err := l.openUncached(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	b := make([]byte, bytes)
+	at := int64(0)
+	for part := range slices.Chunk(b, maxExtent) {
+		if err := readExactly(f, part, at); err != nil {
+			return inFile(path, err)
+		}
+		at += int64(len(part))
+		if err := pace(len(part)); err != nil {
+			return err
+		}
+	}
+	if err := verifyJournalFile(b, sum); err != nil {
+		return inFile(path, err)
 	}
 	return nil
 }
@@ -126,6 +148,9 @@ func (l *Log) neededPart(f *journalFile) (end int64, uses int) {
 	defer l.mu.Unlock()
 	l.side.mu.Lock()
 	defer l.side.mu.Unlock()
+	if f.removed {
+		return 0, f.uses
+	}
 	if f.newest <= l.mu.led.fenced {
 		return journalStart, f.uses
 	}

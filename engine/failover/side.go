@@ -15,27 +15,26 @@ import (
 )
 
 // A Side is one side disk: a directory that any number of logs fail over to.
-// One writer goroutine serves them all: it takes everything that waits,
-// writes it, syncs each journal that it touched once, and answers. So a log
-// whose primary is well costs the side nothing, and the logs of a disk that
-// hangs share its syncs. A prober (probe.go) knows how the disk is while nothing
-// is written to it.
+// Each journal has a writer while it is written: it takes everything that waits,
+// writes it, syncs once, and responds. So a log whose primary is healthy costs
+// the side disk nothing, and no log waits for the sync of another. A prober
+// (probe.go) knows how the disk is while nothing is written to it.
 //
 // Safe for concurrent use. No method but OpenSide and Close waits for the disk.
 type Side struct {
-	dir string
-	fs  vfs.FS
+	dir   string
+	fs    vfs.FS
+	clock clock
 
 	mu struct {
 		sync.Mutex
-		waiting []*journalWrite // in the order of their arrival
-		writing inFlight        // the writer's call
-		health  health
-		closed  bool
+		journals map[*journal]struct{} // in use by a log
+		headroom int64                 // bytes that journals may still allocate beyond their budgets
+		health   health
+		closed   bool
 	}
-	made *sync.Cond    // with mu: a journal's making has ended
-	wake chan struct{} // depth 1, sent by write; never closed
-	// makers are journals that want another file; depth 64, sent by the writer,
+	made *sync.Cond // with mu: a journal's making has ended
+	// makers are journals that need a file created or removed; depth 64, sent by the writer,
 	// by logs that open a journal and by the maker itself; never closed.
 	makers chan *journal
 	probed chan struct{} // closed by the prober after its first probe
@@ -69,7 +68,7 @@ func OpenSide(ctx context.Context, fsys vfs.FS, dir string) (*Side, error) {
 		}
 		return s, nil
 	case <-ctx.Done():
-		close(s.stop) // its goroutines end when the disk lets them
+		s.halt() // its goroutines end when the disk lets them
 		return nil, fmt.Errorf("%w: the side directory %s did not respond in time: %w", ErrHung, dir, ctx.Err())
 	}
 }
@@ -82,11 +81,12 @@ func AwaitSide(fsys vfs.FS, dir string) *Side {
 		fsys = vfs.OS{}
 	}
 	s := &Side{
-		dir: filepath.Clean(dir), fs: fsys, wake: make(chan struct{}, 1), makers: make(chan *journal, 64),
+		dir: filepath.Clean(dir), fs: fsys, makers: make(chan *journal, 64),
 		probed: make(chan struct{}), stop: make(chan struct{}),
 	}
 	s.made = sync.NewCond(&s.mu.Mutex)
-	s.done.Go(s.runWriter)
+	s.mu.journals = map[*journal]struct{}{}
+	s.clock.start()
 	s.done.Go(s.runMaker)
 	s.done.Go(s.runProber)
 	return s
@@ -99,13 +99,7 @@ func (s *Side) Dir() string { return s.dir }
 // log that uses the side must be closed before. ErrHung when the disk does not
 // let go before ctx is done; the process should end then.
 func (s *Side) Close(ctx context.Context) error {
-	s.mu.Lock()
-	closed := s.mu.closed
-	s.mu.closed = true
-	s.mu.Unlock()
-	if !closed {
-		close(s.stop)
-	}
+	s.halt()
 	ended := make(chan struct{})
 	go func() {
 		s.done.Wait()
@@ -119,12 +113,30 @@ func (s *Side) Close(ctx context.Context) error {
 	}
 }
 
+func (s *Side) halt() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.mu.closed {
+		s.mu.closed = true
+		close(s.stop)
+		s.clock.stop()
+	}
+}
+
 // Overdue is how long the call in progress has been going on; 0 while idle.
 func (s *Side) Overdue() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now := time.Now()
-	return max(s.mu.writing.age(now), s.mu.health.probing.age(now))
+	now := s.clock.now()
+	return max(s.writingLocked(now), s.mu.health.probing.age(now))
+}
+
+// writingLocked is the age of the oldest journal write in progress.
+func (s *Side) writingLocked(now time.Time) (oldest time.Duration) {
+	for j := range s.mu.journals {
+		oldest = max(oldest, j.writing.age(now))
+	}
+	return oldest
 }
 
 // A journalWrite is a piece of a chain on its way to the side.
@@ -142,11 +154,16 @@ type journalWrite struct {
 // write queues w. It never waits.
 func (s *Side) write(w *journalWrite) {
 	s.mu.Lock()
-	s.mu.waiting = append(s.mu.waiting, w)
-	s.mu.Unlock()
-	select {
-	case s.wake <- struct{}{}:
-	default:
+	defer s.mu.Unlock()
+	j := w.journal
+	j.waiting = append(j.waiting, w)
+	if !j.hasWriter && !s.mu.closed {
+		j.hasWriter = true
+		s.done.Go(func() {
+			for batch := s.take(j); len(batch) > 0; batch = s.take(j) {
+				s.writeBatch(j, batch)
+			}
+		})
 	}
 }
 
@@ -154,36 +171,23 @@ func (s *Side) write(w *journalWrite) {
 // wait for megabytes of others.
 const groupBytes = 4 << 20
 
-func (s *Side) runWriter() {
-	for {
-		batch := s.take()
-		if len(batch) == 0 {
-			select {
-			case <-s.wake:
-				continue
-			case <-s.stop:
-				return
-			}
-		}
-		s.writeBatch(batch)
-	}
-}
-
-// take removes what waits from the queue, up to groupBytes, and starts the clock.
-func (s *Side) take() []*journalWrite {
+// take removes what waits from the queue, up to groupBytes, and starts the clock. The writer exits if it gets nothing.
+func (s *Side) take(j *journal) []*journalWrite {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	size, n := 0, 0
-	for n < len(s.mu.waiting) && (n == 0 || size < groupBytes) {
-		for _, o := range s.mu.waiting[n].ops {
+	for n < len(j.waiting) && (n == 0 || size < groupBytes) {
+		for _, o := range j.waiting[n].ops {
 			size += o.size
 		}
 		n++
 	}
-	batch := s.mu.waiting[:n:n]
-	s.mu.waiting = s.mu.waiting[n:]
-	if n > 0 {
-		s.mu.writing = inFlight{since: time.Now(), bytes: size}
+	batch := j.waiting[:n:n]
+	j.waiting = j.waiting[n:]
+	if j.hasWriter = n > 0; j.hasWriter {
+		j.writing = inFlight{since: s.clock.now(), bytes: size}
+	} else {
+		j.waiting = nil
 	}
 	return batch
 }
@@ -191,29 +195,22 @@ func (s *Side) take() []*journalWrite {
 // writeBatch writes and syncs a batch, and answers each of it. What a journal's
 // sync did not bring to the disk may be lost though a later sync succeeds: the
 // chain is cut there.
-func (s *Side) writeBatch(batch []*journalWrite) {
-	start := time.Now()
+func (s *Side) writeBatch(j *journal, batch []*journalWrite) {
+	start := s.clock.now()
 	errs := make([]error, len(batch))
-	touched := map[*journalFile]error{}
 	for i, w := range batch {
-		errs[i] = w.journal.append(s, w)
-		for f := range w.journal.wrote {
-			touched[f] = nil
-		}
+		errs[i] = j.append(s, w)
 	}
-	for f := range touched {
-		touched[f] = f.file.SyncData()
-	}
-	took := time.Since(start)
-	for i, w := range batch {
-		for f := range w.journal.wrote {
-			if err := touched[f]; err != nil {
-				errs[i] = errors.Join(errs[i], w.journal.cut(err))
-				break
+	for f := range j.wrote {
+		if err := f.file.SyncData(); err != nil {
+			err = j.cut(err)
+			for i := range errs {
+				errs[i] = errors.Join(errs[i], err)
 			}
 		}
 	}
-	s.wrote(touched, errs)
+	took := s.clock.since(start)
+	s.wrote(j, took, errs)
 	for i, w := range batch {
 		var upTo seq
 		if n := len(w.ops); n > 0 {
@@ -221,17 +218,15 @@ func (s *Side) writeBatch(batch []*journalWrite) {
 		}
 		w.result(w.epoch, upTo, took, errs[i])
 	}
-	for _, w := range batch {
-		clear(w.journal.wrote)
-	}
+	clear(j.wrote)
 }
 
 // wrote notes that the call in progress has come back.
-func (s *Side) wrote(touched map[*journalFile]error, errs []error) {
+func (s *Side) wrote(j *journal, took time.Duration, errs []error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.writing = inFlight{}
-	for f := range touched {
+	j.writing = inFlight{}
+	for f := range j.wrote {
 		f.outstanding = false
 		if errors.Join(errs...) == nil {
 			f.synced = f.used
@@ -243,17 +238,18 @@ func (s *Side) wrote(touched map[*journalFile]error, errs []error) {
 			return
 		}
 	}
-	if len(touched) > 0 {
-		s.mu.health.used = time.Now()
+	if len(j.wrote) > 0 {
+		s.mu.health.used = s.clock.now()
+		s.mu.health.syncs.add(took)
 	}
 }
 
-// runMaker makes journal files before they are needed, beside the writer.
+// runMaker creates journal files before they are needed, and removes them afterwards, concurrently with the writers.
 func (s *Side) runMaker() {
 	for {
 		select {
 		case j := <-s.makers:
-			j.makeFile(s)
+			j.resize(s)
 		case <-s.stop:
 			return
 		}
@@ -280,6 +276,7 @@ func (s *Side) forget(ctx context.Context, j *journal) error {
 		}
 		held := journal{files: j.files, lock: j.lock} // of two that waited for it, one closes it
 		j.files, j.lock = nil, nil
+		delete(s.mu.journals, j)
 		s.mu.Unlock()
 		done <- held.Close()
 	}()

@@ -254,7 +254,7 @@ func otherDisk(t *testing.T, m *machine) {
 	}
 	removeAll(t, m.mem, journalDir)
 	id := Identity{Cluster: "c", Node: "a", Store: "s", Partition: "default", Log: rec.Log}
-	j, _, err := openJournal(m.mem, journalDir, id, 64<<10, initialFiles)
+	j, _, err := openJournal(m.mem, journalDir, id, 64<<10, initialFiles, func() {})
 	if err != nil {
 		t.Fatal(err)
 	}

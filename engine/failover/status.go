@@ -22,6 +22,9 @@ type Status struct {
 	Hung    time.Duration // how long the primary has been busy with one thing, repeated attempts included
 	Stalled time.Duration // Log.Stalled
 
+	// Outlasting means that the primary is beyond MaxSync, and that Config.Outlast keeps the log running.
+	Outlasting bool
+
 	Switches   uint64 // both ways
 	Hedges     uint64 // epochs that ended without having become a failover
 	EpochOpen  bool   // operations go to the side, by a hedge or a failover
@@ -30,9 +33,10 @@ type Status struct {
 	LastSwitch time.Time
 	LastReason string
 
-	Replayed int // operations that were on the side alone when the log was opened
-	Pending  int // operations that the primary has not applied
-	Bytes    int // of entries that are in memory because the primary lacks them
+	Replayed int   // operations that were on the side alone when the log was opened
+	Pending  int   // operations that the primary has not applied
+	Bytes    int   // of those operations
+	Memory   int64 // bytes that they occupy in memory
 	Budget   Budget
 
 	PrimaryErr string // the primary's newest error, "" once it answered again
@@ -44,6 +48,8 @@ type Budget struct {
 	Bytes int64
 	Used  int64
 	Alarm bool // 80 % are used; at 100 % the side counts as stalled
+	// TimeLeft estimates when all of it is used. It is 0 unless the log has failed over and Used grows.
+	TimeLeft time.Duration
 }
 
 // SideStatus is one side directory as its log sees it.
@@ -60,16 +66,17 @@ type SideStatus struct {
 func (l *Log) Status() Status {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now := time.Now()
+	now := l.clock.now()
 	m := &l.mu.mode
 	s := Status{
 		Active: "primary", Threshold: l.mu.threshold, MaxSync: l.mu.maxSync,
-		Hedge: l.mu.hedge.after(now, 0, l.mu.threshold),
+		Hedge: l.hedgeAfterLocked(now, 0),
 		Hung:  l.mu.call.age(now), Stalled: l.stalledLocked(now),
 		Switches: m.switches, Hedges: m.hedges, EpochOpen: l.mu.led.open,
-		LastSwitch: m.lastSwitch, LastReason: m.lastReason,
-		Replayed: l.mu.replayed, Pending: l.mu.led.pending(), Bytes: l.mu.view.bytes,
-		Budget:     Budget{Bytes: l.cfg.JournalBudget, Used: l.mu.bytes},
+		LastSwitch: l.mu.switched, LastReason: m.lastReason,
+		Replayed: l.mu.replayed, Pending: l.mu.led.pending(), Bytes: int(l.mu.bytes), Memory: l.mu.held,
+		Outlasting: l.mu.outlasting,
+		Budget:     Budget{Bytes: l.budgetLocked(), Used: l.mu.bytes},
 		PrimaryErr: text(l.mu.primaryErr), SideErr: text(l.mu.sideErr),
 	}
 	if l.mu.hedge.atOnce() {
@@ -83,13 +90,14 @@ func (l *Log) Status() Status {
 		s.Sides = []SideStatus{l.sideStatusLocked(&s.Budget)}
 	}
 	s.Budget.Alarm = s.Budget.Used >= s.Budget.Bytes/5*4
+	s.Budget.TimeLeft = l.timeLeftLocked(s.Budget)
 	s.Off = l.whyOffLocked()
 	return s
 }
 
 func (l *Log) sideStatusLocked(b *Budget) SideStatus {
 	a := &l.mu.side
-	trouble := l.side.trouble(l.mu.threshold)
+	trouble := l.side.trouble(l.sideLimitLocked())
 	if trouble == nil {
 		trouble = l.elsewhereLocked(l.side.mounts())
 	}

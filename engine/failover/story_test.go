@@ -238,7 +238,7 @@ func copyDir(t *testing.T, from, to *vfstest.Mem, dir string) {
 		t.Fatal(err)
 	}
 	for _, name := range names {
-		b, err := readFile(from, dir+"/"+name)
+		b, err := readFile(from.Open, dir+"/"+name)
 		if err != nil {
 			t.Fatal(err)
 		}

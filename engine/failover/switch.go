@@ -20,12 +20,12 @@ func (l *Log) canFailOverLocked() bool {
 // sideDownLocked reports whether the open epoch's journal is of no use: it
 // failed, or the side has been hanging for longer than the threshold.
 func (l *Log) sideDownLocked() bool {
-	return l.mu.sideErr != nil || l.mu.bytes > l.cfg.JournalBudget || l.side.hangs(l.mu.threshold)
+	return l.mu.sideErr != nil || l.overBudgetLocked() || l.side.hangs(l.sideLimitLocked())
 }
 
 // failbackLocked ends the epoch when its time has come. The applier calls it
-// after each call on the primary; start is when that began.
-func (l *Log) failbackLocked(now, start time.Time) {
+// after each call on the primary; start is when that began, and size how many bytes it wrote.
+func (l *Log) failbackLocked(now, start time.Time, size int) {
 	led := &l.mu.led
 	if !led.open {
 		l.epochEndedLocked(now)
@@ -40,8 +40,12 @@ func (l *Log) failbackLocked(now, start time.Time) {
 		l.mu.mode.why = "failover was disabled"
 	case l.sideDownLocked():
 		l.mu.mode.why = "the side disk no longer accepts writes"
-	case drained && l.mu.mode.mayFailBack(now) && (l.mu.mode.failedOver || !l.mu.hedge.atOnce()):
-		l.mu.mode.why = "the primary has been healthy for " + l.mu.mode.hold.String()
+	case !drained:
+		return
+	case l.mu.mode.failedOver && l.mu.mode.healthyFor(now, l.holdLocked(now)):
+		l.mu.mode.why = "the primary has been healthy for " + l.holdLocked(now).Round(time.Millisecond).String()
+	case !l.mu.mode.failedOver && !l.mu.hedge.atOnce() && now.Sub(start) <= l.hedgeAfterLocked(now, size):
+		// A hedge ends with a call that was not late. Otherwise the next one would wait for the fence, and be hedged too.
 	default:
 		return
 	}
@@ -60,7 +64,7 @@ func (l *Log) restsLocked() bool {
 
 // epochEndedLocked notes that nothing on the side is needed any more.
 func (l *Log) epochEndedLocked(now time.Time) {
-	l.mu.wantsFence = false
+	l.mu.wantsFence, l.mu.extents = false, extentCache{}
 	if l.mu.hedging {
 		l.mu.hedging = false
 		l.mu.mode.hedges++
@@ -71,6 +75,7 @@ func (l *Log) epochEndedLocked(now time.Time) {
 	}
 	if l.mu.mode.failedOver {
 		l.mu.mode.failBack(now)
+		l.mu.switched = time.Now()
 		l.cfg.Logger.Info("failing back: writes go to the primary", "dir", l.cfg.Dir)
 	}
 }
@@ -93,7 +98,7 @@ func (l *Log) SetLimits(threshold, maxSync time.Duration) {
 	if l.offLocked() {
 		l.mu.mode.why = "failover was disabled"
 		if l.mu.led.startClosing(); !l.mu.led.open {
-			l.epochEndedLocked(time.Now())
+			l.epochEndedLocked(l.clock.now())
 		}
 	}
 	l.poke()
@@ -143,7 +148,7 @@ func (l *Log) runWatcher() {
 		case <-l.stop:
 			return
 		}
-		again, err := l.watch(time.Now())
+		again, err := l.watch(l.clock.now())
 		if err != nil {
 			l.fatal(err)
 			return
@@ -177,13 +182,16 @@ func (l *Log) watch(now time.Time) (again bool, err error) {
 	if len(l.mu.queue) > 0 && l.mu.led.open {
 		l.overdueLocked(l.mu.queue[0], now)
 	}
-	if busy := l.mu.call.age(now); busy > l.mu.maxSync {
-		if l.mu.call.err != nil {
-			return false, fmt.Errorf("%w: every write to %s has been failing for %s, longer than storage.max_sync_duration (%s): %w",
-				ErrFailing, l.cfg.Dir, busy.Round(time.Second), l.mu.maxSync, l.mu.call.err)
+	switch err := l.beyondMaxSyncLocked(now); {
+	case err == nil:
+		l.mu.outlasting = false
+	case !l.mayOutlastLocked(now):
+		return false, err
+	default:
+		select {
+		case l.overdue <- struct{}{}:
+		default:
 		}
-		return false, fmt.Errorf("%w: a write to %s has been stalled for %s, longer than storage.max_sync_duration (%s)",
-			ErrHung, l.cfg.Dir, busy.Round(time.Second), l.mu.maxSync)
 	}
 	return len(l.mu.queue) > 0 || len(l.mu.unacked) > 0 || l.mu.led.open && !l.restsLocked(), nil
 }
@@ -192,7 +200,7 @@ func (l *Log) watch(now time.Time) (again bool, err error) {
 // for longer than the threshold.
 func (l *Log) overdueLocked(head *op, now time.Time) {
 	waited := now.Sub(head.since)
-	if waited <= l.mu.threshold {
+	if waited <= l.thresholdLocked() {
 		return
 	}
 	reason := fmt.Sprintf("the primary has not completed an operation for %s", waited.Round(time.Millisecond))
@@ -200,7 +208,7 @@ func (l *Log) overdueLocked(head *op, now time.Time) {
 		reason = fmt.Sprintf("the primary has been failing for %s: %v", waited.Round(time.Millisecond), err)
 	}
 	if l.mu.mode.failOver(now, reason) {
-		l.mu.hedging = false
+		l.mu.hedging, l.mu.switched = false, time.Now()
 		l.cfg.Logger.Warn("failing over: writes go to the side disk", "dir", l.cfg.Dir, "side", l.side.Dir(), "reason", reason)
 	}
 }

@@ -26,10 +26,10 @@ func (l *Log) wait(o *op, undo uint64) error {
 	t := l.timer()
 	defer func() { t.Stop(); l.timers.Put(t) }()
 	for next := o.hedge; ; {
-		t.Reset(next - time.Since(o.since))
+		t.Reset(next - l.clock.since(o.since))
 		select {
 		case err := <-o.done:
-			l.cfg.Metrics.WriteAndSync(time.Since(o.since))
+			l.cfg.Metrics.WriteAndSync(l.clock.since(o.since))
 			return err
 		case <-t.C:
 		}
@@ -57,9 +57,9 @@ func (l *Log) late(o *op) (next time.Duration, stalled bool) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now := time.Now()
+	now := l.clock.now()
 	l.hedgeLocked(o, now)
-	waited, limit := now.Sub(o.since), stalledAfter(l.mu.threshold, o.size)
+	waited, limit := now.Sub(o.since), stalledAfter(l.thresholdLocked(), o.size)
 	if waited < limit {
 		return limit, false
 	}
@@ -90,12 +90,15 @@ func (l *Log) lateLocked(o *op, now time.Time) bool {
 		return false
 	case l.mu.call.chore && busy > 0:
 		// Compaction is slow and no sign of a hang until it takes very long.
-		return busy >= l.mu.threshold/2
+		return busy >= l.thresholdLocked()/2
 	case l.mu.choreEnd.After(o.since):
 		return now.Sub(l.mu.choreEnd) >= o.hedge
 	case l.mu.led.open && l.mu.led.closing:
 		// It waits for four calls: what is under way, the fence in both slots, its own.
 		return busy >= o.hedge || waited >= 4*o.hedge
+	case !l.mu.led.open && l.mu.fenced.After(o.since):
+		// The last of those calls. Hedging it would open the next epoch, and so on.
+		return now.Sub(l.mu.fenced) >= o.hedge || waited >= 4*o.hedge
 	}
 	return true
 }
@@ -123,7 +126,7 @@ func (l *Log) takeBack(o *op, index uint64) bool {
 func (l *Log) Stalled() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.stalledLocked(time.Now())
+	return l.stalledLocked(l.clock.now())
 }
 
 func (l *Log) stalledLocked(now time.Time) time.Duration {
@@ -134,7 +137,7 @@ func (l *Log) stalledLocked(now time.Time) time.Duration {
 	if n := len(l.mu.queue); n > 0 {
 		at := 0
 		if led := &l.mu.led; led.open && led.durable >= l.mu.queue[0].seq {
-			at = int(led.durable-l.mu.queue[0].seq) + 1 //nolint:gosec // within the queue
+			at = l.positionLocked(led.durable + 1)
 		}
 		if at < n {
 			oldest = max(oldest, now.Sub(l.mu.queue[at].since))

@@ -5,10 +5,12 @@ package node
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 // storeOptions connects the node's stores to its configuration and to its handling of failed disks.
@@ -17,7 +19,34 @@ func (n *Node) storeOptions() stores.Options {
 	return stores.Options{
 		Cluster: cfg.Cluster, ClusterID: cfg.ClusterID, Node: cfg.Node, NodeID: cfg.NodeID, Stores: cfg.Stores, Failover: cfg.Failover, LogStore: cfg.RaftLogStore,
 		ConvertLog: cfg.ConvertLog, MaxSyncDefault: cfg.MaxSyncDefault, OpenTimeout: cfg.OpenTimeout, Disks: cfg.Disks, Fatal: n.diskFailed, Logger: n.log,
+		Dispensable: n.dispensable,
 	}
+}
+
+// dispensable surveys the other voters, and reports whether they keep a healthy quorum without this server. A node that is
+// still starting serves nobody.
+func (n *Node) dispensable(ctx context.Context) bool {
+	if !n.up.Load() {
+		return true
+	}
+	self, voters := n.Stores(), map[string][]string{}
+	var others []string
+	for _, p := range n.partitions {
+		config, err := p.Configuration()
+		if err != nil {
+			return false
+		}
+		for _, s := range config.Servers {
+			if !s.Voter {
+				continue
+			}
+			voters[p.Name()] = append(voters[p.Name()], s.Node)
+			if s.Node != self.Node && !slices.Contains(others, s.Node) {
+				others = append(others, s.Node)
+			}
+		}
+	}
+	return health.Dispensable(&self, voters, n.newSurveyor().Reports(ctx, others))
 }
 
 // fatalResignTimeout is how long a node that fails because of its disk tries to transfer leadership.

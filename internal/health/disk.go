@@ -18,6 +18,8 @@ const (
 	stallTime = 5 * time.Second
 	// failbackTime is how long a log may stay on its side disk after a brief stall.
 	failbackTime = time.Minute
+	// minTimeLeft is how soon a journal must be full for that to be critical during a long stall.
+	minTimeLeft = 15 * time.Minute
 )
 
 // Disks returns the findings about the data and side disks of one engine. Their Node is not set.
@@ -32,6 +34,7 @@ func Disks(r *api.NodeStores, now time.Time) (all []Finding) {
 
 func dataDisk(s *api.Store, now time.Time) []Finding {
 	const limit = "The engine exits if the disk accepts no write for storage.max_sync_duration."
+	const sideLimit = "After storage.max_sync_duration, the engine exits if the other servers have a healthy quorum."
 	log := &s.Failover
 	v := log.Verdict()
 	f := Finding{Severity: Critical, Detail: v.Why, Transient: log.PrimaryError == "" && v.Hung < stallTime}
@@ -43,7 +46,7 @@ func dataDisk(s *api.Store, now time.Time) []Finding {
 		f.Kind, f.Severity = FailedOver, Warning
 		f.Summary = fmt.Sprintf("the log of %s writes to the side disk %s", s.Path, cmp.Or(v.Side, "of the store"))
 		f.Detail = cmp.Or(v.Why, "the data disk is slow")
-		f.Remedy = fmt.Sprintf("Check %s. The log returns to it automatically once it is healthy. %s", diskName(s), limit)
+		f.Remedy = fmt.Sprintf("Check %s. The log returns to it automatically once it is healthy. %s", diskName(s), sideLimit)
 		if log.LastSwitch != nil {
 			f.Since = log.LastSwitch.At
 		}
@@ -53,6 +56,13 @@ func dataDisk(s *api.Store, now time.Time) []Finding {
 			f.Detail = fmt.Sprintf("the data disk has not responded for %v", v.Hung.Truncate(time.Second))
 		case time.Duration(log.HungNS) < lateCall && now.Sub(f.Since) < failbackTime:
 			f.Severity = Notice // the disk responds again
+		}
+		if log.Outlasting {
+			f.Transient = false
+			f.Detail += "; the engine keeps serving because the other servers have no healthy quorum"
+		}
+		for _, side := range log.Sides {
+			f.Detail += timeLeft(side)
 		}
 	case api.LogDiskFails:
 		f.Kind, f.Summary, f.Remedy = DiskFailed, fmt.Sprintf("the data disk of %s is failing", s.Path), fmt.Sprintf("Check %s.", diskName(s))
@@ -87,10 +97,10 @@ func sideDisks(s *api.Store) (all []Finding) {
 			all = append(all, Finding{Kind: SideUnhealthy, Severity: Warning, Transient: true,
 				Summary: fmt.Sprintf("the side disk %s does not respond in time", side.Path), Detail: cmp.Or(side.Error, "its last writes were late"),
 				Remedy: "Check that disk. If the data disk hangs too, writes on this node are blocked."})
-		case side.Alarm:
+		case side.Alarm, side.TimeLeftNS > 0 && time.Duration(side.TimeLeftNS) < minTimeLeft && log.Outlasting:
 			all = append(all, Finding{Kind: SideFull, Severity: Critical, Summary: fmt.Sprintf("the side disk %s is almost full", side.Path),
-				Detail: fmt.Sprintf("the log of %s uses %d of %d bytes", s.Path, side.JournalBytes, side.BudgetBytes),
-				Remedy: fmt.Sprintf("Check %s. Once the side disk is full, writes wait for the data disk.", diskName(s))})
+				Detail: fmt.Sprintf("the log of %s uses %d of %d bytes", s.Path, side.JournalBytes, side.BudgetBytes) + timeLeft(side),
+				Remedy: fmt.Sprintf("Check %s. Once the side disk is full, writes wait for the data disk, and after storage.max_sync_duration the engine exits.", diskName(s))})
 		case side.Error != "" && log.Off != "":
 			all = append(all, off)
 		case log.Off != "": // a healthy side disk that the cluster's settings leave unused
@@ -99,6 +109,14 @@ func sideDisks(s *api.Store) (all []Finding) {
 		}
 	}
 	return all
+}
+
+// timeLeft returns a clause that says when a growing journal is full.
+func timeLeft(side api.Side) string {
+	if side.TimeLeftNS <= 0 {
+		return ""
+	}
+	return fmt.Sprintf("; at the current rate, the side disk is full in %v", time.Duration(side.TimeLeftNS).Round(time.Second))
 }
 
 func diskName(s *api.Store) string {

@@ -18,7 +18,7 @@ import (
 // timeout. A log that cannot be converted stays in use, and the node's status reports why: availability matters more than
 // the backend.
 func (set *Set) convert(ctx context.Context, timeout time.Duration, l *Log, log *failover.Log, opts logstore.Options) error {
-	bound, cancel := context.WithTimeout(ctx, timeout)
+	bound, cancel := NewDeadline(timeout).Context(ctx)
 	defer cancel()
 	if err := log.Close(bound); err != nil {
 		return fmt.Errorf("closing the log to convert it: %w", err)

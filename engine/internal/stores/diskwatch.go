@@ -10,23 +10,24 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
 // sizeInterval is the maximum age of the free space in a store's status, as long as its disk responds.
 const sizeInterval = 10 * time.Second
 
 // diskWatch polls the sizes of stores and side disks, and the devices of side disks, so that status requests never wait for
-// a disk. Its goroutine exits on close or, if a disk hangs, with the process.
+// a disk. Each disk has its own goroutine, which exits on close or, if the disk hangs, with the process.
 type diskWatch struct {
-	disks []watchedDisk
-	log   hclog.Logger
-	stop  chan struct{} // closed by close
+	log  hclog.Logger
+	stop chan struct{} // closed by close
 }
 
 type watchedDisk struct {
 	path   string
 	size   *atomic.Pointer[diskSize]
 	mount  *atomic.Pointer[mountinfo.Mount] // nil for a store, whose open files pin its mount
+	polled func(diskSize)                   // may be nil
 	failed bool                             // the last poll failed, and that was logged
 }
 
@@ -34,43 +35,64 @@ type watchedDisk struct {
 func (set *Set) watchDisks() *diskWatch {
 	w := &diskWatch{log: set.log, stop: make(chan struct{})}
 	for _, s := range set.stores {
-		w.disks = append(w.disks, watchedDisk{path: s.cfg.Path, size: &s.size})
+		d := &watchedDisk{path: s.cfg.Path, size: &s.size}
+		w.poll(d)
+		go w.run(d)
 	}
-	w.poll()
 	for _, s := range set.sides {
-		w.disks = append(w.disks, watchedDisk{path: s.path, size: &s.size, mount: &s.mount})
-	}
-	go func() {
-		tick := time.NewTicker(sizeInterval)
-		defer tick.Stop()
-		for {
-			w.poll()
-			select {
-			case <-tick.C:
-			case <-w.stop:
-				return
-			}
+		d := &watchedDisk{path: s.path, size: &s.size, mount: &s.mount}
+		if set.cfg.Failover.JournalBudget == 0 {
+			d.polled = func(size diskSize) { s.disk.SetHeadroom(headroom(size, set.cfg.Failover.Mode)) }
 		}
-	}()
+		go w.run(d)
+	}
 	return w
 }
 
-func (w *diskWatch) poll() {
-	for i := range w.disks {
-		d := &w.disks[i]
-		total, free, err := statfs(d.path)
-		if err == nil && d.mount != nil {
-			var m mountinfo.Mount
-			if m, err = mountinfo.MountOf(d.path); err == nil {
-				d.mount.Store(&m)
-			}
+// minReserve is how many bytes of a side disk the journals leave free at least.
+const minReserve = 256 << 20
+
+// headroom returns how many more bytes journals may allocate on a side disk. A disk that holds another store keeps half of
+// its capacity for that store's log and snapshots.
+func headroom(size diskSize, mode string) int64 {
+	reserve := size.total / 20
+	if mode == options.AmongStores {
+		reserve = size.total / 2
+	}
+	return size.free - max(reserve, minReserve)
+}
+
+func (w *diskWatch) run(d *watchedDisk) {
+	tick := time.NewTicker(sizeInterval)
+	defer tick.Stop()
+	for {
+		w.poll(d)
+		select {
+		case <-tick.C:
+		case <-w.stop:
+			return
 		}
-		if err != nil && !d.failed {
-			w.log.Warn("cannot determine the size or device of a disk", "path", d.path, "error", err)
+	}
+}
+
+func (w *diskWatch) poll(d *watchedDisk) {
+	total, free, err := statfs(d.path)
+	if err == nil && d.mount != nil {
+		var m mountinfo.Mount
+		if m, err = mountinfo.MountOf(d.path); err == nil {
+			d.mount.Store(&m)
 		}
-		if d.failed = err != nil; !d.failed {
-			d.size.Store(&diskSize{total, free})
-		}
+	}
+	if err != nil && !d.failed {
+		w.log.Warn("cannot determine the size or device of a disk", "path", d.path, "error", err)
+	}
+	if d.failed = err != nil; d.failed {
+		return
+	}
+	size := diskSize{total, free}
+	d.size.Store(&size)
+	if d.polled != nil {
+		d.polled(size)
 	}
 }
 

@@ -38,10 +38,14 @@ type Log struct {
 	store       *openStore
 	side        *side                            // nil without failover
 	backend     atomic.Pointer[logstore.Backend] // the effective one
+	primary     atomic.Pointer[logstore.Store]   // the one that was opened last
 	unconverted *api.Problem                     // why the log is not in the configured backend
 	stats       *logStats
 	log         hclog.Logger
 }
+
+// memoryBudget is how many bytes of a stalled log's backlog stay in memory. The rest is read back from the side disk.
+const memoryBudget = 16 << 20
 
 // OpenLog opens the log of the i-th store, and converts it if that was requested. The caller must close it.
 func (set *Set) OpenLog(ctx context.Context, clock *Deadline, i int) (*Log, error) {
@@ -70,6 +74,7 @@ func (set *Set) OpenLog(ctx context.Context, clock *Deadline, i int) (*Log, erro
 				warned = true
 				l.log.Warn(warning)
 			}
+			l.primary.Store(&logs)
 			backend := logs.Backend()
 			l.backend.Store(&backend)
 			return logs, nil
@@ -78,7 +83,8 @@ func (set *Set) OpenLog(ctx context.Context, clock *Deadline, i int) (*Log, erro
 		Previous:  cfg.previousSides(i),
 		Threshold: limits.threshold, MaxSync: limits.maxSync, Hedge: limits.hedge,
 		JournalFileSize: cfg.Failover.JournalFileSize, JournalBudget: cfg.Failover.JournalBudget,
-		Metrics: l.stats,
+		MemoryBudget: memoryBudget, Metrics: l.stats, Progress: clock.Progress,
+		Outlast: func(ctx context.Context) bool { return !set.limits.Load().exitAlways && !cfg.Dispensable(ctx) },
 		Fatal: func(err error) {
 			cfg.Fatal(fmt.Errorf("the disk of the store %s (%s): %w", st.cfg.Path, st.describeDevice(), err))
 		},
@@ -87,10 +93,18 @@ func (set *Set) OpenLog(ctx context.Context, clock *Deadline, i int) (*Log, erro
 	if l.side = set.sides[cfg.sidePath(i)]; l.side != nil {
 		fc.Side = l.side.disk
 	}
-	open := func() (*failover.Log, error) {
-		bound, cancel := clock.Context(ctx)
-		defer cancel()
-		return failover.Open(bound, fc)
+	open := func() (log *failover.Log, err error) {
+		var reading time.Duration
+		if backend, found, _ := logstore.Detect(l.Dir); found && backend == logstore.BoltDB { // Open reports an error
+			reading = store.ReadTime(st.cfg.Path) // it verifies the whole file
+		}
+		err = clock.Extend(reading, func() error {
+			bound, cancel := clock.Context(ctx)
+			defer cancel()
+			log, err = failover.Open(bound, fc)
+			return err
+		})
+		return log, err
 	}
 	log, err := open()
 	if err == nil && cfg.ConvertLog && *l.backend.Load() != opts.Backend {
@@ -100,7 +114,7 @@ func (set *Set) OpenLog(ctx context.Context, clock *Deadline, i int) (*Log, erro
 		}
 		log, err = open()
 	}
-	if errors.Is(err, types.ErrCorrupt) {
+	if errors.Is(err, vfs.ErrCorrupt) || errors.Is(err, types.ErrCorrupt) {
 		err = fmt.Errorf("%w: %w", contract.ErrLogDamaged, err)
 	}
 	if err != nil {
@@ -114,14 +128,33 @@ func (set *Set) OpenLog(ctx context.Context, clock *Deadline, i int) (*Log, erro
 // minStallLimit is the lowest StallLimit of a log without failover, whose only disk may be slow occasionally.
 const minStallLimit = time.Second
 
-// StallLimit is how long an append may hang before a leader transfers leadership. With a side disk, that is two thirds
-// of the time after which the log abandons the append.
+// slowStallFactor is how many times its usual latency an append on slow disks takes before it may be stalled.
+const slowStallFactor = 4
+
+// StallLimit is how long an append may hang before a leader looks for a healthier server.
 func (l *Log) StallLimit() time.Duration {
 	limits := l.set.limits.Load()
+	limit := max(2*limits.threshold, slowStallFactor*l.UsualLatency())
 	if l.side == nil || limits.off() {
-		return max(minStallLimit, 2*limits.threshold)
+		return max(minStallLimit, limit)
 	}
-	return 2 * limits.threshold
+	return limit
+}
+
+// DroppedTail implements logstore.TailReporter.
+func (l *Log) DroppedTail() (logstore.DroppedTail, bool) {
+	if r, ok := (*l.primary.Load()).(logstore.TailReporter); ok {
+		return r.DroppedTail()
+	}
+	return logstore.DroppedTail{}, false
+}
+
+// ForgetDroppedTail implements logstore.TailReporter. It waits for the data disk.
+func (l *Log) ForgetDroppedTail() error {
+	if r, ok := (*l.primary.Load()).(logstore.TailReporter); ok {
+		return r.ForgetDroppedTail()
+	}
+	return nil
 }
 
 // SideDir returns the store's directory on the side disk, which contains the log's journal. It is empty without failover.

@@ -4,6 +4,7 @@
 package stores
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
@@ -37,6 +38,7 @@ func newLogStats(partition, store string) *logStats {
 			active: gauge("active"), hung: gauge("primary.hung"),
 			healthy: gauge("side.healthy"), armed: gauge("side.armed"),
 			journal: gauge("journal.bytes"), budget: gauge("journal.budget.bytes"),
+			left: gauge("journal.seconds_left"), outlasting: gauge("outlasting"),
 		},
 	}
 }
@@ -58,6 +60,8 @@ type failoverGauges struct {
 	hung               *telemetry.Series // .primary.hung: duration of the call in progress
 	healthy, armed     *telemetry.Series // .side.{healthy,armed}: 1 or 0
 	journal, budget    *telemetry.Series // .journal.bytes, .journal.budget.bytes
+	left               *telemetry.Series // .journal.seconds_left: -1 unless the journal grows
+	outlasting         *telemetry.Series // .outlasting: 1 or 0
 }
 
 // WriteAndSync implements failover.Metrics.
@@ -84,4 +88,6 @@ func (g *failoverGauges) set(s *failover.Status) {
 	g.armed.SetBool(armed)
 	g.journal.Set(float64(s.Budget.Used))
 	g.budget.Set(float64(s.Budget.Bytes))
+	g.left.Set(cmp.Or(s.Budget.TimeLeft.Seconds(), -1))
+	g.outlasting.SetBool(s.Outlasting)
 }

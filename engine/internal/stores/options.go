@@ -4,6 +4,7 @@
 package stores
 
 import (
+	"context"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -26,8 +27,8 @@ type Failover struct {
 	// PrevPaths are directories that logs failed over to before. Their journals are replayed at the start, and not used
 	// afterwards.
 	PrevPaths []string
-	// JournalFileSize and JournalBudget limit a log's journal on the side disk, in bytes. 0 selects the defaults of
-	// package failover.
+	// JournalFileSize and JournalBudget limit a log's journal on the side disk, in bytes. 0 selects the default file
+	// size of package failover, and a journal that may fill the side disk up to a reserve.
 	JournalFileSize, JournalBudget int64
 }
 
@@ -43,6 +44,9 @@ type Options struct {
 	OpenTimeout    time.Duration
 	Disks          Disks
 	// Fatal is called when a disk has hung for too long. The node must exit.
-	Fatal  func(error)
-	Logger hclog.Logger
+	Fatal func(error)
+	// Dispensable reports whether the other servers are known to keep a healthy quorum without this one. Until then, a log
+	// continues on its side disk beyond storage.max_sync_duration. It may block until ctx is done.
+	Dispensable func(ctx context.Context) bool
+	Logger      hclog.Logger
 }

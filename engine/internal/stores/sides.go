@@ -77,7 +77,7 @@ func (set *Set) openSide(ctx context.Context, path string) *side {
 	s.size.Store(&diskSize{})
 	mount, _ := mountinfo.MountOf(path) // OpenSide reports a missing path
 	s.mount.Store(&mount)
-	ctx, cancel := context.WithTimeout(ctx, sideOpenTimeout)
+	ctx, cancel := NewDeadline(sideOpenTimeout).Context(ctx)
 	defer cancel()
 	fs := set.cfg.Disks.FS(path)
 	disk, err := failover.OpenSide(ctx, fs, path)

@@ -33,7 +33,7 @@ func (l *Log) failoverStatus() api.Failover {
 		SwitchCount: s.Switches, HedgeCount: s.Hedges,
 		PrimaryDurationNS: s.Primary.Nanoseconds(), SecondaryDurationNS: s.Secondary.Nanoseconds(),
 		HedgeNS: s.Hedge.Nanoseconds(), Replayed: s.Replayed, Pending: s.Pending, PendingBytes: int64(s.Bytes), HungNS: s.Hung.Nanoseconds(),
-		PrimaryError: s.PrimaryErr,
+		PrimaryError: s.PrimaryErr, Outlasting: s.Outlasting,
 	}
 	if !s.LastSwitch.IsZero() {
 		f.LastSwitch = &api.Switch{At: s.LastSwitch, Reason: s.LastReason}
@@ -41,7 +41,7 @@ func (l *Log) failoverStatus() api.Failover {
 	for _, of := range s.Sides {
 		f.Sides = append(f.Sides, api.Side{
 			Path: of.Path, Healthy: of.Healthy, Armed: of.Armed, JournalBytes: s.Budget.Used, BudgetBytes: s.Budget.Bytes,
-			Alarm: s.Budget.Alarm, Error: of.Err,
+			Alarm: s.Budget.Alarm, TimeLeftNS: s.Budget.TimeLeft.Nanoseconds(), Error: of.Err,
 		})
 	}
 	if l.side == nil || len(f.Sides) == 0 {

@@ -1,0 +1,140 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package failover
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+)
+
+// replayLogEvery is how often a long replay logs its progress.
+const replayLogEvery = 10 * time.Second
+
+// A replay applies the runs of a chain to the primary, one file at a time.
+type replay struct {
+	log      *Log
+	fenced   fence // durable
+	at       fence // the last operation that was replayed
+	appends  bool  // the chain has no other operation above the fence
+	replayed int
+}
+
+// replay brings the primary up to what the journals hold above the fence, and
+// fences it, so that nothing is ever replayed twice over later operations. The
+// fence also begins a life: no epoch number is ever used again, whatever a torn
+// journal still shows of it.
+func (o *opening) replay(l *Log, journals []armedJournal, sum uint32, fenced fence) error {
+	var runs []run
+	epoch := fenced.epoch
+	for _, j := range journals {
+		runs = append(runs, j.runs...)
+		epoch = max(epoch, j.journal.epoch)
+	}
+	runs, err := chain(runs, sum, fenced)
+	if err != nil {
+		return fmt.Errorf("the journal of the log %s: %w. Restore the side disk. "+startEmpty, o.cfg.Dir, inFile(journals[0].journal.dir, err))
+	}
+	o.doing("replaying %d journal files onto %s", len(runs), o.cfg.Dir)
+	p := replay{log: l, fenced: fenced, at: fenced, appends: !slices.ContainsFunc(runs, func(r run) bool { return r.other > fenced.seq })}
+	logged := time.Now()
+	for i := range runs {
+		// The fence that was read need not be on the disk: its sync may have failed. Later ones let an interrupted replay resume.
+		if err := p.fence(); err != nil {
+			return err
+		}
+		if time.Since(logged) >= replayLogEvery {
+			logged = time.Now()
+			o.cfg.Logger.Info("replaying the side journal", "dir", o.cfg.Dir, "files_done", i, "files", len(runs))
+		}
+		if err := p.run(&runs[i], sum); err != nil {
+			return err
+		}
+	}
+	p.at.epoch = nextLife(epoch)
+	if err := p.fence(); err != nil {
+		return err
+	}
+	l.mu.led = ledger{last: p.at.seq, applied: p.at.seq, fenced: p.at.seq, epoch: p.at.epoch, either: o.cfg.Hedge != HedgeAuto}
+	l.mu.hedge.fixed = o.cfg.Hedge
+	l.mu.replayed = p.replayed
+	if p.replayed > 0 {
+		o.cfg.Logger.Info("replayed the side journal", "dir", o.cfg.Dir, "operations", p.replayed)
+	}
+	return nil
+}
+
+func (p *replay) fence() error {
+	p.fenced = p.at
+	return p.log.fence.settle(p.at)
+}
+
+func (p *replay) run(r *run, sum uint32) error {
+	l := p.log
+	ops, err := r.above(p.at.seq, sum)
+	if err != nil {
+		return err
+	}
+	for len(ops) > 0 {
+		head, n := ops[0], 1
+		if p.at.seq > p.fenced.seq && head.shortens() {
+			// A crash behind this operation must not replay those before it onto
+			// the log that it makes: mayShorten.
+			if err := p.fence(); err != nil {
+				return err
+			}
+		}
+		if head.kind == opAppend {
+			n, _ = mergeable(ops, maxOp, func(*op) bool { return true })
+		}
+		if err := p.apply(ops[:n]); err != nil {
+			return fmt.Errorf("replaying operation %d onto %s: %w", head.seq, l.cfg.Dir, err)
+		}
+		p.at, p.replayed, ops = fence{epoch: r.epoch, seq: ops[n-1].seq}, p.replayed+n, ops[n:]
+		l.cfg.Progress()
+	}
+	return nil
+}
+
+// apply replays one operation, or consecutive appends.
+func (p *replay) apply(batch []*op) (err error) {
+	var entries []*raft.Log
+	for _, o := range batch {
+		entries = append(entries, o.logs...)
+	}
+	if p.appends {
+		if entries, err = p.log.missing(entries); err != nil || len(entries) == 0 {
+			return err
+		}
+	}
+	return p.log.apply(batch[0], entries)
+}
+
+// missing leaves out the first entries that the primary has as they are. What follows them
+// there may have been acknowledged, and stays (rule 19). So a corrupt entry is not overwritten.
+func (l *Log) missing(entries []*raft.Log) ([]*raft.Log, error) {
+	for len(entries) > 0 && l.pLast != 0 && entries[0].Index >= l.pFirst && entries[0].Index <= l.pLast {
+		var has raft.Log
+		e := entries[0]
+		err := l.primary.GetLog(e.Index, &has)
+		if errors.Is(err, vfs.ErrCorrupt) {
+			return nil, err
+		}
+		if err != nil || has.Term != e.Term || has.Type != e.Type || !bytes.Equal(has.Data, e.Data) || !bytes.Equal(has.Extensions, e.Extensions) {
+			break
+		}
+		entries = entries[1:]
+	}
+	return entries, nil
+}
+
+// nextLife is the epoch that a process begins above epoch: its own ones are
+// above that, and below the next life's.
+func nextLife(epoch uint64) uint64 { return (epoch>>32 + 1) << 32 }

@@ -1,0 +1,182 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package failover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
+)
+
+// flushes makes every sync of the two disks take this long.
+func (m *machine) flushes(data, side time.Duration) {
+	m.slow(func(op vfstest.Op) time.Duration {
+		switch {
+		case op.Kind&vfstest.Syncs == 0:
+			return 0
+		case within(op.Path, sidePut):
+			return side
+		}
+		return data
+	})
+}
+
+// appendsIn appends one entry after another, as a follower does, and returns how many were acknowledged in time.
+func (m *machine) appendsIn(long time.Duration) (n int) {
+	for end := time.Now().Add(long); ; n++ {
+		last, _ := m.log.LastIndex()
+		if err := m.try(last+1, 1, "x"); err != nil {
+			m.t.Error(err)
+			return n
+		}
+		if time.Now().After(end) {
+			return n
+		}
+	}
+}
+
+// When the disks suddenly become slow, a log with a side disk commits at least 90 % of what the primary alone would, both
+// at first and in the long run. Afterwards it hedges as early as before.
+func TestSlowDisksAreNoWorseWithFailover(t *testing.T) {
+	const ms = time.Millisecond
+	for _, flush := range [][2]time.Duration{
+		{50 * ms, 50 * ms}, {55 * ms, 55 * ms}, {120 * ms, 120 * ms}, {250 * ms, 250 * ms}, {400 * ms, 400 * ms}, {1000 * ms, 1000 * ms},
+		{1200 * ms, 1200 * ms}, {55 * ms, 8 * ms}, {400 * ms, 120 * ms}, {400 * ms, 60 * ms}, {120 * ms, 300 * ms}, {120 * ms, 1000 * ms},
+	} {
+		t.Run(fmt.Sprint(flush), func(t *testing.T) {
+			inBubble(t, func(t *testing.T, m *machine) {
+				m.load(5*ms, time.Second)
+				m.flushes(flush[0], flush[1])
+				for _, long := range []time.Duration{20 * time.Second, 2 * time.Minute} {
+					if got, alone := m.appendsIn(long), int(long/flush[0]); got*10 < alone*9 {
+						t.Errorf("%d appends in %v, and %d without a side disk", got, long, alone)
+					}
+				}
+				s := m.log.Status()
+				if s.Switches > 4 || s.Off != "" || flush[0] == flush[1] && s.EpochOpen {
+					t.Errorf("%+v", s)
+				}
+				if got := m.log.WriteLatency(); got < min(flush[0], flush[1]) || got > flush[0] {
+					t.Errorf("the write latency is %v", got)
+				}
+				m.slow(normalSpeed)
+				m.load(20*ms, 15*time.Second)
+				m.stall.Hang(onData, vfstest.Before)
+				if worst := m.load(5*ms, time.Second); worst > bound {
+					t.Errorf("after the slow period, a write in a stall took %v", worst)
+				}
+			})
+		})
+	}
+}
+
+// A leader does not abandon appends on disks that are known to be slow, and still does when they stall.
+func TestSlowIsNotStalled(t *testing.T) {
+	leader := false
+	inBubble(t, func(t *testing.T, m *machine) {
+		m.flushes(time.Second, time.Second)
+		m.appendsIn(3 * time.Second)
+		leader = true
+		m.appendsIn(time.Minute)
+		m.stall.Hang(onData, vfstest.Before)
+		m.stall.Hang(onSide, vfstest.Before)
+		last, _ := m.log.LastIndex()
+		if err := m.try(last+1, 1, "x"); !errors.Is(err, ErrStalled) {
+			t.Errorf("got %v, want ErrStalled", err)
+		}
+		m.slow(normalSpeed)
+	}, func(c *Config) { c.Leader = func() bool { return leader } })
+}
+
+// sharing starts logs with a data disk each and one side disk.
+func sharing(t *testing.T, logs int, change ...func(*Config)) []*machine {
+	t.Helper()
+	first := newMachine(t, vfstest.NewMem(sidePut))
+	first.side = AwaitSide(first.fs, sidePut)
+	t.Cleanup(func() {
+		if err := first.side.Close(context.Background()); err != nil {
+			t.Error(err)
+		}
+	})
+	all := []*machine{first}
+	for len(all) < logs {
+		all = append(all, &machine{t: t, mem: first.mem, stall: first.stall, fs: first.fs, side: first.side, fatal: first.fatal})
+	}
+	for i, m := range all {
+		cfg := m.config()
+		cfg.Dir, cfg.Store = fmt.Sprint("/data/", i), fmt.Sprint("s", i)
+		dir := cfg.Dir + "/wal"
+		cfg.Open = func() (Store, error) { return vfstest.OpenWAL(m.fs, dir, first.segment) }
+		for _, f := range change {
+			f(&cfg)
+		}
+		err := m.mem.MkdirAll(dir)
+		if err == nil {
+			m.log, err = Open(t.Context(), cfg)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() {
+			m.stall.Release()
+			if err := m.log.Close(context.Background()); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	return all
+}
+
+// Logs that share a slow side disk do not wait for each other's syncs.
+func TestSlowSharedSide(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const flush, long = 250 * time.Millisecond, 10 * time.Second
+		all := sharing(t, 3)
+		all[0].flushes(flush, flush)
+		var wg sync.WaitGroup
+		for i, m := range all {
+			wg.Go(func() {
+				if got, alone := m.appendsIn(long), int(long/flush); got*10 < alone*9 {
+					t.Errorf("log %d: %d appends, and %d without a side disk", i, got, alone)
+				}
+			})
+		}
+		wg.Wait()
+	})
+}
+
+// A pause of the process during a write neither fails over nor exits, and a real stall afterwards still does.
+func TestPauseIsNoStall(t *testing.T) {
+	inBubble(t, func(t *testing.T, m *machine) {
+		const pause = 2 * DefaultMaxSync
+		m.append(1, 1, "a")
+		for _, c := range []*clock{&m.log.clock, &m.side.clock} {
+			c.mu.Lock()
+			c.timer.Reset(pause) // a paused process runs no timer
+			c.mu.Unlock()
+		}
+		m.stall.Hang(onData, vfstest.Before)
+		m.stall.Hang(onSide, vfstest.Before)
+		done := make(chan error, 1) // one, by the append
+		go func() { done <- m.try(2, 1, "b") }()
+		time.Sleep(pause + time.Millisecond)
+		if s := m.log.Status(); len(m.fatal) > 0 || s.Switches != 0 || s.Stalled > DefaultThreshold || !s.Sides[0].Healthy {
+			t.Errorf("after the pause, with %d calls of Fatal: %+v", len(m.fatal), s)
+		}
+		time.Sleep(DefaultMaxSync)
+		if len(m.fatal) != 1 {
+			t.Error("MaxSync has passed without Fatal")
+		}
+		m.stall.Release()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -1,0 +1,209 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package failover
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+	"time"
+)
+
+// A journal may always grow to its log's JournalBudget. If the log bounds its memory, the journal may also take from the
+// side disk's headroom, which all logs share. Files that the fence has passed are removed again.
+
+const (
+	// removeRate is how many surplus files of a journal are removed per tendEvery. Freeing many blocks delays syncs.
+	removeRate = 16
+	// maxPacedSync is the side disk's latency above which a file is cheaper in one sync than in many.
+	maxPacedSync = 20 * time.Millisecond
+	// maxTimeLeft caps the estimate for a journal that hardly grows.
+	maxTimeLeft = 30 * 24 * time.Hour
+)
+
+// SetHeadroom sets how many more bytes the journals may allocate on the side disk, which is its free space minus a
+// reserve. Call it periodically. It applies to logs with a MemoryBudget.
+func (s *Side) SetHeadroom(bytes int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.headroom = bytes
+}
+
+// limitLocked is how many files the journal may have.
+func (j *journal) limitLocked(s *Side) int {
+	if !j.grows {
+		return j.maxFiles
+	}
+	return max(j.maxFiles, len(j.files)+int(max(s.mu.headroom, 0)/j.fileSize))
+}
+
+// spareLocked returns the files that the writer can continue in.
+func (j *journal) spareLocked() []*journalFile {
+	var spare []*journalFile
+	for _, f := range j.files {
+		if f != j.current && f.free(j.fenced) {
+			spare = append(spare, f)
+		}
+	}
+	return spare
+}
+
+// askLocked has another file made, if the journal may have one.
+func (j *journal) askLocked(s *Side) bool {
+	return len(j.files) < j.limitLocked(s) && j.callMakerLocked(s)
+}
+
+func (j *journal) callMakerLocked(s *Side) bool {
+	if j.making || j.closed {
+		return false
+	}
+	select {
+	case s.makers <- j:
+		j.making = true
+	default: // many journals are waiting for files; the next need asks again
+	}
+	return j.making
+}
+
+// prepare registers the journal with the side disk and has files created, so that the first epoch finds them.
+func (j *journal) prepare(s *Side, fenced seq) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.journals[j], j.fenced = struct{}{}, fenced
+	j.planLocked(s)
+}
+
+// planLocked calls the maker if the journal has too few or too many files.
+func (j *journal) planLocked(s *Side) {
+	switch spare := len(j.spareLocked()); {
+	case len(j.files) < preparedFiles || spare < spareFiles:
+		j.askLocked(s)
+	case spare > preparedFiles && j.removals > 0:
+		j.callMakerLocked(s)
+	}
+}
+
+// resize creates or removes one file. A failure shows in the status until a later call succeeds. The maker calls it.
+func (j *journal) resize(s *Side) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var err error
+	switch spare := j.spareLocked(); {
+	case j.closed:
+	case len(spare) > preparedFiles:
+		err = j.shrinkLocked(s, spare[len(spare)-1])
+	case len(j.files) < j.limitLocked(s):
+		err = j.growLocked(s)
+	}
+	j.making, j.makeErr = false, sideAdvice(j.dir, err)
+	s.made.Broadcast()
+	if err == nil {
+		j.planLocked(s)
+	}
+}
+
+// growLocked adds a file. It releases the mutex meanwhile.
+func (j *journal) growLocked(s *Side) error {
+	num := j.nextNumber()
+	s.mu.Unlock()
+	f, err := createJournalFile(j.fs, j.dir, num, j.fileSize, j.header, func() bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return !j.closed && len(j.spareLocked()) > 0 && s.mu.health.syncs.sustained() <= maxPacedSync
+	})
+	s.mu.Lock()
+	if err == nil {
+		j.files = append(j.files, f)
+		s.mu.headroom -= f.size
+	}
+	return err
+}
+
+// shrinkLocked removes a free file, which is harmless if it reappears after a crash. It releases the mutex meanwhile.
+func (j *journal) shrinkLocked(s *Side, f *journalFile) error {
+	j.files = slices.DeleteFunc(j.files, func(other *journalFile) bool { return other == f })
+	j.removals--
+	f.removed = true
+	s.mu.Unlock()
+	err := j.fs.Remove(f.path)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	err = errors.Join(err, f.file.Close())
+	s.mu.Lock()
+	if err == nil {
+		s.mu.headroom += f.size
+	}
+	return err
+}
+
+// A growth measures how fast the backlog of a log grows.
+type growth struct {
+	at    time.Time
+	bytes int64
+	rate  float64 // bytes per second, averaged over about eight samples; negative while the primary catches up
+}
+
+func (g *growth) sample(now time.Time, bytes int64) {
+	if elapsed := now.Sub(g.at).Seconds(); !g.at.IsZero() && elapsed > 0 {
+		if rate := float64(bytes-g.bytes) / elapsed; g.rate == 0 {
+			g.rate = rate
+		} else {
+			g.rate += (rate - g.rate) / 8
+		}
+	}
+	g.at, g.bytes = now, bytes
+}
+
+// tendSpaceLocked reports the log's growth and its fence to the side disk, which then releases surplus files.
+func (l *Log) tendSpaceLocked(now time.Time) {
+	if l.mu.mode.failedOver && l.mu.bytes > 0 {
+		l.mu.growth.sample(now, l.mu.bytes)
+	} else {
+		l.mu.growth = growth{}
+	}
+	j, s := l.mu.side.journal, l.side
+	if j == nil || !l.mu.side.armed {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	j.growth, j.fenced, j.removals = max(l.mu.growth.rate, 0), max(j.fenced, l.mu.led.fenced), removeRate
+	if len(j.spareLocked()) > preparedFiles {
+		j.callMakerLocked(s)
+	}
+}
+
+// budgetLocked returns how many bytes the log may hold back from the primary.
+func (l *Log) budgetLocked() int64 {
+	j := l.mu.side.journal
+	if j == nil || !j.grows {
+		return l.cfg.JournalBudget
+	}
+	l.side.mu.Lock()
+	defer l.side.mu.Unlock()
+	return max(l.cfg.JournalBudget, int64(j.limitLocked(l.side))*j.fileSize)
+}
+
+func (l *Log) overBudgetLocked() bool {
+	return l.mu.bytes > l.cfg.JournalBudget && l.mu.bytes > l.budgetLocked()
+}
+
+// timeLeftLocked estimates when the budget is used up, or returns 0 if the backlog does not grow. Logs that share the
+// headroom use it up together.
+func (l *Log) timeLeftLocked(b Budget) time.Duration {
+	rate, own := l.mu.growth.rate, l.mu.side.journal
+	if rate < 1 || own == nil {
+		return 0
+	}
+	l.side.mu.Lock()
+	defer l.side.mu.Unlock()
+	for j := range l.side.mu.journals {
+		if j != own && j.grows && b.Bytes > l.cfg.JournalBudget {
+			rate += j.growth
+		}
+	}
+	seconds := min(float64(b.Bytes-b.Used)/rate, maxTimeLeft.Seconds())
+	return max(time.Duration(seconds*float64(time.Second)), time.Nanosecond)
+}
