@@ -162,7 +162,9 @@ type damage struct {
 	bit        uint
 }
 
-func (d damage) String() string { return fmt.Sprintf("%s: %s at %d (bit %d)", d.file, d.kind, d.offset, d.bit) }
+func (d damage) String() string {
+	return fmt.Sprintf("%s: %s at %d (bit %d)", d.file, d.kind, d.offset, d.bit)
+}
 
 // apply changes the file in place, so that open handles see it.
 func (d damage) apply(t *testing.T, dir string) {

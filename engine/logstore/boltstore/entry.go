@@ -24,11 +24,17 @@ const keyLen = 8
 var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-	encoding = &codec.MsgpackHandle{BasicHandle: codec.BasicHandle{TimeNotBuiltin: true}}
-	decoding = &codec.MsgpackHandle{BasicHandle: codec.BasicHandle{DecodeOptions: codec.DecodeOptions{ErrorIfNoField: true}}}
+	encoding, decoding = handles()
 
 	errChecksum = errors.New("it fails its checksum")
 )
+
+// handles returns raft-boltdb's encoding, and a decoding that also refuses a damaged field name.
+func handles() (encode, decode *codec.MsgpackHandle) {
+	encode, decode = &codec.MsgpackHandle{}, &codec.MsgpackHandle{}
+	encode.TimeNotBuiltin, decode.ErrorIfNoField = true, true
+	return encode, decode
+}
 
 func keyOf(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, index) }
 
