@@ -33,17 +33,20 @@ const (
 type tally struct {
 	succeeded, failed, slow int
 	slowest                 time.Duration
+	slowestAt               time.Duration // when it was sent, from the start of the phase
 	firstErr                error
 }
 
 func (t tally) String() string {
-	return fmt.Sprintf("%d succeeded, %d failed, %d above %v, slowest %v", t.succeeded, t.failed, t.slow, maxLatency, t.slowest.Round(time.Millisecond))
+	return fmt.Sprintf("%d succeeded, %d failed, %d above %v, slowest %v (at %v)",
+		t.succeeded, t.failed, t.slow, maxLatency, t.slowest.Round(time.Millisecond), t.slowestAt.Round(100*time.Millisecond))
 }
 
 // writes is the tally of one phase. It is safe for concurrent use.
 type writes struct {
-	mu sync.Mutex
-	t  tally
+	start time.Time // set before the first add
+	mu    sync.Mutex
+	t     tally
 }
 
 func (w *writes) add(latency time.Duration, err error) {
@@ -57,7 +60,9 @@ func (w *writes) add(latency time.Duration, err error) {
 	if latency > maxLatency {
 		w.t.slow++
 	}
-	w.t.slowest = max(w.t.slowest, latency)
+	if latency > w.t.slowest {
+		w.t.slowest, w.t.slowestAt = latency, time.Since(w.start)-latency
+	}
 }
 
 func (w *writes) snapshot() tally {
@@ -113,7 +118,10 @@ func startLoad(ctx context.Context, c *cluster, o options) *load {
 }
 
 // record counts the writes that finish from now on in w.
-func (l *load) record(w *writes) { l.phase.Store(w) }
+func (l *load) record(w *writes) {
+	w.start = time.Now()
+	l.phase.Store(w)
+}
 
 func keyName(writer, key int) string { return fmt.Sprintf("%s%d/%d", keyPrefix, writer, key) }
 
