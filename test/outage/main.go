@@ -31,6 +31,7 @@ import (
 type options struct {
 	binary, imageDir           string
 	warmUp, duration, powerCut time.Duration
+	logs                       bool
 	rate, size                 int
 }
 
@@ -43,6 +44,7 @@ func main() {
 	flag.DurationVar(&o.powerCut, "power-cut", 0, "end the stall after this time by cutting the power of all machines")
 	flag.IntVar(&o.rate, "rate", 2000, "writes per second")
 	flag.IntVar(&o.size, "size", 1024, "`bytes` per value")
+	flag.BoolVar(&o.logs, "logs", false, "print the end of all logs, also after a success")
 	flag.Parse()
 	if flag.NArg() > 0 || o.rate < 1 || o.size < versionSize || o.duration <= 0 || o.powerCut < 0 || o.powerCut > o.duration {
 		fmt.Fprintf(os.Stderr, "-rate and -duration must be positive, -size at least %d, and -power-cut within -duration\n", versionSize)
@@ -77,7 +79,7 @@ func run(ctx context.Context, o options, progress io.Writer) (r *result, err err
 	}
 	c := &cluster{}
 	defer func() {
-		if err != nil && ctx.Err() == nil || r != nil && len(r.missedGuarantees()) > 0 {
+		if o.logs || err != nil && ctx.Err() == nil || r != nil && len(r.missedGuarantees()) > 0 {
 			c.printLogs(progress)
 		}
 		err = errors.Join(err, c.close())
