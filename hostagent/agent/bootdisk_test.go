@@ -52,29 +52,16 @@ func TestNoRestartWhileBootDiskStalls(t *testing.T) {
 	})
 }
 
-func TestTrialExcludesStalls(t *testing.T) {
+func TestTrialExcludesTimeInWhichTheAgentWasBlocked(t *testing.T) {
 	began := time.Now()
 	running := agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineRunning}}
-	stalled := running
-	stalled.Problems = []agentapi.Problem{{What: diskUnresponsive}}
-	for name, stall := range map[string]func(c *trialClock){
-		"the boot disk blocks the agent": func(c *trialClock) { c.late(began, began.Add(time.Second), running) },
-		"the data disk is unresponsive": func(c *trialClock) {
-			for d := time.Duration(0); d < time.Hour; d += againAfter {
-				if c.late(began, began.Add(d), stalled) {
-					t.Fatalf("late after %v of a stall", d)
-				}
-			}
-		},
-	} {
-		var c trialClock
-		stall(&c)
-		after := time.Duration(0)
-		for !c.late(began, began.Add(time.Hour+after), running) {
-			after += againAfter
-		}
-		if after < trialBound || after > trialBound+againAfter {
-			t.Errorf("%s: the trial ended %v after the stall, want %v", name, after, trialBound)
-		}
+	var c trialClock
+	c.late(began, began.Add(time.Second), running)
+	after := time.Duration(0)
+	for !c.late(began, began.Add(time.Hour+after), running) {
+		after += againAfter
+	}
+	if want := trialBound + againAfter; after != want {
+		t.Errorf("the trial ended %v after the stall, want %v", after, want)
 	}
 }

@@ -56,7 +56,10 @@ func (a *Agent) judge(ctx context.Context) error {
 	if began.IsZero() {
 		return nil
 	}
-	st := a.Status(ctx)
+	st, stalled := a.observe(ctx)
+	if stalled {
+		a.trial.restart(time.Now())
+	}
 	why, over := doubt(st.Engine, a.sup.State())
 	switch {
 	case why == "" && st.Engine.State == agentapi.EngineRunning:
@@ -67,7 +70,7 @@ func (a *Agent) judge(ctx context.Context) error {
 		return ctx.Err()
 	}
 	if err := a.needBootDisk(); err != nil {
-		a.trial.read = time.Now()
+		a.trial.restart(time.Now())
 		return nil //nolint:nilerr // the trial continues when the disk responds
 	}
 	return a.goBack(ctx, why)

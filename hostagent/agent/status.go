@@ -21,11 +21,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
 
-// diskUnresponsive is the What of the problem of a data or side disk that is stalled.
-const diskUnresponsive = "a disk is unresponsive"
-
 // Status implements agentapi.Backend.
 func (a *Agent) Status(ctx context.Context) agentapi.Status {
+	st, _ := a.observe(ctx)
+	return st
+}
+
+// observe returns the status, and whether a data or side disk did not respond.
+func (a *Agent) observe(ctx context.Context) (_ agentapi.Status, stalled bool) {
 	a.mu.Lock()
 	spec, hash, record := a.mu.spec, a.mu.hash, a.mu.stores
 	problems := append([]agentapi.Problem{}, a.mu.problems...)
@@ -42,7 +45,7 @@ func (a *Agent) Status(ctx context.Context) agentapi.Status {
 	st.PKI = a.knownPKI()
 	if spec == nil {
 		st.Problems = problems
-		return st
+		return st, false
 	}
 	st.Node = spec.Node
 	if c := a.underWay(); c != nil {
@@ -81,13 +84,14 @@ func (a *Agent) Status(ctx context.Context) agentapi.Status {
 		case err == nil, errors.Is(err, os.ErrNotExist) && (st.Converging != nil || len(a.problemsNow()) > 0):
 			// what is missing is being made, or told by the convergence
 		case errors.Is(err, status.ErrNoAnswer):
-			problems = append(problems, problem(diskUnresponsive, err, "Check the disk; the status shows its last known state."))
+			stalled = true
+			problems = append(problems, problem("a disk is unresponsive", err, "Check the disk; the status shows its last known state."))
 		default:
 			problems = append(problems, problem("a directory cannot be inspected", err, "See the error."))
 		}
 	}
 	st.Problems = problems
-	return st
+	return st, stalled
 }
 
 func (a *Agent) problemsNow() []agentapi.Problem {

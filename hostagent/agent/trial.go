@@ -27,13 +27,14 @@ type trialClock struct {
 	seen time.Time // the previous observation
 }
 
+// restart gives the engine its full time again. A stalled disk is no evidence against a program.
+func (c *trialClock) restart(now time.Time) { c.read = now }
+
 // late takes note of the node as it is now, in a trial that began then.
 func (c *trialClock) late(began, now time.Time, st agentapi.Status) bool {
-	// A stalled disk is no evidence against a program. If it is the boot disk, it has blocked the observations.
-	stalled := c.seen.After(began) && now.Sub(c.seen) > observationGap ||
-		slices.ContainsFunc(st.Problems, func(p agentapi.Problem) bool { return p.What == diskUnresponsive })
-	if stalled || reads(st.Engine) && now.Sub(began) <= st.ReadTime() {
-		c.read = now
+	blocked := c.seen.After(began) && now.Sub(c.seen) > observationGap // by the boot disk
+	if blocked || reads(st.Engine) && now.Sub(began) <= st.ReadTime() {
+		c.restart(now)
 	}
 	c.seen = now
 	return min(now.Sub(began), now.Sub(c.read)) > trialBound
