@@ -115,7 +115,8 @@ func (r *healthTracker) observe(v *replica.View, node string, who caller) *healt
 			}
 			member.Silent = now.Sub(later(ack.Sent, r.mu.since))
 			member.Alive = member.Silent <= contract.FailAfter
-			member.Healthy = health.Follower{Silent: member.Silent, Index: ack.Last, Diverged: m.opts.Hashes.Differs(id)}.Healthy(commit, m.autopilot.rules.Answering)
+			blocking := m.r.NoProgress() != nil && ack.Last < m.r.Raft().Load().LastIndex()
+			member.Healthy = health.Follower{Silent: member.Silent, Index: ack.Last, Diverged: m.opts.Hashes.Differs(id), Blocking: blocking}.Healthy(commit, m.autopilot.rules.Answering)
 		}
 		seen.Servers = append(seen.Servers, member)
 	}
