@@ -21,7 +21,8 @@ func MayRejoin(v *View, id string, voters []string, r Rules) (c Change, why stri
 		return Change{}, fmt.Sprintf("server %s is not a member of the cluster", id)
 	}
 	damaged := v.Servers[i]
-	without := View{Self: v.Self, Health: maps.Clone(v.Health)}
+	without := View{Self: v.Self, Health: map[string]Health{}}
+	maps.Copy(without.Health, v.Health)
 	if without.Health[id] = (Health{Unheard: true}); id == v.Self {
 		without.Self = ""
 	}

@@ -1,0 +1,107 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package damage
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+)
+
+const dir = "/store/raft/default"
+
+func finding(path string, rounds int) Finding {
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(dir, path)
+	}
+	return Finding{Err: &vfs.CorruptError{Path: path, Err: errors.New("checksum mismatch")}, Rounds: rounds}
+}
+
+func TestNext(t *testing.T) {
+	for name, tc := range map[string]struct {
+		findings []Finding
+		disabled bool
+		want     Action
+		kinds    []Kind
+	}{
+		"nothing":             {},
+		"nothing, disabled":   {disabled: true},
+		"disabled":            {findings: []Finding{finding("raft.db", 0)}, disabled: true, want: Report},
+		"disabled, persists":  {findings: []Finding{finding("raft.db", MaxRounds)}, disabled: true, want: Report},
+		"two segments":        {findings: []Finding{finding("wal/1.wal", 0), finding("wal/2.wal", MaxRounds-1)}, want: FromMemory, kinds: []Kind{Log}},
+		"journal":             {findings: []Finding{finding("/side/side/s/default/000001.jnl", 0)}, want: FromMemory, kinds: []Kind{Log}},
+		"snapshot and fence":  {findings: []Finding{finding("snapshots/1-2-3/meta.json", 0), finding("fence", 0)}, want: FromMemory, kinds: []Kind{Snapshot, Failover}},
+		"lineage":             {findings: []Finding{finding("lineage.json", 0)}, want: FromMemory, kinds: []Kind{Lineage}},
+		"persists":            {findings: []Finding{finding("wal/wal-meta.db", MaxRounds)}, want: Rejoin},
+		"memory comes first":  {findings: []Finding{finding("raft.db", MaxRounds), finding("failover.json", 0)}, want: FromMemory, kinds: []Kind{Failover}},
+		"identity, no rejoin": {findings: []Finding{finding("/store/holdfast-store.json", MaxRounds)}, want: FromMemory, kinds: []Kind{Identity}},
+	} {
+		if p := Next(tc.findings, dir, !tc.disabled); p.Action != tc.want || !slices.Equal(p.Kinds, tc.kinds) || (p.Cause.Err != nil) != (tc.want == Rejoin) {
+			t.Errorf("%s: got %+v", name, p)
+		}
+	}
+}
+
+func TestRegistry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var reported int
+		r := NewRegistry(func(*vfs.CorruptError) { reported++ })
+		a, b, c := finding("a", 0).Err, finding("b", 0).Err, finding("c", 0).Err
+		r.Report(fmt.Errorf("reading: %w", errors.Join(a, errors.New("other"), b)))
+		r.Report(a)
+		started := time.Now()
+		time.Sleep(time.Second)
+		r.Report(c)
+		if gone := r.Scrubbed(nil, started, false); len(gone) != 0 {
+			t.Errorf("an incomplete scrub removed %v", gone)
+		}
+		// The scrub confirms a, and may have passed c before a read found it.
+		if gone := r.Scrubbed([]*vfs.CorruptError{a}, started, true); len(gone) != 1 || gone[0].Err != b || len(r.All()) != 2 || reported != 3 {
+			t.Errorf("the scrub removed %v and left %v, after %d reports", gone, r.All(), reported)
+		}
+	})
+}
+
+func TestKeep(t *testing.T) {
+	store := t.TempDir()
+	e := EvidenceOf(store, "default", time.Now())
+	full := func(bytes int64) error { return Space{Total: 1 << 30}.Fits(bytes, store) }
+	segment, database := filepath.Join(store, "1.wal"), filepath.Join(store, "raft.db")
+	if err := errors.Join(os.WriteFile(segment, []byte("bad"), 0o600), os.WriteFile(database, []byte("bad"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if err := e.Keep(database, full); !errors.Is(err, ErrNoSpace) {
+		t.Errorf("a copy to a full disk returned %v", err)
+	}
+	err := errors.Join(e.Keep(segment, full), e.Keep(segment, full), e.Keep(database, func(int64) error { return nil }), e.Keep(database+".missing", full))
+	if err := errors.Join(err, os.Remove(segment), os.WriteFile(database, []byte("new"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"1.wal", "raft.db"} {
+		if kept, err := os.ReadFile(filepath.Join(ListEvidence(store)[0], name)); string(kept) != "bad" {
+			t.Errorf("%s is kept as %q, %v", name, kept, err)
+		}
+	}
+}
+
+func FuzzCondemned(f *testing.F) {
+	f.Add([]byte(`{"version":1,"path":"/store/raft/default/raft.db","error":"checksum mismatch"}`))
+	f.Add([]byte{})
+	f.Fuzz(func(t *testing.T, data []byte) {
+		dir := t.TempDir()
+		if err := errors.Join(Condemned(dir), os.WriteFile(filepath.Join(dir, RecordFile), data, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if err := Condemned(dir); !errors.Is(err, vfs.ErrCorrupt) {
+			t.Errorf("a partition with a record is not condemned: %v", err)
+		}
+	})
+}

@@ -1,0 +1,586 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+)
+
+// A harm changes a file in place, at or around an offset.
+type harm func(f *os.File, at, size int64) error
+
+func flipBit(f *os.File, at, _ int64) error {
+	var b [1]byte
+	if _, err := f.ReadAt(b[:], at); err != nil {
+		return err
+	}
+	b[0] ^= 8
+	_, err := f.WriteAt(b[:], at)
+	return err
+}
+
+func zeroBlock(f *os.File, at, size int64) error {
+	at &^= 4095
+	_, err := f.WriteAt(make([]byte, min(4096, size-at)), at)
+	return err
+}
+
+func truncateAt(f *os.File, at, _ int64) error { return f.Truncate(at) }
+
+// A corruptible is a kind of file, and the place in it that is damaged.
+type corruptible struct {
+	name    string
+	backend string // empty for both
+	glob    string // below the store, or below the side disk
+	onSide  bool
+	oldest  bool   // of several files with the marker; otherwise the newest
+	marker  string // every occurrence is damaged, at its last byte
+}
+
+var (
+	closedSegment = corruptible{name: "closed segment", backend: "wal", glob: "raft/default/wal/*.wal", marker: "balance=1"}
+	activeSegment = corruptible{name: "active segment", backend: "wal", glob: "raft/default/wal/*.wal", marker: "recent=1"}
+	snapshotState = corruptible{name: "snapshot", glob: "raft/default/snapshots/*[0-9]/state.bin", marker: "balance=1"}
+	lineageFile   = corruptible{name: "lineage", glob: "raft/default/lineage.json", marker: `"record":{"i`}
+	identityFile  = corruptible{name: "identity", glob: "holdfast-store.json", marker: "node-"}
+	journalFile   = corruptible{name: "journal", glob: "side/*/default/*.jnl", onSide: true, oldest: true, marker: "node-"}
+
+	corruptibles = []corruptible{
+		closedSegment, activeSegment, snapshotState, lineageFile, identityFile, journalFile,
+		{name: "wal metadata", backend: "wal", glob: "raft/default/wal/wal-meta.db", marker: "BaseIndex"},
+		{name: "entry in boltdb", backend: "boltdb", glob: "raft/default/raft.db", marker: "recent=1"},
+		{name: "older snapshot", glob: snapshotState.glob, oldest: true, marker: "HFKVSNAP"},
+		{name: "snapshot metadata", glob: "raft/default/snapshots/*[0-9]/meta.json", marker: `"ID":"a`},
+		{name: "snapshot checksum", glob: "raft/default/snapshots/*[0-9]/meta.crc", marker: "crc32c"},
+		{name: "fence", glob: "raft/default/fence", marker: "HFFENCE"},
+		{name: "failover record", glob: "raft/default/failover.json", marker: `"log":"`},
+	}
+)
+
+// corrupt damages a file of a node, and returns its path.
+func (c *Cluster) corrupt(name string, file corruptible, how harm) string {
+	c.tb.Helper()
+	dir := c.Config(name).Stores[0].Path
+	if file.onSide {
+		dir = c.Config(name).Failover.Path
+	}
+	paths, _ := filepath.Glob(filepath.Join(dir, file.glob))
+	paths = slices.DeleteFunc(paths, func(path string) bool {
+		data, _ := os.ReadFile(path)
+		return !bytes.Contains(data, []byte(file.marker))
+	})
+	if len(paths) == 0 {
+		c.tb.Fatalf("%s has no file %s with %q", dir, file.glob, file.marker)
+	}
+	slices.SortFunc(paths, func(a, b string) int { // numbers in names have no leading zeros
+		if len(a) != len(b) {
+			return len(a) - len(b)
+		}
+		return strings.Compare(a, b)
+	})
+	path := paths[len(paths)-1]
+	if file.oldest {
+		path = paths[0]
+	}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		c.tb.Fatal(err)
+	}
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		c.tb.Fatal(err)
+	}
+	for rest := data; bytes.Contains(rest, []byte(file.marker)); {
+		rest = rest[:bytes.LastIndex(rest, []byte(file.marker))]
+		err = errors.Join(err, how(f, int64(len(rest)+len(file.marker)-1), int64(len(data))))
+	}
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		c.tb.Fatal(err)
+	}
+	return path
+}
+
+func (c *Cluster) setSetting(name, value string) {
+	c.tb.Helper()
+	cmd := kv.Command{Op: kv.OpSettings, Settings: map[string]*string{name: &value}}
+	if res, err := c.Node(c.Leader("default")).Apply(c.tb.Context(), "default", cmd); err != nil || !res.OK {
+		c.tb.Fatalf("setting %s: %+v, %v", name, res, err)
+	}
+}
+
+// snapshotEvery makes a node take a snapshot after 20 entries, and keep some entries before it.
+func snapshotEvery(trailing uint64) func(*node.Config) {
+	return func(cfg *node.Config) {
+		cfg.Timing.SnapshotInterval, cfg.Timing.SnapshotThreshold, cfg.Timing.TrailingLogs = 200*time.Millisecond, 20, trailing
+		cfg.Timing.SettleFor = 500 * time.Millisecond
+	}
+}
+
+// fillFiles writes an old and a recent value. With snapshotEvery, the old one is in two snapshots and after them.
+func (c *Cluster) fillFiles() {
+	c.tb.Helper()
+	leader := c.Leader("default")
+	c.Put(leader, "account", "balance=1000")
+	for range 2 {
+		for range 20 {
+			c.Put(leader, "filler", "x")
+		}
+		time.Sleep(time.Second) // for the snapshot, in virtual time
+	}
+	c.Put(leader, "account", "balance=1000")
+	for range 3 { // closes a segment
+		c.Put(leader, "filler", strings.Repeat("x", 360<<10))
+	}
+	c.Put(leader, "recent", "recent=1000")
+	for range 3 { // the last block of the log could be an incomplete write
+		c.Put(leader, "filler", strings.Repeat("x", 4<<10))
+	}
+	time.Sleep(time.Second)
+}
+
+func (c *Cluster) integrity(name string) *api.Integrity {
+	return c.Node(name).Stores().Stores[0].Integrity
+}
+
+// supervise starts a node again if it has stopped for a repair, as the daemon does.
+func (c *Cluster) supervise(name string) error {
+	c.tb.Helper()
+	if n := c.nodes[name].node; n != nil {
+		select {
+		case <-n.Done():
+			if err := n.Wait(); !errors.Is(err, vfs.ErrCorrupt) {
+				c.tb.Fatalf("node %s failed: %v", name, err)
+			}
+			c.Stop(name)
+		default:
+			return nil
+		}
+	}
+	_, err := c.TryStart(name)
+	if err != nil && !errors.Is(err, node.ErrRepairPending) {
+		c.tb.Fatalf("starting node %s: %v", name, err)
+	}
+	if err != nil {
+		time.Sleep(500 * time.Millisecond)
+	}
+	return err
+}
+
+// awaitRepair waits until nodes have kept their corrupt files, have scrubbed the rest, and all servers vote.
+func (c *Cluster) awaitRepair(names ...string) {
+	c.tb.Helper()
+	since := time.Now()
+	for _, name := range names {
+		Eventually(c.tb, "the repair of "+name, func() error {
+			if err := c.supervise(name); err != nil {
+				return err
+			}
+			if s := c.integrity(name); len(s.Damage) > 0 || len(s.Evidence) == 0 || !s.LastScrub.After(since) {
+				return fmt.Errorf("%+v", s)
+			}
+			if voters := c.voters(name); len(strings.Fields(voters)) != len(c.names) {
+				return fmt.Errorf("the voters are %s", voters)
+			}
+			return c.Node(name).Ready()
+		})
+	}
+}
+
+// wantIntact checks that all servers have the values of fillFiles and equal data, and that a repaired one can restart
+// and replace another.
+func (c *Cluster) wantIntact(repaired string) {
+	c.tb.Helper()
+	c.hashEvery("100ms")
+	c.awaitEqualHashes()
+	voters := c.voters(repaired)
+	c.Stop(repaired)
+	c.Start(repaired)
+	for _, name := range c.names {
+		if old, recent := c.Get(name, "account", httpapi.Stale), c.Get(name, "recent", httpapi.Stale); old != "balance=1000" || recent != "recent=1000" {
+			c.tb.Errorf("node %s has %q and %q", name, old, recent)
+		}
+	}
+	if now := c.voters(repaired); now != voters {
+		c.tb.Errorf("the restart needed another repair: the voters changed from %s to %s", voters, now)
+	}
+	if len(c.names) > 1 {
+		c.Stop(c.names[(slices.Index(c.names, repaired)+1)%len(c.names)])
+	}
+	c.Put(repaired, "after", "v")
+}
+
+// wantEvidence checks that a store keeps a file with the name of path.
+func (c *Cluster) wantEvidence(name, path string) {
+	c.tb.Helper()
+	found := false
+	for _, dir := range append(c.integrity(name).Evidence, c.Config(name).Failover.Path) {
+		_ = filepath.WalkDir(dir, func(kept string, _ os.DirEntry, _ error) error {
+			found = found || filepath.Base(kept) == filepath.Base(path) && strings.Contains(kept, "corrupt")
+			return nil
+		})
+	}
+	if !found {
+		c.tb.Errorf("%s is not kept in %v", path, c.integrity(name).Evidence)
+	}
+}
+
+// TestCorruptFile damages every kind of file in every way. The short form tries each kind once while the server runs
+// and once while it is stopped.
+func TestCorruptFile(t *testing.T) {
+	t.Parallel()
+	harms := map[string]harm{"flipped": flipBit, "zeroed": zeroBlock, "truncated": truncateAt}
+	random := rand.New(rand.NewPCG(1, 2))
+	for _, file := range corruptibles {
+		for _, when := range []string{"running", "stopped"} {
+			var cases [][3]string
+			for _, how := range []string{"flipped", "zeroed", "truncated"} {
+				for _, role := range []string{"leader", "follower"} {
+					for _, backend := range []string{"wal", "boltdb"} {
+						if file.backend == "" || file.backend == backend {
+							cases = append(cases, [3]string{how, role, backend})
+						}
+					}
+				}
+			}
+			if testing.Short() {
+				cases = cases[random.IntN(len(cases)):][:1]
+			}
+			for _, tc := range cases {
+				t.Run(strings.Join([]string{file.name, when, tc[0], tc[1], tc[2]}, "/"), func(t *testing.T) {
+					t.Parallel()
+					virtual.Test(t, func(t *testing.T) { corruptFile(t, file, harms[tc[0]], when == "running", tc[1] == "leader", tc[2]) })
+				})
+			}
+		}
+	}
+}
+
+func corruptFile(t *testing.T, file corruptible, how harm, running, leads bool, backend string) {
+	c := New(t, Options{Side: true, Configure: func(cfg *node.Config) {
+		snapshotEvery(1000)(cfg)
+		cfg.RaftLogStore.Backend = backend
+	}})
+	c.fillFiles()
+	c.setSetting(kv.SettingScrubInterval, "2s")
+	bad := c.Follower("default")
+	if leads {
+		bad = c.Leader("default")
+	}
+	if !running {
+		c.Stop(bad)
+	}
+	path := c.corrupt(bad, file, how)
+	if !running && file == identityFile { // nothing says whose store it is
+		if _, err := c.TryStart(bad); err == nil || !strings.Contains(err.Error(), path) {
+			t.Errorf("the start returned %v, which does not name %s", err, path)
+		}
+		return
+	}
+	c.awaitRepair(bad)
+	c.wantEvidence(bad, path)
+	c.wantIntact(bad)
+}
+
+// TestCorruptEntryIsNotReplicated damages an entry on the leader that a stopped follower still needs. No scrub finds it.
+func TestCorruptEntryIsNotReplicated(t *testing.T) {
+	t.Parallel()
+	for _, restart := range []bool{false, true} {
+		t.Run(fmt.Sprint("restart=", restart), func(t *testing.T) {
+			t.Parallel()
+			virtual.Test(t, func(t *testing.T) {
+				c := New(t, Options{Configure: func(cfg *node.Config) {
+					cfg.Timing.SettleFor, cfg.RaftLogStore.DisableLogCache = time.Second, true
+				}})
+				c.setSetting(kv.SettingScrubInterval, "0s")
+				away := c.Follower("default")
+				c.Stop(away)
+				c.fillFiles()
+				bad := c.Leader("default")
+				if restart {
+					c.Stop(bad)
+				}
+				path := c.corrupt(bad, closedSegment, flipBit)
+				if restart {
+					c.wantPending(bad, path)
+				}
+				c.Start(away)
+				c.Leader("default")
+				if got := c.Get(away, "account", httpapi.Consistent); got != "balance=1000" {
+					t.Errorf("a consistent read returned %q", got)
+				}
+				Eventually(t, "the follower to catch up", c.Node(away).Ready)
+				c.setSetting(kv.SettingScrubInterval, "1s")
+				c.awaitRepair(bad)
+				if kept := slices.Contains(strings.Fields(c.voters(bad)), bad); kept == restart {
+					t.Errorf("the voters are %s", c.voters(bad))
+				}
+				c.wantIntact(bad)
+			})
+		})
+	}
+}
+
+// wantPending checks that a stopped node waits for its repair, keeps its data in place, and that the others name its file.
+func (c *Cluster) wantPending(name, path string) {
+	c.tb.Helper()
+	if _, err := c.TryStart(name); !errors.Is(err, node.ErrRepairPending) || !errors.Is(err, vfs.ErrCorrupt) || !strings.Contains(err.Error(), path) {
+		c.tb.Fatalf("the start of %s returned %v", name, err)
+	}
+	if _, err := os.Stat(path); err != nil {
+		c.tb.Error(err)
+	}
+	for _, other := range c.names {
+		if n := c.nodes[other].node; n != nil && !namesFile(n, path) {
+			c.tb.Errorf("node %s reports %v", other, n.Stores().Problems)
+		}
+	}
+}
+
+func namesFile(n *node.Node, path string) bool {
+	return slices.ContainsFunc(n.Stores().Problems, func(p api.Problem) bool { return p.Kind == "file_corrupt" && strings.Contains(p.String(), path) })
+}
+
+// TestCorruptSnapshotOnLeader damages the snapshot that a lagging follower needs. Without repairs, another server must lead.
+func TestCorruptSnapshotOnLeader(t *testing.T) {
+	t.Parallel()
+	for _, autoRepair := range []string{"true", "false"} {
+		t.Run("auto_repair="+autoRepair, func(t *testing.T) {
+			t.Parallel()
+			virtual.Test(t, func(t *testing.T) {
+				c := New(t, Options{Configure: snapshotEvery(1)})
+				c.setSetting(kv.SettingScrubInterval, "0s")
+				c.setSetting(kv.SettingAutoRepair, autoRepair)
+				away := c.Follower("default")
+				c.Stop(away)
+				c.fillFiles()
+				bad := c.Leader("default")
+				path := c.corrupt(bad, snapshotState, flipBit)
+				Eventually(t, "the follower to catch up", c.Start(away).Ready)
+				if leader := c.Leader("default"); (leader == bad) != (autoRepair == "true") {
+					t.Errorf("%s leads, and %s has the corrupt file", leader, bad)
+				}
+				if autoRepair == "false" {
+					if s := c.integrity(bad); s.Repair != api.RepairDisabled || !namesFile(c.Node(bad), path) {
+						t.Errorf("the status is %+v", s)
+					}
+					c.setSetting(kv.SettingAutoRepair, "true")
+				}
+				c.setSetting(kv.SettingScrubInterval, "1s")
+				c.awaitRepair(bad)
+				c.wantEvidence(bad, path)
+				c.wantIntact(bad)
+			})
+		})
+	}
+}
+
+// corruptBeyondRepair stops a node and damages a snapshot that its log cannot replace.
+func (c *Cluster) corruptBeyondRepair(name string) string {
+	c.tb.Helper()
+	c.Stop(name)
+	return c.corrupt(name, snapshotState, flipBit)
+}
+
+func compactedCluster(t *testing.T, opts Options) *Cluster {
+	t.Helper()
+	configure := opts.Configure
+	opts.Configure = func(cfg *node.Config) {
+		if snapshotEvery(1)(cfg); configure != nil {
+			configure(cfg)
+		}
+	}
+	c := New(t, opts)
+	c.setSetting(kv.SettingScrubInterval, "1s")
+	c.fillFiles()
+	return c
+}
+
+func TestTwoCorruptServersOfThree(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := compactedCluster(t, Options{})
+		a, b := c.corruptBeyondRepair("a"), c.corruptBeyondRepair("b")
+		for range 2 { // first while c may still lead
+			c.wantPending("a", a)
+			c.wantPending("b", b)
+			time.Sleep(2 * time.Second)
+		}
+	})
+}
+
+func TestCorruptServersRejoinInTurn(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := compactedCluster(t, Options{Servers: 5, Configure: func(cfg *node.Config) { cfg.Timing.SettleFor = 5 * time.Second }})
+		c.corruptBeyondRepair("a")
+		b := c.corruptBeyondRepair("b")
+		c.Put(c.Leader("default"), "k", "v")
+		Eventually(t, "the first server to start", func() error { return c.supervise("a") })
+		c.wantPending("b", b)
+		c.awaitRepair("b", "a")
+		c.wantIntact("a")
+	})
+}
+
+// TestRepairIsRefused checks the cases that need an operator. The files stay in place.
+func TestRepairIsRefused(t *testing.T) {
+	t.Parallel()
+	refused := func(c *Cluster, path, why string) {
+		c.tb.Helper()
+		if _, err := c.TryStart("a"); !errors.Is(err, node.ErrLogDamaged) || errors.Is(err, node.ErrRepairPending) ||
+			!strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), why) {
+			c.tb.Fatalf("the start returned %v", err)
+		}
+		if _, err := os.Stat(path); err != nil {
+			c.tb.Error(err)
+		}
+	}
+	for name, test := range map[string]func(*testing.T){
+		"single server": func(t *testing.T) {
+			c := compactedCluster(t, Options{Servers: 1})
+			c.corrupt("a", activeSegment, flipBit)
+			c.awaitRepair("a") // from memory
+			refused(c, c.corruptBeyondRepair("a"), "no other server")
+		},
+		"disabled": func(t *testing.T) {
+			c := compactedCluster(t, Options{})
+			path := c.corruptBeyondRepair("a")
+			c.setSetting(kv.SettingAutoRepair, "false")
+			refused(c, path, kv.SettingAutoRepair)
+			c.setSetting(kv.SettingAutoRepair, "true")
+			c.awaitRepair("a")
+		},
+		"full disk": func(t *testing.T) {
+			opts, free := small(Options{})
+			c := compactedCluster(t, opts)
+			path := c.corruptBeyondRepair("a")
+			free.Store(1 << 10)
+			refused(c, path, "too little free space")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			virtual.Test(t, test)
+		})
+	}
+}
+
+// failingRenames are disks whose n-th rename of a directory fails, as if the server had crashed before it.
+type failingRenames struct {
+	node.Disks
+	left *int
+}
+
+var errCrashed = errors.New("crashed")
+
+func (d failingRenames) RenameDir(from, to string) error {
+	if *d.left--; *d.left == 0 {
+		return errCrashed
+	}
+	return os.Rename(from, to)
+}
+
+func TestInterruptedRepair(t *testing.T) {
+	t.Parallel()
+	for _, step := range []int{1, 2} { // the journal, then the partition
+		t.Run(fmt.Sprint(step), func(t *testing.T) {
+			t.Parallel()
+			virtual.Test(t, func(t *testing.T) {
+				c := compactedCluster(t, Options{Side: true, Configure: func(cfg *node.Config) { cfg.Disks = failingRenames{cfg.Disks, &step} }})
+				path := c.corruptBeyondRepair("a")
+				c.Put(c.Leader("default"), "k", "v")
+				if _, err := c.TryStart("a"); !errors.Is(err, errCrashed) {
+					t.Fatalf("the start returned %v", err)
+				}
+				c.awaitRepair("a")
+				c.wantEvidence("a", path)
+				if f := c.Node("a").Stores().Stores[0].Failover; f.Off != "" {
+					t.Errorf("the new log has no failover: %+v", f)
+				}
+				c.wantIntact("a")
+			})
+		})
+	}
+}
+
+func TestRepairOfSecondStore(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := compactedCluster(t, Options{Stores: 2, Configure: func(cfg *node.Config) {
+			cfg.Failover = node.Failover{Mode: node.FailoverAmongStores, JournalFileSize: 2 << 20}
+		}})
+		c.Stop("a")
+		if err := os.Truncate(filepath.Join(c.Config("a").Stores[1].Path, "raft/p2/lineage.json"), 10); err != nil {
+			t.Fatal(err)
+		}
+		c.Leader("p2")
+		Eventually(t, "the second partition to rejoin", func() error {
+			return c.supervise("a")
+		})
+		Eventually(t, "the node to be ready", c.Node("a").Ready)
+		if s := c.Node("a").Stores().Stores; len(s[0].Integrity.Evidence) != 0 || len(s[1].Integrity.Evidence) != 1 || c.voters("a") != "a b c" {
+			t.Errorf("the stores have %+v and %+v, and the first has the voters %s", s[0].Integrity, s[1].Integrity, c.voters("a"))
+		}
+	})
+}
+
+func TestRepairWithTLSAndACLs(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c, ca, _ := secureCluster(t, snapshotEvery(1))
+		c.setSetting(kv.SettingScrubInterval, "1s")
+		c.setSetting(kv.SettingACL, "true")
+		c.setSetting(kv.SettingACLDefault, "deny")
+		c.fillFiles()
+		c.corrupt("b", activeSegment, flipBit)
+		c.awaitRepair("b")
+		c.corruptBeyondRepair("a")
+		c.awaitRepair("a")
+		if status, body := c.ask(c.Node("a"), "GET", "/v1/kv/account?raw&stale", ""); status != 403 {
+			t.Errorf("without a token, the repaired server responds with %d %s", status, body)
+		}
+		if s, err := ca.client("root", c).Stores(t.Context()); err != nil || s.Stores[0].Integrity.LastScrub.IsZero() {
+			t.Errorf("the status is %+v, %v", s, err)
+		}
+		c.wantIntact("a")
+	})
+}
+
+// TestScrubPausesWhileFailedOver also checks that the first scrub needs no setting.
+func TestScrubPausesWhileFailedOver(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Side: true})
+		leader, stalled := c.Leader("default"), c.Follower("default")
+		c.Data(stalled).Freeze()
+		c.Put(leader, "k", "v")
+		time.Sleep(15 * time.Second)
+		if c.integrity(leader).LastScrub.IsZero() || !c.integrity(stalled).LastScrub.IsZero() {
+			t.Errorf("the leader has %+v, and the stalled server %+v", c.integrity(leader), c.integrity(stalled))
+		}
+		c.Thaw()
+		Eventually(t, "the scrub", func() error {
+			if s := c.integrity(stalled); s.LastScrub.IsZero() {
+				return fmt.Errorf("%+v", s)
+			}
+			return nil
+		})
+	})
+}
