@@ -112,8 +112,7 @@ func (l *leadership) current() bool {
 	return v.Ready && v.Term == l.term
 }
 
-func (l *leadership) Term() uint64   { return l.term }
-func (l *leadership) HasLease() bool { return l.current() && l.r.trans.HasLease(l.term) }
+func (l *leadership) Term() uint64 { return l.term }
 
 func (l *leadership) LastContact(node string) (at time.Time, isServer bool) {
 	if node == l.r.opts.Node {
