@@ -29,6 +29,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/setup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/survey"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // Node is a running server. It implements httpapi.Backend.
@@ -244,7 +245,12 @@ func (n *Node) shutdown(ctx context.Context) error {
 	errs := make([]error, len(n.partitions))
 	var wg sync.WaitGroup
 	for i, p := range n.partitions {
-		wg.Go(func() { errs[i] = p.Shutdown(ctx) })
+		wg.Go(func() {
+			// A corrupt log is closed although it repeats its error, and its repair needs the store unlocked.
+			if err := p.Shutdown(ctx); !errors.Is(err, vfs.ErrCorrupt) || errors.Is(err, failover.ErrHung) {
+				errs[i] = err
+			}
+		})
 	}
 	wg.Wait()
 	n.front.Close()
