@@ -14,10 +14,25 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/walstore"
 )
 
+// droppedTailGrace is the length of the grace period after a dropped batch, in heartbeat timeouts.
+const droppedTailGrace = 5
+
 // restoreVoteFloor asks the other servers what they remember of this one, until a majority of the voters has responded.
+//
+// If the log has dropped an incomplete last batch, that was almost certainly never acknowledged, but the disk may have lost
+// a part of it. The server therefore waits for all voters, and then supports only the longest log, each for a grace period.
+// It cannot do so indefinitely, because after a power failure any majority must elect a leader.
 func (m *Manager) restoreVoteFloor(ctx context.Context) {
+	var graceEnd time.Time
+	grace := droppedTailGrace * m.opts.Timing.HeartbeatTimeout
+	if tail, dropped := walstore.ReadDroppedTail(m.r.Log()); dropped {
+		m.log.Warn("the log ended with an incomplete write, which was removed", "file", tail.Path, "first_index", tail.First)
+		graceEnd = time.Now().Add(grace)
+		defer m.forgetDroppedTail(ctx)
+	}
 	for delay := minRetry; !m.r.VoteFloor().Known(); delay = min(2*delay, maxRetry) {
 		bound, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
 		greetings := m.greetAll(bound)
@@ -26,6 +41,7 @@ func (m *Manager) restoreVoteFloor(ctx context.Context) {
 		// The membership may have changed while this server was down, so that only a newer one has a live majority.
 		memberships := [][]string{m.voterNodes()}
 		last := m.r.Raft().LastPosition()
+		longest := last
 		for _, g := range greetings {
 			if g.Replaced != "" {
 				m.replacedBy(g.Replaced)
@@ -41,9 +57,22 @@ func (m *Manager) restoreVoteFloor(ctx context.Context) {
 			if at := (lineage.Position{Term: g.AckedTerm, Index: g.Acked}); acked.Before(at) {
 				acked = at
 			}
+			if at := g.lineagePeer().Last; longest.Before(at) && slices.Contains(memberships[0], g.server.Name) {
+				longest = at
+			}
 			term = max(term, g.Term)
 		}
-		if slices.ContainsFunc(memberships, func(voters []string) bool { return isMajority(responded, voters) }) {
+		inGrace := time.Now().Before(graceEnd)
+		missing := slices.ContainsFunc(memberships[0], func(voter string) bool { return !slices.Contains(responded, voter) })
+		if (!inGrace || !missing) && slices.ContainsFunc(memberships, func(voters []string) bool { return isMajority(responded, voters) }) {
+			if inGrace && last.Before(longest) && acked.Before(longest) {
+				m.r.VoteFloor().Set(longest, term)
+				select {
+				case <-time.After(grace):
+				case <-ctx.Done():
+					return
+				}
+			}
 			m.r.VoteFloor().Set(acked, term)
 			if last.Before(acked) {
 				m.reportWaiting(fmt.Sprintf("this store is an outdated copy: it ends at entry %v, but the server acknowledged entry %v. It does not vote for candidates with a shorter log", last, acked))
@@ -55,6 +84,20 @@ func (m *Manager) restoreVoteFloor(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+// forgetDroppedTail deletes the record of a dropped batch once the server has caught up with a leader.
+func (m *Manager) forgetDroppedTail(ctx context.Context) {
+	for !m.r.Status().CaughtUp {
+		select {
+		case <-time.After(maxRetry):
+		case <-ctx.Done():
+			return
+		}
+	}
+	if err := m.r.Log().Set([]byte(walstore.KeyDroppedTail), nil); err != nil {
+		m.log.Warn("could not delete the record of an incomplete write: the next start waits for all servers again", "error", err)
 	}
 }
 
