@@ -293,9 +293,50 @@ func corruptFile(t *testing.T, file corruptible, how harm, running, leads bool, 
 		}
 		return
 	}
-	c.awaitRepair(bad)
-	c.wantEvidence(bad, path)
+	if !running && file == journalFile { // a clean stop has left nothing in it
+		Eventually(t, "failover, or an error that names "+path, func() error {
+			if err := c.supervise(bad); err != nil {
+				return err
+			}
+			if f := c.Node(bad).Stores().Stores[0].Failover; f.Off != "" && !strings.Contains(f.Sides[0].Error, path) {
+				return fmt.Errorf("%+v", f)
+			}
+			return nil
+		})
+	} else {
+		c.awaitRepair(bad)
+		c.wantEvidence(bad, path)
+	}
 	c.wantIntact(bad)
+}
+
+// TestLostLastWrite makes an acknowledged write look incomplete on one of the two servers that have it. All servers
+// restart, the other one last.
+func TestLostLastWrite(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{})
+		c.hashEvery("0s")
+		away := c.Follower("default")
+		c.Stop(away)
+		bad, good := c.Follower("default"), c.Leader("default")
+		value := strings.Repeat("x", 8<<10) + "recent=1000" + strings.Repeat("x", 8<<10)
+		c.Put(good, "k", value)
+		c.Kill(bad)
+		c.Kill(good)
+		c.corrupt(bad, activeSegment, zeroBlock)
+		if err := os.Remove(filepath.Join(c.Config(bad).Stores[0].Path, "raft/default/wal/durable-end")); err != nil { // it is never synced
+			t.Fatal(err)
+		}
+		c.Start(away)
+		started := time.Now()
+		c.Start(bad)
+		time.Sleep(4*virtualTiming.HeartbeatTimeout - time.Since(started))
+		c.Start(good)
+		if c.Get(bad, "k", httpapi.Consistent) != value {
+			t.Error("the acknowledged write was lost")
+		}
+	})
 }
 
 // TestCorruptEntryIsNotReplicated damages an entry on the leader that a stopped follower still needs. No scrub finds it.
