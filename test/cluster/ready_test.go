@@ -259,3 +259,54 @@ func TestLeaderWithoutProgress(t *testing.T) {
 		}
 	})
 }
+
+// The leader's entries stop arriving behind one large write, while its heartbeats are acknowledged.
+func TestLargeWriteDeposesLeader(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		dropsLarge(1500, "ab ac")(s)
+		start := time.Now()
+		s.ask(s.api("a"), http.MethodPut, "/v1/kv/k?token=root", strings.Repeat("v", 4000))
+		time.Sleep(clientBound - time.Since(start))
+		if got := s.ready(); got != "bcx" {
+			t.Errorf("%q are ready", got)
+		}
+		s.expectResponse(s.x, "PUT /v1/kv/k?token=root", strings.Repeat("v", 4000), http.StatusOK, "true")
+	})
+}
+
+// Slow disks commit, so they make no server unready.
+func TestReadyOnSlowDisks(t *testing.T) {
+	t.Parallel()
+	for _, side := range []bool{false, true} {
+		t.Run(fmt.Sprint("side disks ", side), func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				c := New(t, Options{Side: side, Configure: func(cfg *node.Config) { cfg.Timing = node.Timing{} }})
+				leader := c.Leader("default")
+				for _, name := range c.Names() {
+					Eventually(t, name+" to be ready", c.Node(name).Ready)
+				}
+				c.SlowDisks(time.Second)
+				ctx, stop := context.WithTimeout(t.Context(), 15*time.Second)
+				var writers sync.WaitGroup
+				defer writers.Wait()
+				defer stop()
+				writers.Go(func() {
+					for n := c.Node(leader); ctx.Err() == nil; {
+						if _, err := n.Apply(t.Context(), "default", kv.Command{Op: kv.OpPut, Key: "k"}); err != nil {
+							t.Error(err)
+						}
+					}
+				})
+				for ; ctx.Err() == nil && !t.Failed(); time.Sleep(50 * time.Millisecond) {
+					for _, name := range c.Names() {
+						if err := c.Node(name).Ready(); err != nil {
+							t.Errorf("%s: %v", name, err)
+						}
+					}
+				}
+			})
+		})
+	}
+}
