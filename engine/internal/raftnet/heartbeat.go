@@ -93,6 +93,10 @@ func (t *Transport) deliverExclusively(ctx context.Context, rpc raft.RPC) error 
 		t.campaign.asked.Store(req)
 		defer t.campaign.asked.Store(nil)
 	}
+	if req, ok := rpc.Command.(*raft.TimeoutNowRequest); ok && t.superseded(req.ID) {
+		rpc.Respond(&raft.TimeoutNowResponse{}, errSuperseded)
+		return nil
+	}
 	caller, response := rpc.RespChan, make(chan raft.RPCResponse, 1) // buffered: the receiver may have left
 	rpc.RespChan = response
 	select {

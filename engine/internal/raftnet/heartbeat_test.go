@@ -204,3 +204,24 @@ func TestNoVoteAfterStart(t *testing.T) {
 		late.Respond(&raft.RequestVoteResponse{}, nil)
 	})
 }
+
+// While raft's main loop is in a slow write, a heartbeat that waits for it must not delay the leader's, whose lease would
+// expire.
+func TestWaitingHeartbeatBlocksNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newVoter()
+		defer a.close()
+		a.leader.Store(raft.ServerID(""))
+		a.heartbeat("c", 4)
+		answer := a.heartbeat("a", 5)
+		synctest.Wait()
+		a.leader.Store(raft.ServerID("a")) // the main loop has started to store an append
+		select {
+		case rpc := <-a.passing:
+			rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
+			<-answer
+		case <-time.After(testLease / 10):
+			t.Error("the leader's heartbeat waits for the main loop")
+		}
+	})
+}

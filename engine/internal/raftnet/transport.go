@@ -30,6 +30,9 @@ const (
 // errStalledNode prevents a node whose disks all hang from accepting leadership and from requesting votes.
 var errStalledNode = errors.New("all disks of this node's log are stalled: it cannot lead")
 
+// errSuperseded means that the sender of a request no longer leads.
+var errSuperseded = errors.New("a newer term has started: the sender no longer leads")
+
 // Transport wraps raft's network transport, and intercepts:
 //
 //   - acknowledgements from followers, which extend the lease and reach raft only when that is safe (ahead.go);
@@ -211,6 +214,14 @@ func (t *Transport) timeoutNow(rpc raft.RPC) {
 	}
 }
 
+// superseded reports whether a server is known not to lead the newest term. A TimeoutNow request has no term, so a former
+// leader could otherwise depose its successor.
+func (t *Transport) superseded(id []byte) bool {
+	claim := t.Leader()
+	term, _ := t.following()
+	return claim.Term > 0 && (claim.Term < term || claim.ID != string(id))
+}
+
 // A Claim is the leader of the newest term that any server has claimed to lead.
 type Claim struct {
 	Term     uint64
@@ -283,6 +294,9 @@ func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 	if err := t.sendInParts(id, args, resp, func(part *raft.AppendEntriesRequest) error { return t.send(id, addr, part, resp) }); err != nil {
 		t.awaitFollower(id, addr, args)
 		return err
+	}
+	if isHeartbeat(args) && resp.Term > args.Term {
+		return errSuperseded // raft ignores the term, and would keep leading for as long as its appends do not arrive
 	}
 	if !resp.Success {
 		return nil

@@ -52,7 +52,7 @@ func TestStand(t *testing.T) {
 		}})
 	defer func() { _ = tr.Close() }()
 	stand := func() error {
-		return peer.TimeoutNow("b", inner.LocalAddr(), &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}, &raft.TimeoutNowResponse{})
+		return peer.TimeoutNow("b", inner.LocalAddr(), &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("a")}}, &raft.TimeoutNowResponse{})
 	}
 	refused := func(when string) {
 		t.Helper()

@@ -18,6 +18,8 @@ const (
 	// nextCandidateAfter is when another follower is tried, if the previous one was not elected. The time for its election
 	// is added.
 	nextCandidateAfter = 300 * time.Millisecond
+	// electionTrips is how many round trips an election may take, including a handshake.
+	electionTrips = 6
 	// retryAllAfter is when followers that were not elected are tried again.
 	retryAllAfter = 2 * time.Second
 	// recheckAfter is the pause after a check that failed.
@@ -220,7 +222,7 @@ func (w *watchdog) giveWay(now time.Time, to raft.Server, v placement.Verdict) {
 		a.count++
 	}
 	w.attempts[v.Trouble] = attempts{a.count, now, w.term}
-	w.tried, w.triedUntil = append(w.tried, to.ID), now.Add(nextCandidateAfter)
+	w.tried, w.triedUntil = append(w.tried, to.ID), now.Add(nextCandidateAfter+electionTrips*r.QuorumRoundTrip())
 	if disk := w.checks[to.ID].result.Disk; disk != nil {
 		w.triedUntil = w.triedUntil.Add(3 * disk.Took) // two votes and an append
 	}
