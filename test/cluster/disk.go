@@ -6,6 +6,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"time"
@@ -157,7 +158,11 @@ func (ds *disks) OpenLog(dir string, o logstore.Options) (logstore.Store, string
 	if err != nil {
 		return nil, warning, err
 	}
-	return &heldLog{Store: s, disk: ds.of(dir), syncTime: ds.syncTime}, warning, nil
+	backend, ok := s.(backendLog)
+	if !ok {
+		return nil, warning, errors.Join(fmt.Errorf("%T lacks an optional interface of logstore", s), s.Close())
+	}
+	return &heldLog{backendLog: backend, disk: ds.of(dir), syncTime: ds.syncTime}, warning, nil
 }
 
 // ConvertLog implements node.Converter.
@@ -165,9 +170,17 @@ func (ds *disks) ConvertLog(ctx context.Context, dir string, o logstore.Options)
 	return logstore.Convert(ctx, dir, o)
 }
 
+// backendLog is what logstore.Open returns.
+type backendLog interface {
+	logstore.Store
+	logstore.Scrubber
+	logstore.BatchSetter
+	logstore.TailReporter
+}
+
 // heldLog is a log on a Disk.
 type heldLog struct {
-	logstore.Store
+	backendLog
 	disk     *Disk
 	syncTime time.Duration
 }
@@ -194,57 +207,30 @@ func (l *heldLog) StoreLogs(es []*raft.Log) error {
 	if l.Backend() == logstore.BoltDB {
 		flushes = commitFlushes
 	}
-	return l.do(flushes, func() error { return l.Store.StoreLogs(es) })
+	return l.do(flushes, func() error { return l.backendLog.StoreLogs(es) })
 }
 
 func (l *heldLog) DeleteRange(low, high uint64) error {
-	return l.do(commitFlushes, func() error { return l.Store.DeleteRange(low, high) })
+	return l.do(commitFlushes, func() error { return l.backendLog.DeleteRange(low, high) })
 }
 
 func (l *heldLog) Set(k, v []byte) error {
-	return l.do(commitFlushes, func() error { return l.Store.Set(k, v) })
+	return l.do(commitFlushes, func() error { return l.backendLog.Set(k, v) })
 }
 
 func (l *heldLog) SetUint64(k []byte, n uint64) error {
-	return l.do(commitFlushes, func() error { return l.Store.SetUint64(k, n) })
+	return l.do(commitFlushes, func() error { return l.backendLog.SetUint64(k, n) })
 }
 
 // SetAll implements logstore.BatchSetter.
 func (l *heldLog) SetAll(values map[string][]byte, numbers map[string]uint64) error {
-	return l.do(commitFlushes, func() (err error) {
-		if s, ok := l.Store.(logstore.BatchSetter); ok {
-			return s.SetAll(values, numbers)
-		}
-		for k, n := range numbers {
-			err = errors.Join(err, l.Store.SetUint64([]byte(k), n))
-		}
-		for k, v := range values {
-			err = errors.Join(err, l.Store.Set([]byte(k), v))
-		}
-		return err
-	})
-}
-
-// Scrub implements logstore.Scrubber.
-func (l *heldLog) Scrub(ctx context.Context, pace func(bytes int) error) error {
-	if s, ok := l.Store.(logstore.Scrubber); ok {
-		return s.Scrub(ctx, pace)
-	}
-	return nil
-}
-
-// DroppedTail implements logstore.TailReporter.
-func (l *heldLog) DroppedTail() (tail logstore.DroppedTail, dropped bool) {
-	if s, ok := l.Store.(logstore.TailReporter); ok {
-		return s.DroppedTail()
-	}
-	return tail, false
+	return l.do(commitFlushes, func() error { return l.backendLog.SetAll(values, numbers) })
 }
 
 // ForgetDroppedTail implements logstore.TailReporter.
 func (l *heldLog) ForgetDroppedTail() error {
-	if s, ok := l.Store.(logstore.TailReporter); ok {
-		return l.do(1, s.ForgetDroppedTail)
+	if _, dropped := l.DroppedTail(); !dropped {
+		return nil
 	}
-	return nil
+	return l.do(commitFlushes, l.backendLog.ForgetDroppedTail)
 }

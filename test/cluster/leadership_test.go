@@ -352,3 +352,25 @@ func TestLeaderThatCommitsNothingStepsDown(t *testing.T) {
 		}
 	})
 }
+
+// The disks of whichever server leads keep hanging for a moment.
+func TestDepositionsBackOff(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := newLAN(t, Options{Side: true})
+		before := c.term()
+		const hangs = 30
+		for range hangs {
+			leader := c.Leader("default")
+			c.Data(leader).Freeze()
+			c.Side(leader).Freeze()
+			c.Put(leader, "k", "v")
+			time.Sleep(300 * time.Millisecond)
+			c.Thaw()
+			time.Sleep(100 * time.Millisecond)
+		}
+		if terms := c.term() - before; terms < 2 || terms > hangs/3 {
+			t.Errorf("%d hangs caused %d elections", hangs, terms)
+		}
+	})
+}
