@@ -29,8 +29,8 @@ func bufferingAttribute() schema.Attribute {
 		Optional: true,
 		MarkdownDescription: "Write logs to buffered files, with CockroachDB's options. The files are in `logs/` in the node's directory and are " +
 			"rotated by size; `engine.log` keeps warnings and errors. By default, everything goes to `engine.log`. Logging never " +
-			"blocks on a disk, and a change needs no restart. The engine exits if a write stalls for `HOLDFAST_LOG_MAX_SYNC_DURATION` " +
-			"(`20s`, or `40s` with failover).",
+			"blocks on a disk, and a change needs no restart. If a write stalls, the engine keeps serving, reports it, and drops the " +
+			"oldest messages when the buffer is full.",
 		Attributes: map[string]schema.Attribute{
 			"max_staleness":      text(d.MaxStaleness, "Maximum time that a line stays in the buffer, as a Go duration.", validate.Duration()),
 			"flush_trigger_size": text(d.FlushTriggerSize, "Buffer size that triggers a flush, such as `256KiB` or `1MB`.", size()),
