@@ -53,7 +53,7 @@ var layers = []struct{ name, packages string }{
 		engine/internal/divergence engine/internal/gossip engine/internal/lineage engine/internal/names engine/internal/prepared
 		engine/internal/balancer engine/internal/compress engine/internal/login engine/internal/filter engine/internal/pattern engine/internal/placement engine/internal/probe engine/internal/servicedef engine/internal/profiling engine/internal/reclaim engine/internal/quorum engine/internal/readiness engine/internal/relay engine/internal/revocation engine/internal/socket engine/internal/stdlog`},
 	{"base", `engine/api engine/internal/checked engine/internal/direct engine/internal/seal
-		internal/aclrules internal/backupcrypt internal/build internal/enroll/protocol internal/health internal/memlimit internal/memlock internal/migration internal/nearest internal/nodename internal/resident internal/step internal/textfile/...`},
+		internal/aclrules internal/backupcrypt internal/build internal/enroll/protocol internal/health internal/memlimit internal/memlock internal/migration internal/nearest internal/nodename internal/reclaim internal/resident internal/step internal/textfile/...`},
 }
 
 // layerOf returns the index of a package's layer, or -1.
