@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/reclaim"
 )
 
 var (
@@ -156,7 +157,7 @@ func (l *Local) clear(ctx context.Context, rec *record, nodes []platform.Node, s
 		return err
 	}
 	for _, n := range nodes {
-		if err := l.removeNode(rec, n.Name); err != nil {
+		if err := l.removeNode(rec, n.Name, len(nodes) < len(rec.Nodes)); err != nil {
 			return l.failed("remove node "+n.Name, err)
 		}
 		say("node %s: removed", n.Name)
@@ -198,13 +199,18 @@ func (l *Local) checkForeign(rec *record) error {
 	return refuse(fmt.Errorf("%w: %s at %s", errMountPoint, foreign[0].Source, foreign[0].Point), "Unmount it with umount "+foreign[0].Point)
 }
 
-// removeNode removes the images of a node and its directory, in which nothing is mounted.
-func (l *Local) removeNode(rec *record, node string) error {
+// removeNode removes the images of a node and its directory, in which nothing is mounted. If other nodes remain, it frees
+// the images in steps, because freeing one at once delays their syncs on the same disk.
+func (l *Local) removeNode(rec *record, node string, othersRemain bool) error {
 	for _, v := range l.volumes(rec, node) {
 		if v.image == "" {
 			continue
 		}
-		if err := errors.Join(v.removeUnfinished(), remove(v.image)); err != nil {
+		var paced []string
+		if othersRemain {
+			paced = []string{v.image}
+		}
+		if err := errors.Join(v.removeUnfinished(), reclaim.After(func() error { return remove(v.image) }, paced...)); err != nil {
 			return err
 		}
 	}
