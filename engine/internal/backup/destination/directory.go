@@ -14,8 +14,8 @@ import (
 	"syscall"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/reclaim"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/reclaim"
 )
 
 // partial is what the name of a file ends with, before digits, while it is written.

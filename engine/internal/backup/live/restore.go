@@ -65,8 +65,8 @@ func (bs *Backups) run(ctx context.Context, r io.Reader, restore *restore) error
 		if err := admission.CheckRestore(restore.size, restore.usage, bs.opts.Memory); err != nil {
 			return err
 		}
-		switch {
-		case e.Key == "": // older servers would mistake the row for a key, or not know its table
+		switch e.Key {
+		case "": // older servers would mistake the row for a key, or not know its table
 			if err := contract.RequireLevel(l.replica.State().Level(), kv.LevelOfRow(e)); err != nil {
 				return err
 			}
