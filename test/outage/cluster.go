@@ -149,10 +149,11 @@ func (c *cluster) enableACLs(ctx context.Context) error {
 		return err
 	}
 	defer owner.Close()
-	err = retry(ctx, startTimeout, pollInterval, func() error { // until the new cluster has reached its feature level
-		return owner.SetSettings(ctx, map[string]*string{"acl.enabled": new("true"), "acl.default_policy": new("deny")})
-	})
-	if err != nil {
+	// A new cluster starts at the first level if its leader bootstrapped without knowing the others' levels.
+	if err := retry(ctx, startTimeout, pollInterval, func() error { return owner.RaiseLevel(ctx, "default") }); err != nil {
+		return err
+	}
+	if err := owner.SetSettings(ctx, map[string]*string{"acl.enabled": new("true"), "acl.default_policy": new("deny")}); err != nil {
 		return err
 	}
 	policy, err := owner.SetACLPolicy(ctx, api.ACLPolicy{Name: "outage", Rules: fmt.Sprintf(`key_prefix %q { policy = "write" }`, keyPrefix)})
