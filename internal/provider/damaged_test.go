@@ -18,13 +18,33 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 )
 
-// TestAccDamagedStore damages the log of one server, whose engine does not start any more. A plan says which store that is; named in
+// TestAccDamagedStoreRepairsItself damages the log of one server, which rejoins without an apply and leaves no drift.
+func TestAccDamagedStoreRepairsItself(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, os.Geteuid() != 0) // as newChanging
+	tf := newWorkdir(s)
+	tf.configure("")
+	tf.must(0, "apply", "-auto-approve")
+	s.write(50)
+	s.damage("b")
+	s.eventually(2*time.Minute, func() error {
+		if kept, _ := filepath.Glob(filepath.Join(s.dir, "nodes", "b", "data1", "store", "corrupt", "*", "default", "wal", "*.wal")); len(kept) == 0 {
+			return errors.New("the corrupt log was not set aside")
+		}
+		return errors.Join(s.vote(3)(nil), s.readsEverywhere("acked/49", "value 49")(nil))
+	})
+	tf.must(0, "plan", "-detailed-exitcode")
+	tf.must(0, "destroy", "-auto-approve")
+}
+
+// TestAccDamagedStore disables automatic repairs and damages the log of one server, whose engine does not start any more. A plan says which store that is; named in
 // the configuration, the next apply replaces it. The same word does nothing more, and that of a store which can be used is refused.
 func TestAccDamagedStore(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0) // as newChanging
 	tf := newWorkdir(s)
-	tf.configure("")
+	const manual = `settings = { "storage.auto_repair" = "false" }`
+	tf.configure(manual)
 	tf.must(0, "apply", "-auto-approve")
 	s.write(50)
 	id := s.status("b").Stores[0].ID
@@ -39,7 +59,7 @@ func TestAccDamagedStore(t *testing.T) {
 		return nil
 	})
 	nodes := "nodes = { a = {}, b = { " + word + " }, c = {} }"
-	tf.configureNodes(nodes, "")
+	tf.configureNodes(nodes, manual)
 	steps := tf.planned()
 	if !slices.Contains(steps, plan.Replaces("b").String()) {
 		t.Errorf("the steps are %v", steps)
@@ -53,11 +73,11 @@ func TestAccDamagedStore(t *testing.T) {
 	}
 	tf.must(0, "plan", "-detailed-exitcode")
 
-	tf.configureNodes(fmt.Sprintf("nodes = { a = {}, b = {}, c = { replace_store = %q } }", s.status("c").Stores[0].ID), "")
+	tf.configureNodes(fmt.Sprintf("nodes = { a = {}, b = {}, c = { replace_store = %q } }", s.status("c").Stores[0].ID), manual)
 	if out := tf.must(1, "plan"); !strings.Contains(out, "the engine of c is running") {
 		t.Errorf("it is not refused because c runs:\n%s", out)
 	}
-	tf.configure("")
+	tf.configure(manual)
 	tf.must(0, "destroy", "-auto-approve")
 }
 
