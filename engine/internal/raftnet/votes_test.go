@@ -225,3 +225,16 @@ func TestHeartbeatFailsInOldTerm(t *testing.T) {
 		}
 	})
 }
+
+func TestAbstain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, others, _ := newElector(t, time.Second)
+		start := time.Now()
+		b.Abstain(10 * time.Second)
+		rpc := <-others.Consumer()
+		rpc.Respond(&raft.RequestPreVoteResponse{}, nil)
+		if waited := time.Since(start); waited < 10*time.Second || waited > 12*time.Second {
+			t.Errorf("b campaigned after %v", waited)
+		}
+	})
+}
