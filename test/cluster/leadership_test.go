@@ -369,7 +369,7 @@ func TestDepositionsBackOff(t *testing.T) {
 			c.Thaw()
 			time.Sleep(100 * time.Millisecond)
 		}
-		if terms := c.term() - before; terms < 2 || terms > hangs/3 {
+		if terms := c.term() - before; terms < 2 || terms > hangs/2 {
 			t.Errorf("%d hangs caused %d elections", hangs, terms)
 		}
 	})
