@@ -264,8 +264,8 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 		case answer := <-asked:
 			answer <- takeOver()
 		case <-n.Done():
-			if err := n.Wait(); errors.Is(err, vfs.ErrCorrupt) && shutdown(n, signals, asked) == nil {
-				return restartError{err}
+			if err := n.Wait(); errors.Is(err, vfs.ErrCorrupt) {
+				return restartAfter(err, c, n, signals)
 			} else if err != nil {
 				return &agentapi.Error{What: "the engine failed", Why: err.Error(), Next: "See the log above. It is safe to restart the engine once the cause is fixed."}
 			}

@@ -30,13 +30,36 @@ type restartError struct{ error }
 // agent, which restarts it and shows the reason in its status.
 func startFailed(c *config.Config, err error) error {
 	switch {
-	case errors.Is(err, node.ErrRepairPending) && len(c.StoreIDs) == 0:
+	case errors.Is(err, node.ErrRepairPending) && !hasAgent(c):
 		return restartError{err}
 	case errors.Is(err, node.ErrRepairPending):
 		return &agentapi.Error{What: "the engine cannot start yet", Why: err.Error(), Next: "The agent keeps restarting it."}
 	}
 	return cannotStart(err)
 }
+
+// restartAfter stops an engine that has failed because of a corrupt file, so that it can start again. Raft cannot stop while
+// it waits for a write that the corrupt log will never complete. The process then exits if it has an agent, and otherwise
+// replaces itself.
+func restartAfter(cause error, c *config.Config, n running, signals <-chan os.Signal) error {
+	ctx, cancel := context.WithTimeout(context.Background(), shutdownBound)
+	defer cancel()
+	if n.Shutdown(ctx) == nil {
+		return restartError{cause}
+	}
+	for len(signals) > 0 {
+		if <-signals != syscall.SIGHUP {
+			return cause
+		}
+	}
+	if program, err := os.Executable(); err == nil && !hasAgent(c) {
+		cause = errors.Join(cause, syscall.Exec(program, os.Args, os.Environ())) //nolint:gosec // its own command line
+	}
+	return &agentapi.Error{What: "the engine failed", Why: cause.Error(), Next: "Its next start repairs the file."}
+}
+
+// hasAgent reports whether a host agent wrote the configuration, and so restarts the engine.
+func hasAgent(c *config.Config) bool { return len(c.StoreIDs) > 0 }
 
 // restartForRepairs calls serve until it returns something other than a restartError, or a signal stops the process.
 // waiting is called before each pause.
