@@ -7,7 +7,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
+	"strings"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // A side is armed while the record on the primary names it: it may hold what is
@@ -147,6 +151,9 @@ func (l *Log) remake(old *journal, mounts uint64) time.Duration {
 		return tendEvery
 	}
 	j, runs, err := lockJournal(l.fs, sideDir(l.side.Dir(), l.id.Store, l.id.Partition), l.id, &l.cfg, func() {})
+	if corrupt, ok := errors.AsType[*vfs.CorruptError](err); ok && l.setAside(corrupt) {
+		return 0
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
@@ -166,6 +173,19 @@ func (l *Log) remake(old *journal, mounts uint64) time.Duration {
 	j.prepare(l.side, l.mu.led.fenced)
 	l.poke()
 	return tendEvery
+}
+
+// setAside renames a corrupt file of a journal that is not armed, and reports whether that succeeded. None of its records
+// is needed. It stays for inspection.
+func (l *Log) setAside(corrupt *vfs.CorruptError) bool {
+	dir, name := filepath.Split(corrupt.Path)
+	to := filepath.Join(dir, "corrupt-"+time.Now().UTC().Format("20060102T150405Z")+"-"+strings.TrimSuffix(name, journalSuffix))
+	if err := l.fs.Rename(corrupt.Path, to); err != nil {
+		l.cfg.Logger.Warn("cannot rename a corrupt journal file", "path", corrupt.Path, "error", err)
+		return false
+	}
+	l.cfg.Logger.Warn("renamed a corrupt journal file that held no needed records", "to", to, "error", corrupt)
+	return true // opening the journal syncs the directory
 }
 
 // disarmLocked takes the side out of use, for a reason. No epoch is open.

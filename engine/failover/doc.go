@@ -22,9 +22,9 @@
 // crash cases, the limits and which test is about what.
 //
 // Goroutines: a log owns its applier (the primary, applier.go), watcher
-// (switch.go) and armer (arm.go), which Close ends in that order; a side owns
-// its writer (side.go), maker (chain.go) and prober (probe.go), which Side.Close
-// ends together, after every log on it.
+// (switch.go), the caller of Outlast (outlast.go) and armer (arm.go), which Close
+// ends in that order; a side owns a writer per busy journal (side.go), its maker
+// (space.go) and prober (probe.go), which Side.Close ends together, after every log on it.
 //
 // Not its business: reads of entries that only the primary has wait for the
 // primary, be it that it hangs or that it failed and is opened again; elections and leadership are the caller's.

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -14,6 +15,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/hashicorp/raft"
 
@@ -268,4 +270,38 @@ func TestFilesAreFilledInSteps(t *testing.T) {
 			t.Errorf("up to %d bytes were written between two syncs", most.Load())
 		}
 	}, func(c *Config) { c.JournalFileSize, c.JournalBudget = size, 8*size })
+}
+
+// An append that is larger than a journal file, as that of a follower that catches up, is split into records that fit.
+func TestAppendLargerThanAFile(t *testing.T) {
+	inBubble(t, func(t *testing.T, m *machine) {
+		m.stall.Hang(onData, vfstest.Before)
+		var entries []*raft.Log
+		for i := uint64(1); i <= 200; i++ {
+			entries = append(entries, entry(i, 1, kilobyte(i)))
+		}
+		if err := m.log.StoreLogs(entries); err != nil {
+			t.Fatal(err)
+		}
+		m.restart(vfstest.LoseAll())
+		m.wantFilled(200)
+	}, func(c *Config) { c.Leader = func() bool { return true } })
+}
+
+// Nothing keeps a spilled entry in memory.
+func TestSpilledEntryIsReleased(t *testing.T) {
+	inBubble(t, func(t *testing.T, m *machine) {
+		m.stall.Hang(onData, vfstest.Before)
+		m.fillUp(10, 5*time.Millisecond)
+		e := entry(11, 1, kilobyte(11))
+		held := weak.Make(e)
+		if err := m.log.StoreLog(e); err != nil {
+			t.Fatal(err)
+		}
+		m.fillUp(200, 5*time.Millisecond)
+		if runtime.GC(); held.Value() != nil {
+			t.Error("the entry is still in memory")
+		}
+		m.wantFilled(211)
+	}, outlasts)
 }

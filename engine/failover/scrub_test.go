@@ -6,6 +6,7 @@ package failover
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -124,5 +125,23 @@ func TestCorruptPrimaryIsNotReopened(t *testing.T) {
 			s, err := open()
 			return corruptStore{s, vfs.Corrupt(path, "checksum mismatch")}, err
 		}
+	})
+}
+
+// A corrupt file of a journal that holds nothing needed does not keep the side disk out of use.
+func TestUnarmedCorruptFileIsSetAside(t *testing.T) {
+	inBubble(t, func(t *testing.T, m *machine) {
+		m.append(1, 1, "a")
+		m.stop()
+		flipBit(t, m.mem, journalPath(journalDir, 1), 30)
+		m.start()
+		m.until("the side disk to be armed", healthy)
+		if names, _ := m.mem.List(journalDir); !strings.HasPrefix(names[len(names)-1], "corrupt-") {
+			t.Errorf("the file was not kept: %v", names)
+		}
+		m.stall.Hang(onData, vfstest.Before)
+		m.append(2, 1, "b")
+		m.restart(vfstest.LoseAll())
+		m.wantLog("1:a", "2:b")
 	})
 }

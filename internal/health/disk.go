@@ -98,7 +98,11 @@ func sideDisks(s *api.Store) (all []Finding) {
 				Summary: fmt.Sprintf("the side disk %s does not respond in time", side.Path), Detail: cmp.Or(side.Error, "its last writes were late"),
 				Remedy: "Check that disk. If the data disk hangs too, writes on this node are blocked."})
 		case side.Alarm, side.TimeLeftNS > 0 && time.Duration(side.TimeLeftNS) < minTimeLeft && log.Outlasting:
-			all = append(all, Finding{Kind: SideFull, Severity: Critical, Summary: fmt.Sprintf("the side disk %s is almost full", side.Path),
+			state := "is almost full"
+			if !side.Alarm {
+				state = "will soon be full"
+			}
+			all = append(all, Finding{Kind: SideFull, Severity: Critical, Summary: fmt.Sprintf("the side disk %s %s", side.Path, state),
 				Detail: fmt.Sprintf("the log of %s uses %d of %d bytes", s.Path, side.JournalBytes, side.BudgetBytes) + timeLeft(side),
 				Remedy: fmt.Sprintf("Check %s. Once the side disk is full, writes wait for the data disk, and after storage.max_sync_duration the engine exits.", diskName(s))})
 		case side.Error != "" && log.Off != "":
