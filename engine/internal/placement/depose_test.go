@@ -21,18 +21,18 @@ func TestDecide(t *testing.T) {
 		onSide      = Symptom{Trouble: OnSide, For: 6 * s, Limit: 5 * s}
 		slow        = Symptom{Trouble: SlowDisks, For: 6 * s, Limit: 5 * s}
 
-		healthy    change = func(*Follower) {}
-		unchecked  change = func(f *Follower) { f.Check = nil }
-		dead       change = func(f *Follower) { f.Responds, f.Check = false, nil }
-		lagging    change = func(f *Follower) { f.Last, f.Complete = 5, false }
-		ahead      change = func(f *Follower) { f.Last++; f.Check.Disk.Last.Index++ }
-		tried      change = func(f *Follower) { f.Tried = true }
-		unfit      change = func(f *Follower) { f.Check.Report.Unfit = "its log is on the side disk" }
-		skipped    change = func(f *Follower) { unfit(f); f.Check.Disk = &DiskTest{Skipped: true} }
-		failing    change = func(f *Follower) { f.Check.Disk.Written = false }
-		recovered  change = func(f *Follower) { f.Check.Report.FitFor = s }
-		noDiskTest change = func(f *Follower) { f.Check.Disk = nil }
-		noProbes   change = func(f *Follower) { f.Check = &Check{} }
+		healthy    = func(*Follower) {}
+		unchecked  = func(f *Follower) { f.Check = nil }
+		dead       = func(f *Follower) { f.Responds, f.Check = false, nil }
+		lagging    = func(f *Follower) { f.Last, f.Complete = 5, false }
+		ahead      = func(f *Follower) { f.Last++; f.Check.Disk.Last.Index++ }
+		tried      = func(f *Follower) { f.Tried = true }
+		unfit      = func(f *Follower) { f.Check.Report.Unfit = "its log is on the side disk" }
+		skipped    = func(f *Follower) { unfit(f); f.Check.Disk = &DiskTest{Skipped: true} }
+		failing    = func(f *Follower) { f.Check.Disk.Written = false }
+		recovered  = func(f *Follower) { f.Check.Report.FitFor = s }
+		noDiskTest = func(f *Follower) { f.Check.Disk = nil }
+		noProbes   = func(f *Follower) { f.Check = &Check{} }
 	)
 	lasting := func(s Symptom, d time.Duration) Symptom { s.For = d; return s }
 	after := func(s Symptom, b Backoff) Symptom { s.Backoff = b; return s }
