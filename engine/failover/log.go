@@ -281,7 +281,6 @@ func (l *Log) enqueueLocked(o *op, waited bool) error {
 	o.size = recordSize(o)
 	o.since = l.clock.now()
 	l.mu.submitted = o.since
-	o.seq = l.mu.led.last + 1
 	switch o.kind {
 	case opAppend:
 		if err := l.mu.view.append(o); err != nil {
@@ -295,7 +294,7 @@ func (l *Log) enqueueLocked(o *op, waited bool) error {
 	case opSet, opSetUint64:
 		l.mu.stable[string(o.key)] = stableValue{value: o.value}
 	}
-	l.mu.led.submit(o.kind == opAppend)
+	o.seq = l.mu.led.submit(o.kind == opAppend)
 	o.hedge = l.hedgeAfterLocked(o.since, o.size)
 	l.mu.queue = append(l.mu.queue, o)
 	l.mu.bytes += int64(o.size)

@@ -132,7 +132,7 @@ func (l *Log) missing(entries []*raft.Log) ([]*raft.Log, error) {
 		}
 		entries = entries[1:]
 	}
-	return entries, nil
+	return entries, nil //nolint:nilerr // any other unreadable entry is written again
 }
 
 // nextLife is the epoch that a process begins above epoch: its own ones are
