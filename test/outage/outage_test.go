@@ -22,7 +22,7 @@ func needDisks(t *testing.T) {
 	}
 }
 
-// TestOutage is the benchmark without the targets that depend on the machine's speed. The stall outlasts the limit for log files.
+// TestOutage is the benchmark without the targets that depend on the machine's speed.
 func TestOutage(t *testing.T) {
 	needDisks(t)
 	if testing.Short() {
@@ -32,7 +32,6 @@ func TestOutage(t *testing.T) {
 	if _, err := os.Stat(binary); err != nil {
 		t.Skip("run make build first: ", err)
 	}
-	t.Setenv("HOLDFAST_LOG_MAX_SYNC_DURATION", "2s")
 	const stall = 10 * time.Second
 	for name, powerCut := range map[string]time.Duration{"failback": 0, "power cut": stall} {
 		t.Run(name, func(t *testing.T) {

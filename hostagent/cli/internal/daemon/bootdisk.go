@@ -31,12 +31,13 @@ func stayResident(ctx context.Context, log hclog.Logger) []api.Problem {
 }
 
 // logStallPolicy decides whether an engine continues when a log file is stalled. The boot disks of all servers may stall
-// together, and an engine that exits cannot start again, so it continues unless the cluster's settings demand the exit.
+// together, and an engine that exits cannot start again, so it continues unless the operator has asked for the exit.
 type logStallPolicy struct {
-	server atomic.Pointer[node.Node] // nil during startup and on a client node
+	explicit bool                      // the environment sets the limit
+	server   atomic.Pointer[node.Node] // nil during startup and on a client node
 }
 
 func (p *logStallPolicy) tolerate() bool {
 	n := p.server.Load()
-	return n == nil || n.Settings().Settings[kv.SettingMaxSyncExit] != kv.ExitAlways
+	return !p.explicit && (n == nil || n.Settings().Settings[kv.SettingMaxSyncExit] != kv.ExitAlways)
 }

@@ -115,7 +115,7 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 	}
 	listed := c
 	c = chooseName(c)
-	var onLogStall logStallPolicy
+	onLogStall := logStallPolicy{explicit: env.Getenv(logMaxSyncVariable) != ""}
 	sinks, stalled, err := openLogs(env, c, &onLogStall)
 	if err != nil {
 		return err
@@ -287,7 +287,7 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 			return shutdown(n, signals, asked)
 		case err := <-p.stalled:
 			// Also in order: a thread that a disk holds would keep the sockets open.
-			e := &agentapi.Error{What: "the engine terminated itself", Why: err.Error(), Next: "Check the disk that holds the log file, or set storage.max_sync_exit to if-quorum to continue without it."}
+			e := &agentapi.Error{What: "the engine terminated itself", Why: err.Error(), Next: "Check the disk that holds the log file, or set HOLDFAST_LOG_MAX_SYNC_DURATION=0s to continue without it."}
 			if err := shutdown(n, signals, asked); err != nil {
 				e.Why += "; " + err.Error()
 			}

@@ -53,10 +53,12 @@ blocks on a disk or a server, in any configuration. When a sink's buffer is full
 messages are dropped, counted (log.messages.dropped) and reported in the log. SIGHUP reloads
 logs.yaml and reopens the files.
 
-Environment: if one write to a log file takes longer than HOLDFAST_LOG_MAX_SYNC_DURATION, the engine
-logs an error to the other sinks and keeps serving. A server exits instead if the cluster setting
-storage.max_sync_exit is "always". The default is 20s, or 40s with wal_failover; 0 disables the
-limit. It does not apply to standard error.`
+If one write to a log file takes longer than 20s, or 40s with wal_failover, the engine logs an error
+to the other sinks and keeps serving. A server exits instead if the cluster setting
+storage.max_sync_exit is "always". Standard error is exempt.
+
+Environment: if HOLDFAST_LOG_MAX_SYNC_DURATION is set, it replaces that limit, and the engine always
+exits when a write exceeds it. 0 disables the limit.`
 
 // openLogs starts the log of an engine. From here on standard error is written
 // without waiting for it, also what is said when the command ends. The channel gets
