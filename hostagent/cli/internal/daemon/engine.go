@@ -225,8 +225,10 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 	} else if err != nil {
 		return cannotStart(err)
 	}
-	asked := make(chan chan error) // by clients; never closed
-	cfg.Reload = func(ctx context.Context) error { return askToReload(ctx, asked) }
+	name := c.Node
+	reloads := startReloader(func() nextConfig { return readNext(name, p.load) })
+	defer reloads.stop()
+	cfg.Reload = reloads.ask
 	stop := make(chan struct{}, 1) // by a client who had the node leave; never closed
 	cfg.Stop = func() {
 		select {
@@ -248,22 +250,27 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 	defer writePIDFile(c.PIDFile, log)()
 	n := withWatches{started, watcher.NewSet(pipes.dial, log.Named("watch"))}
 	defer n.watches.Close()
+	stopNode := func() error {
+		reloads.stop()
+		return shutdown(n, signals)
+	}
 	if err := n.setWatches(c); err != nil {
-		return errors.Join(err, shutdown(n, signals, asked))
+		return errors.Join(err, stopNode())
 	}
 	notifyReady(env, log)
-	takeOver := func() error {
+	takeOver := func(next nextConfig) error {
 		if certs != nil {
 			defer certs.Wake()
 		}
 		defer func() { report.Store(c.Running) }()
-		return reload(ctx, c, n, sinks, p.load)
+		return reload(ctx, c, n, sinks, next)
 	}
 	for {
 		select {
-		case answer := <-asked:
-			answer <- takeOver()
+		case r := <-reloads.ready:
+			r.answer <- takeOver(r.next)
 		case <-n.Done():
+			reloads.stop()
 			if err := n.Wait(); errors.Is(err, vfs.ErrCorrupt) {
 				return restartAfter(err, c, n, signals)
 			} else if err != nil {
@@ -272,7 +279,7 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 			return nil
 		case sig := <-signals:
 			if sig == syscall.SIGHUP {
-				_ = takeOver() // the log has it
+				reloads.hangUp()
 				continue
 			}
 			log.Info("stopping", "signal", sig.String())
@@ -281,19 +288,19 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 					return err
 				}
 			}
-			return shutdown(n, signals, asked)
+			return stopNode()
 		case <-stop:
 			log.Info("stopping", "because", "a client requested that this node leave")
-			return shutdown(n, signals, asked)
+			return stopNode()
 		case err := <-p.stalled:
 			// Also in order: a thread that a disk holds would keep the sockets open.
 			e := &agentapi.Error{What: "the engine terminated itself", Why: err.Error(), Next: "Check the disk that holds the log file, or set HOLDFAST_LOG_MAX_SYNC_DURATION=0s to continue without it."}
-			if err := shutdown(n, signals, asked); err != nil {
+			if err := stopNode(); err != nil {
 				e.Why += "; " + err.Error()
 			}
 			return e
 		case <-ctx.Done():
-			return shutdown(n, signals, asked)
+			return stopNode()
 		}
 	}
 }
@@ -326,7 +333,7 @@ func startNode(ctx context.Context, c *config.Config, cfg node.Config) (running,
 }
 
 // shutdown stops the engine within its bound; a second signal does not wait.
-func shutdown(n running, signals <-chan os.Signal, asked <-chan chan error) error {
+func shutdown(n running, signals <-chan os.Signal) error {
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownBound)
 	defer cancel()
 	done := make(chan error, 1) // one result, whether somebody waits or not
@@ -342,49 +349,23 @@ func shutdown(n running, signals <-chan os.Signal, asked <-chan chan error) erro
 			if sig != syscall.SIGHUP {
 				return fmt.Errorf("terminated by a second signal (%v) before the engine had stopped", sig)
 			}
-		case answer := <-asked:
-			answer <- errors.New("the engine is stopping, and will read its configuration at the next start")
 		case <-time.After(shutdownBound + time.Second):
 			return fmt.Errorf("the engine did not stop within %v: a disk may be stalled", shutdownBound)
 		}
 	}
 }
 
-// askToReload has the loop that waits for signals do what it does on SIGHUP.
-func askToReload(ctx context.Context, asked chan<- chan error) error {
-	answer := make(chan error, 1) // one answer, whether somebody waits or not
-	select {
-	case asked <- answer:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	select {
-	case err := <-answer:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // reload takes over what a running engine can. The error is also in the log.
-func reload(ctx context.Context, c *config.Config, n withWatches, sinks *logs.Logs, load func() (*config.Config, error)) error {
-	log := sinks.Logger()
-	next, err := load()
-	var to *logs.Config
+func reload(ctx context.Context, c *config.Config, n withWatches, sinks *logs.Logs, read nextConfig) error {
+	log, next, err := sinks.Logger(), read.config, read.err
 	if err == nil {
-		if next.OwnName == c.Node {
-			next = next.WithOwnName()
-		}
 		err = c.CheckRenumbering(next)
-	}
-	if err == nil {
-		to, err = readLogs(next)
 	}
 	if err != nil {
 		log.Error("reload: the configuration is invalid; nothing was changed", "error", err)
 		return err
 	}
-	sinks.Reload(to) // which opens every file anew
+	sinks.Reload(read.sinks) // which opens every file anew
 	log.SetLevel(hclog.LevelFromString(next.Log.Level))
 	var refused []error
 	if server, ok := n.running.(*node.Node); ok && next.Client == nil {

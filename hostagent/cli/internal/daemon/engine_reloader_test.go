@@ -1,0 +1,43 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package daemon
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+)
+
+func TestReloaderOnStalledDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := make(chan nextConfig)
+		defer close(disk)
+		r := startReloader(func() nextConfig { return <-disk })
+		for range 5 {
+			r.hangUp()
+			synctest.Wait()
+		}
+		// The blocked read may be outdated, so exactly one more follows it.
+		for range 2 {
+			disk <- nextConfig{}
+			(<-r.ready).answer <- nil
+		}
+
+		result, invalid := make(chan error), errors.New("invalid")
+		go func() { result <- r.ask(t.Context()) }()
+		disk <- nextConfig{err: invalid}
+		pending := <-r.ready
+		pending.answer <- pending.next.err
+		if err := <-result; !errors.Is(err, invalid) {
+			t.Errorf("a client got %v, want the result of its reload", err)
+		}
+
+		go func() { result <- r.ask(t.Context()) }()
+		synctest.Wait()
+		r.stop()
+		if err := <-result; !errors.Is(err, errStopping) {
+			t.Errorf("a client whose reload is blocked got %v", err)
+		}
+	})
+}
