@@ -148,7 +148,7 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 	}
 	return restartForRepairs(ctx, signals, log, func() { notifyReady(env, log) }, func(again bool) error {
 		if again {
-			if listed, err = load(); err != nil {
+			if listed, err = p.loadAgain(); err != nil {
 				return err
 			}
 			c = chooseName(listed)
@@ -168,6 +168,21 @@ type process struct {
 	memory     memlimit.Limit
 	signals    chan os.Signal
 	unlocked   []api.Problem
+}
+
+// loadAgain reads the configuration for a restart, and applies its logging.
+func (p *process) loadAgain() (*config.Config, error) {
+	c, err := p.load()
+	if err != nil {
+		return nil, err
+	}
+	to, err := readLogs(c)
+	if err != nil {
+		return nil, err
+	}
+	p.sinks.Reload(to)
+	p.sinks.Logger().SetLevel(hclog.LevelFromString(c.Log.Level))
+	return c, nil
 }
 
 // serve starts the engine, and returns when it has stopped.
