@@ -36,7 +36,7 @@ func systemLookup(ctx context.Context, host string) (addresses []string, err err
 }
 
 // LookupHost returns the IP addresses of a host. If the resolver is slow or fails temporarily, it returns those of the last
-// successful lookup. It remembers every name, so it is meant for the peers of a node and not for names that clients choose.
+// successful lookup. It remembers every name that resolves, so it is meant for the peers of a node.
 func LookupHost(ctx context.Context, host string) ([]string, error) {
 	return peers.addresses(ctx, host)
 }
@@ -154,6 +154,9 @@ func (c *addressCache) refresh(ctx context.Context, host string, e *hostEntry) {
 	defer c.mu.Unlock()
 	if dns, ok := errors.AsType[*net.DNSError](err); err == nil || ok && dns.IsNotFound {
 		e.addresses = addresses
+	}
+	if len(e.addresses) == 0 {
+		delete(c.mu.hosts, host)
 	}
 	close(e.done)
 	e.err, e.done = err, nil

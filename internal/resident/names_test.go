@@ -55,6 +55,9 @@ func TestAddressCache(t *testing.T) {
 		expect("the address changes", 0, "10.0.0.3")
 		responses <- response{err: &net.DNSError{IsNotFound: true}}
 		expect("the name is removed", 0)
+		if len(c.mu.hosts) > 0 {
+			t.Error("a name without addresses is still cached")
+		}
 	})
 }
 
