@@ -68,6 +68,9 @@ func main() {
 // recoveryTimeout limits the failback, and the start after a power cut.
 const recoveryTimeout = 15 * time.Minute
 
+// servingTimeout is how long the stall is extended for a cluster that does not serve at its end.
+const servingTimeout = 2 * time.Minute
+
 // run returns what it measured until any error. The result is nil if the stall did not start.
 func run(ctx context.Context, o options, progress io.Writer) (r *result, err error) {
 	if err := faultdisk.Available(); err != nil {
@@ -115,7 +118,9 @@ func run(ctx context.Context, o options, progress io.Writer) (r *result, err err
 	if err := m.watchFor(ctx, r.stalledFor); err != nil {
 		return r, err
 	}
-	r.failedOver = m.onSideDisk()
+	if r.notServing = retry(ctx, servingTimeout, observeInterval, func() error { return m.servingFromSideDisks(ctx) }); ctx.Err() != nil {
+		return r, ctx.Err()
+	}
 
 	ended := time.Now()
 	if r.powerCut {

@@ -108,14 +108,28 @@ func (m *monitor) watchUntil(ctx context.Context, timeout time.Duration, done fu
 	})
 }
 
-// onSideDisk counts the logs that write to their side disks.
-func (m *monitor) onSideDisk() (n int) {
-	for _, s := range m.latest {
-		if s.failover.Active == "secondary" {
-			n++
+// servingFromSideDisks checks that every agent responds, every log is on its side disk, and every server accepts a write.
+func (m *monitor) servingFromSideDisks(ctx context.Context) error {
+	m.observe(ctx)
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	return m.cluster.each(func(n *machine) error {
+		switch s := m.latest[n.index]; {
+		case s.err != nil:
+			return fmt.Errorf("the agent of %s: %w", n.name, s.err)
+		case s.failover.Active != "secondary":
+			return fmt.Errorf("the log of %s is not on its side disk", n.name)
 		}
-	}
-	return n
+		client, err := m.cluster.client(n, m.cluster.token)
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		if err := client.Put(ctx, keyPrefix+n.name, nil, api.Write{}); err != nil {
+			return fmt.Errorf("writing to %s: %w", n.name, err)
+		}
+		return nil
+	})
 }
 
 func (m *monitor) failedBack() bool {

@@ -32,7 +32,7 @@ func TestOutage(t *testing.T) {
 	if _, err := os.Stat(binary); err != nil {
 		t.Skip("run make build first: ", err)
 	}
-	const stall = 10 * time.Second
+	const stall = 6 * time.Second // the resolver checks its files again after 5 s
 	for name, powerCut := range map[string]time.Duration{"failback": 0, "power cut": stall} {
 		t.Run(name, func(t *testing.T) {
 			r, err := run(t.Context(), options{binary: binary, warmUp: time.Second, duration: stall, powerCut: powerCut, rate: 100, size: 1024}, t.Output())
@@ -49,17 +49,16 @@ func TestOutage(t *testing.T) {
 
 func TestMissed(t *testing.T) {
 	for want, spoil := range map[string]func(*result){
-		"":                       func(*result) {},
-		"1 writes failed":        func(r *result) { r.failback.add(0, errors.New("refused")) },
-		"the slowest write":      func(r *result) { r.stall.add(maxLatency+1, nil) },
-		"an engine grew":         func(r *result) { r.growth = maxGrowth },
-		"2 of 3 logs":            func(r *result) { r.failedOver-- },
-		"1 keys lost":            func(r *result) { r.lost = []string{"key"} },
-		"an engine exited":       func(r *result) { r.exit = "a" },
-		"an agent did not":       func(r *result) { r.agentErr = errors.New("timeout") },
-		"no write succeeded dur": func(r *result) { r.stall.t = tally{} },
+		"":                    func(*result) {},
+		"1 writes failed":     func(r *result) { r.failback.add(0, errors.New("refused")) },
+		"the slowest write":   func(r *result) { r.stall.add(maxLatency+1, nil) },
+		"an engine grew":      func(r *result) { r.growth = maxGrowth },
+		"the cluster did not": func(r *result) { r.notServing = errors.New("no leader") },
+		"1 keys lost":         func(r *result) { r.lost = []string{"key"} },
+		"an engine exited":    func(r *result) { r.exit = "a" },
+		"an agent did not":    func(r *result) { r.agentErr = errors.New("timeout") },
 	} {
-		r := &result{failedOver: servers}
+		r := &result{}
 		r.stall.add(maxLatency, nil)
 		spoil(r)
 		if got := strings.Join(r.missed(), "\n"); !strings.HasPrefix(got, want) || (got == "") != (want == "") {

@@ -102,6 +102,9 @@ func TestCommandOnStalledDisk(t *testing.T) {
 
 // A name that was never looked up is resolved while /etc is stalled.
 func TestLookupOnStalledDisk(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for the resolver's cache to expire")
+	}
 	files := map[string]string{"hosts": "127.0.0.1 localhost\n127.0.0.7 peer.test\n", "nsswitch.conf": "hosts: files\n", "resolv.conf": "nameserver 127.0.0.1\n"}
 	duringStall(t, files,
 		func(dir string) error {

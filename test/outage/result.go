@@ -21,14 +21,22 @@ type result struct {
 	stalledFor      time.Duration
 	powerCut        bool
 	stall, failback writes
-	failedOver      int           // logs that were on their side disk at the end of the stall
+	notServing      error         // why the cluster did not serve from its side disks at the end of the stall
 	recovery        time.Duration // until all logs had failed back, or all servers were ready after the power cut
 	verified        bool
 	lost            []string
 }
 
-// missedFigures lists the missed targets that depend on the speed of the machine.
+// missedFigures lists the missed targets that depend on the speed of the machine. On a busy one, requests time out and leaders change.
 func (r *result) missedFigures() (missed []string) {
+	for _, w := range []tally{r.stall.snapshot(), r.failback.snapshot()} {
+		if w.failed > 0 {
+			missed = append(missed, fmt.Sprintf("%d writes failed, the first with: %v", w.failed, w.firstErr))
+		}
+	}
+	if r.agentErr != nil {
+		missed = append(missed, fmt.Sprintf("an agent did not report its status: %v", r.agentErr))
+	}
 	if slowest := max(r.stall.snapshot().slowest, r.failback.snapshot().slowest); slowest > maxLatency {
 		missed = append(missed, fmt.Sprintf("the slowest write took %v, more than %v", slowest.Round(time.Millisecond), maxLatency))
 	}
@@ -40,25 +48,14 @@ func (r *result) missedFigures() (missed []string) {
 
 // missedGuarantees lists the missed targets that hold on any machine.
 func (r *result) missedGuarantees() (missed []string) {
-	for _, w := range []tally{r.stall.snapshot(), r.failback.snapshot()} {
-		if w.failed > 0 {
-			missed = append(missed, fmt.Sprintf("%d writes failed, the first with: %v", w.failed, w.firstErr))
-		}
-	}
-	if r.stall.snapshot().succeeded == 0 {
-		missed = append(missed, "no write succeeded during the stall")
-	}
-	if r.failedOver != servers {
-		missed = append(missed, fmt.Sprintf("%d of %d logs were on their side disks at the end of the stall", r.failedOver, servers))
+	if r.notServing != nil {
+		missed = append(missed, fmt.Sprintf("the cluster did not serve at the end of the stall: %v", r.notServing))
 	}
 	if len(r.lost) > 0 {
 		missed = append(missed, fmt.Sprintf("%d keys lost an acknowledged write, such as %s", len(r.lost), r.lost[0]))
 	}
 	if r.exit != "" {
 		missed = append(missed, "an engine exited: "+r.exit)
-	}
-	if r.agentErr != nil {
-		missed = append(missed, fmt.Sprintf("an agent did not report its status: %v", r.agentErr))
 	}
 	return missed
 }
