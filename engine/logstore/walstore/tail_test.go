@@ -5,6 +5,7 @@ package walstore
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"math"
 	"math/rand/v2"
@@ -80,6 +81,38 @@ func TestTornWriteIsNotCorrupt(t *testing.T) {
 		if from, to := s.tornEntries(); s.damage != nil || s.lastIndex != 6 || s.torn == (lost == 1<<count-1) || from != 7 || to < 9 {
 			t.Errorf("sectors %b: last index %d, torn %v (%d to %d), %v", lost, s.lastIndex, s.torn, from, to, s.damage)
 		}
+	}
+}
+
+// TestTornWritesOfEveryShape tears the first batch of a segment, later ones and the one that seals it. The values are zeros,
+// random bytes or words that look like commits.
+func TestTornWritesOfEveryShape(t *testing.T) {
+	dir, rnd := t.TempDir(), rand.New(rand.NewPCG(2, 2))
+	s := testOpen(t, dir, nil, 64<<10)
+	path := segmentPath(t, dir)
+	for last, sealed := uint64(0), false; !sealed; {
+		batch := logs(last+1, last+1+rnd.Uint64N(8))
+		for _, e := range batch {
+			word := [][]byte{make([]byte, 9), {frameCommit, 0, 0, 0, 1, 2, 3, 4, 5}, binary.AppendUvarint(nil, rnd.Uint64())}[rnd.IntN(3)]
+			e.Data = bytes.Repeat(word, rnd.IntN(150))
+		}
+		check(t, s.StoreLogs(batch))
+		whole, err := os.ReadFile(path)
+		check(t, err)
+		written := scanBytes(t, whole)
+		start, end := int(written.last), int(written.end)
+		for range 50 {
+			b, oneIn := bytes.Clone(whole), 1+rnd.IntN(8)
+			for off := start; off < end; off += sectorLen - off%sectorLen {
+				if rnd.IntN(oneIn) == 0 {
+					clear(b[off:min(end, off+sectorLen-off%sectorLen)])
+				}
+			}
+			if got := scanBytes(t, b); !bytes.Equal(b, whole) && (got.damage != nil || got.lastIndex != last) {
+				t.Fatalf("the batch after entry %d: last index %d, %v", last, got.lastIndex, got.damage)
+			}
+		}
+		last, sealed = written.lastIndex, written.indexStart > 0
 	}
 }
 
