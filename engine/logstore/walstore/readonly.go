@@ -18,7 +18,9 @@ import (
 
 // ReadOnly is a log that is only looked at: no file is made, changed or removed,
 // and what a crash left half done stays so.
-type ReadOnly struct {
+type ReadOnly struct{ *contents } // a pointer keeps the type comparable
+
+type contents struct {
 	// segments are those with entries. MaxIndex is set for the tail too.
 	segments []*segmentReader
 	tail     tailScan
@@ -39,7 +41,7 @@ func OpenReadOnly(dir string) (*ReadOnly, error) {
 	if err := checkSegments(vfs.OS{}, dir, state, durable); err != nil {
 		return nil, err
 	}
-	r := &ReadOnly{}
+	r := &ReadOnly{&contents{}}
 	for _, info := range state.Segments {
 		if err := r.add(filepath.Join(dir, segment.FileName(info)), info, durable); err != nil {
 			return nil, errors.Join(err, r.Close())
