@@ -23,6 +23,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/verify"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
@@ -372,6 +373,27 @@ func TestDamageBeforeTheFirstStart(t *testing.T) {
 			must(t, s.Close())
 		}
 	})
+}
+
+// TestFlippedBitIsAChecksumMismatch checks the kind of finding that "holdfast debug log verify -json" prints.
+func TestFlippedBitIsAChecksumMismatch(t *testing.T) {
+	for _, backend := range logstore.Backends() {
+		im := newImage(t, backend)
+		for _, index := range []uint64{im.first + 3, im.last} {
+			dir, files, data := filepath.Join(t.TempDir(), "log"), map[string][]byte{}, im.entries[index].Data
+			for name, b := range im.files {
+				files[name] = bytes.ReplaceAll(b, data, append([]byte{data[0] ^ 1}, data[1:]...))
+			}
+			writeFiles(t, dir, files)
+			r, err := logstore.OpenReadOnly(dir)
+			must(t, err)
+			got, err := verify.Check(t.Context(), r, verify.CheckOptions{})
+			must(t, err, r.Close())
+			if got.Found == 0 || slices.ContainsFunc(got.Findings, func(f verify.Finding) bool { return f.Kind != verify.Mismatch }) {
+				t.Errorf("%s, entry %d: %+v", backend, index, got.Findings)
+			}
+		}
+	}
 }
 
 // TestConversionRefusesDamage checks that a damaged entry does not get a valid checksum in the other backend.

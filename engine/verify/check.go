@@ -9,6 +9,8 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // CheckOptions say what a log is checked against.
@@ -35,7 +37,7 @@ const (
 	Meaningless Kind = "does_not_decode"
 	// BadCheckpoint: a checkpoint that no leader wrote.
 	BadCheckpoint Kind = "damaged_checkpoint"
-	// Mismatch: a range is not what the leader's checkpoint says.
+	// Mismatch: an entry fails the store's checksum, or a range is not what the leader's checkpoint says.
 	Mismatch Kind = "checksum_mismatch"
 )
 
@@ -132,7 +134,11 @@ func (c *check) read(log Reader, i uint64) {
 	case err != nil:
 		c.endGap(i)
 		c.bad = i
-		c.find(Unreadable, i, i+1, "entry %d cannot be read: %v", i, err)
+		kind := Unreadable
+		if errors.Is(err, vfs.ErrChecksum) {
+			kind = Mismatch
+		}
+		c.find(kind, i, i+1, "entry %d cannot be read: %v", i, err)
 	default:
 		c.endGap(i)
 		c.entry(&e)

@@ -11,6 +11,10 @@ import (
 // ErrCorrupt matches every CorruptError.
 var ErrCorrupt = errors.New("corrupt file")
 
+// ErrChecksum is the cause of a CorruptError for a log entry that is present, but does not match its checksum. Its text
+// continues a sentence.
+var ErrChecksum = errors.New("fails its checksum")
+
 // A CorruptError reports that a file does not contain what was durably written to it: a checksum does not match, or
 // a part of the file is missing. It is not returned for an incomplete write that was never acknowledged, for a format of
 // a later version, or for an I/O error.

@@ -5,12 +5,13 @@ package boltstore
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"hash/crc32"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // An entry's key is its index, and its value is
@@ -26,7 +27,7 @@ var (
 
 	encoding, decoding = handles()
 
-	errChecksum = errors.New("it fails its checksum")
+	errChecksum = fmt.Errorf("it %w", vfs.ErrChecksum)
 )
 
 // handles returns raft-boltdb's encoding, and a decoding that also refuses a damaged field name.

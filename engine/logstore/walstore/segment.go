@@ -89,7 +89,7 @@ func (r *segmentReader) GetLog(index uint64) (*types.PooledBuffer, error) {
 		return nil, err
 	}
 	if n < len(b) || crc32.Checksum(b, castagnoli) != at.crc {
-		return nil, corrupt(r.path, "entry %d at offset %d fails its checksum", index, at.offset)
+		return nil, corrupt(r.path, "entry %d at offset %d %w", index, at.offset, vfs.ErrChecksum)
 	}
 	return &types.PooledBuffer{Bs: b}, nil
 }

@@ -132,15 +132,17 @@ func (f *frames) surveySealed(info types.SegmentInfo) (*survey, error) {
 	return s, f.err
 }
 
-// problem explains why an entry is unreadable, or returns "" if it is intact.
-func (s *survey) problem(index uint64) string {
+// problem explains why an entry is unreadable, or returns nil if it is intact.
+func (s *survey) problem(index uint64) error {
 	switch {
 	case s.foreign:
-		return "the file header belongs to another segment"
+		return errors.New("the file header belongs to another segment")
+	case index >= s.next() && s.rest.committed:
+		return fmt.Errorf("the batch at offset %d %w, but was written completely", s.rest.start, vfs.ErrChecksum)
 	case index >= s.next():
-		return fmt.Sprintf("the batch at offset %d is damaged or missing, but was written completely", s.rest.start)
+		return fmt.Errorf("the batch at offset %d is damaged or missing, but was written completely", s.rest.start)
 	case s.entries[index-s.base] != location{}:
-		return ""
+		return nil
 	}
 	offset := s.gaps[0].offset
 	for _, g := range s.gaps {
@@ -149,14 +151,14 @@ func (s *survey) problem(index uint64) string {
 			break
 		}
 	}
-	return fmt.Sprintf("the batch at offset %d fails its checksum and is not the last one", offset)
+	return fmt.Errorf("the batch at offset %d %w and is not the last one", offset, vfs.ErrChecksum)
 }
 
 // require returns an error unless the entries first to last are intact.
 func (s *survey) require(path string, first, last uint64) error {
 	for index := first; index <= last; index++ {
-		if problem := s.problem(index); problem != "" {
-			return corrupt(path, "entry %d: %s", index, problem)
+		if problem := s.problem(index); problem != nil {
+			return corrupt(path, "entry %d: %w", index, problem)
 		}
 	}
 	return nil

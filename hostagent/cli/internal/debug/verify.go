@@ -26,7 +26,7 @@ var debugLogVerifyCommand = command.Command{
 	Synopsis: "Verify the raft log of a stopped engine",
 	Usage:    "[options] PATH",
 	Help: `Verifies that indexes are contiguous, terms never decrease, every entry decodes, the backend's
-checksums match (wal), and every range matches the leader's checkpoint (raft_logstore.verification).
+checksums match, and every range matches the leader's checkpoint (raft_logstore.verification).
 PATH is the directory of one partition in a store. The log is not modified. The exit status is 1 if
 it is corrupt.
 
