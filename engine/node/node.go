@@ -213,7 +213,7 @@ func (n *Node) awaitReady(ctx context.Context) {
 func (n *Node) Done() <-chan struct{} { return n.front.Done() }
 
 // Wait waits for Done. It returns why the engine failed, wrapping ErrFailed, or nil after a Shutdown.
-// If the error also wraps vfs.ErrCorrupt, the caller should call Shutdown and then Start, which repairs the file.
+// If the error also wraps vfs.ErrCorrupt, the next Start repairs the file. It needs a new process if Shutdown fails.
 func (n *Node) Wait() error { return n.front.Wait() }
 
 // HTTPAddr returns the host:port that the HTTP API listens on.
