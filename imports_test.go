@@ -51,7 +51,7 @@ var layers = []struct{ name, packages string }{
 	{"components", `engine/kv engine/failover engine/logstore/... engine/verify engine/store engine/vfs/... engine/mountinfo engine/options
 		engine/telemetry engine/internal/acl engine/internal/admission engine/internal/backup/... engine/internal/brief engine/internal/checks engine/internal/damage engine/internal/distance
 		engine/internal/divergence engine/internal/gossip engine/internal/lineage engine/internal/names engine/internal/prepared
-		engine/internal/balancer engine/internal/compress engine/internal/login engine/internal/filter engine/internal/pattern engine/internal/placement engine/internal/probe engine/internal/servicedef engine/internal/profiling engine/internal/reclaim engine/internal/quorum engine/internal/readiness engine/internal/relay engine/internal/revocation engine/internal/socket engine/internal/stdlog`},
+		engine/internal/balancer engine/internal/compress engine/internal/login engine/internal/filter engine/internal/pattern engine/internal/placement engine/internal/probe engine/internal/servicedef engine/internal/profiling engine/internal/quorum engine/internal/readiness engine/internal/relay engine/internal/revocation engine/internal/socket engine/internal/stdlog`},
 	{"base", `engine/api engine/internal/checked engine/internal/direct engine/internal/seal
 		internal/aclrules internal/backupcrypt internal/build internal/enroll/protocol internal/health internal/memlimit internal/memlock internal/migration internal/nearest internal/nodename internal/reclaim internal/resident internal/step internal/textfile/...`},
 }
