@@ -37,6 +37,10 @@ type logStallPolicy struct {
 	server   atomic.Pointer[node.Node] // nil during startup and on a client node
 }
 
+func newLogStallPolicy(getenv func(string) string) *logStallPolicy {
+	return &logStallPolicy{explicit: getenv(logMaxSyncVariable) != ""}
+}
+
 func (p *logStallPolicy) tolerate() bool {
 	n := p.server.Load()
 	return !p.explicit && (n == nil || n.Settings().Settings[kv.SettingMaxSyncExit] != kv.ExitAlways)

@@ -115,8 +115,8 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 	}
 	listed := c
 	c = chooseName(c)
-	onLogStall := logStallPolicy{explicit: env.Getenv(logMaxSyncVariable) != ""}
-	sinks, stalled, err := openLogs(env, c, &onLogStall)
+	onLogStall := newLogStallPolicy(env.Getenv)
+	sinks, stalled, err := openLogs(env, c, onLogStall)
 	if err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 	defer signal.Stop(signals)
 
 	p := process{
-		env: env, owner: owner, load: load, sinks: sinks, stalled: stalled, onLogStall: &onLogStall, memory: memory, signals: signals,
+		env: env, owner: owner, load: load, sinks: sinks, stalled: stalled, onLogStall: onLogStall, memory: memory, signals: signals,
 		unlocked: stayResident(pacing, log),
 	}
 	return restartForRepairs(ctx, signals, log, func() { notifyReady(env, log) }, func(again bool) error {
