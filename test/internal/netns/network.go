@@ -9,6 +9,7 @@ package netns
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -34,9 +35,12 @@ type link struct {
 	packets *delay.Line[[]byte]
 	delay   atomic.Int64
 
-	mu     sync.Mutex
-	losses []float64 // one probability per active fault
+	mu      sync.Mutex
+	filters []*filter // one per active fault
 }
+
+// filter reports whether an IPv4 packet is dropped.
+type filter func(packet []byte) bool
 
 // Addr returns the address of the host with an index. It is the same in every network.
 func Addr(host int) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, byte(host + 1)}) }
@@ -94,22 +98,38 @@ func (n *Network) SetRoundTrip(a, b *Host, d time.Duration) {
 
 // Drop drops packets in one direction with a probability until restore is called. A probability of 1 cuts the link.
 func (n *Network) Drop(from, to *Host, probability float64) (restore func()) {
+	return n.filter(from, to, func([]byte) bool { return rand.Float64() < probability })
+}
+
+// DropLarge drops the packets above a size in one direction, without an ICMP error, until restore is called.
+func (n *Network) DropLarge(from, to *Host, size int) (restore func()) {
+	return n.filter(from, to, func(packet []byte) bool { return len(packet) > size })
+}
+
+// Firewall drops the packets from one host to a TCP or UDP port of another until restore is called.
+func (n *Network) Firewall(from, to *Host, port uint16) (restore func()) {
+	return n.filter(from, to, func(packet []byte) bool {
+		payload := packet[min(len(packet), 4*int(packet[0]&0xf)):]
+		return len(payload) >= 4 && binary.BigEndian.Uint16(payload[2:]) == port
+	})
+}
+
+func (n *Network) filter(from, to *Host, f filter) (restore func()) {
 	l := n.links[route{from.Addr, to.Addr}]
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.losses = append(l.losses, probability)
+	l.filters = append(l.filters, &f)
 	return func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		i := slices.Index(l.losses, probability)
-		l.losses = slices.Delete(l.losses, i, i+1)
+		l.filters = slices.DeleteFunc(l.filters, func(other *filter) bool { return other == &f })
 	}
 }
 
-func (l *link) drops() bool {
+func (l *link) drops(packet []byte) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.ContainsFunc(l.losses, func(p float64) bool { return rand.Float64() < p })
+	return slices.ContainsFunc(l.filters, func(f *filter) bool { return (*f)(packet) })
 }
 
 // forward queues the IPv4 packets that a host sends, until its device is closed.
@@ -124,7 +144,7 @@ func (n *Network) forward(from *Host) {
 			continue
 		}
 		destination := netip.AddrFrom4([4]byte(b[16:20]))
-		if l := n.links[route{from.Addr, destination}]; l != nil && !l.drops() {
+		if l := n.links[route{from.Addr, destination}]; l != nil && !l.drops(b[:size]) {
 			l.packets.Put(bytes.Clone(b[:size]), time.Duration(l.delay.Load()))
 		}
 	}

@@ -44,4 +44,13 @@ func TestNetwork(t *testing.T) {
 	expect("beside the cut", c, time.Minute, true)
 	second()
 	expect("after the cuts", b, time.Minute, true)
+
+	restore := n.Firewall(b, a, 80)
+	n.Firewall(a, c, 80)
+	n.DropLarge(c, a, 1500)
+	expect("with the port blocked", b, 100*time.Millisecond, false)
+	expect("with the other direction blocked, and large packets dropped", c, time.Minute, true)
+	restore()
+	n.DropLarge(b, a, 20)
+	expect("with a limit below the size of a SYN", b, 100*time.Millisecond, false)
 }
