@@ -13,15 +13,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 )
 
@@ -91,19 +88,6 @@ func (w *world) sameMembers(servers []*server) error {
 	return nil
 }
 
-// judgeExit judges why an engine exited without being asked to.
-func (w *world) judgeExit(s *server, err error) {
-	switch {
-	case s.blames() && (errors.Is(err, failover.ErrHung) || errors.Is(err, syscall.EIO) || errors.Is(err, syscall.ENOSPC)):
-		w.count("exits after a disk fault")
-	case (s.removed.Load() || s.abandoned.Load()) && strings.Contains(err.Error(), "is no longer a member of the cluster"):
-		w.count("exits of former members")
-		s.rejected.Store(true)
-	default:
-		w.fail("the engine of %s exited for no documented reason: %v", s.name, err)
-	}
-}
-
 // judgeAlarms requires that no server reports a corrupt log or a diverged state.
 func (w *world) judgeAlarms() {
 	for _, s := range w.members() {
@@ -118,7 +102,10 @@ func (w *world) judgeAlarms() {
 			}
 		}
 		for _, st := range status.Stores {
-			if v := st.Verification; v != nil && v.LastFailure != nil {
+			if i := st.Integrity; i != nil && len(i.Damage) > 0 && !s.isDamaged() {
+				w.fail("%s reports corruption without a fault: %+v", s.name, *i)
+			}
+			if v := st.Verification; v != nil && v.LastFailure != nil && !s.isDamaged() {
 				w.fail("%s found damage in its log: %+v", s.name, *v.LastFailure)
 			}
 		}

@@ -4,6 +4,9 @@
 package fault
 
 import (
+	"errors"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -11,10 +14,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hashicorp/raft"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/walstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
@@ -35,7 +34,19 @@ type disks struct {
 	wal    vfs.FS         // what raft-wal writes to
 
 	mu   sync.Mutex
-	slow map[string]time.Duration // by directory, over syncTime
+	slow map[*slowness]struct{}
+}
+
+// slowness is how long the flushes under a directory take.
+type slowness struct {
+	dir    string
+	flush  time.Duration
+	period time.Duration // if set, the disk is slow and healthy in turns, for this long each
+	began  time.Time
+}
+
+func (s *slowness) applies(path string) bool {
+	return within(path, s.dir) && (s.period == 0 || time.Since(s.began)/s.period%2 == 0)
 }
 
 // syncTime is what a sync takes on a disk that is well.
@@ -43,12 +54,13 @@ const syncTime = time.Millisecond
 
 // Directories of the gate.
 const (
-	before = "/before"
-	after  = "/after"
+	before  = "/before"
+	after   = "/after"
+	reading = "/read"
 )
 
 func newDisks(mem *vfstest.Mem, liar bool) *disks {
-	ds := &disks{mem: mem, faults: vfstest.NewFaults(mem), slow: map[string]time.Duration{}}
+	ds := &disks{mem: mem, faults: vfstest.NewFaults(mem), slow: map[*slowness]struct{}{}}
 	ds.wal = ds.faults
 	if liar {
 		ds.wal = vfstest.Forgetful(ds.faults, vfstest.Match{Kind: vfstest.SyncData, Name: "*.wal"})
@@ -66,9 +78,9 @@ func (ds *disks) latency(op vfstest.Op) time.Duration {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	took := syncTime
-	for dir, by := range ds.slow {
-		if within(op.Path, dir) {
-			took += by
+	for s := range ds.slow {
+		if s.applies(op.Path) {
+			took = max(took, s.flush)
 		}
 	}
 	return took
@@ -82,11 +94,17 @@ func within(path, dir string) bool {
 // hang has every write to a directory wait until release is called, before it happens or after.
 func (ds *disks) hang(dir string, at vfstest.Moment) (release func()) {
 	place := map[vfstest.Moment]string{vfstest.Before: before, vfstest.After: after}[at]
+	return ds.hold(place+dir, vfstest.Match{Kind: vfstest.Disk, Under: dir}, at)
+}
+
+// hangReads has every read in a directory wait until release is called, as if nothing were cached.
+func (ds *disks) hangReads(dir string) (release func()) {
+	return ds.hold(reading+dir, vfstest.Match{Kind: vfstest.Read, Under: dir}, vfstest.Before)
+}
+
+func (ds *disks) hold(gate string, calls vfstest.Match, at vfstest.Moment) (release func()) {
 	ds.hangs.Add(1)
-	held := []*vfstest.Hang{
-		ds.gate.Hang(vfstest.Match{Under: place + dir}, vfstest.Before),
-		ds.stall.Hang(vfstest.Match{Kind: vfstest.Disk, Under: dir}, at),
-	}
+	held := []*vfstest.Hang{ds.gate.Hang(vfstest.Match{Under: gate}, vfstest.Before), ds.stall.Hang(calls, at)}
 	return func() {
 		ds.hangs.Add(-1)
 		for _, h := range held {
@@ -108,81 +126,32 @@ func (ds *disks) fail(faults ...vfstest.Fault) (release func()) {
 	}
 }
 
-// drag makes the syncs of a directory slower until release is called.
-func (ds *disks) drag(dir string, by time.Duration) (release func()) {
-	add := func(by time.Duration) {
+// drag makes flushes slower until release is called.
+func (ds *disks) drag(s slowness) (release func()) {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	ds.slow[&s] = struct{}{}
+	return func() {
 		ds.mu.Lock()
 		defer ds.mu.Unlock()
-		ds.slow[dir] += by
+		delete(ds.slow, &s)
 	}
-	add(by)
-	return func() { add(-by) }
+}
+
+// RenameDir moves a directory both in memory and in the operating system, as a repair requires.
+func (ds *disks) RenameDir(from, to string) error {
+	inMemory, inOS := ds.mem.RenameDir(from, to), os.Rename(from, to)
+	switch {
+	case errors.Is(inMemory, fs.ErrNotExist):
+		return inOS
+	case errors.Is(inOS, fs.ErrNotExist):
+		return inMemory
+	}
+	return errors.Join(inMemory, inOS)
 }
 
 // FS implements node.Disks.
 func (ds *disks) FS(string) vfs.FS { return ds.stall }
-
-// segmentSize is small, so that logs rotate often.
-const segmentSize = 128 << 10
-
-// OpenLog implements node.Disks.
-func (ds *disks) OpenLog(dir string, _ logstore.Options) (logstore.Store, string, error) {
-	wal := filepath.Join(dir, walstore.DirName)
-	l := &heldLog{disks: ds, dir: wal}
-	l.wait(before)
-	if err := ds.mem.MkdirAll(wal); err != nil {
-		return nil, "", err
-	}
-	ds.mem.DropCache(wal)
-	s, err := walstore.OpenOn(ds.wal, wal, segmentSize, vfstest.NewMetaStore(ds.wal))
-	if err != nil {
-		return nil, "", err
-	}
-	l.Store = s
-	return l, "", nil
-}
-
-// heldLog is a log on one of the disks.
-type heldLog struct {
-	*walstore.Store
-	disks *disks
-	dir   string
-}
-
-// Backend implements logstore.Store.
-func (l *heldLog) Backend() logstore.Backend { return logstore.WAL }
-
-// wait waits as a sync of the disk would.
-func (l *heldLog) wait(at string) {
-	if at == before {
-		time.Sleep(l.disks.latency(vfstest.Op{Kind: vfstest.SyncData, Path: l.dir}))
-	}
-	if l.disks.hangs.Load() > 0 {
-		_ = l.disks.gate.MkdirAll(at + l.dir) // always possible
-	}
-}
-
-func (l *heldLog) do(f func() error) error {
-	l.wait(before)
-	defer l.wait(after)
-	return f()
-}
-
-func (l *heldLog) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
-
-func (l *heldLog) StoreLogs(es []*raft.Log) error {
-	return l.do(func() error { return l.Store.StoreLogs(es) })
-}
-
-func (l *heldLog) DeleteRange(low, high uint64) error {
-	return l.do(func() error { return l.Store.DeleteRange(low, high) })
-}
-
-func (l *heldLog) Set(k, v []byte) error { return l.do(func() error { return l.Store.Set(k, v) }) }
-
-func (l *heldLog) SetUint64(k []byte, n uint64) error {
-	return l.do(func() error { return l.Store.SetUint64(k, n) })
-}
 
 // Faults of a disk.
 

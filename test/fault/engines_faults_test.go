@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
 )
 
 // kinds are the faults of processes. Those that continue in the background stop with ctx.
@@ -48,6 +50,7 @@ func (es *engines) kinds(ctx context.Context) []kind {
 	})
 	// The release can fail to elect a leader after a leave, and serves stale reads with unequal multipliers.
 	if es.released == "" {
+		add("all processes paused", 1, one(func(*engine) func() { return onEach(es.all, (*engine).pause) }))
 		add("leave", 3, one(func(e *engine) func() { return es.down(syscall.SIGINT, e) }))
 		add("raft_multiplier changed", 3, func(rnd *rand.Rand, e, _ *engine) func() {
 			e.reconfigure(func(o *engineOptions) { o.multiplier = pick(rnd, 1, 2, 5, 10) })
@@ -61,7 +64,18 @@ func (es *engines) kinds(ctx context.Context) []kind {
 		add("data disk is full", 3, one(func(e *engine) func() { return e.fill(e.data) }))
 		add("side disk is full", 1, one(func(e *engine) func() { return e.fill(e.side) }))
 	}
+	if len(es.devices) > 0 {
+		add("data disk is slow", 2, func(rnd *rand.Rand, e, _ *engine) func() { return es.drag(drawFlushTime(rnd), e.data) })
+		add("both disks are slow", 1, func(rnd *rand.Rand, e, _ *engine) func() { return es.drag(drawFlushTime(rnd), e.data, e.side) })
+		add("data disk flaps", 2, background((*engine).flap))
+		add("reads and writes hang", 2, one(func(e *engine) func() {
+			e.suffer(1)
+			return both(es.impair(e.data, faultdisk.Fault{Stall: true}), func() { e.suffer(-1) })
+		}))
+	}
 	if es.network != nil {
+		add("large packets are lost", 2, one((*engine).dropLarge))
+		add("inbound connections are blocked", 2, one((*engine).firewall))
 		add("server isolated", 3, one(func(e *engine) func() { return e.drop(1, es.all...) }))
 		add("server cut from other servers", 3, one(func(e *engine) func() { return e.drop(1, es.servers()...) }))
 		add("client node isolated", 1, one(func(*engine) func() { return es.client().drop(1, es.all...) }))
@@ -93,6 +107,44 @@ func (e *engine) drop(probability float64, others ...*engine) (end func()) {
 		end = both(end, both(e.in.network.Drop(e.namespace, o.namespace, probability), e.in.network.Drop(o.namespace, e.namespace, probability)))
 	}
 	return end
+}
+
+// dropLarge drops the node's outbound packets above 1,500 bytes.
+func (e *engine) dropLarge() (end func()) {
+	return onEach(e.in.all, func(o *engine) func() { return e.in.network.DropLarge(e.namespace, o.namespace, 1500) })
+}
+
+// firewall closes the node's server port for all others.
+func (e *engine) firewall() (end func()) {
+	return onEach(e.in.all, func(o *engine) func() { return e.in.network.Firewall(o.namespace, e.namespace, 8300) })
+}
+
+// impair gives a device a fault, which replaces any that it has.
+func (es *engines) impair(point string, f faultdisk.Fault) (end func()) {
+	set := func(f faultdisk.Fault) {
+		if err := es.devices[point].Set(f); err != nil {
+			es.fail("%s: %v", point, err)
+		}
+	}
+	set(f)
+	return func() { set(faultdisk.Fault{}) }
+}
+
+// drag delays each flush of devices. That excuses no exit.
+func (es *engines) drag(flush time.Duration, points ...string) (end func()) {
+	es.note("flushes take %v", flush)
+	return onEach(points, func(point string) func() { return es.impair(point, faultdisk.Fault{FlushDelay: flush}) })
+}
+
+// flap makes the data disk slow and healthy in turns.
+func (e *engine) flap(ctx context.Context, rnd *rand.Rand) {
+	flush, period := drawFlushTime(rnd), pick(rnd, 300*time.Millisecond, 2*time.Second)
+	for i := 0; i < 8 && ctx.Err() == nil; i++ {
+		end := e.in.drag(flush, e.data)
+		sleepUnlessDone(ctx, period)
+		end()
+		sleepUnlessDone(ctx, period)
+	}
 }
 
 // leader returns the leader of a partition as e knows it, or nil, and e's own server ID.

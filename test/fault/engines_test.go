@@ -24,6 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/fault/internal/workload"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
 )
 
@@ -130,7 +131,7 @@ func startEngines(t *testing.T, seed uint64, released string) *engines {
 	if err != nil {
 		t.Fatal(err)
 	}
-	es := &engines{journal: newJournal(), dir: place.Path, released: released, partitions: []string{"default"}}
+	es := &engines{journal: newJournal(), dir: place.Path, released: released, partitions: []string{"default"}, devices: map[string]*faultdisk.Disk{}}
 	if seed%5 < 3 {
 		es.partitions = append(es.partitions, "p2")
 	}
@@ -198,7 +199,10 @@ func (es *engines) live(seed uint64) {
 		OldLevel: es.released != "", Think: realThinkTime, Slack: 30 * time.Second, Note: es.note, Fail: es.fail, Count: es.count,
 	})
 	es.load.Store(load)
-	es.injectFaults(rnd)
+	if onlyPhase == "" || onlyPhase == "random" || es.released != "" {
+		es.injectFaults(rnd)
+	}
+	es.singleFaults(rnd)
 	es.awaitWrites(name)
 	load.Stop()
 	es.load.Store(nil)

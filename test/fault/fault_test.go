@@ -25,6 +25,8 @@ var (
 	aloud = os.Getenv("HOLDFAST_FAULT_TRACE") != ""
 	// verbose has it hold everything that servers log.
 	verbose = os.Getenv("HOLDFAST_FAULT_TRACE") == "debug"
+	// onlyPhase restricts histories to one kind of phase.
+	onlyPhase = os.Getenv("HOLDFAST_FAULT_PHASE")
 )
 
 func TestMain(m *testing.M) {

@@ -21,7 +21,7 @@ import (
 func (w *world) onDisk(server string, begin func(s *server, ds *disks) func()) func() func() {
 	return func() func() {
 		s := w.byName[server]
-		return s.suffer(func(ds *disks) func() { return begin(s, ds) })
+		return s.suffer(disables, func(ds *disks) func() { return begin(s, ds) })
 	}
 }
 
@@ -53,6 +53,15 @@ func (w *world) loseAhead(leader, follower string) (end func()) {
 
 func both(a, b func()) func() { return func() { a(); b() } }
 
+// onEach starts a fault on several servers.
+func onEach[S any](servers []S, begin func(S) (end func())) (end func()) {
+	end = func() {}
+	for _, s := range servers {
+		end = both(end, begin(s))
+	}
+	return end
+}
+
 func moment(rnd *rand.Rand) vfstest.Moment { return vfstest.Moment(rnd.IntN(2)) }
 
 func policy(rnd *rand.Rand) vfstest.Policy {
@@ -82,11 +91,7 @@ func down(servers []*server, kill func(*server)) func() {
 
 // kinds are those of virtual time.
 func (w *world) kinds() []kind {
-	return []kind{
-		{"data disk hangs", 6, func(rnd *rand.Rand, a, _ string) func() func() {
-			at := moment(rnd)
-			return w.onDisk(a, func(s *server, ds *disks) func() { return ds.hang(s.dataDir(), at) })
-		}},
+	return slices.Concat(w.slowKinds(), w.stallKinds(), w.lossKinds(), w.leaderKinds(), []kind{
 		{"side disk hangs", 3, func(rnd *rand.Rand, a, _ string) func() func() {
 			at := moment(rnd)
 			return w.onDisk(a, func(s *server, ds *disks) func() { return ds.hang(s.sideDir(), at) })
@@ -94,10 +99,6 @@ func (w *world) kinds() []kind {
 		{"both disks hang", 3, func(rnd *rand.Rand, a, _ string) func() func() {
 			at := moment(rnd)
 			return w.onDisk(a, func(s *server, ds *disks) func() { return both(ds.hang(s.dataDir(), at), ds.hang(s.sideDir(), at)) })
-		}},
-		{"data disk is slow", 2, func(rnd *rand.Rand, a, _ string) func() func() {
-			by := time.Duration(rnd.IntN(300)) * time.Millisecond
-			return w.onDisk(a, func(s *server, ds *disks) func() { return ds.drag(s.dataDir(), by) })
 		}},
 		{"data disk fails", 3, func(rnd *rand.Rand, a, _ string) func() func() {
 			times, lost := 1+rnd.IntN(3), rnd.IntN(2) == 0
@@ -148,6 +149,9 @@ func (w *world) kinds() []kind {
 		{"process paused", 4, func(_ *rand.Rand, a, _ string) func() func() {
 			return func() func() { return w.pause(a) }
 		}},
+		{"all processes paused", 1, func(*rand.Rand, string, string) func() func() {
+			return func() func() { return onEach(w.members(), func(s *server) func() { return w.pause(s.name) }) }
+		}},
 		{"power cut during a snapshot", 2, func(rnd *rand.Rand, a, _ string) func() func() {
 			left, written := policy(rnd), pick(rnd, 1, rnd.Float64())
 			return func() func() { return w.interruptSnapshot(w.byName[a], left, written) }
@@ -174,14 +178,6 @@ func (w *world) kinds() []kind {
 				}
 			}
 		}},
-		{"leader cut off from the other servers", 3, func(rnd *rand.Rand, a, _ string) func() func() {
-			partition := pick(rnd, w.partitionNames()...)
-			return func() func() {
-				leader := cmp.Or(w.leader(partition), w.byName[a])
-				w.note("%s is cut off", leader.name)
-				return w.separate([]string{leader.name}, namesOf(w.all[:maxServers]))
-			}
-		}},
 		{"leader cut off from one follower", 3, func(rnd *rand.Rand, a, b string) func() func() {
 			partition := pick(rnd, w.partitionNames()...)
 			return func() func() {
@@ -199,7 +195,7 @@ func (w *world) kinds() []kind {
 		{"stopped in order", 3, func(_ *rand.Rand, a, _ string) func() func() {
 			return func() func() { return down([]*server{w.byName[a]}, (*server).terminate) }
 		}},
-	}
+	})
 }
 
 // clientKinds are the faults of client nodes.

@@ -76,12 +76,16 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 		}
 	case "election won":
 		s.w.count("elections")
+		s.w.unplanned.Add(1)
 		b := ballot{s.recoveries.Load(), value("partition"), value("term"), ""}
 		if other := s.w.ballots.record(b, s.name); other != s.name {
 			s.w.fail("%s and %s lead term %s of %s", other, s.name, b.term, b.partition)
 		}
 	case "leadership was transferred":
 		s.w.count("leader moves (" + value("reason") + ")")
+		if reason := value("reason"); reason == "locality" || reason == "latency" {
+			s.w.unplanned.Add(-1)
+		}
 	case "compacting logs", "no logs to truncate", "copied to local snapshot":
 		if interrupt := s.onSnapshot.Swap(nil); interrupt != nil {
 			(*interrupt)(value("partition"))

@@ -4,6 +4,7 @@
 package fault
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -15,24 +16,30 @@ func (w *world) runPhases(seed uint64, length time.Duration) {
 	end := time.Now().Add(length)
 	for i := uint64(0); time.Now().Before(end) && !w.failed(); i++ {
 		rnd := rand.New(rand.NewPCG(seed, 1000+i))
-		switch n := rnd.IntN(10); {
-		case n < 4 || w.liars:
-			w.phase("random faults")
+		name := pick(rnd, "random", "random", "random", "lasting", "lasting", "lasting", "lasting", "damage", "damage", "membership", "membership", "membership", "recovery")
+		if name = cmp.Or(onlyPhase, name); w.liars {
+			name = "random"
+		}
+		if name != "random" && !w.awaitMembers(w.members()) {
+			return
+		}
+		w.note("phase: %s, with %v", name, namesOf(w.members()))
+		w.count("phases: " + name)
+		switch name {
+		case "random":
 			w.randomFaults(rnd, min(30*time.Second+upTo(rnd, 90*time.Second), time.Until(end)+calm), w.forgetting()...)
-		case !w.awaitMembers(w.members()):
-		case n < 9:
-			w.phase("membership changes")
+		case "lasting":
+			w.lastingFault(rnd)
+		case "damage":
+			w.damageServer(rnd)
+		case "membership":
 			w.changeMembers(rnd)
-		default:
-			w.phase("recovery")
+		case "recovery":
 			w.recoverCluster(rnd)
+		default:
+			w.fail("HOLDFAST_FAULT_PHASE is %q: use random, lasting, damage, membership or recovery", name)
 		}
 	}
-}
-
-func (w *world) phase(name string) {
-	w.note("phase: %s, with %v", name, namesOf(w.members()))
-	w.count("phases of " + name)
 }
 
 // randomFaults runs overlapping faults, and returns when all are over.

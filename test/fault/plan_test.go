@@ -37,27 +37,24 @@ type kind struct {
 
 // draw makes the plan of a history.
 func draw(rnd *rand.Rand, kinds []kind, names []string, long time.Duration) plan {
-	total := 0
-	for _, k := range kinds {
-		total += k.weight
-	}
 	var p plan
 	pause := []time.Duration{2 * time.Second, 8 * time.Second, 30 * time.Second}[rnd.IntN(3)] // crowded or not
 	for at := calm; at < long; at += time.Duration(rnd.ExpFloat64() * float64(pause)) {
-		k := kinds[0]
-		for n, i := rnd.IntN(total), 0; ; i++ {
-			if k = kinds[i]; n < k.weight {
-				break
-			}
-			n -= k.weight
-		}
-		on := rnd.Perm(len(names))[:2]
-		a, b := names[on[0]], names[on[1]]
 		// From 30 ms to 60 s, each order of magnitude as often.
-		lasts := time.Duration(30 * math.Pow(2000, rnd.Float64()) * float64(time.Millisecond)).Round(time.Millisecond)
-		p = append(p, event{at: at.Round(time.Millisecond), lasts: min(lasts, long-at), name: k.name, on: []string{a, b}, begin: k.draw(rnd, a, b)})
+		lasts := time.Duration(30 * math.Pow(2000, rnd.Float64()) * float64(time.Millisecond))
+		p = append(p, drawEvent(rnd, kinds, names, at, min(lasts, long-at)))
 	}
 	return p
+}
+
+// drawEvent draws a kind by its weight, and the servers that it affects.
+func drawEvent(rnd *rand.Rand, kinds []kind, names []string, at, lasts time.Duration) event {
+	var urn []kind
+	for _, k := range kinds {
+		urn = append(urn, slices.Repeat([]kind{k}, k.weight)...)
+	}
+	k, on := pick(rnd, urn...), shuffled(rnd, names)[:2]
+	return event{at: at.Round(time.Millisecond), lasts: lasts.Round(time.Millisecond), name: k.name, on: on, begin: k.draw(rnd, on[0], on[1])}
 }
 
 // calm is how long nothing happens at first.

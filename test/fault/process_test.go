@@ -24,6 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/stall"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/fault/internal/workload"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/netns"
 )
 
@@ -36,8 +37,9 @@ type engines struct {
 	all        []*engine // the servers, then the client node
 	released   string    // the binary that the cluster has yet to be upgraded from, or empty
 	tls        *tls.Config
-	thawer     *stall.Thawer  // nil without root
-	network    *netns.Network // nil without root
+	thawer     *stall.Thawer              // nil without root
+	network    *netns.Network             // nil without root
+	devices    map[string]*faultdisk.Disk // by mount point; empty without root or FUSE
 
 	load       atomic.Pointer[workload.Run] // nil between histories
 	stuck      atomic.Bool                  // a wait has timed out
@@ -63,6 +65,7 @@ type engine struct {
 		killed  bool        // by a fault
 		down    int         // how many faults want it down
 		paused  int
+		damaged damages   // until the server has recovered
 		sick    int       // how many faults its disks have
 		well    time.Time // since when they have none
 		changed chan struct{}
@@ -115,6 +118,13 @@ func (es *engines) makeDisk(point string) error {
 	if err := os.Mkdir(point, 0o700); err != nil || es.thawer == nil {
 		return err
 	}
+	if faultdisk.Available() == nil {
+		d, err := faultdisk.New(point, faultdisk.Options{Size: diskMB << 20, ImageDir: es.dir})
+		if err == nil {
+			es.devices[point] = d
+		}
+		return err
+	}
 	image := point + ".img"
 	if err := os.WriteFile(image, nil, 0o600); err != nil {
 		return err
@@ -135,14 +145,17 @@ func tool(name string, args ...string) error {
 	return nil
 }
 
-func (es *engines) close() error {
+func (es *engines) close() (err error) {
 	if es.network != nil {
 		es.network.Close()
 	}
-	if es.thawer == nil {
-		return nil
+	if es.thawer != nil {
+		err = es.thawer.Close()
 	}
-	return es.thawer.Close()
+	for _, d := range es.devices {
+		err = errors.Join(err, d.Close())
+	}
+	return err
 }
 
 func (es *engines) names() (names []string) {
@@ -182,11 +195,18 @@ func (e *engine) keep(ctx context.Context) {
 		e.mu.Lock()
 		killed, sick := e.mu.killed, e.mu.sick > 0 || time.Since(e.mu.well) < time.Minute
 		e.mu.process, e.mu.killed = nil, false
+		named := e.mu.damaged.namedIn(e.last())
 		e.mu.Unlock()
 		switch {
 		case ctx.Err() != nil:
 			return
 		case killed:
+		case named != nil:
+			e.in.note("%s: the engine exited: %v: %s", e.name, err, e.last())
+			e.in.count("exits that name a damaged file")
+			if err := named.restore(); err != nil {
+				e.in.fail("%s: %v", e.name, err)
+			}
 		case sick:
 			e.in.note("%s: the engine ended: %v: %s", e.name, err, e.last())
 			e.in.count("engines that ended")
@@ -228,6 +248,9 @@ func (e *engine) run(ctx context.Context) error {
 	}
 	defer func() { _ = out.Close() }() // the process has its own
 	if load := e.in.load.Load(); load != nil {
+		if e.isDamaged() { // it may set its data aside
+			load.Wiped(e.name)
+		}
 		load.Restarted(e.name)
 	}
 	cmd, err := e.start(out)
@@ -268,17 +291,19 @@ func (e *engine) start(log *os.File) (*exec.Cmd, error) {
 	return cmd, nil
 }
 
+// current returns the node's process, or nil.
+func (e *engine) current() *os.Process {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.mu.process
+}
+
 // install restarts the node with a binary. It returns once the previous process has exited.
 func (e *engine) install(binary string) {
 	e.reconfigure(func(o *engineOptions) { o.binary = binary })
-	current := func() *os.Process {
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		return e.mu.process
-	}
-	previous := current()
+	previous := e.current()
 	e.signal(syscall.SIGTERM)
-	if previous != nil && !poll(processConvergeTime, func() bool { return current() != previous }) {
+	if previous != nil && !poll(processConvergeTime, func() bool { return e.current() != previous }) {
 		e.in.fail("%s does not exit on SIGTERM", e.name)
 	}
 }
@@ -301,7 +326,7 @@ func (e *engine) last() string {
 	if err != nil {
 		return err.Error()
 	}
-	return string(b[max(0, len(b)-600):])
+	return string(b[max(0, len(b)-1500):])
 }
 
 // signal sends a signal to the process, if there is one.
@@ -334,7 +359,7 @@ func (e *engine) suffer(by int) {
 	e.mu.well = time.Now()
 }
 
-// pause stops the process, and any that comes meanwhile. One that was just starting may blame its disks for the time.
+// pause stops the process, and any that comes meanwhile. A pause excuses no exit.
 func (e *engine) pause() (end func()) {
 	change := func(by int, when int, s syscall.Signal) {
 		e.mu.Lock()
@@ -345,13 +370,11 @@ func (e *engine) pause() (end func()) {
 			e.signal(s)
 		}
 	}
-	e.suffer(1)
 	resumed := e.in.load.Load().Paused(e.name)
 	change(1, 1, syscall.SIGSTOP)
 	return func() {
 		change(-1, 0, syscall.SIGCONT)
 		resumed()
-		e.suffer(-1)
 	}
 }
 

@@ -45,6 +45,8 @@ func (w *world) monitor() (stop func()) {
 		running.Go(func() { every(time.Second, end, p.check) })
 	}
 	running.Go(func() { every(time.Second, end, w.judgeAlarms) })
+	running.Go(func() { every(time.Second, end, w.judgeStalls) })
+	running.Go(func() { w.claims().judge(end) })
 	return func() {
 		close(end)
 		running.Wait()
@@ -65,9 +67,10 @@ func (p *prober) check() {
 	if leader := w.leader(p.partition); leader != nil {
 		p.current = leader.configuration(p.partition)
 	}
-	if since := now.Add(-w.progressTime()); w.committed(p.partition).Before(since) && !w.failed() {
+	bound := w.progressTime() + electionFlushes*w.slowestFlush(w.committed(p.partition))
+	if since := now.Add(-bound); w.committed(p.partition).Before(since) && !w.failed() {
 		if group := p.majoritySince(since); group != nil {
-			w.fail("%v have been a healthy, connected majority of %s for %v, and no write succeeded\n%s", namesOf(group), p.partition, w.progressTime(), w.describe(group))
+			w.fail("%v have been a healthy, connected majority of %s for %v, and no write succeeded\n%s", namesOf(group), p.partition, bound, w.describe(group))
 		}
 	}
 	healthy := w.healthySince(now)
@@ -83,6 +86,51 @@ func (p *prober) check() {
 			w.setCommitted(p.partition, now)
 		}
 	})
+}
+
+// electionFlushes is how many flushes in sequence an election and the first write may add to progressTime.
+const electionFlushes = 20
+
+// slowPeriod is a time in which some disk was slow.
+type slowPeriod struct {
+	flush time.Duration
+	ended time.Time // zero while it lasts
+}
+
+// expectFlushes tells the judge that flushes are slow until end is called.
+func (w *world) expectFlushes(flush time.Duration) (end func()) {
+	w.state.Lock()
+	defer w.state.Unlock()
+	p := &slowPeriod{flush: flush}
+	w.state.slow = append(w.state.slow, p)
+	return func() {
+		w.state.Lock()
+		defer w.state.Unlock()
+		p.ended = time.Now()
+	}
+}
+
+// slowestFlush returns the longest flush time of any slow disk since t.
+func (w *world) slowestFlush(t time.Time) (flush time.Duration) {
+	w.state.Lock()
+	defer w.state.Unlock()
+	for _, p := range w.state.slow {
+		if p.ended.IsZero() || p.ended.After(t) {
+			flush = max(flush, p.flush)
+		}
+	}
+	return flush
+}
+
+// claims connects the judge of readiness and health to the nodes.
+func (w *world) claims() *claims {
+	c := &claims{journal: w.journal, partitions: w.partitionNames(), bound: claimTime * (w.slowest() / time.Second)}
+	for _, s := range w.all {
+		c.nodes = append(c.nodes, &claimant{name: s.name, client: s.isClient(), api: s.api, endpoint: w.endpoint(s.name), member: func() bool {
+			return slices.Contains(w.nodes(), s) && !s.abandoned.Load()
+		}})
+	}
+	return c
 }
 
 func (w *world) healthySince(t time.Time) []*server {

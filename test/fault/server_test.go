@@ -53,7 +53,9 @@ type server struct {
 		prepare    []func() error // changes to its directory before the next start
 		down       int            // how many faults want it down
 		conditions map[*condition]struct{}
-		well       time.Time     // since when the disks are in no condition
+		well       time.Time     // when the last condition ended
+		impaired   time.Time     // when the last one ended that was more than slowness
+		damaged    damages       // files that were damaged, until the server has recovered
 		changed    chan struct{} // closed and replaced when down changes
 	}
 }
@@ -88,12 +90,6 @@ func (p *process) killed() bool {
 	default:
 		return false
 	}
-}
-
-// condition is a fault of the disks, which outlives the process.
-type condition struct {
-	begin func(*disks) (end func())
-	end   func()
 }
 
 func (s *server) isClient() bool { return s.index >= maxServers }
@@ -174,7 +170,7 @@ func (s *server) emptyDisks() *vfstest.Mem {
 const clusterID = "5f1d3c52-0000-4000-8000-000000000001"
 
 func (s *server) newProcess(mem *vfstest.Mem) *process {
-	return &process{server: s, disks: newDisks(mem, s.w.liars), port: s.w.net.Attach(s.name), asked: make(chan bool, 1), dead: make(chan struct{})}
+	return &process{server: s, disks: newDisks(mem, s.w.liars), port: s.w.net.Attach(s.name), since: time.Now(), asked: make(chan bool, 1), dead: make(chan struct{})}
 }
 
 func (s *server) config(p *process) node.Config {
@@ -201,7 +197,10 @@ func (s *server) config(p *process) node.Config {
 		cfg.Stores = append(cfg.Stores, node.Store{Path: s.storeDir(name)})
 	}
 	if s.w.side {
-		cfg.Failover = node.Failover{Mode: node.FailoverSideDisk, Path: s.sideDir(), JournalFileSize: 256 << 10, JournalBudget: 4 << 20}
+		cfg.Failover = node.Failover{Mode: node.FailoverSideDisk, Path: s.sideDir(), JournalFileSize: 1 << 20, JournalBudget: 64 << 20}
+		if s.w.tinyJournal {
+			cfg.Failover.JournalFileSize, cfg.Failover.JournalBudget = 256<<10, 4<<20
+		}
 		if s.w.partitions > 1 {
 			cfg.Failover.Mode, cfg.Failover.Path = node.FailoverAmongStores, ""
 		}
@@ -236,13 +235,6 @@ func (s *server) running() *node.Node {
 	return n
 }
 
-// healthySince reports whether the process has been serving since t, without a disk fault.
-func (s *server) healthySince(t time.Time) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.mu.now.program != nil && !s.mu.now.since.After(t) && len(s.mu.conditions) == 0 && !s.mu.well.After(t)
-}
-
 func (s *server) setProgram(p *process, n program) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -272,6 +264,9 @@ func (s *server) launch() *process {
 
 func (s *server) start(p *process) (program, error) {
 	if load := s.w.load.Load(); load != nil && !s.abandoned.Load() {
+		if s.isDamaged() { // it may set its data aside
+			load.Wiped(s.name)
+		}
 		load.Restarted(s.name)
 	}
 	if s.isClient() {
@@ -345,20 +340,6 @@ func (s *server) stop(n program, leave bool) {
 
 // leaveTime is what /v1/agent/leave allows.
 const leaveTime = 15 * time.Second
-
-// sick tells whether the disks have a fault now.
-func (s *server) sick() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.mu.conditions) > 0
-}
-
-// blames tells whether the engine may still suffer from a fault of its disks.
-func (s *server) blames() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.mu.conditions) > 0 || time.Since(s.mu.well) < time.Minute
-}
 
 // The agent's, in hostagent/supervise.
 const (
@@ -460,19 +441,4 @@ func (s *server) want(down int) {
 	s.mu.down += down
 	close(s.mu.changed)
 	s.mu.changed = make(chan struct{})
-}
-
-// suffer puts the disks into a condition, and returns what ends it.
-func (s *server) suffer(begin func(*disks) (end func())) (end func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	c := &condition{begin: begin, end: begin(s.mu.now.disks)}
-	s.mu.conditions[c] = struct{}{}
-	return func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		delete(s.mu.conditions, c)
-		s.mu.well = time.Now()
-		c.end()
-	}
 }

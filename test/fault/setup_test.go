@@ -50,11 +50,7 @@ func (w *world) issueCertificates() error {
 func (w *world) setUp() {
 	w.awaitWrites(w.nodes())
 	first := w.all[0].api
-	set := func(name, value string) {
-		w.await(name+" is set", w.progressTime(), func(ctx context.Context) error {
-			return first.SetSettings(ctx, map[string]*string{name: &value})
-		})
-	}
+	set := func(name, value string) { w.set(name, value, w.members()) }
 	w.await("the format level is current", w.progressTime(), func(ctx context.Context) (err error) {
 		for _, p := range w.partitionNames() {
 			err = errors.Join(err, first.RaiseLevel(ctx, p))
@@ -64,6 +60,7 @@ func (w *world) setUp() {
 	if !w.tls { // each comparison connects all pairs of servers, and handshakes cost CPU time
 		set("consistency.hash_interval", "15s")
 	}
+	set(kv.SettingScrubInterval, w.scrubSetting())
 	if w.alwaysHedge {
 		set(kv.SettingHedge, "0s")
 	}
@@ -89,6 +86,13 @@ func (w *world) setUp() {
 		})
 		anonymous.Close()
 	}
+}
+
+// set changes a cluster setting through the first of the servers.
+func (w *world) set(name, value string, through []*server) {
+	w.await(name+" is set", convergeTime, func(ctx context.Context) error {
+		return through[0].api.SetSettings(ctx, map[string]*string{name: &value})
+	})
 }
 
 // token is the secret that may do everything, or empty without ACLs.

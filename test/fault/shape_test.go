@@ -20,10 +20,12 @@ type shape struct {
 	partitions  int
 	gossip      bool
 	side        bool // each server has a side disk
+	tinyJournal bool // a large value does not fit into the journal on the side disk
 	alwaysHedge bool // hedge = 0s
 	tls         bool
 	acls        bool // default deny
 	backups     bool
+	scrubs      bool            // often, so that the scrubber meets every other fault
 	hop         time.Duration   // one-way delay between nodes
 	multipliers [maxServers]int // raft_multiplier of each server; 0 means 1
 
@@ -74,6 +76,7 @@ func drawShape(rnd *rand.Rand) shape {
 		}
 	}
 	s.preferred = pick(rnd, "", locality(0), locality(1))
+	s.scrubs, s.tinyJournal = oneIn(rnd, 2), s.side && oneIn(rnd, 5)
 	return s
 }
 
@@ -87,6 +90,7 @@ func (s *shape) features() []string {
 		"client nodes": s.clientNodes > 0, "two partitions": s.partitions > 1, "gossip": s.gossip, "side disks": s.side,
 		"hedge = 0s": s.alwaysHedge, "TLS": s.tls, "ACLs": s.acls, "scheduled backups": s.backups, "unequal timing": s.slowest() > time.Second,
 		"frequent snapshots": s.snapshotThreshold > 0, "early demotion": s.demoteAfter < long, "preferred locality": s.preferred != "",
+		"frequent scrubbing": s.scrubs, "tiny journals": s.tinyJournal,
 	} {
 		if on {
 			all = append(all, name)
@@ -113,6 +117,14 @@ func (s *shape) slowest() time.Duration {
 // progressTime is how long a connected majority may take to commit a write: 30 s with the default timing.
 // It allows for a raft RPC that times out (10 s), raft's longest backoff (10 s) and several elections.
 func (s *shape) progressTime() time.Duration { return 20*time.Second + 10*s.slowest() }
+
+// scrubSetting is the value of storage.scrub_interval.
+func (s *shape) scrubSetting() string {
+	if s.scrubs {
+		return scrubInterval.String()
+	}
+	return "1h"
+}
 
 func (s *shape) partitionNames() []string {
 	var names []string

@@ -20,22 +20,24 @@ import (
 type world struct {
 	*journal
 	shape
-	dir     string
-	net     *virtual.Network
-	all     []*server // maxServers servers, in use or spare, and then the client nodes
-	byName  map[string]*server
-	load    atomic.Pointer[workload.Run] // nil during setup
-	ballots ballots
-	still   chan struct{}  // depth 1: held around synctest.Wait
-	seconds atomic.Int64   // of virtual time, for the watchdog outside the bubble
-	copies  atomic.Int64   // numbers the copies of directories
-	tasks   sync.WaitGroup // what faults do in the background
+	dir       string
+	net       *virtual.Network
+	all       []*server // maxServers servers, in use or spare, and then the client nodes
+	byName    map[string]*server
+	load      atomic.Pointer[workload.Run] // nil during setup
+	ballots   ballots
+	unplanned atomic.Int64   // elections, less the moves of leader placement for locality or latency
+	still     chan struct{}  // depth 1: held around synctest.Wait
+	seconds   atomic.Int64   // of virtual time, for the watchdog outside the bubble
+	copies    atomic.Int64   // numbers the copies of directories
+	tasks     sync.WaitGroup // what faults do in the background
 
 	state struct {
 		sync.Mutex
 		members   []*server            // the servers in the configuration files; replaced, never modified
 		wiped     map[raftID]bool      // every ID seen in a raft configuration, and whether its log has been erased
 		committed map[string]time.Time // by partition: when the last successful probe was sent
+		slow      []*slowPeriod
 	}
 }
 

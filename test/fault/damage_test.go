@@ -1,0 +1,126 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package fault
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// scrubInterval is short enough for several passes in a phase.
+const scrubInterval = 15 * time.Second
+
+// damageServer damages files of one server, while it runs or is stopped. Another server may be away meanwhile, and then
+// needs old entries or a snapshot. The damaged server must become a full member again without an operator.
+func (w *world) damageServer(rnd *rand.Rand) {
+	partition, members := pick(rnd, w.partitionNames()...), shuffled(rnd, w.members())
+	s := members[0]
+	if oneIn(rnd, 2) {
+		s = cmp.Or(w.leader(partition), s)
+	}
+	bringBack := func() {}
+	if oneIn(rnd, 2) {
+		bringBack = w.takeAway(rnd, without(members, s)[0])
+	}
+	time.Sleep(upTo(rnd, 20*time.Second))
+
+	own := rand.New(rand.NewPCG(rnd.Uint64(), 0)) // its use depends on the files
+	if oneIn(rnd, 2) {
+		s.mu.Lock()
+		err := s.damageLocked(own)
+		s.mu.Unlock()
+		if err != nil {
+			w.fail("%s: %v", s.name, err)
+		}
+	} else {
+		w.note("%s is stopped", s.name)
+		start := w.stopAndWait(s, pick(rnd, (*server).crash, (*server).terminate, powerCut(policy(rnd))))
+		s.beforeStart(func() error { return s.damageLocked(own) })
+		start()
+	}
+	time.Sleep(maxDelay)
+	if oneIn(rnd, 2) {
+		w.transfer(partition, s)
+	}
+	bringBack()
+	time.Sleep(upTo(rnd, 15*time.Second))
+	w.awaitRepair(s)
+}
+
+// awaitRepair has the server read all its files, so that no damage is left for the next phase.
+func (w *world) awaitRepair(s *server) {
+	w.set(kv.SettingScrubInterval, scrubInterval.String(), without(w.members(), s))
+	time.Sleep(2 * scrubInterval)
+	w.stopAndWait(s, (*server).terminate)()
+	if !w.await(s.name+" is repaired", convergeTime, func(context.Context) error { return s.intact() }) || !w.awaitMembers(w.members()) {
+		return
+	}
+	w.set(kv.SettingScrubInterval, w.scrubSetting(), w.members())
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.damaged, s.mu.impaired = nil, time.Now()
+}
+
+// intact returns nil if the server has scrubbed all its stores, and knows of no corrupt file.
+func (s *server) intact() error {
+	n := s.running()
+	if n == nil {
+		return errors.New("it is not running")
+	}
+	for _, st := range n.Stores().Stores {
+		if i := st.Integrity; i == nil || i.LastScrub.IsZero() || len(i.Damage) > 0 {
+			return fmt.Errorf("%s: %+v", st.Path, i)
+		}
+	}
+	return nil
+}
+
+// damageLocked damages up to three files, in memory or of the operating system.
+func (s *server) damageLocked(rnd *rand.Rand) error {
+	mem := s.mu.now.disks.mem
+	inMemory := mem.Files()
+	for _, path := range drawFiles(rnd, append(filesUnder(s.dir), inMemory...)) {
+		var (
+			h   harm
+			err error
+		)
+		d := damage{path: path}
+		if slices.Contains(inMemory, path) {
+			err = mem.Damage(path, func(content []byte) []byte {
+				h = drawHarm(rnd, content)
+				return h.apply(content)
+			})
+		} else {
+			h, err = harmFile(rnd, &d)
+		}
+		if err != nil {
+			return err
+		}
+		s.w.note("%s: DAMAGE to %s: %v", s.name, strings.TrimPrefix(path, s.dir), h)
+		s.w.count("damage to " + fileKind(path))
+		s.mu.damaged = append(s.mu.damaged, d)
+	}
+	return nil
+}
+
+func (s *server) isDamaged() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.mu.damaged) > 0
+}
+
+// damageNamedIn returns the damaged files that an error names.
+func (s *server) damageNamedIn(err error) damages {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.damaged.namedIn(err.Error())
+}

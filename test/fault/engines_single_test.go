@@ -1,0 +1,193 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package fault
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
+)
+
+// shortMaxSync is storage.max_sync_duration while a fault is to outlast it.
+const shortMaxSync = 10 * time.Second
+
+// single is a fault that runs alone in a healthy cluster, so that the judge knows what to expect.
+type single struct {
+	name, phase string
+	possible    bool
+	run         func(*rand.Rand)
+}
+
+// singleFaults runs one such fault, or all of the phase that HOLDFAST_FAULT_PHASE names.
+func (es *engines) singleFaults(rnd *rand.Rand) {
+	devices, network := len(es.devices) > 0, es.network != nil
+	all := slices.DeleteFunc([]single{
+		{allSlow, "lasting", devices, es.slowAll},
+		{"all data disks hang", "lasting", devices, es.stallAll},
+		{"all processes paused", "lasting", true, es.pauseAll},
+		{"the leader's large packets are lost", "lasting", network, es.atLeader((*engine).dropLarge)},
+		{"the leader's port is blocked", "lasting", network, es.atLeader((*engine).firewall)},
+		{"files of a running server are damaged", "damage", true, func(rnd *rand.Rand) { es.damageServer(rnd, false) }},
+		{"files of a stopped server are damaged", "damage", true, func(rnd *rand.Rand) { es.damageServer(rnd, true) }},
+	}, func(s single) bool { return !s.possible || onlyPhase != "" && s.phase != onlyPhase })
+	if all = shuffled(rnd, all); onlyPhase == "" {
+		all = all[:1]
+	}
+	for _, s := range all {
+		es.awaitPartitions("all servers vote", processConvergeTime, es.sameVoters)
+		es.await("the cluster is healthy", processConvergeTime, func(context.Context) error { return judgeHealth(es.claims().nodes[:len(es.servers())]) })
+		if es.stuck.Load() {
+			return
+		}
+		for _, e := range es.servers() {
+			e.forgive()
+		}
+		es.note("alone: %s", s.name)
+		es.count("alone: " + s.name)
+		s.run(rnd)
+	}
+}
+
+// forgive keeps earlier disk faults from excusing an exit.
+func (e *engine) forgive() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.mu.well = time.Time{}
+}
+
+func (es *engines) claims() *claims {
+	c := &claims{journal: es.journal, partitions: es.partitions}
+	for _, e := range es.all {
+		c.nodes = append(c.nodes, &claimant{name: e.name, client: e == es.client(), api: e.api, endpoint: e.endpoint(), member: func() bool { return true }})
+		e.mu.Lock()
+		c.bound = max(c.bound, claimTime*time.Duration(e.mu.options.multiplier))
+		e.mu.Unlock()
+	}
+	return c
+}
+
+// endure judges readiness and health for at least a time, and until some server then accepts writes.
+func (es *engines) endure(least time.Duration) {
+	var judging sync.WaitGroup
+	stop := make(chan struct{})
+	judging.Go(func() { es.claims().judge(stop) })
+	time.Sleep(least)
+	turn := 0
+	es.awaitPartitions("a write succeeds during the fault", processWriteTime, func(ctx context.Context, partition string) error {
+		turn++
+		return es.servers()[turn%len(es.servers())].api.Put(ctx, probeKey, make([]byte, claimSize), api.Write{Partition: partition})
+	})
+	close(stop)
+	judging.Wait()
+}
+
+// anyLeader returns the leader of a partition.
+func (es *engines) anyLeader(rnd *rand.Rand) *engine {
+	found := es.all[0]
+	partition := pick(rnd, es.partitions...)
+	es.await("there is a leader", processWriteTime, func(ctx context.Context) error {
+		leader, _ := es.all[0].leader(ctx, partition)
+		if leader == nil {
+			return errors.New(partition + " has no leader")
+		}
+		found = leader
+		return nil
+	})
+	return found
+}
+
+func (es *engines) atLeader(begin func(*engine) (end func())) func(*rand.Rand) {
+	return func(rnd *rand.Rand) {
+		defer begin(es.anyLeader(rnd))()
+		es.endure(claimTime + requestTime)
+	}
+}
+
+// slowAll requires writes on slow disks, also after the leader is killed. Elections are counted only in virtual
+// time, because a busy machine causes some too.
+func (es *engines) slowAll(rnd *rand.Rand) {
+	leader, flush := es.anyLeader(rnd), drawFlushTime(rnd)
+	defer onEach(es.servers(), func(e *engine) func() { return es.drag(flush, e.data, e.side) })()
+	es.endure(requestTime)
+	es.note("%s is killed", leader.name)
+	defer es.down(syscall.SIGKILL, leader)()
+	es.endure(0)
+}
+
+// shortenMaxSync lowers storage.max_sync_duration until restore is called.
+func (es *engines) shortenMaxSync() (restore func()) {
+	es.set(kv.SettingMaxSyncDuration, shortMaxSync.String())
+	es.awaitWrites("")
+	return func() { es.set(kv.SettingMaxSyncDuration, maxSyncDuration.String()) }
+}
+
+// stallAll requires writes, and no exit, while all data disks hang for longer than the limit.
+func (es *engines) stallAll(*rand.Rand) {
+	defer es.shortenMaxSync()()
+	defer onEach(es.servers(), func(e *engine) func() { return es.impair(e.data, faultdisk.Fault{Stall: true}) })()
+	es.endure(2 * shortMaxSync)
+}
+
+// pauseAll requires that no engine blames its disks for a pause that is longer than the limit.
+func (es *engines) pauseAll(*rand.Rand) {
+	defer es.shortenMaxSync()()
+	resume := onEach(es.all, (*engine).pause)
+	time.Sleep(shortMaxSync + 2*time.Second)
+	resume()
+	es.awaitWrites("")
+}
+
+// damageServer damages files of one server, which must become a healthy member again.
+func (es *engines) damageServer(rnd *rand.Rand, stopped bool) {
+	e, start := pick(rnd, es.anyLeader(rnd), pick(rnd, es.servers()...)), func() {}
+	if stopped {
+		start = es.down(pick(rnd, syscall.SIGTERM, syscall.SIGKILL), e)
+		if !poll(processConvergeTime, func() bool { return e.current() == nil }) {
+			es.fail("%s does not exit", e.name)
+		}
+	}
+	for _, path := range drawFiles(rnd, filesUnder(e.data, e.side)) {
+		e.damage(rnd, path)
+	}
+	start()
+	es.set(kv.SettingScrubInterval, scrubInterval.String())
+	es.endure(2 * scrubInterval)
+	e.install("") // a start reads the files that the scrubber does not
+	es.awaitPartitions("all servers vote", processConvergeTime, es.sameVoters)
+	es.awaitWrites("")
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.mu.damaged = nil
+}
+
+func (e *engine) damage(rnd *rand.Rand, path string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	d := damage{path: path}
+	switch h, err := harmFile(rnd, &d); {
+	case errors.Is(err, fs.ErrNotExist): // the engine has removed it
+	case err != nil:
+		e.in.fail("%s: %v", e.name, err)
+	default:
+		e.in.note("%s: DAMAGE to %s: %v", e.name, path, h)
+		e.in.count(fmt.Sprint("damage to ", fileKind(path)))
+		e.mu.damaged = append(e.mu.damaged, d)
+	}
+}
+
+func (e *engine) isDamaged() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return len(e.mu.damaged) > 0
+}

@@ -1,0 +1,144 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package fault
+
+import (
+	"cmp"
+	"context"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/walstore"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
+)
+
+// segmentSize is small, so that logs rotate often.
+const segmentSize = 128 << 10
+
+// OpenLog implements node.Disks.
+func (ds *disks) OpenLog(dir string, _ logstore.Options) (logstore.Store, string, error) {
+	l := &heldLog{disks: ds, dir: filepath.Join(dir, walstore.DirName)}
+	files := vfstest.NewStall(ds.wal)
+	files.Latency = l.charge
+	l.pass(reading)
+	err := l.write(func() (err error) {
+		if err := ds.mem.MkdirAll(l.dir); err != nil {
+			return err
+		}
+		ds.mem.DropCache(l.dir)
+		l.Store, err = walstore.OpenOn(files, l.dir, segmentSize, vfstest.NewMetaStore(files))
+		return err
+	})
+	if err != nil {
+		return nil, "", err
+	}
+	return l, "", nil
+}
+
+// heldLog is a log on one of the disks. Each write takes as long as all flushes that it causes: one for an append, two
+// for a commit of the metadata, and several for a new segment.
+type heldLog struct {
+	*walstore.Store
+	disks *disks
+	dir   string
+
+	mu      sync.Mutex
+	prepaid bool      // the running write has waited for its first flush
+	busy    time.Time // when the flushes so far are complete
+}
+
+// Backend implements logstore.Store.
+func (l *heldLog) Backend() logstore.Backend { return logstore.WAL }
+
+func (l *heldLog) flushTime() time.Duration {
+	return l.disks.latency(vfstest.Op{Kind: vfstest.SyncData, Path: l.dir})
+}
+
+// charge accounts for a call of the log, without delaying it. A new name stands for the flush of the directory that
+// follows it. Spare segments are prepared in the background, and delay no write.
+func (l *heldLog) charge(op vfstest.Op) time.Duration {
+	name := filepath.Base(cmp.Or(op.To, op.Path))
+	segment, meta := strings.HasSuffix(name, ".wal"), strings.HasPrefix(name, "wal-meta")
+	if !(segment && op.Kind == vfstest.Create || (segment || meta) && op.Kind&(vfstest.SyncData|vfstest.Rename) != 0) {
+		return 0
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.prepaid {
+		l.busy = time.Now().Add(max(0, time.Until(l.busy)) + l.flushTime())
+	}
+	l.prepaid = false
+	return 0
+}
+
+// backlog returns how long the disk is still busy.
+func (l *heldLog) backlog() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return max(0, time.Until(l.busy))
+}
+
+func (l *heldLog) setPrepaid(prepaid bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.prepaid = prepaid
+}
+
+// pass waits while the disk hangs at a directory of the gate.
+func (l *heldLog) pass(gate string) {
+	if l.disks.hangs.Load() > 0 {
+		_ = l.disks.gate.MkdirAll(gate + l.dir) // always possible
+	}
+}
+
+// write calls f after one flush, and returns after the others.
+func (l *heldLog) write(f func() error) error {
+	time.Sleep(l.backlog() + l.flushTime())
+	l.pass(before)
+	l.setPrepaid(true)
+	err := f()
+	l.setPrepaid(false)
+	time.Sleep(l.backlog())
+	l.pass(after)
+	return err
+}
+
+func (l *heldLog) GetLog(index uint64, e *raft.Log) error {
+	l.pass(reading)
+	return l.Store.GetLog(index, e)
+}
+
+func (l *heldLog) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
+
+func (l *heldLog) StoreLogs(es []*raft.Log) error {
+	return l.write(func() error { return l.Store.StoreLogs(es) })
+}
+
+func (l *heldLog) DeleteRange(low, high uint64) error {
+	return l.write(func() error { return l.Store.DeleteRange(low, high) })
+}
+
+func (l *heldLog) Set(k, v []byte) error { return l.write(func() error { return l.Store.Set(k, v) }) }
+
+func (l *heldLog) SetUint64(k []byte, n uint64) error {
+	return l.write(func() error { return l.Store.SetUint64(k, n) })
+}
+
+func (l *heldLog) SetAll(values map[string][]byte, numbers map[string]uint64) error {
+	return l.write(func() error { return l.Store.SetAll(values, numbers) })
+}
+
+func (l *heldLog) ForgetDroppedTail() error { return l.write(l.Store.ForgetDroppedTail) }
+
+func (l *heldLog) Scrub(ctx context.Context, pace func(bytes int) error) error {
+	return l.Store.Scrub(ctx, func(bytes int) error {
+		l.pass(reading)
+		return pace(bytes)
+	})
+}
