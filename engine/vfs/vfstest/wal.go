@@ -149,12 +149,12 @@ func readMeta(fsys vfs.FS, path string) (state metaState, err error) {
 		return state, err
 	}
 	b := make([]byte, size)
-	if _, err := f.ReadAt(b, 0); err != nil {
+	if _, err := f.ReadAt(b, 0); err != nil && size > 0 {
 		return state, fmt.Errorf("%s: %w", path, err)
 	}
 	const head = 9
 	if len(b) < head || string(b[:head]) != metaHead(b[head:]) {
-		return state, fmt.Errorf("%w: the checksum of %s is wrong", types.ErrCorrupt, path)
+		return state, vfs.Corrupt(path, "%w: the checksum is wrong", types.ErrCorrupt)
 	}
 	return state, json.Unmarshal(b[head:], &state)
 }
