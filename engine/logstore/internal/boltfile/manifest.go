@@ -58,19 +58,22 @@ func (s *snapshot) load(layout Layout) (st *state, large []byte, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	// The version comes first, because a later one may have other buckets.
+	manifest, err := s.readManifest(buckets[manifestBucket])
+	if err != nil {
+		return nil, nil, err
+	}
+	delete(buckets, manifestBucket)
 	for _, name := range layout.buckets() {
 		if buckets[name] == nil {
 			return nil, nil, s.corrupt("the bucket %q is missing", name)
 		}
 	}
 	st = &state{txid: s.meta.txid, small: map[string]map[string][]byte{}}
-	var own map[string][]byte
 	for name, bucket := range buckets {
 		switch {
 		case name == layout.Large:
 			large = bucket
-		case name == manifestBucket:
-			own, err = s.content(bucket)
 		case slices.Contains(layout.Small, name):
 			st.small[name], err = s.content(bucket)
 		default:
@@ -80,26 +83,33 @@ func (s *snapshot) load(layout Layout) (st *state, large []byte, err error) {
 			return nil, nil, err
 		}
 	}
-	if own == nil {
-		return st, large, nil
+	switch {
+	case manifest == nil || binary.BigEndian.Uint64(manifest[1:]) != st.txid: // another program wrote last
+	case binary.BigEndian.Uint32(manifest[9:]) != st.digest():
+		return nil, nil, s.corrupt("its term, vote or other metadata fails its checksum")
+	default:
+		st.summary, st.protected = manifest[manifestHeadLen:], true
 	}
-	return st, large, s.checkManifest(st, own[manifestKey])
+	return st, large, nil
 }
 
-// checkManifest completes st from a manifest, unless that belongs to an earlier transaction.
-func (s *snapshot) checkManifest(st *state, b []byte) error {
-	end := len(b) - crc32.Size
-	switch {
-	case end < manifestHeadLen || binary.BigEndian.Uint32(b[end:]) != crc32.Checksum(b[:end], castagnoli):
-		return s.corrupt("its manifest fails its checksum")
-	case b[0] != manifestVersion:
-		return fmt.Errorf("%s has a manifest of version %d, but this binary supports %d; run the newer version of holdfast",
-			s.path, b[0], manifestVersion)
-	case binary.BigEndian.Uint64(b[1:]) != st.txid:
-		return nil
-	case binary.BigEndian.Uint32(b[9:]) != st.digest():
-		return s.corrupt("its term, vote or other metadata fails its checksum")
+// readManifest returns the verified manifest without its checksum, or nil if the file has no bucket for one.
+func (s *snapshot) readManifest(bucket []byte) ([]byte, error) {
+	if bucket == nil {
+		return nil, nil
 	}
-	st.summary, st.protected = b[manifestHeadLen:end], true
-	return nil
+	own, err := s.content(bucket)
+	if err != nil {
+		return nil, err
+	}
+	b := own[manifestKey]
+	switch end := len(b) - crc32.Size; {
+	case end < manifestHeadLen || binary.BigEndian.Uint32(b[end:]) != crc32.Checksum(b[:end], castagnoli):
+		return nil, s.corrupt("its manifest fails its checksum")
+	case b[0] != manifestVersion:
+		return nil, fmt.Errorf("%s has a manifest of version %d, but this binary supports %d; run the newer version of holdfast",
+			s.path, b[0], manifestVersion)
+	default:
+		return b[:end], nil
+	}
 }
