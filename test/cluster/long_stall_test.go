@@ -71,9 +71,10 @@ func TestAllDataDisksStall(t *testing.T) {
 		}
 		write(time.Second)
 		c.Isolate(lagging, true)
-		write(*stallTime * 3 / 4)
+		const lag = 45 * time.Second // too short to need a snapshot, which a Disk would not delay
+		write(lag)
 		c.Isolate(lagging, false)
-		write(*stallTime / 4)
+		write(*stallTime - lag)
 		for _, name := range c.Names() {
 			f := c.failoverOf(name)
 			if err := c.exited(name); err != nil || !f.Outlasting || f.PendingBytes < 40<<20 || f.Sides[0].TimeLeftNS <= 0 {
