@@ -19,6 +19,7 @@ func TestBlockingQueryFailsWhileDisksHang(t *testing.T) {
 	leader, follower := c.Leader("default"), c.Follower("default")
 	n, index := c.Node(follower), c.Put(leader, "k", "old").Index
 	awaitResponses(t, n, "", "200", "GET /_status/ready")
+	awaitResponses(t, n, "", "200 old", "GET /v1/kv/k?raw&stale") // applying it later would wake the watch
 	var watch sync.WaitGroup
 	watch.Go(func() {
 		expectResponses(t, n, "", "500 "+httpapi.ErrNoLeader.Error(), fmt.Sprint("GET /v1/kv/k?wait=20s&index=", index))
