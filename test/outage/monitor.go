@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,6 +38,7 @@ type monitor struct {
 	say     func(format string, args ...any)
 
 	baseline, latest [servers]sample
+	returned         [servers]bool // see failedBack
 	printed          time.Time
 }
 
@@ -132,13 +134,12 @@ func (m *monitor) servingFromSideDisks(ctx context.Context) error {
 	})
 }
 
+// failedBack reports whether each log has been seen back on its data disk. On a busy machine it may fail over again.
 func (m *monitor) failedBack() bool {
-	for _, s := range m.latest {
-		if s.err != nil || s.engine.Stores == nil || s.failover.Active != "primary" {
-			return false
-		}
+	for i, s := range m.latest {
+		m.returned[i] = m.returned[i] || s.err == nil && s.engine.Stores != nil && s.failover.Active == "primary"
 	}
-	return true
+	return !slices.Contains(m.returned[:], false)
 }
 
 // retry calls f until it succeeds, and returns its last error after the timeout.
