@@ -4,12 +4,14 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -22,7 +24,8 @@ var snapshotRestoreCommand = command.Command{
 	Help: `Replaces the cluster's keys, sessions, locks, catalog, prepared queries, and ACL tokens, policies
 and roles with those in FILE. EVERYTHING WRITTEN SINCE THE FILE WAS SAVED IS LOST, so save the cluster
 first. The effects on tokens and locks are printed before the restore starts. -dry-run prints
-them too, has a server check FILE, and fails if the restore would be refused.
+them too, and fails if a server refuses FILE. If no server can check FILE, for example because
+your token may not restore, -dry-run prints a warning and succeeds.
 
 Tokens that are not in FILE stop working, possibly including yours, and deleted tokens that are in
 FILE work again. -keep-acls prevents both. A restore never reopens ACL bootstrap. A lock that its
@@ -76,7 +79,8 @@ func (o *snapshotRestore) run(ctx context.Context, args []string) error {
 	effects := o.inspect(ctx, c, m).describe()
 	what := api.Restore{Partition: o.Partition, OtherCluster: o.otherCluster, OnlyEmpty: o.onlyEmpty, KeepACLs: o.keepACLs}
 	if o.dryRun {
-		return o.reportDryRun(effects, c.CheckRestore(ctx, plain, plain.Size(), what))
+		err := c.CheckRestore(ctx, plain, plain.Size(), what)
+		return cmp.Or(ctx.Err(), o.reportDryRun(effects, err))
 	}
 	fmt.Fprintln(o.Env.Stderr, strings.Join(effects, "\n"))
 	err = c.RestoreSnapshot(ctx, plain, plain.Size(), what)
@@ -93,10 +97,17 @@ func (o *snapshotRestore) run(ctx context.Context, args []string) error {
 	return nil
 }
 
-// reportDryRun prints the effects, and returns the server's refusal.
+// refusesSnapshot reports whether a server has examined a snapshot and refused it.
+func refusesSnapshot(err error) bool {
+	e, ok := errors.AsType[*api.Error](err)
+	return ok && slices.Contains([]int{http.StatusBadRequest, http.StatusNotFound, http.StatusConflict, http.StatusInsufficientStorage}, e.Status)
+}
+
+// reportDryRun prints the effects, and returns the server's refusal of the snapshot. Any other error is a warning, because a dry run
+// requires no permission, no leader and no particular version of the server.
 func (o *snapshotRestore) reportDryRun(effects []string, refusal error) error {
-	if e, ok := errors.AsType[*api.Error](refusal); ok && e.Status == http.StatusMethodNotAllowed {
-		effects, refusal = append(effects, "Warning: the server runs a version that cannot check a restore, so it may still refuse this one."), nil
+	if refusal != nil && !refusesSnapshot(refusal) {
+		effects, refusal = append(effects, "Warning: no server could check the snapshot, so the restore may still be refused: "+refusal.Error()), nil
 	}
 	if o.json {
 		return errors.Join(refusal, command.PrintJSON(o.Env.Stdout, struct{ Effects []string }{effects}))
