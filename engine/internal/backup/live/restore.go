@@ -4,6 +4,7 @@
 package live
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,7 +63,7 @@ func (bs *Backups) run(ctx context.Context, r io.Reader, restore *restore) error
 			return nil
 		}
 		restore.size.Bytes += kv.EntryBytes(e)
-		if err := admission.CheckRestore(restore.size, restore.usage, bs.opts.Memory); err != nil {
+		if err := admission.CheckRestore(restore.size, restore.usage, restore.memory); err != nil {
 			return err
 		}
 		switch e.Key {
@@ -134,8 +135,9 @@ type restore struct {
 	closed  func(context.Context) error // nil except for RestoreInitial
 	dryRun  bool                        // no load is sent
 
-	size  admission.Restore // of what has been read so far
-	usage api.DataUsage     // when the restore began
+	size   admission.Restore // of what has been read so far
+	usage  api.DataUsage     // when the restore began
+	memory int64             // that the server may use
 }
 
 // begin validates the archive's metadata before anything is sent.
@@ -186,7 +188,7 @@ func (r *restore) begin(ctx context.Context, m *backup.Meta) error {
 	if has := machineMemory(); need > has {
 		return fmt.Errorf("%w: the snapshot has %d MB of keys, but this machine has %d MB of memory", contract.ErrRefused, need>>20, has>>20)
 	}
-	r.loads, r.usage = loads, r.opts.usage()
+	r.loads, r.usage, r.memory = loads, r.opts.usage(), cmp.Or(r.opts.Memory, int64(min(machineMemory(), math.MaxInt64))) //nolint:gosec // it is bounded
 	r.size = admission.Restore{Own: m.ClusterID == r.opts.ClusterID, SourceQuota: m.DataQuota}
 	return nil
 }
