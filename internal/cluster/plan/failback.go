@@ -7,12 +7,17 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 // A log stays on its side disk for up to a minute after the briefest pause of its data disk. No server is stopped in that time,
 // but a plan does not refuse a change because of it: the apply waits.
+
+// FailbackTime is how long a step waits for logs to return to data disks that respond. A disk that stalled repeatedly must be
+// healthy for a minute, and first receives what the side disk has.
+const FailbackTime = 3 * time.Minute
 
 // Failback describes the failbacks that an apply can wait for, or returns the empty string.
 func Failback(nodes []Node) string {

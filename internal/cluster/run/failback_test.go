@@ -42,7 +42,7 @@ func TestRestartsWaitForFailback(t *testing.T) {
 	}{
 		"a brief pause":    {lasts: 2 * time.Second, reports: 1},
 		"repeated pauses":  {lasts: 65 * time.Second, reports: 7},
-		"it never ends":    {lasts: time.Hour, took: failbackTime, reports: 18},
+		"it never ends":    {lasts: time.Hour, took: plan.FailbackTime, reports: 18},
 		"the disk is hung": {lasts: time.Hour, hangs: true, took: 30 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -50,7 +50,7 @@ func TestRestartsWaitForFailback(t *testing.T) {
 				start, reports := time.Now(), 0
 				f := &failedOver{cluster(t), start.Add(tc.lasts), tc.hangs}
 				err := step.Run(t.Context(), restarts(f, f.approved()), step.Options{
-					Recovering: failback(f.Observe), RecoveryTime: failbackTime,
+					Recovering: failback(f.Observe), RecoveryTime: plan.FailbackTime,
 					Tell: func(line string) {
 						if strings.Contains(line, "fail back to its data disk on node b (/data)") {
 							reports++

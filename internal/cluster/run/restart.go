@@ -77,10 +77,6 @@ func gate(all engines, decide func(nodes []plan.Node, name string) string, node 
 	}
 }
 
-// failbackTime is how long a step waits for logs to return to data disks that respond. A disk that stalled repeatedly must be
-// healthy for a minute, and first receives what the side disk has.
-const failbackTime = 3 * time.Minute
-
 // failback reports the logs that are about to return to their data disks.
 func failback(look func(context.Context) ([]plan.Node, error)) step.Gate {
 	return func(ctx context.Context) (string, error) {
@@ -93,7 +89,7 @@ func failback(look func(context.Context) ([]plan.Node, error)) step.Gate {
 // restart, and the others before it, as a machine may be silent.
 func (w *Apply) steps() step.Options {
 	o := step.Options{Tell: func(text string) { w.Step("%s", text) }, Every: w.every()}
-	o.Recovering, o.RecoveryTime = failback(w.Observe), failbackTime
+	o.Recovering, o.RecoveryTime = failback(w.Observe), plan.FailbackTime
 	if w.Want.Location.Remote() {
 		o.Gate = 2 * patienceSSH
 	}

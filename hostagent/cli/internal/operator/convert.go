@@ -7,12 +7,15 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"slices"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 var convertLogCommand = command.Command{
@@ -22,8 +25,9 @@ var convertLogCommand = command.Command{
 backend in the node's spec, verifies the copy, and switches to it, in about a second. Terraform and
 holdfast cluster do this for all nodes, one at a time.
 
-It is refused while another voter is not live or lags far behind. Nodes are queried as by holdfast
-node status.
+It is refused while another voter is not live or lags far behind. If a log is on its side disk and
+its data disk responds again, it waits up to 3 minutes for the failback. Nodes are queried as by
+holdfast node status.
 
   $ sudo holdfast operator convert-log
   $ sudo holdfast operator convert-log -http-addr https://10.0.0.1:8501 -ca-file ca.crt`,
@@ -47,7 +51,7 @@ node status.
 			}
 			from, to := plan.BackendOnDisk(st), st.Spec.RaftLogStore.Backend
 			if from != to && !*force {
-				if err := othersServe(ctx, &t, st.Node); err != nil {
+				if err := othersServe(ctx, env.Stderr, &t, st.Node); err != nil {
 					return err
 				}
 			}
@@ -73,22 +77,54 @@ node status.
 }
 
 // othersServe refuses to stop a node while another voter is not live, or far behind.
-func othersServe(ctx context.Context, t *command.Target, node string) error {
+func othersServe(ctx context.Context, progress io.Writer, t *command.Target, node string) error {
 	cfg, err := t.Config()
 	if err != nil {
 		return err
 	}
-	nodes := lookAround(ctx, t.Addrs(), cfg)
-	refuse := func(why string) error {
-		return &agentapi.Error{What: "nothing was changed", Why: why, Next: "Wait until `holdfast node status` shows all other servers live and 0 behind. With TLS, specify their https addresses and a client certificate. Use -force to skip this check."}
+	why := awaitFailback(ctx, progress, func() (why string, failsBack bool) {
+		nodes := lookAround(ctx, t.Addrs(), cfg)
+		if !slices.ContainsFunc(nodes, func(n nodeStatus) bool { return n.Name == node }) {
+			return "cannot determine whether the other servers are available: no node of the cluster responds at " + fmt.Sprint(t.Addrs()), false
+		}
+		return obstacle(verdictOf(t.Addrs(), nodes).Findings, node)
+	})
+	if why == "" {
+		return nil
 	}
-	if !slices.ContainsFunc(nodes, func(n nodeStatus) bool { return n.Name == node }) {
-		return refuse("cannot determine whether the other servers are available: no node of the cluster responds at " + fmt.Sprint(t.Addrs()))
-	}
-	for _, f := range verdictOf(t.Addrs(), nodes).Findings {
-		if f.BlocksStop(node) {
-			return refuse(f.Problem())
+	return &agentapi.Error{What: "nothing was changed", Why: why, Next: "Wait until `holdfast node status` shows all other servers live and 0 behind. With TLS, specify their https addresses and a client certificate. Use -force to skip this check."}
+}
+
+// obstacle returns why a node must not stop, or the empty string. failsBack is true if the only reasons are logs that are about to
+// return to their data disks.
+func obstacle(findings []health.Finding, node string) (why string, failsBack bool) {
+	for _, f := range findings {
+		switch {
+		case !f.BlocksStop(node):
+		case f.Kind == health.FailedOver && f.Transient:
+			why, failsBack = f.Problem(), true
+		default:
+			return f.Problem(), false
 		}
 	}
-	return nil
+	return why, failsBack
+}
+
+// awaitFailback repeats check while it reports a failback, and returns its last reason.
+func awaitFailback(ctx context.Context, progress io.Writer, check func() (why string, failsBack bool)) string {
+	ctx, cancel := context.WithTimeout(ctx, plan.FailbackTime)
+	defer cancel()
+	why, failsBack := check()
+	if failsBack {
+		fmt.Fprintf(progress, "Waiting up to %v for a failback: %s\n", plan.FailbackTime, why)
+	}
+	for failsBack {
+		select {
+		case <-time.After(time.Second):
+			why, failsBack = check()
+		case <-ctx.Done():
+			return why
+		}
+	}
+	return why
 }
