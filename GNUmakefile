@@ -212,6 +212,7 @@ testsweeps-short: $(BIN)/testreport
 	@$(UNIT) -short $(SWEEPS) | $(REPORT)
 testsweeps: $(BIN)/testreport ## the long form of the cluster tests, and the exhaustive searches of the failover log and of faults on Compute Engine
 	@$(UNIT) $(SWEEPS) | $(REPORT)
+	@$(UNIT) ./test/cluster -run '^TestAllDataDisksStall$$' -stall 1h | $(REPORT)
 	@# Too slow for make race, where the clusters of engine/node run the state machine and the logs under the race detector.
 	@$(RACE) ./test/cluster/... $(GCE)/... ./engine/failover/... ./engine/kv/... ./engine/logstore/... | $(REPORT)
 
