@@ -57,8 +57,8 @@ type Options struct {
 	// stays in the agent's unit, and is rotated.
 	LogFile string
 	Logger  hclog.Logger
-	// LogProblems returns the problems of Logger's output, for the status. It must not block, and may be nil.
-	LogProblems func() []api.Problem
+	// LogProblems reports the problems of Logger's output, for the status. It must not block, and may be nil.
+	LogProblems interface{ Problems() []api.Problem }
 }
 
 // supervisor keeps the engine as it is wanted, and never two. Package supervise has one

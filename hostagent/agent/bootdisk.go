@@ -34,7 +34,7 @@ func (a *Agent) stayResident(ctx context.Context) {
 func (a *Agent) ownProblems() (found []agentapi.Problem) {
 	found = append(found, a.unlocked...)
 	if a.opts.LogProblems != nil {
-		for _, p := range a.opts.LogProblems() {
+		for _, p := range a.opts.LogProblems.Problems() {
 			found = append(found, agentapi.Problem{Kind: p.Kind, What: "agent: " + p.What, Why: p.Why, Next: p.Next + ".", At: time.Now(), Beside: true})
 		}
 	}

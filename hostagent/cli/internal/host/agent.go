@@ -98,6 +98,6 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options, logFile
 		defer cancel()
 		_ = sinks.Close(bounded) // there is no other log to report it in
 	}()
-	opts.Version, opts.Logger, opts.LogProblems = env.Version, sinks.Logger(), sinks.Problems
+	opts.Version, opts.Logger, opts.LogProblems = env.Version, sinks.Logger(), sinks
 	return agent.Run(ctx, opts)
 }
