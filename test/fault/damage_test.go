@@ -96,7 +96,7 @@ func (s *server) damageLocked(rnd *rand.Rand) error {
 		d := damage{path: path}
 		if slices.Contains(inMemory, path) {
 			err = mem.Damage(path, func(content []byte) []byte {
-				h = drawHarm(rnd, content)
+				h = d.draw(rnd, content)
 				return h.apply(content)
 			})
 		} else {
@@ -110,6 +110,14 @@ func (s *server) damageLocked(rnd *rand.Rand) error {
 		s.mu.damaged = append(s.mu.damaged, d)
 	}
 	return nil
+}
+
+// overwriteLocked replaces the content of a file, in memory or of the operating system.
+func (s *server) overwriteLocked(path string, content []byte) error {
+	if mem := s.mu.now.disks.mem; slices.Contains(mem.Files(), path) {
+		return mem.Damage(path, func([]byte) []byte { return slices.Clone(content) })
+	}
+	return writeFile(path, content)
 }
 
 func (s *server) isDamaged() bool {

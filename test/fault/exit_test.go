@@ -26,7 +26,7 @@ func (w *world) judgeExit(s *server, err error) {
 	switch named := s.damageNamedIn(err); {
 	case named != nil:
 		w.count("exits that name a damaged file")
-		s.beforeStart(named.restore)
+		s.beforeStart(func() error { return named.restore(s.overwriteLocked) })
 	case s.stalledSince(since) && s.healthySince(since) && !w.mayHaveQuorum(s, since):
 		w.fail("the engine of %s exited although its side disk works and the others have no healthy quorum: %v", s.name, err)
 	case s.mayExit() && (errors.Is(err, failover.ErrHung) || errors.Is(err, syscall.EIO) || errors.Is(err, syscall.ENOSPC)):

@@ -62,6 +62,14 @@ type damage struct {
 	original []byte // nil unless only an operator can repair the file
 }
 
+// draw draws what happens to the file, and keeps its content if the operator will need it.
+func (d *damage) draw(rnd *rand.Rand, content []byte) harm {
+	if needsOperator(d.path) {
+		d.original = bytes.Clone(content)
+	}
+	return drawHarm(rnd, content)
+}
+
 // damages are those of one server.
 type damages []damage
 
@@ -76,14 +84,16 @@ func (all damages) namedIn(message string) (named damages) {
 }
 
 // restore does the operator's part, and puts back the files that a server cannot repair.
-func (all damages) restore() (err error) {
+func (all damages) restore(write func(path string, content []byte) error) (err error) {
 	for _, d := range all {
 		if d.original != nil {
-			err = errors.Join(err, os.WriteFile(d.path, d.original, 0o600))
+			err = errors.Join(err, write(d.path, d.original))
 		}
 	}
 	return err
 }
+
+func writeFile(path string, content []byte) error { return os.WriteFile(path, content, 0o600) }
 
 // needsOperator reports whether a file has no copy on other servers.
 func needsOperator(path string) bool {
@@ -100,10 +110,7 @@ func harmFile(rnd *rand.Rand, d *damage) (harm, error) {
 	if err != nil {
 		return harm{}, err
 	}
-	if needsOperator(path) {
-		d.original = content
-	}
-	h := drawHarm(rnd, content)
+	h := d.draw(rnd, content)
 	if h.data == nil {
 		return h, os.Truncate(path, int64(h.at))
 	}

@@ -204,7 +204,7 @@ func (e *engine) keep(ctx context.Context) {
 		case named != nil:
 			e.in.note("%s: the engine exited: %v: %s", e.name, err, e.last())
 			e.in.count("exits that name a damaged file")
-			if err := named.restore(); err != nil {
+			if err := named.restore(writeFile); err != nil {
 				e.in.fail("%s: %v", e.name, err)
 			}
 		case sick:
