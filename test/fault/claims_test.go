@@ -141,7 +141,8 @@ func (c *claims) checkHealthy() {
 	}
 }
 
-// judgeHealth returns nil if the cluster is healthy for an operator who reaches every server directly.
+// judgeHealth returns nil if the cluster is healthy for an operator who reaches every server directly. It ignores
+// the warning about the files that a repair has kept, which stays until the operator deletes them.
 func judgeHealth(servers []*claimant) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
@@ -151,6 +152,7 @@ func judgeHealth(servers []*claimant) error {
 		if err != nil {
 			return err
 		}
+		report.Problems = slices.DeleteFunc(report.Problems, func(p api.Problem) bool { return health.KindOf(p.Kind) == health.CorruptionKept })
 		nodes = append(nodes, health.Node{Name: n.name, Engine: health.Running, Report: &report})
 	}
 	if v := health.Judge(nodes, time.Now()); v.Status != health.Healthy {
