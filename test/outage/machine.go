@@ -4,9 +4,11 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -98,4 +100,14 @@ func (n *machine) resident(pid int) int64 {
 	var size, pages int64
 	_, _ = fmt.Sscan(string(text), &size, &pages)
 	return pages * int64(os.Getpagesize())
+}
+
+// printThreads prints the kernel stack of each thread of a process of the machine, except for the idle ones.
+func (n *machine) printThreads(w io.Writer, pid int) {
+	stacks, _ := filepath.Glob(fmt.Sprintf("/proc/%d/root/proc/%d/task/*/stack", n.process.Process.Pid, pid)) // the pattern is valid
+	for _, path := range stacks {
+		if stack, err := os.ReadFile(path); err == nil && !bytes.Contains(stack, []byte("futex")) {
+			fmt.Fprintf(w, "==> %s: thread %s of the engine\n%s", n.name, filepath.Base(filepath.Dir(path)), stack)
+		}
+	}
 }

@@ -121,6 +121,11 @@ func run(ctx context.Context, o options, progress io.Writer) (r *result, err err
 	if r.notServing = retry(ctx, servingTimeout, observeInterval, func() error { return m.servingFromSideDisks(ctx) }); ctx.Err() != nil {
 		return r, ctx.Err()
 	}
+	if r.notServing != nil {
+		for _, n := range c.machines {
+			n.printThreads(progress, m.baseline[n.index].engine.PID)
+		}
+	}
 
 	ended := time.Now()
 	if r.powerCut {
