@@ -348,7 +348,9 @@ func (l *Log) onApplied(batch []*op, start time.Time) {
 	l.mu.led.onApplied(newest)
 	l.mu.view.applied(newest)
 	l.endLocked(now)
-	l.mu.hedge.observe(now, now.Sub(start), size, l.mu.threshold)
+	if !l.mu.mode.failedOver || size < largeWrite { // the batches of a backlog would raise H for the failback
+		l.mu.hedge.observe(now, now.Sub(start), size, l.mu.threshold)
+	}
 	l.answeredLocked(now, now.Sub(start))
 	l.failbackLocked(now, start, size)
 	l.ackLocked()

@@ -309,6 +309,9 @@ func (l *Log) enqueueLocked(o *op, waited bool) error {
 func (l *Log) dispatchLocked(now time.Time) {
 	// What arrives while the head is late does not wait for a hedge of its own.
 	l.hedgeLocked(l.mu.queue[0], now)
+	if l.mu.led.closing {
+		l.hedgeLocked(l.mu.queue[len(l.mu.queue)-1], now) // the head may be acknowledged already
+	}
 	l.issueLocked()
 	l.poke()
 }

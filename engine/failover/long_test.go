@@ -305,3 +305,51 @@ func TestSpilledEntryIsReleased(t *testing.T) {
 		m.wantFilled(211)
 	}, outlasts)
 }
+
+// dataSyncTakes makes the syncs of the data disk slower.
+func (m *machine) dataSyncTakes(d time.Duration) {
+	m.slow(func(op vfstest.Op) time.Duration {
+		if usual := normalSpeed(op); usual != dataSync {
+			return usual
+		}
+		return d
+	})
+}
+
+// A brief stall of the side disk starts to close the epoch. Later writes do not wait for the primary to catch up.
+func TestSideStallsWhilePrimaryCatchesUp(t *testing.T) {
+	inBubble(t, func(t *testing.T, m *machine) {
+		m.stall.Hang(onData, vfstest.Before)
+		for i := range uint64(100) { // the primary needs separate calls for these
+			m.fillUp(1, 50*time.Millisecond)
+			if err := m.log.SetUint64([]byte("k"), i); err != nil {
+				t.Fatal(err)
+			}
+		}
+		m.dataSyncTakes(15 * time.Millisecond)
+		m.stall.Release()
+		time.Sleep(500 * time.Millisecond)
+		time.AfterFunc(200*time.Millisecond, m.stall.Hang(onSide, vfstest.Before).Release)
+		m.append(101, 1, kilobyte(101))
+		if worst := m.load(10*time.Millisecond, time.Second); worst > DefaultThreshold || m.log.Status().Pending < 10 {
+			t.Errorf("an append took %v: %+v", worst, m.log.Status())
+		}
+		m.until("failback", healthy)
+	}, outlasts)
+}
+
+// The large batches of a backlog do not raise H, which bounds the wait during the failback that follows.
+func TestBacklogDoesNotRaiseHedge(t *testing.T) {
+	inBubble(t, func(t *testing.T, m *machine) {
+		m.stall.Hang(onData, vfstest.Before)
+		m.fillUp(500, 5*time.Millisecond)
+		m.dataSyncTakes(30 * time.Millisecond)
+		m.stall.Release()
+		m.until("the primary to catch up", drained)
+		m.slow(normalSpeed)
+		time.Sleep(time.Second)
+		if h := m.log.Status().Hedge; h != minHedge {
+			t.Errorf("H is %v", h)
+		}
+	}, outlasts)
+}

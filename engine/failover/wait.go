@@ -86,6 +86,9 @@ func (l *Log) lateLocked(o *op, now time.Time) bool {
 	switch {
 	case l.mu.hedge.atOnce():
 		return true
+	case l.mu.led.open && l.mu.led.closing && l.backloggedLocked(o):
+		// The side disk is back before the primary has caught up, so the fence is many calls away.
+		return true
 	case waited < o.hedge:
 		return false
 	case l.mu.call.chore && busy > 0:
@@ -101,6 +104,11 @@ func (l *Log) lateLocked(o *op, now time.Time) bool {
 		return now.Sub(l.mu.fenced) >= o.hedge || waited >= 4*o.hedge
 	}
 	return true
+}
+
+// backloggedLocked reports whether the primary lacks an operation that was already overdue when o was submitted.
+func (l *Log) backloggedLocked(o *op) bool {
+	return len(l.mu.queue) > 0 && o.since.Sub(l.mu.queue[0].since) > l.thresholdLocked()
 }
 
 // takeBack undoes an append that no disk took, by an operation of its own: the
