@@ -47,11 +47,16 @@ func (c *Cluster) writeFor(name string, long time.Duration) {
 func TestAllDataDisksStall(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{Side: true, Configure: func(cfg *node.Config) { cfg.Timing.CommitTimeout = 100 * time.Millisecond }})
+		// Heartbeats and writes are rare, because their number determines how long the test takes.
+		c := New(t, Options{Side: true, Configure: func(cfg *node.Config) {
+			cfg.Timing = node.Timing{HeartbeatTimeout: time.Second, ElectionTimeout: time.Second, LeaderLeaseTimeout: time.Second, CommitTimeout: time.Second}
+		}})
 		leader, lagging := c.Leader("default"), c.Follower("default")
-		// The backlog is three times the memory budget in the short form, and exceeds the journal's minimum in the long one.
-		const interval, keys = 50 * time.Millisecond, 100
-		padding := strings.Repeat("x", int(max(48<<20/int64(*stallTime/interval), 5<<10)))
+		const keys = 20
+		interval := max(100*time.Millisecond, *stallTime/3600)
+		// The backlog is twice the memory budget in the short form, and exceeds the journal's minimum in the long one.
+		backlog := max(32<<20, int64(stallTime.Hours()*(failover.DefaultJournalBudget+32<<20)))
+		padding := strings.Repeat("x", int(backlog/int64(*stallTime/interval)))
 		written := 0
 		write := func(long time.Duration) {
 			t.Helper()
@@ -77,7 +82,7 @@ func TestAllDataDisksStall(t *testing.T) {
 		write(*stallTime - lag)
 		for _, name := range c.Names() {
 			f := c.failoverOf(name)
-			if err := c.exited(name); err != nil || !f.Outlasting || f.PendingBytes < 40<<20 || f.Sides[0].TimeLeftNS <= 0 {
+			if err := c.exited(name); err != nil || !f.Outlasting || f.PendingBytes < backlog || f.Sides[0].TimeLeftNS <= 0 {
 				t.Fatalf("node %s at the end of the stall: %v, %+v", name, err, f)
 			}
 		}
