@@ -316,7 +316,6 @@ groups:
             keep serving. Run holdfast status to see the server, the tables and the remedy.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastreplicasdiffer
 
-      # Corruption does not heal: these fire until the engine is restarted.
       - alert: HoldfastFileCorrupt
         expr: storage_corrupt_files{job="holdfast"} > 0
         for: 5m
@@ -328,8 +327,11 @@ groups:
             or stop the other servers.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastfilecorrupt
 
+      # The second term covers damage that a start finds, before the first scrape of that process.
       - alert: HoldfastCorruptionFound
-        expr: increase(storage_corruptions{job="holdfast"}[1h]) > 0
+        expr: >-
+          increase(storage_corruptions{job="holdfast"}[1h]) > 0
+          or (storage_corruptions{job="holdfast"} > 0 unless storage_corruptions{job="holdfast"} offset 1h)
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: a file of partition {{ $labels.partition }} was found corrupt"
@@ -338,6 +340,7 @@ groups:
             file. Check the kernel's messages, and replace the disk if this happens again.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastcorruptionfound
 
+      # These two fire until the engine is restarted.
       - alert: HoldfastLogCorrupt
         expr: raft_logstore_verifier_read_checksum_failures{job="holdfast"} > 0
         labels: {severity: critical}

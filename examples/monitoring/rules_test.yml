@@ -369,10 +369,13 @@ tests:
       - {series: 'storage_corrupt_files{job="holdfast",cluster="c",node="a",partition="default"}', values: '0 1 0x80'}
       - {series: 'storage_corruptions{job="holdfast",cluster="c",node="a",partition="default"}', values: '0 1x80'}
       - {series: 'storage_corrupt_files{job="holdfast",cluster="c",node="b",partition="default"}', values: '1x80'}
+      - {series: 'storage_corruptions{job="holdfast",cluster="c",node="c",partition="default"}', values: '_ 1x80'} # found at a start
     promql_expr_test:
       - expr: *firing
         eval_time: 3m
-        exp_samples: [{labels: '{alertname="HoldfastCorruptionFound",severity="warning",node="a"}', value: 1}]
+        exp_samples:
+          - {labels: '{alertname="HoldfastCorruptionFound",severity="warning",node="a"}', value: 1}
+          - {labels: '{alertname="HoldfastCorruptionFound",severity="warning",node="c"}', value: 1}
       - expr: *firing
         eval_time: 70m
         exp_samples: [{labels: '{alertname="HoldfastFileCorrupt",severity="critical",node="b"}', value: 1}]
