@@ -157,6 +157,9 @@ func (m *Manager) respond(conn net.Conn, from string) error {
 	if h.Node != from {
 		return fmt.Errorf("%w: it identifies itself as %q", peernet.ErrImpostor, h.Node)
 	}
+	if h.Rejoin != nil && peernet.NodeOf(h.ID) != from {
+		return fmt.Errorf("%w: it requests the demotion of server %q", peernet.ErrImpostor, h.ID)
+	}
 	if m.opts.Endpoint.Address(h.ID) != h.Address {
 		m.r.Spawn(func() { // verify the new address
 			ctx, cancel := context.WithTimeout(m.ctx, peernet.HandshakeTimeout)

@@ -4,6 +4,7 @@
 package membership
 
 import (
+	"errors"
 	"net"
 	"testing"
 
@@ -35,5 +36,16 @@ func TestSettlesWithTheFirstProgram(t *testing.T) {
 		if _, got := m.aclPolicyOf(t.Context(), peernet.Peer{ID: "a", Addr: leader.Addr().String()}); got != want {
 			t.Errorf("with a leader of the cluster %q: %v", cluster, got)
 		}
+	}
+}
+
+func TestRejoinOnlyForOwnNode(t *testing.T) {
+	caller, conn := net.Pipe()
+	defer func() { _ = conn.Close() }()
+	go func() {
+		_ = peernet.WriteMessage(caller, &hello{Node: "b", ID: "c.00000001", Rejoin: &rejoinRequest{}})
+	}()
+	if err := new(Manager).respond(conn, "b"); !errors.Is(err, peernet.ErrImpostor) {
+		t.Errorf("a request of node b for a server of node c returned %v", err)
 	}
 }

@@ -175,7 +175,7 @@ func (a *autopilot) decideRejoin(leads *replica.View, h *hello, w *helloResponse
 	}
 }
 
-func (a *autopilot) grantRejoin(leads *replica.View, id string) error {
+func (a *autopilot) grantRejoin(leads *replica.View, id string) (err error) {
 	m := a.m
 	ctx, cancel := context.WithTimeout(m.ctx, changeTimeout)
 	defer cancel()
@@ -190,13 +190,16 @@ func (a *autopilot) grantRejoin(leads *replica.View, id string) error {
 	case id == m.r.ID():
 		return fmt.Errorf("server %s is the leader: two machines have this name", id)
 	}
-	a.granted = grant{id, time.Now()}
-	delete(a.healthySince, id) // a server that still runs must not regain its vote before it stops
 	if change.Kind != quorum.None {
-		return a.apply(change, nil)
+		err = a.apply(change, nil)
+	} else { // an earlier demotion may not be committed yet
+		err = m.r.WaitFor(ctx, func() raft.Future { return m.r.Raft().Load().Barrier(changeTimeout) })
 	}
-	// An earlier demotion may not be committed yet.
-	return m.r.WaitFor(ctx, func() raft.Future { return m.r.Raft().Load().Barrier(changeTimeout) })
+	if err == nil { // a server that still votes must not count as responding because of its request
+		a.granted = grant{id, time.Now()}
+		delete(a.healthySince, id) // a server that still runs must not regain its vote before it stops
+	}
+	return err
 }
 
 // rejoinReports are the requests of other servers that are still waiting. Such a server may serve no status of its own.
