@@ -70,6 +70,26 @@ func TestRegistry(t *testing.T) {
 	})
 }
 
+// TestCorruptReplacements models a disk on which each repair replaces a corrupt segment with another.
+func TestCorruptReplacements(t *testing.T) {
+	r := NewRegistry(func(*vfs.CorruptError) {})
+	segment := func(n int) []*vfs.CorruptError {
+		return []*vfs.CorruptError{finding(fmt.Sprintf("wal/%d.wal", n), 0).Err}
+	}
+	r.Scrubbed(segment(0), time.Now(), true)
+	for round := range MaxRounds {
+		before := r.All()
+		if p := Next(before, dir, true); p.Action != FromMemory {
+			t.Fatalf("round %d has the plan %+v", round, p)
+		}
+		r.Scrubbed(segment(round+1), time.Now(), true)
+		r.CountRound(before, Log, dir)
+	}
+	if p := Next(r.All(), dir, true); p.Action != Rejoin {
+		t.Errorf("after %d rounds, the plan is %+v", MaxRounds, p)
+	}
+}
+
 func TestKeep(t *testing.T) {
 	store := t.TempDir()
 	e := EvidenceOf(store, "default", time.Now())

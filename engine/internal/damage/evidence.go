@@ -24,6 +24,21 @@ const reserve = 64 << 20
 // ErrNoSpace means that the disk cannot hold both the corrupt files and their replacement.
 var ErrNoSpace = errors.New("the disk has too little free space to keep the corrupt data")
 
+// MaxEvidence is the number of directories of evidence at which repairs stop. Without a limit, a disk that corrupts
+// whatever is written to it would fill up with evidence.
+const MaxEvidence = 16
+
+// ErrRecurring means that a store has MaxEvidence directories of evidence.
+var ErrRecurring = errors.New("the disk keeps corrupting files")
+
+// CheckRecurring returns ErrRecurring if a store must not keep more evidence.
+func CheckRecurring(store string) error {
+	if n := len(ListEvidence(store)); n >= MaxEvidence {
+		return fmt.Errorf("%w: %s has the files of %d earlier repairs", ErrRecurring, filepath.Join(store, EvidenceDir), n)
+	}
+	return nil
+}
+
 // Space is the size of a disk in bytes. The zero value means that it is unknown.
 type Space struct{ Total, Free int64 }
 

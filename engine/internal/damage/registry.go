@@ -18,7 +18,7 @@ type Finding struct {
 	FoundAt time.Time
 	// ReadAt is when raft last failed to read the file. It is zero if only the scrubber has found it.
 	ReadAt time.Time
-	// Rounds counts the repairs from memory that were completed since it was found.
+	// Rounds counts the repairs from memory that have left a corrupt file of its kind.
 	Rounds int
 	// Kept means that the evidence is safe from a repair.
 	Kept bool
@@ -55,10 +55,11 @@ func (r *Registry) Report(err error) {
 
 func (r *Registry) add(files []*vfs.CorruptError, readAt time.Time) bool {
 	var added []*vfs.CorruptError
+	now := time.Now() // one time, and so one directory of evidence
 	r.mu.Lock()
 	for _, file := range files {
 		if i := r.indexLocked(file.Path); i < 0 {
-			r.mu.all, added = append(r.mu.all, Finding{Err: file, FoundAt: time.Now(), ReadAt: readAt}), append(added, file)
+			r.mu.all, added = append(r.mu.all, Finding{Err: file, FoundAt: now, ReadAt: readAt}), append(added, file)
 		} else if !readAt.IsZero() {
 			r.mu.all[i].ReadAt = readAt
 		}
@@ -99,6 +100,24 @@ func (r *Registry) Update(path string, change func(*Finding)) {
 	defer r.mu.Unlock()
 	if i := r.indexLocked(path); i >= 0 {
 		change(&r.mu.all[i])
+	}
+}
+
+// CountRound records a repair from memory of one kind of file of the partition in dir. before are the findings that it
+// started with. A corrupt replacement continues their count, so that repairs on a failing disk end.
+func (r *Registry) CountRound(before []Finding, kind Kind, dir string) {
+	rounds := 0
+	for _, f := range before {
+		if KindOf(f.Err.Path, dir) == kind {
+			rounds = max(rounds, f.Rounds)
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i := range r.mu.all {
+		if f := &r.mu.all[i]; KindOf(f.Err.Path, dir) == kind {
+			f.Rounds = rounds + 1
+		}
 	}
 }
 

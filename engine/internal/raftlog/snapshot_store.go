@@ -30,6 +30,8 @@ const (
 
 	snapshotsKept    = 2
 	incompleteSuffix = ".tmp" // raft's
+	// corruptKept limits the corrupt snapshots that wait for Retire, because a failing disk may corrupt every new one.
+	corruptKept = 4
 	// corruptPause delays the error for a corrupt file that a follower needs, because raft retries without a backoff.
 	corruptPause = time.Second
 )
@@ -37,7 +39,7 @@ const (
 // Snapshots is a raft.SnapshotStore that verifies everything that it reads. Raft's file store writes the snapshots, but
 // does not list or delete them: it trusts their metadata, and silently skips a snapshot that it cannot read.
 //
-// A corrupt snapshot is never deleted. It stays until Retire moves it.
+// A corrupt snapshot stays until Retire moves it, or until corruptKept newer ones are corrupt too.
 type Snapshots struct {
 	dir       string
 	writer    *raft.FileSnapshotStore
@@ -146,17 +148,18 @@ func (s *Snapshots) markCorrupt(id string, err error) bool {
 }
 
 // deleteOld deletes the snapshots that are older than snapshotsKept intact ones. Of the corrupt ones, it deletes only
-// those that an earlier version had started to delete. The next call repeats a deletion that failed.
+// those beyond corruptKept, and those that an earlier version had started to delete. The next call repeats a deletion that
+// failed.
 func (s *Snapshots) deleteOld() {
-	intact := 0
+	var intact, corrupt int
 	for _, one := range s.list() {
-		if intact < snapshotsKept {
-			if one.corrupt == nil {
-				intact++
-			}
+		halfDeleted := intact >= snapshotsKept && one.meta == nil && errors.Is(one.corrupt, fs.ErrNotExist)
+		switch {
+		case one.corrupt == nil && intact < snapshotsKept:
+			intact++
 			continue
-		}
-		if one.corrupt != nil && (one.meta != nil || !errors.Is(one.corrupt, fs.ErrNotExist)) {
+		case one.corrupt != nil && corrupt < corruptKept && !halfDeleted:
+			corrupt++
 			continue
 		}
 		s.forget(one.id)

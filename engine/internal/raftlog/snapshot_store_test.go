@@ -189,6 +189,22 @@ func TestCorruptSnapshotIsNeitherSentNorDeleted(t *testing.T) {
 	})
 }
 
+func TestCorruptSnapshotsAreLimited(t *testing.T) {
+	dir := t.TempDir()
+	s := openSnapshots(dir, new([]error))
+	intact := writeSnapshot(t, s, dir, 1)
+	for index := range uint64(corruptKept + 3) {
+		flipLastBit(t, filepath.Join(writeSnapshot(t, s, dir, 10+index), stateFile))
+		if err := s.Scrub(unpaced); !errors.Is(err, vfs.ErrCorrupt) {
+			t.Fatalf("Scrub returned %v", err)
+		}
+	}
+	must(os.Stat(intact))
+	if left := must(os.ReadDir(filepath.Dir(intact))); len(left) != corruptKept+snapshotsKept {
+		t.Errorf("the directory has %v", left)
+	}
+}
+
 // corruptLog is a log whose every entry is corrupt.
 type corruptLog struct{ raft.LogStore }
 

@@ -14,6 +14,6 @@
 // A server that cannot start has lost votes or acknowledged entries, so it must not act under its ID again. SetAside
 // renames its data once the leader has confirmed that a healthy majority has everything (package membership).
 //
-// No corrupt file is deleted. The decision to rejoin is recorded before anything is renamed, and the record moves with the
-// last rename, so a start after a crash repeats the remaining steps.
+// Corrupt files are kept, and repairs stop when a store has too many of them. The decision to rejoin is recorded before
+// anything is renamed, and the record moves with the last rename, so a start after a crash repeats the remaining steps.
 package repair

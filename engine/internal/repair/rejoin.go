@@ -43,8 +43,10 @@ func (o Offline) SetAside(ctx context.Context, cause *vfs.CorruptError) error {
 	server := membership.Rejoiner{Node: l.Identity.Node, ID: cmp.Or(l.Identity.ServerID, l.Identity.Node), Servers: o.Servers, Endpoint: o.Endpoint}
 	if record, err := lineage.Load(l.Dir); err == nil {
 		server.Lineage = &record
+	} else if !errors.Is(err, vfs.ErrCorrupt) { // without it, the leader of another lineage could give the permission
+		return err
 	}
-	err := fitsCopy(l.Dir, l.StorePath, l.QuerySize)
+	err := cmp.Or(damage.CheckRecurring(l.StorePath), fitsCopy(l.Dir, l.StorePath, l.QuerySize))
 	if err == nil {
 		err = server.Ask(ctx, cause)
 	}
@@ -63,6 +65,7 @@ func (o Offline) SetAside(ctx context.Context, cause *vfs.CorruptError) error {
 		err = l.SetAside(to, ".corrupt-"+damage.Stamp(now))
 	}
 	if err != nil {
+		_ = os.Remove(filepath.Dir(to)) // only if it is empty: each attempt would leave one
 		return fmt.Errorf("setting the data aside: %w. Check the disk; the next start continues the repair", err)
 	}
 	newStats(l.Partition).repairs.Add(1)
@@ -96,6 +99,8 @@ func nextStep(refusal error, store string) string {
 		return "Set it to true, or stop the engine and run " + reset
 	case errors.Is(refusal, membership.ErrNoOtherServer):
 		return "Its files are unchanged. Check the disk, and restore a snapshot into a new cluster"
+	case errors.Is(refusal, damage.ErrRecurring):
+		return "Replace the disk. To resume repairs on this one, delete that directory"
 	case errors.Is(refusal, damage.ErrNoSpace):
 		return "Nothing was changed"
 	}

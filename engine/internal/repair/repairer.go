@@ -116,6 +116,10 @@ func (p *Repairer) diskHealthy() bool {
 // step takes the next step of the repair, and reports whether it made progress.
 func (p *Repairer) step(ctx context.Context) bool {
 	log, findings := p.r.Log(), p.opts.Findings.All()
+	if err := damage.CheckRecurring(log.StorePath); err != nil {
+		p.setState(api.RepairWaiting, err, nextStep(err, log.StorePath))
+		return false
+	}
 	plan := damage.Next(findings, log.Dir, autoRepair(p.opts.Settings().Set))
 	err := p.keepEvidence(findings)
 	switch plan.Action {
@@ -184,10 +188,8 @@ func (p *Repairer) fromMemory(ctx context.Context, kinds []damage.Kind, findings
 	if failed := p.scrub(ctx, verifyRate); failed != nil {
 		return errors.Join(err, failed)
 	}
-	for _, f := range findings {
-		if slices.Contains(replaced, damage.KindOf(f.Err.Path, p.r.Log().Dir)) {
-			p.opts.Findings.Update(f.Err.Path, func(f *damage.Finding) { f.Rounds++ })
-		}
+	for _, kind := range replaced {
+		p.opts.Findings.CountRound(findings, kind, p.r.Log().Dir)
 	}
 	return err
 }
