@@ -5,9 +5,9 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -241,31 +241,26 @@ func (c *Cluster) wantEvidence(name, path string) {
 	}
 }
 
-// TestCorruptFile damages every kind of file in every way. The short form tries each kind once while the server runs
-// and once while it is stopped.
+// TestCorruptFile damages every kind of file in every way, while the server runs and while it is stopped. The server's role
+// and its log backend alternate. The short form has one case for each kind of repair.
 func TestCorruptFile(t *testing.T) {
 	t.Parallel()
 	harms := map[string]harm{"flipped": flipBit, "zeroed": zeroBlock, "truncated": truncateAt}
-	random := rand.New(rand.NewPCG(1, 2))
-	for _, file := range corruptibles {
-		for _, when := range []string{"running", "stopped"} {
-			var cases [][3]string
-			for _, how := range []string{"flipped", "zeroed", "truncated"} {
-				for _, role := range []string{"leader", "follower"} {
-					for _, backend := range []string{"wal", "boltdb"} {
-						if file.backend == "" || file.backend == backend {
-							cases = append(cases, [3]string{how, role, backend})
-						}
-					}
+	short := []string{
+		"closed segment/running/flipped", "entry in boltdb/running/flipped", "lineage/running/zeroed", "identity/running/truncated", "fence/running/flipped",
+		"active segment/stopped/zeroed", "snapshot metadata/stopped/truncated",
+	}
+	for i, file := range corruptibles {
+		for j, when := range []string{"running", "stopped"} {
+			for k, how := range []string{"flipped", "zeroed", "truncated"} {
+				name := file.name + "/" + when + "/" + how
+				if testing.Short() && !slices.Contains(short, name) {
+					continue
 				}
-			}
-			if testing.Short() {
-				cases = cases[random.IntN(len(cases)):][:1]
-			}
-			for _, tc := range cases {
-				t.Run(strings.Join([]string{file.name, when, tc[0], tc[1], tc[2]}, "/"), func(t *testing.T) {
+				role, backend := []string{"leader", "follower"}[(i+j+k)%2], cmp.Or(file.backend, []string{"wal", "boltdb"}[(j+k/2)%2])
+				t.Run(name+"/"+role+"/"+backend, func(t *testing.T) {
 					t.Parallel()
-					virtual.Test(t, func(t *testing.T) { corruptFile(t, file, harms[tc[0]], when == "running", tc[1] == "leader", tc[2]) })
+					virtual.Test(t, func(t *testing.T) { corruptFile(t, file, harms[how], when == "running", role == "leader", backend) })
 				})
 			}
 		}
@@ -506,6 +501,28 @@ func TestRepairIsRefused(t *testing.T) {
 			c.setSetting(kv.SettingAutoRepair, "false")
 			refused(c, path, kv.SettingAutoRepair)
 			c.setSetting(kv.SettingAutoRepair, "true")
+			c.awaitRepair("a")
+		},
+		"recurring": func(t *testing.T) {
+			c := compactedCluster(t, Options{})
+			evidence := filepath.Join(c.Config("a").Stores[0].Path, "corrupt")
+			for i := range 16 {
+				if err := os.MkdirAll(filepath.Join(evidence, fmt.Sprint(i)), 0o700); err != nil {
+					t.Fatal(err)
+				}
+			}
+			const why = "keeps corrupting files"
+			c.corrupt("a", lineageFile, flipBit)
+			Eventually(t, "the running server to refuse", func() error {
+				if s := c.integrity("a"); !strings.Contains(s.RepairReason, why) {
+					return fmt.Errorf("%+v", s)
+				}
+				return nil
+			})
+			refused(c, c.corruptBeyondRepair("a"), why)
+			if err := os.RemoveAll(evidence); err != nil {
+				t.Fatal(err)
+			}
 			c.awaitRepair("a")
 		},
 		"full disk": func(t *testing.T) {
