@@ -37,8 +37,8 @@ func TestAccDamagedStoreRepairsItself(t *testing.T) {
 	tf.must(0, "destroy", "-auto-approve")
 }
 
-// TestAccDamagedStore disables automatic repairs and damages the log of one server, whose engine does not start any more. A plan says which store that is; named in
-// the configuration, the next apply replaces it. The same word does nothing more, and that of a store which can be used is refused.
+// TestAccDamagedStore disables automatic repairs and damages the log of one server, whose engine no longer starts. A plan
+// names its store, and an apply with that ID replaces it once. The ID of a usable store is refused.
 func TestAccDamagedStore(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0) // as newChanging

@@ -383,14 +383,14 @@ func (c *Cluster) wantPending(name, path string) {
 		c.tb.Error(err)
 	}
 	for _, other := range c.names {
-		if n := c.nodes[other].node; n != nil && !namesFile(n, path) {
+		if n := c.nodes[other].node; n != nil && !namesFile(n, "other", path) {
 			c.tb.Errorf("node %s reports %v", other, n.Stores().Problems)
 		}
 	}
 }
 
-func namesFile(n *node.Node, path string) bool {
-	return slices.ContainsFunc(n.Stores().Problems, func(p api.Problem) bool { return p.Kind == "file_corrupt" && strings.Contains(p.String(), path) })
+func namesFile(n *node.Node, kind, path string) bool {
+	return slices.ContainsFunc(n.Stores().Problems, func(p api.Problem) bool { return p.Kind == kind && strings.Contains(p.String(), path) })
 }
 
 // TestCorruptSnapshotOnLeader damages the snapshot that a lagging follower needs. Without repairs, another server must lead.
@@ -413,7 +413,7 @@ func TestCorruptSnapshotOnLeader(t *testing.T) {
 					t.Errorf("%s leads, and %s has the corrupt file", leader, bad)
 				}
 				if autoRepair == "false" {
-					if s := c.integrity(bad); s.Repair != api.RepairDisabled || !namesFile(c.Node(bad), path) {
+					if s := c.integrity(bad); s.Repair != api.RepairDisabled || !namesFile(c.Node(bad), "file_corrupt", path) {
 						t.Errorf("the status is %+v", s)
 					}
 					c.setSetting(kv.SettingAutoRepair, "true")

@@ -118,11 +118,11 @@ func (p *Repairer) Problems() (found []api.Problem) {
 		next = "It is not repaired yet: " + s.RepairReason + ". " + next
 	}
 	for _, d := range s.Damage {
-		found = append(found, api.Problem{What: d.Path + " is corrupt", Why: d.Error, Next: next})
+		found = append(found, api.Problem{Kind: string(health.FileCorrupt), What: d.Path + " is corrupt", Why: d.Error, Next: next})
 	}
-	found = append(found, p.opts.Members.CorruptServers()...)
-	for i := range found {
-		found[i].Kind = string(health.FileCorrupt)
+	for _, other := range p.opts.Members.CorruptServers() {
+		other.Kind = string(health.Other) // FileCorrupt would mean that this server cannot be relied on
+		found = append(found, other)
 	}
 	if len(s.Evidence) > 0 && len(s.Damage) == 0 {
 		found = append(found, api.Problem{
