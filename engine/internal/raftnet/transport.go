@@ -209,7 +209,9 @@ const timeoutNowWait = 100 * time.Millisecond
 func (t *Transport) timeoutNow(rpc raft.RPC) {
 	ctx, cancel := context.WithTimeout(t.ctx, timeoutNowWait)
 	defer cancel()
-	if t.stalled() || t.deliverExclusively(ctx, rpc) != nil {
+	if err := t.mayCampaign(); err != nil { // its new term would depose the leader, and elect no other
+		rpc.Respond(&raft.TimeoutNowResponse{}, err)
+	} else if t.deliverExclusively(ctx, rpc) != nil {
 		rpc.Respond(&raft.TimeoutNowResponse{}, errStalledNode)
 	}
 }
@@ -235,13 +237,15 @@ func (t *Transport) Observe(rpc raft.RPC) {
 	if !ok {
 		return
 	}
+	term, _ := t.following()
 	t.mu.Lock()
 	changed := req.Term > t.mu.leader.Term
 	if changed {
 		t.mu.appended = time.Time{}
 		t.mu.leader = Claim{Term: req.Term, ID: string(req.ID), Addr: string(t.DecodePeer(req.Addr))}
 	}
-	if req.Term == t.mu.leader.Term {
+	// Raft refuses a request of an older term, so that extends no lease and must not keep this server from voting.
+	if req.Term == t.mu.leader.Term && req.Term >= term {
 		t.mu.contact.record(req)
 	}
 	if req.Term == t.mu.leader.Term && req.LeaderCommitIndex > 0 {
