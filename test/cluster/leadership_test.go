@@ -172,6 +172,21 @@ func TestLeaderBlockedInItsOwnWrite(t *testing.T) {
 			c.SlowDisks(0)
 		})
 	})
+	t.Run("the other disks are not clearly faster", func(t *testing.T) {
+		t.Parallel()
+		virtual.Test(t, func(t *testing.T) {
+			c := newLAN(t, Options{Side: true})
+			leader := c.Leader("default")
+			c.SlowDisks(400 * time.Millisecond) // so the test writes complete long before the leader's write
+			c.Data(leader).Slow(1200 * time.Millisecond)
+			c.Side(leader).Slow(1200 * time.Millisecond)
+			c.keepsLeader(func() {
+				c.set(kv.SettingACL, "false")
+				c.SlowDisks(0)
+				time.Sleep(3 * time.Second)
+			})
+		})
+	})
 	t.Run("only its disks hang", func(t *testing.T) {
 		t.Parallel()
 		virtual.Test(t, func(t *testing.T) {
@@ -347,8 +362,8 @@ func TestLeaderThatCommitsNothingStepsDown(t *testing.T) {
 		t.Logf("writes resume after %v", w.awaitWrite(6500*time.Millisecond, "b", "c"))
 		time.Sleep(time.Minute)
 		w.Put("b", "k", "v")
-		if terms := w.term() - before; terms != 1 || State(w.Node("a"), "default") == "Leader" {
-			t.Errorf("after %d terms, a is the %s", terms, State(w.Node("a"), "default"))
+		if terms := w.term() - before; terms != 1 || State(w.Node("b"), "default") != "Leader" { // the first choice
+			t.Errorf("after %d terms, a is the %s and b the %s", terms, State(w.Node("a"), "default"), State(w.Node("b"), "default"))
 		}
 	})
 }

@@ -203,6 +203,16 @@ func (r *Replica) forceElection(to raft.Server) {
 	}
 }
 
+// forceElectionBetweenHeartbeats calls forceElection once a heartbeat has returned, so that the request finds its connection
+// idle. A path that drops large packets may not let the handshake of another one pass.
+func (r *Replica) forceElectionBetweenHeartbeats(to raft.Server) {
+	term, before := r.raft.CurrentTerm(), r.trans.Ack(to.ID).Sent
+	poll(r.ctx, func() bool { return r.trans.Ack(to.ID).Sent.After(before) })
+	if r.leads() && r.raft.CurrentTerm() == term {
+		r.forceElection(to)
+	}
+}
+
 // TransferTo transfers leadership through raft, and logs the reason and any failure.
 func (r *Replica) TransferTo(to raft.Server, why string) {
 	r.log.Warn("transferring leadership to another server", "to", to.ID, "because", why)

@@ -237,7 +237,8 @@ func (w *watchdog) giveWay(now time.Time, to raft.Server, v placement.Verdict) {
 			"to", to.ID, "because", v.Why)
 		r.steppedDownAt.Store(new(now))
 		r.trans.Abstain(r.uncommittedLimit())
-		r.Spawn(func() { r.forceElection(to) })
+		w.triedUntil = w.triedUntil.Add(r.opts.Timing.HeartbeatTimeout / 5) // the longest pause between heartbeats
+		r.Spawn(func() { r.forceElectionBetweenHeartbeats(to) })
 	default:
 		r.Spawn(func() { r.TransferTo(to, v.Why) })
 	}
