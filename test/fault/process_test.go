@@ -359,7 +359,7 @@ func (e *engine) suffer(by int) {
 	e.mu.well = time.Now()
 }
 
-// pause stops the process, and any that comes meanwhile. A pause excuses no exit.
+// pause stops the process, and any that comes meanwhile. Only the release may blame its disks for the time.
 func (e *engine) pause() (end func()) {
 	change := func(by int, when int, s syscall.Signal) {
 		e.mu.Lock()
@@ -371,6 +371,10 @@ func (e *engine) pause() (end func()) {
 		}
 	}
 	resumed := e.in.load.Load().Paused(e.name)
+	if !e.upgraded.Load() {
+		e.suffer(1)
+		resumed = both(resumed, func() { e.suffer(-1) })
+	}
 	change(1, 1, syscall.SIGSTOP)
 	return func() {
 		change(-1, 0, syscall.SIGCONT)
