@@ -29,10 +29,13 @@ const (
 
 // evidence is what a path knows after two probes of the direct link have failed.
 type evidence struct {
-	silent    bool // no connection has received data for suspectAfter
-	pings     bool // pings got prompt responses before and after the probe
-	largePass bool // large packets pass on an established connection
-	stalled   bool // the probe connected, and then timed out
+	silent   bool // no connection has received data for suspectAfter
+	pings    bool // pings got prompt responses before and after the probe
+	stalled  bool // the probe connected, and then timed out
+	connects bool // it completed its handshake before that
+	// lost means that large packets do not pass on an established connection, and late that they did after their timeout.
+	// A handshake that times out shows neither, because a busy server delays it too.
+	lost, late bool
 }
 
 // fault returns the fault that explains the evidence. It is NoFault for a link that is only slow.
@@ -42,8 +45,10 @@ func (e evidence) fault() Fault {
 		return Unreachable
 	case !e.pings:
 		return NoFault
-	case e.stalled && !e.largePass:
+	case e.stalled && e.lost:
 		return LargePacketLoss
+	case e.connects, e.late:
+		return NoFault
 	}
 	return NoNewConnections
 }

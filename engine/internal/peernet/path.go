@@ -53,7 +53,7 @@ type path struct {
 
 	// The rest belongs to watch.
 	retired     *link         // a direct link that accepts no new connections, and whose established ones work
-	probe       *probe        // of the current link; nil if large packets did not pass on it
+	probe       *probe        // of the current link; may be nil
 	trip        time.Duration // of the last ping
 	seen        uint64        // reads at the time heard
 	heard       time.Time
@@ -168,24 +168,30 @@ func (p *path) silent() bool {
 // check reports whether the current link carries large packets and, if that test is due, accepts a connection.
 func (p *path) check() bool {
 	p.checked = time.Now()
-	if p.probe != nil {
-		if passed := p.repeatProbe(); !passed || time.Since(p.dialed) < redialInterval {
-			return passed
+	l := p.link.Load()
+	err := p.repeatProbe(p.probeTimeout())
+	if !errors.Is(err, errOverdue) && (p.probe == nil || time.Since(p.dialed) >= redialInterval) {
+		var next *probe
+		if next, _, err = p.openProbe(p.ctx, l.via, p.probeTimeout()); next != nil {
+			p.setProbe(next)
 		}
 	}
-	next, _, err := p.openProbe(p.ctx, p.link.Load().via, p.probeTimeout())
-	if err == nil {
-		p.setProbe(next)
+	if err != nil && !l.direct() {
+		p.setProbe(nil) // only the direct link is diagnosed
 	}
 	return err == nil
 }
 
-// repeatProbe reports whether large packets pass on the established probe, and discards it otherwise.
-func (p *path) repeatProbe() bool {
-	if p.probe != nil && !p.probe.repeat(p.probeTimeout()) {
+// repeatProbe tests the established probe, and discards it if its connection has broken. It returns net.ErrClosed without one.
+func (p *path) repeatProbe(timeout time.Duration) error {
+	if p.probe == nil {
+		return net.ErrClosed
+	}
+	err := p.probe.repeat(timeout)
+	if err != nil && !errors.Is(err, errOverdue) {
 		p.setProbe(nil)
 	}
-	return p.probe != nil
+	return err
 }
 
 func (p *path) setProbe(next *probe) {
@@ -247,10 +253,22 @@ func (p *path) probeDirect() *diagnosis {
 		p.setProbe(next)
 		return new(diagnosis)
 	}
+	if p.probe == nil && p.link.Load().direct() {
+		p.setProbe(next)
+	} else {
+		next.close()
+	}
 	previous := p.diagnosis.Load()
 	d := &diagnosis{cause: err, fault: previous.fault}
 	if !previous.bypassed || p.silent() { // otherwise the pings have used the tunnel
-		e := evidence{stalled: stalled, largePass: !p.silent() && p.repeatProbe()}
+		e := evidence{stalled: stalled, connects: next != nil}
+		if !p.silent() {
+			overdue := p.probe != nil && p.probe.result != nil
+			result := p.repeatProbe(lossFactor * p.probeTimeout())
+			e.late = overdue && result == nil
+			// The server closes a connection that hangs, which does not refute an earlier result.
+			e.lost = errors.Is(result, errOverdue) || result != nil && previous.fault == LargePacketLoss
+		}
 		e.silent, e.pings = p.silent(), before && prompt()
 		d.fault = e.fault()
 	}
@@ -278,9 +296,16 @@ func (p *path) restore() {
 	}
 }
 
-// move replaces the link and closes the connections of the previous one, unless they work and could not be replaced.
+// move replaces the link and closes the connections of the previous one, unless they work and could not be replaced. Such a
+// link is used again once it accepts connections.
 func (p *path) move(via Peer, d *diagnosis) {
-	old := p.link.Swap(p.newLink(via))
+	next := p.retired
+	if via == (Peer{}) && next != nil && !p.silent() {
+		p.retired = nil
+	} else {
+		next = p.newLink(via)
+	}
+	old := p.link.Swap(next)
 	p.diagnosis.Store(d)
 	switch {
 	case via != Peer{}:

@@ -29,7 +29,8 @@ type mesh struct {
 	mu      sync.Mutex
 	blocked map[[2]string]bool // new connections
 	open    map[[2]string][]net.Conn
-	callers []string // that the echo handler saw
+	delay   func(size int) time.Duration // of what b writes to a; may be nil
+	callers []string                     // that the echo handler saw
 }
 
 // meshPort is the Network of one server.
@@ -50,7 +51,25 @@ func (p meshPort) Dial(_ context.Context, address string) (net.Conn, error) {
 	near, far := net.Pipe()
 	p.open[pair] = append(p.open[pair], near)
 	go p.listeners[address].Offer(far, p.name)
+	if p.name == "b" && address == "a" {
+		return delayedConn{near, p.mesh}, nil
+	}
 	return near, nil
+}
+
+type delayedConn struct {
+	net.Conn
+	mesh *mesh
+}
+
+func (c delayedConn) Write(b []byte) (int, error) {
+	c.mesh.mu.Lock()
+	delay := c.mesh.delay
+	c.mesh.mu.Unlock()
+	if delay != nil {
+		time.Sleep(delay(len(b)))
+	}
+	return c.Conn.Write(b)
 }
 
 var echoRoute = Route{KindForward, "default"}
@@ -196,14 +215,53 @@ func TestPathWithoutNewConnections(t *testing.T) {
 	})
 }
 
+// Pings are prompt and probes time out. A fault would make the server unready, and a move would abort a snapshot's transfer.
+func TestPathUnderLoad(t *testing.T) {
+	for name, slow := range map[string]func(size int) bool{
+		"large packets are retransmitted": func(size int) bool { return size >= largeBytes },
+		"handshakes wait":                 func(size int) bool { return size > 1 && size < largeBytes },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newMesh(t)
+				established, err := n.dial("b", "a")
+				if err != nil {
+					t.Fatal(err)
+				}
+				end := time.Now().Add(time.Minute)
+				n.mu.Lock()
+				n.delay = func(size int) time.Duration {
+					if slow(size) && time.Now().Before(end) {
+						return 2 * minProbeTimeout
+					}
+					return 0
+				}
+				n.mu.Unlock()
+				for ; time.Since(end) < 5*restoreAfter; time.Sleep(pathCheckInterval) {
+					if link := n.muxes["b"].Endpoint("default").Link("a"); !link.Sends() || !echoes(established) {
+						t.Errorf("%v before the load ends, the link is %+v, or its connection was closed", time.Until(end), link)
+						break
+					}
+				}
+				time.Sleep(time.Until(end) + 5*restoreAfter)
+				if got := n.muxes["b"].Problems(); len(got) > 0 {
+					t.Errorf("problems after the load: %v", got)
+				}
+			})
+		})
+	}
+}
+
 func TestEvidence(t *testing.T) {
 	for e, want := range map[evidence]Fault{
-		{silent: true}:                Unreachable,
-		{silent: true, stalled: true}: Unreachable, // a paused server accepts connections
-		{stalled: true}:               NoFault,     // a congested link
-		{pings: true}:                 NoNewConnections,
-		{pings: true, stalled: true, largePass: true}: NoNewConnections, // a server that has no file descriptors left
-		{pings: true, stalled: true}:                  LargePacketLoss,
+		{silent: true}:                               Unreachable,
+		{silent: true, stalled: true}:                Unreachable, // a paused server accepts connections
+		{stalled: true, lost: true}:                  NoFault,     // a link with long queues
+		{pings: true, stalled: true, late: true}:     NoFault,     // a link that drops packets at random
+		{pings: true, stalled: true, connects: true}: NoFault,
+		{pings: true}:                                NoNewConnections,
+		{pings: true, stalled: true}:                 NoNewConnections, // a server that is busy with handshakes, or has no file descriptors left
+		{pings: true, stalled: true, lost: true}:     LargePacketLoss,
 	} {
 		if got := e.fault(); got != want {
 			t.Errorf("%+v: fault %d, want %d", e, got, want)

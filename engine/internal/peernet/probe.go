@@ -15,19 +15,28 @@ const (
 	// minProbeTimeout is the least time that a probe gets. On a slow network it gets probeTrips round trips.
 	minProbeTimeout = time.Second
 	probeTrips      = 10
+	// lossFactor times that is how long large packets must be missing to count as lost. A congested link drops them too, but
+	// TCP's retransmissions get them through.
+	lossFactor = 3
 	// maxProbeTrip is the round trip above which a failed probe proves nothing, because a handshake may time out.
 	maxProbeTrip = HandshakeTimeout / 4
 )
+
+var errOverdue = errors.New("large packets did not pass in time")
 
 // A probe is a connection that tests whether a way to a server carries large packets. It has its own link, so that it can
 // be closed alone, and so that its traffic does not hide the silence of the other connections.
 type probe struct {
 	link *link
 	conn net.Conn
+
+	result  chan error // of the exchange in flight; nil without one; depth 1; never closed
+	started time.Time  // of that exchange
 }
 
-// openProbe connects to the path's server and exchanges large packets, through via or, if that is zero, directly. The probe
-// lasts until it is closed or ctx is done. stalled means that the server accepted the connection and the time ran out.
+// openProbe connects to the path's server and exchanges large packets, through via or, if that is zero, directly. Each step
+// may take timeout. It returns a probe if the error is nil or errOverdue, which lasts until it is closed or ctx is done.
+// stalled means that the server accepted the connection and the time ran out.
 func (p *path) openProbe(ctx context.Context, via Peer, timeout time.Duration) (_ *probe, stalled bool, err error) {
 	b := &probe{link: p.mux.newLink(ctx, p.to, via)}
 	connected := false
@@ -37,25 +46,37 @@ func (p *path) openProbe(ctx context.Context, via Peer, timeout time.Duration) (
 		connected = err == nil
 		return conn, err
 	}, p.to, Route{Kind: KindPing})
-	if err == nil {
-		err = exchangeLarge(b.conn)
-	}
 	if !timer.Stop() {
 		err = context.DeadlineExceeded
 	}
-	if err != nil {
-		b.close()
-		var late interface{ Timeout() bool }
-		return nil, connected && errors.As(err, &late) && late.Timeout(), err
+	if err == nil {
+		if err = b.repeat(timeout); err == nil || errors.Is(err, errOverdue) {
+			return b, err != nil, err
+		}
 	}
-	return b, false, nil
+	b.close()
+	var late interface{ Timeout() bool }
+	return nil, connected && errors.As(err, &late) && late.Timeout(), err
 }
 
-// repeat exchanges large packets again, and reports whether they passed in time.
-func (b *probe) repeat(timeout time.Duration) bool {
-	timer := time.AfterFunc(timeout, b.link.close)
-	err := exchangeLarge(b.conn)
-	return timer.Stop() && err == nil
+// repeat exchanges large packets. It returns errOverdue once the exchange has taken timeout, and the next call then waits
+// for the same exchange.
+func (b *probe) repeat(timeout time.Duration) error {
+	if b.result == nil {
+		result := make(chan error, 1)
+		b.result, b.started = result, time.Now()
+		b.link.mux.wg.Go(func() { result <- exchangeLarge(b.conn) })
+	}
+	select {
+	case err := <-b.result:
+		b.result = nil
+		return err
+	case <-time.After(time.Until(b.started.Add(timeout))):
+	}
+	if len(b.result) > 0 { // both were ready
+		return b.repeat(timeout)
+	}
+	return errOverdue
 }
 
 func (b *probe) close() {
