@@ -18,7 +18,7 @@ import (
 // every session that has none, and records in the log how long it has led. A later leader deducts that from the TTL. The
 // same holds for the time that a node has been unresponsive.
 //
-// Invariant: no renewal of a session was accepted after its running timer was started. So the first renewal after an election
+// Invariant: no accepted renewal of a session arrived after its running timer was started. So the first renewal after an election
 // stops the timer with a command, and the others write nothing.
 
 const (

@@ -67,8 +67,10 @@ func (m *Manager) Renew(ctx context.Context, id string) (s kv.Session, err error
 
 // renew restarts the TTL on the leader, and stops the session's idle timer, which later leaders would deduct.
 func (m *Manager) renew(ctx context.Context, l feature.Leader, id string) (kv.Session, error) {
+	// The timer is read first. Otherwise the term's first check could deduct it, and another request stop it, in between.
+	_, running := m.replica.State().IdleTimers().Session(id)
 	s, err := m.restartTTL(ctx, l, id)
-	if _, running := m.replica.State().IdleTimers().Session(id); err != nil || !running {
+	if err != nil || !running {
 		return s, err
 	}
 	if _, err := m.replica.Apply(ctx, kv.StopIdleSession(id)); err != nil {
