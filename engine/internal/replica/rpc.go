@@ -24,6 +24,9 @@ import (
 // rpcIdleTimeout is how long an idle connection stays open.
 const rpcIdleTimeout = time.Minute
 
+// maxIdleRPCs is how many idle connections stay open. After an election each renewal of a session occupies one for a commit.
+const maxIdleRPCs = 64
+
 // maxRPCResponse limits the size of a response.
 const maxRPCResponse = 1 << 20
 
@@ -52,13 +55,14 @@ func newLeaderRPC(r *Replica) *leaderRPC {
 		}
 	}
 	c.server = &http.Server{Handler: routes, ReadHeaderTimeout: peernet.HandshakeTimeout, IdleTimeout: 2 * rpcIdleTimeout, ConnContext: peernet.ConnContext}
-	c.client = &http.Transport{IdleConnTimeout: rpcIdleTimeout, DisableCompression: true, DialContext: func(ctx context.Context, _, to string) (net.Conn, error) {
+	c.client = &http.Transport{IdleConnTimeout: rpcIdleTimeout, MaxIdleConnsPerHost: maxIdleRPCs, DisableCompression: true}
+	c.client.DialContext = func(ctx context.Context, _, to string) (net.Conn, error) {
 		id, _, err := net.SplitHostPort(to)
 		if v := r.view.Load(); err == nil && v.ID == id {
 			return r.opts.Endpoint.Dial(ctx, peernet.Peer{ID: id, Addr: v.Addr}, peernet.KindHTTP)
 		}
 		return nil, contract.ErrNotLeader
-	}}
+	}
 	return c
 }
 
