@@ -218,6 +218,9 @@ func (p *path) diagnose() {
 		}
 		// The direct link is probed last, because the server may have just started or resumed.
 		d := p.probeDirect()
+		if searching && d.fault == Unreachable && len(found) > 0 {
+			via, searching = <-found, false // a server that had resumed would have ended the silence by now
+		}
 		switch l := p.link.Load(); {
 		case p.ctx.Err() != nil:
 		case d.cause == nil:
