@@ -79,6 +79,9 @@ func TestProgress(t *testing.T) {
 		}, "degraded, tolerance 0, ready [a b n x]: cut_off@c"},
 		"a follower cannot forward": {func(c cluster) { c.partition("b", 1).NotReady = "why" }, "degraded, tolerance 0, ready [a c n x]: not_ready@b"},
 		"a client's link fails":     {func(c cluster) { c["x"].Report.Problems = []api.Problem{link} }, "degraded, tolerance 1, ready [a b c n x]: link_failed@x"},
+		"a repair has kept corrupt files": {func(c cluster) {
+			c["b"].Report.Problems = []api.Problem{{Kind: string(CorruptionKept), What: "files are kept"}}
+		}, "healthy, tolerance 1, ready [a b c n x]: corrupt_files_kept@b"},
 		"a client without a leader": {func(c cluster) {
 			c["x"].Report.Problems, c["x"].Leaderless = []api.Problem{link}, true
 		}, "degraded, tolerance 1, ready [a b c n]: cut_off@x"},
