@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
@@ -278,6 +279,13 @@ func corruptFile(t *testing.T, file corruptible, how harm, running, leads bool, 
 	if leads {
 		bad = c.Leader("default")
 	}
+	Eventually(t, "the setting to be cached, which replaces the identity file", func() error {
+		id, err := store.Read(c.Config(bad).Stores[0].Path)
+		if err == nil && id.Settings[kv.SettingScrubInterval] == "" {
+			return fmt.Errorf("it has %v", id.Settings)
+		}
+		return err
+	})
 	if !running {
 		c.Stop(bad)
 	}
