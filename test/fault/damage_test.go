@@ -86,6 +86,9 @@ func (s *server) intact() error {
 
 // damageLocked damages up to three files, in memory or of the operating system.
 func (s *server) damageLocked(rnd *rand.Rand) error {
+	if err := deleteEvidence(s.w.partitionNames(), s.storeDir); err != nil {
+		return err
+	}
 	mem := s.mu.now.disks.mem
 	inMemory := mem.Files()
 	for _, path := range drawFiles(rnd, append(filesUnder(s.dir), inMemory...)) {

@@ -157,6 +157,9 @@ func (es *engines) damageServer(rnd *rand.Rand, stopped bool) {
 			es.fail("%s does not exit", e.name)
 		}
 	}
+	if err := deleteEvidence(es.partitions, e.storeDir); err != nil {
+		es.fail("%s: %v", e.name, err)
+	}
 	for _, path := range drawFiles(rnd, filesUnder(e.data, e.side)) {
 		e.damage(rnd, path)
 	}

@@ -100,6 +100,14 @@ func needsOperator(path string) bool {
 	return slices.Contains([]string{"holdfast-store.json", "servers.json", "acl-tokens.json"}, filepath.Base(path)) || filepath.Base(filepath.Dir(path)) == "services"
 }
 
+// deleteEvidence does the operator's part after a repair. A store that keeps too many corrupt files repairs no more.
+func deleteEvidence(partitions []string, storeDir func(partition string) string) (err error) {
+	for _, p := range partitions {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(storeDir(p), "corrupt")))
+	}
+	return err
+}
+
 // isEvidence reports whether a repair has set the file aside.
 func isEvidence(path string) bool { return strings.Contains(path, "corrupt") }
 
