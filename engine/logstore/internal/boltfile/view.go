@@ -71,13 +71,17 @@ func (db *DB) lostCommit(found, want uint64) error {
 
 // checkAnyMeta precedes a read transaction: if neither meta page is valid, bbolt panics while it holds its locks. One may
 // be invalid because a commit is writing it.
+//
+// It reads both pages, which bbolt then accesses through its mapping. A stalled disk thus blocks a system call instead of
+// a page fault, which would stop the whole process at the next garbage collection.
 func (db *DB) checkAnyMeta() error {
 	check := func() error {
+		_, first := db.meta(0)
 		_, err := db.meta(db.pageSize)
 		if errors.Is(err, vfs.ErrCorrupt) {
 			// The second page must still exist, or bbolt faults on it.
 			if err = db.read(make([]byte, pageHeaderLen+metaLen), db.pageSize); err == nil {
-				_, err = db.meta(0)
+				err = first
 			}
 		}
 		return err
