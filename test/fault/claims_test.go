@@ -152,7 +152,6 @@ func judgeHealth(servers []*claimant) error {
 		if err != nil {
 			return err
 		}
-		report.Problems = slices.DeleteFunc(report.Problems, func(p api.Problem) bool { return health.KindOf(p.Kind) == health.CorruptionKept })
 		nodes = append(nodes, health.Node{Name: n.name, Engine: health.Running, Report: &report})
 	}
 	if v := health.Judge(nodes, time.Now()); v.Status != health.Healthy {
