@@ -68,7 +68,9 @@ func (o Offline) SetAside(ctx context.Context, cause *vfs.CorruptError) error {
 		_ = os.Remove(filepath.Dir(to)) // only if it is empty: each attempt would leave one
 		return fmt.Errorf("setting the data aside: %w. Check the disk; the next start continues the repair", err)
 	}
-	newStats(l.Partition).repairs.Add(1)
+	stats := newStats(l.Partition)
+	stats.found.Add(1) // a start that fails has no registry of findings
+	stats.repairs.Add(1)
 	o.Logger.Warn("set the partition's data aside because of a corrupt file: this server rejoins the cluster under a new ID",
 		"partition", l.Partition, "file", cause.Path, "error", cause.Err, "kept_in", to)
 	return nil

@@ -4,6 +4,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -254,7 +255,8 @@ func currentIdentity(id store.Identity, partition, server string, settings kv.Se
 // rejoin stops the node if the leader permits it to rejoin. Its next start sets the data aside.
 func (p *Repairer) rejoin(ctx context.Context, cause damage.Finding) error {
 	log := p.r.Log()
-	if err := fitsCopy(log.Dir, log.StorePath, log.QuerySize); err != nil {
+	// SetAside checks the same after the restart, when a refusal would leave the server down.
+	if err := cmp.Or(damage.CheckRecurring(log.StorePath), fitsCopy(log.Dir, log.StorePath, log.QuerySize)); err != nil {
 		return err
 	}
 	if err := p.opts.Members.AskToRejoin(ctx, cause.Err); err != nil {
