@@ -141,8 +141,7 @@ func (c *claims) checkHealthy() {
 	}
 }
 
-// judgeHealth returns nil if the cluster is healthy for an operator who reaches every server directly. It ignores
-// the warning about the files that a repair has kept, which stays until the operator deletes them.
+// judgeHealth returns nil if the cluster is healthy for an operator who reaches every server directly.
 func judgeHealth(servers []*claimant) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
