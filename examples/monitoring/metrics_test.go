@@ -60,6 +60,9 @@ var awaited = map[string][]string{
 		"backup.interval",
 		"backup.last.time",
 	},
+	"process.": { // of an engine that is a process of its own
+		"process.unlocked_bytes",
+	},
 	"log.messages.": {
 		"log.messages.dropped",
 	},
