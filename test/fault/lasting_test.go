@@ -33,7 +33,7 @@ func (w *world) lastingFault(rnd *rand.Rand) {
 
 // drawFlushTime draws how long a slow disk takes for a flush.
 func drawFlushTime(rnd *rand.Rand) time.Duration {
-	return pick[time.Duration](rnd, 50, 120, 200, 250, 400, 1000) * time.Millisecond
+	return time.Duration(pick(rnd, 50, 120, 200, 250, 400, 1000)) * time.Millisecond
 }
 
 // slowKinds delay flushes, constantly or in turns.

@@ -65,7 +65,7 @@ func (l *heldLog) flushTime() time.Duration {
 func (l *heldLog) charge(op vfstest.Op) time.Duration {
 	name := filepath.Base(cmp.Or(op.To, op.Path))
 	segment, meta := strings.HasSuffix(name, ".wal"), strings.HasPrefix(name, "wal-meta")
-	if !(segment && op.Kind == vfstest.Create || (segment || meta) && op.Kind&(vfstest.SyncData|vfstest.Rename) != 0) {
+	if flushes := segment && op.Kind == vfstest.Create || (segment || meta) && op.Kind&(vfstest.SyncData|vfstest.Rename) != 0; !flushes {
 		return 0
 	}
 	l.mu.Lock()

@@ -124,7 +124,7 @@ func (w *world) slowestFlush(t time.Time) (flush time.Duration) {
 
 // claims connects the judge of readiness and health to the nodes.
 func (w *world) claims() *claims {
-	c := &claims{journal: w.journal, partitions: w.partitionNames(), bound: claimTime * (w.slowest() / time.Second)}
+	c := &claims{journal: w.journal, partitions: w.partitionNames(), bound: claimTime * time.Duration(w.slowest().Seconds())}
 	for _, s := range w.all {
 		c.nodes = append(c.nodes, &claimant{name: s.name, client: s.isClient(), api: s.api, endpoint: w.endpoint(s.name), member: func() bool {
 			return slices.Contains(w.nodes(), s) && !s.abandoned.Load()
