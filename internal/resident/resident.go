@@ -3,16 +3,17 @@
 
 // Package resident keeps the standard library from waiting for the boot disk while a process serves.
 //
-// The library reads the time zone, the system's CAs and the resolver's configuration on first use, and checks the resolver's
+// The library reads the time zone and the resolver's configuration on first use, and checks the resolver's
 // files again on later lookups, under a lock that all lookups share. [Keep] loads these early. [LookupHost] and [Dial] also
 // work if the resolver or a local DNS cache does not respond. [Prefetch] makes it safe to start a command.
+//
+// The system's CAs are not loaded early: no write needs them, and an operator may install one after the start.
 //
 // Package memlock does the same for the program itself.
 package resident
 
 import (
 	"context"
-	"crypto/x509"
 	"io"
 	"net"
 	"os"
@@ -35,7 +36,6 @@ func Keep(ctx context.Context) {
 	open.refresh(ctx)
 	go func() {
 		defer open.close()
-		_, _ = x509.SystemCertPool() // slow, and whoever needs the CAs gets the error
 		for {
 			select {
 			case <-time.After(refreshInterval):
