@@ -131,15 +131,34 @@ func (w *segmentWriter) Append(entries []types.LogEntry) error {
 		s.entries = append(s.entries, locate(s.end, length, crc32.Checksum(e.Data, castagnoli)))
 		s.end += frameLen(length)
 	}
-	sealed, _, err := w.Sealed()
+	sealed, indexStart, err := w.Sealed()
 	if sealed {
 		s.end += frameLen(4 * int64(len(s.entries)))
+		w.retire(indexStart)
 	}
 	s.end += frameHeaderLen
 	w.reader.survey.Store(&s)
 	w.files.marker.set(mark{segment: w.info.ID, last: s.next() - 1, end: s.end})
 	return err
 }
+
+// retire releases raft-wal's writer of a sealed segment. raft-wal reads the segment through w until it is deleted, and its
+// writer keeps a buffer for the largest batch, so memory would grow with the log.
+func (w *segmentWriter) retire(indexStart uint64) {
+	_ = w.SegmentWriter.Close() // everything is synced
+	w.SegmentWriter = sealedWriter{indexStart: indexStart}
+}
+
+// sealedWriter stands in for the writer of a sealed segment. segmentWriter implements the other methods.
+type sealedWriter struct {
+	types.SegmentWriter
+	indexStart uint64
+}
+
+func (sealedWriter) Append([]types.LogEntry) error   { return types.ErrSealed }
+func (s sealedWriter) Sealed() (bool, uint64, error) { return true, s.indexStart, nil }
+func (s sealedWriter) ForceSeal() (uint64, error)    { return s.indexStart, nil }
+func (sealedWriter) Close() error                    { return nil }
 
 // LastIndex implements types.SegmentWriter.
 func (w *segmentWriter) LastIndex() uint64 {
