@@ -77,6 +77,9 @@ func (db *DB) lostCommit(found, want uint64) error {
 func (db *DB) checkAnyMeta() error {
 	check := func() error {
 		_, first := db.meta(0)
+		if first != nil && !errors.Is(first, vfs.ErrCorrupt) {
+			return first
+		}
 		_, err := db.meta(db.pageSize)
 		if errors.Is(err, vfs.ErrCorrupt) {
 			// The second page must still exist, or bbolt faults on it.
