@@ -23,7 +23,8 @@ const droppedTailGrace = 5
 // restoreVoteFloor asks the other servers what they remember of this one, until a majority of the voters has responded.
 //
 // If the log has dropped an incomplete last batch, that was almost certainly never acknowledged, but the disk may have lost
-// a part of it. The server therefore waits for all voters, and then supports only the longest log, each for a grace period.
+// a part of it. The server therefore waits for all voters, and then supports only the longest log among those that responded,
+// each for a grace period.
 // It cannot do so indefinitely, because after a power failure any majority must elect a leader.
 func (m *Manager) restoreVoteFloor(ctx context.Context) {
 	var graceEnd time.Time
@@ -65,7 +66,7 @@ func (m *Manager) restoreVoteFloor(ctx context.Context) {
 		inGrace := time.Now().Before(graceEnd)
 		missing := slices.ContainsFunc(memberships[0], func(voter string) bool { return !slices.Contains(responded, voter) })
 		if (!inGrace || !missing) && slices.ContainsFunc(memberships, func(voters []string) bool { return isMajority(responded, voters) }) {
-			if inGrace && last.Before(longest) && acked.Before(longest) {
+			if !graceEnd.IsZero() && last.Before(longest) && acked.Before(longest) {
 				m.r.VoteFloor().Set(longest, term)
 				select {
 				case <-time.After(grace):
