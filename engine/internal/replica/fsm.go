@@ -28,7 +28,8 @@ func (f *fsm) Apply(log *raft.Log) any {
 		f.r.checkpoints.Passed()
 		return nil
 	}
-	if o := f.r.hooks.observer; o != nil && o.Observe(log) {
+	// A stopped state machine lacks entries, so its hash would get the server quarantined.
+	if o := f.r.hooks.observer; o != nil && f.r.machine.Err() == nil && o.Observe(log) {
 		return nil
 	}
 	f.r.compactor.Applied(log)
