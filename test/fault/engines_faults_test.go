@@ -68,10 +68,7 @@ func (es *engines) kinds(ctx context.Context) []kind {
 		add("data disk is slow", 2, func(rnd *rand.Rand, e, _ *engine) func() { return es.drag(drawFlushTime(rnd), e.data) })
 		add("both disks are slow", 1, func(rnd *rand.Rand, e, _ *engine) func() { return es.drag(drawFlushTime(rnd), e.data, e.side) })
 		add("data disk flaps", 2, background((*engine).flap))
-		add("reads and writes hang", 2, one(func(e *engine) func() {
-			e.suffer(1)
-			return both(es.impair(e.data, faultdisk.Fault{Stall: true}), func() { e.suffer(-1) })
-		}))
+		add("reads and writes hang", 2, background((*engine).stall))
 	}
 	if es.network != nil {
 		add("large packets are lost", 2, one((*engine).dropLarge))
@@ -134,6 +131,15 @@ func (es *engines) impair(point string, f faultdisk.Fault) (end func()) {
 func (es *engines) drag(flush time.Duration, points ...string) (end func()) {
 	es.note("flushes take %v", flush)
 	return onEach(points, func(point string) func() { return es.impair(point, faultdisk.Fault{FlushDelay: flush}) })
+}
+
+// stall blocks reads and writes of the data disk. It ends on its own timer, because a fault that freezes or fills the same
+// disk blocks the schedule until then.
+func (e *engine) stall(ctx context.Context, rnd *rand.Rand) {
+	e.suffer(1)
+	defer e.suffer(-1)
+	defer e.in.impair(e.data, faultdisk.Fault{Stall: true})()
+	sleepUnlessDone(ctx, upTo(rnd, 20*time.Second))
 }
 
 // flap makes the data disk slow and healthy in turns.
