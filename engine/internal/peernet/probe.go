@@ -93,7 +93,7 @@ func (p *path) probeTimeout() time.Duration {
 	return max(minProbeTimeout, probeTrips*p.trip)
 }
 
-// findTunnel returns the server through which this path's server responds first, or zero if there is none.
+// findTunnel returns the server through which this path's server responds first, or zero if no tunnel works.
 func (p *path) findTunnel(ctx context.Context) (first Peer) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -380,7 +380,7 @@ func reload(ctx context.Context, c *config.Config, n withWatches, sinks *logs.Lo
 		log.Error("reload: the configuration is invalid; nothing was changed", "error", err)
 		return err
 	}
-	sinks.Reload(read.sinks) // which opens every file anew
+	sinks.Reload(read.sinks) // reopens every file
 	log.SetLevel(hclog.LevelFromString(next.Log.Level))
 	var refused []error
 	if server, ok := n.running.(*node.Node); ok && next.Client == nil {

@@ -62,8 +62,8 @@ exits when a write exceeds it. 0 disables the limit.`
 
 // openLogs starts the log of an engine. From here on standard error is written
 // without waiting for it, also what is said when the command ends. The channel gets
-// one error, when a log file is stalled and the policy demands an exit; whoever gets it ends the
-// process in an orderly way, and where nobody does in time it just ends.
+// one error, when a log file is stalled and the policy demands an exit. The receiver shuts the
+// engine down gracefully; if that does not happen in time, the process exits.
 func openLogs(env *command.Env, c *config.Config, policy *logStallPolicy) (*logs.Logs, <-chan error, error) {
 	sinks, err := readLogs(c)
 	if err != nil {
