@@ -71,13 +71,20 @@ func read(t *testing.T, name string) string {
 
 func settings(*testing.T) string {
 	var b strings.Builder
-	b.WriteString("| setting | default | with failover | least | most | what it is |\n|---|---|---|---|---|---|\n")
+	b.WriteString("| setting | default | values | meaning |\n|---|---|---|---|\n")
 	for _, s := range kv.KnownSettings() {
-		least, most := s.Min.String(), s.Max.String()
+		values := s.Min.String() + " to " + s.Max.String()
 		if s.Kind == kv.KindChoice {
-			least, most = "`"+s.Choices[0]+"`", "`"+s.Choices[1]+"`"
+			values = "`" + strings.Join(s.Choices, "`, `") + "`"
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n", s.Name, s.Default(false), s.Default(true), least, most, s.Help)
+		def := s.Default(false)
+		switch {
+		case s.Strict != "":
+			def = s.Strict + "; " + def + " in [upgraded clusters](#defaults-of-upgraded-clusters)"
+		case s.Default(true) != def:
+			def += "; " + s.Default(true) + " with failover"
+		}
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", s.Name, def, values, s.Help)
 	}
 	return b.String()
 }

@@ -17,6 +17,7 @@ package kv
 //	7  ACL objects with an owner (auth methods, binding rules, login tokens); enroll rules; IfUnchanged; OpAdvance; settings that say so
 //	   Ports, Locality, Proxy and Connect in the catalog
 //	8  OpIdle and the table of idle timers; the settings for repairs, scrubbing and the exit after a long stall
+//	9  Settings.Founded in snapshots; the settings for exact rules, agent tokens, key lists and link-local checks
 const (
 	FirstLevel = 1
 	// MaxLevel was the newest level before level 6.
@@ -32,10 +33,12 @@ const (
 	Level7 = 7
 	// Level8 is the same for level 8.
 	Level8 = 8
+	// Level9 is the same for level 9.
+	Level9 = 9
 )
 
 // LatestLevel returns the newest level that this program supports.
-func LatestLevel() uint64 { return Level8 }
+func LatestLevel() uint64 { return Level9 }
 
 // Level is the least level at which the operation may be written.
 func (o Op) Level() uint64 {
@@ -64,6 +67,10 @@ func (t *txn) raise(level uint64) {
 		// Replicas may hold different stones and floors. None of those is above the last
 		// change of any key, so this makes them equal without lowering an index.
 		t.stone = newGraveyard(t.changed)
+	}
+	if t.level < OpCatalog.Level() && level >= Level9 {
+		// The partition has never had a catalog or ACLs, so a strict default cannot lock anybody out.
+		t.settings.Founded = level
 	}
 	t.level = max(t.level, level)
 	if t.level >= OpSession.Level() {

@@ -118,6 +118,9 @@ func (rs *restorer) record(kind recordKind, r reader) error {
 		if rs.view.level = r.uvarint(); rs.view.level > LatestLevel() {
 			return fmt.Errorf("%w: the cluster uses format level %d, but this binary supports %d", ErrVersion, rs.view.level, LatestLevel())
 		}
+		if rs.view.level >= Level9 {
+			rs.view.settings.Founded = r.uvarint()
+		}
 	case recordState:
 		rs.view.index = r.uvarint()
 		rs.view.changed = r.uvarint()

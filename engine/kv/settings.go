@@ -25,19 +25,56 @@ type Settings struct {
 	Set map[string]string
 	// Index of the last change, 0 if there was none.
 	Index uint64
+	// Founded is the level at which the partition first supported a catalog and ACLs, or 0 if that was below level 9.
+	// It decides which defaults are strict; see Setting.Strict.
+	Founded uint64
 }
 
-// Effective is the value in force of every setting: what was set, else what
-// defaults says.
+// Effective returns the value of every setting: the one that was set, or else the strict default of a cluster that has
+// it, or else the one in defaults.
 func (s Settings) Effective(defaults map[string]string) map[string]string {
 	all := maps.Clone(defaults)
+	for i := range settingsTable {
+		if row := &settingsTable[i]; s.strict(row) {
+			all[row.Name] = row.Strict
+		}
+	}
 	maps.Copy(all, s.Set)
 	return all
 }
 
+// Enabled reports whether a setting with the choices "false" and "true" is true. It does not allocate.
+func (s Settings) Enabled(name string) bool {
+	if value, ok := s.Set[name]; ok {
+		return value == "true"
+	}
+	row, ok := lookupSetting(name)
+	if ok && s.strict(&row) {
+		return row.Strict == "true"
+	}
+	return ok && row.Default(false) == "true"
+}
+
+// Lenient returns the settings that keep the default of an earlier release, although new clusters have a safer one. A
+// setting with an explicit value is not among them, and neither is one for ACLs while ACLs are disabled.
+func (s Settings) Lenient() []Setting {
+	var rows []Setting
+	for i := range settingsTable {
+		row := &settingsTable[i]
+		_, set := s.Set[row.Name]
+		if row.Strict != "" && !set && !s.strict(row) && (!strings.HasPrefix(row.Name, SettingsOfACL) || s.Enabled(SettingACL)) {
+			rows = append(rows, *row)
+		}
+	}
+	return rows
+}
+
+// strict reports whether the default of a setting is its strict value in this cluster.
+func (s Settings) strict(row *Setting) bool { return row.Strict != "" && s.Founded >= row.Level }
+
 // change returns the settings after a change at index, or why not any of it.
 func (s Settings) change(changes map[string]*string, index, level uint64) (Settings, error) {
-	next := Settings{Set: maps.Clone(s.Set), Index: index}
+	next := Settings{Set: maps.Clone(s.Set), Index: index, Founded: s.Founded}
 	if next.Set == nil {
 		next.Set = make(map[string]string)
 	}
@@ -101,11 +138,12 @@ func DefaultSettings(failover bool) map[string]string {
 func KnownSettings() []Setting { return slices.Clone(settingsTable) }
 
 func lookupSetting(name string) (Setting, bool) {
-	i := slices.IndexFunc(settingsTable, func(s Setting) bool { return s.Name == name })
-	if i < 0 {
-		return Setting{}, false
+	for i := range settingsTable {
+		if settingsTable[i].Name == name {
+			return settingsTable[i], true
+		}
 	}
-	return settingsTable[i], true
+	return Setting{}, false
 }
 
 // unknownSetting names those that there are at a level: the text becomes part of the replicated state, which is

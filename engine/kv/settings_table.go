@@ -26,6 +26,15 @@ const (
 	SettingACL = SettingsOfACL + "enabled"
 	// SettingACLDefault says whether they may what no rule is about: "allow" or "deny".
 	SettingACLDefault = SettingsOfACL + "default_policy"
+	// SettingExactRules is whether ACL rules are evaluated as Consul evaluates them. Earlier releases ignored letter case,
+	// and the deny rules of a token with the policy global-management.
+	SettingExactRules = SettingsOfACL + "exact_rules"
+	// SettingEnforceAgentTokens is whether servers require a token for the services and checks that a node registers.
+	SettingEnforceAgentTokens = SettingsOfACL + "enforce_agent_tokens"
+	// SettingKeyListPolicy is whether listing keys requires the list permission.
+	SettingKeyListPolicy = SettingsOfACL + "enable_key_list_policy"
+	// SettingRefuseLinkLocal is whether health checks from the API may not connect to link-local and cloud metadata addresses.
+	SettingRefuseLinkLocal = "checks.refuse_link_local"
 	// SettingHashInterval is how often servers compare a hash of their state. Zero disables it.
 	SettingHashInterval = "consistency.hash_interval"
 	// SettingCleanupDeadServers is whether the leader demotes a voter that stays unresponsive.
@@ -71,6 +80,9 @@ type Setting struct {
 	Help     string
 	// Level is the least level of the partition at which it may be set, 0 for any.
 	Level uint64
+	// Strict replaces Default in a cluster that was founded at Level or later. It is for a safer value that could lock out
+	// the clients of an existing cluster. Risk describes what such a cluster permits without it.
+	Strict, Risk string
 }
 
 // settingsTable is in order of name. A value that an earlier version accepted
@@ -86,12 +98,40 @@ var settingsTable = []Setting{
 		Level:   5,
 	},
 	{
+		Name:    SettingKeyListPolicy,
+		Kind:    KindChoice,
+		Choices: []string{"false", "true"},
+		Default: func(bool) string { return "false" },
+		Help:    "whether listing keys requires the `list` permission instead of `read`",
+		Level:   Level9,
+	},
+	{
 		Name:    SettingACL,
 		Kind:    KindChoice,
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "false" },
 		Help:    "whether ACLs are enforced",
 		Level:   5,
+	},
+	{
+		Name:    SettingEnforceAgentTokens,
+		Kind:    KindChoice,
+		Choices: []string{"false", "true"},
+		Default: func(bool) string { return "false" },
+		Help:    "whether servers require a token with `service:write` for the services that a node registers",
+		Level:   Level9,
+		Strict:  "true",
+		Risk:    "any node can register as an instance of any service, whatever its tokens allow",
+	},
+	{
+		Name:    SettingExactRules,
+		Kind:    KindChoice,
+		Choices: []string{"false", "true"},
+		Default: func(bool) string { return "false" },
+		Help:    "whether rules are case-sensitive and deny rules apply beside `global-management`, as in Consul",
+		Level:   Level9,
+		Strict:  "true",
+		Risk:    "ACL rules ignore letter case, and tokens with global-management ignore their deny rules",
 	},
 	{
 		Name:    SettingCleanupDeadServers,
@@ -108,6 +148,16 @@ var settingsTable = []Setting{
 		Max:     time.Hour,
 		Help:    "how long a server must stay caught up before it becomes a voter",
 		Level:   Level7,
+	},
+	{
+		Name:    SettingRefuseLinkLocal,
+		Kind:    KindChoice,
+		Choices: []string{"false", "true"},
+		Default: func(bool) string { return "false" },
+		Help:    "whether health checks that are registered through the API may not connect to link-local and cloud metadata addresses",
+		Level:   Level9,
+		Strict:  "true",
+		Risk:    "a client that can register a health check can read the machine's metadata service",
 	},
 	{
 		Name:    SettingHashInterval,

@@ -36,7 +36,7 @@ import (
 //	     4 key      as in an answer: str key │ str value │ uv flags │ uv lock │ uv create │ uv modify   in order
 //	     5 stone    str key │ uv index                                               in order of key
 //	     6 end      uv number of records before it                                   last, once
-//	     7 level    uv level                                                         second, once; since version 2
+//	     7 level    uv level │ from level 9 on: uv founded                           second, once; since version 2
 //	     8 load     str name │ uv index of its newest command │ 4 sum, little           once, where one is under way
 //	     9 loaded   as a key, with create and modify 0                               in order, behind their load
 //	    10 table    1 table │ uv index of its last change                            per table that ever had a row
@@ -117,7 +117,11 @@ func (s *Snapshot) writeRecords(sw *snapshotWriter) {
 	b = binary.AppendUvarint(b, v.settings.Index)
 	sw.record(recordState, b)
 	if s.version() > 1 {
-		sw.record(recordLevel, binary.AppendUvarint(b[:0], v.Level()))
+		b = binary.AppendUvarint(b[:0], v.Level())
+		if v.Level() >= Level9 {
+			b = binary.AppendUvarint(b, v.settings.Founded)
+		}
+		sw.record(recordLevel, b)
 	}
 	for _, name := range slices.Sorted(maps.Keys(v.settings.Set)) {
 		sw.record(recordSetting, appendString(appendString(b[:0], name), v.settings.Set[name]))

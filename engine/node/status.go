@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
@@ -76,10 +77,27 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 		found = append(found, n.services.Problems()...)
 	}
 	add(health.Unenforced, n.access.Problem())
+	if p := n.partitions[0]; p.View().Self { // the settings are the same on all servers
+		found = append(found, lenientDefaults(p.State().Settings(), p.State().Level())...)
+	}
 	add(health.Backup, n.backups.Problem())
 	add(health.BackupRetention, n.backups.RetentionProblem())
 	add(health.SetupPending, n.gate.Problem())
 	add(health.Migrating, n.migration.Problem())
+	return found
+}
+
+// lenientDefaults returns a problem for each setting that keeps the less secure default of an earlier release.
+func lenientDefaults(settings kv.Settings, level uint64) (found []api.Problem) {
+	for _, s := range settings.Lenient() {
+		next := fmt.Sprintf("Check that no client depends on this, and set %s to %q. Any explicit value removes this warning", s.Name, s.Strict)
+		if level < s.Level {
+			next = "Upgrade all servers and run holdfast operator level -raise. " + next
+		}
+		found = append(found, api.Problem{
+			Kind: string(health.LenientDefault), What: s.Name + " is " + s.Default(false) + " because the cluster predates it", Why: s.Risk, Next: next,
+		})
+	}
 	return found
 }
 

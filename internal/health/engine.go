@@ -120,7 +120,7 @@ func reported(r *api.NodeStores) (all []Finding) {
 		switch {
 		case p.Failing, f.Kind == Diverged:
 			f.Severity = Critical
-		case f.Kind == Placement, f.Kind == NotLocked, f.Kind == CorruptionKept:
+		case f.Kind == Placement, f.Kind == NotLocked, f.Kind == LenientDefault, f.Kind == CorruptionKept:
 			f.Severity = Notice
 		}
 		all = append(all, f)

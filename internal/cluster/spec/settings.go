@@ -35,9 +35,13 @@ type Setting struct {
 // Settings are all that there are.
 var Settings = []Setting{
 	{Name: SettingACLPolicy, Default: "allow", WithFailover: "allow", Help: "whether requests that no rule matches are allowed, if `acl.enabled` is true", Choices: []string{"allow", "deny"}},
+	{Name: "acl.enable_key_list_policy", Default: "false", WithFailover: "false", Help: "whether listing keys requires the `list` permission instead of `read`", Choices: []string{"false", "true"}},
 	{Name: SettingACL, Default: "false", WithFailover: "false", Help: "whether ACLs are enforced", Choices: []string{"false", "true"}},
+	{Name: "acl.enforce_agent_tokens", Default: "false", WithFailover: "false", Help: "whether servers require a token with `service:write` for the services that a node registers; true in clusters created by 0.3.0 or later", Choices: []string{"false", "true"}},
+	{Name: "acl.exact_rules", Default: "false", WithFailover: "false", Help: "whether rules are case-sensitive and deny rules apply beside `global-management`, as in Consul; true in clusters created by 0.3.0 or later", Choices: []string{"false", "true"}},
 	{Name: "autopilot.cleanup_dead_servers", Default: "true", WithFailover: "true", Help: "whether a voter that stays unresponsive is demoted until it returns", Choices: []string{"false", "true"}},
 	{"autopilot.server_stabilization_time", "10s", "10s", 0, time.Hour, "how long a server must stay caught up before it becomes a voter", nil},
+	{Name: "checks.refuse_link_local", Default: "false", WithFailover: "false", Help: "whether health checks that are registered through the API may not connect to link-local and cloud metadata addresses; true in clusters created by 0.3.0 or later", Choices: []string{"false", "true"}},
 	{"consistency.hash_interval", "1m", "1m", 0, 24 * time.Hour, "how often servers compare a hash of their data while it changes; `0s` disables the comparison", nil},
 	{Name: "storage.auto_repair", Default: "true", WithFailover: "true", Help: "whether a server with a corrupt file repairs itself from its memory or from the other servers", Choices: []string{"false", "true"}},
 	{SettingMaxSync, "20s", "40s", 100 * time.Millisecond, time.Hour, "how long one sync may take before the engine exits; see `storage.max_sync_exit`", nil},
