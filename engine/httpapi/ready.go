@@ -11,10 +11,15 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // NotReadyHeader is "true" in the response for ErrNotReady. Other responses with status 503 do not have it.
 const NotReadyHeader = api.NotReadyHeader
+
+// RefuseLinkLocalHeader is "true" in a ready server's response to /_status/ready if the setting checks.refuse_link_local
+// is. Client nodes learn the setting from it, because they may have no token that can read settings.
+const RefuseLinkLocalHeader = "Holdfast-Refuse-Link-Local"
 
 // ReadinessReporter is a Backend that reports whether it can serve. Any other Backend is ready until it drains.
 type ReadinessReporter interface {
@@ -74,6 +79,9 @@ func (h *handler) ready(w http.ResponseWriter, _ *http.Request, _ *params) error
 		} else if err != nil {
 			return fmt.Errorf("%w: %w", ErrNotReady, err)
 		}
+	}
+	if h.backend.Settings().Settings[kv.SettingRefuseLinkLocal] == "true" {
+		w.Header().Set(RefuseLinkLocalHeader, "true")
 	}
 	w.Header()["Content-Type"] = textType
 	_, _ = w.Write([]byte("ready\n")) // the client may have disconnected

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/servicedef"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
@@ -50,9 +51,18 @@ func (n *Node) openServices() (err error) {
 	n.services, err = checks.Open(checks.Config{
 		Node: cfg.Node, Dir: dir, FS: cfg.Disks.FS(dir), SideFile: side, SideFS: sideFS, Logger: n.log.Named("services"),
 		Catalog: local, Generation: local.Generation, Lookup: local.Lookup, HasLeader: func() bool { return p.View().Addr != "" },
-		Definitions: cfg.Definitions, Scripts: cfg.ScriptChecks, TTLOnly: cfg.TTLChecksOnly,
+		Definitions: cfg.Definitions, Scripts: cfg.ScriptChecks, TTLOnly: cfg.TTLChecksOnly, RefusesLinkLocal: n.refusesLinkLocal,
 	})
 	return err
+}
+
+// refusesLinkLocal implements checks.Config.RefusesLinkLocal.
+func (n *Node) refusesLinkLocal(ctx context.Context) (bool, error) {
+	p := n.partitions[0]
+	if err := p.Readable(ctx); err != nil {
+		return false, err
+	}
+	return p.State().Settings().Enabled(kv.SettingRefuseLinkLocal), nil
 }
 
 // SetDefinitions replaces Config.Definitions. Checks keep their status. Invalid definitions change nothing.

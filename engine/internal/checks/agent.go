@@ -53,7 +53,11 @@ type Config struct {
 	// Lookup returns the entries of any node, for alias checks. They may be stale.
 	Lookup func(ctx context.Context, node string) (Listing, error)
 	Logger hclog.Logger
-	Probe  func(context.Context, *servicedef.Check) (status, output string) // probe.Run by default
+	Probe  func(context.Context, *servicedef.Check) (status, output string) // if set, it replaces package probe
+	Dial   probe.Dialer                                                     // the operating system's by default
+	// RefusesLinkLocal reports whether checks that are not in Definitions must avoid link-local and metadata addresses. It
+	// fails while the node does not know. If it is nil, they must.
+	RefusesLinkLocal func(context.Context) (bool, error)
 
 	// Definitions come from the configuration files.
 	Definitions servicedef.Definitions
@@ -122,9 +126,6 @@ func Open(cfg Config) (*Agent, error) {
 	set, err := cfg.Definitions.Parse(cfg.Node, cfg.Scripts)
 	if err != nil {
 		return nil, err
-	}
-	if cfg.Probe == nil {
-		cfg.Probe = probe.Run
 	}
 	if cfg.SideFS == nil {
 		cfg.SideFS = vfs.OS{}

@@ -24,6 +24,7 @@ func (a *Agent) AddService(ctx context.Context, s servicedef.Service, replace bo
 	for i := range s.Checks {
 		bad = cmp.Or(bad, a.forbids(&s.Checks[i], false))
 	}
+	bad = cmp.Or(bad, a.forbidsTargets(ctx, s.Checks...))
 	leader := a.hasLeader()
 	a.mu.Lock()
 	if err := cmp.Or(a.permitLocked(may), bad, a.admitLocked(leader, s.ID, s.Checks...)); err != nil {
@@ -55,7 +56,7 @@ func (a *Agent) AddService(ctx context.Context, s servicedef.Service, replace bo
 // AddCheck registers a check of the node, or of the service that it names.
 func (a *Agent) AddCheck(ctx context.Context, d servicedef.Check, may Permit) error {
 	d.CheckID = cmp.Or(d.CheckID, d.Name)
-	bad, leader := cmp.Or(invalid(d.ValidateOn(a.cfg.Node)), a.forbids(&d, false)), a.hasLeader()
+	bad, leader := cmp.Or(invalid(d.ValidateOn(a.cfg.Node)), a.forbids(&d, false), a.forbidsTargets(ctx, d)), a.hasLeader()
 	a.mu.Lock()
 	if d.ServiceID != "" && a.mu.services[d.ServiceID] == nil {
 		bad = cmp.Or(bad, unknown("ServiceID %q does not exist", d.ServiceID))

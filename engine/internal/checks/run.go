@@ -92,9 +92,9 @@ func (a *Agent) repeat(ctx context.Context, c *check) {
 	every := time.Duration(c.def.Interval)
 	a.mu.Unlock()
 	for wait := rand.N(every); sleep(ctx, wait); wait = every {
-		status, output := a.cfg.Probe(ctx, &c.def)
+		status, output, ok := a.probe(ctx, c)
 		a.mu.Lock()
-		if ctx.Err() == nil {
+		if ok && ctx.Err() == nil {
 			a.setLocked(c, c.counted(status), output)
 		}
 		a.mu.Unlock()

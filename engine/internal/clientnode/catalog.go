@@ -37,6 +37,7 @@ func (c *Client) openServices() error {
 	c.services, err = checks.Open(checks.Config{
 		Node: c.cfg.Node, Dir: dir, Definitions: c.cfg.Definitions, Scripts: c.cfg.Scripts, Logger: c.log.Named("services"),
 		Catalog: catalog, Generation: catalog.generation, Lookup: catalog.lookup, HasLeader: c.servers.Ready,
+		RefusesLinkLocal: (&targetPolicy{servers: c.relay}).refusesLinkLocal,
 	})
 	return err
 }

@@ -35,12 +35,13 @@ const (
 
 var grpcStatuses = map[uint64]string{0: "UNKNOWN", 2: "NOT_SERVING", 3: "SERVICE_UNKNOWN"}
 
-func grpcHealth(ctx context.Context, c *servicedef.Check) error {
+func (p Prober) grpcHealth(ctx context.Context, c *servicedef.Check) error {
 	address, service, _ := strings.Cut(c.GRPC, "/")
 	message := protowire.AppendString(protowire.AppendTag(nil, grpcField, protowire.BytesType), service)
 	body := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...) //nolint:gosec // a definition is small
 	target := url.URL{Scheme: "http", Host: address, Path: grpcMethod}
-	transport := &http.Transport{DisableKeepAlives: true, Protocols: new(http.Protocols)}
+	transport := p.transport(nil)
+	transport.Protocols = new(http.Protocols)
 	defer transport.CloseIdleConnections()
 	if c.GRPCUseTLS {
 		target.Scheme, transport.TLSClientConfig = "https", tlsConfig(c)

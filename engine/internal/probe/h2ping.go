@@ -24,12 +24,12 @@ const (
 	h2MaxFrame = 16 << 10
 )
 
-func h2Ping(ctx context.Context, c *servicedef.Check) error {
+func (p Prober) h2Ping(ctx context.Context, c *servicedef.Check) error {
 	var config *tls.Config
 	if c.H2PingUseTLS == nil || *c.H2PingUseTLS {
 		config = tlsConfig(c, "h2")
 	}
-	conn, err := dial(ctx, "tcp", c.H2PING, config)
+	conn, err := p.dial(ctx, "tcp", c.H2PING, config)
 	if err != nil {
 		return err
 	}

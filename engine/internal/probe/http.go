@@ -17,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/servicedef"
 )
 
-func httpRequest(ctx context.Context, c *servicedef.Check) (status, output string) {
+func (p Prober) httpRequest(ctx context.Context, c *servicedef.Check) (status, output string) {
 	method := cmp.Or(c.Method, http.MethodGet)
 	r, err := http.NewRequestWithContext(ctx, method, c.HTTP, strings.NewReader(c.Body))
 	if _, invalid := errors.AsType[*url.Error](err); invalid { // its text may contain parts of a password
@@ -38,7 +38,7 @@ func httpRequest(ctx context.Context, c *servicedef.Check) (status, output strin
 			r.Host = values[0]
 		}
 	}
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: tlsConfig(c)}}
+	client := http.Client{Transport: p.transport(tlsConfig(c))}
 	if c.DisableRedirects {
 		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}

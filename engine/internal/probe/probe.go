@@ -12,7 +12,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"time"
 
@@ -25,8 +24,15 @@ const (
 	defaultScriptTimeout = 30 * time.Second
 )
 
+// A Prober runs checks. Its zero value connects to any address, through the operating system.
+type Prober struct {
+	Dial Dialer
+	// Permit decides on every connection, also after a redirect. It does not restrict commands.
+	Permit Permit
+}
+
 // Run returns the status and output of a check. It returns within the check's timeout, or when ctx is done.
-func Run(ctx context.Context, c *servicedef.Check) (status, output string) {
+func (p Prober) Run(ctx context.Context, c *servicedef.Check) (status, output string) {
 	kind, timeout := c.Kind(), defaultTimeout
 	if kind == servicedef.Script {
 		timeout = defaultScriptTimeout
@@ -35,15 +41,15 @@ func Run(ctx context.Context, c *servicedef.Check) (status, output string) {
 	defer cancel()
 	switch kind {
 	case servicedef.HTTP:
-		return httpRequest(ctx, c)
+		return p.httpRequest(ctx, c)
 	case servicedef.TCP:
-		return verdict("TCP connect "+c.TCP, connect(ctx, c))
+		return verdict("TCP connect "+c.TCP, p.connect(ctx, c))
 	case servicedef.UDP:
-		return verdict("UDP connect "+c.UDP, datagram(ctx, c.UDP))
+		return verdict("UDP connect "+c.UDP, p.datagram(ctx, c.UDP))
 	case servicedef.GRPC:
-		return verdict("gRPC check "+c.GRPC, grpcHealth(ctx, c))
+		return verdict("gRPC check "+c.GRPC, p.grpcHealth(ctx, c))
 	case servicedef.H2Ping:
-		return verdict("HTTP/2 ping "+c.H2PING, h2Ping(ctx, c))
+		return verdict("HTTP/2 ping "+c.H2PING, p.h2Ping(ctx, c))
 	case servicedef.Script:
 		return script(ctx, c.Args)
 	}
@@ -64,25 +70,12 @@ func tlsConfig(c *servicedef.Check, protocols ...string) *tls.Config {
 	}
 }
 
-// dial returns a connection whose reads and writes time out when ctx is done. It uses TLS unless config is nil.
-func dial(ctx context.Context, network, address string, config *tls.Config) (net.Conn, error) {
-	open := new(net.Dialer).DialContext
-	if config != nil {
-		open = (&tls.Dialer{Config: config}).DialContext
-	}
-	conn, err := open(ctx, network, address)
-	if err == nil {
-		context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })
-	}
-	return conn, err
-}
-
-func connect(ctx context.Context, c *servicedef.Check) error {
+func (p Prober) connect(ctx context.Context, c *servicedef.Check) error {
 	var config *tls.Config
 	if c.TCPUseTLS {
 		config = tlsConfig(c)
 	}
-	conn, err := dial(ctx, "tcp", c.TCP, config)
+	conn, err := p.dial(ctx, "tcp", c.TCP, config)
 	if err == nil {
 		_ = conn.Close() // the address has accepted it
 	}
@@ -90,8 +83,8 @@ func connect(ctx context.Context, c *servicedef.Check) error {
 }
 
 // datagram fails only if the address refuses it: many UDP services do not respond to what they cannot parse.
-func datagram(ctx context.Context, address string) error {
-	conn, err := dial(ctx, "udp", address, nil)
+func (p Prober) datagram(ctx context.Context, address string) error {
+	conn, err := p.dial(ctx, "udp", address, nil)
 	if err != nil {
 		return err
 	}

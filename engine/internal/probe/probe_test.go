@@ -108,7 +108,7 @@ func TestRun(t *testing.T) {
 		{servicedef.Check{Args: []string{"sh", "-c", "sleep 600 & wait"}, Timeout: short}, "critical", "Timed out"},
 		{servicedef.Check{Args: []string{"/no/such/command"}}, "critical", "no such file"},
 	} {
-		if status, output := Run(t.Context(), &tc.def); status != tc.status || !strings.Contains(output, tc.output) {
+		if status, output := (Prober{}).Run(t.Context(), &tc.def); status != tc.status || !strings.Contains(output, tc.output) {
 			t.Errorf("%+v: %s, %q", tc.def, status, output)
 		}
 	}
@@ -139,7 +139,7 @@ func TestOutputHasNoCredentials(t *testing.T) {
 		{base + "/abort", api.HealthCritical, s.URL + "/abort"},
 		{base + "/%zz", api.HealthCritical, "invalid"},
 	} {
-		status, output := Run(t.Context(), &servicedef.Check{HTTP: tc.url})
+		status, output := (Prober{}).Run(t.Context(), &servicedef.Check{HTTP: tc.url})
 		if status != tc.status || !strings.Contains(output, tc.output) || strings.Contains(output, "SECRET") {
 			t.Errorf("%s: %s: %s", tc.url, status, output)
 		}
