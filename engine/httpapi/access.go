@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"sync/atomic"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 )
@@ -43,6 +44,8 @@ type caller struct {
 	secret string
 	is     *acl.Identity // of who needs no token
 	answer http.Header
+	// decided is the identity of secret with which the request was last authorized.
+	decided atomic.Pointer[acl.Identity]
 }
 
 type callerKey struct{}
@@ -110,7 +113,9 @@ func whoOf(ctx context.Context, access Access) (*acl.Identity, error) {
 	case c.is != nil:
 		return c.is, nil
 	}
-	return access.Who(ctx, c.secret)
+	id, err := access.Who(ctx, c.secret)
+	c.decided.Store(id)
+	return id, err
 }
 
 // hide notes that an answer lacks something for want of a right.

@@ -125,11 +125,7 @@ func (h *handler) aclSelf(w http.ResponseWriter, r *http.Request, p *params) err
 		return writeJSON(w, out, p.pretty)
 	}
 	_, allows := h.access.On()
-	return writeJSON(w, struct {
-		api.ACLToken
-		ExpandedPolicies                                           []api.ACLPolicy
-		AgentACLDefaultPolicy, AgentACLDownPolicy, ResolvedByAgent string
-	}{out, acl.PoliciesOf(c, &t, h.datacenter), policyNames[allows][0], policyNames[false][0], h.backend.Stores().Node}, p.pretty)
+	return writeJSON(w, acl.Expand(c, &out, h.datacenter, h.backend.Stores().Node, allows), p.pretty)
 }
 
 // tokenRequest is a token as clients send it.

@@ -104,10 +104,12 @@ func (h *handler) agentService(w http.ResponseWriter, r *http.Request, p *params
 		case <-h.stopping:
 			last = true
 		case <-ctx.Done():
-			return context.Cause(ctx)
+			if last = errors.Is(context.Cause(ctx), errModeChanged); !last {
+				return context.Cause(ctx)
+			}
 		}
 		h.expireToken(r)
-		if a, err = h.local(ctx); err != nil {
+		if a, err = h.local(r.Context()); err != nil {
 			return err
 		}
 	}

@@ -253,6 +253,9 @@ func (h *handler) catalogDeregister(w http.ResponseWriter, r *http.Request, p *p
 		return failed("Must provide node")
 	}
 	cmd, err := kv.Deregister(&d.CatalogDeregistration)
+	if err == nil {
+		err = h.data.mayRequestDeregistration(r.Context(), p.partition, &d.CatalogDeregistration)
+	}
 	return h.changeCatalog(w, r, p, cmd, err)
 }
 

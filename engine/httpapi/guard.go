@@ -180,15 +180,19 @@ func mayDoAll(id *acl.Identity, state kv.Catalog, ops []kv.TxnOp) error {
 	return nil
 }
 
+// accessOf returns the access that a verb of a transaction needs.
+func accessOf(id *acl.Identity, v kv.Verb) acl.Access {
+	if v.Writes() || v == kv.VerbCheckNotExists && id.Mode().Exact {
+		return acl.Write
+	}
+	return acl.Read
+}
+
 func mayDo(id *acl.Identity, state kv.Catalog, written writtenServices, op *kv.TxnOp) error {
 	if op.Verb >= kv.VerbSetNode && !dependsOnState(id, op.Verb) {
 		return nil // without decoding the entry
 	}
-	about := op.About()
-	access := acl.Read
-	if op.Verb.Writes() {
-		access = acl.Write
-	}
+	about, access := op.About(), accessOf(id, op.Verb)
 	switch about.Table {
 	case kv.KeyVerb:
 		switch {
@@ -201,7 +205,7 @@ func mayDo(id *acl.Identity, state kv.Catalog, written writtenServices, op *kv.T
 	case kv.VerbSetACL:
 		return id.Check(acl.ACL, "", access)
 	case kv.VerbSetQuery:
-		return mayQuery(id, state, op.Key, about.Alias)
+		return mayQuery(id, state, &kv.Object{Name: op.Key, Alias: about.Alias, JSON: about.JSON})
 	}
 	if err := id.CheckEntriesOf(about.Node, access); err != nil {
 		return err
@@ -218,18 +222,15 @@ func (g *guard) newest(ctx context.Context, partition string) (kv.Catalog, error
 	return all, err
 }
 
-// mayQuery is for a change of a prepared query: to the name that it has, and to the one that it gets. One without a name is
-// found by its ID alone, and is for who knows that.
-func mayQuery(id *acl.Identity, state kv.Catalog, query, name string) error {
-	if was, ok := state.Object(kv.Queries, query); ok && was.Alias != "" {
-		if err := id.Check(acl.Query, was.Alias, acl.Write); err != nil {
-			return err
+// mayQuery requires write on the name that a prepared query has, and on the one that it gets.
+func mayQuery(id *acl.Identity, state kv.Catalog, next *kv.Object) error {
+	was, _ := state.Object(kv.Queries, next.Name)
+	for _, version := range []*kv.Object{&was, next} {
+		if name, ruled := acl.QueryName(version); ruled && !id.May(acl.Query, name, acl.Write) {
+			return id.Denied(acl.Query, name, acl.Write)
 		}
 	}
-	if name == "" {
-		return nil
-	}
-	return id.Check(acl.Query, name, acl.Write)
+	return nil
 }
 
 // Read is Backend's.
@@ -291,6 +292,9 @@ func readable(ctx context.Context, id *acl.Identity, result []byte) []byte {
 // List is Lister's.
 func (g *guard) List(ctx context.Context, partition string, q kv.Query, c Consistency, piece func(kv.Answer, Meta) error) error {
 	id, err := g.reader(ctx, c)
+	if err == nil {
+		err = id.CheckList(q.Key)
+	}
 	if err != nil {
 		return err
 	}

@@ -81,11 +81,11 @@ func mayCatalog(id *acl.Identity, state kv.Catalog, written writtenServices, abo
 	}
 	owner := func(name string) error { // who has the service, or the node where there is none
 		if name == "" {
-			return id.Check(acl.Node, about.Node, access)
+			return mayNode(id, state, about, access)
 		}
 		return id.Check(acl.Service, name, access)
 	}
-	if about.Next == nil && access == acl.Write && id.May(acl.Node, about.Node, acl.Write) {
+	if about.Next == nil && access == acl.Write && mayNode(id, state, about, access) == nil {
 		return nil // a deletion: it could delete the whole node
 	}
 	switch about.Table {
@@ -100,7 +100,7 @@ func mayCatalog(id *acl.Identity, state kv.Catalog, written writtenServices, abo
 				return err
 			}
 		}
-		return id.Check(acl.Node, about.Node, access)
+		return mayNode(id, state, about, access)
 	case kv.VerbSetService:
 		if next, ok := about.Next.(api.NodeService); ok {
 			if err := id.Check(acl.Service, next.Service, access); err != nil {
@@ -127,6 +127,20 @@ func mayCatalog(id *acl.Identity, state kv.Catalog, written writtenServices, abo
 		return owner(was.ServiceName)
 	}
 	return nil
+}
+
+// mayNode checks an access to the node of an operation, by the name that the operation writes, or else by the registered one.
+func mayNode(id *acl.Identity, state kv.Catalog, about *kv.About, access acl.Access) error {
+	switch next := about.Next.(type) {
+	case api.Node:
+		return id.Check(acl.Node, next.Node, access)
+	case api.HealthCheck:
+		return id.Check(acl.Node, next.Node, access)
+	}
+	if _, registered := state.Node(about.Node); !registered { // the command has its name in lower case
+		id = id.IgnoringCase()
+	}
+	return id.Check(acl.Node, acl.NodeName(state, about.Node), access)
 }
 
 func sameNode(a, b api.Node) bool {

@@ -175,7 +175,7 @@ func forwardControl(read forwardRule) forwardRule {
 
 func forwardKey(id *acl.Identity, f *forwarded) error {
 	if f.Method != http.MethodPut && (f.params.recurse || f.params.keys) {
-		return id.CheckAll(acl.Key, f.rest, f.access)
+		return cmp.Or(id.CheckAll(acl.Key, f.rest, f.access), id.CheckList(f.rest)) // write includes list
 	}
 	return id.Check(acl.Key, f.rest, f.access)
 }
@@ -211,8 +211,8 @@ func forwardTxn(id *acl.Identity, f *forwarded) error {
 		} else if op, _, err := o.row(""); err == nil {
 			verb = op.Verb
 		}
-		access := acl.Read
-		if verb == 0 || verb.Writes() {
+		access := accessOf(id, verb)
+		if verb == 0 {
 			access = acl.Write
 		}
 		var err error

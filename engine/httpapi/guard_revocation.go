@@ -5,8 +5,11 @@ package httpapi
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 )
 
 // cachingAccess is an Access that caches tokens.
@@ -31,6 +34,7 @@ func isHeartbeat(path string) bool {
 // watchKey identifies requests that remain authorized under the same condition.
 type watchKey struct {
 	secret  string
+	mode    acl.Mode      // under which the request was authorized
 	request *http.Request // nil if the token only has to exist
 }
 
@@ -42,18 +46,25 @@ func onlyDenied(err error) error {
 	return err
 }
 
-// afterRevocation calls revoke once the token of a request is deleted or has expired.
+// errModeChanged ends the wait of a request that must be authorized again.
+var errModeChanged = errors.New("the ACL settings changed")
+
+// afterRevocation calls revoke once the token of a request is deleted or has expired, and with errModeChanged once its
+// rules are evaluated under other settings.
 func (h *handler) afterRevocation(ctx context.Context, revoke func(error)) (stop func()) {
 	c, _ := ctx.Value(callerKey{}).(*caller)
-	if c == nil || c.secret == "" {
+	if c == nil || c.secret == "" && c.decided.Load() == nil {
 		return func() {}
 	}
-	secret := c.secret
-	return h.revocations.Watch(watchKey{secret: secret}, func(ctx context.Context) error {
+	key := watchKey{secret: c.secret, mode: c.decided.Load().Mode()}
+	return h.revocations.Watch(key, func(ctx context.Context) error {
 		if on, _ := h.access.On(); !on {
 			return nil
 		}
-		_, err := h.access.Who(ctx, secret)
+		id, err := h.access.Who(ctx, key.secret)
+		if err == nil && id.Mode() != key.mode {
+			return errModeChanged
+		}
 		return onlyDenied(err)
 	}, revoke)
 }

@@ -146,6 +146,9 @@ func TestRegistrationIsAuthorizedAtomically(t *testing.T) {
 		{register, entry("b-db"), "b-other", http.StatusOK, "b-db"},
 	} {
 		g := startGuarded(t, "deny")
+		if tc.request != register { // with exact rules, the deletion of an unknown service never reaches the log
+			g.set(kv.SettingExactRules, false)
+		}
 		b := g.token("b", `service_prefix "b-" { policy = "write" }`)
 		g.do(register, `{"Node": "host", "Address": "10.0.0.1"}`)
 		slow := *g

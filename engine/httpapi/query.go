@@ -115,6 +115,9 @@ func (h *handler) explainQuery(w http.ResponseWriter, r *http.Request, p *params
 		return err
 	}
 	q, err := prepared.Explain(c, p.rest)
+	if err == nil && prepared.Alias(q) == "" && c.ID.Mode().Exact && !c.ListsUnnamedQueries() {
+		return c.ID.Denied(acl.ACL, "", acl.Write)
+	}
 	if err != nil {
 		return queryError(err)
 	}

@@ -164,7 +164,14 @@ func (h *handler) txn(w http.ResponseWriter, r *http.Request, p *params) error {
 			return err
 		}
 	}
-	answer, err := h.transact(w, r, p, cmd, slices.ContainsFunc(all, func(o kv.TxnOp) bool { return o.Verb.Writes() }))
+	var answer []byte
+	writes := slices.ContainsFunc(all, func(o kv.TxnOp) bool { return o.Verb.Writes() })
+	if writes && cmd.Op == kv.OpCatalog {
+		err = h.data.mayRequestTxn(r.Context(), ops, all)
+	}
+	if err == nil {
+		answer, err = h.transact(w, r, p, cmd, writes)
+	}
 	if denied, ok := errors.AsType[denials](err); ok {
 		h.audit.denied(r, err)
 		return writeTxn(w, &kv.TxnResult{Errors: denied}, p, nil)

@@ -101,6 +101,10 @@ func (p *patience) wait(ctx context.Context) error {
 	if errors.Is(context.Cause(ctx), ErrNoLeader) {
 		return ErrNoLeader
 	}
+	if errors.Is(context.Cause(ctx), errModeChanged) { // the client may now see less, although the index is the same
+		p.over = true
+		return nil
+	}
 	if ctx.Err() != nil {
 		return cmp.Or(revoked(ctx), ctx.Err())
 	}

@@ -30,8 +30,9 @@ type About struct {
 	Node, ID string
 	// Next is what an operation on the catalog writes: an api.Node, api.NodeService or api.HealthCheck; nil where it writes nothing.
 	Next any
-	// Alias is that of the object that it writes.
+	// Alias and JSON are those of the object that it writes.
 	Alias string
+	JSON  []byte
 	// IfNew: what is there already stays as it is.
 	IfNew bool
 }
@@ -48,7 +49,7 @@ func (o *TxnOp) About() About {
 	a := About{Table: VerbSetNode + (o.Verb-VerbSetNode)/acts*acts, IfNew: o.Flags&flagIfNew != 0}
 	if table > tableNews {
 		next, _ := decodeCatalogRow(table, o.Value) // it was checked with the operation
-		a.Alias = string(next.ref)
+		a.Alias, a.JSON = string(next.ref), next.json
 		return a
 	}
 	node, id := splitName([]byte(o.Key))

@@ -17,6 +17,9 @@ type Catalog struct{ v *view }
 // Catalog is that of the newest state.
 func (m *StateMachine) Catalog() Catalog { return Catalog{m.view.Load()} }
 
+// Settings returns the cluster settings of the same state.
+func (c Catalog) Settings() Settings { return c.v.settings }
+
 // Index is what Consul puts into X-Consul-Index for a query about the catalog; never 0.
 func (c Catalog) Index(q Query) uint64 { return max(c.v.catalogIndex(q), 1) }
 

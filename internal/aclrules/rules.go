@@ -22,7 +22,7 @@ const (
 	Unsaid Access = iota // no rule says anything
 	Deny
 	Read
-	List // as Read: who may read a key may list it
+	List // Read, and listing keys if the key list policy is enabled
 	Write
 )
 
@@ -59,7 +59,7 @@ func (r Resource) String() string { return resourceNames[r] }
 // Named tells whether there are many of the resource, by name.
 func (r Resource) Named() bool { return r < ACL }
 
-// Fold is a name as rules compare it: but for keys and events, case does not tell two names apart.
+// Fold returns the form that all spellings of a name share. Only the names of keys and events are case-sensitive.
 func (r Resource) Fold(name string) string {
 	if r == Key || r == Event {
 		return name
@@ -136,7 +136,7 @@ func Repeats(text string) bool {
 	rules, _ := Parse(text) // an invalid policy has no rules
 	seen := map[Rule]bool{}
 	for _, r := range rules {
-		r.Access = Unsaid
+		r.Name, r.Access = r.Resource.Fold(r.Name), Unsaid
 		if seen[r] {
 			return true
 		}
@@ -216,7 +216,7 @@ func rulesOf(key string, value any) ([]Rule, error) {
 				if err != nil {
 					return nil, err
 				}
-				rules = append(rules, Rule{resource, resource.Fold(name), prefix, access})
+				rules = append(rules, Rule{resource, name, prefix, access})
 			}
 		}
 	}

@@ -32,13 +32,13 @@ func TestParse(t *testing.T) {
 		`key "A" { policy = "Write" } acl = "READ"`:                                              `acl read; key "A" write`,
 		"\ufeffkey \"a\" { policy = \"write\" }\r\nkey_prefix \"\" {\r\n policy = \"read\"\r\n}": `key "a" write; key ""… read`,
 		`key "a/b" { policy = "list" } key "A/b" { policy = "deny" }`:                            `key "a/b" list; key "A/b" deny`,
-		`service "Web" { policy = "read" intentions = "write" }`:                                 `service "web" read`,
+		`service "Web" { policy = "read" intentions = "write" }`:                                 `service "Web" read`,
 		`key "a" { policy = "read" "policy" = "deny" }`:                                          `key "a" deny`, // a release stored this
 		`{"key": {"a": {"policy": "read"}}, "acl": "write"}`:                                     `acl write; key "a" read`,
 		`{"key_prefix": [{"a": {"policy": "read"}}, {"b": [{"policy": "deny"}]}]}`:               `key "a"… read; key "b"… deny`,
 
 		`key "a" { policy = "read" } key "a" { policy = "write" }`:        `key "a" read; key "a" write`,
-		`node "A" { policy = "read" } node "a" { policy = "write" }`:      `node "a" read; node "a" write`,
+		`node "A" { policy = "read" } node "a" { policy = "write" }`:      `node "A" read; node "a" write`,
 		`{"key": {"a": {"policy": "deny"}, "a": {"policy": "write"}}}`:    "!specified twice",
 		`operator = "deny" operator = "write"`:                            "!specified twice",
 		`key "a" { policy = "deny" policy = "write" }`:                    "!specified twice",

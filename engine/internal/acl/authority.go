@@ -37,11 +37,13 @@ func HashSecret(secret string) string {
 type Authority struct {
 	// Datacenter is where it decides: a policy may be for others alone.
 	Datacenter string
+	// KeyList enables Mode.KeyList whatever the cluster's settings are.
+	KeyList bool
 
 	mu struct {
 		sync.Mutex
 		at     uint64 // index of the objects that known is of
-		allows bool
+		mode   Mode
 		known  map[string]*Identity // by the hash of the secret
 		parsed map[string][]Rule    // by ID and hash of the policy
 		merged map[string]*Set      // by the names and indexes of policies
@@ -70,11 +72,12 @@ func AliasOf(secret string) string {
 
 // Holder is Who for the hash of a secret.
 func (a *Authority) Holder(c kv.Catalog, alias string, allows bool) (*Identity, error) {
-	at := c.Index(kv.Query{Kind: kv.QueryACL})
+	at, mode := c.Index(kv.Query{Kind: kv.QueryACL}), modeOf(c.Settings(), allows)
+	mode.KeyList = mode.KeyList || a.KeyList
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.mu.at != at || a.mu.allows != allows || len(a.mu.known) > maxKnown {
-		a.mu.at, a.mu.allows, a.mu.known = at, allows, map[string]*Identity{}
+	if a.mu.at != at || a.mu.mode != mode || len(a.mu.known) > maxKnown {
+		a.mu.at, a.mu.mode, a.mu.known = at, mode, map[string]*Identity{}
 	}
 	id := a.mu.known[alias]
 	if id == nil {
@@ -85,7 +88,7 @@ func (a *Authority) Holder(c kv.Catalog, alias string, allows bool) (*Identity, 
 			}
 			return nil, ErrUnknown
 		}
-		id = a.identityLocked(c, &token, allows)
+		id = identityOf(&token, PoliciesOf(c, &token, a.Datacenter), mode, a.mergeLocked)
 		a.mu.known[alias] = id
 	}
 	if id.Expired(time.Now()) {
@@ -119,13 +122,25 @@ func Decode[T any](o *kv.Object) T {
 	return v
 }
 
-func (a *Authority) identityLocked(c kv.Catalog, t *api.ACLToken, allows bool) *Identity {
-	policies := PoliciesOf(c, t, a.Datacenter)
-	if slices.ContainsFunc(policies, func(p api.ACLPolicy) bool { return p.ID == ManagementID }) {
-		id := Manager(t.AccessorID)
-		id.Expires = expiry(t)
-		return id
+// identityOf returns the identity of a token with its policies.
+func identityOf(t *api.ACLToken, policies []api.ACLPolicy, m Mode, merge func([]api.ACLPolicy) *Set) *Identity {
+	id := Manager(t.AccessorID)
+	manages := slices.ContainsFunc(policies, func(p api.ACLPolicy) bool { return p.ID == ManagementID })
+	if !manages || m.Exact && len(policies) > 1 {
+		id = NewIdentity(t.AccessorID, merge(policies).in(m), m.Allows)
 	}
+	if t.ExpirationTime != nil {
+		id.Expires = *t.ExpirationTime
+	}
+	return id
+}
+
+// IdentityOf returns the identity of a token with its policies, without Mode.Exact.
+func IdentityOf(t *api.ACLToken, policies []api.ACLPolicy, allows bool) *Identity {
+	return identityOf(t, policies, Mode{Allows: allows}, new(Authority).mergeLocked)
+}
+
+func (a *Authority) mergeLocked(policies []api.ACLPolicy) *Set {
 	var b strings.Builder
 	for i := range policies {
 		b.WriteString(policies[i].ID)
@@ -145,36 +160,7 @@ func (a *Authority) identityLocked(c kv.Catalog, t *api.ACLToken, allows bool) *
 		}
 		a.mu.merged[key] = set
 	}
-	id := NewIdentity(t.AccessorID, set, allows)
-	id.Expires = expiry(t)
-	return id
-}
-
-// IdentityOf is who has a token with policies.
-func IdentityOf(t *api.ACLToken, policies []api.ACLPolicy, allows bool) *Identity {
-	var all [][]Rule
-	for i := range policies {
-		if policies[i].ID == ManagementID {
-			id := Manager(t.AccessorID)
-			id.Expires = expiry(t)
-			return id
-		}
-		rules, err := Parse(policies[i].Rules)
-		if err != nil {
-			rules = nothing()
-		}
-		all = append(all, rules)
-	}
-	id := NewIdentity(t.AccessorID, Merge(all...), allows)
-	id.Expires = expiry(t)
-	return id
-}
-
-func expiry(t *api.ACLToken) time.Time {
-	if t.ExpirationTime == nil {
-		return time.Time{}
-	}
-	return *t.ExpirationTime
+	return set
 }
 
 // rulesLocked are a policy's. What does not parse, which only a newer program can have written, gives nothing, and denies everything that it

@@ -17,6 +17,8 @@ type Config struct {
 	Deny bool
 	// DenyWhenDown makes a client node refuse cached tokens while no server responds.
 	DenyWhenDown bool
+	// EnableKeyListPolicy requires kv.SettingKeyListPolicy. It has no effect on a client node.
+	EnableKeyListPolicy bool
 
 	// InitialManagementToken is the secret of a management token that a server creates once.
 	InitialManagementToken string
@@ -41,6 +43,9 @@ func (c *Config) Settings() map[string]string {
 		required[kv.SettingACL] = "true"
 		if c.Deny {
 			required[kv.SettingACLDefault] = "deny"
+		}
+		if c.EnableKeyListPolicy {
+			required[kv.SettingKeyListPolicy] = "true"
 		}
 	}
 	return required

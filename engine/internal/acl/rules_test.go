@@ -19,7 +19,7 @@ func FuzzParse(f *testing.F) {
 		}
 		id := NewIdentity("a", Merge(rules), false)
 		for r := range ACL {
-			if id.MayAll(r, name, Read) && !id.May(r, name, Read) && id.rules.exact[r].Len() == 0 {
+			if id.MayAll(r, name, Read) && !id.May(r, name, Read) && id.rules.folded[r].exact.Len() == 0 {
 				t.Errorf("%q: everything below %v %q may be read, and it may not", text, r, name)
 			}
 		}

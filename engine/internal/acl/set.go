@@ -5,38 +5,55 @@ package acl
 
 import iradix "github.com/hashicorp/go-immutable-radix/v2"
 
-// Set is rules of several policies, ready to be asked. Immutable.
+// Set holds the merged rules of several policies. It is immutable.
+//
+// The catalog finds nodes, services and queries in any letter case, but Consul compares their names with rules byte by byte.
+// With Mode.Exact a name must pass both comparisons: a rule grants access only in its own spelling, and no other spelling
+// avoids a rule that restricts access.
 type Set struct {
-	whole [resources]Access
-	exact [resources]*iradix.Tree[Access]
-	under [resources]*iradix.Tree[Access] // by prefix
+	whole   [resources]Access
+	folded  [ACL]index
+	spelled [ACL]index // equal to folded if folding changes no rule of the resource
+	mode    Mode
 }
 
-// Merge makes a set. Of two rules for one name deny counts first, then what gives more.
+// index holds the rules of one resource by name.
+type index struct{ exact, prefix *iradix.Tree[Access] }
+
+// Merge returns the set of the rules. Among rules for one name, deny takes precedence, and then the greater access.
 func Merge(policies ...[]Rule) *Set {
 	s := &Set{}
-	var exact, under [ACL]*iradix.Txn[Access]
-	for r := range exact {
-		exact[r], under[r] = iradix.New[Access]().Txn(), iradix.New[Access]().Txn()
-	}
+	var named [ACL][]Rule
+	var capitals [ACL]bool
 	for _, rules := range policies {
 		for _, rule := range rules {
-			if !rule.Resource.Named() {
-				s.whole[rule.Resource] = stronger(s.whole[rule.Resource], rule.Access)
-				continue
+			if r := rule.Resource; r.Named() {
+				named[r], capitals[r] = append(named[r], rule), capitals[r] || r.Fold(rule.Name) != rule.Name
+			} else {
+				s.whole[r] = stronger(s.whole[r], rule.Access)
 			}
-			in := exact[rule.Resource]
-			if rule.Prefix {
-				in = under[rule.Resource]
-			}
-			was, _ := in.Get([]byte(rule.Name))
-			in.Insert([]byte(rule.Name), stronger(was, rule.Access))
 		}
 	}
-	for r := range exact {
-		s.exact[r], s.under[r] = exact[r].Commit(), under[r].Commit()
+	for r := range ACL {
+		s.folded[r] = indexOf(named[r], r.Fold)
+		if s.spelled[r] = s.folded[r]; capitals[r] {
+			s.spelled[r] = indexOf(named[r], func(name string) string { return name })
+		}
 	}
 	return s
+}
+
+func indexOf(rules []Rule, key func(name string) string) index {
+	exact, prefix := iradix.New[Access]().Txn(), iradix.New[Access]().Txn()
+	for _, rule := range rules {
+		tree, name := exact, []byte(key(rule.Name))
+		if rule.Prefix {
+			tree = prefix
+		}
+		was, _ := tree.Get(name)
+		tree.Insert(name, stronger(was, rule.Access))
+	}
+	return index{exact.Commit(), prefix.Commit()}
 }
 
 func stronger(a, b Access) Access {
@@ -46,23 +63,53 @@ func stronger(a, b Access) Access {
 	return max(a, b)
 }
 
-// access is what the rules give for a name: the exact one counts before the longest prefix.
+// in returns the same rules under other settings.
+func (s Set) in(m Mode) *Set {
+	s.mode = m
+	return &s
+}
+
+// comparesSpelling reports whether the comparison byte by byte is required, and can differ from the folded one.
+func (s *Set) comparesSpelling(r Resource, name, folded string) bool {
+	return s.mode.Exact && (name != folded || s.spelled[r] != s.folded[r])
+}
+
+// access returns what the rules grant for a name, or Unsaid if the default policy decides.
 func (s *Set) access(r Resource, name string) Access {
 	if !r.Named() {
 		return s.whole[r]
 	}
-	folded := []byte(r.Fold(name))
-	if a, ok := s.exact[r].Get(folded); ok {
+	folded := r.Fold(name)
+	a := s.folded[r].access(folded)
+	if !s.comparesSpelling(r, name, folded) {
 		return a
 	}
-	_, a, _ := s.under[r].Root().LongestPrefix(folded)
+	spelled := s.spelled[r].access(name)
+	if spelled == Unsaid && s.mode.Allows && r != Enroll {
+		return a // the default grants everything, so it restricts nothing
+	}
+	return min(a, spelled) // a rule that matches the spelling also matches when folded
+}
+
+// below reports whether every name with a prefix has the access a. Names without a rule have the access otherwise.
+func (s *Set) below(r Resource, prefix string, a, otherwise Access) bool {
+	folded := r.Fold(prefix)
+	return s.folded[r].below(folded, a, otherwise) && (!s.comparesSpelling(r, prefix, folded) || s.spelled[r].below(prefix, a, otherwise))
+}
+
+// access returns the exact rule of a name, or else the rule of its longest prefix.
+func (x index) access(name string) Access {
+	key := []byte(name)
+	if a, ok := x.exact.Get(key); ok {
+		return a
+	}
+	_, a, _ := x.prefix.Root().LongestPrefix(key)
 	return a
 }
 
-// below tells whether every name that begins with prefix has a; otherwise is what names have that no rule is about.
-func (s *Set) below(r Resource, prefix string, a, otherwise Access) bool {
-	folded := []byte(r.Fold(prefix))
-	_, base, ok := s.under[r].Root().LongestPrefix(folded)
+func (x index) below(prefix string, a, otherwise Access) bool {
+	key := []byte(prefix)
+	_, base, ok := x.prefix.Root().LongestPrefix(key)
 	if !ok {
 		base = otherwise
 	}
@@ -71,9 +118,9 @@ func (s *Set) below(r Resource, prefix string, a, otherwise Access) bool {
 	}
 	all := true
 	less := func(_ []byte, is Access) bool { all = is >= a; return !all }
-	s.under[r].Root().WalkPrefix(folded, less)
+	x.prefix.Root().WalkPrefix(key, less)
 	if all {
-		s.exact[r].Root().WalkPrefix(folded, less)
+		x.exact.Root().WalkPrefix(key, less)
 	}
 	return all
 }

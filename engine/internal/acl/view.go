@@ -5,6 +5,7 @@ package acl
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -60,15 +61,38 @@ func (v View) Node(name string) (api.Node, bool) {
 	return n, ok
 }
 
-// ServicesOf are the services of a node that may be seen.
-func (v View) ServicesOf(node string) []api.NodeService {
-	return Visible(v.All.ServicesOf(node), v.Hidden, func(s *api.NodeService) bool { return v.seesNode(node) && v.seesService(s.Service) })
+// NodeName returns the spelling under which a node is registered, which is the one that rules must match. It returns name
+// if there is no such node.
+func NodeName(c kv.Catalog, name string) string {
+	if n, ok := c.Node(name); ok && strings.EqualFold(n.Node, name) { // it also finds a node by its ID
+		return n.Node
+	}
+	return name
 }
 
-// Services calls fn with every service of which the name may be seen.
+// seesRegistered is seesNode for a name in any spelling.
+func (v View) seesRegistered(node string) bool {
+	if v.ID.Mode().Exact && !v.ID.MayAll(Node, "", Read) {
+		node = NodeName(v.All, node)
+	}
+	return v.seesNode(node)
+}
+
+// ServicesOf are the services of a node that may be seen.
+func (v View) ServicesOf(node string) []api.NodeService {
+	seen := v.seesRegistered(node)
+	return Visible(v.All.ServicesOf(node), v.Hidden, func(s *api.NodeService) bool { return seen && v.seesService(s.Service) })
+}
+
+// Services calls fn with every service that may be seen. With Mode.Exact, its node must be visible too.
 func (v View) Services(fn func(node string, s *api.NodeService)) {
+	byNode := v.ID.Mode().Exact && !v.ID.MayAll(Node, "", Read)
+	last, seen := "", !byNode
 	v.All.Services(func(node string, s *api.NodeService) {
-		if v.seesService(s.Service) {
+		if byNode && node != last {
+			last, seen = node, v.seesNode(NodeName(v.All, node))
+		}
+		if seen && v.seesService(s.Service) {
 			fn(node, s)
 		} else {
 			v.hide()
@@ -86,15 +110,34 @@ func (v View) Checks() []api.HealthCheck { return Visible(v.All.Checks(), v.Hidd
 
 // Service are the instances of a service on nodes that may be seen.
 func (v View) Service(name string) []api.ServiceEntry {
-	return Visible(v.All.Service(name), v.Hidden, func(e *api.ServiceEntry) bool { return v.seesService(name) && v.seesNode(e.Node.Node) })
+	return Visible(v.All.Service(name), v.Hidden, func(e *api.ServiceEntry) bool { return v.seesService(e.Service.Service) && v.seesNode(e.Node.Node) })
 }
 
-// seesObject: a prepared query without a name is found by its ID alone, and is for who knows that.
+// QueryName returns the name of a prepared query that rules must match, in its own spelling. A template may have the empty name.
+// No rule applies to any other query without a name: its ID is the credential.
+func QueryName(o *kv.Object) (name string, ruled bool) {
+	return Decode[struct{ Name string }](o).Name, o.Alias != ""
+}
+
+// seesAllQueries reports whether the identity sees every prepared query, whatever its query rules are.
+func (v View) seesAllQueries() bool {
+	return v.ID == nil || v.ID.Mode().Exact && v.ID.May(ACL, "", Write)
+}
+
+// ListsUnnamedQueries reports whether prepared queries without a name may be listed and explained.
+func (v View) ListsUnnamedQueries() bool {
+	return v.seesAllQueries() || !v.ID.Mode().Exact && v.ID.MayAll(Query, "", Read)
+}
+
 func (v View) seesObject(of kv.ObjectTable, o *kv.Object) bool {
 	if of == kv.ACL {
 		return v.ID.May(ACL, "", Read)
 	}
-	return o.Alias == "" || v.ID.May(Query, o.Alias, Read)
+	if v.seesAllQueries() {
+		return true
+	}
+	name, ruled := QueryName(o)
+	return !ruled || v.ID.May(Query, name, Read)
 }
 
 // Object is the object of a name, if it may be seen.
@@ -115,9 +158,9 @@ func (v View) Aliased(of kv.ObjectTable, alias string) (kv.Object, bool) {
 	return o, true
 }
 
-// Objects are those that may be seen; prepared queries without a name are listed for who may see them all.
+// Objects are those that may be listed.
 func (v View) Objects(of kv.ObjectTable, prefix string) []kv.Object {
 	return Visible(v.All.Objects(of, prefix), v.Hidden, func(o *kv.Object) bool {
-		return v.seesObject(of, o) && (of == kv.ACL || o.Alias != "" || v.ID.MayAll(Query, "", Read))
+		return v.seesObject(of, o) && (of == kv.ACL || o.Alias != "" || v.ListsUnnamedQueries())
 	})
 }

@@ -65,7 +65,7 @@ func modeOf(set map[string]string) accessMode {
 
 // New returns the resolver for the replica of the default partition. The caller must install its Hooks.
 func New(r feature.Replica, o Options) *Resolver {
-	a := &Resolver{replica: r, opts: o, authority: acl.Authority{Datacenter: o.Datacenter}}
+	a := &Resolver{replica: r, opts: o, authority: acl.Authority{Datacenter: o.Datacenter, KeyList: o.Config.Enabled && o.Config.EnableKeyListPolicy}}
 	a.cached = a.restrict(modeOf(o.CachedSettings))
 	return a
 }

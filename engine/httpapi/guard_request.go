@@ -1,0 +1,89 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package httpapi
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// The guard authorizes a command by the entries that it changes. Consul authorizes some requests by the names in their
+// bodies, which a command does not keep. With acl.Mode.Exact, those requests must pass both checks.
+
+// mayRequestTxn checks the names in the catalog operations of a transaction. ops are the encoded forms of written.
+func (g *guard) mayRequestTxn(ctx context.Context, written []txnOp, ops []kv.TxnOp) error {
+	id, err := g.identity(ctx, Default)
+	if err != nil || !id.Mode().Exact {
+		return err
+	}
+	var refused denials
+	for i := range written {
+		if o := &written[i]; o.KV == nil && ops[i].Verb.Writes() {
+			if err := o.mayWriteNamed(id); err != nil {
+				refused = append(refused, kv.TxnError{Op: i, What: err.Error()})
+			}
+		}
+	}
+	if refused != nil {
+		return refused
+	}
+	return nil
+}
+
+func (o *txnOp) mayWriteNamed(id *acl.Identity) error {
+	service, field := "", "Service.Service"
+	switch {
+	case o.Node != nil:
+		return id.Check(acl.Node, o.Node.Node.Node.Node, acl.Write)
+	case o.Service != nil:
+		service = o.Service.Service.Service
+	case o.Check.Check.ServiceID == "":
+		return id.Check(acl.Node, o.Check.Check.Node, acl.Write)
+	default:
+		service, field = o.Check.Check.ServiceName, "Check.ServiceName"
+	}
+	err := id.Check(acl.Service, service, acl.Write)
+	if err != nil && service == "" {
+		return fmt.Errorf("%w (set %s to the name of the service)", err, field)
+	}
+	return err
+}
+
+// mayRequestDeregistration requires write on the node as the request spells it, or else on the service that owns the entry.
+func (g *guard) mayRequestDeregistration(ctx context.Context, partition string, d *api.CatalogDeregistration) error {
+	id, err := g.identity(ctx, Default)
+	if err != nil || !id.Mode().Exact || id.May(acl.Node, d.Node, acl.Write) {
+		return err
+	}
+	state, err := g.newest(ctx, partition)
+	if err != nil {
+		return err
+	}
+	service, missing := "", ""
+	if d.ServiceID != "" {
+		s, ok := state.ServiceOf(d.Node, d.ServiceID)
+		if service = s.Service; !ok {
+			missing = fmt.Sprintf("Unknown service ID '%s'", d.ServiceID)
+		}
+	} else if d.CheckID != "" {
+		c, ok := state.CheckOf(d.Node, d.CheckID)
+		if service = c.ServiceName; !ok {
+			missing = fmt.Sprintf("Unknown check ID '%s'", d.CheckID)
+		}
+	}
+	switch {
+	case missing != "" && relay.Retried(ctx): // the first attempt may have deleted it
+		return nil
+	case missing != "":
+		return failed(missing)
+	case service == "":
+		return id.Denied(acl.Node, d.Node, acl.Write)
+	}
+	return id.Check(acl.Service, service, acl.Write)
+}
