@@ -17,7 +17,7 @@ package kv
 //	7  ACL objects with an owner (auth methods, binding rules, login tokens); enroll rules; IfUnchanged; OpAdvance; settings that say so
 //	   Ports, Locality, Proxy and Connect in the catalog
 //	8  OpIdle and the table of idle timers; the settings for repairs, scrubbing and the exit after a long stall
-//	9  Settings.Founded in snapshots; the settings for exact rules, agent tokens, key lists and link-local checks
+//	9  Settings.Founded in snapshots; the settings for exact rules, agent tokens, key lists, ACL bootstrap and link-local checks
 const (
 	FirstLevel = 1
 	// MaxLevel was the newest level before level 6.

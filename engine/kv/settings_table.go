@@ -31,6 +31,9 @@ const (
 	SettingExactRules = SettingsOfACL + "exact_rules"
 	// SettingEnforceAgentTokens is whether servers require a token for the services and checks that a node registers.
 	SettingEnforceAgentTokens = SettingsOfACL + "enforce_agent_tokens"
+	// SettingRestrictBootstrap is whether ACL bootstrap requires a server's owner token under default deny. It has no strict
+	// default, because an engine without a host agent has no such token. An apply sets it when it opens a new cluster.
+	SettingRestrictBootstrap = SettingsOfACL + "restrict_bootstrap"
 	// SettingKeyListPolicy is whether listing keys requires the list permission.
 	SettingKeyListPolicy = SettingsOfACL + "enable_key_list_policy"
 	// SettingRefuseLinkLocal is whether health checks from the API may not connect to link-local and cloud metadata addresses.
@@ -132,6 +135,14 @@ var settingsTable = []Setting{
 		Level:   Level9,
 		Strict:  "true",
 		Risk:    "ACL rules ignore letter case, and tokens with global-management ignore their deny rules",
+	},
+	{
+		Name:    SettingRestrictBootstrap,
+		Kind:    KindChoice,
+		Choices: []string{"false", "true"},
+		Default: func(bool) string { return "false" },
+		Help:    "whether ACL bootstrap requires a server's owner token while the default policy is `deny`; true in clusters that Terraform or `holdfast cluster` 0.3.0 or later created",
+		Level:   Level9,
 	},
 	{
 		Name:    SettingCleanupDeadServers,
