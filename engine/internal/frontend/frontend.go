@@ -177,6 +177,11 @@ func (f *Frontend) Problems(now time.Time) (found []api.Problem) {
 			found = append(found, *p)
 		}
 	}
+	if pool := f.Gossip(); pool != nil {
+		if err := pool.KeyringErr(); err != nil {
+			found = append(found, api.Problem{Kind: string(health.Other), What: "this node does not gossip", Why: err.Error(), Next: "Gossip starts within a minute after the file is restored"})
+		}
+	}
 	if p := f.balancer.Problem(); p != nil {
 		p.Kind = string(health.Draining)
 		found = append(found, *p)

@@ -4,22 +4,14 @@
 package gossip
 
 import (
-	"crypto/sha256"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/serf/serf"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // Errors of keyring operations.
@@ -27,46 +19,6 @@ var (
 	ErrNoKeyring = errors.New("gossip has no keyring because encrypt is not set; certificates encrypt it without one")
 	ErrBadKey    = errors.New("the key must be 16, 24 or 32 bytes in base64: generate one with holdfast keygen")
 )
-
-// keyringPrefix begins the name of the file in which serf stores a keyring that was changed: a JSON list of base64 keys, the
-// primary one first. The name identifies the configured key, so that a new one in the configuration replaces the keyring.
-const keyringPrefix = "gossip-keyring-"
-
-// openKeyring sets the keys of a node that has a configured key.
-func (p *Pool) openKeyring(c *serf.Config) {
-	c.MemberlistConfig.SecretKey = p.cfg.Key
-	if len(p.cfg.Key) == 0 || p.cfg.Dir == "" {
-		return
-	}
-	sum := sha256.Sum256(p.cfg.Key)
-	name := fmt.Sprintf("%s%x.json", keyringPrefix, sum[:4])
-	c.KeyringFile = filepath.Join(p.cfg.Dir, name)
-	_ = vfs.OS{}.MkdirAll(p.cfg.Dir)    // a change of the keyring reports the failure
-	entries, _ := os.ReadDir(p.cfg.Dir) // likewise
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), keyringPrefix) && e.Name() != name {
-			_ = os.Remove(filepath.Join(p.cfg.Dir, e.Name())) // it is not used
-		}
-	}
-	keyring, err := readKeyring(c.KeyringFile)
-	if err == nil {
-		c.MemberlistConfig.Keyring, c.MemberlistConfig.SecretKey = keyring, nil
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		p.log.Warn("the stored keyring cannot be read, so only the key in encrypt is used", "file", c.KeyringFile, "error", err)
-	}
-}
-
-func readKeyring(name string) (*memberlist.Keyring, error) {
-	text, err := os.ReadFile(name)
-	if err != nil {
-		return nil, err
-	}
-	var keys [][]byte
-	if json.Unmarshal(text, &keys) != nil || len(keys) == 0 {
-		return nil, errors.New("it is not a list of keys")
-	}
-	return memberlist.NewKeyring(keys, keys[0])
-}
 
 // KeyOp is an operation on the keyrings of all members.
 type KeyOp int
@@ -91,7 +43,7 @@ func (p *Pool) Keyring(op KeyOp, key string) (Keyring, error) {
 	raw, err := base64.StdEncoding.DecodeString(key)
 	switch {
 	case s == nil:
-		return Keyring{}, ErrNotReady
+		return Keyring{}, p.notReady()
 	case !s.EncryptionEnabled():
 		return Keyring{}, ErrNoKeyring
 	case op != ListKeys && (err != nil || memberlist.ValidateKey(raw) != nil):
@@ -110,6 +62,11 @@ func (p *Pool) Keyring(op KeyOp, key string) (Keyring, error) {
 		resp, err = manager.RemoveKey(key)
 	default:
 		resp, err = manager.ListKeys()
+	}
+	if op != ListKeys { // this node may have applied it even if another one failed
+		if err := p.keys.save(); err != nil {
+			return Keyring{}, fmt.Errorf("saving this node's keyring: %w", err)
+		}
 	}
 	if err != nil {
 		for _, node := range slices.Sorted(maps.Keys(resp.Messages)) {

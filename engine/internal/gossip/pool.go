@@ -90,7 +90,7 @@ const addressTag = "addr"
 
 // Pool is the gossip of a node. Its methods are safe for concurrent use; all but Join, Leave, ForceLeave and Close answer from memory.
 //
-// Goroutines: run and listen, for which Close waits, remember, which may wait for a disk, and those of serf.
+// Goroutines: run and listen, for which Close waits, remember and saveKeys, which may wait for a disk, and those of serf.
 type Pool struct {
 	cfg     Config
 	log     hclog.Logger
@@ -111,6 +111,8 @@ type Pool struct {
 	wg      sync.WaitGroup
 
 	external externalCoordinates
+	keys     *keyringFile          // set before serf; nil unless a keyring is stored
+	keysErr  atomic.Pointer[error] // why the keyring cannot be read
 }
 
 // Start begins to gossip. It waits for nobody: the others are found in the background.
@@ -147,6 +149,9 @@ func (p *Pool) run() {
 	p.wg.Go(p.listen)
 	if p.cfg.Dir != "" {
 		go p.remember() // nobody waits for it: its disk may hang
+	}
+	if p.keys != nil {
+		go p.saveKeys() // likewise
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -229,7 +234,7 @@ func (p *Pool) join(seeds []Seed) (int, error) {
 	return p.serf.Load().Join(names, true)
 }
 
-// create makes serf's part. It fails while the node's own name has no address.
+// create makes serf's part. It fails while the node's own name has no address, or its keyring cannot be read.
 func (p *Pool) create() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
@@ -237,6 +242,14 @@ func (p *Pool) create() bool {
 	if err != nil {
 		p.log.Warn("cannot advertise this node yet", "address", p.cfg.Address, "error", err)
 		return false
+	}
+	if len(p.cfg.Key) > 0 && p.cfg.Dir != "" {
+		if p.keys, err = openKeyring(p.cfg.Dir, p.cfg.Key, p.log); err != nil {
+			p.log.Error("could not start gossip", "error", err)
+			p.keysErr.Store(&err)
+			return false
+		}
+		p.keysErr.Store(nil)
 	}
 	t := newTransport(p.cfg.Dial, ip, port)
 	s, err := serf.Create(p.settings(t))
@@ -282,7 +295,9 @@ func (p *Pool) settings(t *transport) *serf.Config {
 	c.BroadcastTimeout, c.LeavePropagateDelay = 3*probe, probe
 	c.UserEventSizeLimit = maxEnvelope
 	c.MinQueueDepth = 4096
-	p.openKeyring(c)
+	if m.SecretKey = p.cfg.Key; p.keys != nil {
+		m.Keyring, m.SecretKey, c.KeyringFile = p.keys.ring, nil, p.keys.pendingPath()
+	}
 	return c
 }
 
@@ -395,13 +410,24 @@ func (p *Pool) Coordinates() map[string]*coordinate.Coordinate {
 // ErrNotReady: the node does not gossip yet.
 var ErrNotReady = errors.New("gossip has not started: this node cannot advertise its address yet")
 
+// KeyringErr returns an ErrKeyringUnreadable while that keeps the node from gossiping, and otherwise nil.
+func (p *Pool) KeyringErr() error {
+	if err := p.keysErr.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// notReady returns why the node does not gossip.
+func (p *Pool) notReady() error { return cmp.Or(p.KeyringErr(), ErrNotReady) }
+
 // ErrUnknown: nobody has heard of such a member.
 var ErrUnknown = errors.New("No node found with name") //nolint:staticcheck // Consul's text, capital and all
 
 // Join asks nodes for the cluster. It returns how many answered; the error is of none.
 func (p *Pool) Join(seeds []Seed) (int, error) {
 	if p.serf.Load() == nil {
-		return 0, ErrNotReady
+		return 0, p.notReady()
 	}
 	return p.join(seeds)
 }
@@ -436,7 +462,7 @@ func (p *Pool) ForceLeave(name string, prune bool) error {
 	s := p.serf.Load()
 	switch {
 	case s == nil:
-		return ErrNotReady
+		return p.notReady()
 	case !slices.ContainsFunc(p.Members(), func(m Member) bool { return m.Name == name }):
 		return fmt.Errorf("%w '%s'", ErrUnknown, name)
 	}

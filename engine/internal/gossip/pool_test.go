@@ -20,6 +20,7 @@ import (
 type lan struct {
 	t     *testing.T
 	dir   string
+	key   []byte
 	pools sync.Map    // by address
 	lossy atomic.Bool // packets are lost, streams are not
 }
@@ -36,7 +37,7 @@ func addressOf(name string) string { return fmt.Sprintf("127.0.0.%d:8300", name[
 
 func (l *lan) start(name, role string) *Pool {
 	p := Start(Config{
-		Node: name, Address: addressOf(name), Tags: map[string]string{"role": role}, Dir: l.dir + "/" + name,
+		Node: name, Address: addressOf(name), Tags: map[string]string{"role": role}, Dir: l.dir + "/" + name, Key: l.key,
 		Seeds: func(context.Context) []Seed { return []Seed{{"a", addressOf("a")}, {"b", addressOf("b")}} },
 		Dial: func(_ context.Context, _, address string) (net.Conn, error) {
 			to, ok := l.pools.Load(address)

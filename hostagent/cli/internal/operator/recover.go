@@ -9,7 +9,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
@@ -161,7 +161,7 @@ func (r *recovery) partitionOf(ctx context.Context, c *api.Client, node *api.Nod
 		return err
 	}
 	path = filepath.Join(path, "raft", p.Name, "peers.json")
-	if err := os.WriteFile(path, append(list, '\n'), 0o644); err != nil { //nolint:gosec // the engine's user reads it, and it is no secret
+	if err := atomicfile.Write(path, append(list, '\n'), atomicfile.Mine(0o644)); err != nil { // the engine's user reads it, and it is no secret
 		return &agentapi.Error{What: "nothing was changed", Why: err.Error(), Next: "Run it as root."}
 	}
 	return r.restart(ctx, c, node, p.Name)
