@@ -44,8 +44,16 @@ func (a *Agent) MakeCA(ctx context.Context, ca agentapi.NewCA) (agentapi.PKI, er
 }
 
 // ExportPKI implements agentapi.Backend.
-func (a *Agent) ExportPKI(_ context.Context, to []string) (agentapi.PKIBundle, error) {
+func (a *Agent) ExportPKI(ctx context.Context, to []string) (agentapi.PKIBundle, error) {
+	return a.ExportPKIToServer(ctx, "", to)
+}
+
+// ExportPKIToServer implements agentapi.ServerExporter. server is empty in the requests of earlier releases.
+func (a *Agent) ExportPKIToServer(_ context.Context, server string, to []string) (agentapi.PKIBundle, error) {
 	const what = "the CA was not exported"
+	if why, next := exportRefusal(a.currentSpec(), server, len(to)); why != "" {
+		return agentapi.PKIBundle{}, &agentapi.Error{What: what, Why: why, Next: next, Field: "server"}
+	}
 	if len(to) == 0 {
 		return agentapi.PKIBundle{}, &agentapi.Error{What: what, Why: "recipients: empty", Next: "Specify the public key of each recipient node, as shown by GET /v1/pki on that node.", Field: "recipients"}
 	}
@@ -53,7 +61,7 @@ func (a *Agent) ExportPKI(_ context.Context, to []string) (agentapi.PKIBundle, e
 	if err != nil {
 		return agentapi.PKIBundle{}, refusedPKI(what, err)
 	}
-	a.log.Info("exported the encrypted CA key", "recipients", to)
+	a.log.Info("exported the encrypted CA key", "server", server, "recipients", to)
 	return agentapi.PKIBundle{
 		Cluster: agentapi.Cluster{Name: o.ClusterName, ID: o.Cluster}, Rotation: x.Rotation,
 		CAs: x.CAs, Sealed: map[string][]byte{agentapi.SealedCAKey: x.CAKey},
@@ -63,6 +71,9 @@ func (a *Agent) ExportPKI(_ context.Context, to []string) (agentapi.PKIBundle, e
 // ImportPKI implements agentapi.Backend.
 func (a *Agent) ImportPKI(ctx context.Context, b agentapi.PKIBundle) (agentapi.PKI, error) {
 	return a.changePKI(ctx, "the CA was not imported", func() error {
+		if a.currentSpec().IsClient() {
+			return &agentapi.Error{What: "the CA was not imported", Why: "this node is a client node, and must not have the CA key", Next: "Use POST /v1/pki/trust for client nodes."}
+		}
 		o, err := a.owner(b.Cluster, b.Node)
 		if err != nil {
 			return err

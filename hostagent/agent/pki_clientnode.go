@@ -5,6 +5,7 @@ package agent
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -12,7 +13,26 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
-var _ agentapi.Signer = (*Agent)(nil)
+var (
+	_ agentapi.Signer         = (*Agent)(nil)
+	_ agentapi.ServerExporter = (*Agent)(nil)
+)
+
+// exportRefusal returns why the CA key must not be exported to a node, or an empty string. Only the sender's own spec
+// decides. A server that is being added is not in that spec yet, and a public key does not identify its node.
+func exportRefusal(spec *agentapi.Spec, server string, recipients int) (why, next string) {
+	switch {
+	case spec == nil || len(spec.Clients) == 0:
+	case spec.IsClient():
+		return "this node is a client node", "Export the CA from a server."
+	case server == "" || recipients > 1:
+		return "the cluster has client nodes, and the request does not name one server as its only recipient",
+			"Upgrade the provider or the holdfast binary that sent the request. In a manual request, add ?server=NAME."
+	case slices.ContainsFunc(spec.Clients, func(c agentapi.ClientNode) bool { return c.Name == server }):
+		return server + " is a client node", "Use POST /v1/pki/trust and POST /v1/pki/sign for client nodes."
+	}
+	return "", ""
+}
 
 // CAs implements agentapi.Signer.
 func (a *Agent) CAs(context.Context) (agentapi.PKIBundle, error) {

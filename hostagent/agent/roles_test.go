@@ -67,6 +67,28 @@ func TestRoles(t *testing.T) {
 	s.want.Clients = map[string]rotation.ClientNode{"web": {Hosts: web.spec.TLS.CertificateHosts("web", "127.0.0.1"), Rotation: "1"}}
 	s.run(nil)
 	verify("upgrade", true)
+	toWeb := []string{s.collect()["web"].Recipient}
+	for name, tc := range map[string]struct {
+		from   *node
+		server string
+		to     []string
+	}{
+		"a request of an earlier release": {a, "", toWeb},
+		"a request for a client node":     {a, "web", toWeb},
+		"a second recipient":              {a, "b", append(toWeb, s.collect()["a"].Recipient)},
+		"a request to a client node":      {web, "a", toWeb},
+	} {
+		_, err := tc.from.client.ExportPKIToServer(t.Context(), tc.server, tc.to)
+		if refusal, ok := errors.AsType[*agentapi.Error](err); !ok || refusal.Field != "server" {
+			t.Errorf("%s: got %v, want a refusal", name, err)
+		}
+	}
+	bundle, err := a.client.ExportPKIToServer(t.Context(), "new", toWeb)
+	check(err)
+	bundle.Node = "web"
+	if _, err := web.client.ImportPKI(t.Context(), bundle); err == nil {
+		t.Error("a client node imported the CA key")
+	}
 	if _, err := a.client.TrustCAs(t.Context(), agentapi.PKIBundle{}); err == nil || !s.collect()["a"].CAKey {
 		t.Error("a server deleted its CA key")
 	}

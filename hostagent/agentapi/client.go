@@ -84,7 +84,8 @@ func (c *Client) MakeCA(ctx context.Context, ca NewCA) (PKI, error) {
 	return call[PKI](ctx, c, http.MethodPost, "/v1/pki/ca", ca)
 }
 
-// ExportPKI returns the CA with its key, sealed to the recipients.
+// ExportPKI returns the CA with its key, sealed to the recipients. In a cluster with client nodes, the agent requires
+// ExportPKIToServer instead.
 func (c *Client) ExportPKI(ctx context.Context, to ...string) (PKIBundle, error) {
 	return call[PKIBundle](ctx, c, http.MethodPost, "/v1/pki/export", Recipients{to})
 }

@@ -132,7 +132,14 @@ func handlePKI(mux *http.ServeMux, b Backend) {
 		answer(w, p, err)
 	})
 	mux.HandleFunc("POST /v1/pki/ca", with(b.MakeCA))
-	mux.HandleFunc("POST /v1/pki/export", with(func(ctx context.Context, to Recipients) (PKIBundle, error) { return b.ExportPKI(ctx, to.Recipients) }))
+	mux.HandleFunc("POST /v1/pki/export", func(w http.ResponseWriter, r *http.Request) {
+		with(func(ctx context.Context, to Recipients) (PKIBundle, error) {
+			if named, ok := b.(ServerExporter); ok {
+				return named.ExportPKIToServer(ctx, r.URL.Query().Get("server"), to.Recipients)
+			}
+			return b.ExportPKI(ctx, to.Recipients)
+		})(w, r)
+	})
 	mux.HandleFunc("POST /v1/pki/import", with(b.ImportPKI))
 	for name, do := range map[string]func(context.Context) (PKI, error){"issue": b.IssueCertificate, "forget": b.ForgetCAs} {
 		mux.HandleFunc("POST /v1/pki/"+name, func(w http.ResponseWriter, r *http.Request) {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 )
 
@@ -18,6 +19,11 @@ type Signer interface {
 	RequestCertificate(ctx context.Context) (CertificateRequest, error)
 	SignCertificate(ctx context.Context, r CertificateRequest) (SignedCertificate, error)
 	InstallCertificate(ctx context.Context, c SignedCertificate) (PKI, error)
+}
+
+// ServerExporter is a Backend that checks the role of the node for which it exports the CA key.
+type ServerExporter interface {
+	ExportPKIToServer(ctx context.Context, server string, recipients []string) (PKIBundle, error)
 }
 
 // ExternalCA is a Backend that accepts certificates of an external CA.
@@ -97,6 +103,12 @@ func (t *TLS) CertificateHosts(node, address string) []string {
 // CAs returns the CAs that the node trusts, without a key.
 func (c *Client) CAs(ctx context.Context) (PKIBundle, error) {
 	return call[PKIBundle](ctx, c, http.MethodGet, "/v1/pki/cas", nil)
+}
+
+// ExportPKIToServer is ExportPKI for the named server. The agent refuses if its spec lists that node as a client node.
+// The name is a query parameter because older agents refuse unknown fields in the body.
+func (c *Client) ExportPKIToServer(ctx context.Context, server string, recipients []string) (PKIBundle, error) {
+	return call[PKIBundle](ctx, c, http.MethodPost, "/v1/pki/export?server="+url.QueryEscape(server), Recipients{recipients})
 }
 
 // TrustCAs adds CAs to those of a client node, and deletes the CA key there.

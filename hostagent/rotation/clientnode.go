@@ -19,8 +19,8 @@ type ClientNode struct {
 	Rotation string
 }
 
-// ErrOutdated means that a client node's agent can only take a CA together with its key.
-var ErrOutdated = errors.New("the agent of a client node is too old to work without the CA key")
+// ErrOutdated means that an agent can only pass a CA to a client node together with its key.
+var ErrOutdated = errors.New("an agent is too old for client nodes without the CA key")
 
 // matches reports whether a node has the wanted certificate, which also has the name that other nodes dial.
 func (c ClientNode) matches(p agentapi.PKI) bool {
@@ -29,30 +29,30 @@ func (c ClientNode) matches(p agentapi.PKI) bool {
 		!slices.ContainsFunc(c.Hosts, func(h string) bool { return !slices.Contains(have, h) })
 }
 
-// split separates the nodes that hold the CA key from those that do not. While no server can sign requests, all nodes hold
-// it, as in earlier releases. Nothing that a client node reports affects the result.
-func split(names []string, nodes map[string]agentapi.PKI, want Want) (servers, holders, keyless []string) {
+// split separates the servers, which hold the CA key, from the client nodes. Nothing that a node reports affects the result.
+func split(names []string, want Want) (servers, clients []string) {
 	for _, n := range names {
 		if _, client := want.Clients[n]; client {
-			keyless = append(keyless, n)
+			clients = append(clients, n)
 		} else {
 			servers = append(servers, n)
 		}
 	}
-	if slices.ContainsFunc(servers, func(n string) bool { return nodes[n].SupportsRoles }) {
-		return servers, servers, keyless
-	}
-	return servers, names, nil
+	return servers, clients
 }
 
-// provide returns the next step for a client node that does not depend on other nodes, or nil.
-func provide(name string, p agentapi.PKI, want ClientNode, newest, source string) (*Step, error) {
+// provide returns the next step for a client node that depends only on the server source, or nil.
+func provide(nodes map[string]agentapi.PKI, name string, want ClientNode, newest, source string) (*Step, error) {
+	p := nodes[name]
+	supported := p.SupportsRoles && nodes[source].SupportsRoles
 	trusts := len(p.CAs) > 0 && p.CAs[0].Fingerprint == newest
 	switch {
-	case !p.SupportsRoles && trusts && p.CAKey:
+	case !supported && trusts && p.CAKey:
 		return nil, nil // it issues its own certificates until it is upgraded
 	case !p.SupportsRoles:
 		return nil, fmt.Errorf("%w: upgrade %s, and try again", ErrOutdated, name)
+	case !supported:
+		return nil, fmt.Errorf("%w: upgrade the servers, and try again", ErrOutdated)
 	case !trusts || p.CAKey:
 		return &Step{Do: Trust, Node: name, From: source, CA: newest}, nil
 	case p.Certificate == nil || p.Certificate.Issuer == newest && !want.matches(p):

@@ -134,36 +134,36 @@ func next(nodes map[string]agentapi.PKI, want Want) (*Step, error) {
 	if err := foreign(names, nodes, want.Cluster); err != nil || len(names) == 0 {
 		return nil, err
 	}
-	servers, holders, keyless := split(names, nodes, want)
+	servers, clients := split(names, want)
 	if len(servers) == 0 {
 		return nil, fmt.Errorf("%w: no server responds", ErrNoKey)
 	}
-	newest, err := newestCA(holders, nodes)
+	newest, err := newestCA(servers, nodes)
 	if err != nil {
 		return nil, err
 	}
 	if newest == "" {
-		if i := slices.IndexFunc(holders, func(n string) bool { return nodes[n].CACopy == agentapi.CACopyUnread }); i >= 0 {
-			return nil, fmt.Errorf("%w: %s. Fix the problems that its agent reports, and try again", ErrUnread, holders[i])
+		if i := slices.IndexFunc(servers, func(n string) bool { return nodes[n].CACopy == agentapi.CACopyUnread }); i >= 0 {
+			return nil, fmt.Errorf("%w: %s. Fix the problems that its agent reports, and try again", ErrUnread, servers[i])
 		}
 		return alone(want, &Step{Do: Make, Node: servers[0], Rotation: want.CARotation})
 	}
 	isNewest := func(p agentapi.PKI) bool { return len(p.CAs) > 0 && p.CAs[0].Fingerprint == newest }
-	at := slices.IndexFunc(holders, func(n string) bool { return isNewest(nodes[n]) && nodes[n].CAKey })
+	at := slices.IndexFunc(servers, func(n string) bool { return isNewest(nodes[n]) && nodes[n].CAKey })
 	if at < 0 {
 		return nil, fmt.Errorf("%w: it is that of %s", ErrNoKey, short(newest))
 	}
-	source := holders[at]
-	for _, n := range holders {
+	source := servers[at]
+	for _, n := range servers {
 		if !isNewest(nodes[n]) || !nodes[n].CAKey {
 			return &Step{Do: Import, Node: n, From: source, CA: newest}, nil
 		}
 	}
-	if len(keyless) > 0 { // all holders have the key by now
-		source = holders[slices.IndexFunc(holders, func(n string) bool { return nodes[n].SupportsRoles })]
+	if i := slices.IndexFunc(servers, func(n string) bool { return nodes[n].SupportsRoles }); i >= 0 && len(clients) > 0 {
+		source = servers[i] // all servers have the key by now
 	}
-	for _, n := range keyless {
-		if s, err := provide(n, nodes[n], want.Clients[n], newest, source); s != nil || err != nil {
+	for _, n := range clients {
+		if s, err := provide(nodes, n, want.Clients[n], newest, source); s != nil || err != nil {
 			return s, err
 		}
 	}

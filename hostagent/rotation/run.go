@@ -121,7 +121,7 @@ func take(ctx context.Context, nodes map[string]Agent, said map[string]agentapi.
 		_, err = n.MakeCA(ctx, agentapi.NewCA{Cluster: want.Cluster, Node: s.Node, Rotation: s.Rotation})
 	case Import:
 		var b agentapi.PKIBundle
-		if b, err = nodes[s.From].ExportPKI(ctx, said[s.Node].Recipient); err != nil {
+		if b, err = export(ctx, nodes[s.From], s.Node, said[s.Node].Recipient); err != nil {
 			return fmt.Errorf("%s did not export it: %w", s.From, err)
 		}
 		b.Node = s.Node
@@ -136,6 +136,14 @@ func take(ctx context.Context, nodes map[string]Agent, said map[string]agentapi.
 		_, err = n.ForgetCAs(ctx)
 	}
 	return err
+}
+
+// export returns the CA key for a server. It names that server if it can, so that the sender can check its role too.
+func export(ctx context.Context, from Agent, server, recipient string) (agentapi.PKIBundle, error) {
+	if named, ok := from.(agentapi.ServerExporter); ok {
+		return named.ExportPKIToServer(ctx, server, []string{recipient})
+	}
+	return from.ExportPKI(ctx, recipient)
 }
 
 // await waits until the node's engine uses what the node holds.

@@ -159,7 +159,7 @@ func (p *overFarm) Ensure(_ context.Context, c platform.Cluster, progress func(s
 			return nil, fmt.Errorf("node %s: nothing there belongs to this cluster", n.Name)
 		}
 		if m == nil || m.blank {
-			m = &machine{f: p.farm, name: n.Name, size: 10 << 30, pki: agentapi.PKI{Recipient: "age1" + n.Name}}
+			m = &machine{f: p.farm, name: n.Name, size: 10 << 30, pki: agentapi.PKI{Recipient: "age1" + n.Name, SupportsRoles: true}}
 			m.agent, m.engine = httptest.NewServer(agentapi.Handler(m)), httptest.NewServer(http.HandlerFunc(p.serve))
 			p.t.Cleanup(m.agent.Close)
 			p.t.Cleanup(m.engine.Close)
@@ -339,6 +339,36 @@ func (m *machine) ImportPKI(_ context.Context, b agentapi.PKIBundle) (agentapi.P
 		}
 		m.pki.CAKey, m.pki.CARotation, m.pki.Cluster, m.pki.Node = true, b.Rotation, b.Cluster, b.Node
 	})
+}
+
+func (m *machine) CAs(ctx context.Context) (agentapi.PKIBundle, error) {
+	b, err := m.ExportPKI(ctx, nil)
+	b.Sealed = nil
+	return b, err
+}
+
+func (m *machine) TrustCAs(ctx context.Context, b agentapi.PKIBundle) (agentapi.PKI, error) {
+	if _, err := m.ImportPKI(ctx, b); err != nil {
+		return agentapi.PKI{}, err
+	}
+	return m.certified(func() { m.pki.CAKey = false })
+}
+
+func (m *machine) RequestCertificate(context.Context) (agentapi.CertificateRequest, error) {
+	return agentapi.CertificateRequest{}, nil
+}
+
+func (m *machine) SignCertificate(_ context.Context, r agentapi.CertificateRequest) (agentapi.SignedCertificate, error) {
+	hosts, err := json.Marshal(r.Hosts)
+	return agentapi.SignedCertificate{Certificate: hosts}, err
+}
+
+func (m *machine) InstallCertificate(_ context.Context, c agentapi.SignedCertificate) (agentapi.PKI, error) {
+	cert := &agentapi.Certificate{ClientNode: true, NotAfter: time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)}
+	if err := json.Unmarshal(c.Certificate, &cert.Hosts); err != nil {
+		return agentapi.PKI{}, err
+	}
+	return m.certified(func() { cert.Issuer, m.pki.Certificate, m.pki.Rotation = m.pki.CAs[0].Fingerprint, cert, c.Rotation })
 }
 
 func (m *machine) IssueCertificate(context.Context) (agentapi.PKI, error) {
