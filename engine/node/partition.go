@@ -78,7 +78,13 @@ func (n *Node) openPartitions(ctx context.Context, clock *stores.Deadline) error
 			return fmt.Errorf("partition %q in %s: %w", PartitionName(i), filepath.Join(s.Path, "raft", PartitionName(i)), err)
 		}
 	}
-	n.stores.Start()
+	partitions := n.partitions
+	n.stores.Start(func(i int) uint64 {
+		if state := partitions[i].State(); state.Index() > 0 {
+			return state.Level()
+		}
+		return 0 // a server that is bootstrapping or joining still writes its identity itself
+	})
 	return nil
 }
 

@@ -69,6 +69,9 @@ type Identity struct {
 	// Settings are the cluster's settings as this node last applied them. What
 	// they say of disks is needed before the log that holds them is read.
 	Settings map[string]string `json:"settings,omitempty"`
+	// Level is the highest format level that this server has applied, or 0 if that was never recorded. It shows
+	// which versions can open the store while no engine runs.
+	Level uint64 `json:"level,omitempty"`
 }
 
 // envelope is the file: the identity and a checksum of its bytes without
@@ -217,6 +220,16 @@ func CacheSettings(dir string, set map[string]string) error {
 		return nil
 	}
 	id.Settings = set
+	return write(dir, id)
+}
+
+// RecordLevel raises the recorded format level, durably. The conditions of CacheSettings apply.
+func RecordLevel(dir string, level uint64) error {
+	id, err := Read(dir)
+	if err != nil || id.Level >= level {
+		return err
+	}
+	id.Level = level
 	return write(dir, id)
 }
 

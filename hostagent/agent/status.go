@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/status"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/build"
 )
 
 // Status implements agentapi.Backend.
@@ -42,6 +43,8 @@ func (a *Agent) observe(ctx context.Context) (_ agentapi.Status, stalled bool) {
 		Engine:    agentapi.Engine{State: agentapi.EngineNone, Wanted: wanted(a.sup.State())},
 		Stores:    []agentapi.StoreStatus{},
 	}
+	own := build.Own()
+	st.Agent.Level, st.Agent.Revision = own.Level, int(own.Revision)
 	st.PKI = a.knownPKI()
 	if spec == nil {
 		st.Problems = problems

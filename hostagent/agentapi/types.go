@@ -364,6 +364,10 @@ type Agent struct {
 	AcceptsOptions bool `json:"accepts_options,omitempty"`
 	// SupportsSetup means that the agent accepts Spec.AwaitSetup.
 	SupportsSetup bool `json:"supports_setup,omitempty"`
+	// Level is the newest format level that its binary supports, and Revision counts the other changes that older
+	// binaries mishandle. Both are 0 from releases up to 0.2.0.
+	Level    uint64 `json:"level,omitempty"`
+	Revision int    `json:"revision,omitempty"`
 }
 
 // Engine states.
@@ -426,6 +430,8 @@ type StoreStatus struct {
 	Backend string `json:"backend"`
 	// ReadSeconds is how long an engine that starts may take to read what the store holds, on a slow disk.
 	ReadSeconds int64 `json:"read_seconds,omitempty"`
+	// Level is the format level that the store's engine last recorded, or 0 if none has.
+	Level uint64 `json:"level,omitempty"`
 }
 
 // ReadTime is how long the node's engine may take to read all stores when it starts.

@@ -104,6 +104,9 @@ func (d *Dirs) read(mounts mountinfo.Table, path string) (agentapi.StoreStatus, 
 	// Free is what the engine may use: blocks reserved for root are not.
 	st.SizeBytes, st.FreeBytes = int64(fs.Blocks)*fs.Frsize, int64(fs.Bavail)*fs.Frsize
 	st.ReadSeconds = int64(store.ReadTime(resolved).Seconds())
+	if id, err := store.Read(resolved); err == nil { // Contents reports an error
+		st.Level = id.Level
+	}
 	if d.Contents != nil {
 		if st.ID, st.Backend, err = d.Contents(resolved); err != nil {
 			return st, err

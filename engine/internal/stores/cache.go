@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -14,15 +15,20 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 )
 
-// settingsCache writes the settings next to the stores' identities, so that the next start knows them before the state
+// levelInterval is how often the format levels are compared with the recorded ones.
+const levelInterval = time.Second
+
+// settingsCache writes the settings and the format level next to the stores' identities, so that the next start knows them before the state
 // machine does. Only run writes, so a hung disk delays nothing else.
 type settingsCache struct {
-	stores  []*openStore
-	log     hclog.Logger
-	started bool
-	stop    chan struct{} // closed by close
-	done    chan struct{} // closed when run has returned
-	wake    chan struct{} // put → run; depth 1; never closed
+	stores   []*openStore
+	log      hclog.Logger
+	started  bool
+	level    func(store int) uint64 // set by start
+	recorded map[int]uint64         // the last level of each store that run wrote
+	stop     chan struct{}          // closed by close
+	done     chan struct{}          // closed when run has returned
+	wake     chan struct{}          // put → run; depth 1; never closed
 
 	mu struct {
 		sync.Mutex
@@ -45,18 +51,24 @@ func (c *settingsCache) put(s kv.Settings) {
 }
 
 // start starts to write. Until all logs are open, the identities have another writer.
-func (c *settingsCache) start() {
-	c.started = true
+func (c *settingsCache) start(level func(store int) uint64) {
+	c.started, c.level, c.recorded = true, level, map[int]uint64{}
 	go c.run()
 }
 
 // run returns on close or, if a disk hangs, never.
 func (c *settingsCache) run() {
 	defer close(c.done)
+	tick := time.NewTicker(levelInterval)
+	defer tick.Stop()
 	for {
 		select {
 		case <-c.wake:
+		case <-tick.C:
+			c.recordLevels()
+			continue
 		case <-c.stop:
+			c.recordLevels()
 			return
 		}
 		c.mu.Lock()
@@ -71,6 +83,21 @@ func (c *settingsCache) run() {
 				c.log.Warn("could not cache the settings in the store's directory: the next start uses the previous ones", "store", s.cfg.Path, "error", err)
 			}
 		}
+	}
+}
+
+// recordLevels touches a disk only when the level of its store has risen.
+func (c *settingsCache) recordLevels() {
+	for i, s := range c.stores {
+		level := c.level(i)
+		if level <= max(s.id.Level, c.recorded[i]) {
+			continue
+		}
+		if err := store.RecordLevel(s.cfg.Path, level); err != nil {
+			c.log.Debug("could not record the format level in the store's directory", "store", s.cfg.Path, "error", err)
+			continue
+		}
+		c.recorded[i] = level
 	}
 }
 

@@ -69,8 +69,9 @@ func (set *Set) CachedSettings() map[string]string { return set.stores[0].id.Set
 func (set *Set) DefaultSettings() map[string]string { return set.cfg.defaults() }
 
 // Start starts to cache settings and to poll the disks. Call it after all logs are open.
-func (set *Set) Start() {
-	set.cache.start()
+// level returns the format level of a store's partition from memory, or 0 while that is unknown.
+func (set *Set) Start(level func(store int) uint64) {
+	set.cache.start(level)
 	set.disks = set.watchDisks()
 }
 

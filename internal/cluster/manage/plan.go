@@ -71,6 +71,11 @@ func (c *Cluster) Plan(ctx context.Context) *Plan {
 	default:
 		c.planChanges(ctx, p)
 	}
+	if p.Action == Resume || len(p.Operations.Of(plan.KindUpgrade)) > 0 {
+		if refused := run.CheckBinary(ctx, p.seen.at, p.seen.ID, c.Want, c.Binary); refused != nil {
+			p.refuse(*refused)
+		}
+	}
 	if p.Action == Create {
 		p.Changes = append(p.Changes, p.Operations.Lines()...)
 	} else {

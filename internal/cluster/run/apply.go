@@ -97,6 +97,9 @@ func (w *Apply) Converge(ctx context.Context) error {
 		return err
 	}
 	defer done()
+	if err := w.checkBinary(ctx); err != nil {
+		return err
+	}
 	err = w.converge(ctx)
 	if cause := context.Cause(ctx); err != nil && errors.Is(cause, errOvertaken) {
 		return cause

@@ -36,6 +36,23 @@ func (r *Resource) baseline(c change, rec record, cloud platform.Pending) plan.B
 	return b
 }
 
+// checkBinary returns an error if the operations install a binary that cannot serve the cluster.
+func (r *Resource) checkBinary(ctx context.Context, c change, ops plan.Operations) *problem.Error {
+	if len(ops.Of(plan.KindUpgrade)) == 0 {
+		return nil
+	}
+	binary, err := r.env.FindBinary(c.want.Binary)
+	if err != nil {
+		return nil //nolint:nilerr // the plan reports it separately
+	}
+	p, err := r.open(c.want)
+	if err != nil {
+		return nil //nolint:nilerr // the apply checks the binary again
+	}
+	expect(p, c.id)
+	return run.CheckBinary(ctx, p, c.id, c.want, binary)
+}
+
 // reobserve returns the record that a refresh would write now.
 func (r *Resource) reobserve(ctx context.Context, c change, last record) record {
 	p, err := r.open(c.old)

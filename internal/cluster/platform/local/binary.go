@@ -6,6 +6,7 @@
 package local
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -106,4 +107,10 @@ func (l *Local) removeOldBinaries(keep string) error {
 		}
 	}
 	return nil
+}
+
+// HasBinary implements platform.BinaryKeeper. Several copies remain only while an upgrade is incomplete.
+func (l *Local) HasBinary(_ context.Context, sum string) bool {
+	copies, err := filepath.Glob(filepath.Join(globQuote(l.binDir()), binaryPrefix+"????????????"))
+	return err == nil && len(copies) == 1 && strings.HasPrefix(binaryPrefix+sum, filepath.Base(copies[0]))
 }

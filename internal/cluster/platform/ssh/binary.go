@@ -76,3 +76,16 @@ func (n *node) uninstall(ctx context.Context) error {
 		Env: map[string]string{"DIR": binaryDir, "NAME": binaryName}})
 	return err
 }
+
+// HasBinary implements platform.BinaryKeeper.
+func (p *Platform) HasBinary(ctx context.Context, sum string) (has bool) {
+	for _, a := range p.lookAll(ctx, p.names(), (*node).try) {
+		if a.record == nil || a.record.Binary == "" {
+			continue
+		}
+		if has = a.record.Binary == sum; !has {
+			break
+		}
+	}
+	return has
+}

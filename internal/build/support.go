@@ -1,0 +1,107 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package build
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+)
+
+// Support is what a holdfast binary can serve.
+type Support struct {
+	// Level is the newest format level that its engine reads.
+	Level uint64
+	// Revision covers what the level does not.
+	Revision Revision
+}
+
+// A Revision counts the changes that an older binary mishandles at any level: new fields of the node spec, and new
+// protocols between agents or servers. Add one with each such change, and require it in plan.CheckBinary.
+type Revision int
+
+// The revisions.
+const (
+	RevisionFirst   Revision = 1 // 0.1.0
+	RevisionClients Revision = 2 // 0.1.1: client nodes, backups, local SSDs
+	RevisionLineage Revision = 3 // 0.2.0: lineages, quarantines, engine options, client nodes without the CA key
+)
+
+// declaration is found in the file of every binary that links Own. That works for any architecture, and does not depend
+// on linker flags. Later versions may add fields before the semicolon.
+const (
+	declarationPrefix = "holdfast-supports:"
+	declaration       = declarationPrefix + " level=9 revision=3;"
+)
+
+// Own returns what this program supports.
+func Own() Support {
+	s, _ := declared([]byte(declaration))
+	return s
+}
+
+// Releases from before the declaration. All of them may report the same version, or none.
+var (
+	Release010 = Support{Level: 1, Revision: RevisionFirst}
+	Release011 = Support{Level: 5, Revision: RevisionClients}
+	Release020 = Support{Level: 7, Revision: RevisionLineage}
+)
+
+// undeclared identifies those releases, newest first, by functions that each of them added. Go keeps the names of all
+// functions even in a stripped binary. A build between two releases counts as the earlier one or has these functions.
+var undeclared = []struct {
+	support   Support
+	functions []string
+}{
+	{Release020, []string{"engine/kv.LevelOfRow", "hostagent/agent.(*Agent).SetExternalCertificates"}},
+	{Release011, []string{"engine/kv.OpOfRow", "hostagent/agent.ReplaceStore"}},
+	{Release010, []string{"engine/kv.(*StateMachine).Apply", "hostagent/agent.Run"}},
+}
+
+const module = "github.com/holdfastdb/terraform-provider-holdfast/"
+
+// ErrUnrecognized is returned by Inspect for any other file, such as a script or a compressed binary.
+var ErrUnrecognized = errors.New("it is not an uncompressed holdfast binary")
+
+// Inspect returns what the binary at path supports, without running it.
+func Inspect(path string) (Support, error) {
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return Support{}, err
+	}
+	if s, ok := identify(content); ok {
+		return s, nil
+	}
+	return Support{}, fmt.Errorf("%s: %w", path, ErrUnrecognized)
+}
+
+func identify(content []byte) (Support, bool) {
+	if s, ok := declared(content); ok {
+		return s, true
+	}
+	for _, release := range undeclared {
+		matches := true
+		for _, name := range release.functions {
+			matches = matches && bytes.Contains(content, []byte(module+name+"\x00"))
+		}
+		if matches {
+			return release.support, true
+		}
+	}
+	return Support{}, false
+}
+
+func declared(content []byte) (s Support, found bool) {
+	const longest = 64
+	for {
+		if _, content, found = bytes.Cut(content, []byte(declarationPrefix)); !found {
+			return Support{}, false
+		}
+		fields := string(content[:min(len(content), longest)])
+		if _, err := fmt.Sscanf(fields, " level=%d revision=%d", &s.Level, &s.Revision); err == nil {
+			return s, true
+		}
+	}
+}

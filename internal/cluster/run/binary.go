@@ -1,0 +1,95 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package run
+
+import (
+	"context"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+)
+
+// CheckBinary returns why the binary at path must not be installed on the existing cluster with that ID, or nil. It
+// changes nothing, and accepts the binary that the cluster has already.
+func CheckBinary(ctx context.Context, p platform.Platform, id string, want spec.Cluster, path string) *problem.Error {
+	sum, nodes := build.Sum(path), observe.Agents(ctx, p, want.Names())
+	var running *build.Support // reported by an agent that runs this binary
+	responds, differs := false, false
+	for _, n := range nodes {
+		if !n.Reachable() {
+			continue
+		}
+		responds = responds || !n.Client()
+		if n.Status.Agent.SHA256 == sum {
+			running = new(plan.SupportOf(n.Status.Agent))
+		} else {
+			differs = true
+		}
+	}
+	if sum == "" || !differs && (responds || mayStart(ctx, p, id, sum)) { // the platform reports a missing binary
+		return nil
+	}
+	support, err := build.Inspect(path)
+	switch {
+	case err != nil && running != nil:
+		support = *running
+	case err != nil:
+		return &problem.Error{Field: "binary", What: "The binary cannot be checked", Why: "The formats that it supports cannot be determined: " + err.Error(), Err: err,
+			Next: build.Get("") + " Nothing was changed."}
+	}
+	return plan.CheckBinary(support, want, plan.Formats{Nodes: nodes, Levels: levels(ctx, p, nodes)})
+}
+
+// mayStart reports whether a cluster without a running agent has this binary already, or is still being created.
+func mayStart(ctx context.Context, p platform.Platform, id, sum string) bool {
+	if keeper, ok := p.(platform.BinaryKeeper); ok && keeper.HasBinary(ctx, sum) {
+		return true
+	}
+	hold, err := p.Hold(ctx, id)
+	return err == nil && hold != nil && hold.Unfinished
+}
+
+// levels returns the level of each partition for which an engine responds.
+func levels(ctx context.Context, p platform.Platform, nodes observe.Nodes) map[string]api.Level {
+	all := map[string]api.Level{}
+	c, err := nodes.Client(p)
+	if err != nil {
+		return all
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(ctx, observe.AgentTimeout)
+	defer cancel()
+	for _, partition := range nodes.Partitions() {
+		if level, err := c.Level(ctx, partition); err == nil {
+			all[partition] = level
+		}
+	}
+	return all
+}
+
+// checkNewBinary returns why the binary at path cannot run a new cluster, or nil. One that is not recognized puts no
+// data at risk.
+func checkNewBinary(want spec.Cluster, path string) *problem.Error {
+	support, err := build.Inspect(path)
+	if err != nil {
+		return nil //nolint:nilerr // the platform reports a binary that cannot run
+	}
+	return plan.CheckConfiguration(support, want)
+}
+
+// checkBinary repeats the plan's check, because the level may have been raised since.
+func (w *Apply) checkBinary(ctx context.Context) error {
+	if !w.Adopted && len(w.Plan.Of(plan.KindUpgrade)) == 0 {
+		return nil
+	}
+	if p := CheckBinary(ctx, w.Platform, w.ID, w.Want, w.Binary); p != nil {
+		return p
+	}
+	return nil
+}
