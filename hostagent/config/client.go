@@ -40,6 +40,7 @@ func (f *File) client() (*Config, error) {
 		return nil, err
 	}
 	c.ignore("this node is not a server", serverKeys...)
+	c.ignore(usedByServers, sharedKeys...)
 	name, err := f.nodeName()
 	if err != nil {
 		return nil, err

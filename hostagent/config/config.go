@@ -45,6 +45,9 @@ type Config struct {
 	Access Access
 	// Unenforced are the security keys that the engine cannot obey. Only an engine that listens on loopback alone has any.
 	Unenforced []Unenforced
+	// Misspelled are unknown keys in or near the blocks that protect data or restrict access. Earlier releases ignored
+	// them, so the caller decides whether the engine starts.
+	Misspelled []Unenforced
 	// Snapshots is what the files say of raft's snapshots.
 	Snapshots Snapshots
 	// Locality is where the server stands, as KEY=VALUE,KEY=VALUE.
@@ -170,7 +173,9 @@ func (f *File) Config() (*Config, error) {
 			c.StoreIDs[st.Path] = st.ID
 		}
 	}
-	if len(s.Stores) == 0 && f.DataDir != "" {
+	if len(s.Stores) > 0 {
+		c.ignore("stores is set", "data_dir")
+	} else if f.DataDir != "" {
 		s.Stores = []agentapi.StoreSpec{{Path: f.DataDir}}
 	}
 	c.Spec = s.WithDefaults()
@@ -209,6 +214,7 @@ func (f *File) Config() (*Config, error) {
 	}
 	c.LeaderPlacement = f.LeaderPlacement
 	c.Gossip = f.gossip(c)
+	c.ignore("it applies only to client nodes", clientKeys...)
 	f.deadServers(c)
 	if err := f.security(c); err != nil {
 		return nil, err
@@ -231,6 +237,10 @@ func (f *File) servers(c *Config) error {
 	advertise := net.JoinHostPort(cmp.Or(f.AdvertiseAddr, c.BindAddress), strconv.Itoa(c.Ports.Server))
 	switch {
 	case len(f.Servers) > 0:
+		c.ignore("servers is set", "retry_join")
+		if f.NodeName != "" {
+			c.ignore("servers has the address of this server", "advertise_addr")
+		}
 		for _, s := range f.Servers {
 			c.Servers = append(c.Servers, agentapi.Server{Name: s.Name, Address: s.Address, Voter: s.Voter == nil || *s.Voter})
 		}

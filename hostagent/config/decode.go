@@ -73,6 +73,7 @@ func decodeTree(f *File, tree map[string]any, source string) (unknown []string, 
 		return nil, plain(err)
 	}
 	f.RetryJoin, f.Recursors = append(join, f.RetryJoin...), append(recursors, f.Recursors...) // as Consul does
+	f.UnknownKeys = append(f.UnknownKeys, slices.Sorted(slices.Values(md.Unused))...)
 	return append(md.Unused, ignored...), nil
 }
 

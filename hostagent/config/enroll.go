@@ -67,6 +67,17 @@ func (f *File) enrollmentDir() string { return filepath.Join(f.DataDir, "tls") }
 // autoEncrypt fills in TLS.Enrollment.
 func (f *File) autoEncrypt(c *Config) error {
 	a := f.AutoEncrypt
+	if !f.enrolls() {
+		c.ignore("only a client node with auto_encrypt.tls and without a certificate enrolls", "auto_encrypt.token_file")
+		if a.TLS {
+			c.ignore("the node is a server, or has a certificate", "auto_encrypt.tls")
+		}
+	}
+	if c.TLS == nil || c.Client != nil {
+		c.ignore("only a server with certificates issues them", "auto_encrypt.allow_tls", "auto_encrypt.cert_ttl")
+	} else if a.AllowTLS == nil || !*a.AllowTLS {
+		c.ignore("auto_encrypt.allow_tls is not true", "auto_encrypt.cert_ttl")
+	}
 	switch {
 	case c.TLS == nil && a.TLS:
 		c.unenforced("auto_encrypt.tls", "the node has no CA certificate to verify the servers with", "Set ca_file and server = false")

@@ -60,6 +60,8 @@ type File struct {
 	EnableDebug *bool      `json:"enable_debug,omitempty"`
 	// OtherSecurityKeys are the values, by path, of the security keys that have no field. Config checks that each is satisfied.
 	OtherSecurityKeys map[string]string `json:"-"`
+	// UnknownKeys are the other keys that have no field. Config checks whether one is a misspelled security key.
+	UnknownKeys []string `json:"-"`
 
 	Server          *bool    `json:"server,omitempty"`
 	Bootstrap       bool     `json:"bootstrap,omitempty"`

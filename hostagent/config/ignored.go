@@ -33,8 +33,15 @@ func (c *Config) whyIgnored(key string) string {
 var serverKeys = []string{
 	"stores", "raft_logstore", "convert_log", "wal_failover", "backup", "bootstrap", "bootstrap_expect", "autopilot", "leader_placement", "locality",
 	"raft_snapshot_threshold", "raft_snapshot_interval", "raft_trailing_logs", "performance.raft_multiplier", "other_datacenters",
-	"acl.tokens.initial_management",
+	"acl.tokens.initial_management", "acl.enable_key_list_policy",
+	"limits.memory", "limits.data_quota", "limits.server_checks", "limits.request_limits",
 }
+
+// sharedKeys have no effect on a client node either, but the host agent writes them for all nodes.
+var sharedKeys = []string{"session_ttl_min", "servers.name", "servers.voter", "leave_on_interrupt"}
+
+// clientKeys have no effect on a server.
+var clientKeys = []string{"acl.down_policy"}
 
 // builtIn are keys of Consul without a field in File, and the value that describes what the engine always does.
 var builtIn = map[string]string{
@@ -66,21 +73,37 @@ var withoutEffect = []struct {
 	{"Holdfast neither checks for updates nor runs remote commands", []string{"disable_update_check", "disable_anonymous_signature", "disable_remote_exec"}},
 	{"reload with SIGHUP or PUT /v1/agent/reload", []string{"auto_reload_config"}},
 	{"it is a key of Consul Enterprise", []string{"partition", "segment", "segments", "license_path", "reporting", "non_voting_server", "read_replica"}},
-	{"Holdfast does not have this option of Consul", []string{
+	{notSupported, []string{
 		"autopilot", "cache", "check_output_max_size", "check_update_interval", "cloud", "disable_host_node_id", "disable_http_unprintable_char_filter",
 		"disable_keyring_file", "discard_check_output", "discovery_max_stale", "enable_agent_tls_for_checks", "experiments", "http_config",
-		"limits.https_handshake_timeout", "limits.kv_max_value_size", "limits.rpc", "limits.txn_max_req_len", "performance.leave_drain_time",
+		"performance.leave_drain_time", "performance.grpc_keepalive", "performance.enable_xds_load_balancing", "raft_prevote_disabled", "snapshot_agent",
+		"tagged_addresses", "dns_config.use_cache", "dns_config.cache_max_age", "dns_config.prefer_namespace",
 		"protocol", "raft_boltdb", "raft_protocol", "rpc", "server_name", "server_rejoin_age_max", "use_streaming_backend", "version",
 	}},
 }
 
-// notKnown is the reason for a key that neither Holdfast nor Consul has.
-const notKnown = "unknown key"
+// ignoredLimits are Consul's other limits. They are listed one by one, so that a misspelled one is noticed.
+var ignoredLimits = []string{
+	"limits.https_handshake_timeout", "limits.kv_max_value_size", "limits.txn_max_req_len", "limits.rpc_client_timeout",
+	"limits.rpc_handshake_timeout", "limits.rpc_max_burst", "limits.rpc_max_conns_per_client", "limits.rpc_rate",
+}
 
-// whyUnknown returns why a key without a field in File is ignored, or the empty string if the engine does what it says.
+// Reasons why a key is ignored.
+const (
+	notKnown     = "unknown key" // neither Holdfast nor Consul has it
+	notSupported = "Holdfast does not have this option of Consul"
+	// The engine logs no warning for these two.
+	alwaysSo      = "it is not needed: the engine behaves this way without it"
+	usedByServers = "it is not needed: only servers use it"
+)
+
+// whyUnknown returns why a key without a field in File is ignored.
 func (f *File) whyUnknown(key, value string) string {
 	if always, ok := builtIn[key]; ok && value == always || key == "primary_datacenter" && strings.EqualFold(value, f.Datacenter) {
-		return ""
+		return alwaysSo
+	}
+	if slices.Contains(ignoredLimits, key) {
+		return notSupported
 	}
 	for _, group := range withoutEffect {
 		if inGroup(key, group.keys) {

@@ -21,6 +21,11 @@ func (f *File) limits(c *Config) error {
 	if rates.Mode == "" && *rates != (agentapi.RequestLimits{}) {
 		c.Warnings = append(c.Warnings, `limits.request_limits has no effect without mode = "enforcing" or "permissive"`)
 	}
+	if c.Client == nil && rates.Mode != agentapi.EnforcingMode && rates.Mode != agentapi.PermissiveMode {
+		for _, rate := range []string{"read_rate", "write_rate", "client_read_rate", "client_write_rate"} {
+			c.ignore(`its mode is neither "enforcing" nor "permissive"`, "limits.request_limits."+rate)
+		}
+	}
 	c.Limits = o.Limits
 	return nil
 }

@@ -8,13 +8,11 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/nearest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
 )
 
@@ -181,29 +179,6 @@ func (s *Source) add(name string, text []byte) error {
 		}
 	}
 	return nil
-}
-
-// meant is the known key that an unknown one is nearest to; "" where none is near.
-func meant(key string) string {
-	path := slices.DeleteFunc(strings.Split(key, "."), isIndex)
-	t := reflect.TypeFor[File]()
-	for {
-		for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
-			t = t.Elem()
-		}
-		if t.Kind() != reflect.Struct {
-			return ""
-		}
-		names, fields := textfile.Fields(t, "json")
-		if len(path) == 1 {
-			return nearest.Of(path[0], names)
-		}
-		field, ok := fields[path[0]]
-		if !ok {
-			return ""
-		}
-		t, path = field.Type, path[1:]
-	}
 }
 
 func isIndex(name string) bool {

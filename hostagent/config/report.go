@@ -108,7 +108,7 @@ func (s *Source) blame(err error) (keys []Key) {
 }
 
 // Verdicts returns all keys with their verdicts in c, which is nil if the configuration is refused. Refused are the
-// security keys that only an engine on loopback starts with.
+// misspelled security keys, and those that only an engine on loopback starts with.
 func (s *Source) Verdicts(c *Config) []Key {
 	if c == nil {
 		c = &Config{}
@@ -121,6 +121,11 @@ func (s *Source) Verdicts(c *Config) []Key {
 		k.Verdict, k.Reason = Obeyed, c.whyIgnored(name)
 		if unknown {
 			k.Reason = s.File.whyUnknown(name, k.value)
+		} else if k.Reason == "" && !slices.Contains(effectiveKeys(), name) {
+			k.Reason = notKnown
+			if _, secures := s.File.OtherSecurityKeys[name]; secures {
+				k.Reason = alwaysSo
+			}
 		}
 		if k.Reason != "" {
 			k.Verdict = Ignored
@@ -132,16 +137,20 @@ func (s *Source) Verdicts(c *Config) []Key {
 			u := c.Unenforced[i]
 			k.Verdict, k.Reason, k.Next = Refused, "it cannot be enforced, so the engine starts on loopback only: "+u.Why, u.Next+"."
 		}
+		if i := slices.IndexFunc(c.Misspelled, func(u Unenforced) bool { return overlap(name, u.Key) }); i >= 0 {
+			k.Verdict, k.Reason, k.Next = Refused, c.Misspelled[i].Why, c.Misspelled[i].Next+"."
+		}
 	}
 	return keys
 }
 
-// IgnoredWarnings returns one warning for each reason why keys are ignored. It omits keys that c already warns about.
+// IgnoredWarnings returns one warning for each reason why keys are ignored. It omits keys that c already warns about,
+// and those that are merely not needed.
 func (s *Source) IgnoredWarnings(c *Config) (warnings []string) {
 	byReason := map[string][]string{}
 	for _, k := range s.Verdicts(c) {
 		warned := c.Ignored[k.Name] != "" && slices.ContainsFunc(c.Warnings, func(w string) bool { return slices.Contains(strings.Fields(w), k.Name) })
-		if k.Verdict == Ignored && !warned && !slices.Contains(byReason[k.Reason], k.Name) {
+		if k.Verdict == Ignored && k.Reason != alwaysSo && k.Reason != usedByServers && !warned && !slices.Contains(byReason[k.Reason], k.Name) {
 			byReason[k.Reason] = append(byReason[k.Reason], k.Name)
 		}
 	}
@@ -171,12 +180,7 @@ func currentName(key string) string {
 	if lower := strings.ToLower(key); inGroup(lower, securityGroups) {
 		key = lower
 	}
-	for _, k := range certificateKeys {
-		if key == "tls."+k.block+"."+k.key {
-			return k.name
-		}
-	}
-	return cmp.Or(otherNames[key], formerKeys[key], key)
+	return cmp.Or(aliases()[key], key)
 }
 
 // wholeKeys are reported as one key, because their content is the user's or has its own validation.

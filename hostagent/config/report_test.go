@@ -4,6 +4,7 @@
 package config
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -19,9 +20,9 @@ func TestVerdicts(t *testing.T) {
 		want      Verdict
 	}{
 		{`node = "b"`, "node", Obeyed},
-		{`ui_config { enabled = true }`, "ui_config.enabled", Obeyed},
+		{`ui_config { enabled = true }`, "ui_config.enabled", Ignored},
 		{`ui_config { enabled = false }`, "ui_config.enabled", Ignored},
-		{`primary_datacenter = "dc1"`, "primary_datacenter", Obeyed},
+		{`primary_datacenter = "dc1"`, "primary_datacenter", Ignored},
 		{`primary_datacenter = "dc2"`, "primary_datacenter", Ignored},
 		{`telemetry { statsd_address = "x" }`, "telemetry.statsd_address", Ignored},
 		{`stores { path = "/d" pth = "x" }`, "stores.pth", Ignored},
@@ -36,6 +37,18 @@ func TestVerdicts(t *testing.T) {
 		{`tls { https { verify_incoming = true } }`, "tls.https.verify_incoming", Refused},
 		{`{"ACL": {"Enabled": true, "Other": 1}}`, "ACL.Other", Refused},
 		{`acl_default_policy = "deny"`, "acl_default_policy", Refused},
+		{`certs_dir = "/c" tls_min_version = "TLSv1_2"`, "tls_min_version", Ignored},
+		{`certs_dir = "/c" tls { https { tls_min_version = "TLSv1_3" } }`, "tls.https.tls_min_version", Obeyed},
+		{`tls_min_version = "TLSv1_3"`, "tls_min_version", Ignored},
+		{`auto_encrypt { allow_tls = true }`, "auto_encrypt.allow_tls", Ignored},
+		{`certs_dir = "/c" auto_encrypt { dns_san = ["a"] }`, "auto_encrypt.dns_san", Ignored},
+		{`acl { enabled = true token_ttl = "1m" }`, "acl.token_ttl", Ignored},
+		{`acl { enabled = true down_policy = "deny" }`, "acl.down_policy", Ignored},
+		{`server = false bootstrap = false limits { server_checks = "ttl" }`, "limits.server_checks", Ignored},
+		{`limits { request_limits { read_rate = 5 } }`, "limits.request_limits.read_rate", Ignored},
+		{`stores { path = "/s" }`, "data_dir", Ignored},
+		{`locality { zone = "z" rack = "r" }`, "locality.rack", Ignored},
+		{`limits { rpc_rate = 5 kv_max_value_size = 5 }`, "limits.rpc_rate", Ignored},
 		{`log_level = "loud"`, "log_level", Refused},
 		{`ports = 3`, "ports", Refused},
 		{`datacenter = "a b"`, "datacenter", Refused},
@@ -49,6 +62,36 @@ func TestVerdicts(t *testing.T) {
 		}
 		if got.Verdict != tc.want || (got.Reason == "") != (tc.want == Obeyed) || r.Valid != (tc.want != Refused) || r.Error != nil {
 			t.Errorf("%s: %+v, valid %t, error %v; want %s", tc.text, got, r.Valid, r.Error, tc.want)
+		}
+	}
+}
+
+func TestMisspelledSecurityKeysAreRefused(t *testing.T) {
+	for _, tc := range []struct{ text, key, meant string }{
+		{`backup { destination = "file:///b" recipient = "age1" }`, "backup.recipient", "backup.recipients"},
+		{`backup { destination = "file:///b" encryption = "on" }`, "backup.encryption", ""},
+		{`limits { server_check = "ttl" }`, "limits.server_check", "limits.server_checks"},
+		{`limits { rpc_rat = 1 }`, "limits.rpc_rat", "limits.rpc_rate"},
+		{`limits { request_limits { moed = "enforcing" } }`, "limits.request_limits.moed", "limits.request_limits.mode"},
+		{`limits { request_limit { mode = "enforcing" } }`, "limits.request_limit.mode", "limits.request_limits"},
+		{`unix_sockets { mod = "0600" }`, "unix_sockets.mod", "unix_sockets.mode"},
+		{`other_datacenters { name = "b" addresses = ["127.0.0.1:1"] cafile = "/c" }`, "other_datacenters.cafile", "other_datacenters.ca_file"},
+		{`backups { destination = "file:///b" }`, "backups.destination", "backup"},
+		{`{"Limits": {"server_checks": "ttl"}}`, "Limits.server_checks", "limits"},
+		{`acls { enabled = true }`, "acls.enabled", "acl"},
+		{`encrpyt = "SECRET"`, "encrpyt", "encrypt"},
+		{`cert_dir = "/c"`, "cert_dir", "certs_dir"},
+		{`verfy_incoming = true`, "verfy_incoming", "verify_incoming"},
+		{`audit { enabld = true }`, "audit.enabld", "audit.enabled"},
+		{`acl { enabled = true tokens { agent_recovry = "SECRET" } }`, "acl.tokens.agent_recovry", "acl.tokens.agent_recovery"},
+		{`acl { enabled = true default_polcy = "deny" }`, "acl.default_polcy", "acl.default_policy"},
+	} {
+		for _, base := range []string{onLoopback, asClient} {
+			r := validate(HoldfastDefaults, base, tc.text)
+			i := slices.IndexFunc(r.Keys, func(k Key) bool { return k.Verdict == Refused })
+			if r.Valid || i < 0 || r.Keys[i].Name != tc.key || strings.Contains(r.Keys[i].Next, "with "+tc.meant+",") != (tc.meant != "") {
+				t.Errorf("%s with %s: %+v", base, tc.text, r)
+			}
 		}
 	}
 }

@@ -21,6 +21,8 @@ type Access struct {
 	Tokens                   ACLTokens `json:"-"` // the hash of a configuration is public
 	// PersistTokens keeps the agent tokens that are set through the API across restarts.
 	PersistTokens bool `json:"-"`
+	// KeyListPolicy makes listing keys require the list permission.
+	KeyListPolicy bool `json:",omitzero"`
 	// BlockedPaths are prefixes of paths of the HTTP API.
 	BlockedPaths []string
 	// WritesFrom are the networks that may send requests other than reads. If it is empty, all may.
@@ -48,6 +50,7 @@ func (f *File) security(c *Config) error {
 		}
 	}
 	f.ignoreSecurityKeys(c)
+	f.misspelledKeys(c)
 	for _, key := range slices.Sorted(maps.Keys(f.OtherSecurityKeys)) {
 		if why, next := c.obstacle(key, f.OtherSecurityKeys[key]); why != "" {
 			c.unenforced(key, why, next)
@@ -84,7 +87,7 @@ func (f *File) acl(c *Config) {
 		c.unenforced("acl", "it has a default policy or tokens, but does not enable ACLs", "Set acl.enabled to true or false")
 	}
 	if !f.enablesACLs() {
-		c.ignore("acl.enabled is not true", "acl.default_policy", "acl.down_policy", "acl.tokens", "acl.enable_token_persistence")
+		c.ignore("acl.enabled is not true", "acl.default_policy", "acl.down_policy", "acl.tokens", "acl.enable_token_persistence", "acl.enable_key_list_policy")
 		return
 	}
 	if c.TLS == nil && !loopback(c.BindAddress) {
@@ -93,6 +96,7 @@ func (f *File) acl(c *Config) {
 	c.Access.ACLs, c.Access.Deny, c.Access.DenyWhenDown, c.Access.Tokens = true, a.DefaultPolicy == "deny", a.DownPolicy == "deny", a.Tokens
 	c.Access.Tokens.Agent, c.Access.Tokens.Registration = f.OtherSecurityKeys["acl.tokens.agent"], f.OtherSecurityKeys["acl.tokens.config_file_service_registration"]
 	c.Access.PersistTokens, _ = strconv.ParseBool(f.OtherSecurityKeys["acl.enable_token_persistence"]) // false if it is omitted
+	c.Access.KeyListPolicy, _ = strconv.ParseBool(f.OtherSecurityKeys["acl.enable_key_list_policy"])
 	if !slices.Contains([]string{"", "allow", "deny"}, a.DefaultPolicy) {
 		c.unenforced("acl.default_policy", invalidValue, `Use "allow" or "deny"`)
 	}
@@ -132,17 +136,23 @@ const (
 
 // satisfiedKeys have no value that would make Consul stricter than the engine is.
 var satisfiedKeys = []string{
-	"acl.tokens.agent", "acl.tokens.replication", "acl.tokens.config_file_service_registration", // nodes authenticate with certificates
+	"acl.tokens.agent", "acl.tokens.config_file_service_registration", "acl.tokens.replication",
 	"acl.enable_token_persistence", "acl.enable_token_replication", "acl.disabled_ttl", "acl_enforce_version_8",
 	"encrypt_verify_incoming", "encrypt_verify_outgoing", // always verified
 	"tls.grpc", // there is no such listener
 	"auto_encrypt.allow_tls", "auto_encrypt.dns_san", "auto_encrypt.ip_san",
 }
 
+// auditKeys are those of Consul's audit block.
+var auditKeys = []string{"audit.enabled", "audit.sink", "audit.rpc_enabled"}
+
 // ignoreSecurityKeys records the security keys that are satisfied without having an effect.
 func (f *File) ignoreSecurityKeys(c *Config) {
 	c.ignore("tokens are not replicated between datacenters", "acl.tokens.replication", "acl.enable_token_replication")
 	c.ignore("nodes learn of ACL changes immediately", "acl.disabled_ttl")
+	c.ignore("servers cache nothing, and client nodes cache tokens for 1s", "acl.token_ttl", "acl.policy_ttl", "acl.role_ttl")
+	c.ignore("an issued certificate has only the node's name and address", "auto_encrypt.dns_san", "auto_encrypt.ip_san")
+	c.ignore("servers do not send configuration to nodes that join", "auto_config.enabled")
 	c.ignore("the engine has no gRPC listener", "tls.grpc")
 	for _, block := range []string{"", "tls.defaults.", "tls.https.", "tls.internal_rpc."} {
 		c.ignore("the engine accepts only TLS 1.3", block+"tls_cipher_suites", block+"tls_prefer_server_cipher_suites")
@@ -150,6 +160,12 @@ func (f *File) ignoreSecurityKeys(c *Config) {
 	for key, value := range f.OtherSecurityKeys {
 		name := key[strings.LastIndexByte(key, '.')+1:]
 		switch on, err := strconv.ParseBool(value); {
+		case name == "tls_min_version" && c.TLS == nil:
+			c.ignore(noCertificates, key)
+		case name == "tls_min_version" && value != "TLSv1_3" && value != "tls13":
+			c.ignore("the engine accepts only TLS 1.3", key)
+		case strings.HasPrefix(name, "encrypt_verify_") && f.Encrypt == "":
+			c.ignore("encrypt is not set", key)
 		case err != nil || on:
 		case strings.HasPrefix(name, "encrypt_verify_"), name == "acl_enforce_version_8":
 			c.ignore("this check cannot be disabled", key)
@@ -165,6 +181,9 @@ const tokenCacheTime = time.Second
 // obstacle returns why the engine does not do what a key of File.OtherSecurityKeys requires, and the remedy. why is empty if it does.
 func (c *Config) obstacle(key, value string) (why, next string) {
 	if inGroup(key, satisfiedKeys) {
+		if !slices.Contains(satisfiedKeys, key) && !strings.HasPrefix(key, "tls.grpc.") { // it only starts like one
+			c.misspelled(key)
+		}
 		return "", ""
 	}
 	name := key
@@ -204,16 +223,19 @@ func (c *Config) obstacle(key, value string) (why, next string) {
 		ttl, err := time.ParseDuration(value)
 		return unless(c.Client == nil || err == nil && ttl >= tokenCacheTime, "a client node caches tokens for 1s", "Use 1s or more")
 	case key == "acl.enable_key_list_policy":
-		return unless(off, "a token may list all keys that it may read", "Remove the key")
+		return unless(value == "" || err == nil, invalidValue, "Use true or false")
 	case key == "audit.enabled":
 		return unless(off, "the audit log is configured differently", "Remove the key, and add a sink with channels = audit to log_config_file")
 	case inGroup(key, []string{"audit"}):
 		c.ignore("the audit log is configured in log_config_file", key)
+		if !inGroup(key, auditKeys) {
+			c.misspelled(key)
+		}
 		return "", ""
 	case key == "serf_lan_allowed_cidrs":
 		return "nodes are authenticated by certificates, not by address", "Restrict the server port with a firewall, and remove the key"
 	case key == "acl.enabled":
 		return invalidValue, "Use true or false"
 	}
-	return "the key is not supported", "Check the spelling of the key, or remove it"
+	return "the key is not supported", correctSpelling(key)
 }

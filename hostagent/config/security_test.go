@@ -64,7 +64,7 @@ func TestUnenforcedKeys(t *testing.T) {
 		{withTLS, `acl { enabled = true default_policy = "Deny" }`, "acl.default_policy"},
 		{withTLS, `acl { enabled = true default_polcy = "deny" }`, "acl.default_polcy"},
 		{withTLS, `acl { enabled = true tokens { other = "SECRET" } }`, "acl.tokens.other"},
-		{withTLS, `acl { enabled = true enable_key_list_policy = true }`, "acl.enable_key_list_policy"},
+		{withTLS, `acl { enabled = true enable_key_list_policy = "yes" }`, "acl.enable_key_list_policy"},
 		{asClient, `acl { enabled = true token_ttl = "0s" }`, "acl.token_ttl"},
 		{withTLS, `tls { https { ca_file = "other.pem" } }`, "tls.https.ca_file"},
 		{withTLS, `tls { defaults { tls_min_version = "TLSv1_4" } }`, "tls.defaults.tls_min_version"},

@@ -4,6 +4,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -107,6 +108,9 @@ non-voter if three other voters remain, and votes again when it returns.
 // runEngine runs an engine with what load returns, which is asked again on SIGHUP. owner knows the secret of the machine's owner, nil for none.
 func runEngine(ctx context.Context, env *command.Env, owner func(secret string) bool, load func() (*config.Config, error)) error {
 	c, err := load()
+	if err == nil {
+		err = checkSpelling(c)
+	}
 	if _, refused := errors.AsType[*agentapi.Error](err); refused {
 		return command.ConfigError{Err: err}
 	}
@@ -262,6 +266,7 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 	if server, ok := started.(*node.Node); ok {
 		p.onLogStall.server.Store(server)
 	}
+	recordSpelling(c, log)
 	defer writePIDFile(c.PIDFile, log)()
 	n := withWatches{started, watcher.NewSet(pipes.dial, log.Named("watch"))}
 	defer n.watches.Close()
@@ -374,7 +379,7 @@ func shutdown(n running, signals <-chan os.Signal) error {
 func reload(ctx context.Context, c *config.Config, n withWatches, sinks *logs.Logs, read nextConfig) error {
 	log, next, err := sinks.Logger(), read.config, read.err
 	if err == nil {
-		err = c.CheckRenumbering(next)
+		err = cmp.Or(c.CheckRenumbering(next), checkNewSpelling(c, next))
 	}
 	if err != nil {
 		log.Error("reload: the configuration is invalid; nothing was changed", "error", err)

@@ -18,12 +18,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
 )
 
+func issuerOf(c *config.Config, certs *pki.Certs) *enroll.Issuer {
+	return &enroll.Issuer{Certs: certs, Dir: pki.Dir(filepath.Dir(c.TLS.CA)), TTL: c.TLS.Enrollment.TTL}
+}
+
 // allowEnrollment makes a server with auto_encrypt.allow_tls issue certificates.
 func allowEnrollment(c *config.Config, cfg *node.Config, certs *pki.Certs) {
 	if c.TLS.Enrollment.TTL == 0 {
 		return
 	}
-	issuer := &enroll.Issuer{Certs: certs, Dir: pki.Dir(filepath.Dir(c.TLS.CA)), TTL: c.TLS.Enrollment.TTL}
+	issuer := issuerOf(c, certs)
 	if err := issuer.Check(); err != nil { // not fatal: the key may arrive later, and Consul's configurations have none
 		cfg.Logger.Warn("auto_encrypt.allow_tls is set, but this server cannot issue certificates", "error", err)
 	}

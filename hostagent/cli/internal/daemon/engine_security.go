@@ -17,15 +17,21 @@ func restrictionsOf(c *config.Config) httpapi.Restrictions {
 		ACL: httpapi.ACLConfig{
 			Enabled: a.ACLs, Deny: a.Deny, DenyWhenDown: a.DenyWhenDown,
 			InitialManagementToken: a.Tokens.InitialManagement, DefaultToken: a.Tokens.Default, DNSToken: a.Tokens.DNS, RecoveryToken: a.Tokens.AgentRecovery,
-			AgentToken: a.Tokens.Agent, RegistrationToken: a.Tokens.Registration, PersistTokens: a.PersistTokens,
+			AgentToken: a.Tokens.Agent, RegistrationToken: a.Tokens.Registration, PersistTokens: a.PersistTokens, EnableKeyListPolicy: a.KeyListPolicy,
 		},
 	}
 }
 
-// unenforcedKeys describes the security keys that an engine on loopback starts without.
+// unenforcedKeys describes the security keys that an engine on loopback starts without, and the misspelled ones that an
+// upgraded engine starts with.
 func unenforcedKeys(c *config.Config) (all []api.Problem) {
 	for _, u := range c.Unenforced {
 		all = append(all, api.Problem{Kind: string(health.Unenforced), What: "the security setting " + u.Key + " is not enforced", Why: u.Why, Next: u.Next})
+	}
+	for _, u := range c.Misspelled {
+		all = append(all, api.Problem{
+			Kind: string(health.Unenforced), What: "the setting " + u.Key + " is not enforced", Why: u.Why, Next: u.Next + ", and restart the engine",
+		})
 	}
 	return all
 }

@@ -101,6 +101,12 @@ func (l *loader) check(said *config.Source) (*config.Config, error) {
 	cfg := nodeConfig(c, l.env.Version, log)
 	if certs != nil {
 		cfg.Security = certs
+		if c.TLS.Enrollment.TTL > 0 {
+			if err := issuerOf(c, certs).Check(); err != nil {
+				why := "this server cannot issue certificates: " + problem.Of(err).Why
+				c.Ignored["auto_encrypt.allow_tls"], c.Ignored["auto_encrypt.cert_ttl"] = why, why
+			}
+		}
 	}
 	return c, cfg.Validate()
 }
