@@ -13,7 +13,7 @@ import (
 const (
 	// leaderWait is how long a change waits for the catalog while no leader is known. That knowledge lags an election.
 	leaderWait = time.Second
-	// syncWait is how long it waits while one is known.
+	// syncWait is how long it waits while one is known, and how long it waits for a disk.
 	syncWait = 8 * time.Second
 	// pollEvery is how often it checks those limits, and has a failed sync retried.
 	pollEvery = 100 * time.Millisecond
@@ -25,8 +25,9 @@ type change struct {
 	entries []key    // of the catalog
 	files   []string // by service
 	undo    []func() // to be called in reverse order, under the mutex
-	// heartbeat means that a disk error is not the caller's concern.
-	heartbeat bool
+	// volatile means that the change need not be durable, because it is repeated after a restart, like a heartbeat or a
+	// definition in a configuration file.
+	volatile bool
 }
 
 // noteLocked schedules an entry for the catalog, and the file of a service for the disk. Either state may be absent.
@@ -93,13 +94,13 @@ func (a *Agent) commit(ctx context.Context, ch *change) error {
 	for _, undo := range slices.Backward(ch.undo) {
 		undo()
 	}
-	undone := &change{version: a.mu.clock, files: ch.files}
+	undone := &change{version: a.mu.clock, files: ch.files, volatile: true}
 	a.mu.Unlock()
 	_ = a.await(ctx, undone) // the rejection is the error to report
 	return err
 }
 
-// await returns when a change is in the catalog and durable, as far as a leader and the disks are available.
+// await returns nil when a change is durable on one of the disks and, if there is a leader, in the catalog.
 func (a *Agent) await(ctx context.Context, ch *change) error {
 	if len(ch.entries)+len(ch.files) == 0 {
 		return nil
@@ -117,10 +118,12 @@ func (a *Agent) await(ctx context.Context, ch *change) error {
 		switch {
 		case rejection != nil:
 			return rejection
-		case diskErr != nil && !ch.heartbeat:
+		case diskErr != nil && !ch.volatile:
 			return fmt.Errorf("the change applies only until the node stops, because it could not be written down: %w", diskErr)
 		case saved && (synced || offline):
 			return nil
+		case waited >= syncWait && !saved:
+			return ErrUnsaved
 		case waited >= syncWait:
 			return ErrUnconfirmed
 		}

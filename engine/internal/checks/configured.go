@@ -29,7 +29,7 @@ func (a *Agent) SetDefinitions(ctx context.Context, d servicedef.Definitions) er
 
 // defineLocked applies a set. Its definitions replace those with the same IDs that were registered over HTTP.
 func (a *Agent) defineLocked(set *servicedef.Set) *change {
-	ch := &change{}
+	ch := &change{volatile: true}
 	services, checks := map[string]*servicedef.Service{}, map[string]*servicedef.Check{}
 	for i := range set.Services {
 		s := &set.Services[i]

@@ -9,8 +9,9 @@
 //
 // # Guarantees
 //
-// A change returns when it is in the catalog and on disk. It does not wait for a cluster without a leader, or for more than
-// diskWait for a disk. A registration that the catalog refuses is undone. No entry delays the others by failing.
+// A change returns when it is in the catalog and on the data disk or the side disk. It does not wait for a cluster without a
+// leader. If no disk responds, its outcome is unknown; only the update of a TTL check succeeds then. A registration that the
+// catalog refuses is undone. No entry delays the others by failing.
 //
 // # What it puts on disk
 //

@@ -75,7 +75,7 @@ func (a *Agent) AddCheck(ctx context.Context, d servicedef.Check, may Permit) er
 func (a *Agent) RemoveService(ctx context.Context, id string, may Permit) error {
 	ch, err := a.removeService(id, may)
 	if err != nil {
-		return err
+		return a.absent(ctx, err)
 	}
 	a.cfg.Logger.Info("deregistered a service", "service", id)
 	return a.await(ctx, ch)
@@ -100,7 +100,7 @@ func (a *Agent) RemoveCheck(ctx context.Context, id string, may Permit) error {
 	a.mu.Lock()
 	if err := a.permitLocked(may); err != nil || a.mu.checks[id] == nil {
 		a.mu.Unlock()
-		return cmp.Or(err, unknownCheck(id))
+		return a.absent(ctx, cmp.Or(err, unknownCheck(id)))
 	}
 	ch := &change{}
 	a.putCheckLocked(ch, id, nil)
@@ -131,7 +131,7 @@ func (a *Agent) update(id, status, output string, may Permit) (*change, error) {
 	case c.def.TTL == 0:
 		return nil, refuse("CheckID %q does not have associated TTL", id)
 	}
-	ch := &change{heartbeat: true}
+	ch := &change{volatile: true}
 	if c.status != status {
 		ch.files = []string{c.def.ServiceID}
 	}

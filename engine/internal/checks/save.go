@@ -4,12 +4,15 @@
 package checks
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
 )
 
-// diskWait is how long a change waits for a disk. After that it is acknowledged, and saved when the disk responds.
+// diskWait is how long a write may take before its disk counts as hung. Only a volatile change is then acknowledged unsaved.
 const diskWait = 3 * time.Second
 
 // disk tracks what the files lack.
@@ -54,11 +57,23 @@ func (a *Agent) savedLocked(ch *change, waited time.Duration) (done bool, err er
 			return false, nil
 		case u.err != nil:
 			return true, u.err
-		case waited < diskWait && !a.diskHangsLocked():
+		case !ch.volatile, waited < diskWait && !a.diskHangsLocked():
 			return false, nil
 		}
 	}
 	return true, nil
+}
+
+// absent returns the result of removing an entry that the node does not have. An earlier request may have removed it from
+// memory only, so it first waits until a restart cannot bring the entry back.
+func (a *Agent) absent(ctx context.Context, err error) error {
+	if r, ok := errors.AsType[*Refusal](err); !ok || !r.Unknown {
+		return err
+	}
+	a.mu.Lock()
+	ch := &change{version: a.mu.clock, files: slices.Collect(maps.Keys(a.mu.unsaved))}
+	a.mu.Unlock()
+	return cmp.Or(a.await(ctx, ch), err)
 }
 
 // save writes the files until the agent is closed, and once more then.

@@ -178,21 +178,40 @@ func TestCrashes(t *testing.T) {
 	})
 }
 
-func TestHangWithoutSideDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		root, stall := t.TempDir(), vfstest.NewStall(vfs.OS{})
-		a := start(t, newMemory(t), Config{Dir: filepath.Join(root, DirName), FS: stall})
-		hang := stall.Hang(vfstest.Match{Kind: vfstest.Disk, Under: root}, vfstest.Before)
-		defer hang.Release()
-		began := time.Now()
-		must(t, register(t, a, web), register(t, a, `{"Name": "db"}`))
-		if took, found := time.Since(began), a.Problems(); took != diskWait || len(found) != 1 {
-			t.Errorf("two registrations took %v; problems: %v", took, found)
-		}
-		hang.Release()
-		synctest.Wait()
-		want(t, crashed(t, root, Config{}), "after the hang", "db web service:web=passing")
-	})
+// Seen to fail when every change was acknowledged after diskWait.
+func TestNoDiskResponds(t *testing.T) {
+	for _, side := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			root, stall := t.TempDir(), vfstest.NewStall(vfs.OS{})
+			cfg := Config{Dir: filepath.Join(root, DirName), FS: stall, SideFS: stall}
+			if side {
+				cfg.SideFile = filepath.Join(root, SideFileName)
+			}
+			a := start(t, newMemory(t), cfg)
+			must(t, register(t, a, web), register(t, a, `{"Name": "old"}`), a.Maintain(t.Context(), "", true, "", nil))
+			hang := stall.Hang(vfstest.Match{Kind: vfstest.Disk, Under: root}, vfstest.Before)
+			defer hang.Release()
+			for _, attempt := range []string{"first", "repeated"} {
+				for name, err := range map[string]error{
+					"registration":       register(t, a, `{"Name": "db"}`),
+					"deregistration":     a.RemoveService(t.Context(), "old", nil),
+					"end of maintenance": a.Maintain(t.Context(), "", false, "", nil),
+				} {
+					if !errors.Is(err, ErrUnsaved) {
+						t.Errorf("side disk %v: the %s %s: %v", side, attempt, name, err)
+					}
+				}
+			}
+			must(t, a.Update(t.Context(), "service:web", "warning", "", nil))
+			if found := a.Problems(); len(found) != 1 {
+				t.Errorf("problems: %v", found)
+			}
+			time.AfterFunc(syncWait-time.Second, hang.Release)
+			must(t, register(t, a, `{"Name": "late"}`))
+			synctest.Wait()
+			want(t, crashed(t, root, Config{}), "after the hang", "db late web service:web=warning")
+		})
+	}
 }
 
 func definitions(services ...string) (d servicedef.Definitions) {
