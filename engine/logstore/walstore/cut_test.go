@@ -9,10 +9,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -102,7 +102,9 @@ func TestTruncationsTakeNoRoom(t *testing.T) {
 
 // TestPowerCutWhileTruncating cuts the power before every change that truncations make to the disk. The next start finds
 // the log as the last operation left it, or as the one under way would have.
-func TestPowerCutWhileTruncating(t *testing.T) {
+func TestPowerCutWhileTruncating(t *testing.T) { synctest.Test(t, testPowerCutWhileTruncating) }
+
+func testPowerCutWhileTruncating(t *testing.T) {
 	terms := func(s *Store) (out []uint64) {
 		last, err := s.LastIndex()
 		if err != nil {
@@ -124,6 +126,7 @@ func TestPowerCutWhileTruncating(t *testing.T) {
 			return err
 		}
 		for term := uint64(1); term <= 4; term++ {
+			synctest.Wait() // background work is checked too, and reads before and after
 			after = append(slices.Clone(before), term, term, term)
 			batch := logs(uint64(len(before))+1, uint64(len(after)))
 			for _, l := range batch {
@@ -132,18 +135,17 @@ func TestPowerCutWhileTruncating(t *testing.T) {
 			if err := s.StoreLogs(batch); err != nil {
 				return err
 			}
+			synctest.Wait()
 			before = after
 			after = before[:len(before)-2]
 			if err := s.DeleteRange(uint64(len(after))+1, uint64(len(before))); err != nil {
 				return err
 			}
+			synctest.Wait()
 			before = after
 		}
 		return s.Close()
 	}, func(p vfstest.Point, left *vfstest.Mem) {
-		if p.Op.Kind == vfstest.Remove && strings.HasSuffix(p.Op.Path, ".wal") || slices.Contains([]string{spareTmpName, markName}, filepath.Base(p.Op.Path)) {
-			return // background work, beside an operation that may end meanwhile
-		}
 		for range 2 { // the start that mends it, and one after that
 			s := memOpen(t, left)
 			if got := terms(s); !slices.Equal(got, before) && !slices.Equal(got, after) {

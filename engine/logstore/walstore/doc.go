@@ -34,7 +34,7 @@
 //	<base index>-<id>.wal    segments, raft-wal's format unchanged
 //	spare                    zeros, one segment long, synced; becomes a segment
 //	spare.tmp                a spare in the making
-//	durable-end              how far the last segment is known to be synced (mark.go)
+//	durable-end              the length of the last segment, and how far it is known to be synced (mark.go)
 //	<segment>.dropped-<n>    a copy of a torn batch that was removed at offset n; never read
 //
 // A stock raft-wal opens the same directory, and this package opens one that a

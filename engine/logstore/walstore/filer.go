@@ -76,8 +76,7 @@ func (f *filer) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error)
 	if err != nil {
 		return nil, err
 	}
-	// A file cut short before it had its length (size 0, say) is as good as new
-	// to raft-wal, and grows with the appends.
+	// An empty file that a full disk kept repair from extending grows with the appends.
 	if size >= minSegmentSize && size < int64(info.SizeLimit) {
 		info.SizeLimit = uint32(size)
 	}

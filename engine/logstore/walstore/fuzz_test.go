@@ -21,7 +21,7 @@ func FuzzTail(f *testing.F) {
 	f.Add(append(bytes.Clone(b), make([]byte, 100)...))
 	f.Add(append(bytes.Clone(b[:50]), b[58:]...))
 	scan := func(b []byte) (tailScan, error) {
-		return scanTail(&frames{r: bytes.NewReader(b), size: int64(len(b))}, "segment", firstSegment, 0)
+		return scanTail(&frames{r: bytes.NewReader(b), size: int64(len(b))}, "segment", firstSegment, mark{})
 	}
 	if s, err := scan(b); err != nil || s.end != int64(len(b)) || s.lastIndex != 3 || s.damage != nil {
 		f.Fatalf("the first seed is not a segment: %+v, %v", s, err)

@@ -145,12 +145,7 @@ func (k *keeper) remove(path string) {
 	k.nudge()
 }
 
-func (k *keeper) nudge() {
-	select {
-	case k.wake <- struct{}{}:
-	default: // it is awake
-	}
-}
+func (k *keeper) nudge() { notify(k.wake) }
 
 // close removes what is still to be removed and ends the goroutine. It waits
 // for a chunk that is being written, so it hangs while the disk does.

@@ -18,17 +18,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// The file durable-end records how far the tail segment was synced, so that Open can distinguish lost entries from a
-// torn write. Numbers are little-endian.
+// The file durable-end records how long the tail segment is and how far it was synced, so that Open can distinguish lost
+// entries from a torn write. Numbers are little-endian.
 //
-//	"HFWALEND" | version (4) | segment ID (8) | last index (8) | CRC-32C of all this (4)
+//	"HFWALEND" | version (4) | segment ID (8) | last index (8) | file length (8) | CRC-32C of all this (4)
 //
-// It is written after the sync that it reports and is never synced itself. The synced part of a segment only grows, so
-// an old mark remains true, also after a release that ignores the file has used the log. An invalid mark is ignored.
+// It is written after the sync that it reports. Only the first mark of each tail is synced itself, so a power failure can
+// make the index lag, but not the length. The synced part of a segment only grows, and so does its file until it is sealed.
+// An old mark therefore remains true, also after a release that ignores the file has used the log. An invalid mark is ignored.
 const (
 	markName   = "durable-end"
 	markHeader = "HFWALEND\x01\x00\x00\x00"
-	markLen    = len(markHeader) + 8 + 8 + crc32.Size
+	markLen    = len(markHeader) + 8 + 8 + 8 + crc32.Size
 
 	// markDelay is how long a mark waits for later ones, which keeps its write off the path of an append.
 	markDelay = 100 * time.Millisecond
@@ -38,19 +39,21 @@ const (
 type mark struct {
 	segment uint64
 	last    uint64 // 0 if the segment is empty
+	length  int64  // of the file when it became the tail, or when the log was opened
 	end     int64  // the offset after that entry's batch; not stored
 }
 
-// lastIn returns the last entry that is known to be durable in a segment, or 0. m may be nil.
-func (m *mark) lastIn(segment uint64) uint64 {
+// of returns what is known about a segment, which is the zero value if m is nil or describes another one.
+func (m *mark) of(segment uint64) mark {
 	if m == nil || m.segment != segment {
-		return 0
+		return mark{}
 	}
-	return m.last
+	return *m
 }
 
 func (m *mark) encode() []byte {
 	b := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64([]byte(markHeader), m.segment), m.last)
+	b = binary.LittleEndian.AppendUint64(b, uint64(m.length)) //nolint:gosec // not negative
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
@@ -68,7 +71,8 @@ func readMark(fsys vfs.FS, dir string) (m *mark, err error) {
 	if _, err := file.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	found := mark{segment: binary.LittleEndian.Uint64(b[len(markHeader):]), last: binary.LittleEndian.Uint64(b[len(markHeader)+8:])}
+	field := func(i int) uint64 { return binary.LittleEndian.Uint64(b[len(markHeader)+8*i:]) }
+	found := mark{segment: field(0), last: field(1), length: int64(field(2))} //nolint:gosec // verified below
 	if string(found.encode()) == string(b) {
 		m = &found
 	}
@@ -83,34 +87,50 @@ type marker struct {
 	log  hclog.Logger
 
 	wake chan struct{} // set sends without blocking; one deep; never closed
+	now  chan struct{} // begin sends without blocking, to cut markDelay short; one deep; never closed
 	stop chan struct{} // closed by close
 	done chan struct{} // closed by run
 
 	mu struct {
 		sync.Mutex
-		mark  mark
-		dirty bool // mark is not written yet
+		mark     mark
+		dirty    bool // mark is not written yet
+		unsynced bool // no mark of this segment is durable yet
 	}
 }
 
 func newMarker(fsys vfs.FS, dir string, log hclog.Logger) *marker {
 	return &marker{
 		fs: fsys, path: filepath.Join(dir, markName), log: log,
-		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
+		wake: make(chan struct{}, 1), now: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
 	}
 }
 
-// set does no I/O.
-func (k *marker) set(m mark) {
+// begin sets the first mark of a tail whose name and length are durable. It does no I/O.
+func (k *marker) begin(m mark) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.mu.mark = m
+	k.mu.mark, k.mu.dirty, k.mu.unsynced = m, true, true
+	notify(k.wake)
+	notify(k.now)
+}
+
+// advance records an append to the tail. It does no I/O.
+func (k *marker) advance(last uint64, end int64) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.mu.mark.last, k.mu.mark.end = last, end
 	if !k.mu.dirty {
 		k.mu.dirty = true
-		select {
-		case k.wake <- struct{}{}:
-		default:
-		}
+		notify(k.wake)
+	}
+}
+
+// notify sends to a channel of depth 1, unless its receiver has yet to wake up.
+func notify(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }
 
@@ -129,10 +149,11 @@ func (k *marker) run() {
 		}
 		select {
 		case <-time.After(markDelay):
+		case <-k.now:
 		case <-k.stop:
 			stopped = true
 		}
-		err := k.write()
+		err := k.flush()
 		if err != nil && !failing {
 			k.log.Warn("cannot record the durable end of the log", "path", k.path, "error", err)
 		}
@@ -140,14 +161,27 @@ func (k *marker) run() {
 	}
 }
 
-func (k *marker) write() error {
+// flush writes the mark if it has changed. A failed sync is retried with the next mark.
+func (k *marker) flush() error {
 	k.mu.Lock()
-	m, dirty := k.mu.mark, k.mu.dirty
+	m, dirty, unsynced := k.mu.mark, k.mu.dirty, k.mu.unsynced
 	k.mu.dirty = false
 	k.mu.Unlock()
 	if !dirty {
 		return nil
 	}
+	if err := k.write(m, unsynced); err != nil {
+		return err
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.mu.mark.segment == m.segment {
+		k.mu.unsynced = false
+	}
+	return nil
+}
+
+func (k *marker) write(m mark, durably bool) error {
 	file, err := k.fs.OpenReadWrite(k.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		file, err = k.fs.Create(k.path)
@@ -156,6 +190,11 @@ func (k *marker) write() error {
 		return err
 	}
 	_, err = file.WriteAt(m.encode(), 0)
+	if err == nil && durably {
+		if err = file.SyncData(); err == nil {
+			err = k.fs.SyncDir(filepath.Dir(k.path))
+		}
+	}
 	return errors.Join(err, file.Close())
 }
 

@@ -134,7 +134,7 @@ func checkSegments(fsys vfs.FS, dir string, state types.PersistentState, durable
 		}
 	}
 	for _, s := range state.Segments {
-		if (!s.SealTime.IsZero() || durable.lastIn(s.ID) > 0) && !slices.Contains(names, listed[s.ID]) {
+		if (!s.SealTime.IsZero() || durable.of(s.ID) != mark{}) && !slices.Contains(names, listed[s.ID]) {
 			return missing(filepath.Join(dir, listed[s.ID]))
 		}
 	}

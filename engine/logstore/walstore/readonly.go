@@ -65,7 +65,7 @@ func (r *ReadOnly) add(path string, info types.SegmentInfo, durable *mark) error
 		if err != nil {
 			return err
 		}
-		if r.tail, err = scanTail(f, path, info, durable.lastIn(info.ID)); err != nil || r.tail.lastIndex == 0 {
+		if r.tail, err = scanTail(f, path, info, durable.of(info.ID)); err != nil || r.tail.lastIndex == 0 {
 			return err
 		}
 		known, info.MaxIndex = r.tail.survey, r.tail.lastIndex
@@ -121,6 +121,9 @@ func (r *ReadOnly) Scan() (damage []error, torn int64, err error) {
 		if err := found.requireSealed(s.path, s.info); err != nil {
 			damage = append(damage, err)
 		}
+	}
+	if r.tail.truncated {
+		damage = append(damage, r.tail.damage)
 	}
 	if r.tail.torn && r.tail.damage == nil {
 		torn = r.tail.dirty - r.tail.rest.start

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"math"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft-wal/segment"
@@ -104,7 +105,7 @@ func (m *meta) repair(state types.PersistentState, durable *mark) (_ types.Persi
 	path := f.path(segment.FileName(tail))
 	file, err := f.fs.OpenReadWrite(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return state, false, m.checkLength(path, tail, 0, tail.BaseIndex, durable) // raft-wal creates it
+		return state, false, m.recordUnknownEnd(path, tail.BaseIndex) // raft-wal creates it
 	}
 	if err != nil {
 		return state, false, err
@@ -144,7 +145,7 @@ func (m *meta) repairTail(file vfs.File, path string, info types.SegmentInfo, du
 	if err != nil {
 		return nil, err
 	}
-	scan, err := scanTail(in, path, info, durable.lastIn(info.ID))
+	scan, err := scanTail(in, path, info, durable.of(info.ID))
 	if err != nil {
 		return nil, fmt.Errorf("segment %s: %w", path, err)
 	}
@@ -161,9 +162,16 @@ func (m *meta) repairTail(file vfs.File, path string, info types.SegmentInfo, du
 		}
 		m.files.log.Info("removing an incomplete batch left by a crash", "path", path, "offset", scan.end,
 			"bytes", scan.dirty-scan.end, "first_index", first)
-	} else if scan.indexStart == 0 {
-		if err := m.checkLength(path, info, in.size, scan.next(), durable); err != nil {
+	}
+	if durable.of(info.ID).length == 0 && in.size < int64(info.SizeLimit) && scan.endUnknown(in.size) {
+		if err := m.recordUnknownEnd(path, scan.next()); err != nil {
 			return nil, err
+		}
+	}
+	// A tail that grew with its appends would have no length to compare with. On a full disk it has to.
+	if least := int64(min(info.SizeLimit, firstSegmentSize)); in.size < least && scan.indexStart == 0 {
+		if err := file.Allocate(least); err != nil && !errors.Is(err, syscall.ENOSPC) {
+			return nil, fmt.Errorf("extending segment %s: %w", path, err)
 		}
 	}
 	if err := vfs.WriteZeros(file, scan.end, min(scan.dirty, in.size)); err != nil {
@@ -183,12 +191,10 @@ func (m *meta) repairTail(file vfs.File, path string, info types.SegmentInfo, du
 	return scan.survey, nil
 }
 
-// checkLength records a tail that is missing or shorter than it was created. A crash during its creation leaves that, but so
-// does damage. With a mark, damage has been ruled out. Without a term, the server has not acknowledged anything.
-func (m *meta) checkLength(path string, info types.SegmentInfo, size int64, next uint64, durable *mark) error {
-	if durable != nil || size >= int64(min(info.SizeLimit, firstSegmentSize)) {
-		return nil
-	}
+// recordUnknownEnd records a tail that is missing or short, and whose length no mark states. A crash during its creation leaves
+// that, and releases then let the file grow with its appends, but so does damage. Without a term, the server has not
+// acknowledged anything.
+func (m *meta) recordUnknownEnd(path string, next uint64) error {
 	if term, err := m.term(); err != nil || term == 0 {
 		return err
 	}

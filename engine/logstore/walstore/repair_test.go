@@ -352,7 +352,7 @@ func scanFile(t *testing.T, path string) tailScan {
 		t.Fatal(err)
 	}
 	s.MinIndex = s.BaseIndex
-	scan, err := scanTail(&frames{r: f, size: info.Size()}, path, s, 0)
+	scan, err := scanTail(&frames{r: f, size: info.Size()}, path, s, mark{})
 	if err != nil {
 		t.Fatal(err)
 	}

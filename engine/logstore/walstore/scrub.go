@@ -42,7 +42,7 @@ func (s *Store) scrubSegment(id uint64, step stepper) error {
 	durable := s.meta.files.marker.current()
 	info, listed := s.meta.segment(id)
 	sealed := !info.SealTime.IsZero()
-	if !listed || !sealed && durable.lastIn(id) == 0 {
+	if !listed || !sealed && durable.of(id).last == 0 {
 		return nil
 	}
 	path := filepath.Join(s.dir, segment.FileName(info))

@@ -105,7 +105,7 @@ type segmentWriter struct {
 	reader *segmentReader
 }
 
-// newSegmentWriter wraps w, whose file holds what s describes.
+// newSegmentWriter wraps w, whose file is durable and holds what s describes.
 func (f *files) newSegmentWriter(w types.SegmentWriter, info types.SegmentInfo, s *survey) (types.SegmentWriter, error) {
 	reader, err := openSegment(f.fs, f.path(segment.FileName(info)), info, s)
 	if err != nil {
@@ -115,7 +115,11 @@ func (f *files) newSegmentWriter(w types.SegmentWriter, info types.SegmentInfo, 
 	if writer.LastIndex() != w.LastIndex() {
 		return nil, errors.Join(corrupt(reader.path, "two reads of it differ"), writer.Close())
 	}
-	f.marker.set(mark{segment: info.ID, last: writer.LastIndex(), end: s.end})
+	length, err := reader.file.Size()
+	if err != nil {
+		return nil, errors.Join(err, writer.Close())
+	}
+	f.marker.begin(mark{segment: info.ID, last: writer.LastIndex(), length: length, end: s.end})
 	return writer, nil
 }
 
@@ -138,7 +142,7 @@ func (w *segmentWriter) Append(entries []types.LogEntry) error {
 	}
 	s.end += frameHeaderLen
 	w.reader.survey.Store(&s)
-	w.files.marker.set(mark{segment: w.info.ID, last: s.next() - 1, end: s.end})
+	w.files.marker.advance(s.next()-1, s.end)
 	return err
 }
 

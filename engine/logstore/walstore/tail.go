@@ -23,19 +23,24 @@ type tailScan struct {
 	damage error
 	// torn is set if the remains of a batch follow the last sound one.
 	torn bool
+	// truncated is set if damage is about entries that may have followed lastIndex.
+	truncated bool
 }
 
-// scanTail verifies the tail segment. durable is the last entry known to have been synced in it, or 0.
+// scanTail verifies the tail segment. durable is what is known to have been synced in it.
 //
 // Each batch is synced before the next one starts, so only the last one can be torn. A torn write leaves each sector
 // either complete or as it was, which is zeros. A last batch without such a sector is therefore corrupt, as is one
 // that is known to have been synced. Any other bad last batch is torn as far as the file can show.
-func scanTail(f *frames, path string, info types.SegmentInfo, durable uint64) (tailScan, error) {
+//
+// A crash does not shorten a file whose length was durable. If the file is shorter, any number of batches may be missing,
+// unless unused space still follows the last one.
+func scanTail(f *frames, path string, info types.SegmentInfo, durable mark) (tailScan, error) {
 	s, err := f.survey(info)
 	if err != nil {
 		return tailScan{}, err
 	}
-	t := tailScan{survey: s, lastIndex: durable}
+	t := tailScan{survey: s, lastIndex: durable.last}
 	if len(s.entries) > 0 {
 		t.lastIndex = max(t.lastIndex, s.next()-1)
 	}
@@ -53,7 +58,16 @@ func scanTail(f *frames, path string, info types.SegmentInfo, durable uint64) (t
 		t.torn = t.dirty-start > frameHeaderLen || value != 0 && (typ == frameEntry || typ == frameCommit)
 	}
 	t.damage = s.require(path, info.MinIndex, t.lastIndex)
+	if t.damage == nil && f.size < durable.length && t.endUnknown(f.size) {
+		t.truncated = true
+		t.damage = corrupt(path, "it was truncated from %d to %d bytes, so entries from %d on may be missing", durable.length, f.size, s.next())
+	}
 	return t, f.err
+}
+
+// endUnknown reports whether nothing in a file of this size shows that its last sound batch is the last one that was written.
+func (t tailScan) endUnknown(size int64) bool {
+	return t.indexStart == 0 && (t.dirty > t.rest.start || size < t.rest.start+frameHeaderLen)
 }
 
 // complete reports whether every sector of a bad last batch was written. index is that of its first entry.

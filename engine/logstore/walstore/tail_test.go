@@ -47,7 +47,7 @@ func threeBatches(t *testing.T, dir string) (path string, content []byte, start,
 
 func scanBytes(t *testing.T, b []byte) tailScan {
 	t.Helper()
-	scan, err := scanTail(&frames{r: bytes.NewReader(b), size: int64(len(b))}, "segment", firstSegment, 0)
+	scan, err := scanTail(&frames{r: bytes.NewReader(b), size: int64(len(b))}, "segment", firstSegment, mark{})
 	check(t, err)
 	return scan
 }
