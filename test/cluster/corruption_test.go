@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -314,32 +315,53 @@ func corruptFile(t *testing.T, file corruptible, how harm, running, leads bool, 
 }
 
 // TestLostLastWrite makes an acknowledged write look incomplete on one of the two servers that have it. All servers
-// restart, the other one last.
+// restart. The steps are in heartbeat timeouts after the start of the damaged server.
 func TestLostLastWrite(t *testing.T) {
 	t.Parallel()
-	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{})
-		c.hashEvery("0s")
-		away := c.Follower("default")
-		c.Stop(away)
-		bad, good := c.Follower("default"), c.Leader("default")
-		value := strings.Repeat("x", 8<<10) + "recent=1000" + strings.Repeat("x", 8<<10)
-		c.Put(good, "k", value)
-		c.Kill(bad)
-		c.Kill(good)
-		c.corrupt(bad, activeSegment, zeroBlock)
-		if err := os.Remove(filepath.Join(c.Config(bad).Stores[0].Path, "raft/default/wal/durable-end")); err != nil { // it is never synced
-			t.Fatal(err)
-		}
-		c.Start(away)
-		started := time.Now()
-		c.Start(bad)
-		time.Sleep(4*virtualTiming.HeartbeatTimeout - time.Since(started))
-		c.Start(good)
-		if c.Get(bad, "k", httpapi.Consistent) != value {
-			t.Error("the acknowledged write was lost")
-		}
-	})
+	for name, restart := range map[string]func(c *Cluster, at func(heartbeats int), bad, good, away string){
+		"the other copy returns last": func(c *Cluster, at func(int), bad, good, away string) {
+			c.Start(away)
+			at(0)
+			c.Start(bad)
+			at(4)
+			c.Start(good)
+		},
+		"the other copy responds, and is away when the third server returns": func(c *Cluster, at func(int), bad, good, away string) {
+			c.Start(good)
+			at(0)
+			c.Start(bad)
+			at(4)
+			c.Kill(good)
+			at(6)
+			c.Start(away)
+			at(10)
+			c.Start(good)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			virtual.Test(t, func(t *testing.T) {
+				c := New(t, Options{})
+				c.hashEvery("0s")
+				away := c.Follower("default")
+				c.Stop(away)
+				bad, good := c.Follower("default"), c.Leader("default")
+				value := strings.Repeat("x", 8<<10) + "recent=1000" + strings.Repeat("x", 8<<10)
+				c.Put(good, "k", value)
+				c.Kill(bad)
+				c.Kill(good)
+				c.corrupt(bad, activeSegment, zeroBlock)
+				if err := os.Remove(filepath.Join(c.Config(bad).Stores[0].Path, "raft/default/wal/durable-end")); err != nil { // its index is not synced
+					t.Fatal(err)
+				}
+				started := sync.OnceValue(time.Now)
+				restart(c, func(n int) { time.Sleep(time.Until(started().Add(time.Duration(n) * virtualTiming.HeartbeatTimeout))) }, bad, good, away)
+				if c.Get(bad, "k", httpapi.Consistent) != value {
+					t.Error("the acknowledged write was lost")
+				}
+			})
+		})
+	}
 }
 
 // TestCorruptEntryIsNotReplicated damages an entry on the leader that a stopped follower still needs. No scrub finds it.

@@ -34,15 +34,19 @@ func (m *Manager) restoreVoteFloor(ctx context.Context) {
 		graceEnd = time.Now().Add(grace)
 		defer m.forgetDroppedTail(ctx)
 	}
+	// What a server has reported remains true if it stops responding.
+	var (
+		acked, longest lineage.Position
+		term           uint64
+	)
 	for delay := minRetry; !m.r.VoteFloor().Known(); delay = min(2*delay, maxRetry) {
 		bound, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
 		greetings := m.greetAll(bound)
 		cancel()
-		responded, acked, term := []string{m.node}, lineage.Position{}, uint64(0)
+		responded := []string{m.node}
 		// The membership may have changed while this server was down, so that only a newer one has a live majority.
 		memberships := [][]string{m.voterNodes()}
 		last := m.r.Raft().LastPosition()
-		longest := last
 		for _, g := range greetings {
 			if g.Replaced != "" {
 				m.replacedBy(g.Replaced)
