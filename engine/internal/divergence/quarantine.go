@@ -15,6 +15,8 @@ type Quarantine struct {
 	Version  int    `json:"version"`
 	Own      Digest `json:"own"`
 	Majority Digest `json:"majority"`
+	// SupportedLevel is the newest format level of the binary that computed Own. 0.2.0 omits it.
+	SupportedLevel uint64 `json:"supported_level,omitempty"`
 }
 
 // Difference describes what differs.

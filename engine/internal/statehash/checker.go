@@ -132,7 +132,10 @@ func (c *Checker) update(fn func(*divergence.Monitor)) {
 	fn(c.mu.monitor)
 	q := c.mu.monitor.Compare()
 	c.mu.Unlock()
-	if q != nil && c.quarantined.CompareAndSwap(nil, q) {
+	if q == nil {
+		return
+	}
+	if q.SupportedLevel = kv.LatestLevel(); c.quarantined.CompareAndSwap(nil, q) {
 		c.r.Quarantine()
 		c.r.Spawn(func() { c.quarantine(q) })
 	}

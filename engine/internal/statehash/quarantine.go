@@ -4,6 +4,7 @@
 package statehash
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,7 +12,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
@@ -29,6 +33,8 @@ const (
 	quarantineFile = "diverged.json"
 	// quarantineArchive holds the state that was in memory, which the log may not reproduce.
 	quarantineArchive = "diverged.snap"
+	// liftedSuffix is appended to a quarantineFile that was written in error. That file is never read.
+	liftedSuffix = ".lifted"
 )
 
 // quarantine stops raft and records why. Requests are already being refused.
@@ -65,7 +71,7 @@ func (c *Checker) saveState() error {
 }
 
 // LoadQuarantine reports whether an earlier process quarantined the partition. A file that
-// does not parse counts as a quarantine.
+// does not parse counts as a quarantine. One that the log shows to be unfounded is lifted.
 func (c *Checker) LoadQuarantine(id string) (bool, error) {
 	path := filepath.Join(c.r.Log().Dir, quarantineFile)
 	data, err := os.ReadFile(path)
@@ -80,11 +86,42 @@ func (c *Checker) LoadQuarantine(id string) (bool, error) {
 		c.log.Error("failed to parse the quarantine record", "path", path, "error", err)
 		q = &divergence.Quarantine{}
 	}
+	if index := stoppedAt(c.r.Log(), q); index != 0 {
+		c.log.Warn("lifting a quarantine by an older version, which hashed its state after an entry that it could not apply", "path", path, "entry", index)
+		if err := os.Rename(path, path+liftedSuffix); err != nil {
+			return false, fmt.Errorf("lifting a quarantine: %w", err)
+		}
+		return false, vfs.OS{}.SyncDir(filepath.Dir(path))
+	}
 	c.Identify(id)
 	c.quarantined.Store(q)
 	c.r.Quarantine()
 	c.logQuarantine(q)
 	return true, nil
+}
+
+// stoppedAt returns the index of an entry before the marker that raised the format level beyond what the quarantine's author
+// supports, or 0. The author's state machine had stopped there, so its hash says nothing about the server's data. 0.2.0
+// hashes such a state while it exits.
+func stoppedAt(log raft.LogStore, q *divergence.Quarantine) uint64 {
+	supported := cmp.Or(q.SupportedLevel, kv.Level7)
+	if supported >= kv.LatestLevel() {
+		return 0
+	}
+	for next := q.Own.Index; next > 1; next-- {
+		var e raft.Log
+		if log.GetLog(next-1, &e) != nil {
+			return 0
+		}
+		if e.Type != raft.LogCommand {
+			continue
+		}
+		cmds, _ := kv.DecodeBatch(e.Data) // an entry that does not decode is no evidence
+		if slices.ContainsFunc(cmds, func(c kv.Command) bool { return c.Op == kv.OpLevel && c.Index > supported }) {
+			return e.Index
+		}
+	}
+	return 0
 }
 
 func (c *Checker) logQuarantine(q *divergence.Quarantine) {
