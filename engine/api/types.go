@@ -274,6 +274,8 @@ type Verification struct {
 	ReadChecksumFailures  uint64 `json:"read_checksum_failures"`
 	WriteChecksumFailures uint64 `json:"write_checksum_failures"`
 	DroppedReports        uint64 `json:"dropped_reports"`
+	// RepairedFailures counts those of ReadChecksumFailures whose corrupt file the server has repaired since.
+	RepairedFailures uint64 `json:"repaired_failures,omitempty"`
 	// Skipped counts ranges that were not compared: busy (they are the dropped
 	// reports), compacted, truncated, in_snapshot, uncovered, newer_version.
 	Skipped map[string]uint64 `json:"skipped,omitempty"`

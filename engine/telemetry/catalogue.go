@@ -98,6 +98,7 @@ var catalogue = []Description{
 	{"raft.logstore.verifier.dropped_reports", "counter", nil, "Ranges that were not read back because the one before was still being read."},
 	{"raft.logstore.verifier.ranges_verified", "counter", nil, "Ranges of the log that were read back and compared."},
 	{"raft.logstore.verifier.read_checksum_failures", "counter", nil, "Ranges that read back differently from what was written: the disk or memory corrupts data."},
+	{"raft.logstore.verifier.repaired_failures", "counter", nil, "Those of read_checksum_failures whose corrupt file the server has repaired since."},
 	{"raft.logstore.verifier.skipped_ranges", "counter", nil, "Ranges that were not compared; skipped in /_status/stores has the reasons."},
 	{"raft.logstore.verifier.write_checksum_failures", "counter", nil, "Ranges that reached this node differently from what the leader wrote."},
 

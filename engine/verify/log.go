@@ -21,6 +21,14 @@ type Options struct {
 	Partition string
 	// Metrics may be nil.
 	Metrics Metrics
+	// Watcher may be nil.
+	Watcher Watcher
+}
+
+// A Watcher learns why ranges could not be read back.
+type Watcher interface {
+	// Unreadable receives the store's error, after the failure is counted. It must not block.
+	Unreadable(err error)
 }
 
 // Log is a raft.LogStore above another one. What it is asked it asks the store
@@ -40,6 +48,7 @@ type Log struct {
 	log       hclog.Logger
 	partition string
 	metrics   Metrics
+	watcher   Watcher
 
 	// wake: there is something for the reader; sent to without blocking; depth 1;
 	// never closed.
@@ -90,7 +99,7 @@ type skip struct {
 // New returns a Log above the store, which stays the caller's.
 func New(store raft.LogStore, o Options) *Log {
 	l := &Log{
-		store: store, nonce: rand.Uint64(), log: o.Logger, partition: o.Partition, metrics: o.Metrics,
+		store: store, nonce: rand.Uint64(), log: o.Logger, partition: o.Partition, metrics: o.Metrics, watcher: o.Watcher,
 		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
 	}
 	if m, ok := store.(raft.MonotonicLogStore); ok {

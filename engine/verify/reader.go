@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // The reader works in pieces, and rests after each for as long as it took:
@@ -227,6 +229,9 @@ func (l *Log) finish(t *task, reason Reason) {
 	}
 	l.mu.Unlock()
 	l.logReport(&r, readFailed)
+	if readFailed && r.Err != nil && l.watcher != nil {
+		l.watcher.Unreadable(r.Err)
+	}
 }
 
 // logReport writes the line that Consul's users know.
@@ -244,6 +249,9 @@ func (l *Log) logReport(r *Report, readFailed bool) {
 		args = append(args, "error", r.Err)
 	}
 	what, next := "the entries that this server reads from its log differ from those it wrote", storageAdvice
+	if errors.Is(r.Err, vfs.ErrCorrupt) {
+		next = corruptFileAdvice
+	}
 	if r.Result == InFlight {
 		what, next = "the entries that this server received differ from those the leader wrote", inFlightAdvice
 		if readFailed {

@@ -342,13 +342,16 @@ groups:
 
       # These two fire until the engine is restarted.
       - alert: HoldfastLogCorrupt
-        expr: raft_logstore_verifier_read_checksum_failures{job="holdfast"} > 0
+        expr: |
+          raft_logstore_verifier_read_checksum_failures{job="holdfast"} > 0
+          unless raft_logstore_verifier_read_checksum_failures{job="holdfast"} == raft_logstore_verifier_repaired_failures{job="holdfast"}
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: the raft log on disk differs from what was written ({{ $value }} ranges)"
           description: >-
             The log was written correctly but reads back differently: this node's disk or memory corrupts data. The engine's log has the range
-            ("verification checksum FAILED"). Stop this node, keep the others running, and rejoin it with an empty store on another disk.
+            ("verification checksum FAILED"). The alert ends if the server repairs the file. Otherwise stop this node, keep the others running, and
+            rejoin it with an empty store on another disk.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastlogcorrupt
 
       - alert: HoldfastLogDiverged

@@ -306,6 +306,9 @@ tests:
       - {series: 'raft_logstore_verifier_read_checksum_failures{job="holdfast",cluster="c",node="a"}', values: '0x200'}
       - {series: 'raft_logstore_verifier_read_checksum_failures{job="holdfast",cluster="c",node="b"}', values: '_x5 1x190'}
       - {series: 'raft_logstore_verifier_write_checksum_failures{job="holdfast",cluster="c",node="c"}', values: '0x5 2x190'}
+      # d repairs its file.
+      - {series: 'raft_logstore_verifier_read_checksum_failures{job="holdfast",cluster="c",node="d"}', values: '0x4 1x190'}
+      - {series: 'raft_logstore_verifier_repaired_failures{job="holdfast",cluster="c",node="d"}', values: '0x5 1x190'}
     promql_expr_test:
       - expr: *firing
         eval_time: 4m

@@ -108,9 +108,9 @@ func integrity(r *api.NodeStores) (all []Finding) {
 	return all
 }
 
-// Corrupt reports whether the verification of a log has found a mismatch since the engine started.
+// Corrupt reports whether the verification of a log has found a mismatch since the engine started, which no repair has removed.
 func Corrupt(v *api.Verification) bool {
-	return v != nil && v.ReadChecksumFailures+v.WriteChecksumFailures > 0
+	return v != nil && v.ReadChecksumFailures+v.WriteChecksumFailures > v.RepairedFailures
 }
 
 // reported converts the problems that the engine found itself.

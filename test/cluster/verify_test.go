@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -194,6 +195,10 @@ func TestVerificationFindsDamage(t *testing.T) {
 					if !strings.Contains(out.String(), want) {
 						t.Errorf("the log has no %q", want)
 					}
+				}
+				c.awaitRepair(victim)
+				if v := verification(c, victim); v.RepairedFailures == 0 || health.Corrupt(v) {
+					t.Errorf("after the repair, node %s reports %+v", victim, *v)
 				}
 			})
 		})

@@ -4,8 +4,10 @@
 package raftlog
 
 import (
+	"errors"
 	"fmt"
 	"math"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/verify"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // Checkpoints implements raft_logstore.verification for a partition: the layer that computes and compares checksums, and
@@ -27,22 +30,59 @@ type Checkpoints struct {
 	logger    hclog.Logger
 	applied   atomic.Uint64 // checkpoints that the state machine has skipped
 	requested chan struct{} // Request → Run; depth 1; never closed
+	corrupt   func(error)
+
+	mu struct {
+		sync.Mutex
+		unrepaired map[string]uint64 // read failures by corrupt file
+		repaired   uint64
+	}
 }
 
 // checkpointData is a checkpoint's Data: an empty batch, which advances the index in no version.
 var checkpointData = kv.AppendBatchHeader(nil)
 
-// NewCheckpoints adds verification to a log store. It returns nil if verification is off.
-func NewCheckpoints(partition string, o options.Verification, log hclog.Logger, logs raft.LogStore, snaps raft.SnapshotStore) *Checkpoints {
+// NewCheckpoints adds verification to a log store. It returns nil if verification is off. corrupt receives the errors that
+// name a corrupt file.
+func NewCheckpoints(partition string, o options.Verification, log hclog.Logger, logs raft.LogStore, snaps raft.SnapshotStore, corrupt func(error)) *Checkpoints {
 	if !o.Enabled {
 		return nil
 	}
 	// Consul's users search for this log line, so its prefix must be the logger's name and not a field.
 	logger := log.Named("raft.logstore.verifier")
-	return &Checkpoints{
-		log:      verify.New(logs, verify.Options{Logger: logger, Partition: partition, Metrics: Metrics("raft.logstore.verifier.")}),
-		interval: o.Every(), snaps: snaps, logger: logger, requested: make(chan struct{}, 1),
+	c := &Checkpoints{interval: o.Every(), snaps: snaps, logger: logger, requested: make(chan struct{}, 1), corrupt: corrupt}
+	c.mu.unrepaired = map[string]uint64{}
+	verifierMetrics.IncrementCounter(repairedFailures, 0) // the alert compares it with the failures
+	c.log = verify.New(logs, verify.Options{Logger: logger, Partition: partition, Metrics: verifierMetrics, Watcher: c})
+	return c
+}
+
+const (
+	verifierMetrics  Metrics = "raft.logstore.verifier."
+	repairedFailures         = "repaired_failures"
+)
+
+// Unreadable implements verify.Watcher. It has a corrupt file repaired.
+func (c *Checkpoints) Unreadable(err error) {
+	if file, ok := errors.AsType[*vfs.CorruptError](err); ok {
+		c.mu.Lock()
+		c.mu.unrepaired[file.Path]++
+		c.mu.Unlock()
+		c.corrupt(err)
 	}
+}
+
+// Repaired records that a file is no longer corrupt. A mismatch that the file's own checksums did not show has another
+// cause, and is never repaired.
+func (c *Checkpoints) Repaired(path string) {
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	verifierMetrics.IncrementCounter(repairedFailures, c.mu.unrepaired[path])
+	c.mu.repaired += c.mu.unrepaired[path]
+	delete(c.mu.unrepaired, path)
 }
 
 // Wrap returns the store that raft must write to: the verifying layer, or logs if verification is off.
@@ -142,11 +182,14 @@ func (c *Checkpoints) Status() *api.Verification {
 	if c == nil {
 		return nil
 	}
+	c.mu.Lock()
+	repaired := c.mu.repaired // first, so that it does not exceed the failures
+	c.mu.Unlock()
 	s := c.log.Status()
 	v := &api.Verification{
 		Interval: c.interval.String(), CheckpointsWritten: s.Counters.CheckpointsWritten, RangesVerified: s.Counters.RangesVerified,
 		ReadChecksumFailures: s.Counters.ReadChecksumFailures, WriteChecksumFailures: s.Counters.WriteChecksumFailures,
-		DroppedReports: s.Counters.DroppedReports, Skipped: make(map[string]uint64, len(s.Counters.Skipped)),
+		RepairedFailures: repaired, DroppedReports: s.Counters.DroppedReports, Skipped: make(map[string]uint64, len(s.Counters.Skipped)),
 		LastReport: report(s.Last), LastFailure: report(s.LastFailure),
 	}
 	for reason, n := range s.Counters.Skipped {

@@ -48,6 +48,7 @@ func NewFindings(partition string, log hclog.Logger) *damage.Registry {
 func (p *Repairer) scrubbed(bytes int64, repaired []damage.Finding, err error) {
 	for _, f := range repaired {
 		p.stats.repairs.Add(1)
+		p.r.Repaired(f.Err.Path)
 		p.log.Info("a corrupt file was repaired", "file", f.Err.Path, "kept_in", filepath.Join(p.r.Log().StorePath, damage.EvidenceDir))
 	}
 	if len(repaired) > 0 {

@@ -56,7 +56,7 @@ func (r *Replica) Start(id string, peers Peers) error {
 	})
 	r.votes = raftnet.NewVotes(o.Log, r.trans)
 	o.Endpoint.Handle(peernet.KindAppend, id, r.acceptAppends)
-	r.checkpoints = raftlog.NewCheckpoints(r.name, o.LogStore.Verification, o.Logger, ahead, r.snapshots)
+	r.checkpoints = raftlog.NewCheckpoints(r.name, o.LogStore.Verification, o.Logger, ahead, r.snapshots, o.OnCorrupt)
 	r.rpc = newLeaderRPC(r)
 	entries, err := r.startRaft(r.checkpoints.Wrap(ahead))
 	if err != nil {

@@ -42,6 +42,13 @@ func (r *Replica) Configuration() (api.RaftConfiguration, error) {
 	return c, nil
 }
 
+// Repaired records that a corrupt file was replaced or removed.
+func (r *Replica) Repaired(path string) {
+	if r.Running() {
+		r.checkpoints.Repaired(path)
+	}
+}
+
 // Verification returns the status of log verification, or nil if it is not running.
 func (r *Replica) Verification() *api.Verification {
 	if !r.Running() {
