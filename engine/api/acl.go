@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 )
 
 // BootstrapACLs makes the first token, which may everything, and returns it with its secret. secret is a UUID that it shall have, empty for a
@@ -147,6 +148,9 @@ func (c *Client) deleteACL(ctx context.Context, path, id string) error {
 		return errors.New("api: the ID is empty")
 	}
 	_, _, _, err := c.call(ctx, request{method: http.MethodDelete, path: "/v1/acl/" + path + id, again: true})
+	if refused, ok := errors.AsType[*Error](err); ok && refused.Status == http.StatusNotFound && strings.HasPrefix(refused.Body, "Cannot find ") {
+		return nil // Consul's text: any other 404 is for an unknown route
+	}
 	return err
 }
 

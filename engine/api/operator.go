@@ -6,9 +6,11 @@ package api
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 )
 
 // StatusLeader is the server RPC address of the partition's leader, empty
@@ -38,11 +40,14 @@ func (c *Client) RaftConfiguration(ctx context.Context, partition string) (RaftC
 }
 
 // RemoveServer removes the server of an ID, which RaftConfiguration has, from a partition. It fails with status 409 if the
-// others could not do without the server. Servers before 0.2.0 accept it only if they lead.
+// others could not do without the server. An unknown ID is not an error. Servers before 0.2.0 accept it only if they lead.
 func (c *Client) RemoveServer(ctx context.Context, partition, id string) error {
 	q := partitionQuery(partition)
 	q.Set("id", id)
 	_, err := c.send(ctx, http.MethodDelete, "/v1/operator/raft/peer", nil, q)
+	if refused, ok := errors.AsType[*Error](err); ok && strings.Contains(refused.Body, "was not found in the Raft configuration") { // Consul's text
+		return nil
+	}
 	return err
 }
 

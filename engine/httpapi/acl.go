@@ -170,16 +170,33 @@ func aUUID(field, text string) (string, error) {
 	return id.String(), nil
 }
 
-// readOptional reads a body that need not be there.
-func readOptional(w http.ResponseWriter, r *http.Request, v any) error {
-	body, err := readBody(w, r, maxRegistration)
-	if err != nil || len(body) == 0 {
+// deleteACL deletes an object, and applies more operations atomically with that.
+func (h *handler) deleteACL(w http.ResponseWriter, r *http.Request, p *params, name string, more ...kv.TxnOp) error {
+	if err := h.changeACL(r.Context(), "", append(more, kv.ACL.Delete(name))...); err != nil {
 		return err
 	}
-	if err := json.Unmarshal(body, v); err != nil {
-		return badRequest("Request decode failed: %v", err)
+	return writeJSON(w, true, p.pretty)
+}
+
+// deleteByID is deleteACL for the object of a kind that the path names. If there is none, it responds with 404 as Consul does, unless
+// an earlier attempt of the request may have deleted it. Released clients repeat a deletion and expect 200, which they get
+// without exact rules, for anything that could have been an ID.
+func (h *handler) deleteByID(w http.ResponseWriter, r *http.Request, p *params, c kv.Catalog, kind, prefix string, more ...kv.TxnOp) error {
+	if _, exists := c.Object(kv.ACL, prefix+p.rest); exists || relay.Retried(r.Context()) {
+		return h.deleteACL(w, r, p, prefix+p.rest, more...)
 	}
-	return nil
+	missing := "Cannot find " + kind + " to delete"
+	if _, secret := c.Aliased(kv.ACL, acl.HashSecret(p.rest)); secret {
+		auditSecretInPath(r.Context())
+		return badRequest("%s: this is the SecretID of a token, which is deleted by its AccessorID", missing)
+	}
+	switch {
+	case prefix != acl.MethodPrefix && uuid.Validate(p.rest) != nil:
+		return &statusError{http.StatusNotFound, missing + ": specify its ID, which is a UUID"}
+	case c.Settings().Enabled(kv.SettingExactRules):
+		return &statusError{http.StatusNotFound, missing}
+	}
+	return writeJSON(w, true, p.pretty)
 }
 
 // aclReplication says that tokens are each datacenter's own.
@@ -240,6 +257,7 @@ func (h *handler) aclPolicy(w http.ResponseWriter, r *http.Request, p *params) e
 	if err != nil {
 		return err
 	}
+	p.rest = strings.ToLower(p.rest)
 	was, there := acl.Policy(c, p.rest)
 	switch {
 	case p.rest != "" && !there && r.Method != http.MethodDelete:
@@ -250,16 +268,17 @@ func (h *handler) aclPolicy(w http.ResponseWriter, r *http.Request, p *params) e
 		return failed("Delete or change operation not permitted on the builtin " + was.Name + " policy")
 	case r.Method == http.MethodDelete:
 		auditDetail(r.Context(), "name", was.Name)
-		if err := h.changeACL(r.Context(), "", kv.ACL.Delete(acl.PolicyPrefix+p.rest)); err != nil {
-			return err
-		}
-		return writeJSON(w, true, p.pretty)
+		return h.deleteByID(w, r, p, c, "policy", acl.PolicyPrefix)
 	}
-	var policy api.ACLPolicy
-	if err := readJSON(w, r, &policy); err != nil {
+	var req struct {
+		api.ACLPolicy
+		clusterWide
+	}
+	if err := readJSON(w, r, &req); err != nil {
 		return err
 	}
-	if policy.ID != "" && policy.ID != p.rest {
+	policy := req.ACLPolicy
+	if policy.ID != "" && !strings.EqualFold(policy.ID, p.rest) {
 		return badRequest("Invalid Policy: omit its ID, or use the ID in the path")
 	}
 	if err := checkName("Policy", policy.Name); err != nil {
@@ -292,6 +311,7 @@ func (h *handler) aclPolicy(w http.ResponseWriter, r *http.Request, p *params) e
 	if err != nil {
 		return err
 	}
+	acl.LogWarnings(h.log, &policy)
 	o := h.written(r.Context(), acl.PolicyPrefix+policy.ID)
 	policy.CreateIndex, policy.ModifyIndex = o.CreateIndex, o.ModifyIndex
 	return writeJSON(w, policy, p.pretty)

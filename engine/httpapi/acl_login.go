@@ -35,8 +35,8 @@ func (h *handler) aclLogin(w http.ResponseWriter, r *http.Request, p *params) er
 		return err
 	}
 	var req api.ACLLogin
-	if err := json.Unmarshal(body, &req); err != nil {
-		return badRequest("Request decode failed: %v", err)
+	if err := decodeRequest(body, &req); err != nil {
+		return err
 	}
 	t := api.ACLToken{AccessorID: newID(ctx), SecretID: relay.Secret(ctx), AuthMethod: req.AuthMethod, Description: "token created via login"}
 	if len(req.Meta) > 0 {

@@ -5,6 +5,7 @@ package httpapi
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -39,7 +40,7 @@ func (h *handler) aclAuthMethod(w http.ResponseWriter, r *http.Request, p *param
 	was, exists := acl.AuthMethod(c, p.rest)
 	switch {
 	case r.Method == http.MethodDelete:
-		return h.deleteACL(w, r, p, acl.MethodPrefix+p.rest)
+		return h.deleteByID(w, r, p, c, "auth method", acl.MethodPrefix)
 	case !exists && (p.rest != "" || r.Method == http.MethodGet):
 		return notFound("auth method")
 	case r.Method == http.MethodGet:
@@ -50,7 +51,8 @@ func (h *handler) aclAuthMethod(w http.ResponseWriter, r *http.Request, p *param
 	}
 	var req struct {
 		api.ACLAuthMethod
-		NamespaceRules []struct{}
+		clusterWide
+		NamespaceRules []json.RawMessage
 	}
 	if err := readJSON(w, r, &req); err != nil {
 		return err
@@ -85,13 +87,6 @@ func (h *handler) aclAuthMethod(w http.ResponseWriter, r *http.Request, p *param
 	return writeJSON(w, m, p.pretty)
 }
 
-func (h *handler) deleteACL(w http.ResponseWriter, r *http.Request, p *params, name string) error {
-	if err := h.changeACL(r.Context(), "", kv.ACL.Delete(name)); err != nil {
-		return err
-	}
-	return writeJSON(w, true, p.pretty)
-}
-
 func (h *handler) aclBindingRules(w http.ResponseWriter, r *http.Request, p *params) error {
 	c, err := h.aclStateFor(w, r, p)
 	if err != nil {
@@ -106,23 +101,31 @@ func (h *handler) aclBindingRule(w http.ResponseWriter, r *http.Request, p *para
 	if err != nil {
 		return err
 	}
+	p.rest = strings.ToLower(p.rest)
 	was, exists := acl.BindingRule(c, p.rest)
 	switch {
 	case r.Method == http.MethodDelete:
-		return h.deleteACL(w, r, p, acl.RulePrefix+p.rest)
+		return h.deleteByID(w, r, p, c, "binding rule", acl.RulePrefix)
 	case !exists && (p.rest != "" || r.Method == http.MethodGet):
 		return notFound("binding rule")
 	case r.Method == http.MethodGet:
 		return writeJSON(w, was, p.pretty)
 	}
-	var rule api.ACLBindingRule
-	if err := readJSON(w, r, &rule); err != nil {
+	var req struct {
+		api.ACLBindingRule
+		clusterWide
+		BindVars struct{ Name string }
+	}
+	if err := readJSON(w, r, &req); err != nil {
 		return err
 	}
+	rule := req.ACLBindingRule
 	rule.AuthMethod, rule.CreateIndex, rule.ModifyIndex = cmp.Or(rule.AuthMethod, was.AuthMethod), 0, 0
 	definition, found := acl.AuthMethod(c, rule.AuthMethod)
 	switch {
-	case rule.ID != "" && rule.ID != p.rest:
+	case req.BindVars.Name != "":
+		return badRequest("Invalid Binding Rule: templated policies are not supported: omit BindVars")
+	case rule.ID != "" && !strings.EqualFold(rule.ID, p.rest):
 		return badRequest("Invalid Binding Rule: omit its ID, or use the ID in the path")
 	case exists && rule.AuthMethod != was.AuthMethod:
 		return badRequest("Invalid Binding Rule: its AuthMethod cannot be changed: create another rule")

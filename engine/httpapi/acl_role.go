@@ -61,6 +61,7 @@ func (h *handler) aclRole(w http.ResponseWriter, r *http.Request, p *params) err
 	if err != nil {
 		return err
 	}
+	p.rest = strings.ToLower(p.rest)
 	was, there := acl.Role(c, p.rest)
 	switch {
 	case p.rest != "" && !there && r.Method != http.MethodDelete:
@@ -70,14 +71,12 @@ func (h *handler) aclRole(w http.ResponseWriter, r *http.Request, p *params) err
 		return writeJSON(w, was, p.pretty)
 	case r.Method == http.MethodDelete:
 		auditDetail(r.Context(), "name", was.Name)
-		if err := h.changeACL(r.Context(), "", append(closeBootstrapForRole(c, p.rest, was.Policies), kv.ACL.Delete(acl.RolePrefix+p.rest))...); err != nil {
-			return err
-		}
-		return writeJSON(w, true, p.pretty)
+		return h.deleteByID(w, r, p, c, "role", acl.RolePrefix, closeBootstrapForRole(c, p.rest, was.Policies)...)
 	}
 	var req struct {
 		api.ACLRole
 		templated
+		clusterWide
 	}
 	if err := readJSON(w, r, &req); err != nil {
 		return err
@@ -86,7 +85,7 @@ func (h *handler) aclRole(w http.ResponseWriter, r *http.Request, p *params) err
 		return err
 	}
 	role := req.ACLRole
-	if role.ID != "" && role.ID != p.rest {
+	if role.ID != "" && !strings.EqualFold(role.ID, p.rest) {
 		return badRequest("Invalid Role: omit its ID, or use the ID in the path")
 	}
 	if err := checkName("Role", role.Name); err != nil {

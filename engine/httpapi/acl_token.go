@@ -4,6 +4,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -128,11 +129,18 @@ func (h *handler) aclSelf(w http.ResponseWriter, r *http.Request, p *params) err
 	return writeJSON(w, acl.Expand(c, &out, h.datacenter, h.backend.Stores().Node, allows), p.pretty)
 }
 
-// tokenRequest is a token as clients send it.
-type tokenRequest struct {
-	api.ACLToken
-	ExpirationTTL any // "1h", or nanoseconds
-	templated
+// deleteToken deletes the token that the path names. was is empty if there is none.
+func (h *handler) deleteToken(w http.ResponseWriter, r *http.Request, p *params, c kv.Catalog, was *api.ACLToken) error {
+	id, err := h.who(r.Context())
+	switch {
+	case err != nil:
+		return err
+	case p.rest == acl.AnonymousID:
+		return failed("Delete operation not permitted on the anonymous token")
+	case id != nil && id.Accessor == p.rest && (c.Settings().Enabled(kv.SettingExactRules) || acl.ManagesAlone(c, was)):
+		return failed("Deletion of the request's authorization token is not permitted: use another token with acl = \"write\"")
+	}
+	return h.deleteByID(w, r, p, c, "token", acl.TokenPrefix, closeBootstrapForToken(c, was)...)
 }
 
 // aclToken makes, reads, changes, copies and deletes a token.
@@ -141,6 +149,7 @@ func (h *handler) aclToken(w http.ResponseWriter, r *http.Request, p *params) er
 	if err != nil {
 		return err
 	}
+	p.rest = strings.ToLower(p.rest)
 	accessor, clone := strings.CutSuffix(p.rest, "/clone")
 	was, hash, there := tokenAt(c, accessor)
 	switch {
@@ -149,46 +158,33 @@ func (h *handler) aclToken(w http.ResponseWriter, r *http.Request, p *params) er
 	case r.Method == http.MethodGet:
 		return writeJSON(w, shown(c, was), p.pretty)
 	case r.Method == http.MethodDelete:
-		if accessor == acl.AnonymousID {
-			return failed("Delete operation not permitted on the anonymous token")
-		}
-		if err := h.changeACL(r.Context(), "", append(closeBootstrapForToken(c, &was), kv.ACL.Delete(acl.TokenPrefix+strings.ToLower(accessor)))...); err != nil {
-			return err
-		}
-		return writeJSON(w, true, p.pretty)
+		return h.deleteToken(w, r, p, c, &was)
 	}
 	var req tokenRequest
 	if err := readOptional(w, r, &req); err != nil {
 		return err
 	}
-	if err := req.refuse(); err != nil {
-		return err
-	}
-	t := req.ACLToken
+	t, isNew := req.ACLToken, clone || accessor == ""
 	switch {
-	case clone && was.AuthMethod != "":
-		return badRequest("Cannot clone a token created from an auth method: log in again")
 	case t.AuthMethod != "" && t.AuthMethod != was.AuthMethod:
-		return badRequest("AuthMethod field is disallowed outside of a login")
+		err = badRequest("AuthMethod field is disallowed outside of a login")
+	case clone:
+		err, t = req.checkClone(c, &was), was
+		t.AccessorID, t.SecretID, t.Description = "", "", cmp.Or(req.Description, was.Description)
+	case isNew:
+		t.Local = req.Local != nil && *req.Local
+	default:
+		err = req.checkUpdate(c, &was, hash)
 	}
-	t.AuthMethod = was.AuthMethod
-	if clone {
-		t = was
-		if req.Description != "" {
-			t.Description = req.Description
-		}
-		accessor, t.AccessorID, t.SecretID, was, hash = "", "", "", api.ACLToken{}, ""
+	if err == nil {
+		err = completeToken(r.Context(), c, &t, &was, isNew, req.ExpirationTTL)
 	}
-	if err := completeToken(r.Context(), c, &t, &was, accessor == "", req.ExpirationTTL); err != nil {
+	if err != nil {
 		return err
 	}
-	if accessor == "" {
+	if isNew {
 		return h.writeToken(w, r, p, c, &t, 0, acl.HashSecret(t.SecretID))
 	}
-	if t.SecretID != "" && t.SecretID != hiddenSecret && acl.HashSecret(t.SecretID) != hash && accessor != acl.AnonymousID {
-		return badRequest("Changing a token's SecretID is not permitted: create another token, and delete this one")
-	}
-	t.SecretID = ""
 	return h.writeToken(w, r, p, c, &t, was.ModifyIndex, hash)
 }
 
@@ -217,12 +213,7 @@ func completeToken(ctx context.Context, c kv.Catalog, t, was *api.ACLToken, isNe
 		}
 		t.CreateTime = time.Now().UTC()
 	} else {
-		if t.AccessorID != "" && !strings.EqualFold(t.AccessorID, was.AccessorID) {
-			return badRequest("Invalid AccessorID: it does not match the ID in the path")
-		}
-		if ttl != nil && ttl != "" && ttl != float64(0) {
-			return badRequest("Cannot change expiration time of a token: create another one")
-		}
+		t.SecretID, t.AuthMethod = "", was.AuthMethod
 		t.AccessorID, t.CreateTime, t.ExpirationTime, t.Local = was.AccessorID, was.CreateTime, was.ExpirationTime, was.Local
 	}
 	if t.Policies, err = linked(c, "policy", t.Policies, policyOf); err != nil {

@@ -156,6 +156,7 @@ func sourceOf(r *http.Request) []string {
 type auditEntry struct {
 	details []string // alternating keys and values
 	failure error    // that the handler has already responded with
+	secret  bool     // the path ends with the secret of a token
 }
 
 type auditEntryKey struct{}
@@ -164,6 +165,13 @@ type auditEntryKey struct{}
 func auditDetail(ctx context.Context, key, value string) {
 	if e, ok := ctx.Value(auditEntryKey{}).(*auditEntry); ok && value != "" {
 		e.details = append(e.details, key, value)
+	}
+}
+
+// auditSecretInPath keeps the last part of the path out of the audit line of the request.
+func auditSecretInPath(ctx context.Context) {
+	if e, ok := ctx.Value(auditEntryKey{}).(*auditEntry); ok {
+		e.secret = true
 	}
 }
 
@@ -224,6 +232,10 @@ func (h *handler) serveAudited(route *route, w http.ResponseWriter, r *http.Requ
 	entry, err := &auditEntry{}, errAborted // which remains if the handler panics
 	defer func() {
 		fields = append(fields, entry.details...)
+		if entry.secret {
+			r = r.Clone(r.Context())
+			r.URL.Path = route.path + hiddenSecret
+		}
 		switch failure := cmp.Or(entry.failure, err); {
 		case failure == nil:
 			h.audit.write(hclog.Info, "administrative action", r, 0, append(fields, "result", "success"))

@@ -4,7 +4,6 @@
 package httpapi
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -74,9 +73,7 @@ func (a Autopilot) configuration(index uint64) autopilotConfiguration {
 // parse reads a new configuration. As in Consul, omitted fields take their defaults, which a has.
 func (a Autopilot) parse(body []byte) (Autopilot, error) {
 	c := a.configuration(0)
-	d := json.NewDecoder(bytes.NewReader(body))
-	d.DisallowUnknownFields()
-	err := d.Decode(&c)
+	err := decodeStrictly(body, &c)
 	if kind, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		err = fmt.Errorf("%s cannot be a %s", kind.Field, kind.Value)
 	}

@@ -5,7 +5,6 @@ package httpapi
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"slices"
@@ -238,7 +237,9 @@ func (h *handler) providers(w http.ResponseWriter, r *http.Request, p *params) (
 func (h *handler) catalogDeregister(w http.ResponseWriter, r *http.Request, p *params) error {
 	var d struct {
 		api.CatalogDeregistration
-		inPartition
+		inScope
+		writeRequest
+		Address string // obsolete
 	}
 	if err := readJSON(w, r, &d); err != nil {
 		return err
@@ -280,14 +281,3 @@ func (h *handler) isHere(datacenter string) bool {
 
 // failed is a client's mistake for which Consul answers 500, since clients compare the text.
 func failed(text string) error { return &statusError{http.StatusInternalServerError, text} }
-
-func readJSON(w http.ResponseWriter, r *http.Request, v any) error {
-	body, err := readBody(w, r, maxRegistration)
-	if err != nil {
-		return err
-	}
-	if err := json.Unmarshal(body, v); err != nil {
-		return badRequest("Request decode failed: %v", err)
-	}
-	return nil
-}

@@ -4,7 +4,6 @@
 package httpapi
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -16,9 +15,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/servicedef"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
-
-// inScope has the fields with which Consul's clients place an entry.
-type inScope struct{ Partition, Namespace, PeerName string }
 
 // registration is the body of /v1/catalog/register. Besides the entries, it has the fields that clients copy from responses.
 type registration struct {
@@ -32,8 +28,7 @@ type registration struct {
 	Check  *registeredCheck
 	Checks []registeredCheck
 
-	Token                    string // the request's token counts, as in Consul
-	WriteRequest             struct{ Token string }
+	writeRequest
 	CreateIndex, ModifyIndex uint64
 }
 
@@ -59,8 +54,8 @@ func (reg *registration) entries() (out api.CatalogRegistration, partitions []st
 		out.Checks, scopes = append(out.Checks, c.HealthCheck), append(scopes, c.inScope)
 	}
 	for _, s := range scopes {
-		if cmp.Or(s.Namespace, "default") != "default" || s.PeerName != "" {
-			return out, nil, unbuilt("namespaces and peers (Namespace, PeerName)", "use Partition")
+		if err := s.validate(); err != nil {
+			return out, nil, err
 		}
 		if s.Partition != "" {
 			partitions = append(partitions, s.Partition)
@@ -89,17 +84,9 @@ func withMeshFields(s *api.NodeService) {
 }
 
 func (h *handler) catalogRegister(w http.ResponseWriter, r *http.Request, p *params) error {
-	body, err := readBody(w, r, maxRegistration)
-	if err != nil {
-		return err
-	}
 	var request registration
-	in := json.NewDecoder(bytes.NewReader(body))
-	in.DisallowUnknownFields()
-	if err := in.Decode(&request); err != nil {
-		return badRequest("Request decode failed: %v", err)
-	} else if in.More() {
-		return badRequest("Request decode failed: there is more than one JSON value")
+	if err := readJSON(w, r, &request); err != nil {
+		return err
 	}
 	reg, partitions, err := request.entries()
 	if err != nil {

@@ -121,9 +121,22 @@ func (h *handler) coordinateUpdate(w http.ResponseWriter, r *http.Request, p *pa
 	var req struct {
 		Node  string
 		Coord *coordinate.Coordinate
+
+		Datacenter, Segment string
+		inScope
+		writeRequest
 	}
 	if err := readJSON(w, r, &req); err != nil {
 		return err
+	}
+	if err := p.selectPartition(req.Partition); err != nil {
+		return err
+	}
+	switch {
+	case !h.isHere(req.Datacenter):
+		return errNoDatacenter
+	case req.Segment != "":
+		return unbuilt("network segments", "omit Segment")
 	}
 	if err := h.check(r.Context(), acl.Node, req.Node, acl.Write); err != nil {
 		return err

@@ -68,6 +68,8 @@ func (h *handler) agentJoin(w http.ResponseWriter, r *http.Request, p *params) e
 		return errNoGossip
 	case p.rest == "":
 		return badRequest("Missing address to join")
+	case p.wan:
+		return errNoWAN
 	}
 	address := withPort(p.rest)
 	var err error
@@ -91,6 +93,8 @@ func (h *handler) agentForceLeave(w http.ResponseWriter, _ *http.Request, p *par
 		return errNoGossip
 	case p.rest == "":
 		return badRequest("Missing node name")
+	case p.wan:
+		return errNoWAN
 	}
 	if err := pool.ForceLeave(p.rest, p.prune); err != nil {
 		if errors.Is(err, gossip.ErrUnknown) {
@@ -247,3 +251,5 @@ func (h *handler) listEvents(w http.ResponseWriter, r *http.Request, p *params) 
 	w.Header()["X-Consul-Index"] = []string{strconv.FormatUint(index, 10)}
 	return writeJSON(w, all, p.pretty)
 }
+
+var errNoWAN = unbuilt("WAN gossip pools (?wan)", "list other datacenters in other_datacenters")

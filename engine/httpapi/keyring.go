@@ -20,7 +20,12 @@ func (h *handler) keyring(w http.ResponseWriter, r *http.Request, p *params) err
 	if pool == nil {
 		return errNoGossip
 	}
-	var req struct{ Key string }
+	var req struct {
+		Key string
+		// Consul accepts these too. They affect only how a change is delivered.
+		Token       string
+		RelayFactor uint8
+	}
 	if op != gossip.ListKeys {
 		if err := readJSON(w, r, &req); err != nil {
 			return err

@@ -4,14 +4,13 @@
 package httpapi
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -83,49 +82,52 @@ func (h *handler) removePeer(w http.ResponseWriter, r *http.Request, p *params) 
 	if h.remover == nil {
 		return &statusError{http.StatusNotImplemented, "this node does not support removing servers"}
 	}
-	id, err := h.serverID(r, p)
+	id, known, err := h.serverID(r, p)
 	if err != nil {
 		return err
 	}
-	if err := h.remover.RemoveServer(r.Context(), p.partition, id); err != nil {
+	if err := h.remover.RemoveServer(r.Context(), p.partition, id); err != nil { // the leader may know a server that this node does not
 		return err
+	}
+	if !known && !relay.Retried(r.Context()) { // an earlier attempt may have removed it
+		return failed(fmt.Sprintf("id %q was not found in the Raft configuration", p.id))
 	}
 	return writeJSON(w, true, p.pretty)
 }
 
-// serverID is the ID that raft's configuration has for the server of a request. It may be named by its address, too, or
-// by the ID of its node. One that is not there keeps the ID that it is given: to remove it again is no error.
-func (h *handler) serverID(r *http.Request, p *params) (string, error) {
+// serverID returns the ID in the raft configuration of the server that a request names by that ID, by its address or by the
+// ID of its node. It returns an unknown ID unchanged.
+func (h *handler) serverID(r *http.Request, p *params) (id string, known bool, err error) {
 	switch {
 	case p.id == "" && p.address == "":
-		return "", badRequest("Must specify either ?id with the server's ID or ?address with IP:port of peer to remove")
+		return "", false, badRequest("Must specify either ?id with the server's ID or ?address with IP:port of peer to remove")
 	case p.id != "" && p.address != "":
-		return "", badRequest("Must specify only one of ?id or ?address")
+		return "", false, badRequest("Must specify only one of ?id or ?address")
 	}
 	c, err := h.backend.RaftConfiguration(p.partition)
 	if err != nil {
-		return "", err
+		return "", false, err
 	}
 	for _, s := range c.Servers {
 		if p.id != "" && s.ID == p.id || p.address != "" && s.Address == p.address {
-			return s.ID, nil
+			return s.ID, true, nil
 		}
 	}
 	if p.address != "" {
-		return "", &statusError{http.StatusInternalServerError, fmt.Sprintf("address %q was not found in the Raft configuration", p.address)}
+		return "", false, failed(fmt.Sprintf("address %q was not found in the Raft configuration", p.address))
 	}
 	if h.memberLister != nil {
 		all, _, err := h.memberLister.Members(r.Context(), p.partition, Stale)
 		if err != nil {
-			return "", err
+			return "", false, err
 		}
 		for _, m := range all.Servers {
 			if m.NodeID == p.id {
-				return m.ID, nil
+				return m.ID, slices.ContainsFunc(c.Servers, func(s api.RaftServer) bool { return s.ID == m.ID }), nil
 			}
 		}
 	}
-	return p.id, nil
+	return p.id, false, nil
 }
 
 // transferLeader is Consul's: POST, with ?id= of the server or without.
@@ -134,9 +136,9 @@ func (h *handler) transferLeader(w http.ResponseWriter, r *http.Request, p *para
 		return &statusError{http.StatusNotImplemented, "this node does not support leadership transfers"}
 	}
 	id := ""
-	if p.id != "" {
+	if p.id != "" || p.address != "" {
 		var err error
-		if id, err = h.serverID(r, p); err != nil {
+		if id, _, err = h.serverID(r, p); err != nil {
 			return err
 		}
 	}
@@ -173,14 +175,9 @@ func (h *handler) settings(w http.ResponseWriter, r *http.Request, p *params) er
 		return err
 	}
 	var change api.SettingsChange
-	d := json.NewDecoder(bytes.NewReader(body))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&change); err != nil {
+	if err := decodeStrictly(body, &change); err != nil {
 		return badRequest(`cannot parse the request body: %v: send {"settings": {"%s": "100ms"}}, with null for the default`,
 			err, kv.SettingUnhealthyOpThreshold)
-	}
-	if d.More() {
-		return badRequest("cannot parse the request body: unexpected data after the JSON object")
 	}
 	auditSettings(r.Context(), change.Settings)
 	cmd := kv.Command{Op: kv.OpSettings, Settings: change.Settings}

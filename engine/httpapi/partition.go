@@ -5,9 +5,6 @@ package httpapi
 
 import "cmp"
 
-// inPartition is the field with which Consul's clients name a partition in a request body.
-type inPartition struct{ Partition string }
-
 // selectPartition sets the request's partition from the names in its body, where an empty name
 // stands for the URL's partition. Each partition has its own log, so all names must agree.
 func (p *params) selectPartition(names ...string) error {

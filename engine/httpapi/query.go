@@ -174,8 +174,8 @@ func readQuery(w http.ResponseWriter, r *http.Request) (*api.PreparedQuery, erro
 			Namespace, Partition, Peer, SamenessGroup string
 		}
 	}
-	if err := json.Unmarshal(body, &q); err != nil {
-		return nil, badRequest("Request decode failed: %v", err)
+	if err := decodeRequest(body, &q); err != nil {
+		return nil, err
 	}
 	for name, v := range map[string]string{"Namespace": q.Service.Namespace, "Partition": q.Service.Partition, "Peer": q.Service.Peer, "SamenessGroup": q.Service.SamenessGroup} {
 		if v != "" && v != "default" {

@@ -6,7 +6,6 @@ package httpapi
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -31,6 +30,11 @@ type sessionRequest struct {
 	LockDelay                 any
 	Checks, NodeChecks        []string
 	ServiceChecks             []api.ServiceCheck
+	inScope
+
+	// Clients copy these from responses.
+	ID                       string
+	CreateIndex, ModifyIndex uint64
 }
 
 func (h *handler) createSession(w http.ResponseWriter, r *http.Request, p *params) error {
@@ -40,9 +44,12 @@ func (h *handler) createSession(w http.ResponseWriter, r *http.Request, p *param
 	}
 	var req sessionRequest
 	if len(body) > 0 {
-		if err := json.Unmarshal(body, &req); err != nil {
-			return badRequest("Request decode failed: %v", err)
+		if err := decodeRequest(body, &req); err != nil {
+			return err
 		}
+	}
+	if err := p.selectPartition(req.Partition); err != nil {
+		return err
 	}
 	if req.Node == "" {
 		req.Node = h.here(r)
@@ -94,6 +101,11 @@ func (h *handler) session(ctx context.Context, req *sessionRequest, partition st
 	if req.NodeChecks == nil {
 		if s.NodeChecks = req.Checks; req.Checks == nil {
 			s.NodeChecks = []string{SerfHealth}
+		}
+	}
+	for _, id := range req.Checks { // as in Consul, the deprecated field also counts next to its successor
+		if !slices.Contains(s.NodeChecks, id) {
+			s.NodeChecks = append(s.NodeChecks, id)
 		}
 	}
 	for _, c := range req.ServiceChecks {

@@ -24,7 +24,7 @@ import (
 // txnOp is one operation in the body of /v1/txn.
 type txnOp struct {
 	KV *struct {
-		inPartition
+		inScope
 		Verb, Key, Session string
 		Value              []byte
 		Flags, Index       uint64
@@ -33,38 +33,41 @@ type txnOp struct {
 		Verb string
 		Node struct {
 			api.Node
-			inPartition
+			inScope
 		}
 	}
 	Service *struct {
 		Verb, Node string
 		Service    struct {
 			api.NodeService
-			inPartition
+			inScope
+			Datacenter, ContentHash string
 		}
 	}
 	Check *struct {
 		Verb  string
 		Check struct {
 			api.HealthCheck
-			inPartition
+			inScope
 		}
 	}
 }
 
-// partition is the partition that the operation names, or empty.
-func (o *txnOp) partition() string {
-	switch {
-	case o.KV != nil:
-		return o.KV.Partition
-	case o.Node != nil:
-		return o.Node.Node.Partition
-	case o.Service != nil:
-		return o.Service.Service.Partition
-	case o.Check != nil:
-		return o.Check.Check.Partition
+// scopes returns the scope of each part that the operation has. A valid operation has one.
+func (o *txnOp) scopes() (all []inScope) {
+	if o.KV != nil {
+		all = append(all, o.KV.inScope)
 	}
-	return ""
+	if o.Node != nil {
+		all = append(all, o.Node.Node.inScope)
+	}
+	if o.Service != nil {
+		all = append(all, o.Service.Service.inScope)
+	}
+	if o.Check != nil {
+		all = append(all, o.Check.Check.inScope)
+	}
+	return all
 }
 
 // needsLevel7 reports whether the operation has fields that older servers drop.
@@ -113,7 +116,7 @@ func (h *handler) txn(w http.ResponseWriter, r *http.Request, p *params) error {
 		return err
 	}
 	var ops []txnOp
-	if err := json.Unmarshal(body, &ops); err != nil {
+	if err := decodeStrictly(body, &ops); err != nil {
 		return badRequest("Failed to parse body: %v", err)
 	}
 	if len(ops) > kv.MaxTxnOps {
@@ -121,7 +124,15 @@ func (h *handler) txn(w http.ResponseWriter, r *http.Request, p *params) error {
 	}
 	partitions := make([]string, len(ops))
 	for i := range ops {
-		partitions[i] = ops[i].partition()
+		for n, scope := range ops[i].scopes() {
+			if n > 0 {
+				return badRequest("operation %d has more than one of KV, Node, Service and Check: use one operation for each", i)
+			}
+			if err := scope.validate(); err != nil {
+				return err
+			}
+			partitions[i] = scope.Partition
+		}
 	}
 	if err := p.selectPartition(partitions...); err != nil {
 		return err

@@ -71,7 +71,7 @@ func TestACLBlock(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.expectResponse(strict, "PUT /v1/agent/service/register"+root, `{"Name": "web"}`, http.StatusOK, "")
-		c.expectResponse(a, "DELETE /v1/acl/token/"+initial.AccessorID+root, "", http.StatusOK, "")
+		c.expectResponse(a, "DELETE /v1/acl/token/"+initial.AccessorID+"?token="+reader, "", http.StatusOK, "")
 		Eventually(t, "all servers to refuse the token", func() error {
 			for _, name := range c.Names() {
 				if status, text := c.ask(c.Node(name), http.MethodGet, "/v1/kv/k"+root, ""); status != http.StatusForbidden {

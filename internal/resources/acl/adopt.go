@@ -94,7 +94,7 @@ func (r *Token) adopt(ctx context.Context, c *api.Client, m *token, want api.ACL
 			m.AccessorID = types.StringValue(t.AccessorID)
 		}
 		if !same {
-			if _, err = c.UpdateACLToken(ctx, m.wanted()); err == nil {
+			if err = m.update(ctx, c, t); err == nil {
 				warnOverwritten("token", t.AccessorID, ds)
 			}
 		}

@@ -80,5 +80,9 @@ func (rules) ValidateString(_ context.Context, req validator.StringRequest, resp
 	}
 	if err := aclrules.Validate(req.ConfigValue.ValueString()); err != nil {
 		resp.Diagnostics.AddAttributeError(req.Path, "Invalid rules", fmt.Sprintf("%s: %s.", req.Path, strings.TrimPrefix(err.Error(), aclrules.ErrRules.Error()+": ")))
+		return
+	}
+	for _, warning := range aclrules.Warnings(req.ConfigValue.ValueString()) {
+		resp.Diagnostics.AddAttributeWarning(req.Path, "A rule has an asterisk in its name", warning+".")
 	}
 }

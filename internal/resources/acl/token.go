@@ -51,6 +51,14 @@ func (m *token) wanted() api.ACLToken {
 	return t
 }
 
+// update writes the resource to an existing token. Local is not an attribute, and cannot be changed.
+func (m *token) update(ctx context.Context, c *api.Client, was *api.ACLToken) error {
+	want := m.wanted()
+	want.Local = was.Local
+	_, err := c.UpdateACLToken(ctx, want)
+	return err
+}
+
 // show fills in what the cluster has.
 func (m *token) show(t *api.ACLToken) {
 	m.Description, m.Roles = types.StringValue(t.Description), shown(m.Roles, t.Roles)
@@ -146,8 +154,11 @@ func (r *Token) Update(ctx context.Context, req resource.UpdateRequest, resp *re
 		return
 	}
 	if err := r.do(ctx, &m.Where, func(ctx context.Context, c *api.Client) error {
-		_, err := c.UpdateACLToken(ctx, m.wanted())
-		return err
+		was, err := c.ACLToken(ctx, m.AccessorID.ValueString())
+		if err != nil {
+			return err
+		}
+		return m.update(ctx, c, &was)
 	}); err != nil {
 		resp.Diagnostics.Append(diags.Error(refused("The token could not be updated", err)))
 		return

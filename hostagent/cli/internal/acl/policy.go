@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/aclrules"
 )
 
 const aclPolicyHelp = `A policy is a named set of rules, in Consul's HCL or JSON syntax:
@@ -28,6 +29,9 @@ An exact match takes precedence over a prefix, and a longer prefix over a shorte
   $ holdfast acl policy list`
 
 func printPolicy(env *command.Env, asJSON bool, p *api.ACLPolicy) error {
+	for _, warning := range aclrules.Warnings(p.Rules) {
+		fmt.Fprintf(env.Stderr, "Warning: %s.\n", warning)
+	}
 	if asJSON {
 		return command.PrintJSON(env.Stdout, p)
 	}

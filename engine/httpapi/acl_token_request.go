@@ -1,0 +1,76 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package httpapi
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// tokenRequest is a token as clients send it.
+type tokenRequest struct {
+	api.ACLToken
+	ExpirationTTL any   // "1h", or nanoseconds
+	Local         *bool // nil keeps that of an existing token
+	Rules         string
+	templated
+	clusterWide
+}
+
+func (req *tokenRequest) validate() error {
+	if req.Rules != "" {
+		return badRequest("Rules cannot be specified for a token: put them in a policy")
+	}
+	if req.ExpirationTime != nil && req.ExpirationTime.IsZero() {
+		req.ExpirationTime = nil
+	}
+	return cmp.Or(req.refuse(), req.clusterWide.validate())
+}
+
+func (req *tokenRequest) hasTTL() bool {
+	return req.ExpirationTTL != nil && req.ExpirationTTL != "" && req.ExpirationTTL != float64(0)
+}
+
+// changesExpiration reports whether the request asks for another lifetime than a token has.
+func (req *tokenRequest) changesExpiration(was *api.ACLToken) bool {
+	return req.hasTTL() || req.ExpirationTime != nil && (was.ExpirationTime == nil || !req.ExpirationTime.Equal(*was.ExpirationTime))
+}
+
+// checkUpdate refuses a change of the fields that are fixed when a token is created. hash is that of its secret.
+func (req *tokenRequest) checkUpdate(c kv.Catalog, was *api.ACLToken, hash string) error {
+	switch {
+	case req.AccessorID != "" && !strings.EqualFold(req.AccessorID, was.AccessorID):
+		return badRequest("Invalid AccessorID: it does not match the ID in the path")
+	case req.SecretID != "" && req.SecretID != hiddenSecret && acl.AliasOf(req.SecretID) != hash:
+		return badRequest("Changing a token's SecretID is not permitted: create another token, and delete this one")
+	case req.changesExpiration(was):
+		return badRequest("Cannot change expiration time of a token: create another one")
+	case req.Local != nil && *req.Local != was.Local && (*req.Local || c.Settings().Enabled(kv.SettingExactRules)): // released providers always send false
+		return badRequest("Cannot toggle local mode of a token: create another one")
+	}
+	return nil
+}
+
+// checkClone refuses what a clone would not get. Consul's clients send the description, or the original token with it.
+func (req *tokenRequest) checkClone(c kv.Catalog, was *api.ACLToken) error {
+	differs := func(asked, has []api.ACLLink, find finder) bool {
+		links, err := linked(c, "", asked, find)
+		return err != nil || len(links) > 0 && !slices.EqualFunc(links, has, func(a, b api.ACLLink) bool { return a.ID == b.ID })
+	}
+	switch {
+	case was.AuthMethod != "":
+		return badRequest("Cannot clone a token created from an auth method: log in again")
+	case req.changesExpiration(was), differs(req.Policies, was.Policies, policyOf), differs(req.Roles, was.Roles, roleOf),
+		len(req.ServiceIdentities) > 0 && !reflect.DeepEqual(req.ServiceIdentities, was.ServiceIdentities),
+		len(req.NodeIdentities) > 0 && !slices.Equal(req.NodeIdentities, was.NodeIdentities):
+		return badRequest("A clone has the permissions and the expiration time of the original: specify only its Description, or create a token")
+	}
+	return nil
+}

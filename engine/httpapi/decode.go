@@ -1,0 +1,88 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package httpapi
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+)
+
+// As in Consul, a request body with an unknown field is refused: the client would believe that the field took effect. The
+// types of the requests therefore also list the fields that Consul's clients send without expecting an effect.
+
+// decodeStrictly decodes one JSON value, all of whose fields must be known.
+func decodeStrictly(body []byte, v any) error {
+	d := json.NewDecoder(bytes.NewReader(body))
+	d.DisallowUnknownFields()
+	if err := d.Decode(v); err != nil {
+		return err
+	}
+	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+		return errors.New("there is more than one JSON value")
+	}
+	return nil
+}
+
+// A validator is a request that can refuse its own content.
+type validator interface{ validate() error }
+
+// decodeRequest is decodeStrictly with Consul's response to an error. It also calls a validator.
+func decodeRequest(body []byte, v any) error {
+	if err := decodeStrictly(body, v); err != nil {
+		return badRequest("Request decode failed: %v", err)
+	}
+	if request, ok := v.(validator); ok {
+		return request.validate()
+	}
+	return nil
+}
+
+func readJSON(w http.ResponseWriter, r *http.Request, v any) error {
+	body, err := readBody(w, r, maxRegistration)
+	if err != nil {
+		return err
+	}
+	return decodeRequest(body, v)
+}
+
+// readOptional is readJSON for a body that may be empty.
+func readOptional(w http.ResponseWriter, r *http.Request, v any) error {
+	body, err := readBody(w, r, maxRegistration)
+	if err != nil || len(body) == 0 {
+		return err
+	}
+	return decodeRequest(body, v)
+}
+
+func isDefault(name string) bool { return cmp.Or(name, "default") == "default" }
+
+// inScope has the fields with which Consul's clients place an entry.
+type inScope struct{ Partition, Namespace, PeerName string }
+
+func (s inScope) validate() error {
+	if !isDefault(s.Namespace) || s.PeerName != "" {
+		return unbuilt("namespaces and peers (Namespace, PeerName)", "use Partition")
+	}
+	return nil
+}
+
+// clusterWide has the fields with which Consul's clients place an ACL object.
+type clusterWide struct{ Partition, Namespace, AuthMethodNamespace string }
+
+func (s clusterWide) validate() error {
+	if !isDefault(s.Partition) || !isDefault(s.Namespace) || !isDefault(s.AuthMethodNamespace) {
+		return badRequest("ACLs apply to the whole cluster: omit Partition and Namespace")
+	}
+	return nil
+}
+
+// writeRequest has the fields of Consul's internal requests that its HTTP API accepts. The token of the HTTP request counts.
+type writeRequest struct {
+	Token        string
+	WriteRequest struct{ Token string }
+}
