@@ -113,6 +113,8 @@ type NodeStores struct {
 	// Config is the configuration that this process runs with. It is only reported over plain HTTP, which is always
 	// on loopback, and not by older versions.
 	Config *RunningConfig `json:"config,omitempty"`
+	// Unauthenticated is true if other machines can use the node's server port without a certificate.
+	Unauthenticated bool `json:"unauthenticated_server_port,omitempty"`
 }
 
 // RunningConfig is the configuration of a running engine, without secrets.

@@ -33,7 +33,7 @@ func (n *Node) Stores() api.NodeStores {
 		Node: n.cfg.Node, NodeID: n.cfg.NodeID, Cluster: n.cfg.Cluster, ClusterID: n.cfg.ClusterID,
 		Version: n.cfg.Version, StartedAt: n.started, ConfigHash: n.cfg.ConfigHash,
 		Problems: n.problems(time.Now()), Backup: n.backups.Status(), SetupPending: n.gate.Pending(), LoadBalancer: n.front.BalancerStatus(),
-		Data: n.quota.Usage(), History: n.history.Incidents(),
+		Data: n.quota.Usage(), History: n.history.Incidents(), Unauthenticated: n.front.Unauthenticated(),
 	}
 	if n.cfg.RunningConfig != nil {
 		out.Config = n.cfg.RunningConfig()
@@ -76,7 +76,8 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 	if n.services != nil {
 		found = append(found, n.services.Problems()...)
 	}
-	add(health.Unenforced, n.access.Problem())
+	enabled, _ := n.access.On()
+	add(health.Unenforced, n.access.Problem(), n.front.ACLProblem(enabled))
 	if p := n.partitions[0]; p.View().Self { // the settings are the same on all servers
 		found = append(found, lenientDefaults(p.State().Settings(), p.State().Level())...)
 	}
