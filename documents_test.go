@@ -113,7 +113,11 @@ func documents(t *testing.T) map[string]string {
 func makeTargets(t *testing.T) []string {
 	t.Helper()
 	var all []string
-	for _, name := range []string{"GNUmakefile", "release.mk"} {
+	included, err := filepath.Glob("make/*.mk")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range append(included, "GNUmakefile") {
 		b, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

@@ -57,10 +57,10 @@ func TestEverythingIsOnAPage(t *testing.T) {
 	}
 }
 
-// checks are the targets of the makefile's section of checks, as one types them.
+// checks returns the commands of all test and lint targets.
 func checks(t *testing.T) []string {
 	t.Helper()
-	_, section, _ := strings.Cut(read(t, "../../GNUmakefile"), "\n# ---- checks")
+	section := read(t, "../../make/suites.mk") + read(t, "../../make/tiers.mk") + read(t, "../../make/lint.mk")
 	var all []string
 	for _, m := range regexp.MustCompile(`(?m)^([a-z-]+):.*##`).FindAllStringSubmatch(section, -1) {
 		all = append(all, "`make "+m[1]+"`")

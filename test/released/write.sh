@@ -7,7 +7,7 @@
 set -euo pipefail
 
 top=$(git -C "$(dirname "$0")" rev-parse --show-toplevel)
-# The folder is named like the argument, which is also how RELEASES in GNUmakefile names the commit.
+# The folder is named like the argument, which is also how RELEASES in make/suites.mk names the commit.
 commit=$1
 if [[ $(git -C "$top" rev-parse "$commit^{commit}") != "$commit"* ]]; then
   echo "$commit is not an abbreviated commit hash. Pass the output of: git rev-parse --short $commit" >&2

@@ -1,0 +1,33 @@
+# Benchmarks: docs/reference/performance.md.
+
+.PHONY: bench
+bench: build deps ### throughput and latency compared with the raw disk (PEERS=1: also with etcd; as root, TOPOLOGY=zones, regions or all; BENCH_ARGS=…)
+	@cd test/bench && $(GO) run $(if $(and $(PEERS),$(TOPOLOGY)),-tags peers) . -holdfast $(BIN)/holdfast $(if $(TOPOLOGY),-topology $(TOPOLOGY)) $(if $(PEERS),-peers) $(BENCH_ARGS)
+
+.PHONY: bench-stall
+bench-stall: build deps ## as root: client latency and errors during disk stalls, as medians of five runs (PEERS=1: also for etcd; SCENARIO=all, SHORT=1, BENCH_ARGS=…)
+	@cd test/bench && $(GO) run . -holdfast $(BIN)/holdfast -dir /var/tmp -scenario $(or $(SCENARIO),all) $(if $(SHORT),-short) $(if $(PEERS),-peers) $(BENCH_ARGS)
+
+.PHONY: bench-outage
+bench-outage: build deps ## as root: stall all data and boot disks for 10 minutes under load (BENCH_ARGS="-power-cut 8m")
+	@$(GO) run ./test/outage -binary $(BIN)/holdfast $(BENCH_ARGS)
+
+.PHONY: bench-growth
+bench-growth: build deps ## one node with ten million keys, 5 GB of values, 1,000 connections and a full log, each compared with a tenth of that (GROWTH=all, BENCH_ARGS=…)
+	@cd test/bench && $(GO) run . -holdfast $(BIN)/holdfast -growth $(or $(GROWTH),all) $(BENCH_ARGS)
+
+.PHONY: bench-snapshots
+bench-snapshots: build ## time to save and restore a million keys, and the effect on clients (BENCH_ARGS=…)
+	@$(GO) run ./test/snapshots -holdfast $(BIN)/holdfast $(BENCH_ARGS)
+
+.PHONY: bench-overload
+bench-overload: build ## three servers with 512 MiB and 1,024 descriptors under one abusive client (BENCH_ARGS="-duration 30s -loads keys")
+	@$(GO) run ./test/overload -holdfast $(BIN)/holdfast $(BENCH_ARGS)
+
+.PHONY: bench-refresh
+bench-refresh: build terraform ## how long terraform plan takes for a local cluster of 50 nodes (BENCH_ARGS="-nodes 20")
+	@$(GO) test ./test/terraform -run '^$$' -bench Refresh -benchtime 5x -timeout 20m $(BENCH_ARGS)
+
+.PHONY: bench-conversion
+bench-conversion: build deps ## errors and latency of a plain HTTP client while logs are converted from wal to boltdb and back (BENCH_ARGS=…)
+	@$(GO) run ./test/conversion -holdfast $(BIN)/holdfast $(BENCH_ARGS)

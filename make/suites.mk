@@ -1,0 +1,203 @@
+# The test suites, one target each: docs/reference/testing.md. tiers.mk decides when each runs.
+
+# Tests run without go vet, which the linter includes. Their output goes through REPORT, which prints
+# results and failures, and adds skipped tests to SKIPPED.
+SKIPPED := $(BIN)/skipped.txt
+TEST     = $(GO) test -vet=off -json
+# As root, packages that run side by side each get a mount namespace. Otherwise a test that creates a namespace or a
+# container would keep a copy of the other packages' mounts, and their disks could not be released.
+ISOLATED := $(shell unshare --mount true 2>/dev/null && echo "-exec 'unshare --mount'")
+REPORT   = $(BIN)/testreport $(SKIPPED)
+# Most tests wait more than they compute, so more of them run at once than there are processors.
+JOBS    ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
+
+$(BIN)/testreport: test/internal/report/main.go
+	@$(GO) build -o $@ ./test/internal/report
+
+.PHONY: skipped
+skipped:
+	@echo "Skipped tests, by reason ($(SKIPPED) has their names):"
+	@cut -f1 $(SKIPPED) | sort | uniq -c | sort -rn
+
+# These packages have exhaustive tests, whose long form runs only in the nightly tier.
+GCE    := ./internal/cluster/platform/gce
+SWEEPS := ./test/cluster ./engine/failover $(GCE)
+.PHONY: testsweeps testsweeps-short
+testsweeps-short: $(BIN)/testreport
+	@$(UNIT) -short $(SWEEPS) | $(REPORT)
+testsweeps: $(BIN)/testreport ## the long form of the cluster tests, and the exhaustive searches of the failover log and of faults on Compute Engine
+	@$(UNIT) $(SWEEPS) | $(REPORT)
+	@$(UNIT) ./test/cluster -run '^TestAllDataDisksStall$$' -stall 1h | $(REPORT)
+	@# Too slow for make race, where the clusters of engine/node run the state machine and the logs under the race detector.
+	@$(RACE) ./test/cluster/... $(GCE)/... ./engine/failover/... ./engine/kv/... ./engine/logstore/... | $(REPORT)
+
+.PHONY: check
+check: ## quick check: the short engine and agent tests that need neither root nor Terraform
+	$(GO) test -short -timeout 15m ./engine/... ./hostagent/...
+
+# The slowest packages start first, so that none of them runs alone at the end.
+SLOWEST := ./internal/cluster/platform/local ./hostagent/cli ./hostagent/agent ./internal/cluster/platform/ssh
+# This one compares all block devices of the machine with what lsblk reports, so it runs when no others come and go.
+ALONE   := ./hostagent/blockdev
+UNIT     = $(TEST) $(ISOLATED) $(if $(SHORT),-short) -parallel $(JOBS) -timeout 25m
+
+.PHONY: unit unit-modules
+# ELSEWHERE lists packages that another target of the same run tests. The containers are part of testgce.
+unit: $(BIN)/testreport ## unit, story, model and cluster tests (SHORT=1: fewer random cases, no browser, few real disks)
+	@$(UNIT) -p $(JOBS) $$($(GO) list $(SLOWEST) ./... | grep -vxF "$$($(GO) list ./test/gcefake/containers $(ALONE) $(ELSEWHERE))") | $(REPORT)
+	@$(UNIT) $(ALONE) | $(REPORT)
+
+unit-modules: $(BIN)/testreport ## the same for the benchmarks and the bucket tests, which are separate modules
+	@for module in test/bench $(if $(SHORT),,engine/internal/backup/destination/buckets); do \
+	  (cd $$module && $(GO) vet ./... && $(TEST) -timeout 5m ./... | $(REPORT)); done
+
+.PHONY: compat
+# Oldest first: 0.1.0, 0.1.1 and 0.2.0.
+RELEASES := 38dbf5e 73de1d1 4da97906
+compat: build terraform ## check that released interfaces and data formats are still supported (test/released/README.md)
+	@cd tools/compat && GOROOT=$$($(GO) env GOROOT) $(GO) test ./... && for r in $(RELEASES); do $(GO) run . -dir ../.. ../../test/released/$$r/api.txt; done
+	@$(GO) test -vet=off -c -o $(BIN)/released.test ./test/released
+	cd test/released && printf '%s\n' $(RELEASES) | HOLDFAST_TEST_COMPAT=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) xargs -P0 -n1 $(BIN)/released.test -test.timeout 10m -release
+
+.PHONY: testupgrade
+testupgrade: build $(addprefix $(BIN)/released/,$(RELEASES)) ## a cluster of each release is upgraded under writes; needs a clone that has the releases
+	for r in $(RELEASES); do \
+	  HOLDFAST_TEST_COMPAT=1 HOLDFAST_RELEASED_BINARY=$(BIN)/released/$$r $(GO) test -count=1 -v -run '^TestUpgrade$$' ./test/released -release $$r; done
+
+# The holdfast binary of a commit.
+$(BIN)/released/%:
+	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && git archive $* | tar -x -C "$$dir" && cd "$$dir" && \
+	$(GO) build -o $@ $$([ -d cmd/holdfast ] && echo ./cmd/holdfast || echo ./hostagent)
+
+.PHONY: testkilled
+testkilled: build terraform deps-containers ## applies that change or restore a cluster are killed at each of their steps
+	HOLDFAST_TEST_KILLED=1 TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) HOLDFAST_BINARY=$(BIN)/holdfast CHECKPOINT_DISABLE=1 $(GO) test -count=1 -timeout 60m -v -p 1 \
+	  -run '^Test(AccKilledSteps|AccKilledRecovery|AccTotalLoss|KilledRecovery)$$' ./internal/provider ./test/gce
+
+# Packages with concurrency. The race detector runs all tests of RACE_WHOLE, and the short form of RACE_SHORT.
+RACE_SHORT  := ./engine/console/... ./engine/verify/...
+RACE_WHOLE  := ./engine/node/... ./hostagent/drill/... ./hostagent/supervise/... ./test/gcefake/metadata/... \
+  $(addsuffix ...,$(filter-out $(patsubst %,./engine/internal/%/,acl backup distance gossip names prepared seal),$(wildcard ./engine/internal/*/)))
+RACE         = CGO_ENABLED=1 $(TEST) $(ISOLATED) -race -short -timeout 25m
+
+.PHONY: race
+race: $(BIN)/testreport ## the tests of concurrent packages under the race detector
+	@$(RACE) $(RACE_WHOLE) $(RACE_SHORT) | $(REPORT)
+
+.PHONY: script
+script: ## the command line, feature by feature, as a user runs it (included in make unit)
+	$(GO) test -count=1 -timeout 10m ./hostagent/cli/...
+
+.PHONY: browser
+browser: deps-browser ## test the console in headless Chromium; screenshots in bin/screenshots
+	HOLDFAST_SCREENSHOTS=$(BIN)/screenshots $(GO) test -count=1 -timeout 10m -run Browser -v ./engine/console/
+
+.PHONY: uplot
+uplot: ## copy the pinned uPlot version into the console (npm)
+	@scripts/uplot.sh
+
+.PHONY: fault
+FAULT_TIME ?= $(if $(FAULT_SEED)$(FAULT_VIRTUAL),,10m)
+# Real processes start on the latest release, if this clone has its commit.
+FAULT_RELEASE := $(if $(FAULT_TIME),$(shell git cat-file -e $(lastword $(RELEASES)) 2>/dev/null && echo $(BIN)/released/$(lastword $(RELEASES))))
+fault: export HOLDFAST_RELEASED_BINARY = $(FAULT_RELEASE)
+# A seed fixes the faults and the clients but not the order of goroutines, so a history is repeated five times.
+fault: deps $(FAULT_RELEASE) ## clusters under stalls, errors, full disks, network partitions, kills and power failures, for FAULT_TIME=10m or FAULT_VIRTUAL=24h; FAULT_SEED=N repeats a history
+ifeq ($(FAULT_TIME)$(FAULT_VIRTUAL),)
+	HOLDFAST_FAULT_SEED=$(FAULT_SEED) HOLDFAST_FAULT_COUNT=1 HOLDFAST_FAULT_TRACE=1 $(GO) test -count=5 -failfast -timeout 0 -v -run '^TestHistories$$' ./test/fault
+else
+	@mkdir -p $(BIN)
+	HOLDFAST_FAULT_SEED=$(FAULT_SEED) HOLDFAST_FAULT_TIME=$(FAULT_TIME) HOLDFAST_FAULT_VIRTUAL=$(FAULT_VIRTUAL) HOLDFAST_FAULT_LOGS=$(BIN) $(GO) test -count=1 -timeout 0 -v -run '^Test(ForLong|Processes)$$' ./test/fault
+endif
+
+.PHONY: testacc testacc-short
+ACC       = TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -timeout 25m -count=1
+ACC_SHORT := ^TestAccLifePlain
+# The full tier leaves these to the nightly one: variations, and applies that fail or are interrupted.
+ACC_LONG  := ^TestAcc(AmongStores|AuthMethod|Backend|BrokenNode|CredentialsExternalCA|CredentialsLifecycle|Drifted|DriftCheck|Killed|KilledApply|Life|MachinesFail|QuarantinedStore|Replaced|RestoreFrom|SideDisk|TwoStates|WayOut)$$$$
+testacc: build deps terraform $(BIN)/testreport ## acceptance tests with a real terraform
+	@$(ACC) -parallel $(JOBS) -run '^TestAcc[A-Z]' -skip '$(ACC_SKIP)' ./internal/provider | $(REPORT)
+
+testacc-short: build terraform $(BIN)/testreport ## one acceptance test: create, use, update and destroy a cluster
+	@$(ACC) -run '$(ACC_SHORT)' ./internal/provider | $(REPORT)
+
+.PHONY: testclients
+testclients: deps-tests terraform $(BIN)/testreport ## test with Consul clients: the Go API, Terraform's backend, consul-template, Patroni
+	@cd test/clients && $(GO) vet ./... && TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) $(ISOLATED) -timeout 10m ./... | $(REPORT)
+
+.PHONY: testconsul
+testconsul: build $(BIN)/testreport ## test beside Consul, and with Nomad, HAProxy and unbound; needs consul and nomad on PATH (CONSUL_ARGS="-run Nomad")
+	@scripts/deps.sh resolvers
+	@HOLDFAST_TEST_CONSUL=1 $(TEST) -count=1 -timeout 40m $(CONSUL_ARGS) ./test/consul | $(REPORT)
+
+.PHONY: testdocs
+testdocs: build deps terraform $(BIN)/testreport ## run the commands in the README, the guides and the examples (DOCS_ARGS="-run Backup")
+	@scripts/deps.sh docs
+	@$(GO) build -o $(BIN)/age-keygen filippo.io/age/cmd/age-keygen
+	@prometheus=$$(scripts/tool.sh $(BIN)/tools prometheus 2.34.0 github.com/prometheus/prometheus/cmd/prometheus) && \
+	  consul=$$(scripts/tool.sh $(BIN)/tools consul 1.7.3 github.com/hashicorp/consul) && \
+	  PATH="$$PATH:$${prometheus%/*}:$${consul%/*}" HOLDFAST_TEST_DOCS=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -count=1 -timeout 30m $(DOCS_ARGS) ./test/docs | $(REPORT)
+
+.PHONY: testvault
+testvault: ## test Vault's Consul storage backend with a token; the first build takes several minutes
+	cd test/clients && HOLDFAST_TEST_VAULT=1 $(GO) test -count=1 -timeout 15m -run TestVault .
+
+.PHONY: testpackage
+testpackage: package deps-tests deps-containers terraform $(BIN)/testreport ## install the .deb and .rpm, and test a cluster's lifecycle with only the release files
+	@HOLDFAST_RELEASE=$(BIN)/release TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) $(ISOLATED) -count=1 -timeout 10m ./test/packages/ | $(REPORT)
+
+.PHONY: testgce
+testgce: build deps-containers terraform $(BIN)/testreport ## as root: a cluster's lifecycle on an emulated Compute Engine, whose machines are containers (SHORT=1: its main path)
+	@$(if $(SHORT),true,scripts/deps.sh balancer)
+	@$(if $(SHORT),,packer=$$(scripts/tool.sh $(BIN)/tools packer 1.15.1 github.com/hashicorp/packer) || exit; export PATH="$$PATH:$${packer%/*}";) \
+	  $(ACC) $(if $(SHORT),-short,-timeout 90m) -p 1 ./test/gcefake/containers ./test/gce | $(REPORT)
+
+.PHONY: testgce-project sweep-gce
+GCE_PROJECT_TEST = TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test -vet=off -count=1 -v -timeout 3h ./test/gce
+need = $(if $($(1)),,$(error Set $(1) to $(2); see docs/guides/gce.md))
+testgce-project: build terraform ## the same tests in the Google Cloud project HOLDFAST_ACC_GCE_PROJECT, which is billed (SHORT=1; GCE_ARGS="-run TestGrow")
+	@$(call need,HOLDFAST_ACC_GCE_PROJECT,the ID of a project for tests)$(call need,HOLDFAST_ACC_GCE_SSH_RANGE,this machine's public address with /32)
+	$(GCE_PROJECT_TEST) $(if $(SHORT),-short) $(GCE_ARGS)
+
+sweep-gce: build terraform ## delete what killed runs of testgce-project left: only labelled resources older than HOLDFAST_ACC_GCE_SWEEP_AGE (4h)
+	@$(call need,HOLDFAST_ACC_GCE_PROJECT,the ID of a project for tests)
+	$(GCE_PROJECT_TEST) -run '^TestSweep$$'
+
+.PHONY: testmodule
+testmodule: build terraform ## validate examples/modules/gce against Google's provider, and run its terraform test with mocks (GOOGLE_PROVIDER_DIR=)
+	@scripts/module.sh "$(TERRAFORM)" $(BIN)
+
+.PHONY: capture
+capture: ## as root: record this machine's block devices as a test case; review it before sharing (OUT=FILE.txtar)
+	@mkdir -p $(BIN)
+	$(GO) run ./hostagent/blockdev/capture $(or $(OUT),$(BIN)/capture.txtar)
+
+.PHONY: testvm
+testvm: build deps-vm terraform ## as root: test dedicated hosts, as Debian QEMU guests with systemd (VM_ARGS="-run Cluster/reboot")
+	HOLDFAST_TEST_VM=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test -count=1 -timeout 60m -v $(VM_ARGS) ./test/vm/
+ifeq ($(VM_ARGS),)
+	@$(MAKE) testvm-gce
+endif
+
+.PHONY: testvm-short
+testvm-short: build deps-vm ## as root: the part of testvm that runs every night, one machine at a time
+	HOLDFAST_TEST_VM=1 $(GO) test -count=1 -timeout 20m -v -run '^Test(Failover|MachineAgent)$$/^(short|long|refused|provision|kill_-9|reboot)$$' ./test/vm/
+
+.PHONY: testvm-gce
+testvm-gce: build deps-vm deps-containers terraform ## as root: examples/gce on an emulated Compute Engine whose machines are QEMU guests, and a disk that stalls
+	HOLDFAST_TEST_VM=1 TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test -count=1 -timeout 30m -v -run '^TestGuests$$' ./test/gce/
+
+.PHONY: monitoring
+monitoring: $(BIN)/promtool ## alert rules and dashboard against promtool, which is built once
+	PROMTOOL=$(BIN)/promtool $(GO) test -count=1 -timeout 15m ./examples/monitoring/...
+
+# Without service discovery, which is most of it.
+$(BIN)/promtool: tools/promtool/go.mod tools/promtool/go.sum
+	@mkdir -p $(BIN)
+	cd tools/promtool && $(GO) build -tags remove_all_sd -ldflags '-s -w' -o $@ github.com/prometheus/prometheus/cmd/promtool
+
+.PHONY: fuzz
+fuzz: ## fuzz every parser for FUZZTIME (10s) each
+	@for p in $$(grep -rl --include='*_test.go' '^func Fuzz' . | xargs -n1 dirname | sort -u); do \
+	  for f in $$(grep -rhoE '^func Fuzz[A-Za-z0-9_]+' $$p/*_test.go | sed 's/func //'); do \
+	    echo "$$p $$f"; $(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime $${FUZZTIME:-10s} $$p; done; done

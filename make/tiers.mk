@@ -1,0 +1,38 @@
+# TIER selects what make test runs. Each tier includes the ones before it.
+#
+#   short    before every commit; needs no root
+#   full     before a merge; needs root to run everything
+#   nightly  every night and before a release; takes hours
+TIER ?= $(if $(filter test-all,$(MAKECMDGOALS)),full,short)
+$(if $(filter short full nightly,$(TIER)),,$(error TIER=$(TIER) is not a tier: use short, full or nightly))
+FULL := $(filter-out short,$(TIER))
+
+# The suites that each tier adds. The full tier runs its suites in their short form.
+FULL_SUITES    := testgce testclients race testsweeps-short testpackage
+NIGHTLY_SUITES := testsweeps testacc testgce testconsul testdocs testmodule testupgrade testkilled testvault monitoring fuzz fault testvm-short
+
+# The short tier runs the short form of all unit tests. The full tier runs their long form, except in packages that one
+# of its suites covers.
+UNIT_ARGS = $(if $(FULL),ELSEWHERE='./docs/reference $(RACE_WHOLE) $(SWEEPS)',SHORT=1 ELSEWHERE=./docs/reference)
+SUBMAKE   = --no-print-directory -o build -o deps -o terraform
+
+.PHONY: test test-all nightly
+test: $(if $(FULL),deps-all) build deps terraform $(BIN)/testreport ### run the tests (TIER=short, full or nightly; short needs no root)
+	@: > $(SKIPPED)
+	@$(MAKE) $(SUBMAKE) -j2 lint unit $(UNIT_ARGS)
+	@$(MAKE) $(SUBMAKE) -j2 unit-modules compat testacc-short $(UNIT_ARGS)
+ifneq ($(FULL),)
+	@$(MAKE) $(SUBMAKE) -o deps-tests -o deps-containers -j2 $(FULL_SUITES) SHORT=1
+	@$(MAKE) $(SUBMAKE) testacc ACC_SKIP='$(ACC_SHORT)|$(ACC_LONG)'
+endif
+ifeq ($(TIER),nightly)
+	@$(MAKE) --no-print-directory nightly
+endif
+	@$(MAKE) $(SUBMAKE) skipped
+	@echo "make test passed: the $(TIER) tier."$(if $(FULL),," TIER=full adds the long form of the tests, the race detector and the end-to-end tests.")
+
+test-all: test ## the same as make test TIER=full
+	@:
+
+nightly: ## only the suites that the nightly tier adds; continues after a failure
+	@$(MAKE) --no-print-directory --keep-going $(NIGHTLY_SUITES)
