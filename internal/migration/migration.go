@@ -62,6 +62,20 @@ type State struct {
 	Pending         *Pending `json:"pending,omitempty"`
 	// Data is the size of the data and its quota. Servers before 0.3.0 do not report it.
 	Data api.DataUsage `json:"data,omitzero"`
+	// Enforces is empty for servers before 0.3.0, which enforce none of it.
+	Enforces Enforcement `json:"enforces,omitzero"`
+	// Receipt describes the last migration into the cluster. It is nil if none was recorded.
+	Receipt *Receipt `json:"receipt,omitempty"`
+	// NeedsReceipt means that only a receipt shows what the cluster has received. Otherwise a release without receipts may have
+	// filled it, and it still refuses exactly what that release skipped.
+	NeedsReceipt bool `json:"needs_receipt,omitempty"`
+}
+
+// Enforcement lists the settings, other than the ACLMode, that restrict what a token may do.
+type Enforcement struct {
+	ExactRules    bool `json:"exact_rules"`
+	AgentTokens   bool `json:"agent_tokens"`
+	KeyListPolicy bool `json:"key_list_policy"`
 }
 
 // Pending is a migration in progress. The cluster accepts no clients.
@@ -96,6 +110,8 @@ type Changes struct {
 type Complete struct {
 	Run   uint64 `json:"run"`
 	Index uint64 `json:"index"`
+	// Receipt replaces that of the previous migration. It is nil for an abort.
+	Receipt *Receipt `json:"receipt,omitempty"`
 }
 
 // Tables are everything but the keys.

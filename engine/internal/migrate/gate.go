@@ -146,10 +146,20 @@ func (g *Gate) State(ctx context.Context) (migration.State, error) {
 	if err != nil {
 		return migration.State{}, err
 	}
-	return migration.State{
+	settings := m.Settings()
+	s := migration.State{
 		ClusterID: g.opts.ClusterID, Datacenter: g.opts.Datacenter, OtherPartitions: g.opts.OtherPartitions, Level: m.Level(), Pending: g.pending(m.Catalog()),
 		Index: max(m.Index(), catalogIndex(m)), KeyIndex: m.Read(kv.Query{Kind: kv.QueryGet}).Index, Data: *g.opts.Usage(),
-	}, nil
+		Enforces: migration.Enforcement{
+			ExactRules: settings.Enabled(kv.SettingExactRules), AgentTokens: settings.Enabled(kv.SettingEnforceAgentTokens), KeyListPolicy: settings.Enabled(kv.SettingKeyListPolicy),
+		},
+		// Receipts came with level 9. Storing more kinds of data takes a higher level, so up to 9 Check refuses what the releases did.
+		NeedsReceipt: settings.Founded >= kv.Level9 || m.Level() > kv.Level9,
+	}
+	if o, ok := m.Catalog().Object(kv.ACL, migration.ReceiptRecord); ok {
+		s.Receipt = new(acl.Decode[migration.Receipt](&o))
+	}
+	return s, nil
 }
 
 func catalogIndex(m *kv.StateMachine) uint64 {
@@ -228,7 +238,7 @@ func (g *Gate) store(ctx context.Context, r record, index uint64) (*kv.Object, e
 	return &o, nil
 }
 
-// Complete opens the cluster.
+// Complete opens the cluster, and stores the receipt atomically with that.
 func (g *Gate) Complete(ctx context.Context, c migration.Complete) error {
 	if c.Run == 0 {
 		return fmt.Errorf("%w: the run is missing", kv.ErrInvalid)
@@ -240,7 +250,15 @@ func (g *Gate) Complete(ctx context.Context, c migration.Complete) error {
 	if err := g.advance(ctx, kv.AdvanceQueries(c.Index)); err != nil {
 		return err
 	}
-	return g.fenced(ctx, fence(o), kv.ACL.Delete(recordName))
+	ops := []kv.TxnOp{fence(o), kv.ACL.Delete(recordName)}
+	if c.Receipt != nil {
+		text, err := json.Marshal(c.Receipt)
+		if err != nil {
+			return err
+		}
+		ops = append(ops, kv.ACL.Set(&kv.Object{Name: migration.ReceiptRecord, JSON: text}))
+	}
+	return g.fenced(ctx, ops...)
 }
 
 func (g *Gate) advance(ctx context.Context, cmd kv.Command) error {

@@ -48,6 +48,8 @@ type Snapshot struct {
 	Index uint64
 	// Mesh counts intentions and configuration entries.
 	Mesh int
+	// Datacenter is that of its nodes, or "" if they do not record it.
+	Datacenter string
 }
 
 // read reads one record that is not a key.
@@ -107,7 +109,7 @@ func (s *Snapshot) register(f Fields) error {
 	case service != nil:
 		return s.add(service, migration.KindService, f.Text("Node"))
 	}
-	f["Meta"] = f["NodeMeta"]
+	f["Meta"], s.Datacenter = f["NodeMeta"], cmp.Or(s.Datacenter, f.Text("Datacenter"))
 	return s.add(f, migration.KindNode, "")
 }
 

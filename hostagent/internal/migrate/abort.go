@@ -52,7 +52,7 @@ func Abort(ctx context.Context, t Target, info Info) (Aborted, error) {
 			needed[o.Folded()], done.KeptTokens = true, append(done.KeptTokens, o.ID)
 		}
 	}
-	plan := planObjects(nil, all, consent{copied: created, needed: needed})
+	plan := planObjects(nil, all, &consent{copied: created, needed: needed})
 	done.Objects = len(plan.delete)
 	if err := writeObjects(ctx, t, pending.Run, plan); err != nil {
 		return done, err

@@ -30,6 +30,9 @@ const (
 	responseTimeout = 2 * time.Minute
 )
 
+// AnonymousSecret selects the anonymous token, also on an agent that has a default token.
+const AnonymousSecret = "anonymous"
+
 // transientError is a failure that may not recur. The outcome of a write is unknown.
 type transientError struct{ error }
 
@@ -93,6 +96,7 @@ func (c *client) tokenHash() string {
 type request struct {
 	method, path, query string
 	body                []byte
+	anonymous           bool // it is sent with the anonymous token
 }
 
 // do sends a request, and passes the body of a successful response to read. It returns the response's index, also with an
@@ -117,6 +121,9 @@ func (c *client) do(ctx context.Context, r request, read func(*json.Decoder) err
 		return 0, err
 	}
 	maps.Copy(req.Header, c.header)
+	if r.anonymous {
+		req.Header.Set("X-Consul-Token", AnonymousSecret)
+	}
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return 0, transient(err)
@@ -124,6 +131,9 @@ func (c *client) do(ctx context.Context, r request, read func(*json.Decoder) err
 	defer func() { _ = resp.Body.Close() }() // it was only read
 	index, _ = strconv.ParseUint(resp.Header.Get("X-Consul-Index"), 10, 64)
 	c.saw(index)
+	if resp.Header.Get("X-Consul-Results-Filtered-By-ACLs") == "true" && !r.anonymous {
+		return index, partial("ACLs filtered the response to "+r.path, useManagementToken, nil)
+	}
 	if resp.StatusCode != http.StatusOK {
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10))
 		e := &api.Error{Status: resp.StatusCode, Method: r.method, Path: r.path, Node: u.Host, Body: string(text)}

@@ -22,7 +22,7 @@ const (
 	File     Product = "a Consul snapshot"
 )
 
-// Info describes a Source or Target. Of State, only Holdfast fills in more than Datacenter and ACL.
+// Info describes a Source or Target. Of State, only Holdfast fills in more than Datacenter, ACL and Enforces.
 type Info struct {
 	Product Product
 	migration.State
@@ -34,13 +34,13 @@ type Info struct {
 
 // Name identifies the cluster to a person.
 func (i *Info) Name() string {
-	if i.Datacenter == "" {
+	if i.Datacenter == "" || i.Product == File {
 		return string(i.Product)
 	}
 	return string(i.Product) + " " + i.Datacenter
 }
 
-// A Source is read. All reads are consistent.
+// A Source is read. All reads are consistent, and fail if they cannot return everything.
 type Source interface {
 	Describe(ctx context.Context) (Info, error)
 	// KeyIndex returns a number that changes whenever a key does.
@@ -49,6 +49,8 @@ type Source interface {
 	Keys(ctx context.Context, fn func(*migration.Key) error) error
 	// Tables returns everything else. Callers must not modify what its objects point to.
 	Tables(ctx context.Context) (migration.Tables, error)
+	// Unstorable returns for each object of another cluster why the source could not hold it, or "".
+	Unstorable(ctx context.Context, objects []migration.Object) ([]string, error)
 	// Index returns the highest index that the reads so far have shown.
 	Index() uint64
 }

@@ -10,13 +10,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"unicode/utf8"
 
 	"github.com/google/uuid"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/consuldata"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/migration"
 )
@@ -45,51 +42,19 @@ func (c *consul) Describe(ctx context.Context) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	var self struct {
-		Config      struct{ Datacenter, Version string }
-		DebugConfig struct {
-			ACLDefaultPolicy    string
-			ACLResolverSettings struct{ ACLDefaultPolicy string }
-		}
-	}
+	var self agentSelf
 	if _, err := c.get(ctx, "/v1/agent/self", &self); err != nil {
 		return Info{}, err
 	}
-	c.version = self.Config.Version
-	switch policy := cmp.Or(self.DebugConfig.ACLResolverSettings.ACLDefaultPolicy, self.DebugConfig.ACLDefaultPolicy); {
-	case !enabled:
-		c.acl = migration.ACLOff
-	case policy == "allow":
-		c.acl = migration.ACLAllow
-	default:
-		c.acl = migration.ACLDeny
+	mode, keyList, err := c.enforcement(ctx, enabled, &self)
+	if err != nil {
+		return Info{}, err
 	}
-	return Info{Product: Consul, State: migration.State{Datacenter: self.Config.Datacenter, ACL: c.acl}, TokenHash: c.tokenHash(), Notes: c.notes(ctx)}, nil
-}
-
-// checkToken reports whether ACLs are enabled. They then require a management token, because Consul silently omits from
-// lists what a token may not read.
-func (c *consul) checkToken(ctx context.Context) (enabled bool, err error) {
-	var t struct{ Policies, Roles []api.ACLLink }
-	if _, err = c.get(ctx, "/v1/acl/token/self", &t); errors.Is(err, api.ErrACLDisabled) {
-		return false, nil
-	}
-	for i := 0; err == nil && i < len(t.Roles) && !manages(t.Policies); i++ {
-		var role struct{ Policies []api.ACLLink }
-		_, err = c.get(ctx, "/v1/acl/role/"+t.Roles[i].ID, &role)
-		t.Policies = role.Policies
-	}
-	if err == nil && !manages(t.Policies) || errors.Is(err, api.ErrPermissionDenied) || hasStatus(err, http.StatusBadRequest) {
-		return true, &agentapi.Error{
-			What: "Consul cannot be read completely", Why: "the token is missing, unknown or lacks the policy global-management",
-			Next: "Provide a management token with -consul-token-file or CONSUL_HTTP_TOKEN.", Err: err,
-		}
-	}
-	return true, err
-}
-
-func manages(policies []api.ACLLink) bool {
-	return slices.ContainsFunc(policies, func(l api.ACLLink) bool { return l.ID == migration.ManagementID })
+	c.version, c.acl = self.Config.Version, mode
+	return Info{
+		Product: Consul, TokenHash: c.tokenHash(), Notes: c.notes(ctx),
+		State: migration.State{Datacenter: self.Config.Datacenter, ACL: mode, Enforces: consulEnforces(keyList)},
+	}, nil
 }
 
 // notes describes the data of features that Holdfast lacks. Versions and editions without a feature return an error.

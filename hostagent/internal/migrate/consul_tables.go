@@ -6,6 +6,7 @@ package migrate
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -46,6 +47,13 @@ func (c *consul) Tables(ctx context.Context) (t migration.Tables, err error) {
 			return t, err
 		}
 	}
+	// The token may have lost permissions during these reads, or during the listing of keys that preceded them.
+	switch enabled, err := c.checkToken(ctx); {
+	case err != nil:
+		return t, err
+	case enabled != (c.acl != migration.ACLOff):
+		return t, partial("ACLs were enabled or disabled while it was read", "Run the command again.", nil)
+	}
 	c.last, c.ids = t, map[migration.Ref]string{}
 	for i := range t.Objects {
 		c.ids[t.Objects[i].Ref] = t.Objects[i].ID
@@ -77,7 +85,7 @@ func (c *consul) readACLs(ctx context.Context, t *migration.Tables) error {
 		}
 		objects, err := c.list(ctx, kind)
 		if err == nil && kind != migration.KindRole && kind != migration.KindRule {
-			objects, err = c.complete(ctx, objects)
+			objects, err = c.complete(ctx, kind, objects)
 		}
 		if err != nil {
 			return err
@@ -88,12 +96,12 @@ func (c *consul) readACLs(ctx context.Context, t *migration.Tables) error {
 		t.Objects = append(t.Objects, objects...)
 	}
 	c.cache = cache
-	_, err := c.checkToken(ctx) // it may have lost its permissions
-	return err
+	return nil
 }
 
 // complete replaces the entries of a list, which lack rules, secrets or configuration, by the whole objects.
-func (c *consul) complete(ctx context.Context, stubs []migration.Object) ([]migration.Object, error) {
+func (c *consul) complete(ctx context.Context, kind migration.Kind, stubs []migration.Object) ([]migration.Object, error) {
+	missing := make([]bool, len(stubs))
 	err := inParallel(ctx, len(stubs), func(ctx context.Context, i int) error {
 		o := &stubs[i]
 		if known, ok := c.cache[o.Ref]; ok && known.ModifyIndex == o.ModifyIndex && o.ModifyIndex > 0 {
@@ -106,7 +114,7 @@ func (c *consul) complete(ctx context.Context, stubs []migration.Object) ([]migr
 		var f consuldata.Fields
 		_, err := c.get(ctx, consulPaths[o.Kind].one+"/"+o.ID, &f)
 		if e, ok := errors.AsType[*api.Error](err); ok && (e.Status == http.StatusNotFound || strings.Contains(e.Body, "ACL not found")) {
-			*o = migration.Object{} // deleted meanwhile
+			missing[i] = true
 			return nil
 		}
 		if err == nil {
@@ -114,7 +122,24 @@ func (c *consul) complete(ctx context.Context, stubs []migration.Object) ([]migr
 		}
 		return err
 	})
-	return slices.DeleteFunc(stubs, func(o migration.Object) bool { return o.Kind == "" }), err
+	if err != nil || !slices.Contains(missing, true) {
+		return stubs, err
+	}
+	// An object was deleted meanwhile only if a new list lacks it too. A proxy, or a failure to resolve the token, gives the same errors.
+	again, err := c.list(ctx, kind)
+	if err != nil {
+		return nil, err
+	}
+	var found []migration.Object
+	listed := objects(again).byRef()
+	for i := range stubs {
+		if !missing[i] {
+			found = append(found, stubs[i])
+		} else if listed[stubs[i].Folded()] != nil {
+			return nil, transientError{fmt.Errorf("%w: it lists %s %s, but does not return it", ErrPartial, kind, stubs[i].ID)}
+		}
+	}
+	return found, nil
 }
 
 func inParallel(ctx context.Context, n int, do func(ctx context.Context, i int) error) error {

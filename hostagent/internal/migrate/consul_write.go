@@ -55,23 +55,41 @@ func (c *consul) Check(_ context.Context, objects []migration.Object) ([]string,
 			return strings.EqualFold(a.Node, o.ID) || a.ID != "" && a.ID == o.Host.ID
 		}):
 			reasons[i] = "a node of the target cluster has the same name or ID"
-		case (o.Token != nil && len(o.Token.NodeIdentities) > 0 || o.Role != nil && len(o.Role.NodeIdentities) > 0) && c.olderThan(1, 8, 1):
-			reasons[i] = "node identities require Consul 1.8.1"
-		case slices.Contains(dependencies(o), migration.Ref{Kind: migration.KindPolicy, ID: migration.ReadOnlyID}) && c.olderThan(1, 16, 1):
-			reasons[i] = "the policy builtin/global-read-only requires Consul 1.16.1"
-		case o.Method != nil && o.Method.Type == api.AuthMethodJWT && c.olderThan(1, 8, 0):
-			reasons[i] = "JWT auth methods require Consul 1.8"
-		case o.Service != nil && o.Service.SocketPath != "" && c.olderThan(1, 10, 0):
-			reasons[i] = "socket paths require Consul 1.10"
-		case (o.Service != nil && o.Service.Locality != nil || o.Host != nil && o.Host.Locality != nil) && c.olderThan(1, 17, 0):
-			reasons[i] = "localities require Consul 1.17"
-		case o.Service != nil && len(o.Service.Ports) > 0 && c.olderThan(1, 22, 0):
-			reasons[i] = "named ports require Consul 1.22"
-		case o.Query != nil && len(o.Query.Service.Failover.Targets) > 0 && c.olderThan(1, 13, 0):
-			reasons[i] = "failover targets require Consul 1.13"
+		default:
+			reasons[i] = c.unstorable(o)
 		}
 	}
 	return reasons, nil
+}
+
+// Unstorable implements Source.
+func (c *consul) Unstorable(_ context.Context, objects []migration.Object) ([]string, error) {
+	reasons := make([]string, len(objects))
+	for i := range objects {
+		reasons[i] = c.unstorable(&objects[i])
+	}
+	return reasons, nil
+}
+
+// unstorable returns why this version of Consul cannot hold an object, or "".
+func (c *consul) unstorable(o *migration.Object) string {
+	switch {
+	case (o.Token != nil && len(o.Token.NodeIdentities) > 0 || o.Role != nil && len(o.Role.NodeIdentities) > 0) && c.olderThan(1, 8, 1):
+		return "node identities require Consul 1.8.1"
+	case slices.Contains(dependencies(o), migration.Ref{Kind: migration.KindPolicy, ID: migration.ReadOnlyID}) && c.olderThan(1, 16, 1):
+		return "the policy builtin/global-read-only requires Consul 1.16.1"
+	case o.Method != nil && o.Method.Type == api.AuthMethodJWT && c.olderThan(1, 8, 0):
+		return "JWT auth methods require Consul 1.8"
+	case o.Service != nil && o.Service.SocketPath != "" && c.olderThan(1, 10, 0):
+		return "socket paths require Consul 1.10"
+	case (o.Service != nil && o.Service.Locality != nil || o.Host != nil && o.Host.Locality != nil) && c.olderThan(1, 17, 0):
+		return "localities require Consul 1.17"
+	case o.Service != nil && len(o.Service.Ports) > 0 && c.olderThan(1, 22, 0):
+		return "named ports require Consul 1.22"
+	case o.Query != nil && len(o.Query.Service.Failover.Targets) > 0 && c.olderThan(1, 13, 0):
+		return "failover targets require Consul 1.13"
+	}
+	return ""
 }
 
 // Apply implements Target.

@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/consuldata"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/migration"
 )
 
@@ -22,15 +23,25 @@ func FromSnapshot(file io.ReadSeeker, contents *consuldata.Snapshot) Source {
 	return &snapshotFile{file, contents}
 }
 
-// Describe implements Source. A snapshot does not record the default policy.
+// Describe implements Source. A snapshot records no configuration. If it has ACLs, the default policy is taken to be deny, and a
+// rule that grants list is taken as evidence of the key list policy, without which it has no purpose.
 func (f *snapshotFile) Describe(context.Context) (Info, error) {
-	info := Info{Product: File, State: migration.State{ACL: migration.ACLOff}, Notes: meshNote(f.contents.Mesh)}
+	info := Info{Product: File, Notes: meshNote(f.contents.Mesh), State: migration.State{Datacenter: f.contents.Datacenter, ACL: migration.ACLOff, Enforces: consulEnforces(false)}}
 	for i := range f.contents.Objects {
-		if f.contents.Objects[i].Kind.IsACL() {
-			info.ACL = migration.ACLAllow
+		o := &f.contents.Objects[i]
+		if o.Kind.IsACL() {
+			info.ACL = migration.ACLDeny
+		}
+		if o.Policy != nil && mayHaveRule(o.Policy, "list", func(r aclrules.Rule) bool { return r.Access == aclrules.List }) {
+			info.Enforces.KeyListPolicy = true
 		}
 	}
 	return info, nil
+}
+
+// Unstorable implements Source. An import deletes nothing, so it needs no reasons.
+func (*snapshotFile) Unstorable(_ context.Context, objects []migration.Object) ([]string, error) {
+	return make([]string, len(objects)), nil
 }
 
 // KeyIndex implements Source.

@@ -56,18 +56,33 @@ func (h *holdfast) Checksum(ctx context.Context) (sum migration.Checksum, err er
 }
 
 // Check implements Target.
-func (h *holdfast) Check(ctx context.Context, objects []migration.Object) (reasons []string, err error) {
-	for _, batch := range batches(objects) {
+func (h *holdfast) Check(ctx context.Context, list []migration.Object) (reasons []string, err error) {
+	all, sent := objects(list).byRef(), map[migration.Ref]bool{}
+	for _, batch := range batches(list) {
+		// The server can check a binding rule only if its auth method is stored or in the same request.
+		var request []migration.Object
+		clear(sent)
+		for i := range batch {
+			if method := (migration.Ref{Kind: migration.KindMethod, ID: batch[i].AuthMethod()}).Folded(); batch[i].Rule != nil && all[method] != nil && !sent[method] {
+				request, sent[method] = append(request, *all[method]), true
+			}
+		}
+		request = append(request, batch...)
 		var some []string
-		if err := h.send(ctx, http.MethodPut, migration.CheckPath, batch, &some); err != nil {
+		if err := h.send(ctx, http.MethodPut, migration.CheckPath, request, &some); err != nil {
 			return nil, err
 		}
-		if len(some) != len(batch) {
-			return nil, fmt.Errorf("%s returned %d results for %d objects", migration.CheckPath, len(some), len(batch))
+		if len(some) != len(request) {
+			return nil, fmt.Errorf("%s returned %d results for %d objects", migration.CheckPath, len(some), len(request))
 		}
-		reasons = append(reasons, some...)
+		reasons = append(reasons, some[len(request)-len(batch):]...)
 	}
 	return reasons, nil
+}
+
+// Unstorable implements Source with the check that decides what a migration into the cluster skips.
+func (h *holdfast) Unstorable(ctx context.Context, objects []migration.Object) ([]string, error) {
+	return h.Check(ctx, objects)
 }
 
 // Apply implements Target.

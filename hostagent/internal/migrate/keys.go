@@ -6,6 +6,7 @@ package migrate
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 	"unicode/utf8"
@@ -23,20 +24,26 @@ type keyState struct {
 	index  uint64 // a lower bound of its ModifyIndex
 	copied bool   // it follows the source without further consent
 	seen   uint64 // the last pass in which the source had it
+	origin provenance
 }
 
 // loadKeys reads the keys of the target.
 func (r *runner) loadKeys(ctx context.Context) error {
-	keys := map[string]keyState{}
+	keys, unstorable := map[string]keyState{}, map[string]string{}
 	err := r.target.Keys(ctx, func(k *migration.Key) error {
-		if k.Unsupported == "" {
-			copied := r.keys[string(k.Name)].copied || r.pending != nil && k.ModifyIndex > r.pending.KeyIndex
-			keys[string(k.Name)] = keyState{digest: k.Digest(), size: keyBytes(k), index: k.ModifyIndex, copied: copied}
+		name := string(k.Name)
+		if k.Unsupported != "" {
+			unstorable[name] = k.Unsupported
+			return nil
+		}
+		keys[name] = keyState{
+			digest: k.Digest(), size: keyBytes(k), index: k.ModifyIndex, origin: r.history.of(migration.KeyRef(name), k.CreateIndex, k.ModifyIndex),
+			copied: r.keys[name].copied || r.pending != nil && k.ModifyIndex > r.pending.KeyIndex,
 		}
 		return nil
 	})
 	if err == nil {
-		r.keys, r.keyIndex = keys, 0
+		r.keys, r.unstorable, r.keyIndex = keys, unstorable, 0
 	}
 	return err
 }
@@ -77,11 +84,17 @@ func (p *keyPass) compare(k *migration.Key) error {
 	r, name, count := p.r, string(k.Name), p.count(migration.KindKey)
 	state, exists := r.keys[name]
 	state.seen = r.passes
-	if k.Unsupported == "" && r.to.Product == Consul && !utf8.Valid(k.Name) {
+	switch {
+	case k.Unsupported != "":
+	case r.to.Product == Consul && !utf8.Valid(k.Name):
 		k.Unsupported = "its name is not valid UTF-8"
+	case !exists && r.unstorable[name] != "":
+		k.Unsupported = wouldOverwrite(r.unstorable[name])
+	case state.origin == skipped && !state.copied && state.digest != k.Digest():
+		k.Unsupported = wouldOverwrite(skipped.reason())
 	}
 	if k.Unsupported != "" {
-		p.unsupported = append(p.unsupported, Item{migration.KindKey, name, k.Unsupported})
+		p.unsupported, p.skipped = append(p.unsupported, Item{migration.KindKey, name, k.Unsupported}), append(p.skipped, migration.KeyRef(name))
 		if exists && !state.copied { // an outdated copy is deleted
 			r.keys[name] = state
 		}
@@ -123,26 +136,50 @@ func (p *keyPass) finish(sessions []api.Session) error {
 	for _, k := range p.locked {
 		s, alive := byID[k.Session] // if it is not, the key has changed again
 		lock := Lock{Key: string(k.Name), Session: k.Session, SessionName: s.Name, Node: s.Node, Copied: alive && s.Behavior != "delete"}
-		if p.locks = append(p.locks, lock); lock.Copied {
-			if err := p.compare(k); err != nil {
+		if p.locks = append(p.locks, lock); !lock.Copied {
+			p.skipped = append(p.skipped, migration.KeyRef(lock.Key))
+		} else if err := p.compare(k); err != nil {
+			return err
+		}
+	}
+	return p.prune()
+}
+
+// prune handles the keys that only the target has.
+func (p *keyPass) prune() error {
+	r := p.r
+	var surplus []string
+	for name, state := range r.keys {
+		switch {
+		case state.seen == r.passes:
+		case state.copied || r.Prune:
+			surplus = append(surplus, name)
+		default:
+			p.count(migration.KindKey).Keep++
+		}
+	}
+	slices.Sort(surplus)
+	for _, name := range surplus {
+		switch state := r.keys[name]; {
+		case !state.copied && state.origin != received:
+			p.keep(Item{migration.KindKey, name, state.origin.reason()})
+		case !state.copied && r.from.Product == Consul && !utf8.ValidString(name):
+			p.keep(Item{migration.KindKey, name, "its name is not valid UTF-8, so Consul's list cannot show it"})
+		default:
+			if p.remove(Item{migration.KindKey, name, sourceLacksIt}); p.out == nil {
+				continue
+			}
+			delete(r.keys, name)
+			if err := p.out.delete(name); err != nil {
 				return err
 			}
 		}
 	}
-	count := p.count(migration.KindKey)
-	for name, state := range p.r.keys {
-		switch {
-		case state.seen == p.r.passes:
-		case !state.copied && !p.r.Prune:
-			count.Keep++
-		case p.out == nil:
-			count.Delete++
-		default:
-			count.Delete++
-			delete(p.r.keys, name)
-			if err := p.out.delete(name); err != nil {
-				return err
-			}
+	for _, name := range slices.Sorted(maps.Keys(r.unstorable)) {
+		if r.Prune {
+			p.keep(Item{migration.KindKey, name, r.unstorable[name]})
+		} else {
+			p.count(migration.KindKey).Keep++
 		}
 	}
 	return nil

@@ -5,6 +5,7 @@ package migrate
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -12,7 +13,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/migration"
 )
 
@@ -37,8 +37,12 @@ func (all objects) byAlias() map[migration.Ref]*migration.Object {
 	return m
 }
 
-// aliasOf returns what identifies an object besides its ID: a name, a secret or a node's ID. Except for binding rules, no two
-// objects have the same.
+// nameless reports whether only its content identifies an object besides its ID. Several can then have the same alias.
+func nameless(o *migration.Object) bool {
+	return o.Rule != nil || o.Query != nil && o.Query.Name == "" && o.Query.Template.Type == ""
+}
+
+// aliasOf returns what identifies an object besides its ID: a name, a secret, a node's ID, or the content of a nameless one.
 func aliasOf(o *migration.Object) (alias migration.Ref, ok bool) {
 	alias = migration.Ref{Kind: o.Kind, Node: "\x00alias"}
 	switch {
@@ -52,6 +56,10 @@ func aliasOf(o *migration.Object) (alias migration.Ref, ok bool) {
 		alias.ID = o.SecretHash
 	case o.Host != nil:
 		alias.ID = strings.ToLower(o.Host.ID)
+	case nameless(o):
+		q := *o.Query
+		q.ID = ""
+		alias.ID = o.SecretHash + " " + string(migration.Compact(q))
 	case o.Query != nil:
 		alias.ID = "name " + strings.ToLower(o.Query.Name)
 	}
@@ -67,6 +75,8 @@ func nameOf(o *migration.Object) string {
 		return o.Role.Name
 	case o.Token != nil && o.Token.Description != "":
 		return fmt.Sprintf("%s (%.40s)", o.ID, o.Token.Description)
+	case o.Rule != nil:
+		return fmt.Sprintf("%s (%s)", o.ID, o.Rule.AuthMethod)
 	case o.Query != nil:
 		return cmp.Or(o.Query.Name, o.ID)
 	case o.Node != "":
@@ -128,14 +138,21 @@ func (all objects) relink(id func(migration.Ref) string) {
 
 // adoptIDs gives objects the IDs of their namesakes in a target that chooses IDs itself.
 func (all objects) adoptIDs(target objects) {
-	own, theirs, namesakes, adopted := all.byRef(), target.byRef(), target.byAlias(), map[migration.Ref]string{}
+	own, theirs, adopted := all.byRef(), target.byRef(), map[migration.Ref]string{}
+	namesakes := map[migration.Ref][]*migration.Object{}
+	for i := range target {
+		if alias, ok := aliasOf(&target[i]); ok && own[target[i].Folded()] == nil {
+			namesakes[alias] = append(namesakes[alias], &target[i])
+		}
+	}
 	for i := range all {
 		o := &all[i]
 		alias, _ := aliasOf(o)
-		namesake := namesakes[alias]
-		if o.Host != nil || namesake == nil || theirs[o.Folded()] != nil || own[namesake.Folded()] != nil {
+		if o.Host != nil || len(namesakes[alias]) == 0 || theirs[o.Folded()] != nil {
 			continue
 		}
+		namesake := namesakes[alias][0]
+		namesakes[alias] = namesakes[alias][1:]
 		adopted[o.Ref], o.ID = namesake.ID, namesake.ID
 		switch {
 		case o.Policy != nil:
@@ -183,38 +200,48 @@ func dependencies(o *migration.Object) (refs []migration.Ref) {
 	return refs
 }
 
-// markUnsupported marks the objects that Holdfast cannot store, and all that depend on an unsupported one. A token without one
-// of its policies could have more permissions than before.
-func (all objects) markUnsupported(rules ruleCache) {
+// A checker returns for each object why a cluster cannot store it, or "".
+type checker func(context.Context, []migration.Object) ([]string, error)
+
+// screen marks the objects that a cluster cannot store. has are that cluster's own objects, and check is its verdict. The same
+// function decides what a migration skips and what the way back must not delete.
+func (all objects) screen(ctx context.Context, has objects, check checker) error {
+	stored := has.byRef()
+	var unknown objects
+	var at []int
+	for i := range all {
+		o := &all[i]
+		if o.Unsupported != "" || equal(o, stored[o.Folded()]) {
+			continue
+		}
+		if text, _ := json.Marshal(o); len(text) > batchBytes {
+			o.Unsupported = fmt.Sprintf("it has %d bytes, the limit is %d", len(text), batchBytes)
+			continue
+		}
+		unknown, at = append(unknown, *o), append(at, i)
+	}
+	reasons, err := check(ctx, unknown)
+	for i, why := range reasons {
+		all[at[i]].Unsupported = why
+	}
+	return err
+}
+
+// equal reports whether other exists and has the content of o.
+func equal(o, other *migration.Object) bool { return other != nil && o.Digest() == other.Digest() }
+
+// markDependents marks the objects that depend on an unsupported one. A token without one of its policies could have more
+// permissions than before.
+func (all objects) markDependents() {
 	byRef := all.byRef()
 	for i := range all {
 		o := &all[i]
-		if o.Unsupported == "" && o.Policy != nil {
-			o.Unsupported = rules.invalid(o.Policy.Rules)
-		}
-		if text, _ := json.Marshal(o); o.Unsupported == "" && len(text) > batchBytes {
-			o.Unsupported = fmt.Sprintf("it has %d bytes, the limit is %d", len(text), batchBytes)
-		}
 		for _, ref := range dependencies(o) {
 			if d := byRef[ref.Folded()]; o.Unsupported == "" && d != nil && d.Unsupported != "" {
 				o.Unsupported = fmt.Sprintf("it depends on %s %s", d.Kind, nameOf(d))
 			}
 		}
 	}
-}
-
-// ruleCache has, by the rules of a policy, why they are invalid or "".
-type ruleCache map[string]string
-
-func (c ruleCache) invalid(rules string) string {
-	why, known := c[rules]
-	if !known {
-		if err := aclrules.Validate(rules); err != nil {
-			why = err.Error()
-		}
-		c[rules] = why
-	}
-	return why
 }
 
 // needed returns the token with a secret hash, and the roles and policies that it links to.

@@ -31,7 +31,7 @@ func (r *runner) pass(ctx context.Context, write bool, interrupt <-chan struct{}
 	if err != nil {
 		return 0, err
 	}
-	plan, err := r.planObjects(ctx, tables.Objects)
+	plan, err := r.planObjects(ctx, &tables)
 	if err != nil {
 		return 0, err
 	}
@@ -39,21 +39,31 @@ func (r *runner) pass(ctx context.Context, write bool, interrupt <-chan struct{}
 	if !write {
 		writes = &findings{}
 		writes.addWrites(&r.lastKeys.findings)
+		writes.addWrites(&plan.findings)
+		for _, item := range plan.deferred {
+			writes.remove(item)
+		}
 	}
-	writes.addWrites(&plan.findings)
-	r.report.fill(writes, &r.lastKeys.findings, &plan.findings)
-	r.report.NotCopied = slices.Concat([]string{}, NotCopied(&tables), r.from.Notes)
-	r.report.Locks, r.report.SourceIndex = append([]Lock{}, r.lastKeys.locks...), r.source.Index()
+	r.describe(writes, plan, &tables)
 	if err := r.refusal(); err != nil {
 		return changes + plan.changes(), err
 	}
 	if !write {
 		return changes + plan.changes(), r.quotaRefusal(r.lastKeys.growth + plan.growth)
 	}
+	writes.addWrites(&plan.findings)
+	r.describe(writes, plan, &tables)
 	for i := range plan.put {
 		r.markCopied(&plan.put[i])
 	}
 	return changes + plan.changes(), writeObjects(ctx, r.target, r.run(), plan)
+}
+
+// describe updates the report with the latest comparison.
+func (r *runner) describe(writes *findings, plan *objectPlan, source *migration.Tables) {
+	r.report.fill(writes, &findings{wider: widerSettings(&r.from, &r.to)}, &r.lastKeys.findings, &plan.findings)
+	r.report.NotCopied = slices.Concat([]string{}, NotCopied(source), r.from.Notes)
+	r.report.Locks, r.report.SourceIndex = append([]Lock{}, r.lastKeys.locks...), r.source.Index()
 }
 
 // passKeys is the part of a pass that is about keys. index is the source's KeyIndex before it.
@@ -109,40 +119,49 @@ func (r *runner) readKeys(ctx context.Context, index uint64, interrupt <-chan st
 }
 
 // planObjects compares the objects of the source with those that the target has now.
-func (r *runner) planObjects(ctx context.Context, list []migration.Object) (*objectPlan, error) {
-	tables, err := r.target.Tables(ctx)
+func (r *runner) planObjects(ctx context.Context, from *migration.Tables) (*objectPlan, error) {
+	to, err := r.target.Tables(ctx)
 	if err != nil {
 		return nil, err
 	}
-	withACLs, now := r.from.ACL != migration.ACLOff, time.Now()
-	source, target := portable(list, withACLs, now), portable(tables.Objects, withACLs, now)
+	now := time.Now()
+	source, target := portable(from.Objects, r.withACLs(), now), portable(to.Objects, r.withACLs(), now)
 	if r.to.Product == Consul {
 		source.adoptIDs(target)
-		target.markUnsupported(r.rules)
 	}
-	existing := target.byRef()
-	var changed objects
-	var at []int
-	for i := range source {
-		o := &source[i]
-		old := existing[o.Folded()]
-		if old != nil && r.Overwrite && o.Unsupported == "" && old.Digest() == o.Digest() {
-			r.markCopied(old)
-		}
-		if o.Unsupported == "" && (old == nil || old.Digest() != o.Digest()) {
-			changed, at = append(changed, *o), append(at, i)
-		}
-	}
-	reasons, err := r.target.Check(ctx, changed)
-	if err != nil {
+	if err := source.screen(ctx, target, r.target.Check); err != nil {
 		return nil, err
 	}
-	for i, why := range reasons {
-		source[at[i]].Unsupported = why
+	c := &consent{
+		overwrite: r.Overwrite, prune: r.Prune, back: r.to.Product == Consul || r.history.receipt != nil, history: r.history,
+		copied: r.isCopied, created: r.isCreated, needed: target.needed(r.to.TokenHash),
 	}
-	source.markUnsupported(r.rules)
+	if err := r.screenTarget(ctx, source, target); err != nil {
+		return nil, err
+	}
+	existing := target.byRef()
+	for i := range source {
+		if old := existing[source[i].Folded()]; r.Overwrite && source[i].Unsupported == "" && equal(&source[i], old) {
+			r.markCopied(old)
+		}
+	}
 	r.occupied = r.occupied || slices.ContainsFunc(target, func(o migration.Object) bool { return !o.Kind.IsACL() && !r.isCopied(&o) })
-	return planObjects(source, target, consent{overwrite: r.Overwrite, prune: r.Prune, copied: r.isCopied, needed: target.needed(r.to.TokenHash)}), nil
+	plan := decide(source, target, to.Sessions, c)
+	plan.skipped, plan.wider = leftBehind(source, from.Agents), widerObjects(&r.from, &r.to, source, target, c)
+	return plan, nil
+}
+
+// screenTarget marks the objects of the target that the source cannot store, if the options could otherwise destroy them.
+func (r *runner) screenTarget(ctx context.Context, source, target objects) error {
+	if !r.Prune && !r.Overwrite {
+		return nil
+	}
+	return target.screen(ctx, source, r.source.Unstorable)
+}
+
+// withACLs reports whether ACL objects are part of the migration. Consul accepts none while its ACLs are disabled.
+func (r *runner) withACLs() bool {
+	return r.from.ACL != migration.ACLOff && (r.to.Product != Consul || r.to.ACL != migration.ACLOff)
 }
 
 // markCopied records that an object follows the source. Its alias stands in for an ID that the target chooses.
@@ -156,4 +175,8 @@ func (r *runner) markCopied(o *migration.Object) {
 func (r *runner) isCopied(o *migration.Object) bool {
 	alias, _ := aliasOf(o)
 	return r.copied[o.Folded()] || r.copied[alias] || r.pending != nil && o.ModifyIndex > r.pending.ObjectIndex
+}
+
+func (r *runner) isCreated(o *migration.Object) bool {
+	return r.pending != nil && o.CreateIndex > r.pending.ObjectIndex
 }

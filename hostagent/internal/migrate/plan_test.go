@@ -4,6 +4,8 @@
 package migrate
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -26,6 +28,25 @@ func token(id, secret string, policies ...string) migration.Object {
 	return migration.OfToken(t)
 }
 
+// refusing returns a checker that refuses the objects for which refuses is true.
+func refusing(refuses func(*migration.Object) bool) checker {
+	return func(_ context.Context, all []migration.Object) ([]string, error) {
+		reasons := make([]string, len(all))
+		for i := range all {
+			if refuses(&all[i]) {
+				reasons[i] = "refused"
+			}
+		}
+		return reasons, nil
+	}
+}
+
+func never(*migration.Object) bool { return false }
+
+func query(id, service string) migration.Object {
+	return migration.OfQuery(api.PreparedQuery{ID: id, Service: api.ServiceQuery{Service: service}})
+}
+
 func TestPlanObjects(t *testing.T) {
 	const read, write, admin = `acl = "read"`, `acl = "write"`, migration.ManagementID
 	expired := token("t", "s")
@@ -36,33 +57,36 @@ func TestPlanObjects(t *testing.T) {
 		newIDs                   bool
 		want                     []string
 	}{
-		"new":                {source: objects{token("t", "s", "p"), policy("p", "a", read)}, want: []string{"put p", "put t"}},
-		"equal":              {source: objects{policy("p", "a", read)}, target: objects{policy("p", "a", read)}},
-		"differs":            {source: objects{policy("p", "a", read)}, target: objects{policy("p", "a", write)}, want: []string{"conflict a"}},
-		"overwritten":        {source: objects{policy("p", "a", read)}, target: objects{policy("p", "a", write)}, overwrite: true, want: []string{"put p"}},
-		"name taken":         {source: objects{policy("p", "a", read)}, target: objects{policy("q", "a", read)}, prune: true, want: []string{"delete q", "conflict a"}},
-		"name taken over":    {source: objects{policy("p", "a", read)}, target: objects{policy("q", "a", read)}, overwrite: true, want: []string{"put p for q"}},
-		"names swapped":      {source: objects{policy("p", "a", ""), policy("q", "b", "")}, target: objects{policy("p", "b", ""), policy("q", "a", "")}, copied: true, want: []string{"delete q", "delete p", "put p", "put q"}},
-		"same initial token": {source: objects{token("t", "s", admin)}, target: objects{token("u", "s", admin)}, want: []string{"put t for u"}},
-		"secret taken":       {source: objects{token("t", "s")}, target: objects{token("u", "s", admin)}, want: []string{"conflict t"}},
-		"only in the target": {target: objects{policy("p", "a", read)}, overwrite: true},
-		"pruned":             {target: objects{policy("p", "a", read), token("t", "s", "p")}, prune: true, want: []string{"delete t", "delete p"}},
-		"token in use":       {target: objects{policy("p", "a", write), token("t", "own", "p")}, prune: true},
-		"never copied":       {target: objects{policy("p", "a", "invalid"), token("t", "s", "p")}, prune: true},
-		"expired":            {source: objects{expired}},
-		"dangling link":      {source: objects{token("t", "s", "gone")}, target: objects{token("t", "s")}},
-		"invalid policy":     {source: objects{policy("p", "a", "invalid"), token("t", "s", "p")}, target: objects{token("t", "s")}, copied: true, want: []string{"delete t", "unsupported a", "unsupported t"}},
-		"created by Consul":  {source: objects{policy("p", "a", read), token("t", "s", "p")}, target: objects{policy("q", "a", read), token("t", "s", "q")}, newIDs: true, prune: true},
+		"new":                    {source: objects{token("t", "s", "p"), policy("p", "a", read)}, want: []string{"put p", "put t"}},
+		"equal":                  {source: objects{policy("p", "a", read)}, target: objects{policy("p", "a", read)}},
+		"differs":                {source: objects{policy("p", "a", read)}, target: objects{policy("p", "a", write)}, want: []string{"conflict a"}},
+		"overwritten":            {source: objects{policy("p", "a", read)}, target: objects{policy("p", "a", write)}, overwrite: true, want: []string{"put p"}},
+		"name taken":             {source: objects{policy("p", "a", read)}, target: objects{policy("q", "a", read)}, prune: true, want: []string{"delete q", "conflict a"}},
+		"name taken over":        {source: objects{policy("p", "a", read)}, target: objects{policy("q", "a", read)}, overwrite: true, want: []string{"put p for q"}},
+		"names swapped":          {source: objects{policy("p", "a", ""), policy("q", "b", "")}, target: objects{policy("p", "b", ""), policy("q", "a", "")}, copied: true, want: []string{"delete q", "delete p", "put p", "put q"}},
+		"same initial token":     {source: objects{token("t", "s", admin)}, target: objects{token("u", "s", admin)}, want: []string{"put t for u"}},
+		"secret taken":           {source: objects{token("t", "s")}, target: objects{token("u", "s", admin)}, want: []string{"conflict t"}},
+		"only in the target":     {target: objects{policy("p", "a", read)}, overwrite: true},
+		"pruned":                 {target: objects{policy("p", "a", read), token("t", "s", "p")}, prune: true, want: []string{"delete t", "delete p"}},
+		"token in use":           {target: objects{policy("p", "a", write), token("t", "own", "p")}, prune: true},
+		"never copied":           {target: objects{policy("p", "a", "invalid"), token("t", "s", "p")}, prune: true},
+		"expired":                {source: objects{expired}},
+		"dangling link":          {source: objects{token("t", "s", "gone")}, target: objects{token("t", "s")}},
+		"invalid policy":         {source: objects{policy("p", "a", "invalid"), token("t", "s", "p")}, target: objects{token("t", "s")}, copied: true, want: []string{"delete t", "unsupported a", "unsupported t"}},
+		"nameless queries":       {source: objects{query("p", "a"), query("q", "b")}, target: objects{query("p", "a"), query("r", "c")}, overwrite: true, newIDs: true, want: []string{"put q"}},
+		"equal nameless queries": {source: objects{query("p", "a"), query("q", "a")}, target: objects{query("p", "a"), query("r", "a")}, newIDs: true, prune: true},
+		"created by Consul":      {source: objects{policy("p", "a", read), token("t", "s", "p")}, target: objects{policy("q", "a", read), token("t", "s", "q")}, newIDs: true, prune: true},
 	} {
 		source, target := portable(tc.source, true, time.Now()), portable(tc.target, true, time.Now())
 		if tc.newIDs {
 			source.adoptIDs(target)
 		}
-		source.markUnsupported(ruleCache{})
-		target.markUnsupported(ruleCache{})
-		p := planObjects(source, target, consent{
-			overwrite: tc.overwrite, prune: tc.prune, copied: func(*migration.Object) bool { return tc.copied }, needed: target.needed(migration.HashSecret("own")),
-		})
+		check := refusing(func(o *migration.Object) bool { return o.Policy != nil && o.Policy.Rules == "invalid" })
+		if err := errors.Join(source.screen(t.Context(), target, check), target.screen(t.Context(), source, check)); err != nil {
+			t.Fatal(err)
+		}
+		copied := func(*migration.Object) bool { return tc.copied }
+		p := decide(source, target, nil, &consent{overwrite: tc.overwrite, prune: tc.prune, copied: copied, created: copied, needed: target.needed(migration.HashSecret("own"))})
 		var got []string
 		for _, r := range p.delete {
 			got = append(got, "delete "+r.ID)

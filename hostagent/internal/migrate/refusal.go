@@ -6,6 +6,8 @@ package migrate
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -17,6 +19,8 @@ var (
 	ErrNotEmpty    = errors.New("the target is not empty")
 	ErrConflict    = errors.New("data of the target would be overwritten")
 	ErrUnsupported = errors.New("some data cannot be copied")
+	ErrWiderAccess = errors.New("the target would grant more access than the source")
+	ErrNoReceipt   = errors.New("the source has no record of what it received from the target")
 )
 
 const refused = "the migration was refused"
@@ -33,19 +37,23 @@ func compatible(from, to *Info) error {
 		return refuse(fmt.Sprintf("the target has format level %d, and needs level %d", to.Level, kv.Level7), "Upgrade all servers, and run holdfast operator level -raise.")
 	case to.Pending != nil && to.Pending.Source != from.Name():
 		return refuse("a migration from "+to.Pending.Source+" is in progress", "Resume that one, or run holdfast migrate -abort.")
-	case from.Product != File && to.ACL.WeakerThan(from.ACL):
-		return refuse(fmt.Sprintf("the target would expose the data: its ACLs are %q, and those of the source %q", to.ACL, from.ACL), "Enable ACLs on the target, with the same default policy.")
 	}
 	return nil
 }
 
-func warnings(from, to *Info) []string {
+func warnings(from, to *Info, o *Options) []string {
 	all := []string{}
 	if from.Datacenter != "" && from.Datacenter != to.Datacenter {
 		all = append(all, fmt.Sprintf("The datacenter changes from %s to %s. Policies, identities and DNS names that contain it are not adjusted.", from.Datacenter, to.Datacenter))
 	}
-	if from.ACL != migration.ACLOff && to.ACL == migration.ACLOff {
+	if from.ACL != migration.ACLOff && to.ACL == migration.ACLOff && to.Product == Holdfast {
 		all = append(all, "The target does not enforce the imported ACLs. Enable them with holdfast acl enable.")
+	}
+	if from.Product == File && from.ACL != migration.ACLOff && !from.Enforces.KeyListPolicy && !to.Enforces.KeyListPolicy {
+		all = append(all, fmt.Sprintf("A snapshot does not record %s, and no policy uses list. If Consul had it enabled, run holdfast settings set %[1]s true.", kv.SettingKeyListPolicy))
+	}
+	if h := historyOf(from, to, o); o.Prune && to.Product == Consul && h.receipt == nil && !h.needsReceipt {
+		all = append(all, "Holdfast has no record of the migration from Consul, which releases before 0.3.0 did not keep. -prune therefore also deletes what was written to Consul since then, if Holdfast could store it.")
 	}
 	if to.Product == Consul {
 		all = append(all, "Consul keeps its own indexes, and assigns new IDs to the policies, roles and queries that it creates. It serves clients during the copy.")
@@ -62,15 +70,49 @@ func (r *runner) refusal() error {
 		}
 		return &agentapi.Error{What: refused, Why: why, Next: next, Err: err}
 	}
+	withheld := slices.DeleteFunc(slices.Clone(r.report.Kept), func(i Item) bool { return i.Reason != unrecorded.reason() })
 	switch {
+	case len(r.report.WiderAccess) > 0 && !r.AllowWiderAccess:
+		return refuseWider(r.report.WiderAccess)
+	case len(r.report.Conflicts) > 0 && r.Overwrite:
+		return refuse(ErrConflict, r.report.Conflicts, "Rename or delete one of the two objects.")
 	case len(r.report.Conflicts) > 0:
 		return refuse(ErrConflict, r.report.Conflicts, "Use -overwrite to replace it with the source's.")
 	case r.occupied && !r.started && r.pending == nil && !r.Merge && !r.Overwrite && !r.Prune:
 		return refuse(ErrNotEmpty, nil, "Check the direction. Use -overwrite to copy into it, and -prune to also delete what the source lacks.")
 	case len(r.report.Unsupported) > 0 && !r.SkipUnsupported:
 		return refuse(ErrUnsupported, r.report.Unsupported, "Change it in the source, or use -skip-unsupported to leave it behind.")
+	case len(withheld) > 0:
+		return refuse(ErrNoReceipt, withheld, "Check both addresses. Then omit -prune, or review a dry run with -prune-uncopied.")
 	}
 	return nil
+}
+
+// maxExplained is how many widenings a refusal describes. The report has all.
+const maxExplained = 5
+
+func refuseWider(all []Widening) error {
+	var causes, fixes []string
+	for _, w := range all[:min(len(all), maxExplained)] {
+		if causes = append(causes, w.Cause+": "+w.Effect); !slices.Contains(fixes, w.Fix) {
+			fixes = append(fixes, w.Fix)
+		}
+	}
+	if len(all) > maxExplained {
+		causes = append(causes, fmt.Sprintf("and %d more", len(all)-maxExplained))
+	}
+	return &agentapi.Error{
+		What: refused, Why: fmt.Sprintf("%v: %s", ErrWiderAccess, strings.Join(causes, "; ")),
+		Next: strings.Join(fixes, " ") + " To accept wider access instead, use -allow-wider-access.", Err: ErrWiderAccess,
+	}
+}
+
+// RefuseOpenKeys returns the error for an import of a snapshot's keys into a cluster that serves them without a token.
+func RefuseOpenKeys() error {
+	return refuseWider([]Widening{{
+		kv.SettingACLDefault, "the target would expose the data: it serves keys without a token, and a snapshot with ACLs does not record its default policy",
+		"Run `holdfast acl enable -default-policy deny`, and check the policies of the anonymous token.",
+	}})
 }
 
 // explain adds to an error what state the target is in.

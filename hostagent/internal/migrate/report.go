@@ -17,12 +17,20 @@ type Report struct {
 	Source string `json:"source"`
 	Target string `json:"target"`
 	DryRun bool   `json:"dry_run"`
-	// Complete means that the final comparison found no difference, and that the target accepts clients.
-	Complete bool    `json:"complete"`
-	Counts   []Count `json:"counts"`
+	// Complete means that the final comparison found nothing left to copy, and that the target accepts clients.
+	Complete bool `json:"complete"`
+	// Equal means that it is complete, that nothing was left behind, and that the target has nothing else. It does not cover NotCopied.
+	Equal  bool    `json:"equal"`
+	Counts []Count `json:"counts"`
 	// Unsupported cannot be copied. Conflicts would overwrite data of the target.
 	Unsupported []Item `json:"unsupported"`
 	Conflicts   []Item `json:"conflicts"`
+	// Deleted is what a dry run would delete from the target, or what a migration has deleted.
+	Deleted []Item `json:"deleted"`
+	// Kept is what the source lacks and the target keeps, although the options permit deletions.
+	Kept []Item `json:"kept"`
+	// WiderAccess lists how the target grants more than the source.
+	WiderAccess []Widening `json:"wider_access"`
 	// NotCopied describes what a migration never copies.
 	NotCopied []string `json:"not_copied"`
 	Locks     []Lock   `json:"locks"`
@@ -45,7 +53,7 @@ type Count struct {
 	Keep int `json:"keep"`
 }
 
-// Item is a key or object that is not copied.
+// Item is a key or object, and the reason why a list has it.
 type Item struct {
 	Kind   migration.Kind `json:"kind"`
 	Name   string         `json:"name"`
@@ -66,6 +74,10 @@ type Lock struct {
 type findings struct {
 	counts                 map[migration.Kind]*Count
 	unsupported, conflicts []Item
+	deleted, kept          []Item
+	wider                  []Widening
+	// skipped is what the receipt lists.
+	skipped []migration.Ref
 	// growth is approximately how many bytes the writes add to the target. Deletions are not subtracted, because they may come last.
 	growth int64
 }
@@ -80,8 +92,21 @@ func (f *findings) count(kind migration.Kind) *Count {
 	return f.counts[kind]
 }
 
+// remove records a deletion.
+func (f *findings) remove(i Item) {
+	f.count(i.Kind).Delete++
+	f.deleted = append(f.deleted, i)
+}
+
+// keep records that a deletion is withheld.
+func (f *findings) keep(i Item) {
+	f.count(i.Kind).Keep++
+	f.kept = append(f.kept, i)
+}
+
 // addWrites adds the writes of a pass.
 func (f *findings) addWrites(pass *findings) {
+	f.deleted = append(f.deleted, pass.deleted...)
 	for kind, c := range pass.counts {
 		sum := f.count(kind)
 		sum.Create, sum.Update, sum.Delete = sum.Create+c.Create, sum.Update+c.Update, sum.Delete+c.Delete
@@ -91,8 +116,10 @@ func (f *findings) addWrites(pass *findings) {
 // fill sets the counts and items of a report from the latest comparisons, and the writes from those given.
 func (r *Report) fill(writes *findings, latest ...*findings) {
 	r.Counts, r.Unsupported, r.Conflicts = []Count{}, []Item{}, []Item{}
+	r.Deleted, r.Kept, r.WiderAccess = append([]Item{}, writes.deleted...), []Item{}, []Widening{}
 	for _, f := range latest {
 		r.Unsupported, r.Conflicts = append(r.Unsupported, f.unsupported...), append(r.Conflicts, f.conflicts...)
+		r.Kept, r.WiderAccess = append(r.Kept, f.kept...), append(r.WiderAccess, f.wider...)
 	}
 	for _, kind := range migration.Kinds() {
 		c := *writes.count(kind)
@@ -103,6 +130,20 @@ func (r *Report) fill(writes *findings, latest ...*findings) {
 			r.Counts = append(r.Counts, c)
 		}
 	}
+}
+
+// Differences returns how many keys and objects of the source were not copied, and how many only the target has.
+func (r *Report) Differences() (notCopied, onlyInTarget int) {
+	notCopied = len(r.Unsupported)
+	for _, l := range r.Locks {
+		if !l.Copied {
+			notCopied++
+		}
+	}
+	for _, c := range r.Counts {
+		onlyInTarget += c.Keep
+	}
+	return notCopied, onlyInTarget
 }
 
 // NotCopied describes what stays behind of a source's tables.

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -19,6 +20,10 @@ type Options struct {
 	// Overwrite permits changes of what the target held before, and Prune the deletion of what the source lacks. Either permits a
 	// target that is not empty.
 	Overwrite, Prune bool
+	// PruneUncopied extends Prune to what the source could store, but has no record of having received from the target.
+	PruneUncopied bool
+	// AllowWiderAccess permits a target that grants more than the source.
+	AllowWiderAccess bool
 	// Merge permits a target that is not empty, as long as nothing in it changes.
 	Merge bool
 	// SkipUnsupported permits a migration that leaves keys or objects behind.
@@ -49,13 +54,15 @@ type runner struct {
 	from, to Info
 	pending  *migration.Pending // nil unless the target is closed
 
-	keys     map[string]keyState // of the target
-	keyIndex uint64              // the source's KeyIndex that keys reflects, or 0
-	passes   uint64
-	lastKeys *keyPass
-	copied   map[migration.Ref]bool
-	rules    ruleCache
-	occupied bool // the target has data of its own
+	keys       map[string]keyState // of the target
+	unstorable map[string]string   // the keys of the target that Holdfast cannot store, with the reasons; they are not in keys
+	keyIndex   uint64              // the source's KeyIndex that keys reflects, or 0
+	passes     uint64
+	lastKeys   *keyPass
+	copied     map[migration.Ref]bool
+	history    history
+	receipt    *migration.Receipt // of the last comparison that found nothing to copy
+	occupied   bool               // the target has data of its own
 
 	started, completing bool
 	failures            int
@@ -68,8 +75,8 @@ type runner struct {
 // accompany an error.
 func Run(ctx context.Context, source Source, from Info, target Target, to Info, o Options) (*Report, error) {
 	r := &runner{
-		Options: o, source: source, target: target, from: from, to: to, pending: to.Pending, lastKeys: &keyPass{}, copied: map[migration.Ref]bool{}, rules: ruleCache{},
-		report: &Report{Source: from.Name(), Target: to.Name(), DryRun: o.DryRun, Warnings: warnings(&from, &to)},
+		Options: o, source: source, target: target, from: from, to: to, pending: to.Pending, lastKeys: &keyPass{}, copied: map[migration.Ref]bool{}, history: historyOf(&from, &to, &o),
+		report: &Report{Source: from.Name(), Target: to.Name(), DryRun: o.DryRun, Warnings: warnings(&from, &to, &o)},
 	}
 	err := compatible(&from, &to)
 	if err == nil {
@@ -81,6 +88,8 @@ func Run(ctx context.Context, source Source, from Info, target Target, to Info, 
 	if r.report.Counts == nil {
 		return nil, r.explain(err)
 	}
+	notCopied, onlyInTarget := r.report.Differences()
+	r.report.Equal = r.report.Complete && notCopied+onlyInTarget == 0
 	return r.report, r.explain(err)
 }
 
@@ -202,6 +211,9 @@ func (r *runner) follow(ctx context.Context) error {
 // finish copies the last changes and opens the target, once the clusters are equal.
 func (r *runner) finish(ctx context.Context) error {
 	r.progress("Starting the final comparison")
+	if err := r.refreshAccess(ctx); err != nil {
+		return err
+	}
 	var difference string
 	for range cutoverAttempts {
 		var err error
@@ -212,11 +224,28 @@ func (r *runner) finish(ctx context.Context) error {
 			if r.completing = true; r.Online {
 				return nil
 			}
-			return r.target.Complete(ctx, migration.Complete{Run: r.run(), Index: r.report.SourceIndex})
+			return r.target.Complete(ctx, migration.Complete{Run: r.run(), Index: r.report.SourceIndex, Receipt: r.receipt})
 		}
 		r.progress("Comparing again: %s", difference)
 	}
 	return &agentapi.Error{What: "the migration is not complete", Why: difference, Next: "Stop every client that writes to either cluster, and run the command again."}
+}
+
+// refreshAccess reads the ACL settings of both clusters again, because they may have changed while the migration was following.
+func (r *runner) refreshAccess(ctx context.Context) error {
+	if r.Follow == nil {
+		return nil
+	}
+	from, err := r.source.Describe(ctx)
+	if err != nil {
+		return err
+	}
+	to, err := r.target.Describe(ctx)
+	if err != nil {
+		return err
+	}
+	r.from.ACL, r.from.Enforces, r.to.ACL, r.to.Enforces = from.ACL, from.Enforces, to.ACL, to.Enforces
+	return nil
 }
 
 // converge makes one pass and verifies it. It returns the difference that remains, or "".
@@ -237,20 +266,24 @@ func (r *runner) converge(ctx context.Context) (difference string, err error) {
 	if err := sleep(ctx, r.Quiet-time.Since(start), nil); err != nil {
 		return "", err
 	}
+	seen := r.source.Index() // the next read shows everything up to it
 	tables, err := r.source.Tables(ctx)
 	if err != nil {
 		return "", err
 	}
-	switch plan, err := r.planObjects(ctx, tables.Objects); {
+	plan, err := r.planObjects(ctx, &tables)
+	switch {
 	case err != nil:
 		return "", err
 	case len(plan.put) > 0:
 		return fmt.Sprintf("%s %s differs", plan.put[0].Kind, nameOf(&plan.put[0])), nil
 	case len(plan.delete) > 0:
 		return fmt.Sprintf("%s %s was deleted", plan.delete[0].Kind, plan.delete[0].ID), nil
-	case len(plan.conflicts) > 0 || len(plan.unsupported) > 0 && !r.SkipUnsupported:
+	}
+	if r.describe(&r.writes, plan, &tables); r.refusal() != nil {
 		return "the source has new objects", nil
 	}
+	r.receipt = migration.NewReceipt(r.from.Name(), seen, r.withACLs(), slices.Concat(r.lastKeys.skipped, plan.skipped))
 	index, err := r.source.KeyIndex(ctx)
 	if r.report.SourceIndex = r.source.Index(); err == nil && !r.Online && index != r.keyIndex {
 		return "keys of the source are still being written", nil

@@ -28,6 +28,7 @@ type side struct {
 	t       *testing.T
 	address string
 	root    string
+	node    *node.Node
 }
 
 func start(t *testing.T) *side {
@@ -38,7 +39,7 @@ func start(t *testing.T) *side {
 func startWithQuota(t *testing.T, quota int64) *side {
 	t.Helper()
 	c := cluster.New(t, cluster.Options{Servers: 1, ID: uuid.NewString(), Configure: func(cfg *node.Config) { cfg.Limits.DataQuota = quota }})
-	s := &side{t: t, address: c.Node(c.Leader("default")).HTTPAddr(), root: uuid.NewString()}
+	s := &side{t: t, address: c.Node(c.Leader("default")).HTTPAddr(), root: uuid.NewString(), node: c.Node("a")}
 	s.Client = s.as(s.root)
 	cluster.Eventually(t, "ACLs are enabled", func() error {
 		res, err := c.Node("a").Apply(t.Context(), "default", kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingACL: new("true"), kv.SettingACLDefault: new("deny")}})
@@ -83,6 +84,13 @@ func (s *side) put(pairs ...string) {
 	for _, pair := range pairs {
 		key, value, _ := strings.Cut(pair, "=")
 		s.ok(s.Put(s.t.Context(), key, []byte(value), api.Write{}))
+	}
+}
+
+func (s *side) set(setting, value string) {
+	s.t.Helper()
+	if res := must(s.node.Apply(s.t.Context(), "default", kv.Command{Op: kv.OpSettings, Settings: map[string]*string{setting: &value}}))(s.t); !res.OK {
+		s.t.Fatal(res.Message)
 	}
 }
 
@@ -218,8 +226,10 @@ func TestMigration(t *testing.T) {
 	}
 	must(run(to, from, Options{Overwrite: true}, faulty{}))(t)
 	from.expectKeys("app/a=changed", "app/c=new", "ephemeral=held", "lock=held", "secret=3")
-	must(run(to, from, Options{Prune: true}, faulty{}))(t)
-	from.expectKeys("app/a=changed", "app/c=new", "lock=held")
+	if back := must(run(to, from, Options{Prune: true}, faulty{}))(t); back.Equal || len(back.Deleted) != 1 || back.Deleted[0].Name != "secret" {
+		t.Errorf("the way back: %+v", back)
+	}
+	from.expectKeys("app/a=changed", "app/c=new", "ephemeral=held", "lock=held") // the migration skipped ephemeral
 }
 
 func TestResumeAndAbort(t *testing.T) {
@@ -290,13 +300,4 @@ func TestFinalComparison(t *testing.T) {
 		t.Errorf("%+v", report)
 	}
 	to.expectKeys("a=2", "busy=done")
-}
-
-func TestWeakerACLsAreRefused(t *testing.T) {
-	for _, mode := range []migration.ACLMode{migration.ACLOff, migration.ACLAllow} {
-		from, to := Info{Product: Consul, State: migration.State{ACL: migration.ACLDeny}}, Info{Product: Holdfast, State: migration.State{ACL: mode, Level: kv.Level7}}
-		if err := compatible(&from, &to); err == nil || !strings.Contains(err.Error(), "would expose") {
-			t.Errorf("%s: %v", mode, err)
-		}
-	}
 }

@@ -29,6 +29,9 @@ accepts no clients until that import is complete.
 The whole file is validated first. Nothing is written if it is corrupt, or if a key is too large or
 already exists. Use -force to resume an interrupted import.
 
+A snapshot does not record Consul's default policy. If it has ACLs, the cluster must therefore deny
+by default, and grant no more than Consul in other ways, unless you use -allow-wider-access.
+
   $ holdfast import -dry-run consul.snap   (only check and count)
   $ holdfast import consul.snap
   $ holdfast import -force keys.json`,
@@ -40,6 +43,7 @@ already exists. Use -force to resume an interrupted import.
 		flags.BoolVar(&o.dryRun, "dry-run", false, "check the file and the cluster, and write nothing")
 		flags.BoolVar(&o.keysOnly, "keys-only", false, "import only the keys of a snapshot")
 		flags.BoolVar(&o.skipUnsupported, "skip-unsupported", false, "leave behind what cannot be imported from a snapshot")
+		flags.BoolVar(&o.allowWiderAccess, "allow-wider-access", false, "accept a cluster that may grant more access than the snapshot's")
 		flags.BoolVar(&o.json, "json", false, "print JSON")
 		return o.run
 	},
@@ -47,8 +51,8 @@ already exists. Use -force to resume an interrupted import.
 
 type importFile struct {
 	command.Target
-	flags                                          *flag.FlagSet
-	force, dryRun, keysOnly, skipUnsupported, json bool
+	flags                                                            *flag.FlagSet
+	force, dryRun, keysOnly, skipUnsupported, allowWiderAccess, json bool
 }
 
 func (o *importFile) run(ctx context.Context, args []string) error {
@@ -71,6 +75,9 @@ func (o *importFile) run(ctx context.Context, args []string) error {
 		}
 	}
 	if tables == nil {
+		if err := o.checkKeysProtected(ctx, &in); err != nil {
+			return err
+		}
 		return o.importKeys(ctx, &in, nil)
 	}
 	defer tables.done()
@@ -148,14 +155,16 @@ func (o *importFile) report(keys, there int, r *migrate.Report) error {
 	out := o.Env.Stdout
 	if o.json {
 		return command.PrintJSON(out, struct {
-			Keys        int             `json:"keys"`
-			Overwritten int             `json:"overwritten"`
-			Counts      []migrate.Count `json:"counts,omitempty"`
-			Unsupported []migrate.Item  `json:"unsupported,omitempty"`
-			NotCopied   []string        `json:"not_copied,omitempty"`
-			Locks       []migrate.Lock  `json:"locks,omitempty"`
-			Warnings    []string        `json:"warnings,omitempty"`
-		}{keys, there, r.Counts, r.Unsupported, r.NotCopied, r.Locks, r.Warnings})
+			Keys        int                `json:"keys"`
+			Overwritten int                `json:"overwritten"`
+			Counts      []migrate.Count    `json:"counts,omitempty"`
+			Unsupported []migrate.Item     `json:"unsupported,omitempty"`
+			Deleted     []migrate.Item     `json:"deleted,omitempty"`
+			WiderAccess []migrate.Widening `json:"wider_access,omitempty"`
+			NotCopied   []string           `json:"not_copied,omitempty"`
+			Locks       []migrate.Lock     `json:"locks,omitempty"`
+			Warnings    []string           `json:"warnings,omitempty"`
+		}{keys, there, r.Counts, r.Unsupported, r.Deleted, r.WiderAccess, r.NotCopied, r.Locks, r.Warnings})
 	}
 	what := "imported"
 	if o.dryRun {

@@ -8,11 +8,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"net/http"
 	"slices"
+
+	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/consuldata"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/migration"
@@ -58,6 +63,41 @@ func (o *importFile) connectTables(ctx context.Context, file io.ReadSeeker, cont
 	return nil, nil //nolint:nilnil // likewise
 }
 
+// checkKeysProtected refuses to import only the keys of a snapshot with ACLs into a cluster that serves keys without a token. It
+// tries such a read, because the token of the import may not be allowed to read the cluster's settings.
+func (o *importFile) checkKeysProtected(ctx context.Context, in *importSource) error {
+	if !in.isSnapshot || o.allowWiderAccess {
+		return nil
+	}
+	from, err := migrate.FromSnapshot(in.file, in.contents).Describe(ctx)
+	if err != nil || from.ACL == migration.ACLOff {
+		return err
+	}
+	cfg, err := o.Config()
+	if err != nil {
+		return err
+	}
+	header := http.Header{}
+	maps.Copy(header, cfg.Header)
+	header.Set("X-Consul-Token", migrate.AnonymousSecret)
+	cfg.Addresses, cfg.Datacenter, cfg.Header = o.Addrs(), o.flags.Lookup("datacenter").Value.String(), header
+	c, err := api.New(cfg)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(ctx, command.CallTimeout)
+	defer cancel()
+	switch _, err := c.GetValue(ctx, uuid.NewString(), api.Read{Partition: o.Partition}); {
+	case errors.Is(err, api.ErrPermissionDenied):
+		return nil
+	case errors.Is(err, api.ErrNotFound):
+		return migrate.RefuseOpenKeys()
+	default:
+		return err
+	}
+}
+
 // closes reports whether the cluster can be closed to clients during the import, because it has no keys, services, queries or sessions.
 func (t *tableImport) closes(ctx context.Context) (bool, error) {
 	if t.to.Pending != nil {
@@ -75,9 +115,9 @@ func (t *tableImport) closes(ctx context.Context) (bool, error) {
 // run imports the tables and, unless online is set, the keys.
 func (t *tableImport) run(ctx context.Context, o *importFile, online bool) (*migrate.Report, error) {
 	report, err := migrate.Run(ctx, t.source, t.from, t.target, t.to, migrate.Options{
-		DryRun: o.dryRun, Overwrite: o.force, Merge: true, SkipUnsupported: o.skipUnsupported, Online: online, Progress: printableProgress(o.Env),
+		DryRun: o.dryRun, Overwrite: o.force, Merge: true, SkipUnsupported: o.skipUnsupported, AllowWiderAccess: o.allowWiderAccess, Online: online, Progress: printableProgress(o.Env),
 	})
-	if e, ok := errors.AsType[*agentapi.Error](err); ok && errors.Is(err, migrate.ErrConflict) {
+	if e, ok := errors.AsType[*agentapi.Error](err); ok && errors.Is(err, migrate.ErrConflict) && !o.force {
 		e.Next = "Use -force to replace it with the snapshot's."
 	}
 	if err != nil && report != nil {

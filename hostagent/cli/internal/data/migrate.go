@@ -26,8 +26,11 @@ var migrateCommand = command.Command{
 Sessions and the services of agents are not copied. The source is only read. Both clusters need a
 management token.
 
-Holdfast responds to clients with 503 until a final comparison finds no difference. Without -follow,
+Holdfast responds to clients with 503 until a final comparison finds nothing to copy. Without -follow,
 stop all writers first. Run the command again to resume after an interruption.
+
+A target that would grant more access than the source is refused. On the way back, -prune deletes
+only what Holdfast received from Consul and no longer has. A dry run names each deletion.
 
   $ holdfast migrate -consul-addr 10.0.0.9:8500 -dry-run
   $ holdfast migrate -consul-addr 10.0.0.9:8500 -follow   (stop the writers, then press Enter)
@@ -41,7 +44,9 @@ stop all writers first. Run the command again to resume after an interruption.
 		flags.StringVar(&o.cutoverFile, "cutover-file", "", "start the cutover when this `file` is created; implies -follow")
 		flags.BoolVar(&o.reverse, "reverse", false, "copy from Holdfast to Consul")
 		flags.BoolVar(&o.Overwrite, "overwrite", false, "accept a target that is not empty, and replace what differs")
-		flags.BoolVar(&o.Prune, "prune", false, "delete from the target what the source lacks, except the token in use")
+		flags.BoolVar(&o.Prune, "prune", false, "delete from the target what the source lacks and could store, except the token in use")
+		flags.BoolVar(&o.PruneUncopied, "prune-uncopied", false, "with -prune, also delete what Holdfast has no record of receiving, such as newer data in Consul")
+		flags.BoolVar(&o.AllowWiderAccess, "allow-wider-access", false, "accept a target that grants more access than the source")
 		flags.BoolVar(&o.SkipUnsupported, "skip-unsupported", false, "leave behind what cannot be copied")
 		flags.BoolVar(&o.abort, "abort", false, "delete what an incomplete migration has created in Holdfast, and accept clients again")
 		flags.BoolVar(&o.json, "json", false, "print JSON")
@@ -74,6 +79,8 @@ func (o *migrateOptions) validate(args []string) error {
 		return command.Usage("-datacenter is not supported: use the address of a node in that datacenter")
 	case o.abort && (o.DryRun || o.follow || o.reverse || o.Overwrite || o.Prune):
 		return command.Usage("-abort cannot be combined with -dry-run, -follow, -reverse, -overwrite or -prune")
+	case o.PruneUncopied && !o.Prune:
+		return command.Usage("-prune-uncopied requires -prune")
 	case o.DryRun:
 	case o.follow && o.cutoverFile == "" && !o.Env.Interactive():
 		return command.Usage("-follow needs a terminal, or -cutover-file")

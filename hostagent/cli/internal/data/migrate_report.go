@@ -33,9 +33,11 @@ func printReport(out io.Writer, r *migrate.Report) error {
 		return err
 	}
 	printRemarks(out, r)
-	switch {
+	switch notCopied, onlyInTarget := r.Differences(); {
 	case r.DryRun:
 		fmt.Fprintln(out, "\nThis was a dry run: nothing was written.")
+	case r.Complete && !r.Equal:
+		fmt.Fprintf(out, "\nThe migration is complete, and the final comparison took %.1f s. The clusters differ: %d not copied, %d only in the target.\n", r.CutoverSeconds, notCopied, onlyInTarget)
 	case r.Complete:
 		fmt.Fprintf(out, "\nThe migration is complete: the final comparison found no difference, and took %.1f s.\n", r.CutoverSeconds)
 	}
@@ -46,6 +48,18 @@ func printReport(out io.Writer, r *migrate.Report) error {
 func printRemarks(out io.Writer, r *migrate.Report) {
 	item := func(i migrate.Item) string { return fmt.Sprintf("%s %.100q: %s", i.Kind, i.Name, i.Reason) }
 	text := func(s string) string { return s }
+	if len(r.Deleted) > 0 { // unlike the other lists, it is never shortened
+		title := "Deleted from the target"
+		if !r.Complete {
+			title = "To be deleted from the target"
+		}
+		fmt.Fprintf(out, "\n%s:\n", title)
+		for _, i := range r.Deleted {
+			fmt.Fprintf(out, "  %s\n", printable.Line(fmt.Sprintf("%s %q: %s", i.Kind, i.Name, i.Reason)))
+		}
+	}
+	printList(out, "Kept in the target", r.Kept, item)
+	printList(out, "Wider access in the target", r.WiderAccess, func(w migrate.Widening) string { return fmt.Sprintf("%s: %s. %s", w.Cause, w.Effect, w.Fix) })
 	printList(out, "Cannot be copied", r.Unsupported, item)
 	printList(out, "Conflicts with the target", r.Conflicts, item)
 	printList(out, "Not copied", r.NotCopied, text)
