@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/servicedef"
@@ -40,7 +41,7 @@ func localError(err error) error {
 		return &statusError{http.StatusBadRequest, refusal.Text}
 	case errors.Is(err, checks.ErrBacklog):
 		return &statusError{http.StatusTooManyRequests, err.Error()}
-	case rejected && !errors.Is(err, admission.ErrQuota):
+	case rejected && !errors.Is(err, admission.ErrQuota) && !acl.Refused(err):
 		return &statusError{http.StatusConflict, err.Error()}
 	}
 	return err

@@ -6,13 +6,9 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
-	"strings"
-	"unicode"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 )
-
-const maxAgentToken = 512
 
 // agentToken is PUT /v1/agent/token/KIND.
 func (h *handler) agentToken(w http.ResponseWriter, r *http.Request, p *params) error {
@@ -32,8 +28,8 @@ func (h *handler) agentToken(w http.ResponseWriter, r *http.Request, p *params) 
 	if err := readJSON(w, r, &req); err != nil {
 		return err
 	}
-	if len(req.Token) > maxAgentToken || strings.ContainsFunc(req.Token, unicode.IsControl) {
-		return badRequest("Invalid Token: it must be one line of at most %d bytes", maxAgentToken)
+	if !acl.WellFormed(req.Token) {
+		return badRequest("Invalid Token: %v", acl.ErrMalformed)
 	}
 	if err := h.restrictions.ACL.SetToken(kind, req.Token); err != nil {
 		return err

@@ -46,6 +46,9 @@ func (g *guard) changeCatalog(ctx context.Context, id *acl.Identity, partition s
 		if err == nil {
 			err = mayDoAll(id, state, ops)
 		}
+		if err == nil {
+			err = g.mayWriteAsNode(ctx, state, ops)
+		}
 		if err != nil {
 			return kv.Result{}, err
 		}

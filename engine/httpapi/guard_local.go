@@ -21,6 +21,7 @@ type own struct {
 	agent  *checks.Agent
 	ctx    context.Context //nolint:containedctx // the request's
 	id     *acl.Identity
+	token  string // for the catalog
 	node   string
 	denies bool // ACLs are on, and their default policy is deny
 }
@@ -32,7 +33,11 @@ func (h *handler) local(ctx context.Context) (own, error) {
 	}
 	id, err := h.who(ctx)
 	on, allows := h.access.On()
-	return own{h.services, ctx, id, h.backend.Stores().Node, on && !allows}, err
+	node := h.backend.Stores().Node
+	if err == nil {
+		err = id.CheckEntriesOf(node, acl.Write) // a client node's certificate does not extend to a server's services
+	}
+	return own{h.services, ctx, id, h.syncToken(ctx, id), node, on && !allows}, err
 }
 
 // owner checks a permission on a service, or on the node if the name is empty.
@@ -84,12 +89,17 @@ func (o own) Checks() map[string]api.HealthCheck {
 	return all
 }
 
-// permit returns nil without ACLs, because some checks search all entries of the node.
-func (o own) permit(check checks.Permit) checks.Permit {
+// by returns the sender of a change.
+func (o own) by(check checks.Permit) *checks.Caller {
+	return &checks.Caller{Token: o.token, Permit: check}
+}
+
+// permit is by, but omits the check without ACLs, because some checks search all entries of the node.
+func (o own) permit(check checks.Permit) *checks.Caller {
 	if o.id == nil {
-		return nil
+		return o.by(nil)
 	}
-	return check
+	return o.by(check)
 }
 
 // mayReplaceService requires write on each service whose catalog entry has this ID.
@@ -141,7 +151,7 @@ func (o own) AddService(ctx context.Context, s servicedef.Service, replace bool)
 	if err := o.id.Check(acl.Service, s.Service, acl.Write); err != nil && s.Service != "" {
 		return err
 	}
-	return o.agent.AddService(ctx, s, replace, func(has checks.Owners) (err error) {
+	return o.agent.AddService(ctx, s, replace, o.by(func(has checks.Owners) (err error) {
 		for i := range s.Checks {
 			err = cmp.Or(err, o.mayRun(has, &s.Checks[i]))
 		}
@@ -152,7 +162,7 @@ func (o own) AddService(ctx context.Context, s servicedef.Service, replace bool)
 			err = cmp.Or(err, o.mayReplaceChecks(has, s.Checks[i].CheckID))
 		}
 		return cmp.Or(o.mayReplaceService(has, s.ID), err)
-	})
+	}))
 }
 
 func (o own) RemoveService(ctx context.Context, id string) error {
@@ -162,12 +172,12 @@ func (o own) RemoveService(ctx context.Context, id string) error {
 }
 
 func (o own) AddCheck(ctx context.Context, d servicedef.Check) error {
-	return o.agent.AddCheck(ctx, d, func(has checks.Owners) error {
+	return o.agent.AddCheck(ctx, d, o.by(func(has checks.Owners) error {
 		if err := o.mayRun(has, &d); err != nil || o.id == nil {
 			return err
 		}
 		return cmp.Or(o.mayWrite(has, d.ServiceID), o.mayReplaceChecks(has, d.CheckID))
-	})
+	}))
 }
 
 // mayWriteCheck passes for an unknown check, so that the client gets 404 and registers it again.

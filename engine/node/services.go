@@ -41,7 +41,7 @@ func (c *Config) validateDefinitions() error {
 // openServices starts the services and checks of this node.
 func (n *Node) openServices() (err error) {
 	cfg, p := &n.cfg, n.partitions[0]
-	local := catalog.Local{Replica: p, Node: cfg.Node, Datacenter: cfg.datacenter()}
+	local := catalog.Local{Replica: p, Node: cfg.Node, Datacenter: cfg.datacenter(), Authorize: n.access.AuthorizeNode}
 	side := p.Log().SideDir()
 	var sideFS vfs.FS
 	if side != "" {
@@ -51,6 +51,7 @@ func (n *Node) openServices() (err error) {
 	n.services, err = checks.Open(checks.Config{
 		Node: cfg.Node, Dir: dir, FS: cfg.Disks.FS(dir), SideFile: side, SideFS: sideFS, Logger: n.log.Named("services"),
 		Catalog: local, Generation: local.Generation, Lookup: local.Lookup, HasLeader: func() bool { return p.View().Addr != "" },
+		Tokens: cfg.Restrictions.ACL, ACLs: n.access,
 		Definitions: cfg.Definitions, Scripts: cfg.ScriptChecks, TTLOnly: cfg.TTLChecksOnly, RefusesLinkLocal: n.refusesLinkLocal,
 	})
 	return err

@@ -78,6 +78,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 	}
 	enabled, _ := n.access.On()
 	add(health.Unenforced, n.access.Problem(), n.front.ACLProblem(enabled))
+	add(health.Services, n.access.RefusalsProblem())
 	if p := n.partitions[0]; p.View().Self { // the settings are the same on all servers
 		found = append(found, lenientDefaults(p.State().Settings(), p.State().Level())...)
 	}

@@ -251,8 +251,12 @@ func TestSecurityModel(t *testing.T) {
 			"Use the API for keys without a token": func(p credential) bool {
 				return p.gets(value, "", http.MethodGet, "/v1/kv/k?raw", "") || p.puts("/v1/kv/new", "v")
 			},
-			"List services without a token":                      func(p credential) bool { return p.gets("consul", "", http.MethodGet, "/v1/catalog/services", "") },
-			"Register a service on its own node without a token": func(p credential) bool { return p.registers(p.name, "app") },
+			"List services without a token":                                     func(p credential) bool { return p.gets("consul", "", http.MethodGet, "/v1/catalog/services", "") },
+			"Use the API to register a service on its own node without a token": func(p credential) bool { return p.registers(p.name, "app") },
+			"Deregister its own services without a token": func(p credential) bool {
+				check(c.Node("a").Register(t.Context(), api.CatalogRegistration{Node: p.name, Address: "127.0.0.1", SkipNodeUpdate: true, Service: &api.NodeService{Service: "old"}}))
+				return p.puts("/v1/catalog/deregister", fmt.Sprintf(`{"Node": %q, "ServiceID": "old"}`, p.name))
+			},
 			"Use the API to change another node's entries without a token": func(p credential) bool {
 				return p.registers("other", "db") ||
 					p.puts("/v1/catalog/deregister", `{"Node": "other", "CheckID": "db"}`) ||

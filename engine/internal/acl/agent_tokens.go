@@ -10,8 +10,10 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"unicode"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checked"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
@@ -153,17 +155,46 @@ func (c *Config) configured() tokenSet {
 	}
 }
 
+func (c *Config) current() tokenSet {
+	if c.tokens != nil {
+		return *c.tokens.current.Load()
+	}
+	return c.configured()
+}
+
 // Token returns the secret that the node uses now. As in Consul, the default token stands in for any other except the
 // recovery token. The empty string selects the anonymous token.
 func (c *Config) Token(kind TokenKind) string {
-	var tokens tokenSet
-	if c.tokens != nil {
-		tokens = *c.tokens.current.Load()
-	} else {
-		tokens = c.configured()
-	}
+	tokens := c.current()
 	if secret := tokens[kind]; secret != "" || kind == TokenRecovery {
 		return secret
 	}
 	return tokens[TokenDefault]
+}
+
+// ServiceToken returns the secret for a service that has no token of its own, and its kind. configured means that a
+// configuration file defines the service.
+//
+// The order is Consul's. The agent token comes last, where Consul would use the anonymous token: it usually permits no service,
+// and must not displace a default token that does.
+func (c *Config) ServiceToken(configured bool) (string, TokenKind) {
+	tokens := c.current()
+	if configured {
+		for _, kind := range []TokenKind{TokenRegistration, TokenDefault, TokenAgent} {
+			if tokens[kind] != "" {
+				return tokens[kind], kind
+			}
+		}
+	}
+	return tokens[TokenDefault], TokenDefault
+}
+
+const maxSecret = 512
+
+// ErrMalformed describes a secret that is not WellFormed.
+var ErrMalformed = fmt.Errorf("the token must be one line of at most %d bytes", maxSecret)
+
+// WellFormed reports whether a secret can be sent in a request's header.
+func WellFormed(secret string) bool {
+	return len(secret) <= maxSecret && !strings.ContainsFunc(secret, unicode.IsControl)
 }

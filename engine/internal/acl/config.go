@@ -26,9 +26,9 @@ type Config struct {
 	DefaultToken, DNSToken string
 	// RecoveryToken may use this node's agent endpoints, even without a leader.
 	RecoveryToken string
-	// RegistrationToken is not needed for the services of configuration files: the node registers them as itself.
+	// RegistrationToken registers the services of configuration files that have no token of their own.
 	RegistrationToken string
-	// AgentToken is not needed for a node's catalog entries: the node proves its name with its certificate.
+	// AgentToken does so if neither that nor DefaultToken is set. The node's own entry needs only its certificate.
 	AgentToken string
 	// PersistTokens keeps the tokens that are set through the API across restarts.
 	PersistTokens bool

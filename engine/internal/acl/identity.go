@@ -94,8 +94,8 @@ func (i *Identity) Denied(r Resource, name string, a Access) error {
 // serversService is the service under which the leader registers the servers.
 const serversService = "consul"
 
-// OwnNode returns the identity of a client node that acts for itself. The node has proved its name, and has authorized
-// the registrations of its local applications. It may register any service, but only on its own node.
+// OwnNode returns the identity of a client node that acts for itself. The node has proved its name, and is confined to its
+// own entries. With kv.SettingEnforceAgentTokens, package auth also requires a token for its services.
 func OwnNode(name string) *Identity {
 	id := NewIdentity("node "+name, Merge([]Rule{
 		{Resource: Node, Name: Node.Fold(name), Access: Write}, {Resource: Session, Name: Session.Fold(name), Access: Write}, {Resource: Service, Prefix: true, Access: Write},

@@ -55,6 +55,7 @@ type Resolver struct {
 	reported  atomic.Pointer[accessMode] // by the leader after the start; nil until then
 
 	unreplicated atomic.Pointer[error] // why Options.Config is not in the cluster's state
+	refusals     refusals
 }
 
 type accessMode struct{ on, allows bool }

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
@@ -59,6 +60,8 @@ func NeedsLevel7(node *api.ServiceLocality, s *api.NodeService) bool {
 type Local struct {
 	Replica          feature.Replica // of the default partition
 	Node, Datacenter string
+	// Authorize checks the token of a write, as it does for a client node.
+	Authorize func(ctx context.Context, node, token string, catalog kv.Catalog, ops []kv.TxnOp) error
 }
 
 // Generation implements checks.Config.Generation.
@@ -68,24 +71,47 @@ func (c Local) Generation(context.Context) (uint64, error) {
 }
 
 // Register implements checks.Catalog.
-func (c Local) Register(ctx context.Context, r api.CatalogRegistration) error {
+func (c Local) Register(ctx context.Context, r api.CatalogRegistration, token string) error {
 	r.Datacenter = c.Datacenter
+	cmd, err := kv.Register(&r)
+	if err == nil {
+		err = c.authorize(ctx, token, cmd)
+	}
+	if err != nil {
+		return classify(err)
+	}
 	return classify(Register(ctx, c.Replica, &r))
 }
 
 // Deregister implements checks.Catalog.
-func (c Local) Deregister(ctx context.Context, d api.CatalogDeregistration) error {
+func (c Local) Deregister(ctx context.Context, d api.CatalogDeregistration, token string) error {
 	cmd, err := kv.Deregister(&d)
 	if errors.Is(err, kv.ErrInvalid) {
 		return nil // the catalog cannot have such an entry
-	} else if err != nil {
-		return err
+	}
+	if err == nil {
+		err = c.authorize(ctx, token, cmd)
+	}
+	if err != nil {
+		return classify(err)
 	}
 	return classify(Apply(ctx, c.Replica, cmd))
 }
 
+func (c Local) authorize(ctx context.Context, token string, cmd kv.Command) error {
+	ops, err := kv.TxnOps(cmd.Value)
+	if err != nil {
+		return err
+	}
+	all, _, err := c.Replica.Catalog(ctx, contract.Default)
+	if err != nil {
+		return err
+	}
+	return c.Authorize(ctx, c.Node, token, all, ops)
+}
+
 func classify(err error) error {
-	if errors.Is(err, admission.ErrQuota) || errors.Is(err, kv.ErrInvalid) || errors.Is(err, contract.ErrLevel) {
+	if errors.Is(err, admission.ErrQuota) || errors.Is(err, kv.ErrInvalid) || errors.Is(err, contract.ErrLevel) || acl.Refused(err) {
 		return &checks.Rejection{Err: err}
 	}
 	return err

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/probe"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/servicedef"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
@@ -26,10 +27,11 @@ type Listing struct {
 }
 
 // Catalog is the cluster's. One goroutine calls its methods, which return a *Rejection if retrying is pointless for now.
+// It wraps acl.ErrDenied or acl.ErrUnknown if the token is the reason.
 type Catalog interface {
-	Register(ctx context.Context, r api.CatalogRegistration) error
+	Register(ctx context.Context, r api.CatalogRegistration, token string) error
 	// Deregister succeeds for an entry that does not exist.
-	Deregister(ctx context.Context, d api.CatalogDeregistration) error
+	Deregister(ctx context.Context, d api.CatalogDeregistration, token string) error
 	// Own returns this node's entries, including every acknowledged write, but not the service and checks that the leader
 	// maintains. It fails until the leader has registered this node.
 	Own(ctx context.Context) (Listing, error)
@@ -58,6 +60,11 @@ type Config struct {
 	// RefusesLinkLocal reports whether checks that are not in Definitions must avoid link-local and metadata addresses. It
 	// fails while the node does not know. If it is nil, they must.
 	RefusesLinkLocal func(context.Context) (bool, error)
+
+	// Tokens has the node's own tokens, for the services that have none.
+	Tokens acl.Config
+	// ACLs, if set, are used to report insufficient tokens before the servers refuse them.
+	ACLs ACLs
 
 	// Definitions come from the configuration files.
 	Definitions servicedef.Definitions
@@ -90,6 +97,9 @@ type Agent struct {
 		changed  chan struct{} // closed by the next change
 		progress chan struct{} // closed by the next result of a write to the catalog or a disk
 
+		unpermitted map[key]denial // the result of the last audit
+		logged      logged
+
 		ledger
 		disk
 	}
@@ -99,6 +109,7 @@ type Agent struct {
 type service struct {
 	def        api.NodeService
 	configured bool     // it comes from Definitions
+	token      string   // of its definition or registration; may be empty
 	tags       []string // those of the catalog, if EnableTagOverride has let them replace def's
 }
 
@@ -114,6 +125,7 @@ func (s *service) current() api.NodeService {
 type check struct {
 	def            servicedef.Check
 	configured     bool
+	token          string // if it has another than its service; def has none
 	status, output string
 	until          time.Time // when the TTL expires
 	critical       time.Time // since when; zero while it is not
@@ -152,6 +164,9 @@ func Open(cfg Config) (*Agent, error) {
 	a.wg.Go(a.save)
 	if cfg.Generation != nil {
 		a.wg.Go(a.watch)
+	}
+	if cfg.ACLs != nil {
+		a.wg.Go(a.audit)
 	}
 	if cfg.SideFile != "" {
 		go a.saveToSide(sideExists)

@@ -38,7 +38,7 @@ var errAway = errors.New("away")
 func newMemory(t *testing.T) *memory {
 	t.Helper()
 	c := &memory{m: kv.New()}
-	if err := c.Register(t.Context(), api.CatalogRegistration{Node: "n", Address: "127.0.0.1"}); err != nil {
+	if err := c.Register(t.Context(), api.CatalogRegistration{Node: "n", Address: "127.0.0.1"}, ""); err != nil {
 		t.Fatal(err)
 	}
 	return c
@@ -60,7 +60,7 @@ func (c *memory) apply(cmd kv.Command, err error) error {
 	return res[0].Refused()
 }
 
-func (c *memory) Register(_ context.Context, r api.CatalogRegistration) error {
+func (c *memory) Register(_ context.Context, r api.CatalogRegistration, _ string) error {
 	if fail := c.fail.Load(); fail != nil {
 		if err := (*fail)(&r); err != nil {
 			return err
@@ -69,7 +69,7 @@ func (c *memory) Register(_ context.Context, r api.CatalogRegistration) error {
 	return c.apply(kv.Register(&r))
 }
 
-func (c *memory) Deregister(_ context.Context, d api.CatalogDeregistration) error {
+func (c *memory) Deregister(_ context.Context, d api.CatalogDeregistration, _ string) error {
 	return c.apply(kv.Deregister(&d))
 }
 
@@ -183,8 +183,8 @@ func TestCompare(t *testing.T) {
 		if now := c.m.Catalog().Index(kv.Query{Kind: kv.QueryCatalog}); now != at {
 			t.Errorf("nothing happened, and the index went from %d to %d", at, now)
 		}
-		_ = c.Deregister(t.Context(), api.CatalogDeregistration{Node: "n", ServiceID: "one"})
-		_ = c.Register(t.Context(), api.CatalogRegistration{Node: "n", SkipNodeUpdate: true, Service: &api.NodeService{ID: "foreign", Service: "x"}})
+		_ = c.Deregister(t.Context(), api.CatalogDeregistration{Node: "n", ServiceID: "one"}, "")
+		_ = c.Register(t.Context(), api.CatalogRegistration{Node: "n", SkipNodeUpdate: true, Service: &api.NodeService{ID: "foreign", Service: "x"}}, "")
 		time.Sleep(compareEvery)
 		want(t, c, "changed by others", "one disk=passing")
 		c.away.Store(true)
@@ -277,7 +277,7 @@ func TestOversizedEntries(t *testing.T) {
 			"large service": a.AddService(t.Context(), servicedef.Service{NodeService: api.NodeService{Service: "web", Tags: []string{large}}}, false, nil),
 			"large check":   a.AddService(t.Context(), servicedef.Service{NodeService: api.NodeService{Service: "web"}, Checks: []servicedef.Check{{Notes: large, TTL: 1}}}, false, nil),
 			"long check ID": a.AddCheck(t.Context(), servicedef.Check{Name: long, TTL: 1}, nil),
-			"not permitted": a.AddService(t.Context(), servicedef.Service{NodeService: api.NodeService{Service: "web"}}, false, func(Owners) error { return refuse("denied") }),
+			"not permitted": a.AddService(t.Context(), servicedef.Service{NodeService: api.NodeService{Service: "web"}}, false, &Caller{Permit: func(Owners) error { return refuse("denied") }}),
 		} {
 			if _, ok := errors.AsType[*Refusal](err); !ok {
 				t.Errorf("%s: %v", name, err)

@@ -22,6 +22,11 @@ func (a *Agent) compareLocked(l *Listing) {
 			a.mu.pending[k] = &record{version: a.mu.clock, service: service}
 		}
 	}
+	equal := func(k key) { // a rejected write has become unnecessary
+		if r := a.mu.pending[k]; r != nil && r.settled == r.version && rejected(r.err) {
+			delete(a.mu.pending, k)
+		}
+	}
 	listed := map[key]bool{}
 	for i := range l.Services {
 		theirs := &l.Services[i]
@@ -33,6 +38,8 @@ func (a *Agent) compareLocked(l *Listing) {
 		}
 		if ours == nil || !sameService(new(ours.current()), theirs) {
 			differs(k, theirs.ID)
+		} else {
+			equal(k)
 		}
 	}
 	for i := range l.Checks {
@@ -41,6 +48,8 @@ func (a *Agent) compareLocked(l *Listing) {
 		listed[k] = true
 		if ours == nil || !sameCheck(new(a.healthLocked(ours)), theirs) {
 			differs(k, theirs.ServiceID)
+		} else {
+			equal(k)
 		}
 	}
 	for id := range a.mu.services {

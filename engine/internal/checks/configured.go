@@ -53,12 +53,19 @@ func (a *Agent) defineLocked(set *servicedef.Set) *change {
 	}
 	for id, s := range services {
 		if old := a.mu.services[id]; old == nil || !old.configured || !sameService(&old.def, &s.NodeService) {
-			a.putServiceLocked(ch, id, &service{def: s.NodeService, configured: true})
+			a.putServiceLocked(ch, id, &service{def: s.NodeService, configured: true, token: s.Token})
+		} else if old.token != s.Token {
+			old.token = s.Token
+			a.retryLocked(serviceKey(id))
 		}
 	}
 	for id, d := range checks {
-		if old := a.mu.checks[id]; old == nil || !old.configured || !reflect.DeepEqual(&old.def, d) {
-			a.putCheckLocked(ch, id, a.successorLocked(*d, true))
+		old, next := a.mu.checks[id], a.successorLocked(*d, true)
+		if old == nil || !old.configured || !reflect.DeepEqual(&old.def, &next.def) {
+			a.putCheckLocked(ch, id, next)
+		} else if old.token != next.token {
+			old.token = next.token
+			a.retryLocked(checkKey(id))
 		}
 	}
 	if !maps.Equal(a.mu.meta, set.NodeMeta) {

@@ -13,6 +13,11 @@
 // leader. If no disk responds, its outcome is unknown; only the update of a TTL check succeeds then. A registration that the
 // catalog refuses is undone. No entry delays the others by failing.
 //
+// # Tokens
+//
+// A service is written with the token of its definition or registration, or else with one of the node's (tokens.go). Its checks
+// use the same one unless they have their own. The servers decide what needs a token.
+//
 // # What it puts on disk
 //
 // A file for each service (file.go), replaced whenever the service or the status of one of its checks changes. While that
@@ -20,6 +25,6 @@
 //
 // # Goroutines
 //
-// One syncs, one triggers a comparison after a restore, one writes the files, and each check has one; Close waits for them.
-// It does not wait for the one that writes to the side disk, which may hang.
+// One syncs, one triggers a comparison after a restore, one audits the tokens, one writes the files, and each check has one.
+// Close waits for them. It does not wait for the one that writes to the side disk, which may hang.
 package checks

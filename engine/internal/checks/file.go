@@ -29,7 +29,8 @@ import (
 //
 //	{"Version": 1, "Serial": 7, "ID": "web", "Service": {…} or null, "Checks": [{"Definition": {…}, "Status": "passing", "Output": ""}, …]}
 //
-// Serial, ID and Configured are optional. A file with neither a service nor checks overrides an older copy on the side disk.
+// Serial, ID, Configured and Token are optional. Token is the secret of a registration over HTTP, so that only the owner may read
+// the file. The tokens of definitions are not stored. A file with neither a service nor checks overrides an older copy on the side disk.
 const DirName = "services"
 
 const (
@@ -42,13 +43,15 @@ type file struct {
 	Serial     uint64 `json:",omitempty"` // the agent's clock
 	ID         string `json:",omitempty"`
 	Service    *api.NodeService
-	Configured bool `json:",omitempty"`
+	Configured bool   `json:",omitempty"`
+	Token      string `json:",omitempty"`
 	Checks     []savedCheck
 }
 
 type savedCheck struct {
 	Definition servicedef.Check
-	Configured bool `json:",omitempty"`
+	Configured bool   `json:",omitempty"`
+	Token      string `json:",omitempty"`
 	Status     string
 	Output     string
 }
@@ -111,7 +114,7 @@ func (a *Agent) loadLocked(files map[string]*file, side []*file) {
 	for _, f := range slices.SortedFunc(maps.Values(files), func(x, y *file) int { return cmp.Compare(y.Serial, x.Serial) }) {
 		a.mu.clock = max(a.mu.clock, f.Serial)
 		if f.Service != nil {
-			a.mu.services[f.ID] = &service{def: *f.Service, configured: f.Configured}
+			a.mu.services[f.ID] = &service{def: *f.Service, configured: f.Configured, token: f.Token}
 		}
 		stale := f.empty()
 		for _, c := range f.Checks {
@@ -119,7 +122,7 @@ func (a *Agent) loadLocked(files map[string]*file, side []*file) {
 				stale = true
 				continue
 			}
-			a.startLocked(&check{def: c.Definition, configured: c.Configured, status: cmp.Or(c.Status, api.HealthCritical), output: c.Output})
+			a.startLocked(&check{def: c.Definition, configured: c.Configured, token: c.Token, status: cmp.Or(c.Status, api.HealthCritical), output: c.Output})
 		}
 		if stale {
 			unsaved = append(unsaved, f.ID)
@@ -137,16 +140,24 @@ func (a *Agent) filesLocked(services ...string) map[string]*file {
 	for _, id := range services {
 		f := &file{Version: fileVersion, Serial: a.mu.clock, ID: id}
 		if s := a.mu.services[id]; s != nil {
-			f.Service, f.Configured = &s.def, s.configured
+			f.Service, f.Configured, f.Token = &s.def, s.configured, stored(s.token, s.configured)
 		}
 		all[id] = f
 	}
 	for _, c := range a.mu.checks {
 		if f := all[c.def.ServiceID]; f != nil {
-			f.Checks = append(f.Checks, savedCheck{c.def, c.configured, c.status, c.output})
+			f.Checks = append(f.Checks, savedCheck{c.def, c.configured, stored(c.token, c.configured), c.status, c.output})
 		}
 	}
 	return all
+}
+
+// stored returns the token for an entry's file.
+func stored(token string, configured bool) string {
+	if configured {
+		return ""
+	}
+	return token
 }
 
 // writeFile replaces a file durably. It removes an empty one, unless that has to override a copy on the side disk.

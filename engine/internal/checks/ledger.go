@@ -56,6 +56,7 @@ type record struct {
 	version uint64 // the clock at its last change
 	service string // the ID of the service that it is, or belongs to
 	unsent  bool   // the catalog cannot have it yet, so that its removal needs no write
+	token   string // of the request that made the last change, if it replaces the entry's
 	// settled is the last version that the catalog has accepted or, if err is a Rejection, rejected. err is the result of
 	// the last attempt.
 	settled uint64
@@ -73,7 +74,7 @@ func (a *Agent) markLocked(k key, service string, existed, exists bool) {
 		delete(a.mu.pending, k)
 		return
 	}
-	r.version, r.service = a.mu.clock, service
+	r.version, r.service, r.token = a.mu.clock, service, ""
 	notify(a.wake)
 }
 
@@ -84,7 +85,9 @@ func (a *Agent) settleLocked(k key, version uint64, err error) {
 	case err == nil && r.version == version:
 		delete(a.mu.pending, k)
 	case err == nil || rejected(err):
-		r.settled, r.err = version, err
+		if r.settled, r.err = version, err; r.version == version {
+			r.token = "" // retries use the entry's
+		}
 	default:
 		r.settled, r.err = 0, err
 	}

@@ -23,7 +23,7 @@ const (
 )
 
 // Maintain has a service be critical for a reason, or with an empty ID the whole node, until it is switched off again.
-func (a *Agent) Maintain(ctx context.Context, service string, on bool, reason string, may Permit) error {
+func (a *Agent) Maintain(ctx context.Context, service string, on bool, reason string, by *Caller) error {
 	d := servicedef.Check{
 		CheckID: nodeMaintenance, Name: "Node Maintenance Mode", Status: api.HealthCritical,
 		Notes: cmp.Or(reason, "Maintenance mode is enabled for this node, but no reason was provided. This is a default message."),
@@ -39,9 +39,9 @@ func (a *Agent) Maintain(ctx context.Context, service string, on bool, reason st
 		d.Notes = cmp.Or(reason, "Maintenance mode is enabled for this service, but no reason was provided. This is a default message.")
 	}
 	if on {
-		return a.AddCheck(ctx, d, may)
+		return a.AddCheck(ctx, d, by)
 	}
-	err := a.RemoveCheck(ctx, d.CheckID, may)
+	err := a.RemoveCheck(ctx, d.CheckID, by)
 	if _, off := errors.AsType[*Refusal](err); off {
 		return nil
 	}

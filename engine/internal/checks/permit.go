@@ -5,6 +5,20 @@ package checks
 
 import "github.com/holdfastdb/terraform-provider-holdfast/engine/internal/servicedef"
 
+// A Caller is the client that requests a change. A nil Caller has no token, and may change anything.
+type Caller struct {
+	// Token authorizes the change in the catalog. A registration keeps it for later changes.
+	Token  string
+	Permit Permit
+}
+
+func (c *Caller) token() string {
+	if c == nil {
+		return ""
+	}
+	return c.Token
+}
+
 // A Permit authorizes a change, and nil allows any. The agent calls it under its mutex, so the entries cannot get another
 // owner before the change is made. It must not block, call the agent, or retain its argument.
 type Permit func(Owners) error
@@ -12,11 +26,11 @@ type Permit func(Owners) error
 // Owners reports to which services the entries of an agent belong.
 type Owners struct{ agent *Agent }
 
-func (a *Agent) permitLocked(may Permit) error {
-	if may == nil {
+func (a *Agent) permitLocked(by *Caller) error {
+	if by == nil || by.Permit == nil {
 		return nil
 	}
-	return may(Owners{a})
+	return by.Permit(Owners{a})
 }
 
 // ServiceName returns the name of the service with an ID, or the empty string.

@@ -4,12 +4,14 @@
 package checks
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
@@ -21,9 +23,9 @@ func (a *Agent) Problems() (found []api.Problem) {
 	leader := a.hasLeader()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, p := range []*api.Problem{a.syncProblemLocked(leader), a.diskProblemLocked()} {
+	for _, p := range []*api.Problem{a.syncProblemLocked(leader), a.tokenProblemLocked(), a.diskProblemLocked()} {
 		if p != nil {
-			p.Kind = string(health.Services)
+			p.Kind = cmp.Or(p.Kind, string(health.Services))
 			found = append(found, *p)
 		}
 	}
@@ -38,7 +40,7 @@ func (a *Agent) syncProblemLocked(leader bool) *api.Problem {
 	}
 	failed := slices.DeleteFunc(slices.Collect(maps.Keys(a.mu.pending)), func(k key) bool {
 		err := a.mu.pending[k].err
-		return err == nil || !failing && !rejected(err)
+		return err == nil || acl.Refused(err) || !failing && !rejected(err)
 	})
 	switch {
 	case len(failed) > 0:
@@ -77,16 +79,24 @@ func (a *Agent) diskProblemLocked() *api.Problem {
 	}
 }
 
-// logProblem logs why the catalog is not in sync, unless that is what it logged last. It returns the reason.
-func (a *Agent) logProblem(last string) string {
+// logged has the reasons of the problems that were logged last.
+type logged struct{ sync, tokens string }
+
+// logProblems logs why the catalog is not in sync, unless that is what it logged last.
+func (a *Agent) logProblems() {
+	var changed []*api.Problem
+	note := func(last *string, p *api.Problem) {
+		if p == nil {
+			*last = ""
+		} else if p.Why != *last {
+			*last, changed = p.Why, append(changed, p)
+		}
+	}
 	a.mu.Lock()
-	p := a.syncProblemLocked(true)
+	note(&a.mu.logged.sync, a.syncProblemLocked(true))
+	note(&a.mu.logged.tokens, a.tokenProblemLocked())
 	a.mu.Unlock()
-	if p == nil {
-		return ""
+	for _, p := range changed {
+		a.cfg.Logger.Warn(p.What, "error", p.Why, "next", p.Next)
 	}
-	if p.Why != last {
-		a.cfg.Logger.Warn(p.What, "error", p.Why)
-	}
-	return p.Why
 }

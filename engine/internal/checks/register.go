@@ -18,7 +18,7 @@ const maxOffline = 2048
 
 // AddService registers a service with its checks, replacing one with the same ID. The service's other checks stay, unless
 // replace is set.
-func (a *Agent) AddService(ctx context.Context, s servicedef.Service, replace bool, may Permit) error {
+func (a *Agent) AddService(ctx context.Context, s servicedef.Service, replace bool, by *Caller) error {
 	s.Complete()
 	bad := invalid(s.Validate(a.cfg.Node))
 	for i := range s.Checks {
@@ -27,7 +27,7 @@ func (a *Agent) AddService(ctx context.Context, s servicedef.Service, replace bo
 	bad = cmp.Or(bad, a.forbidsTargets(ctx, s.Checks...))
 	leader := a.hasLeader()
 	a.mu.Lock()
-	if err := cmp.Or(a.permitLocked(may), bad, a.admitLocked(leader, s.ID, s.Checks...)); err != nil {
+	if err := cmp.Or(a.permitLocked(by), bad, a.admitLocked(leader, s.ID, s.Checks...)); err != nil {
 		a.mu.Unlock()
 		return err
 	}
@@ -36,13 +36,14 @@ func (a *Agent) AddService(ctx context.Context, s servicedef.Service, replace bo
 		level = a.cfg.Logger.Info
 	}
 	ch := &change{}
-	a.putServiceLocked(ch, s.ID, &service{def: s.NodeService})
+	a.putServiceLocked(ch, s.ID, &service{def: s.NodeService, token: a.ownToken(by)})
 	for id, c := range a.mu.checks {
 		if replace && c.def.ServiceID == s.ID && !slices.ContainsFunc(s.Checks, func(d servicedef.Check) bool { return d.CheckID == id }) {
 			a.putCheckLocked(ch, id, nil)
 		}
 	}
 	for _, d := range s.Checks {
+		d.Token = "" // the request's token counts, as in Consul
 		a.putCheckLocked(ch, d.CheckID, a.successorLocked(d, false))
 	}
 	a.mu.Unlock()
@@ -54,26 +55,32 @@ func (a *Agent) AddService(ctx context.Context, s servicedef.Service, replace bo
 }
 
 // AddCheck registers a check of the node, or of the service that it names.
-func (a *Agent) AddCheck(ctx context.Context, d servicedef.Check, may Permit) error {
+func (a *Agent) AddCheck(ctx context.Context, d servicedef.Check, by *Caller) error {
 	d.CheckID = cmp.Or(d.CheckID, d.Name)
 	bad, leader := cmp.Or(invalid(d.ValidateOn(a.cfg.Node)), a.forbids(&d, false), a.forbidsTargets(ctx, d)), a.hasLeader()
 	a.mu.Lock()
 	if d.ServiceID != "" && a.mu.services[d.ServiceID] == nil {
 		bad = cmp.Or(bad, unknown("ServiceID %q does not exist", d.ServiceID))
 	}
-	if err := cmp.Or(a.permitLocked(may), bad, a.admitLocked(leader, d.ServiceID, d)); err != nil {
+	if err := cmp.Or(a.permitLocked(by), bad, a.admitLocked(leader, d.ServiceID, d)); err != nil {
 		a.mu.Unlock()
 		return err
 	}
+	d.Token = ""
+	_, maintenance := MaintenanceOf(d.CheckID) // an operator's token is not stored for it
+	if s := a.mu.services[d.ServiceID]; s != nil && !maintenance && s.token != by.token() {
+		d.Token = a.ownToken(by)
+	}
 	ch := &change{}
 	a.putCheckLocked(ch, d.CheckID, a.successorLocked(d, false))
+	a.lendLocked(d.CheckID, by)
 	a.mu.Unlock()
 	return a.commit(ctx, ch)
 }
 
 // RemoveService deregisters a service with its checks.
-func (a *Agent) RemoveService(ctx context.Context, id string, may Permit) error {
-	ch, err := a.removeService(id, may)
+func (a *Agent) RemoveService(ctx context.Context, id string, by *Caller) error {
+	ch, err := a.removeService(id, by)
 	if err != nil {
 		return a.absent(ctx, err)
 	}
@@ -81,13 +88,13 @@ func (a *Agent) RemoveService(ctx context.Context, id string, may Permit) error 
 	return a.await(ctx, ch)
 }
 
-func (a *Agent) removeService(id string, may Permit) (*change, error) {
+func (a *Agent) removeService(id string, by *Caller) (*change, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.mu.services[id] == nil {
 		return nil, unknownService(id)
 	}
-	if err := a.permitLocked(may); err != nil {
+	if err := a.permitLocked(by); err != nil {
 		return nil, err
 	}
 	ch := &change{}
@@ -96,32 +103,33 @@ func (a *Agent) removeService(id string, may Permit) (*change, error) {
 }
 
 // RemoveCheck deregisters a check.
-func (a *Agent) RemoveCheck(ctx context.Context, id string, may Permit) error {
+func (a *Agent) RemoveCheck(ctx context.Context, id string, by *Caller) error {
 	a.mu.Lock()
-	if err := a.permitLocked(may); err != nil || a.mu.checks[id] == nil {
+	if err := a.permitLocked(by); err != nil || a.mu.checks[id] == nil {
 		a.mu.Unlock()
 		return a.absent(ctx, cmp.Or(err, unknownCheck(id)))
 	}
 	ch := &change{}
 	a.putCheckLocked(ch, id, nil)
+	a.lendLocked(id, by)
 	a.mu.Unlock()
-	return a.await(ctx, ch)
+	return a.commit(ctx, ch)
 }
 
 // Update sets the status of a TTL check, and restarts its TTL.
-func (a *Agent) Update(ctx context.Context, id, status, output string, may Permit) error {
-	ch, err := a.update(id, status, output, may)
+func (a *Agent) Update(ctx context.Context, id, status, output string, by *Caller) error {
+	ch, err := a.update(id, status, output, by)
 	if err != nil {
 		return err
 	}
 	return a.await(ctx, ch)
 }
 
-func (a *Agent) update(id, status, output string, may Permit) (*change, error) {
+func (a *Agent) update(id, status, output string, by *Caller) (*change, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	c := a.mu.checks[id]
-	switch err := a.permitLocked(may); {
+	switch err := a.permitLocked(by); {
 	case err != nil:
 		return nil, err
 	case !servicedef.ValidStatus(status):
@@ -137,6 +145,7 @@ func (a *Agent) update(id, status, output string, may Permit) (*change, error) {
 	}
 	c.until = time.Now().Add(time.Duration(c.def.TTL))
 	a.setLocked(c, status, output)
+	a.lendLocked(id, by)
 	if r := a.mu.pending[checkKey(id)]; r != nil { // an earlier update may have set the same status
 		ch.entries, ch.version = []key{checkKey(id)}, r.version
 	}

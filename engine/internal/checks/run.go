@@ -20,7 +20,8 @@ const reapEvery = 30 * time.Second
 // successorLocked returns a check that is not started yet. It continues with the status of the check that it replaces,
 // as in Consul, so that registering again cannot make a failing service look healthy.
 func (a *Agent) successorLocked(d servicedef.Check, configured bool) *check {
-	c := &check{def: d, configured: configured}
+	c := &check{def: d, configured: configured, token: d.Token}
+	c.def.Token = ""
 	if old := a.mu.checks[d.CheckID]; old != nil && old.def.ServiceID == d.ServiceID {
 		c.status, c.output, c.critical = old.status, old.output, old.critical
 	}

@@ -21,7 +21,7 @@ import (
 type unreachable struct{ Catalog }
 
 func (unreachable) Own(context.Context) (Listing, error) { return Listing{}, context.DeadlineExceeded }
-func (unreachable) Register(context.Context, api.CatalogRegistration) error {
+func (unreachable) Register(context.Context, api.CatalogRegistration, string) error {
 	return context.DeadlineExceeded
 }
 

@@ -33,7 +33,7 @@ func (a *Agent) run() {
 	defer reap.Stop()
 	compare := time.NewTimer(0)
 	defer compare.Stop()
-	full, logged, rejections := true, "", false
+	full, rejections := true, false
 	for {
 		select {
 		case <-a.wake:
@@ -57,7 +57,7 @@ func (a *Agent) run() {
 			compare.Reset(compareEvery)
 		}
 		if full && a.ctx.Err() == nil {
-			logged = a.logProblem(logged)
+			a.logProblems()
 		}
 		full = err != nil
 	}
@@ -139,20 +139,24 @@ type write struct {
 	register   *api.CatalogRegistration // or else
 	deregister api.CatalogDeregistration
 	versions   map[key]uint64
+	token      string
 }
 
+// A batch identifies the entries that can share a registration.
+type batch struct{ service, token string }
+
 // planLocked orders the writes so that no service is without its checks in between: it removes services, writes each
-// service together with its checks, and then removes checks.
+// service together with its checks, and then removes checks. Only a check with a token of its own is written separately.
 func (a *Agent) planLocked(retry bool, node *api.Node) []write {
 	var removedServices, registrations, removedChecks []write
-	removed, open := map[string]int{}, map[string]int{} // indexes into the first two, by service
+	removed, open := map[string]int{}, map[batch]int{} // indexes into the first two
 	for _, k := range slices.SortedFunc(maps.Keys(a.mu.pending), key.compare) {
 		r := a.mu.pending[k]
 		if r.settled == r.version && !retry {
 			continue
 		}
 		r.unsent = false
-		w := write{versions: map[key]uint64{k: r.version}, deregister: api.CatalogDeregistration{Node: a.cfg.Node}}
+		w := write{versions: map[key]uint64{k: r.version}, deregister: api.CatalogDeregistration{Node: a.cfg.Node}, token: a.tokenLocked(k, r.service).secret}
 		entry := &api.CatalogRegistration{Node: a.cfg.Node, SkipNodeUpdate: true}
 		switch s, c := a.mu.services[k.id], a.mu.checks[k.id]; {
 		case k == nodeKey:
@@ -162,13 +166,13 @@ func (a *Agent) planLocked(retry bool, node *api.Node) []write {
 			w.deregister.ServiceID, removed[k.id] = k.id, len(removedServices)
 			removedServices = append(removedServices, w)
 		case k.table == serviceTable:
-			entry.Service, w.register, open[k.id] = new(s.current()), entry, len(registrations)
+			entry.Service, w.register, open[batch{k.id, w.token}] = new(s.current()), entry, len(registrations)
 			registrations = append(registrations, w)
 		case c != nil:
-			i, ok := open[c.def.ServiceID]
+			i, ok := open[batch{c.def.ServiceID, w.token}]
 			if !ok || len(registrations[i].register.Checks) == checksAtATime {
 				i, w.register = len(registrations), entry
-				open[c.def.ServiceID], registrations = i, append(registrations, w)
+				open[batch{c.def.ServiceID, w.token}], registrations = i, append(registrations, w)
 			}
 			registrations[i].register.Checks = append(registrations[i].register.Checks, a.healthLocked(c))
 			registrations[i].versions[k] = r.version
@@ -194,23 +198,17 @@ func (a *Agent) send(w *write) error {
 		a.settle(w.versions, err)
 		return err
 	}
-	part := func(k key, r api.CatalogRegistration, ofService error) error {
+	part := func(k key, r api.CatalogRegistration) error {
 		r.Node, r.SkipNodeUpdate = a.cfg.Node, true
-		err := a.call(&write{register: &r})
-		if err != nil && rejected(ofService) {
-			err = ofService // the catalog may lack the service
-		}
-		a.settle(map[key]uint64{k: w.versions[k]}, err)
-		return err
+		return a.send(&write{register: &r, versions: map[key]uint64{k: w.versions[k]}, token: w.token})
 	}
-	var ofService error
 	if s := w.register.Service; s != nil {
-		if ofService = part(serviceKey(s.ID), api.CatalogRegistration{Service: s}, nil); ofService != nil && !rejected(ofService) {
-			return ofService
+		if err := part(serviceKey(s.ID), api.CatalogRegistration{Service: s}); err != nil && !rejected(err) {
+			return err
 		}
 	}
-	for _, c := range w.register.Checks {
-		if err := part(checkKey(c.CheckID), api.CatalogRegistration{Check: &c}, ofService); err != nil && !rejected(err) {
+	for i := range w.register.Checks {
+		if err := part(checkKey(w.register.Checks[i].CheckID), api.CatalogRegistration{Checks: w.register.Checks[i : i+1]}); err != nil && !rejected(err) {
 			return err
 		}
 	}
@@ -220,10 +218,19 @@ func (a *Agent) send(w *write) error {
 func (a *Agent) call(w *write) error {
 	ctx, cancel := context.WithTimeout(a.ctx, callTimeout)
 	defer cancel()
-	if w.register != nil {
-		return a.cfg.Catalog.Register(ctx, *w.register)
+	if w.register == nil {
+		return a.cfg.Catalog.Deregister(ctx, w.deregister, w.token)
 	}
-	return a.cfg.Catalog.Deregister(ctx, w.deregister)
+	err := a.cfg.Catalog.Register(ctx, *w.register, w.token)
+	if err == nil || w.register.Service != nil || len(w.register.Checks) == 0 {
+		return err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if r := a.mu.pending[serviceKey(w.register.Checks[0].ServiceID)]; r != nil && rejected(r.err) {
+		return r.err // the catalog may lack the service
+	}
+	return err
 }
 
 func (a *Agent) settle(versions map[key]uint64, err error) {

@@ -142,7 +142,7 @@ func TestTagOverride(t *testing.T) {
 			must(t, register(t, a, fmt.Sprintf(`{"Name": %q, "Tags": ["primary"], "EnableTagOverride": %s, "Check": {"TTL": "1h"}}`, id, id)))
 			s, _ := c.m.Catalog().ServiceOf("n", id)
 			s.Tags = []string{"standby"}
-			must(t, c.Register(t.Context(), api.CatalogRegistration{Node: "n", SkipNodeUpdate: true, Service: &s}), a.Update(t.Context(), "service:"+id, "passing", "", nil))
+			must(t, c.Register(t.Context(), api.CatalogRegistration{Node: "n", SkipNodeUpdate: true, Service: &s}, ""), a.Update(t.Context(), "service:"+id, "passing", "", nil))
 			time.Sleep(2 * compareEvery)
 			local, _ := a.Services()
 			if s, _ = c.m.Catalog().ServiceOf("n", id); s.Tags[0] != wanted || local[id].Tags[0] != wanted {
@@ -262,7 +262,7 @@ func TestAliases(t *testing.T) {
 			}
 		}
 		remote := func(status string) error {
-			return c.Register(t.Context(), api.CatalogRegistration{Node: "far", Service: &api.NodeService{Service: "db"}, Check: &api.HealthCheck{Name: "up", ServiceID: "db", Status: status}})
+			return c.Register(t.Context(), api.CatalogRegistration{Node: "far", Service: &api.NodeService{Service: "db"}, Check: &api.HealthCheck{Name: "up", ServiceID: "db", Status: status}}, "")
 		}
 		must(t, register(t, a, `{"Name": "proxy", "Checks": [{"ID": "local", "AliasService": "web"}, {"ID": "remote", "AliasNode": "far", "AliasService": "db"}]}`))
 		expect("without targets", "critical", "critical")

@@ -14,9 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/names"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/servicedef"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -25,7 +23,8 @@ import (
 func (c *Client) openServices() error {
 	cluster := []string{"cluster:8500"} // the relay chooses the server
 	c.front.StartDNS(names.Remote{Transport: dnsRequests{c.access}})
-	servers, err := api.New(api.Config{Addresses: cluster, HTTPClient: &http.Client{Transport: ownRequests{c.relay}}})
+	own := &ownRequests{relay: c.relay}
+	servers, err := api.New(api.Config{Addresses: cluster, HTTPClient: &http.Client{Transport: own}})
 	if err != nil {
 		return err
 	}
@@ -36,6 +35,7 @@ func (c *Client) openServices() error {
 	catalog := &remoteCatalog{client: c, servers: servers}
 	c.services, err = checks.Open(checks.Config{
 		Node: c.cfg.Node, Dir: dir, Definitions: c.cfg.Definitions, Scripts: c.cfg.Scripts, Logger: c.log.Named("services"),
+		Tokens: c.cfg.Restrictions.ACL, ACLs: serviceACLs{own, c.access},
 		Catalog: catalog, Generation: catalog.generation, Lookup: catalog.lookup, HasLeader: c.servers.Ready,
 		RefusesLinkLocal: (&targetPolicy{servers: c.relay}).refusesLinkLocal,
 	})
@@ -46,14 +46,6 @@ func (c *Client) openServices() error {
 // definitions change nothing.
 func (c *Client) SetDefinitions(ctx context.Context, d servicedef.Definitions) error {
 	return c.services.SetDefinitions(ctx, d)
-}
-
-// ownRequests marks requests that the node makes for itself.
-type ownRequests struct{ relay *relay.Relay }
-
-// RoundTrip implements http.RoundTripper.
-func (t ownRequests) RoundTrip(req *http.Request) (*http.Response, error) {
-	return t.relay.RoundTrip(req.WithContext(relay.With(req.Context(), frontend.OwnHeader, "1")))
 }
 
 // remoteCatalog implements checks.Catalog through the servers.
@@ -72,16 +64,16 @@ func (c *remoteCatalog) generation(ctx context.Context) (uint64, error) {
 }
 
 // Register implements checks.Catalog.
-func (c *remoteCatalog) Register(ctx context.Context, r api.CatalogRegistration) error {
-	return classify(paced(ctx, func() error { return c.servers.Register(ctx, r, "") }))
+func (c *remoteCatalog) Register(ctx context.Context, r api.CatalogRegistration, token string) error {
+	return classify(paced(ctx, func() error { return c.servers.Register(withToken(ctx, token), r, "") }))
 }
 
 // Deregister implements checks.Catalog.
-func (c *remoteCatalog) Deregister(ctx context.Context, d api.CatalogDeregistration) error {
+func (c *remoteCatalog) Deregister(ctx context.Context, d api.CatalogDeregistration, token string) error {
 	if _, err := kv.Deregister(&d); errors.Is(err, kv.ErrInvalid) {
 		return nil // the catalog cannot have such an entry
 	}
-	return classify(paced(ctx, func() error { return c.servers.Deregister(ctx, d, "") }))
+	return classify(paced(ctx, func() error { return c.servers.Deregister(withToken(ctx, token), d, "") }))
 }
 
 // rateLimitPause is the Retry-After of the servers' rate limits.
@@ -111,7 +103,9 @@ func classify(err error) error {
 	switch e.Status {
 	case http.StatusInsufficientStorage:
 		return &checks.Rejection{Err: admission.ParseQuotaError(e.Body)}
-	case http.StatusBadRequest, http.StatusForbidden, http.StatusConflict, http.StatusRequestEntityTooLarge:
+	case http.StatusForbidden:
+		return &checks.Rejection{Err: denial(e.Body)}
+	case http.StatusBadRequest, http.StatusConflict, http.StatusRequestEntityTooLarge:
 		return &checks.Rejection{Err: errors.New(e.Body)}
 	}
 	return err

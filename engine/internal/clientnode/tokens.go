@@ -256,14 +256,9 @@ func resolveToken(ctx context.Context, via http.RoundTripper, server, secret str
 	default:
 		return nil, aclDeny, fmt.Errorf("resolving the token: %s", resp.Status)
 	}
-	var t struct {
-		api.ACLToken
-		ExpandedPolicies      []api.ACLPolicy
-		AgentACLDefaultPolicy string
-	}
+	var t acl.ExpandedToken
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxResponse)).Decode(&t); err != nil {
 		return nil, aclDeny, err
 	}
-	mode := aclModeOf(t.AgentACLDefaultPolicy)
-	return acl.IdentityOf(&t.ACLToken, t.ExpandedPolicies, mode == aclAllow), mode, nil
+	return t.Identity(), aclModeOf(t.AgentACLDefaultPolicy), nil
 }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
@@ -27,6 +28,9 @@ const OwnHeader = "Holdfast-Own"
 
 // LineageHeader has the lineage.ID of the default partition, as JSON, in every response to a client node. Older servers omit it.
 const LineageHeader = "Holdfast-Lineage"
+
+// EnforcementHeader has the acl.Enforcement in the response to a node's own request. Older servers omit it.
+const EnforcementHeader = "Holdfast-Agent-Tokens"
 
 // WriteNumber formats the value of WriteHeader.
 func WriteNumber(id kv.ID) string { return fmt.Sprintf("%x-%x-%x", id.Origin, id.Seq, id.Floor) }
@@ -47,10 +51,14 @@ func (f *Frontend) ServeRelayed(cfg httpapi.Config, lineageOf func() lineage.ID)
 	api := s.Handler
 	s.ConnContext = peernet.ConnContext
 	f.limiter.attach(s, true)
+	acls, _ := cfg.Access.(interface{ Enforcement() acl.Enforcement })
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id, _ := json.Marshal(lineageOf()) // strings only
 		w.Header().Set(LineageHeader, string(id))
 		origin := &httpapi.Origin{Node: peernet.Caller(r.Context()), Own: r.Header.Get(OwnHeader) != "", Write: parseWriteNumber(r.Header.Get(WriteHeader))}
+		if origin.Own && acls != nil {
+			w.Header().Set(EnforcementHeader, string(acls.Enforcement()))
+		}
 		api.ServeHTTP(w, httpapi.From(relay.Accept(w, r), origin))
 	})
 	ln := peernet.NewListener(f.mux.Addr())

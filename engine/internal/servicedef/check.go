@@ -73,6 +73,7 @@ type Check struct {
 	Notes     string `json:",omitempty"`
 	ServiceID string `json:",omitempty"`
 	Status    string `json:",omitempty"` // the initial one; critical by default
+	Token     string `json:"-"`          // as in Service
 
 	TTL Duration `json:",omitempty"`
 

@@ -25,8 +25,6 @@ var ErrMesh = errors.New("the service mesh (Kind, Connect, Proxy) is not support
 // Scope has the fields with which Consul's clients select a namespace and a partition.
 type Scope struct {
 	Namespace, Partition string
-	// Token is accepted because Consul's files have it. A node writes to the catalog with its own identity.
-	Token string
 }
 
 func (s *Scope) validate() error {
@@ -66,6 +64,7 @@ func (r *checkRequest) check() (Check, error) {
 type serviceRequest struct {
 	Scope
 	Kind, ID, Name, Address, SocketPath string
+	Token                               string
 	Tags                                []string
 	Port                                int
 	Ports                               []api.ServicePort
@@ -105,7 +104,7 @@ func parseService(b []byte, warning int) (Service, error) {
 	if r.Kind != "" || r.Connect.Native || r.Connect.SidecarService != nil || !isEmpty(r.Proxy) {
 		return Service{}, ErrMesh
 	}
-	s := Service{NodeService: api.NodeService{
+	s := Service{Token: r.Token, NodeService: api.NodeService{
 		ID: r.ID, Service: r.Name, Tags: append([]string{}, r.Tags...), Port: r.Port, Ports: r.Ports, Address: r.Address, SocketPath: r.SocketPath,
 		TaggedAddresses: r.TaggedAddresses, Meta: map[string]string{}, EnableTagOverride: r.EnableTagOverride,
 	}}

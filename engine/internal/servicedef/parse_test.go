@@ -33,6 +33,7 @@ func TestParseDefinitions(t *testing.T) {
 			Address: "::1", Locality: &api.ServiceLocality{Zone: "z"},
 			Port: 80, Ports: []api.ServicePort{{Name: "http", Port: 80, Default: true}},
 		},
+		Token: "t",
 		Checks: []Check{
 			{CheckID: "service:web:1", Name: "Service 'web' check", ServiceID: "web", HTTP: "http://localhost/", Header: map[string][]string{"x_y": {"z"}}, Interval: Duration(time.Second), TLSSkipVerify: true},
 			{CheckID: "own", Name: "Service 'web' check", ServiceID: "web", Args: []string{"true"}, Interval: Duration(2 * time.Second)},

@@ -20,6 +20,8 @@ import (
 type Service struct {
 	api.NodeService
 	Checks []Check
+	// Token counts only in a configuration file. A request is authorized by its own token.
+	Token string `json:"-"`
 }
 
 // Complete sets the default IDs and names.

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -56,6 +57,8 @@ func (d Definitions) Parse(node string, scripts Scripts) (Set, error) {
 		switch {
 		case checks[id]:
 			return fmt.Errorf("two checks have the ID %q", c.CheckID)
+		case !acl.WellFormed(c.Token):
+			return acl.ErrMalformed
 		case c.Kind() == Script && scripts == ScriptsOff:
 			return errors.New("script checks are disabled: set enable_local_script_checks = true")
 		case c.ServiceID != "" && services[strings.ToLower(c.ServiceID)] != c.ServiceID:
@@ -68,6 +71,9 @@ func (d Definitions) Parse(node string, scripts Scripts) (Set, error) {
 		s, err := parseService(text, 1)
 		if err == nil {
 			err = s.Validate(node)
+		}
+		if err == nil && !acl.WellFormed(s.Token) {
+			err = acl.ErrMalformed
 		}
 		if err == nil && services[strings.ToLower(s.ID)] != "" {
 			err = errors.New("two services have this ID: set id")

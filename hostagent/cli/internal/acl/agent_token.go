@@ -24,8 +24,9 @@ var setAgentTokenCommand = command.Command{
 acl.enable_token_persistence is set. SECRET is @FILE, - for standard input, or the secret itself,
 which other users can see in the process list. An empty secret unsets the token.
 
-TYPE is default, dns or recovery. The types agent, config_file_service_registration and replication
-are accepted, but a node's catalog entries do not depend on them: it uses its certificate.
+TYPE is default, dns, recovery, config_file_service_registration or agent. A service in a
+configuration file without its own token uses the first of config_file_service_registration, default
+and agent that is set. The type replication is accepted, and has no effect.
 
   $ holdfast acl set-agent-token dns @dns.token`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {

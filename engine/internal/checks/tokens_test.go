@@ -1,0 +1,99 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package checks
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/servicedef"
+)
+
+// tokenLog is a catalog that records the token with which each entry was last written.
+type tokenLog struct {
+	*memory
+	mu   sync.Mutex
+	used map[string]string
+}
+
+func (c *tokenLog) Register(ctx context.Context, r api.CatalogRegistration, token string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r.Service != nil {
+		c.used[r.Service.ID] = token
+	}
+	for _, check := range r.Checks {
+		c.used[check.CheckID] = token
+	}
+	return c.memory.Register(ctx, r, token)
+}
+
+func TestChoiceOfTokens(t *testing.T) {
+	for name, tc := range map[string]struct {
+		tokens         acl.Config
+		file, overHTTP string // for the services without a token
+	}{
+		"all":     {acl.Config{RegistrationToken: "files", DefaultToken: "default", AgentToken: "agent"}, "files", "default"},
+		"default": {acl.Config{DefaultToken: "default", AgentToken: "agent"}, "default", "default"},
+		"agent":   {acl.Config{AgentToken: "agent"}, "agent", ""},
+		"none":    {},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg := Config{Node: "n", Dir: t.TempDir(), Tokens: tc.tokens, Logger: hclog.NewNullLogger()}
+			cfg.Definitions = definitions(`{"name": "plain"}`, `{"name": "defined", "token": "of-file", "check": {"ttl": "1h"}}`)
+			cfg.Definitions.Checks = []json.RawMessage{[]byte(`{"id": "disk", "ttl": "1h"}`), []byte(`{"id": "own", "service_id": "plain", "ttl": "1h", "token": "of-file-check"}`)}
+			run := func(do func(*Agent)) map[string]string {
+				c := &tokenLog{memory: newMemory(t), used: map[string]string{}}
+				cfg.Catalog = c
+				a, err := Open(cfg)
+				must(t, err)
+				do(a)
+				synctest.Wait()
+				must(t, a.Close(t.Context()))
+				return c.used
+			}
+			want := map[string]string{
+				"plain": tc.file, "defined": "of-file", "service:defined": "of-file", "disk": "", "own": "of-file-check",
+				"app": "of-app", "service:app": "of-app", "added": "of-check", "unnamed": tc.overHTTP, "_service_maintenance:app": "of-operator",
+			}
+			got := run(func(a *Agent) {
+				app, err := servicedef.ParseService([]byte(`{"Name": "app", "Token": "of-body", "Check": {"TTL": "1h", "Token": "of-body"}}`))
+				must(t, err, a.AddService(t.Context(), app, false, &Caller{Token: "of-app"}),
+					a.AddService(t.Context(), servicedef.Service{NodeService: api.NodeService{Service: "unnamed"}}, false, &Caller{Token: tc.tokens.DefaultToken}),
+					a.AddCheck(t.Context(), servicedef.Check{Name: "added", ServiceID: "app", Status: api.HealthPassing}, &Caller{Token: "of-check"}),
+					a.Maintain(t.Context(), "app", true, "", &Caller{Token: "of-operator"}))
+			})
+			if diff := cmp.Diff(want, got); diff != "" {
+				t.Errorf("%s: %s", name, diff)
+			}
+			want["_service_maintenance:app"] = "of-app"
+			if diff := cmp.Diff(want, run(func(*Agent) {})); diff != "" {
+				t.Errorf("%s, after a restart: %s", name, diff)
+			}
+
+			files, _ := filepath.Glob(filepath.Join(cfg.Dir, "*"))
+			for _, file := range files {
+				text, err := os.ReadFile(file)
+				info, errStat := os.Stat(file)
+				must(t, err, errStat)
+				for _, secret := range []string{"of-file", "of-body", "of-operator", `"files"`, `"default"`, `"agent"`} {
+					if strings.Contains(string(text), secret) || info.Mode().Perm() != 0o600 {
+						t.Errorf("%s: a file with mode %v contains %s", name, info.Mode(), text)
+					}
+				}
+			}
+		})
+	}
+}
