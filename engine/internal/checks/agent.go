@@ -153,7 +153,7 @@ func Open(cfg Config) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	side, sideExists := a.readSide()
+	side := a.readSideAtStart()
 
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.mu.Lock()
@@ -169,7 +169,7 @@ func Open(cfg Config) (*Agent, error) {
 		a.wg.Go(a.audit)
 	}
 	if cfg.SideFile != "" {
-		go a.saveToSide(sideExists)
+		go a.saveToSide(side)
 	}
 	return a, nil
 }

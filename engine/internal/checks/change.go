@@ -41,6 +41,7 @@ func (a *Agent) noteLocked(ch *change, k key, service string, existed, exists bo
 
 // putServiceLocked replaces a service, or removes it with its checks if s is nil.
 func (a *Agent) putServiceLocked(ch *change, id string, s *service) {
+	a.supersedeSideLocked(id)
 	old := a.mu.services[id]
 	if s != nil {
 		a.mu.services[id] = s
@@ -65,11 +66,13 @@ func (a *Agent) putCheckLocked(ch *change, id string, c *check) {
 	old := a.mu.checks[id]
 	if old != nil {
 		old.stop()
+		a.supersedeSideLocked(old.def.ServiceID)
 		delete(a.mu.checks, id)
 		a.noteLocked(ch, checkKey(id), old.def.ServiceID, true, c != nil)
 	}
 	if c != nil {
 		a.startLocked(c)
+		a.supersedeSideLocked(c.def.ServiceID)
 		a.noteLocked(ch, checkKey(id), c.def.ServiceID, old != nil, true)
 	}
 	ch.undo = append(ch.undo, func() {

@@ -56,6 +56,10 @@ type savedCheck struct {
 	Output     string
 }
 
+func (c *savedCheck) restore() *check {
+	return &check{def: c.Definition, configured: c.Configured, token: c.Token, status: cmp.Or(c.Status, api.HealthCritical), output: c.Output}
+}
+
 func (f *file) empty() bool { return f.Service == nil && len(f.Checks) == 0 }
 
 func (a *Agent) fileOf(service string) string {
@@ -101,11 +105,17 @@ func (a *Agent) readFiles() (map[string]*file, error) {
 }
 
 // loadLocked starts what the files contain, or their newer copies from the side disk.
-func (a *Agent) loadLocked(files map[string]*file, side []*file) {
+func (a *Agent) loadLocked(files map[string]*file, side sideRead) {
+	if side.err != nil {
+		a.mu.beforeSide = map[string]uint64{}
+		for id, f := range files {
+			a.mu.beforeSide[id] = f.Serial
+		}
+	}
 	var unsaved []string
-	for _, f := range side {
+	for _, f := range side.files {
 		a.mu.onSide[f.ID] = true
-		if old := files[f.ID]; old == nil || old.Serial < f.Serial {
+		if old := files[f.ID]; old == nil || old.Serial <= f.Serial { // an equal file may not be synced yet
 			files[f.ID], unsaved = f, append(unsaved, f.ID)
 		}
 	}
@@ -122,7 +132,7 @@ func (a *Agent) loadLocked(files map[string]*file, side []*file) {
 				stale = true
 				continue
 			}
-			a.startLocked(&check{def: c.Definition, configured: c.Configured, token: c.Token, status: cmp.Or(c.Status, api.HealthCritical), output: c.Output})
+			a.startLocked(c.restore())
 		}
 		if stale {
 			unsaved = append(unsaved, f.ID)

@@ -22,6 +22,8 @@ type disk struct {
 
 	onSide    map[string]bool // the services that the side file may contain
 	sideSaved uint64          // every change up to this clock is durable on one of the disks
+	// beforeSide has the serials of the files at the start, as long as the side file has not been read. It is nil afterwards.
+	beforeSide map[string]uint64
 }
 
 // unsaved is the range of the clock in which a file has changed since it was written.
@@ -99,7 +101,7 @@ func (a *Agent) flush() (ok bool) {
 	defer a.mu.Unlock()
 	ok = true
 	for _, service := range slices.Collect(maps.Keys(a.mu.unsaved)) {
-		f, onSide := a.filesLocked(service)[service], a.mu.onSide[service]
+		f, onSide := a.filesLocked(service)[service], a.mu.onSide[service] || a.mu.beforeSide != nil
 		a.mu.writing = time.Now()
 		a.mu.Unlock()
 		err := a.writeFile(f, onSide)

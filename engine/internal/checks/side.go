@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
+	"math"
 	"os"
 	"slices"
 	"time"
@@ -29,37 +30,98 @@ const (
 	sideReadTimeout = 2 * time.Second
 )
 
-// readSide returns the content of the side file, and whether the file may exist. A side disk that fails does not stop the node.
-func (a *Agent) readSide() (files []*file, exists bool) {
+// A sideRead is the result of reading the side file.
+type sideRead struct {
+	files  []*file
+	exists bool  // or may exist
+	err    error // of the disk; the content is unknown
+}
+
+// readSide reads the side file. One that is corrupt has no content.
+func (a *Agent) readSide() sideRead {
+	b, err := readFile(a.cfg.SideFS, a.cfg.SideFile)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return sideRead{}
+	case err != nil:
+		return sideRead{exists: true, err: err}
+	}
+	files, err := decodeSideFile(b)
+	if err != nil {
+		a.cfg.Logger.Warn("a file on the side disk is corrupt: services that changed while the data disk was stalled may be outdated", "file", a.cfg.SideFile, "error", err)
+	}
+	return sideRead{files: slices.DeleteFunc(files, func(f *file) bool { return f == nil || f.Version != fileVersion }), exists: true}
+}
+
+// readSideAtStart is readSide with a timeout. A side disk that fails does not stop the node.
+func (a *Agent) readSideAtStart() sideRead {
 	if a.cfg.SideFile == "" {
-		return nil, false
+		return sideRead{}
 	}
-	type result struct {
-		files []*file
-		err   error
-	}
-	done := make(chan result, 1) // buffered: the start may have continued
-	go func() {
-		var r result
-		b, err := readFile(a.cfg.SideFS, a.cfg.SideFile)
-		if r.err = err; err == nil {
-			r.files, r.err = decodeSideFile(b)
-		}
-		done <- r
-	}()
-	r := result{err: os.ErrDeadlineExceeded}
+	done := make(chan sideRead, 1) // buffered: the start may have continued
+	go func() { done <- a.readSide() }()
+	r := sideRead{exists: true, err: os.ErrDeadlineExceeded}
 	select {
 	case r = <-done:
 	case <-time.After(sideReadTimeout):
 	}
-	switch {
-	case errors.Is(r.err, fs.ErrNotExist):
-		return nil, false
-	case r.err != nil:
-		a.cfg.Logger.Warn("cannot read the side disk: services that changed while the data disk was stalled may be outdated", "file", a.cfg.SideFile, "error", r.err)
-		return nil, true
+	if r.err != nil {
+		a.cfg.Logger.Warn("cannot read the side disk: services that changed while the data disk was stalled are outdated until it responds", "file", a.cfg.SideFile, "error", r.err)
 	}
-	return slices.DeleteFunc(r.files, func(f *file) bool { return f == nil || f.Version != fileVersion }), true
+	return r
+}
+
+// readSideLate keeps reading a side file that the start could not read, and applies it. It abandons the file only if the
+// data disk hangs, because new changes then need its place. It returns false when the agent is closed.
+func (a *Agent) readSideLate() bool {
+	for sleep(a.ctx, retryAfter) {
+		r := a.readSide()
+		a.mu.Lock()
+		serials, done := a.mu.beforeSide, r.err == nil || a.diskHangsLocked()
+		if done && a.ctx.Err() == nil {
+			a.mu.beforeSide = nil
+			for _, f := range r.files {
+				if a.mu.onSide[f.ID] = true; f.Serial > serials[f.ID] {
+					a.replayLocked(f)
+				}
+			}
+		}
+		a.mu.Unlock()
+		if done {
+			return a.ctx.Err() == nil
+		}
+	}
+	return false
+}
+
+// replayLocked applies what clients have registered in a file. The configuration's definitions stay as they are.
+func (a *Agent) replayLocked(f *file) {
+	ch := &change{}
+	switch s := a.mu.services[f.ID]; {
+	case f.ID == "", s != nil && s.configured:
+	case f.Service == nil || f.Configured:
+		a.putServiceLocked(ch, f.ID, nil)
+		return
+	default:
+		a.putServiceLocked(ch, f.ID, &service{def: *f.Service, token: f.Token})
+	}
+	for id, c := range a.mu.checks {
+		if c.def.ServiceID == f.ID && !c.configured {
+			a.putCheckLocked(ch, id, nil)
+		}
+	}
+	for i := range f.Checks {
+		if c := &f.Checks[i]; !c.Configured && a.mu.checks[c.Definition.CheckID] == nil {
+			a.putCheckLocked(ch, c.Definition.CheckID, c.restore())
+		}
+	}
+}
+
+// supersedeSideLocked keeps an unread side file from replacing a service that has changed since the start.
+func (a *Agent) supersedeSideLocked(service string) {
+	if a.mu.beforeSide != nil {
+		a.mu.beforeSide[service] = math.MaxUint64
+	}
 }
 
 // encodeSideFile returns a JSON array of files, each with its checksum.
@@ -88,8 +150,11 @@ func decodeSideFile(data []byte) ([]*file, error) {
 }
 
 // saveToSide keeps the side file equal to the unsaved files while the data disk is late, until the agent is closed.
-func (a *Agent) saveToSide(exists bool) {
-	for {
+func (a *Agent) saveToSide(atStart sideRead) {
+	if atStart.err != nil && !a.readSideLate() {
+		return
+	}
+	for exists := atStart.exists; ; {
 		if !exists && !a.awaitLateDisk() {
 			return
 		}

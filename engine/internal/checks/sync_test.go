@@ -178,6 +178,48 @@ func TestCrashes(t *testing.T) {
 	})
 }
 
+// Seen to fail without readSideLate, and if a file with the side copy's serial is not written again.
+func TestSideFileIsKeptUntilSaved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		root, data := t.TempDir(), vfstest.NewStall(vfs.OS{})
+		defer data.Release()
+		in := func(root string) Config {
+			return Config{Dir: filepath.Join(root, DirName), SideFile: filepath.Join(root, SideFileName)}
+		}
+		cfg := in(root)
+		cfg.FS = data
+		a := start(t, newMemory(t), cfg)
+		must(t, register(t, a, `{"Name": "old"}`))
+		data.Hang(vfstest.Match{Kind: vfstest.Disk, Under: root}, vfstest.Before)
+		must(t, register(t, a, web), register(t, a, `{"Name": "db", "Check": {"TTL": "1h"}}`), a.RemoveService(t.Context(), "old", nil))
+
+		clone, c, side := t.TempDir(), newMemory(t), vfstest.NewStall(vfs.OS{})
+		must(t, os.CopyFS(clone, os.DirFS(root)))
+		cfg = in(clone)
+		cfg.SideFS = side
+		defer side.Release()
+		side.Hang(vfstest.Match{Under: clone}, vfstest.Before)
+		must(t, register(t, start(t, c, cfg), `{"Name": "db"}`))
+		want(t, c, "while the side disk hangs", "db old")
+		side.Release()
+		time.Sleep(2 * retryAfter)
+		want(t, c, "after its hang", "db web service:web=passing")
+		want(t, crashed(t, clone, Config{}), "after another restart", "db web service:web=passing")
+
+		copied := &file{Version: fileVersion, Serial: 1, ID: "x", Service: &api.NodeService{ID: "x", Service: "x"}}
+		cfg = in(t.TempDir())
+		b, err := encodeSideFile([]*file{copied})
+		must(t, err, os.WriteFile(cfg.SideFile, b, 0o600), (&Agent{cfg: Config{Dir: cfg.Dir, FS: vfs.OS{}}}).writeFile(copied, false))
+		cfg.FS = data
+		data.Hang(vfstest.Match{Kind: vfstest.Disk, Under: cfg.Dir}, vfstest.Before)
+		start(t, newMemory(t), cfg)
+		synctest.Wait()
+		if _, err := os.Stat(cfg.SideFile); err != nil {
+			t.Errorf("before the data disk has synced its copy: %v", err)
+		}
+	})
+}
+
 // Seen to fail when every change was acknowledged after diskWait.
 func TestNoDiskResponds(t *testing.T) {
 	for _, side := range []bool{false, true} {
