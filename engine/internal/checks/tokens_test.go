@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/go-hclog"
@@ -19,6 +20,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/servicedef"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
 )
 
 // tokenLog is a catalog that records the token with which each entry was last written.
@@ -93,6 +96,43 @@ func TestChoiceOfTokens(t *testing.T) {
 						t.Errorf("%s: a file with mode %v contains %s", name, info.Mode(), text)
 					}
 				}
+			}
+		})
+	}
+}
+
+// oneToken is a cluster whose only token is "valid".
+type oneToken struct{ settings kv.Settings }
+
+func (c oneToken) Enforcement() acl.Enforcement { return acl.EnforcementOf(c.settings) }
+
+func (oneToken) Who(_ context.Context, secret string) (*acl.Identity, error) {
+	if secret != "valid" {
+		return nil, acl.ErrUnknown
+	}
+	return acl.Manager(secret), nil
+}
+
+func TestInsufficientTokensAreReported(t *testing.T) {
+	for want, settings := range map[health.Kind]kv.Settings{
+		health.Services:       {Founded: kv.Level9},
+		health.LenientDefault: {},
+		"":                    {Founded: kv.Level9, Set: map[string]string{kv.SettingEnforceAgentTokens: "false"}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			const good = `{"name": "good", "token": "valid"}`
+			a := start(t, newMemory(t), Config{ACLs: oneToken{settings}, Definitions: definitions(good, `{"name": "bad", "token": "hunter2"}`)})
+			time.Sleep(compareEvery)
+			var got api.Problem
+			if found := a.Problems(); len(found) > 0 {
+				got = found[0]
+			}
+			if got.Kind != string(want) || strings.Contains(got.Why, `"bad"`) != (want != "") || strings.Contains(got.Why, "good") || strings.Contains(got.Why, "hunter2") {
+				t.Errorf("%+v: the problem is %+v, want one of kind %q", settings, got, want)
+			}
+			must(t, a.SetDefinitions(t.Context(), definitions(good, `{"name": "bad", "token": "valid"}`)))
+			if found := a.Problems(); len(found) > 0 {
+				t.Errorf("after a reload: %v", found)
 			}
 		})
 	}
