@@ -235,6 +235,7 @@ func (a *Resolver) Again() (number uint64, forget func()) {
 
 // expire deletes expired tokens. That is not urgent: they are already refused because of their expiration time.
 func (a *Resolver) expire(ctx context.Context, _ feature.Leader) {
+	acl.LogAllWarnings(a.opts.Logger, a.state())
 	tick := time.NewTicker(expireInterval)
 	defer tick.Stop()
 	for {
