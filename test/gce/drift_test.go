@@ -58,6 +58,17 @@ func TestMachineDrift(t *testing.T) {
 			c.done(c.firewalls.Patch(t.Context(), &computepb.PatchFirewallRequest{Project: c.project, Firewall: rule,
 				FirewallResource: &computepb.Firewall{Name: &rule, SourceTags: []string{"everybody"}}}))
 		}, shows: []string{"firewall rule holdfast-" + c.name + "-nodes", "everybody"}},
+		{name: "another tool replaces the labels of the machine and its only data disk", change: func() {
+			zone, name, labels := c.zones["a"], c.name+"-a", map[string]string{"cost-center": "42"}
+			c.done(c.instances.SetLabels(t.Context(), &computepb.SetLabelsInstanceRequest{Project: c.project, Zone: zone, Instance: name,
+				InstancesSetLabelsRequestResource: &computepb.InstancesSetLabelsRequest{LabelFingerprint: c.instance("a").LabelFingerprint, Labels: labels}}))
+			disk, err := c.disks.Get(t.Context(), &computepb.GetDiskRequest{Project: c.project, Zone: zone, Disk: name + "-data-1"})
+			if err != nil {
+				t.Fatal(err)
+			}
+			c.done(c.disks.SetLabels(t.Context(), &computepb.SetLabelsDiskRequest{Project: c.project, Zone: zone, Resource: disk.GetName(),
+				ZoneSetLabelsRequestResource: &computepb.ZoneSetLabelsRequest{LabelFingerprint: disk.LabelFingerprint, Labels: labels}}))
+		}, shows: []string{"label disk " + c.name + "-a-data-1", "label machine " + c.name + "-a"}},
 		{name: "a drop-in adds a configuration file",
 			change: onMachine(`echo "{\"raft_logstore\": {\"disable_log_cache\": true}}" >/etc/holdfast/extra.json; mkdir -p ` + unit + `.d; ` +
 				`printf "[Service]\nExecStart=\n%s -config-file /etc/holdfast/extra.json\n" "$(grep ^ExecStart= ` + unit + `)" >` + dropIn +

@@ -165,6 +165,7 @@ type (
 		External         bool              `tfsdk:"external_addresses"`
 		User             string            `tfsdk:"user"`
 		OSLogin          *bool             `tfsdk:"os_login"`
+		BlockProjectKeys *bool             `tfsdk:"block_project_ssh_keys"`
 		PublicKey        *string           `tfsdk:"public_key"`
 		SSHRanges        []string          `tfsdk:"ssh_ranges"`
 		ClientRanges     []string          `tfsdk:"client_ranges"`

@@ -24,6 +24,7 @@ func (o GCE) Machines(nodes map[string]Node, stores []Store, side Disk) *machine
 		Datacenters:    machines.Sources{Ranges: o.DatacenterRanges, Tags: o.DatacenterTags},
 		InstanceGroups: o.InstanceGroups,
 	}
+	m.NoOSLogin, m.BlockProjectKeys = o.OSLogin != nil && !*o.OSLogin, o.BlockProjectKeys
 	m.UnmanagedFirewall = o.ManageFirewall != nil && !*o.ManageFirewall
 	for _, s := range stores {
 		m.Stores = append(m.Stores, s.Disk.Kind())

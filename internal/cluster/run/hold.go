@@ -25,6 +25,8 @@ func (w *Apply) Protect(ctx context.Context, word string, changed bool) error {
 		return err
 	}
 	switch {
+	case was == nil && word != "" && w.Want.Cloud != nil: // another tool has removed the labels that recorded the hold
+		was = &platform.Hold{Word: word}
 	case was == nil && !changed: // a cluster of the first release stays one that it can read
 		return nil
 	case was == nil:

@@ -4,6 +4,8 @@
 package cluster
 
 import (
+	"context"
+
 	"github.com/hashicorp/terraform-plugin-framework-validators/listvalidator"
 	"github.com/hashicorp/terraform-plugin-framework/attr"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
@@ -13,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/validate"
 )
 
@@ -99,4 +102,13 @@ func (m *model) setCloud(instances types.Map) {
 	default:
 		m.Instances, m.NetworkTag = instances, types.StringValue(gce.NetworkTag(m.Name.ValueString()))
 	}
+}
+
+// loginNotices returns the part of cloudNotices that also applies to a plan without changes.
+func (r *Resource) loginNotices(ctx context.Context, want spec.Cluster, id string, made map[string]bool) []problem.Error {
+	p, err := r.open(want)
+	if at, ok := p.(*gce.Platform); err == nil && ok {
+		return at.LoginNotices(ctx, want.Platform(id, "", made))
+	}
+	return nil
 }

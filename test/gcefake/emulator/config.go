@@ -25,6 +25,8 @@ type Config struct {
 	NAT []string
 	// WithoutResourceManager disables the API that tests permissions on projects.
 	WithoutResourceManager bool
+	// WithoutIAM disables the IAM API, which tests the permissions on service accounts.
+	WithoutIAM bool
 
 	// WithoutDefaultNetwork leaves out the network "default", with one
 	// subnetwork in every region, that a new project has.

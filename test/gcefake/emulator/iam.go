@@ -24,6 +24,9 @@ func (s *Server) Deny(project string, permissions ...string) {
 	s.mu.denied[project] = permissions
 }
 
+// actAs is the permission to give an instance a service account.
+const actAs = "iam.serviceAccounts.actAs"
+
 // permissionVerbs are the permissions whose names differ from their methods'.
 var permissionVerbs = map[string]string{"insert": "create", "patch": "update", "aggregatedList": "list", "wait": "get"}
 
@@ -51,10 +54,10 @@ func testSubnetworkPermissions(s *Server, r *request) (answer, error) {
 	return &computepb.TestPermissionsResponse{Permissions: s.grantedLocked(r.params["project"], asked.GetPermissions())}, nil
 }
 
-var projectPermissionsPath = regexp.MustCompile(`^/v1/projects/([^/]+):testIamPermissions$`)
+var projectPermissionsPath = regexp.MustCompile(`^/v1/projects/([^/]+)(?:/serviceAccounts/([^/]+))?:testIamPermissions$`)
 
-// serveProjectPermissions serves projects.testIamPermissions of the Cloud Resource Manager API, and reports whether the
-// request was for it. It is not in the log of calls, and faults do not apply to it.
+// serveProjectPermissions serves projects.testIamPermissions of the Cloud Resource Manager API and that of service
+// accounts in the IAM API, and reports whether the request was for them. They are not in the log of calls, and faults do not apply.
 func (s *Server) serveProjectPermissions(w http.ResponseWriter, r *http.Request, body []byte) bool {
 	m := projectPermissionsPath.FindStringSubmatch(r.URL.Path)
 	if m == nil || r.Method != http.MethodPost {
@@ -64,13 +67,20 @@ func (s *Server) serveProjectPermissions(w http.ResponseWriter, r *http.Request,
 		Permissions []string `json:"permissions,omitempty"`
 	}
 	switch err := json.Unmarshal(body, &message); {
-	case s.config.WithoutResourceManager:
+	case m[2] == "" && s.config.WithoutResourceManager, m[2] != "" && s.config.WithoutIAM:
 		status, out := failure(AccessNotConfigured(m[1]))
 		w.WriteHeader(status)
 		_, _ = w.Write(out) // the client may have gone
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusBadRequest)
+	case m[2] != "" && m[2] != s.defaultServiceAccount() && !slices.Contains(s.config.ServiceAccounts, m[2]):
+		status, out := failure(notFound(r.URL.Path))
+		w.WriteHeader(status)
+		_, _ = w.Write(out) // as above
 	default:
+		if m[2] != "" {
+			m[1] = s.config.Project
+		}
 		s.mu.Lock()
 		message.Permissions = s.grantedLocked(m[1], message.Permissions)
 		s.mu.Unlock()

@@ -91,7 +91,7 @@ func checkBoot(i *computepb.Instance, boot *computepb.Disk, kind string) error {
 	return nil
 }
 
-// checkServiceAccounts refuses accounts that do not exist, and more than one.
+// checkServiceAccounts refuses accounts that do not exist or that the caller may not use, and more than one.
 func (s *Server) checkServiceAccounts(accounts []*computepb.ServiceAccount) error {
 	if len(accounts) > 1 {
 		return invalid("resource.serviceAccounts", fmt.Sprint(len(accounts)), "At most one service account is allowed.")
@@ -102,6 +102,9 @@ func (s *Server) checkServiceAccounts(accounts []*computepb.ServiceAccount) erro
 		}
 		if a.GetEmail() != s.defaultServiceAccount() && !slices.Contains(s.config.ServiceAccounts, a.GetEmail()) {
 			return badRequest("invalid", "The resource '%s' of type 'serviceAccount' was not found.", a.GetEmail())
+		}
+		if slices.Contains(s.mu.denied[s.config.Project], actAs) {
+			return forbidden(actAs, a.GetEmail())
 		}
 		if len(a.GetScopes()) == 0 {
 			return invalid("resource.serviceAccounts[0].scopes", "", "At least one scope is required.")

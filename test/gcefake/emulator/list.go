@@ -97,6 +97,17 @@ func list[T resource](r *request, into proto.Message, rows []T) (answer, error) 
 	return into, nil
 }
 
+// Unlist replaces the resources that aggregated lists omit without a warning, such as disks/orders-a-data-1. Google's lists
+// are eventually consistent, whereas a request for the name finds the resource.
+func (s *Server) Unlist(resources ...string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.unlisted = map[string]bool{}
+	for _, r := range resources {
+		s.mu.unlisted[r] = true
+	}
+}
+
 // aggregated answers an aggregated list: resources by scope, and a warning in
 // every scope without any. A zone that is out fails it all, unless partial answers are wanted.
 func aggregated[T resource](s *Server, r *request, into proto.Message, t table[T]) (answer, error) {
@@ -110,7 +121,9 @@ func aggregated[T resource](s *Server, r *request, into proto.Message, t table[T
 			continue
 		}
 		for _, row := range t.in(key) {
-			all = append(all, listed[T]{key, row})
+			if !s.mu.unlisted[t.collection+"/"+row.GetName()] {
+				all = append(all, listed[T]{key, row})
+			}
 		}
 	}
 	shown, next, err := page(r, all)

@@ -105,9 +105,16 @@ func getProject(s *Server, r *request) (answer, error) {
 	name := s.config.Project
 	return &computepb.Project{
 		Kind: new("compute#project"), Id: new(catalogueID(name)), Name: &name, SelfLink: new(apiRoot + "projects/" + name), CreationTimestamp: new(beginning),
-		DefaultServiceAccount: new(s.defaultServiceAccount()), CommonInstanceMetadata: &computepb.Metadata{Kind: new("compute#metadata"), Fingerprint: new(fingerprint())},
+		DefaultServiceAccount: new(s.defaultServiceAccount()), CommonInstanceMetadata: &computepb.Metadata{Kind: new("compute#metadata"), Fingerprint: new(fingerprint()), Items: s.mu.metadata},
 		Quotas: s.quotasLocked(""), DefaultNetworkTier: new("PREMIUM"),
 	}, nil
+}
+
+// AddProjectMetadata adds an item to the project's metadata. Guests do not see it.
+func (s *Server) AddProjectMetadata(key, value string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.metadata = append(s.mu.metadata, &computepb.Items{Key: &key, Value: &value})
 }
 
 // projectNumber is the number of the project, which its service account bears.

@@ -48,7 +48,9 @@ type Server struct {
 		out         map[string]bool     // zones that do not answer
 		reserved    map[string]usage    // by region: what running operations will add
 
-		denied map[string][]string // permissions, by project
+		denied   map[string][]string // permissions, by project
+		unlisted map[string]bool     // by collection/name
+		metadata []*computepb.Items  // of the project
 
 		operations []*operation
 		busy       map[string]*operation // by path of a resource: who is at work on it

@@ -15,7 +15,7 @@ import (
 func (p *Platform) able(ctx context.Context, c platform.Cluster, todo plan, have observed) error {
 	f := &flight{p: p, ctx: ctx, c: c, have: have}
 	regions, kinds, images, nodes := map[string]bool{}, map[[2]string]bool{}, map[string]bool{}, map[string]string{}
-	zones := map[string][]string{} // that the cluster's list has, and nobody may have used yet
+	zones := map[string][]string{} // that no machine may have used yet, or in which one is replaced
 	for _, t := range slices.Concat(todo.parallel, todo.serial) {
 		for _, a := range slices.Concat(t.stages...) {
 			if a.do != createInstance && a.do != setType {
@@ -25,7 +25,7 @@ func (p *Platform) able(ctx context.Context, c platform.Cluster, todo plan, have
 			regions[regionOf(i.zone)], kinds[[2]string{i.zone, i.machineType}], nodes[t.node] = true, true, ""
 			if a.do == createInstance { // another type boots what it has
 				images[i.image], nodes[t.node] = true, i.image
-				if slices.Contains(p.cfg.Zones, i.zone) {
+				if slices.Contains(p.cfg.Zones, i.zone) || t.replaces() {
 					zones[i.zone] = append(zones[i.zone], t.node)
 				}
 			}
@@ -57,5 +57,6 @@ func (p *Platform) able(ctx context.Context, c platform.Cluster, todo plan, have
 		}
 	}
 	f.found = append(f.found, f.quota(todo)...)
+	f.found.add(p.cfg.checkKey(plan{serial: todo.serial}))
 	return f.found.join("not all machines can be changed as requested")
 }

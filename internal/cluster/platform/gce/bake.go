@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/googleapis/gax-go/v2"
@@ -208,13 +207,16 @@ func word() string {
 
 const wordLength = 13
 
+// bakePrefix starts the names of the machines on which images are built, and of their disks.
+const bakePrefix = "holdfast-bake-"
+
 // machine is what the image is baked on.
 func (b *Bakery) machine(cfg Config, r Recipe) instance {
 	n := cfg.Nodes[r.Name]
 	return instance{
-		name: fit("holdfast-bake-"+r.Name, maxName-wordLength-1) + "-" + b.word(), zone: n.Zone, machineType: n.MachineType, image: n.Image,
+		name: fit(bakePrefix+r.Name, maxName-wordLength-1) + "-" + b.word(), zone: n.Zone, machineType: n.MachineType, image: n.Image,
 		labels: with(r.Labels, labelImage, r.Name), tags: cfg.Tags, subnetwork: cfg.subnetwork(n), public: cfg.External, bootGB: cfg.BootSizeGB,
-		metadata: map[string]string{metaAttributes: "TRUE", metaOSLogin: osLogin(cfg.OSLogin)},
+		metadata: map[string]string{metaAttributes: "TRUE", metaOSLogin: flag(cfg.OSLogin), metaBlockKeys: flag(true)},
 	}
 }
 
@@ -301,21 +303,16 @@ func (b *Bakery) settled(ctx context.Context, r Recipe) (*Image, error) {
 func (b *Bakery) sweep(ctx context.Context, recipe, zone string, progress func(string)) error {
 	filter := fmt.Sprintf("labels.%s=%q", labelImage, recipe)
 	for range rounds {
-		var machines []instance
-		var disks []disk
-		var errs [2]error
-		var silent [2][]string
-		var wg sync.WaitGroup
-		wg.Go(func() { machines, silent[0], errs[0] = b.client.listInstances(ctx, filter) })
-		wg.Go(func() { disks, silent[1], errs[1] = b.client.listDisks(ctx, filter) })
-		wg.Wait()
-		if err := cmp.Or(errs[0], errs[1]); err != nil {
+		found, err := b.client.list(ctx, filter)
+		if err != nil {
 			return advised("the resources of image "+recipe+" cannot be inspected", err)
 		}
-		if slices.Contains(slices.Concat(silent[0], silent[1]), zone) {
+		if slices.Contains(found.silent, zone) {
 			return &problem.Cause{What: "the resources of image " + recipe + " cannot be inspected", Err: fmt.Errorf("%w: %s", errUnseen, zone), Next: "Use another zone, or try again later."}
 		}
-		todo := removal(observed{instances: machines, disks: unused(machines, disks)})
+		machines := slices.DeleteFunc(found.instances, func(i instance) bool { return !strings.HasPrefix(i.name, bakePrefix) })
+		disks := slices.DeleteFunc(found.disks, func(d disk) bool { return !strings.HasPrefix(d.name, bakePrefix) })
+		todo := removal(observed{instances: machines, disks: unused(machines, disks)}, temporary)
 		if todo.empty() {
 			return nil
 		}

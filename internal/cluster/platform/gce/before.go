@@ -4,6 +4,7 @@
 package gce
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -23,14 +24,14 @@ func (p *Platform) asBefore(ctx context.Context, want wanted, before observed) e
 	for k := range want.nodes {
 		n := &want.nodes[k]
 		was := before.instances[slices.IndexFunc(before.instances, func(i instance) bool { return i.node() == n.name })]
-		n.instance.machineType, n.instance.account, n.instance.image = was.machineType, was.account, was.image
+		n.instance.machineType, n.instance.account, n.instance.image = was.machineType, was.account, cmp.Or(was.image, n.instance.image)
 		n.instance.scopes = was.scopes
 		if i := slices.IndexFunc(before.disks, func(d disk) bool { return d.node() == n.name && d.role() == bootRole }); i >= 0 {
 			n.instance.bootType, n.instance.bootGB = before.disks[i].kind.Type, before.disks[i].sizeGB
 		}
 		n.asWas(was, before.disks)
 		n.instance.metadata = maps.Clone(n.instance.metadata)
-		n.instance.metadata[metaImage] = was.image
+		n.instance.metadata[metaImage] = n.instance.image
 	}
 	told := false
 	_, err := p.converge(ctx, want.id, func(have observed) (plan, error) {

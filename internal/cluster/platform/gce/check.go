@@ -119,7 +119,7 @@ func check(want wantedNode, machine *instance, disks map[string]disk, kept strin
 			all.add(&problem.Cause{What: "disk " + d.name + " cannot be changed as requested", Err: fmt.Errorf("%w: it has %d GB, but %d GB are requested", errShrink, d.sizeGB, w.sizeGB),
 				Next: "Keep the current size, or replace the node with one of another name."})
 		case d.user != "" && (machine == nil || d.user != machine.name):
-			all.add(&problem.Cause{What: "disk " + d.name + " cannot be attached", Err: fmt.Errorf("%w: %s", errForeign, d.user), Next: "Detach it from that machine."})
+			all.add(&problem.Cause{What: "disk " + d.name + " cannot be attached", Err: fmt.Errorf("%w: %s", errForeign, d.user), Next: "Find out why that machine uses it, and apply again when the disk is free. It was not modified."})
 		}
 	}
 	return all

@@ -22,6 +22,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/googleapis/gax-go/v2"
 	"google.golang.org/api/cloudresourcemanager/v1"
+	accounts "google.golang.org/api/iam/v1"
 	"google.golang.org/api/option"
 	transport "google.golang.org/api/transport/http"
 )
@@ -64,6 +65,7 @@ type apis struct {
 	projects     *compute.ProjectsClient
 	routers      *compute.RoutersClient
 	manager      *cloudresourcemanager.Service
+	accounts     *accounts.Service
 }
 
 const (
@@ -116,7 +118,7 @@ func (c *client) open(ctx context.Context) error {
 			opened(ctx, &c.zoneOps, compute.NewZoneOperationsRESTClient, options), opened(ctx, &c.globalOps, compute.NewGlobalOperationsRESTClient, options),
 			opened(ctx, &c.projects, compute.NewProjectsRESTClient, options), opened(ctx, &c.groups, compute.NewInstanceGroupsRESTClient, options),
 			opened(ctx, &c.routers, compute.NewRoutersRESTClient, options),
-			opened(ctx, &c.manager, cloudresourcemanager.NewService, options),
+			opened(ctx, &c.manager, cloudresourcemanager.NewService, options), opened(ctx, &c.accounts, accounts.NewService, options),
 			opened(ctx, &c.addresses, compute.NewAddressesRESTClient, options), opened(ctx, &c.regionOps, compute.NewRegionOperationsRESTClient, options),
 		)
 	})

@@ -13,10 +13,11 @@
 //	firewall  holdfast-orders-nodes, holdfast-orders-ssh   server and HTTPS between nodes; SSH from given ranges
 //	          holdfast-orders-clients, -dns, -other-dc, -health   other sources, if configured (sources.go)
 //
-// Names that would be longer than 63 characters end in a hash; see name.go. Whose a disk or an instance
-// is, its labels say (labels.go), and the first line of its description whose a firewall rule or an address is, as
-// they have no labels, or none when they are made. Nothing is believed to be the cluster's without them, and a name
-// that somebody else has taken is told and never touched.
+// Names that would be longer than 63 characters end in a hash; see name.go. The first line of a description
+// names the cluster that owns a resource. Instances and disks also have labels (labels.go), which are restored if they are
+// lost (identify.go). A resource without proof of its owner is reported and never changed.
+//
+// A deletion needs positive evidence (deletion.go). A part counts as absent only after a request for its name (search.go).
 //
 // Ensure goes in rounds: observe, plan, act, until there is nothing left to do. The plan is pure (plan.go):
 // what is there and what should be there give the actions. So a run that was cut at any point

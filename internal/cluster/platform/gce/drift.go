@@ -100,9 +100,14 @@ func planBootDisk(want instance, have disk) []action {
 		next.sizeGB = want.bootGB
 		return []action{{do: growDisk, name: have.name, why: fmt.Sprintf("%d → %d GB", have.sizeGB, want.bootGB), disk: next}}
 	}
-	if labels := with(want.labels, labelDisk, bootRole); !sameLabels(labels, have.labels) {
+	if labels := with(want.labels, labelDisk, bootRole); !sameLabels(labels, have.actual()) {
 		next.labels = withGoogles(labels, have.labels)
-		return []action{{do: labelDisks, name: have.name, why: differing(labels, have.labels), disk: next}}
+		return []action{{do: labelDisks, name: have.name, why: differing(labels, have.actual()), disk: next}}
 	}
 	return nil
+}
+
+// restoreLabels stores the labels that identify has completed.
+func restoreLabels(d disk) action {
+	return action{do: labelDisks, name: d.name, why: differing(d.labels, d.actual()), disk: d}
 }

@@ -64,6 +64,15 @@ func (p *Platform) plan(ctx context.Context, c platform.Cluster, choose func(pla
 			}
 			before = new(have.of(c.ID))
 		}
+		if err == nil && slices.ContainsFunc(todo.actions(), action.needsSuccessor) {
+			if err := p.able(ctx, c, plan{serial: todo.parallel}, have); err != nil {
+				return plan{}, err
+			}
+			if err := p.permitted(ctx, todo.actions()); err != nil {
+				return plan{}, err
+			}
+			todo.confirmRecreatable()
+		}
 		return todo, err
 	})
 	if err == nil || before == nil || ctx.Err() != nil || errors.Is(err, ErrTemporary) {
@@ -223,7 +232,7 @@ func (p *Platform) destroy(ctx context.Context, id string) error {
 			if err := have.complete("not all resources can be removed"); err != nil {
 				return plan{}, err
 			}
-			if err := p.permitted(ctx, everyRemoval(have)); err != nil {
+			if err := p.permitted(ctx, everyRemoval(have, destroyed)); err != nil {
 				return plan{}, err
 			}
 			if m := marks(have); !m.empty() {
@@ -231,7 +240,7 @@ func (p *Platform) destroy(ctx context.Context, id string) error {
 			}
 			begun = true
 		}
-		return removal(have), nil
+		return removal(have, destroyed), nil
 	})
 	return err
 }
@@ -245,12 +254,12 @@ func (p *Platform) remove(ctx context.Context, id, node string) error {
 			if err := have.complete("not all resources can be removed"); err != nil {
 				return plan{}, err
 			}
-			if err := p.permitted(ctx, everyRemoval(have)); err != nil {
+			if err := p.permitted(ctx, everyRemoval(have, removed)); err != nil {
 				return plan{}, err
 			}
 			begun = true
 		}
-		return removal(have), nil
+		return removal(have, removed), nil
 	})
 	return err
 }

@@ -175,9 +175,9 @@ func unmet(e *Error) error {
 
 // byConstraint is what a person does next about a policy that the configuration can comply with.
 var byConstraint = map[string]string{
-	"constraints/compute.requireOsLogin":       "Set os_login = true, and user to the OS Login user name of the key's owner. Apply again: the resources created so far are kept.",
-	"constraints/compute.vmExternalIpAccess":   "Set external_addresses = false, and reach the machines from within the network or through ssh.proxy_command or ssh.jump; or have the machines exempted from the policy. Apply again: the resources created so far are kept.",
-	"constraints/compute.trustedImageProjects": "Use an image of a project that the policy allows. Apply again: the resources created so far are kept.",
+	"constraints/compute.requireOsLogin":       "Set os_login = true, and user to the OS Login user name of the key's owner. Apply again.",
+	"constraints/compute.vmExternalIpAccess":   "Set external_addresses = false, and reach the machines from within the network or through ssh.proxy_command or ssh.jump; or have the machines exempted from the policy. Apply again.",
+	"constraints/compute.trustedImageProjects": "Use an image of a project that the policy allows. Apply again.",
 }
 
 // detailReasons are the reasons of google.rpc.ErrorInfo among the details of an answer.
@@ -231,16 +231,16 @@ var next = map[error]string{
 	ErrCredentials: "Configure credentials for the provider, or run: gcloud auth application-default login.",
 	ErrPermission:  "Grant the account that applies the role roles/compute.instanceAdmin.v1, for firewall rules roles/compute.securityAdmin, and for the machines' service account roles/iam.serviceAccountUser.",
 	ErrDisabled:    "Enable it: gcloud services enable compute.googleapis.com.",
-	ErrQuota:       "Request an increase at https://console.cloud.google.com/iam-admin/quotas, free some quota, or configure fewer resources, and apply again: the resources created so far are kept.",
-	ErrExhausted:   "Use another zone or machine type, or apply again later: the resources created so far are kept.",
-	ErrTaken:       "Use another name for the cluster or the node, or delete the resource that has this name. It was not modified.",
+	ErrQuota:       "Request an increase at https://console.cloud.google.com/iam-admin/quotas, free some quota, or configure fewer resources, and apply again.",
+	ErrExhausted:   "Use another zone or machine type, or apply again later.",
+	ErrTaken:       "Use another name for the cluster or the node. The resource that has this name was not modified.",
 	ErrConflict:    "Check what else modifies it, and apply again.",
 	ErrNotReady:    "Check what else modifies it, and apply again.",
 	ErrInUse:       "Check what else modifies it, and apply again.",
 	ErrNotFound:    "Specify one that exists.",
-	ErrTemporary:   "Apply again: the resources created so far are kept. Check https://status.cloud.google.com for outages.",
-	ErrPolicy:      "Use a configuration that it allows, or have an organization administrator exempt the project, and apply again: the resources created so far are kept.",
-	ErrInvalid:     "Correct it and apply again: the resources created so far are kept.",
+	ErrTemporary:   "Apply again. Check https://status.cloud.google.com for outages.",
+	ErrPolicy:      "Use a configuration that it allows, or have an organization administrator exempt the project, and apply again.",
+	ErrInvalid:     "Correct it and apply again.",
 }
 
 // advice is what a person does next about err.
@@ -248,9 +248,9 @@ func advice(err error) string {
 	e, ok := errors.AsType[*Error](err)
 	switch {
 	case !ok:
-		return "Apply again: the resources created so far are kept."
+		return "Apply again."
 	case len(e.Zones) > 0:
-		return "Use another zone (" + strings.Join(e.Zones, ", ") + " had capacity) or machine type, or apply again later: the resources created so far are kept."
+		return "Use another zone (" + strings.Join(e.Zones, ", ") + " had capacity) or machine type, or apply again later."
 	}
 	if says, ok := byConstraint[constraint.FindString(e.Text)]; ok && errors.Is(e.Class, ErrPolicy) {
 		return says

@@ -63,6 +63,9 @@ func read(cfg Config, id string, have observed) Found {
 		cfg.Tags = slices.DeleteFunc(slices.Clone(i.tags), func(t string) bool { return t == tagOf(cfg.Cluster) })
 		cfg.UnmanagedFirewall = i.labels[labelFirewall] == noFirewall
 		cfg.OSLogin = strings.EqualFold(i.metadata[metaOSLogin], "TRUE")
+		if value, ok := i.metadata[metaBlockKeys]; ok && !isSet(value) {
+			cfg.BlockProjectKeys = new(false)
+		}
 		cfg.User, cfg.PublicKey, _ = strings.Cut(i.metadata[metaKeys], ":")
 	}
 	cfg.readDisks(have.disks, &f.Cluster)

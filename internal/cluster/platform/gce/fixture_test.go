@@ -9,6 +9,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"maps"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -89,6 +90,20 @@ type reached struct {
 	nodes  map[string]ssh.Node
 	asked  func(platform.Cluster) // called by Ensure
 	failed error                  // of Ensure; Observe then sees no disks
+	agent  string                 // the address at which the agent of every node listens; "" if they do not respond
+}
+
+// agentAt is a communicator that reaches only an agent.
+type agentAt struct {
+	platform.Communicator
+	address string
+}
+
+func (a agentAt) DialAgent(ctx context.Context) (net.Conn, error) {
+	if a.address == "" {
+		return nil, net.ErrClosed
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", a.address)
 }
 
 func (m *reached) Remove(context.Context, string, string, func(string)) error { return nil }
@@ -126,7 +141,7 @@ func (m *reached) Observe(context.Context) (map[string]platform.Machine, error) 
 func (m *reached) Hold(context.Context, string) (*platform.Hold, error) { return nil, nil }
 func (m *reached) SetHold(context.Context, string, platform.Hold) error { return nil }
 func (m *reached) Adopt(context.Context) (string, string, bool, error)  { return "", "", false, nil }
-func (m *reached) Node(string) platform.Communicator                    { return nil }
+func (m *reached) Node(string) platform.Communicator                    { return agentAt{address: m.agent} }
 func (m *reached) Destroy(context.Context, string, func(string)) error  { return nil }
 func (m *reached) Close() error                                         { return nil }
 
@@ -144,7 +159,7 @@ func (c *cloud) openWith(on *reached, changes ...func(*Config)) *Platform {
 		change(&cfg)
 	}
 	cfg.Connect = func(s ssh.Config) (Reached, error) {
-		return &reached{nodes: s.Nodes, asked: on.asked, failed: on.failed}, nil
+		return &reached{nodes: s.Nodes, asked: on.asked, failed: on.failed, agent: on.agent}, nil
 	}
 	p, err := New(cfg)
 	if err != nil {

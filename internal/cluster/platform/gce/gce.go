@@ -125,8 +125,8 @@ func whose(cluster string, have observed) (string, error) {
 			ids = []string{id}
 		}
 	}
-	for _, a := range have.reserved {
-		if a.cluster != "" && a.name == addressName(cluster, a.node) && len(ids) == 0 {
+	for _, a := range have.reservedFor(cluster) {
+		if len(ids) == 0 {
 			ids = []string{a.cluster}
 		}
 	}
@@ -137,7 +137,7 @@ func whose(cluster string, have observed) (string, error) {
 		return ids[0], nil
 	}
 	return "", &problem.Cause{What: "the identity of cluster " + cluster + " is ambiguous", Err: fmt.Errorf("%w: %v", errTwice, ids),
-		Next: "Remove the label " + labelName + " from resources that do not belong to the cluster. Nothing was changed."}
+		Next: "Remove the labels that start with holdfast- from resources that do not belong to the cluster. Nothing was changed."}
 }
 
 // Pending implements platform.Planner. What would be done on the machines, their agents say.
@@ -233,13 +233,13 @@ func (p *Platform) Clean(ctx context.Context, c platform.Cluster, progress func(
 	if err != nil {
 		return err
 	}
-	attached := func(a action) bool { return a.disk.user != "" } // its machine is not replaced yet
+	needed := func(a action) bool { return a.disk.user != "" || !a.evidence.onLocalSSD } // its machine is not replaced yet
 	return p.plan(ctx, c, func(todo plan) plan {
 		var free plan
 		for _, t := range todo.late {
 			now := task{node: t.node}
 			for _, stage := range t.stages {
-				now.then(slices.DeleteFunc(slices.Clone(stage), attached)...)
+				now.then(slices.DeleteFunc(slices.Clone(stage), needed)...)
 			}
 			if len(now.stages) > 0 {
 				free.parallel = append(free.parallel, now)

@@ -105,8 +105,8 @@ func TestNameTaken(t *testing.T) {
 			inserts++
 		}
 	}
-	if inserts != 2 { // the stranger's and one of ours
-		t.Errorf("%d inserts: it was tried again", inserts)
+	if inserts != 1 { // the stranger's
+		t.Errorf("%d inserts: it was tried although the name is taken", inserts)
 	}
 	stranger("orders-b") // of a boot disk
 	_, err = c.open(func(cfg *Config) { cfg.Nodes["b"] = Node{Zone: "us-east4-a"} }).Ensure(t.Context(), testCluster("b"), nil)
@@ -456,7 +456,7 @@ func TestReachedBySSH(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if n := len(c.Calls()) - before; n != 4 {
+	if n := len(c.Calls()) - before; n != 6 { // two of them search by name for the nodes b and c
 		t.Errorf("%d calls", n)
 	}
 }

@@ -9,8 +9,7 @@ import (
 	"strings"
 )
 
-// The labels by which a cluster's disks and instances are known. Whatever lacks
-// labelCluster is somebody else's, by whatever name.
+// The labels of a cluster's disks and instances. identify.go decides about resources that have lost them.
 const (
 	labelCluster = "holdfast-cluster" // the cluster's ID
 	labelName    = "holdfast-name"    // and its name
@@ -24,12 +23,14 @@ const (
 	// labelAddress, of disks, is the internal address of the node, 10-128-0-2: a machine that is made
 	// anew gets it again.
 	labelAddress = "holdfast-address"
-	// labelState, of disks, is destroying once the destruction of the cluster was begun.
+	// labelState, of disks, is destroying once the destruction of the cluster was begun. On the first disk of a new
+	// node it is unstarted until the node has a machine. Nothing is installed on the machine before that label is removed.
 	labelState = "holdfast-state"
 	// labelHold, of disks, is who holds the cluster; see hold.go.
 	labelHold = "holdfast-hold"
 
 	destroying = "destroying"
+	unstarted  = "unstarted"
 )
 
 // Metadata of instances that is the cluster's.
@@ -37,6 +38,7 @@ const (
 	metaKeys       = "ssh-keys"
 	metaAttributes = "enable-guest-attributes"
 	metaOSLogin    = "enable-oslogin"
+	metaBlockKeys  = "block-project-ssh-keys"
 	// metaImage is the image as it was asked for, which may be a family: the one that the
 	// boot disk has is a certain image, and a new one of the family is no reason to replace it.
 	metaImage = "holdfast-image"
@@ -51,6 +53,13 @@ func with(labels map[string]string, more ...string) map[string]string {
 		}
 	}
 	return out
+}
+
+func orLabels(stored, labels map[string]string) map[string]string {
+	if stored != nil {
+		return stored
+	}
+	return labels
 }
 
 func addressLabel(address string) string { return strings.ReplaceAll(address, ".", "-") }

@@ -82,7 +82,7 @@ func TestLife(t *testing.T) {
 		}
 	}
 	t.Logf("calls: %d in all, %v, %d shared", len(calls), perNode, shared)
-	if shared > 20 {
+	if shared > 22 { // two of them search the empty project by name
 		t.Errorf("%d calls beside those for nodes", shared)
 	}
 	c.settled(p, testCluster())

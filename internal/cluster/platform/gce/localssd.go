@@ -104,14 +104,15 @@ func blanked(want wantedNode, machine *instance, disks map[string]disk) bool {
 }
 
 // surplus deletes the persistent disks of stores that are on local SSDs now.
-func surplus(want wantedNode, disks map[string]disk) []action {
+func surplus(want wantedNode, machine *instance, disks map[string]disk) []action {
 	if !want.instance.local() {
 		return nil
 	}
+	e := evidence{ground: converted, onLocalSSD: machine != nil && machine.local() && machine.status == "RUNNING"}
 	var out []action
 	for _, role := range slices.Sorted(maps.Keys(disks)) {
 		if role != bootRole && role != sideRole {
-			out = append(out, action{do: deleteDisk, name: disks[role].name, why: "once the node is a full member without it", disk: disks[role]})
+			out = append(out, action{do: deleteDisk, name: disks[role].name, why: "once the node is a full member without it", disk: disks[role], evidence: e})
 		}
 	}
 	return out

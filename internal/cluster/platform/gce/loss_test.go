@@ -40,7 +40,8 @@ func TestLoss(t *testing.T) {
 		setLocal(&cfg, tc.local)
 		have := made(cfg, c)
 		tc.damage(&have)
-		if d := cmp.Diff(tc.want, have.loss()); d != "" {
+		got, _ := have.loss("orders", testID)
+		if d := cmp.Diff(tc.want, got); d != "" {
 			t.Errorf("%s (-want +got): %s", name, d)
 		}
 	}
@@ -56,10 +57,9 @@ func TestReset(t *testing.T) {
 		t.Fatalf("with a data disk: %v", err)
 	}
 	was := c.project()
-	for _, a := range []action{{do: deleteInstance, name: "orders-a", instance: was.instances[0]}, {do: deleteDisk, disk: disk{name: "orders-a-data-1", zone: "us-east4-a"}}} {
-		if err := p.client.act(t.Context(), p.cfg, a); err != nil {
-			t.Fatal(err)
-		}
+	at := grant{"us-east4-a", "orders-a"}
+	if err := errors.Join(p.client.deleteInstance(t.Context(), at), p.client.deleteDisk(t.Context(), grant{at.zone, "orders-a-data-1"})); err != nil {
+		t.Fatal(err)
 	}
 	if err := p.Reset(t.Context(), cl, nil); err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"strconv"
 	"strings"
 )
 
@@ -19,6 +20,15 @@ const (
 
 // dataRole is the role of the i-th data disk, from 0: data-1.
 func dataRole(i int) string { return fmt.Sprintf("data-%d", i+1) }
+
+// storeNumber is the inverse of dataRole, counted from 1. It returns 0 for other roles.
+func storeNumber(role string) int {
+	digits, ok := strings.CutPrefix(role, "data-")
+	if n, err := strconv.Atoi(digits); ok && err == nil {
+		return n
+	}
+	return 0
+}
 
 const (
 	maxName = 63 // Google's

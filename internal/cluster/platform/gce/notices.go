@@ -47,6 +47,7 @@ func (p *Platform) Notices(ctx context.Context, c platform.Cluster, buckets []Bu
 	if err != nil {
 		return all
 	}
+	all = append(all, p.loginNotices(ctx, have.of(c.ID))...)
 	todo, _ := planFor(p.cfg.want(c, network), have)
 	if err := p.permitted(ctx, todo.actions()); err != nil {
 		all = append(all, problem.From("An apply with these credentials will be refused", err, ""))

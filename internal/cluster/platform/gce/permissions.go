@@ -4,15 +4,19 @@
 package gce
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"google.golang.org/api/cloudresourcemanager/v1"
+	"google.golang.org/api/googleapi"
+	accounts "google.golang.org/api/iam/v1"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/iam"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
@@ -41,7 +45,7 @@ func (p plan) actions() (all []action) {
 	return all
 }
 
-// grants returns the permissions that actions need, by the path of the project or subnetwork that must grant them.
+// grants returns the permissions that actions need, by the path of the project, subnetwork or service account that must grant them.
 // It omits images, which are usually public.
 func (c Config) grants(actions []action) map[string][]iam.Permission {
 	all := map[string][]iam.Permission{}
@@ -55,6 +59,9 @@ func (c Config) grants(actions []action) map[string][]iam.Permission {
 			calls = append(slices.Clone(calls), "zoneOperations.wait", "instances.getGuestAttributes")
 		default:
 			calls = append(slices.Clone(calls), "zoneOperations.wait")
+		}
+		if (a.do == createInstance || a.do == setAccount) && a.instance.account != "" {
+			all[accountsPath+a.instance.account] = []iam.Permission{iam.ActAs}
 		}
 		for _, p := range iam.Of(calls...) {
 			on := "projects/" + c.Project
@@ -74,16 +81,23 @@ func (c Config) grants(actions []action) map[string][]iam.Permission {
 	return all
 }
 
-// permitted returns ErrPermission if Google says that the credentials lack a permission for one of the actions.
+// errUntested is returned before a deletion if Google cannot be asked whether the credentials can create the successor.
+var errUntested = errors.New("the permissions cannot be tested")
+
+// permitted returns ErrPermission if Google says that the credentials lack a permission for one of the actions. If Google
+// cannot be asked, the changes themselves report what is missing. That is too late for a machine that is deleted and
+// created again, so errUntested is returned then.
 func (p *Platform) permitted(ctx context.Context, actions []action) error {
 	if p.cfg.API.SkipPermissionCheck {
 		return nil
 	}
 	var lacking []string
+	var untested error
 	next := "Grant these permissions; the Compute Engine guide lists roles that contain them."
 	grants := p.cfg.grants(actions)
 	for _, on := range slices.Sorted(maps.Keys(grants)) {
-		missing := p.client.missing(ctx, on, grants[on])
+		missing, err := p.client.missing(ctx, on, grants[on])
+		untested = cmp.Or(untested, err)
 		if len(missing) == 0 {
 			continue
 		}
@@ -92,36 +106,55 @@ func (p *Platform) permitted(ctx context.Context, actions []action) error {
 			next += " " + unmanagedAdvice
 		}
 	}
-	if len(lacking) == 0 {
-		return nil
+	switch {
+	case len(lacking) > 0:
+		return &problem.Cause{What: "the credentials cannot make these changes", Err: fmt.Errorf("%w: %s", ErrPermission, strings.Join(lacking, "; ")),
+			Next: next + " If they are granted with conditions or on single resources, set gce.skip_permission_check in the provider."}
+	case untested != nil && slices.ContainsFunc(actions, action.needsSuccessor):
+		return &problem.Cause{What: "no machine is deleted before it is known that it can be created again", Err: fmt.Errorf("%w: %w", errUntested, untested),
+			Next: "Run gcloud services enable cloudresourcemanager.googleapis.com iam.googleapis.com, and check that the credentials have " +
+				"roles/iam.serviceAccountUser on gce.service_account. To proceed without the test, set gce.skip_permission_check in the provider."}
 	}
-	return &problem.Cause{What: "the credentials cannot make these changes", Err: fmt.Errorf("%w: %s", ErrPermission, strings.Join(lacking, "; ")),
-		Next: next + " If they are granted with conditions or on single resources, set gce.skip_permission_check in the provider."}
+	return nil
 }
 
-// missing returns the permissions that the credentials lack on a project or subnetwork. It returns none if Google cannot be
-// asked, for example without the Cloud Resource Manager API: the changes themselves then report what is missing.
-func (c *client) missing(ctx context.Context, on string, needed []iam.Permission) []string {
+// missing returns the permissions that the credentials lack on a project, subnetwork or service account.
+func (c *client) missing(ctx context.Context, on string, needed []iam.Permission) ([]string, error) {
 	var asked []string
 	for _, p := range slices.Sorted(slices.Values(needed)) {
 		asked = append(asked, string(p))
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	granted, err := c.granted(ctx, strings.Split(on, "/"), asked)
-	if err != nil {
-		return nil
+	var granted []string
+	err := c.do(ctx, "testIamPermissions", on, func(ctx context.Context) (err error) {
+		granted, err = c.granted(ctx, strings.Split(on, "/"), asked)
+		return err
+	})
+	if err == nil {
+		return slices.DeleteFunc(asked, func(p string) bool { return slices.Contains(granted, p) }), nil
 	}
-	return slices.DeleteFunc(asked, func(p string) bool { return slices.Contains(granted, p) })
+	if errors.Is(err, ErrDisabled) && strings.HasPrefix(on, accountsPath) { // the project's accounts inherit its grants
+		if missing, failed := c.missing(ctx, "projects/"+c.project, needed); failed == nil && len(missing) == 0 {
+			return nil, nil
+		}
+	}
+	return nil, err
 }
 
+// accountsPath precedes the email address in the resource name of a service account of any project.
+const accountsPath = "projects/-/serviceAccounts/"
+
 func (c *client) granted(ctx context.Context, on, asked []string) ([]string, error) {
-	if err := c.open(ctx); err != nil {
-		return nil, err
-	}
 	switch len(on) {
 	case 2: // projects/P
 		got, err := c.manager.Projects.TestIamPermissions(on[1], &cloudresourcemanager.TestIamPermissionsRequest{Permissions: asked}).Context(ctx).Do()
+		if err != nil {
+			return nil, err
+		}
+		return got.Permissions, nil
+	case 4: // projects/-/serviceAccounts/EMAIL
+		got, err := c.accounts.Projects.ServiceAccounts.TestIamPermissions(strings.Join(on, "/"), &accounts.TestIamPermissionsRequest{Permissions: asked}).Context(ctx).Do()
 		if err != nil {
 			return nil, err
 		}
@@ -131,11 +164,11 @@ func (c *client) granted(ctx context.Context, on, asked []string) ([]string, err
 			TestPermissionsRequestResource: &computepb.TestPermissionsRequest{Permissions: asked}}, onceOnly)
 		return got.GetPermissions(), err
 	}
-	return nil, errors.New("not the path of a project or subnetwork")
+	return nil, &googleapi.Error{Code: http.StatusBadRequest, Message: "not the path of a project, subnetwork or service account"}
 }
 
 // everyRemoval lists the actions of all stages of a removal.
-func everyRemoval(have observed) []action {
-	return slices.Concat(removal(observed{instances: have.instances}).actions(), removal(observed{firewalls: have.firewalls}).actions(),
-		removal(observed{disks: have.disks}).actions())
+func everyRemoval(have observed, why ground) []action {
+	return slices.Concat(removal(observed{instances: have.instances}, why).actions(), removal(observed{firewalls: have.firewalls}, why).actions(),
+		removal(observed{disks: have.disks}, why).actions())
 }

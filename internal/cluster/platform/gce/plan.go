@@ -64,6 +64,7 @@ type action struct {
 	grows    bool       // of tuneDisk: it changes the size, too
 	firewall firewall
 	address  address
+	evidence evidence // of deleteInstance and deleteDisk
 }
 
 func (a action) String() string {
@@ -182,7 +183,12 @@ func planFor(want wanted, have observed) (plan, error) {
 		if have.hides(n.name, n.instance.zone, n.known) {
 			continue // Ensure says so
 		}
+		if taken := have.conflicts(want.id, n); len(taken) > 0 {
+			all = append(all, taken...)
+			continue
+		}
 		n.disks = have.held(n.disks)
+		n = n.withKeyDefault(have)
 		t, serial, late, wrong := planNode(n, have, kept)
 		planGroup(&t, &serial, n, have)
 		for _, err := range wrong {
@@ -214,7 +220,9 @@ func planNode(want wantedNode, have observed, kept string) (t, serial, late task
 		t.then(waits...) // what they become, the next round sees
 		return t, serial, late, nil
 	}
-	t.then(elsewhere(want, machine, disks)...)
+	for _, a := range slices.Backward(elsewhere(want, machine, disks, have.place(want.name) != "")) { // the first disk has the evidence
+		t.then(a)
+	}
 	if wrong := check(want, machine, disks, kept); len(wrong) > 0 {
 		return t, serial, late, wrong
 	}
@@ -225,10 +233,12 @@ func planNode(want wantedNode, have observed, kept string) (t, serial, late task
 		boot, ok := disks[bootRole]
 		if machine.bootType = boot.kind.Type; ok && replaced(want.instance, *machine) == "" {
 			first = append(first, planBootDisk(want.instance, boot)...)
+		} else if ok && boot.stored != nil { // it may outlive the machine that proves its owner
+			first = append(first, restoreLabels(boot))
 		}
 	}
 	t.then(first...)
-	late.then(surplus(want, disks)...)
+	late.then(surplus(want, machine, disks)...)
 	next := want.instance
 	next.address = cmp.Or(address, addressReserved(want, have.reserved))
 	if machine == nil {
@@ -245,7 +255,7 @@ func (o observed) nodes(name string) (*instance, map[string]disk, error) {
 	disks := map[string]disk{}
 	twice := func(a, b string) error {
 		return &problem.Cause{What: "the node's resources are ambiguous", Err: fmt.Errorf("%w: %s and %s", errTwice, a, b),
-			Next: "Remove the label " + labelCluster + " from the one that does not belong to the cluster. Nothing was changed."}
+			Next: "Remove the labels that start with holdfast- from the one that does not belong to the cluster. Nothing was changed."}
 	}
 	for _, i := range o.instances {
 		if i.node() != name {
@@ -270,22 +280,17 @@ func (o observed) nodes(name string) (*instance, map[string]disk, error) {
 
 // elsewhere deletes the disks of a node that is to be in another zone now, and has never had a machine: they are made anew
 // there. It takes them out of disks.
-func elsewhere(want wantedNode, machine *instance, disks map[string]disk) []action {
-	if machine != nil {
+func elsewhere(want wantedNode, machine *instance, disks map[string]disk, reserved bool) []action {
+	if machine != nil || len(want.disks) == 0 {
 		return nil
 	}
-	// A machine that Google had no room for may count as one that had the disks. One that was there left its address on
-	// them before anything ran on it, if this or a later version, which leaves a hold, too, made it.
-	hadOne := want.known
-	for _, d := range disks {
-		hadOne = hadOne || d.labels[labelAddress] != ""
-	}
+	// A machine that Google had no capacity for may count as one that had the disks attached.
+	e := evidence{ground: blank, neverRan: !want.known && !reserved && disks[want.disks[0].role()].labels[labelState] == unstarted}
 	var out []action
 	for _, w := range want.disks {
 		d, ok := disks[w.role()]
-		blank := !d.used || !hadOne && holdOf(d.labels[labelHold]) != nil
-		if ok && d.zone != w.zone && blank && d.user == "" {
-			out = append(out, action{do: deleteDisk, name: d.name, why: "it is blank, and in " + d.zone, disk: d})
+		if ok && d.zone != w.zone && (!d.used || e.neverRan) && d.user == "" {
+			out = append(out, action{do: deleteDisk, name: d.name, why: "it is blank, and in " + d.zone, disk: d, evidence: e})
 			delete(disks, w.role())
 		}
 	}
@@ -301,6 +306,9 @@ func planDisks(want wantedNode, machine *instance, disks map[string]disk, addres
 		d, ok := disks[w.role()]
 		if i == 0 { // one that remembers it is enough
 			w.labels = with(w.labels, labelAddress, addressLabel(address))
+		}
+		if i == 0 && machine == nil && !want.known && (!ok && len(anew) == 0 || d.labels[labelState] == unstarted) {
+			w.labels = with(w.labels, labelState, unstarted)
 		}
 		if ok && missing { // a disk that is to be added must not be called lost before it is there
 			w.labels = with(w.labels, labelStores, d.labels[labelStores])
@@ -328,13 +336,13 @@ func planDisks(want wantedNode, machine *instance, disks map[string]disk, addres
 			out = append(out, action{do: growDisk, name: w.name, why: more, disk: w})
 		case why != "":
 			out = append(out, action{do: tuneDisk, name: w.name, why: why, disk: w})
-		case !sameLabels(w.labels, d.labels):
+		case !sameLabels(w.labels, d.actual()):
 			w.labels = withGoogles(w.labels, d.labels)
-			out = append(out, action{do: labelDisks, name: w.name, why: differing(w.labels, d.labels), disk: w})
+			out = append(out, action{do: labelDisks, name: w.name, why: differing(w.labels, d.actual()), disk: w})
 		}
 	}
 	if d, ok := disks[bootRole]; ok && machine == nil && d.user == "" {
-		out = append(out, action{do: deleteDisk, name: d.name, why: "its machine no longer exists", disk: d})
+		out = append(out, action{do: deleteDisk, name: d.name, why: "its machine no longer exists", disk: d, evidence: evidence{ground: orphaned}})
 	}
 	return out
 }
@@ -368,7 +376,7 @@ func replaced(want, have instance) string {
 	switch {
 	case want.local() != have.local():
 		return "data: " + have.dataOn() + " → " + want.dataOn()
-	case want.image != have.image:
+	case have.image != "" && want.image != have.image:
 		return "image " + have.image + " → " + want.image
 	case want.machineType != have.machineType && !changes(have, want.machineType):
 		return "machine type " + have.machineType + " → " + want.machineType
@@ -403,7 +411,9 @@ func planInstance(t, serial *task, want, have instance) {
 				serial.then(a)
 			}
 		}
-		serial.then(at(deleteInstance, why))
+		remove := at(deleteInstance, why)
+		remove.evidence.ground = superseded
+		serial.then(remove)
 		create := at(createInstance, "")
 		create.instance.address = have.address
 		serial.then(create)
@@ -438,8 +448,8 @@ func planInstance(t, serial *task, want, have instance) {
 	if have.noRestart {
 		t.then(at(setRestart, "automatic restart: false → true"))
 	}
-	if !sameLabels(want.labels, have.labels) {
-		t.then(at(setLabels, differing(want.labels, have.labels)))
+	if !sameLabels(want.labels, have.actual()) {
+		t.then(at(setLabels, differing(want.labels, have.actual())))
 	}
 	if !slices.Equal(want.tags, have.tags) {
 		t.then(at(setTags, strings.Join(have.tags, ", ")+" → "+strings.Join(want.tags, ", ")))

@@ -44,16 +44,26 @@ func (p *Platform) Preflight(ctx context.Context, c platform.Cluster) error {
 		return err
 	}
 	f := &flight{p: p, ctx: ctx, c: c}
-	f.found = p.cfg.checkLimits(c)
-	f.survey()
-	if f.project != nil {
-		return f.project // the others fail for the same reason
-	}
-	f.decide()
-	if err := f.found.join("the cluster cannot be created on Compute Engine"); err != nil {
+	f.ask(func() (err error) {
+		f.have, err = p.client.observe(ctx, p.cfg)
+		return advised("the project cannot be inspected", err)
+	})
+	if _, err := f.run(); err != nil {
 		return err
 	}
 	return p.preflightMachines(ctx, c, f.have)
+}
+
+// run checks that the cluster can be created from f.have, and returns the plan for that.
+func (f *flight) run() (plan, error) {
+	f.askPlaces()
+	f.wg.Wait()
+	if f.project != nil {
+		return plan{}, f.project // the others fail for the same reason
+	}
+	f.found = append(f.found, f.p.cfg.checkLimits(f.c)...)
+	todo := f.decide()
+	return todo, f.found.join("the cluster cannot be created on Compute Engine")
 }
 
 // preflightMachines looks at the machines, where all are there and can be reached.
@@ -81,16 +91,19 @@ type flight struct {
 	c   platform.Cluster
 	// baking: its only node is the machine that an image is baked on, which is none.
 	baking bool
+	// freed are the machines and disks that are deleted first, which returns their quota.
+	freed observed
 
-	mu      sync.Mutex // guards what follows, until survey returns
-	wg      sync.WaitGroup
-	project error // why nothing can be asked
-	found   problems
-	have    observed
-	network string                            // path
-	quotas  map[string][]*computepb.Quota     // by region; "" is the project
-	types   map[string]*computepb.MachineType // by zone/name
-	images  map[string]*computepb.Image       // as they were asked for
+	mu             sync.Mutex // guards what follows, until wg is done
+	wg             sync.WaitGroup
+	project        error // why nothing can be asked
+	found          problems
+	have           observed
+	network        string                            // path
+	projectOSLogin bool                              // the project's metadata enables OS Login
+	quotas         map[string][]*computepb.Quota     // by region; "" is the project
+	types          map[string]*computepb.MachineType // by zone/name
+	images         map[string]*computepb.Image       // as they were asked for
 }
 
 // of says whose something is.
@@ -119,17 +132,6 @@ func keep[V any](f *flight, m *map[string]V, key string, v V) {
 		*m = map[string]V{}
 	}
 	(*m)[key] = v
-}
-
-// survey asks everything at once.
-func (f *flight) survey() {
-	f.ask(func() (err error) {
-		f.have, err = f.p.client.observe(f.ctx, f.p.cfg)
-		return advised("the project cannot be inspected", err)
-	})
-	f.askPlaces()
-	f.askNames()
-	f.wg.Wait()
 }
 
 // askPlaces asks for the project, and for what machines are made of and in.
@@ -167,6 +169,7 @@ func (f *flight) askProject() {
 	f.wg.Go(func() {
 		project, err := f.p.client.getProject(f.ctx)
 		keep(f, &f.quotas, "", project.GetQuotas())
+		f.projectOSLogin = enablesOSLogin(project)
 		if err != nil {
 			f.project = advised("project "+f.p.cfg.Project, fmt.Errorf("%w: %w", errProject, err))
 		}
@@ -198,50 +201,6 @@ func (f *flight) askKinds(regions map[string]bool, kinds map[[2]string]bool, ima
 			return advised("image "+image, err)
 		})
 	}
-}
-
-// askNames asks who has the names of disks and instances: the observation sees only what is
-// labelled as the cluster's.
-func (f *flight) askNames() {
-	const atOnce = 40 // a filter is part of a URL
-	var instances, disks []string
-	for _, n := range f.p.cfg.want(f.c, "").nodes {
-		instances = append(instances, n.instance.name)
-		disks = append(disks, n.instance.name) // the boot disk
-		for _, d := range n.disks {
-			disks = append(disks, d.name)
-		}
-	}
-	for names := range slices.Chunk(instances, atOnce) {
-		f.ask(func() error {
-			rows, _, err := f.p.client.listInstances(f.ctx, byName(names))
-			var all problems
-			for _, i := range rows {
-				all.add(f.stranger("instance", i.zone, i.name, i.labels))
-			}
-			return errors.Join(advised("the names of instances", err), errors.Join(all...))
-		})
-	}
-	for names := range slices.Chunk(disks, atOnce) {
-		f.ask(func() error {
-			rows, _, err := f.p.client.listDisks(f.ctx, byName(names))
-			var all problems
-			for _, d := range rows {
-				all.add(f.stranger("disk", d.zone, d.name, d.labels))
-			}
-			return errors.Join(advised("the names of disks", err), errors.Join(all...))
-		})
-	}
-}
-
-// stranger is the error of a name that the cluster needs, and that something else has. In other zones
-// than the nodes' it may have it; of another cluster of the name, the plan tells.
-func (f *flight) stranger(what, zone, name string, labels map[string]string) error {
-	if labels[labelName] == f.p.cfg.Cluster && labels[labelCluster] != "" ||
-		!slices.ContainsFunc(f.c.Nodes, func(n platform.Node) bool { return f.p.cfg.Nodes[n.Name].Zone == zone }) {
-		return nil
-	}
-	return taken(what + " " + name + " in " + zone)
 }
 
 func taken(what string) error {
@@ -333,7 +292,7 @@ func (f *flight) subnetwork(node string, n Node, at string) error {
 }
 
 // decide judges, once all is asked, what belongs together: images and machines, the plan and the quotas.
-func (f *flight) decide() {
+func (f *flight) decide() plan {
 	cfg := f.p.cfg
 	for _, n := range f.c.Nodes {
 		m := cfg.Nodes[n.Name]
@@ -345,7 +304,7 @@ func (f *flight) decide() {
 	}
 	todo, err := planFor(cfg.want(f.c, network), f.have)
 	if errors.Is(err, errDestroys) {
-		return // Ensure ends that first
+		return todo // Ensure ends that first
 	}
 	f.found.add(err)
 	for _, r := range f.have.firewalls {
@@ -354,7 +313,11 @@ func (f *flight) decide() {
 		}
 	}
 	f.found = append(f.found, f.quota(todo)...)
+	if have := f.have.of(f.c.ID); cfg.overridesOSLogin(f.projectOSLogin) && len(have.instances)+len(have.disks)+len(have.reserved)+len(f.freed.instances)+len(f.freed.disks) == 0 {
+		f.found.add(&problem.Cause{What: "gce.os_login must be set", Err: errOSLogin, Next: chooseOSLogin})
+	}
 	slices.SortStableFunc(f.found, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
+	return todo
 }
 
 // fits judges whether a node's machine of a type boots the image, and takes all disks.
@@ -409,7 +372,25 @@ func checkImage(image *computepb.Image, kind *computepb.MachineType, bootGB int6
 // quota is what the quotas do not allow of a plan.
 func (f *flight) quota(todo plan) problems {
 	var out problems
+	var again task
+	for _, i := range f.freed.instances {
+		if !i.stopped() {
+			again.then(action{do: startInstance, instance: i})
+		}
+	}
+	for _, d := range f.freed.disks {
+		again.then(action{do: createDisk, disk: d})
+	}
+	freed := f.needs(plan{parallel: []task{again}})
+	for _, i := range f.freed.instances {
+		if region := freed[regionOf(i.zone)]; region != nil {
+			region["INSTANCES"]++
+		}
+	}
 	for place, need := range f.needs(todo) {
+		for metric := range need {
+			need[metric] -= freed[place][metric]
+		}
 		out = append(out, short(place, need, f.quotas[place])...)
 	}
 	return out

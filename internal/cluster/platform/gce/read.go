@@ -4,6 +4,7 @@
 package gce
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,35 +17,38 @@ import (
 	"google.golang.org/api/iterator"
 )
 
-// observe is what the project has by the cluster's name, in four calls.
+// observe returns what the project has by the cluster's name. That takes four calls unless a part is missing.
 func (c *client) observe(ctx context.Context, cfg Config) (observed, error) {
+	return c.inspect(ctx, cfg, false)
+}
+
+// inspect is observe. exhaustive is as in search.
+func (c *client) inspect(ctx context.Context, cfg Config, exhaustive bool) (observed, error) {
 	var out observed
-	var mine [4]error
-	var silent [2][]string
+	var labelled listing
+	var errs [3]error
 	var wg sync.WaitGroup
-	filter := fmt.Sprintf("labels.%s=%q", labelName, cfg.Cluster)
-	wg.Go(func() { out.instances, silent[0], mine[0] = c.listInstances(ctx, filter) })
-	wg.Go(func() { out.disks, silent[1], mine[1] = c.listDisks(ctx, filter) })
+	wg.Go(func() { labelled, errs[0] = c.list(ctx, fmt.Sprintf("labels.%s=%q", labelName, cfg.Cluster)) })
 	configured := len(cfg.Nodes) > 0 // otherwise, the other resources say where the rules are
 	if configured {
-		wg.Go(func() { out.firewalls, mine[2] = c.observeFirewalls(ctx, cfg, observed{}) })
+		wg.Go(func() { out.firewalls, errs[1] = c.observeFirewalls(ctx, cfg, observed{}) })
 	}
 	wg.Go(func() {
 		allowed := false
-		out.everybodys, allowed, mine[3] = c.listAddresses(ctx)
+		out.everybodys, allowed, errs[2] = c.listAddresses(ctx)
 		out.reserved, out.unreserved = out.everybodys, !allowed
 	})
 	wg.Wait()
-	if !configured && errors.Join(mine[:]...) == nil {
-		out.firewalls, mine[2] = c.observeFirewalls(ctx, cfg, out)
+	if err := cmp.Or(errs[:]...); err != nil {
+		return observed{}, err // one is enough: they have one reason
 	}
-	for _, err := range mine {
-		if err != nil {
-			return observed{}, err // one is enough: they have one reason
-		}
+	out, err := c.search(ctx, cfg, out, labelled, exhaustive)
+	if err == nil && !configured {
+		out.firewalls, err = c.observeFirewalls(ctx, cfg, out)
 	}
-	out.silent = slices.Compact(slices.Sorted(slices.Values(slices.Concat(silent[0], silent[1]))))
-	var err error
+	if err != nil {
+		return observed{}, err
+	}
 	out.members, err = c.listMembers(ctx, cfg.groups(), out.silent)
 	return out, err
 }
@@ -69,16 +73,15 @@ func all[T any](ctx context.Context, c *client, call, name string, begin func(co
 
 // listInstances returns also the zones that did not answer.
 func (c *client) listInstances(ctx context.Context, filter string) (out []instance, silent []string, err error) {
-	var answer any
 	pairs, err := all(ctx, c, "instances.aggregatedList", c.project, func(ctx context.Context) func() (compute.InstancesScopedListPair, error) {
+		silent = nil
 		rows := c.instances.AggregatedList(ctx, &computepb.AggregatedListInstancesRequest{Project: c.project, Filter: &filter, ReturnPartialSuccess: new(true)}, onceOnly)
 		return func() (compute.InstancesScopedListPair, error) {
 			row, err := rows.Next()
-			answer = rows.Response
+			silent = append(silent, silentOf(rows.Response)...) // of every page
 			return row, err
 		}
 	})
-	silent = silentOf(answer)
 	for _, p := range pairs {
 		silent = append(silent, silentIn(p.Key, p.Value.GetWarning())...)
 		for _, i := range p.Value.GetInstances() {
@@ -91,16 +94,15 @@ func (c *client) listInstances(ctx context.Context, filter string) (out []instan
 
 // listDisks returns also the zones that did not answer.
 func (c *client) listDisks(ctx context.Context, filter string) (out []disk, silent []string, err error) {
-	var answer any
 	pairs, err := all(ctx, c, "disks.aggregatedList", c.project, func(ctx context.Context) func() (compute.DisksScopedListPair, error) {
+		silent = nil
 		rows := c.disks.AggregatedList(ctx, &computepb.AggregatedListDisksRequest{Project: c.project, Filter: &filter, ReturnPartialSuccess: new(true)}, onceOnly)
 		return func() (compute.DisksScopedListPair, error) {
 			row, err := rows.Next()
-			answer = rows.Response
+			silent = append(silent, silentOf(rows.Response)...) // of every page
 			return row, err
 		}
 	})
-	silent = silentOf(answer)
 	for _, p := range pairs {
 		silent = append(silent, silentIn(p.Key, p.Value.GetWarning())...)
 		for _, d := range p.Value.GetDisks() {
@@ -169,7 +171,8 @@ func diskOf(d *computepb.Disk) disk {
 	out := disk{
 		name: d.GetName(), zone: last(d.GetZone()), sizeGB: d.GetSizeGb(), labels: d.GetLabels(), fingerprint: d.GetLabelFingerprint(), status: d.GetStatus(),
 		kind: DiskKind{Type: last(d.GetType()), IOPS: d.GetProvisionedIops(), ThroughputMiBs: d.GetProvisionedThroughput()},
-		used: d.GetLastAttachTimestamp() != "",
+		used: d.GetLastAttachTimestamp()+d.GetSourceSnapshot()+d.GetSourceInstantSnapshot()+d.GetSourceDisk()+d.GetSourceImage()+d.GetSourceStorageObject() != "",
+		id:   d.GetId(), origin: originOf(d.GetDescription()),
 	}
 	if users := d.GetUsers(); len(users) > 0 {
 		out.user = last(users[0])
@@ -181,18 +184,18 @@ func instanceOf(i *computepb.Instance) instance {
 	out := instance{
 		name: i.GetName(), zone: last(i.GetZone()), machineType: last(i.GetMachineType()), labels: i.GetLabels(),
 		tags: slices.Sorted(slices.Values(i.GetTags().GetItems())), metadata: map[string]string{}, others: map[string]string{},
-		protected: i.GetDeletionProtection(), id: i.GetId(), status: i.GetStatus(),
+		protected: i.GetDeletionProtection(), id: i.GetId(), status: i.GetStatus(), origin: originOf(i.GetDescription()),
 		labelPrint: i.GetLabelFingerprint(), tagPrint: i.GetTags().GetFingerprint(), metadataPrint: i.GetMetadata().GetFingerprint(),
 	}
 	for _, item := range i.GetMetadata().GetItems() {
 		switch item.GetKey() {
-		case metaKeys, metaAttributes, metaOSLogin, metaImage:
+		case metaKeys, metaAttributes, metaOSLogin, metaBlockKeys, metaImage:
 			out.metadata[item.GetKey()] = item.GetValue()
 		default:
 			out.others[item.GetKey()] = item.GetValue()
 		}
 	}
-	out.image = out.metadata[metaImage]
+	out.image = cmp.Or(out.metadata[metaImage], out.origin.image)
 	shield := i.GetShieldedInstanceConfig()
 	out.safeguards = safeguards{forwards: i.GetCanIpForward(), noSecureBoot: !shield.GetEnableSecureBoot(), noVTPM: !shield.GetEnableVtpm(), noIntegrityChecks: !shield.GetEnableIntegrityMonitoring()}
 	out.scheduling, out.noRestart = i.GetScheduling(), !i.GetScheduling().GetAutomaticRestart()

@@ -10,7 +10,7 @@ func marks(have observed) plan { return labelled(have, labelState, destroying) }
 func labelled(have observed, key, value string) plan {
 	var p plan
 	for _, d := range have.disks {
-		if d.role() == bootRole || d.labels[key] == value || d.status != "READY" {
+		if d.role() == bootRole || d.actual()[key] == value || d.status != "READY" {
 			continue
 		}
 		d.labels = with(d.labels, key, value)
@@ -23,7 +23,7 @@ func labelled(have observed, key, value string) plan {
 
 // removal is what removes all of a cluster that is there: machines, then rules and addresses, then disks.
 // Each stage is for all nodes, and is planned once the one before it is done.
-func removal(have observed) plan {
+func removal(have observed, why ground) plan {
 	var p plan
 	add := func(node string, stages ...[]action) {
 		t := task{node: node}
@@ -32,17 +32,29 @@ func removal(have observed) plan {
 		}
 		p.parallel = append(p.parallel, t)
 	}
-	for _, i := range have.instances {
-		a := action{do: deleteInstance, name: i.name, instance: i}
-		switch {
-		case i.changing():
-			a = action{do: waitInstance, name: i.name, why: i.status, instance: i}
-			add(i.node(), []action{a})
-		case i.protected:
-			add(i.node(), []action{{do: unprotect, name: i.name, instance: i}}, []action{a})
-		default:
-			add(i.node(), []action{a})
+	for _, d := range have.disks {
+		if d.stored != nil && d.user != "" { // its machine may be the only proof of its owner
+			add(d.node(), []action{restoreLabels(d)})
 		}
+	}
+	if len(p.parallel) > 0 {
+		return p
+	}
+	for _, i := range have.instances {
+		if i.changing() {
+			add(i.node(), []action{{do: waitInstance, name: i.name, why: i.status, instance: i}})
+			continue
+		}
+		var stages [][]action
+		for _, d := range i.disks {
+			if i.takesAlong(d) {
+				stages = append(stages, []action{{do: keepDisk, name: i.name, why: d.disk, instance: i, at: d}})
+			}
+		}
+		if i.protected {
+			stages = append(stages, []action{{do: unprotect, name: i.name, instance: i}})
+		}
+		add(i.node(), append(stages, []action{{do: deleteInstance, name: i.name, instance: i, evidence: evidence{ground: why}}})...)
 	}
 	if len(p.parallel) > 0 {
 		return p
@@ -57,7 +69,7 @@ func removal(have observed) plan {
 		return p
 	}
 	for _, d := range have.disks {
-		a := action{do: deleteDisk, name: d.name, disk: d}
+		a := action{do: deleteDisk, name: d.name, disk: d, evidence: evidence{ground: why}}
 		if d.status == "CREATING" || d.status == "DELETING" || d.status == "RESTORING" {
 			a = action{do: waitDisk, name: d.name, why: d.status, disk: d}
 		}

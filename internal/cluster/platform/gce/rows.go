@@ -33,7 +33,7 @@ func (a address) row() *computepb.Address {
 }
 
 func (c *client) diskRow(d disk) *computepb.Disk {
-	row := &computepb.Disk{Name: &d.name, SizeGb: &d.sizeGB, Type: new(c.zonal(d.zone, "diskTypes", d.kind.Type)), Labels: d.labels}
+	row := &computepb.Disk{Name: &d.name, SizeGb: &d.sizeGB, Type: new(c.zonal(d.zone, "diskTypes", d.kind.Type)), Labels: d.labels, Description: d.origin.description()}
 	if d.kind.IOPS != 0 {
 		row.ProvisionedIops = &d.kind.IOPS
 	}
@@ -44,9 +44,11 @@ func (c *client) diskRow(d disk) *computepb.Disk {
 }
 
 func (c *client) instanceRow(cfg Config, i instance) *computepb.Instance {
+	from := i.origin
+	from.image = i.image
 	row := &computepb.Instance{
 		Name: &i.name, MachineType: new(c.zonal(i.zone, "machineTypes", i.machineType)), Labels: i.labels, Tags: &computepb.Tags{Items: i.tags},
-		Metadata: metadata(i, ""), DeletionProtection: &i.protected, CanIpForward: new(false),
+		Metadata: metadata(i, ""), DeletionProtection: &i.protected, CanIpForward: new(false), Description: from.description(),
 		// A machine that Google's host lost starts again. What becomes of it at the host's maintenance is left to Google: a
 		// live migration, which is a pause, where the machine type can be moved.
 		Scheduling:             &computepb.Scheduling{AutomaticRestart: new(true)},
@@ -57,7 +59,7 @@ func (c *client) instanceRow(cfg Config, i instance) *computepb.Instance {
 	}
 	boot := &computepb.AttachedDiskInitializeParams{
 		SourceImage: new(path(i.image, c.project)), DiskType: new(c.zonal(i.zone, "diskTypes", cmp.Or(i.bootType, cfg.boot(i.machineType)))),
-		Labels: with(i.labels, labelDisk, bootRole),
+		Labels: with(i.labels, labelDisk, bootRole), Description: i.origin.description(),
 	}
 	if i.bootGB != 0 {
 		boot.DiskSizeGb = &i.bootGB

@@ -114,12 +114,12 @@ func (c *client) observeFirewalls(ctx context.Context, cfg Config, have observed
 // firewallLabel returns the recorded value of labelFirewall. After a total loss, only reserved addresses hint at it.
 func (o observed) firewallLabel(cluster string) (label string, certain bool) {
 	for _, d := range o.disks {
-		return d.labels[labelFirewall], true
-	}
-	for _, a := range o.reserved {
-		if a.cluster != "" && a.name == addressName(cluster, a.node) {
-			return toLabel.Replace(projectOf(a.subnetwork)), false
+		if d.stored == nil { // it has not lost its labels
+			return d.labels[labelFirewall], true
 		}
+	}
+	for _, a := range o.reservedFor(cluster) {
+		return toLabel.Replace(projectOf(a.subnetwork)), false
 	}
 	return "", false
 }

@@ -22,13 +22,19 @@ type disk struct {
 	kind       DiskKind
 	sizeGB     int64
 	labels     map[string]string
+	origin     origin
 
 	// Only of one that is there:
-	fingerprint string // of the labels
-	status      string // READY, CREATING, DELETING …
-	user        string // the instance that has it; "": none
-	used        bool   // it was attached at some time
+	id          uint64
+	stored      map[string]string // its real labels, if identify has completed them
+	fingerprint string            // of the labels
+	status      string            // READY, CREATING, DELETING …
+	user        string            // the instance that has it; "": none
+	used        bool              // it was attached at some time, or created from a snapshot, an image or another disk
 }
+
+// actual returns the labels that the disk has in the project.
+func (d disk) actual() map[string]string { return orLabels(d.stored, d.labels) }
 
 func (d disk) role() string { return d.labels[labelDisk] }
 func (d disk) node() string { return d.labels[labelNode] }
@@ -47,7 +53,8 @@ type instance struct {
 
 	name, zone  string
 	machineType string
-	image       string // as it was asked for
+	image       string // as it was asked for; "" if that is no longer recorded
+	origin      origin
 	account     string
 	scopes      []string // of the account, sorted
 	labels      map[string]string
@@ -65,6 +72,7 @@ type instance struct {
 	bootGB      int64        // of one that should be: 0 unless configured
 
 	// Only of one that is there:
+	stored                              map[string]string // its real labels, if identify has completed them
 	scheduling                          *computepb.Scheduling
 	id                                  uint64
 	status                              string            // RUNNING, TERMINATED, PROVISIONING …
@@ -72,6 +80,9 @@ type instance struct {
 	others                              map[string]string // metadata that is not the cluster's
 	external                            string            // address; one that is stopped has none
 }
+
+// actual returns the labels that the instance has in the project.
+func (i instance) actual() map[string]string { return orLabels(i.stored, i.labels) }
 
 func (i instance) node() string { return i.labels[labelNode] }
 
@@ -85,6 +96,7 @@ func (i instance) changing() bool { return i.status != "RUNNING" && !i.stopped()
 type observed struct {
 	instances []instance
 	disks     []disk
+	outsiders []outsider
 	firewalls []firewall
 	reserved  []address // of clusters
 	// everybodys are all internal addresses that are reserved in the project.
@@ -97,7 +109,7 @@ type observed struct {
 
 // of are the cluster's that has the ID.
 func (o observed) of(id string) observed {
-	out := observed{everybodys: o.everybodys, unreserved: o.unreserved, silent: o.silent, members: o.members}
+	out := observed{outsiders: o.outsiders, everybodys: o.everybodys, unreserved: o.unreserved, silent: o.silent, members: o.members}
 	for _, a := range o.reserved {
 		if a.cluster == id {
 			out.reserved = append(out.reserved, a)
@@ -171,6 +183,8 @@ type wantedNode struct {
 	instance instance
 	disks    []disk
 	group    group // zero if it is in none
+	// choosesKeys is set if the configuration says whether project-wide SSH keys are blocked.
+	choosesKeys bool
 }
 
 const gib = 1 << 30
@@ -205,9 +219,10 @@ func (c Config) node(p platform.Cluster, name, network string) wantedNode {
 		p.Stores = nil
 	}
 	labels := with(c.Labels, labelCluster, p.ID, labelName, c.Cluster, labelNode, name, labelStores, fmt.Sprint(len(p.Stores)), labelFirewall, c.firewallLabel())
-	out := wantedNode{name: name}
+	out := wantedNode{name: name, choosesKeys: c.BlockProjectKeys != nil}
+	from := origin{id: p.ID, cluster: c.Cluster, node: name, zone: n.Zone, blocksKeys: true}
 	add := func(role string, kind DiskKind, size int64) {
-		out.disks = append(out.disks, disk{name: diskName(c.Cluster, name, role), zone: n.Zone, kind: kind, sizeGB: gigabytes(size), labels: with(labels, labelDisk, role, labelHold, holdLabel(p.Hold))})
+		out.disks = append(out.disks, disk{name: diskName(c.Cluster, name, role), zone: n.Zone, origin: from, kind: kind, sizeGB: gigabytes(size), labels: with(labels, labelDisk, role, labelHold, holdLabel(p.Hold))})
 	}
 	ask := 0
 	if n.Local() {
@@ -222,9 +237,9 @@ func (c Config) node(p platform.Cluster, name, network string) wantedNode {
 		add(sideRole, c.SideDisk, p.SideDisk.SizeBytes)
 	}
 	i := instance{
-		network: network, name: instanceName(c.Cluster, name), zone: n.Zone, machineType: n.MachineType, image: n.Image, account: c.ServiceAccount, labels: labels,
+		origin: from, network: network, name: instanceName(c.Cluster, name), zone: n.Zone, machineType: n.MachineType, image: n.Image, account: c.ServiceAccount, labels: labels,
 		tags: slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(c.Tags), tagOf(c.Cluster))))), protected: c.DeletionProtection,
-		metadata: map[string]string{metaAttributes: "TRUE", metaOSLogin: osLogin(c.OSLogin), metaImage: n.Image},
+		metadata: map[string]string{metaAttributes: "TRUE", metaOSLogin: flag(c.OSLogin), metaBlockKeys: flag(c.BlockProjectKeys == nil || *c.BlockProjectKeys), metaImage: n.Image},
 		address:  n.Address, subnetwork: c.subnetwork(n), public: c.External, ssds: ask, bootType: c.BootDisk, bootGB: c.BootSizeGB,
 	}
 	if i.account != "" {

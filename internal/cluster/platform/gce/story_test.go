@@ -103,7 +103,7 @@ func destruction(have observed) string {
 		fmt.Fprint(&b, m.text())
 	}
 	for i := 1; ; i++ {
-		p := removal(have)
+		p := removal(have, destroyed)
 		if p.empty() || i > 9 {
 			return b.String()
 		}

@@ -31,7 +31,9 @@ func (c *client) act(ctx context.Context, cfg Config, a action) error {
 			i, err := c.getInstance(ctx, a.instance.zone, a.name)
 			return i.status, err
 		})
-	case createDisk, growDisk, tuneDisk, labelDisks, deleteDisk:
+	case deleteInstance, deleteDisk:
+		return c.delete(ctx, a)
+	case createDisk, growDisk, tuneDisk, labelDisks:
 		return c.changeDisk(ctx, a)
 	case createFirewall, changeFirewall, deleteFirewall:
 		return c.changeFirewall(ctx, a)
@@ -106,15 +108,11 @@ func (c *client) changeDisk(ctx context.Context, a action) error {
 			return c.disks.Update(ctx, &computepb.UpdateDiskRequest{Project: c.project, Zone: d.zone, Disk: d.name, RequestId: id,
 				Paths: new(strings.Join(mask, ",")), DiskResource: row})
 		})
-	case labelDisks:
-		return c.mutate(ctx, "disks.setLabels", d.name, func(ctx context.Context, id *string) (*compute.Operation, error) {
-			return c.disks.SetLabels(ctx, &computepb.SetLabelsDiskRequest{Project: c.project, Zone: d.zone, Resource: d.name, RequestId: id,
-				ZoneSetLabelsRequestResource: &computepb.ZoneSetLabelsRequest{LabelFingerprint: &d.fingerprint, Labels: d.labels}})
-		})
 	}
-	return gone(c.mutate(ctx, "disks.delete", d.name, func(ctx context.Context, id *string) (*compute.Operation, error) {
-		return c.disks.Delete(ctx, &computepb.DeleteDiskRequest{Project: c.project, Zone: d.zone, Disk: d.name, RequestId: id})
-	}))
+	return c.mutate(ctx, "disks.setLabels", d.name, func(ctx context.Context, id *string) (*compute.Operation, error) {
+		return c.disks.SetLabels(ctx, &computepb.SetLabelsDiskRequest{Project: c.project, Zone: d.zone, Resource: d.name, RequestId: id,
+			ZoneSetLabelsRequestResource: &computepb.ZoneSetLabelsRequest{LabelFingerprint: &d.fingerprint, Labels: d.labels}})
+	})
 }
 
 // gone is the error of a deletion: what is gone already is none.
@@ -199,10 +197,6 @@ func (c *client) changeInstance(ctx context.Context, a action) error {
 		return c.mutate(ctx, "instances."+call, a.name, begin)
 	}
 	switch a.do {
-	case deleteInstance:
-		return gone(do("delete", func(ctx context.Context, id *string) (*compute.Operation, error) {
-			return c.instances.Delete(ctx, &computepb.DeleteInstanceRequest{Project: p, Zone: i.zone, Instance: a.name, RequestId: id})
-		}))
 	case startInstance:
 		return do("start", func(ctx context.Context, id *string) (*compute.Operation, error) {
 			return c.instances.Start(ctx, &computepb.StartInstanceRequest{Project: p, Zone: i.zone, Instance: a.name, RequestId: id})

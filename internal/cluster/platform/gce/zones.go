@@ -22,7 +22,7 @@ var errUnseen = problem.NoAnswer("its zone does not respond")
 
 // silentIn is the zone of a part of a list, where the API could not look at it.
 func silentIn(scope string, w *computepb.Warning) []string {
-	if w.GetCode() != "UNREACHABLE" {
+	if code := w.GetCode(); code != "UNREACHABLE" && code != "PARTIAL_SUCCESS" {
 		return nil
 	}
 	return []string{last(scope)}

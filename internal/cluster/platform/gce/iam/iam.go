@@ -87,6 +87,9 @@ const (
 	UseExternalIP     Permission = "compute.subnetworks.useExternalIp"
 )
 
+// ActAs is needed on the service account that an instance is given.
+const ActAs Permission = "iam.serviceAccounts.actAs"
+
 // Of returns the sorted permissions of methods such as "disks.insert".
 func Of(calls ...string) []Permission {
 	var all []Permission

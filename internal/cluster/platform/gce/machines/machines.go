@@ -58,6 +58,11 @@ type Cluster struct {
 	// OSLogin has machines log people in by their accounts at Google. User is then a name of OS Login's, and the metadata
 	// says no more than that.
 	OSLogin bool
+	// NoOSLogin is set if OS Login is disabled explicitly, which allows overriding a project that enables it.
+	NoOSLogin bool
+	// BlockProjectKeys makes the machines ignore the SSH keys in the project's metadata. If it is nil, they are blocked unless
+	// the cluster is older than that default.
+	BlockProjectKeys *bool
 }
 
 // Sources are the IPv4 ranges and network tags that a firewall rule admits.

@@ -1,0 +1,388 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package gce
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
+)
+
+const (
+	testWord   = "word"
+	testBackup = "gs://backups/orders"
+)
+
+// deployment is a protected cluster in an emulated project. Its agents report that no engine runs, so that only the project
+// shows that it has data.
+type deployment struct {
+	*cloud
+	want    spec.Cluster
+	changes []func(*Config)
+	agent   *clustertest.Agent
+	on      *reached
+	api     *client // for changes by other tools
+}
+
+// deploy creates a cluster with those servers. If released is set, its resources are those of release 0.2.
+func deploy(t *testing.T, project emulator.Config, released bool, servers []string, changes ...func(*Config)) *deployment {
+	t.Helper()
+	project.Zones = []string{"us-east4-a", "us-east4-b", "us-central1-a", "us-west2-a"}
+	d := &deployment{cloud: newCloud(t, project), agent: &clustertest.Agent{}}
+	agents := httptest.NewServer(agentapi.Handler(d.agent))
+	t.Cleanup(agents.Close)
+	d.on, d.api = &reached{agent: agents.Listener.Addr().String()}, d.google()
+	d.want = spec.Cluster{Name: "orders", Ports: testCluster().Ports, Stores: []spec.Store{{SizeGB: 100}}, SideDiskGB: 25, Protected: true, Cloud: &Machines{}, Nodes: map[string]spec.Node{}}
+	for _, name := range servers {
+		d.want.Nodes[name] = spec.Node{Voter: true}
+	}
+	d.changes = append([]func(*Config){func(c *Config) {
+		c.DeletionProtection, c.API.RetryFor = true, time.Millisecond
+		maps.DeleteFunc(c.Nodes, func(name string, _ Node) bool { return !slices.Contains(servers, name) })
+	}}, changes...)
+	p, cl := d.platform(), d.want.Platform(testID, "", nil)
+	cl.Hold = &platform.Hold{Word: testWord, Protected: true, Revision: 1}
+	if released {
+		want := p.cfg.want(cl, p.cfg.network())
+		for i := range want.nodes {
+			n := &want.nodes[i]
+			n.instance.origin, n.choosesKeys = origin{}, true
+			delete(n.instance.metadata, metaBlockKeys)
+			for k := range n.disks {
+				n.disks[k].origin = origin{}
+			}
+		}
+		if _, err := p.converge(t.Context(), testID, func(have observed) (plan, error) { return planFor(want, have) }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	d.ensure(p, cl)
+	return d
+}
+
+func (d *deployment) platform(more ...func(*Config)) *Platform {
+	return d.openWith(d.on, slices.Concat(d.changes, more)...)
+}
+
+// cluster returns the cluster as a state knows it.
+func (d *deployment) cluster() platform.Cluster {
+	known := map[string]bool{}
+	for name := range d.want.Nodes {
+		known[name] = true
+	}
+	return d.want.Platform(testID, "", known)
+}
+
+// rebuild runs the apply of a plan that has found a total loss. It ends before anything is installed on the machines.
+func (d *deployment) rebuild(p *Platform, from string) error {
+	w := &run.Apply{Platform: untilEnsure{p}, ID: testID, Want: d.want, Step: func(string, ...any) {}}
+	w.Want.RestoreFrom = from
+	return w.Rebuild(d.t.Context(), testWord)
+}
+
+var errProvided = errors.New("the machines and disks are provided")
+
+type untilEnsure struct{ *Platform }
+
+func (p untilEnsure) Ensure(ctx context.Context, c platform.Cluster, progress func(string)) (map[string]platform.Machine, error) {
+	if _, err := p.Platform.Ensure(ctx, c, progress); err != nil {
+		return nil, err
+	}
+	return nil, errProvided
+}
+
+// apply makes the platform's calls of a refresh, a plan and an apply. It is more reckless than the provider: it continues
+// after errors, approves every stop, and with restore_from also applies a stale plan for a total loss.
+func (d *deployment) apply(what string, restore bool) (planned []string, err error) {
+	ctx, p, cl := d.t.Context(), d.platform(), d.cluster()
+	defer func() { _ = p.Close() }()
+	if _, id, ok, err := p.Adopt(ctx); err == nil && (!ok || id != testID) {
+		d.t.Errorf("%s: the cluster is not found", what)
+	}
+	if loss, _ := p.Loss(ctx, testID); loss != nil {
+		d.t.Errorf("%s: the data counts as lost, which also lifts the deletion protection", what)
+	}
+	pending, planErr := p.Pending(ctx, cl)
+	if restore {
+		if err := d.rebuild(p, testBackup); errors.Is(err, errProvided) {
+			d.t.Errorf("%s: the cluster was rebuilt", what)
+		}
+	}
+	protectErr := (&run.Apply{Platform: p, ID: testID, Want: d.want}).Protect(ctx, testWord, false)
+	_, ensureErr := ensureAll(ctx, p, cl, nil)
+	return pending.Lines(), errors.Join(planErr, protectErr, ensureErr, p.Clean(ctx, cl, nil))
+}
+
+// labels returns the labels of all instances and disks, by collection/name.
+func (d *deployment) labels() map[string]map[string]string {
+	d.t.Helper()
+	l, err := d.api.list(d.t.Context(), "")
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	all := map[string]map[string]string{}
+	for _, i := range l.instances {
+		all["instances/"+i.name] = i.labels
+	}
+	for _, disk := range l.disks {
+		all["disks/"+disk.name] = disk.labels
+	}
+	return all
+}
+
+// relabel edits the labels of resources, as another tool does.
+func (d *deployment) relabel(edit func(map[string]string), resources ...string) {
+	d.t.Helper()
+	l, err := d.api.list(d.t.Context(), "")
+	for _, i := range l.instances {
+		if i.labels = with(i.labels); slices.Contains(resources, "instances/"+i.name) {
+			edit(i.labels)
+			err = errors.Join(err, d.api.act(d.t.Context(), Config{}, action{do: setLabels, name: i.name, instance: i}))
+		}
+	}
+	for _, disk := range l.disks {
+		if disk.labels = with(disk.labels); slices.Contains(resources, "disks/"+disk.name) {
+			edit(disk.labels)
+			err = errors.Join(err, d.api.act(d.t.Context(), Config{}, action{do: labelDisks, name: disk.name, disk: disk}))
+		}
+	}
+	if err != nil {
+		d.t.Fatal(err)
+	}
+}
+
+func replaceLabels(labels map[string]string) {
+	clear(labels)
+	labels["cost-center"] = "42"
+}
+
+// harmless fails the test if a machine or disk was deleted or stopped since the last call.
+func (d *deployment) harmless(what string) {
+	d.t.Helper()
+	for _, call := range d.Calls() {
+		if strings.HasSuffix(call.Method, ".delete") || strings.HasSuffix(call.Method, ".stop") || len(call.Violations) > 0 {
+			d.t.Fatalf("%s: %s %s %v", what, call.Method, call.Name, call.Violations)
+		}
+	}
+	d.ForgetCalls()
+}
+
+func onSSD(c *Config) {
+	c.Nodes["a"] = Node{Zone: "us-east4-a", MachineType: "n2-standard-4", DataDisk: "local-ssd"}
+}
+
+// TestEvidenceSweep removes each label, hides each resource from its listing and fails each read, one at a time, with and
+// without restore_from. No apply deletes or stops anything, and all labels are restored.
+func TestEvidenceSweep(t *testing.T) {
+	for _, layout := range []struct {
+		name     string
+		released bool
+		servers  []string
+		changes  []func(*Config)
+		short    bool
+	}{
+		{name: "one server of a release", released: true, servers: []string{"a"}, short: true},
+		{name: "one server", servers: []string{"a"}},
+		{name: "local SSD", released: true, servers: []string{"a"}, changes: []func(*Config){onSSD}},
+		{name: "three servers", servers: []string{"a", "b", "c"}, changes: []func(*Config){onSSD}},
+	} {
+		if testing.Short() && !layout.short {
+			continue
+		}
+		t.Run(layout.name, func(t *testing.T) {
+			d := deploy(t, emulator.Config{}, layout.released, layout.servers, layout.changes...)
+			intact := d.labels()
+			resources := sortedKeys(intact)
+			cases := 0
+			// try applies after damage. With sampled, the short form runs only some of the cases.
+			try := func(what string, sampled bool, damage func(), check func(planned []string, err error)) {
+				cases++
+				for i, restore := range []bool{true, false} {
+					if testing.Short() && (sampled && cases%8 != 0 || (cases/8+i)%2 == 1) {
+						continue
+					}
+					what := fmt.Sprintf("%s, restore_from %t", what, restore)
+					damage()
+					planned, err := d.apply(what, restore)
+					d.ClearFaults()
+					d.Unlist()
+					d.harmless(what)
+					check(planned, err)
+				}
+			}
+			repaired := func(what string, drift bool) func([]string, error) {
+				return func(planned []string, err error) {
+					if err != nil || drift != (len(planned) > 0) {
+						t.Fatalf("%s: planned %q: %v", what, planned, err)
+					}
+					now := d.labels()
+					for r, labels := range now { // a hold that is recorded again starts over
+						if h := holdOf(labels[labelHold]); h != nil && h.Word == testWord && h.Protected {
+							labels[labelHold] = intact[r][labelHold]
+						}
+					}
+					if diff := cmp.Diff(intact, now); diff != "" {
+						t.Fatalf("%s: labels (-before +after): %s", what, diff)
+					}
+				}
+			}
+			for _, r := range resources {
+				for _, key := range sortedKeys(intact[r]) {
+					what := r + " without " + key
+					only := key == labelHold && len(layout.servers) == 1 && len(layout.changes) > 0 // no other disk has the hold
+					try(what, true, func() { d.relabel(func(l map[string]string) { delete(l, key) }, r) }, repaired(what, !only))
+				}
+				try(r+" relabelled", false, func() { d.relabel(replaceLabels, r) }, repaired(r+" relabelled", true))
+				try(r+" unlisted", false, func() { d.Unlist(r) }, repaired(r+" unlisted", false))
+			}
+			try("all relabelled", false, func() { d.relabel(replaceLabels, resources...) }, repaired("all relabelled", true))
+			try("all unlisted", false, func() { d.Unlist(resources...) }, repaired("all unlisted", false))
+			anything := func([]string, error) {}
+			try("address unlisted", true, func() { d.Unlist("addresses/holdfast-orders-a") }, anything)
+			try("zone out", true, func() { d.SetOut("us-east4-a", true) }, func([]string, error) { d.SetOut("us-east4-a", false) })
+
+			// The reads fail while the data is unlisted, so that those which find it are among them.
+			hide := func() { d.Unlist("disks/orders-a-data-1", "instances/orders-a") }
+			hide()
+			_, _ = d.apply("unlisted", true)
+			counts := d.Count(func(call emulator.Call) string { return call.Method })
+			for _, method := range sortedKeys(counts) {
+				for n := range counts[method] {
+					if !reads(method) {
+						continue
+					}
+					fault := emulator.Fault{Method: method, Call: n + 1, HTTP: emulator.Forbidden(method, "")}
+					if n%2 == 1 {
+						fault.HTTP = emulator.BackendError(503)
+					}
+					try(fmt.Sprintf("call %d of %s fails", n+1, method), true, func() { hide(); d.Inject(fault) }, anything)
+				}
+			}
+			t.Logf("%d cases", cases)
+		})
+	}
+}
+
+// strike deletes the data disk of node a, and leaves its machine running.
+func (d *deployment) strike() {
+	d.t.Helper()
+	machine := instance{zone: "us-east4-a"}
+	err := errors.Join(d.api.act(d.t.Context(), Config{}, action{do: detachDisk, name: "orders-a", instance: machine, at: attachment{device: dataRole(0)}}),
+		d.api.deleteDisk(d.t.Context(), grant{machine.zone, "orders-a-data-1"}))
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	d.ForgetCalls()
+}
+
+// TestRebuildChecksFirst loses the only data disk. Its machine is deleted only if it has no data and can be created again.
+func TestRebuildChecksFirst(t *testing.T) {
+	// The quota has no room for a second machine.
+	d := deploy(t, emulator.Config{Quota: map[string]float64{"C3_CPUS": 4, "INSTANCES": 1}}, false, []string{"a"})
+	d.strike()
+	refused := func(want error, changes ...func(*Config)) {
+		t.Helper()
+		d.refuses(func() error { return d.rebuild(d.platform(changes...), testBackup) }, want)
+	}
+	d.agent.Set(func(s *agentapi.Status) { s.Engine.State = agentapi.EngineRunning })
+	refused(errUnconfirmed)
+	d.agent.Set(func(s *agentapi.Status) { *s = agentapi.Status{} })
+	d.refuses(func() error { return d.rebuild(d.openWith(&reached{}, d.changes...), testBackup) }, errUnconfirmed)
+	refused(ErrNotFound, func(c *Config) { c.Image = debian + "0" })
+	refused(errMachineType, func(c *Config) { c.MachineType = "c3-standard-5" })
+	refused(ErrQuota, func(c *Config) { c.MachineType = "c3-standard-8" })
+	refused(ErrNotFound, func(c *Config) { c.Nodes["a"] = Node{Zone: "us-east4-a", Subnetwork: "none"} })
+	refused(errUntested, func(c *Config) { c.ServiceAccount = "nobody@holdfast-test.iam.gserviceaccount.com" })
+	d.Deny(testProject, "iam.serviceAccounts.actAs")
+	refused(ErrPermission)
+	d.Deny(testProject)
+	if err := d.rebuild(d.platform(), t.TempDir()+"/missing.snap"); err == nil || errors.Is(err, errProvided) {
+		t.Errorf("without the snapshot: %v", err)
+	}
+	d.harmless("without the snapshot")
+	if err := d.rebuild(d.platform(), testBackup); !errors.Is(err, errProvided) {
+		t.Fatal(err)
+	}
+	d.settled(d.platform(), d.cluster())
+}
+
+// TestReplacementChecksFirst changes the image with credentials that cannot create the new machine, or cannot be tested.
+func TestReplacementChecksFirst(t *testing.T) {
+	for name, tc := range map[string]struct {
+		project emulator.Config
+		denied  string
+		skip    bool
+		want    error
+	}{
+		"actAs":                     {denied: "iam.serviceAccounts.actAs", want: ErrPermission},
+		"actAs without the IAM API": {project: emulator.Config{WithoutIAM: true}, denied: "iam.serviceAccounts.actAs", want: errUntested},
+		"granted on the project":    {project: emulator.Config{WithoutIAM: true}},
+		"untested":                  {project: emulator.Config{WithoutResourceManager: true}, want: errUntested},
+		"test skipped":              {project: emulator.Config{WithoutResourceManager: true}, skip: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := deploy(t, tc.project, false, []string{"a"})
+			d.Deny(testProject, tc.denied)
+			p := d.platform(func(c *Config) { c.BootDisk, c.API.SkipPermissionCheck = "pd-ssd", tc.skip })
+			replace := func() error { return p.Stop(t.Context(), d.cluster(), "a", nil) }
+			if tc.want != nil {
+				d.refuses(replace, tc.want)
+			} else if err := replace(); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+}
+
+// TestUnprovenDisk covers a detached disk of a release without its labels. It is neither adopted nor counted as lost.
+func TestUnprovenDisk(t *testing.T) {
+	d := deploy(t, emulator.Config{}, true, []string{"a"})
+	const data = "disks/orders-a-data-1"
+	if err := d.api.act(t.Context(), Config{}, action{do: detachDisk, name: "orders-a", instance: instance{zone: "us-east4-a"}, at: attachment{device: dataRole(0)}}); err != nil {
+		t.Fatal(err)
+	}
+	d.relabel(replaceLabels, data)
+	d.refuses(func() error { return d.rebuild(d.platform(), testBackup) }, errUnconfirmed, labelCluster+"="+testID)
+	d.refuses(func() error { _, err := d.apply("unproven", false); return err }, ErrTaken, labelCluster+"="+testID)
+	d.relabel(func(l map[string]string) { l[labelCluster] = testID }, data)
+	if _, err := d.apply("claimed", true); err != nil {
+		t.Fatal(err)
+	}
+	d.settled(d.platform(), d.cluster())
+	d.harmless("claimed")
+
+	d.relabel(replaceLabels, sortedKeys(d.labels())...)
+	if err := d.unconfigured().Destroy(t.Context(), testID, nil); err != nil || len(d.labels()) > 0 {
+		t.Errorf("a destroy without labels left %v: %v", sortedKeys(d.labels()), err)
+	}
+}
+
+// TestLostMetadata checks that a machine is not replaced because the record of its image is missing.
+func TestLostMetadata(t *testing.T) {
+	d := deploy(t, emulator.Config{}, true, []string{"a"}, onSSD)
+	i := d.project().instances[0]
+	delete(i.metadata, metaImage)
+	if err := d.api.act(t.Context(), Config{}, action{do: setMetadata, name: i.name, instance: i}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := d.apply("metadata", false); err != nil || d.project().instances[0].metadata[metaImage] != debian {
+		t.Errorf("the metadata is not restored: %v", err)
+	}
+	d.harmless("metadata")
+}
