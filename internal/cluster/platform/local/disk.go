@@ -30,6 +30,7 @@ type volume struct {
 	disk       diskRecord
 	image      string // the file below it; empty for a plain directory
 	point      string // where it is mounted, or the directory itself
+	fstab      string
 }
 
 func (v volume) lost(path, next string) error {
@@ -41,13 +42,7 @@ func (v volume) lost(path, next string) error {
 }
 
 // missing reports whether the file of the disk is gone.
-func (v volume) missing() (bool, error) {
-	_, err := os.Stat(v.image)
-	if errors.Is(err, os.ErrNotExist) {
-		return true, nil
-	}
-	return false, err
-}
+func (v volume) missing() (bool, error) { return absent(v.fstab, v.image) }
 
 // remakes tells whether the image of a disk is gone, and is to be made anew. The others have what was acknowledged: the
 // agent makes the store anew, and the server joins its cluster as a new one. kept says why they may not.

@@ -27,8 +27,9 @@ import (
 // Local is the platform of one directory. Safe for concurrent use: whoever
 // changes something holds the directory's lock.
 type Local struct {
-	dir string // absolute, without symbolic links: /proc and the mount table name it so
-	cfg Config
+	dir   string // absolute, without symbolic links: /proc and the mount table name it so
+	cfg   Config
+	fstab string
 	// expected is the ID of the cluster that is to be there, "" where nobody said.
 	expected atomic.Value
 }
@@ -48,7 +49,7 @@ func New(cfg Config) (platform.Platform, error) {
 	if dir == "/" {
 		return nil, &problem.Cause{What: "the directory / cannot be used", Err: errors.New("it is the root directory"), Next: "Set local.directory to a dedicated directory."}
 	}
-	return &Local{dir: dir, cfg: cfg}, nil
+	return &Local{dir: dir, cfg: cfg, fstab: defaultFstab}, nil
 }
 
 // resolve makes path absolute and free of links, as far as it exists.
@@ -81,7 +82,7 @@ func (l *Local) nodeDir(node string) string { return filepath.Join(l.dir, "nodes
 func (l *Local) socket(node string) string  { return filepath.Join(l.nodeDir(node), "agent.sock") }
 
 func (l *Local) volume(mode, node, disk string, d diskRecord) volume {
-	v := volume{node: node, name: disk, disk: d, point: filepath.Join(l.nodeDir(node), disk)}
+	v := volume{fstab: l.fstab, node: node, name: disk, disk: d, point: filepath.Join(l.nodeDir(node), disk)}
 	if mode == modeRoot {
 		v.image = filepath.Join(l.disksDir(), node+"-"+disk+".img")
 	}

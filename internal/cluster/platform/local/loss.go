@@ -8,15 +8,20 @@ package local
 import (
 	"context"
 	"errors"
-	"os"
+	"fmt"
+	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
 var _ platform.Resetter = (*Local)(nil)
 
+var errEngineRuns = errors.New("its files are gone, but an engine may still have the data in memory")
+
 // Loss implements platform.Resetter.
 func (l *Local) Loss(_ context.Context, id string) (*platform.Loss, error) {
+	l.Expect(id)
 	rec, err := l.look()
 	switch {
 	case err != nil:
@@ -48,7 +53,7 @@ func (l *Local) hasData(rec *record) (bool, error) {
 					return true, err
 				}
 			}
-			if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
+			if gone, err := absent(l.fstab, path); !gone {
 				return true, err
 			}
 		}
@@ -64,6 +69,17 @@ func (l *Local) Reset(ctx context.Context, c platform.Cluster, progress func(str
 	}
 	if loss == nil {
 		return platform.ErrDataRemains
+	}
+	running, err := l.processes()
+	if err != nil {
+		return l.failed("list the processes", err)
+	}
+	if i := slices.IndexFunc(running, func(p process) bool { return p.role == roleEngine }); i >= 0 {
+		return &problem.Cause{What: "the cluster in " + l.dir + " is not recreated", Err: fmt.Errorf("%w: %v", errEngineRuns, running[i]),
+			Next: "If it responds, save its data with holdfast snapshot save. Then stop the agents and engines, and apply again. Nothing was changed."}
+	}
+	if err := l.Preflight(ctx, c); err != nil { // the side disks are deleted next
+		return err
 	}
 	return l.Destroy(ctx, c.ID, progress)
 }

@@ -212,6 +212,11 @@ func (l *Local) search() (*record, error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, &problem.Cause{What: "the directory " + l.dir + " cannot be used", Err: err, Next: next}
 	}
+	if _, expected := l.expected.Load().(string); expected && err != nil {
+		if _, err := absent(l.fstab, l.recordPath()); err != nil {
+			return nil, err
+		}
+	}
 	var damaged error
 	if err == nil {
 		rec, err := decodeRecord(b)
