@@ -33,22 +33,40 @@ type totalLoss struct {
 	Clients []string `json:"clients,omitempty"`
 	// Resumes is set when an interrupted apply has already created a part of the cluster again.
 	Resumes bool `json:"resumes,omitempty"`
+	// Doubt is why the loss is not certain, although the cluster was not found. Nothing is restored then.
+	Doubt string `json:"doubt,omitempty"`
 }
 
 // complete reports whether nothing is left for deletion_protection to protect. l may be nil.
-func (l *totalLoss) complete() bool { return l != nil && !l.Resumes && len(l.Clients) == 0 }
+func (l *totalLoss) complete() bool {
+	return l != nil && !l.Resumes && l.Doubt == "" && len(l.Clients) == 0
+}
 
-// findLoss returns nil unless the cluster once had data and has none now. found and exists are what Adopt returned.
+// findLoss returns nil unless the cluster once had data and none is found now. found and exists are what Adopt returned.
 func findLoss(ctx context.Context, p platform.Platform, m *model, d spec.Cluster, found string, exists bool, ds *diag.Diagnostics) *totalLoss {
 	id, last := m.ID.ValueString(), m.effectiveOf(ctx, ds)
 	hadData := slices.ContainsFunc(d.Names(), func(name string) bool { return len(last[name].Stores) > 0 })
 	// An unprotected cluster is recreated empty if its destruction was started, or if it is local and its directory was deleted.
 	disposable := !d.Protected && !exists && (found == id || !d.Location.Remote())
-	if !hadData || found != "" && found != id || disposable {
+	if _, canTell := p.(platform.Resetter); !canTell || !hadData || found != "" && found != id || disposable {
 		return nil
 	}
-	if loss, _ := platform.LossOf(ctx, p, id); loss != nil { // the rest of the refresh reports errors
+	loss, err := platform.LossOf(ctx, p, id)
+	return lossOf(loss, err, exists, found == id)
+}
+
+// lossOf combines a platform's reports. A cluster that neither exists nor is known to be lost or in destruction must stay
+// in the state, or the next apply would create an empty one.
+func lossOf(loss *platform.Loss, err error, exists, sameID bool) *totalLoss {
+	switch {
+	case loss != nil:
 		return &totalLoss{Remains: loss.Remains, Clients: loss.Clients}
+	case exists: // the rest of the refresh reports errors
+		return nil
+	case err != nil:
+		return &totalLoss{Doubt: err.Error()}
+	case !sameID:
+		return &totalLoss{Doubt: "a machine does not respond, or a data disk still exists"}
 	}
 	return nil
 }
@@ -83,7 +101,7 @@ func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, m, was 
 	if where, ok := m.place(ctx, ds); ok {
 		m.Location = types.StringValue(where.String())
 	}
-	if m.RestoreFrom.IsNull() {
+	if m.RestoreFrom.IsNull() || loss.Doubt != "" {
 		// Terraform plans before it destroys, so an error would block the destroy. The difference in ready_nodes leads to rebuild, which refuses.
 		ds.Append(diags.Warning(dataLost(old, loss)))
 		location := m.Location
@@ -116,6 +134,10 @@ func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, m, was 
 
 // dataLost refuses to apply a cluster without data unless restore_from is set.
 func dataLost(d spec.Cluster, loss totalLoss) problem.Error {
+	if loss.Doubt != "" {
+		return problem.Error{What: "The cluster cannot be found", Why: fmt.Sprintf("%s does not show cluster %q, but its data may still exist: %s", d.Location, d.Name, loss.Doubt),
+			Next: "Fix that and plan again. Until then, an apply neither creates nor restores the cluster. " + forgetGone}
+	}
 	abandon := giveUp
 	if loss.complete() {
 		abandon = "To delete the cluster, run terraform destroy."
@@ -146,7 +168,7 @@ func (l totalLoss) notices(want spec.Cluster) []problem.Error {
 // rebuild applies what planRebuild planned. If it fails, the state stays as it was.
 func (r *Resource) rebuild(ctx context.Context, w *run.Apply, m *model, mine held, resp *resource.UpdateResponse) {
 	ds := &resp.Diagnostics
-	if w.Want.RestoreFrom == "" {
+	if w.Want.RestoreFrom == "" || mine.Loss.Doubt != "" {
 		ds.Append(diags.Error(dataLost(w.Want, *mine.Loss)))
 		return
 	}

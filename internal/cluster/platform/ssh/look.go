@@ -45,6 +45,8 @@ type found struct {
 	// makes it the node that it is expected to be: see Expect.
 	disks []claim
 	disk  *claim
+	// unread names the data disks of such a machine whose owner is unknown.
+	unread string
 	// servers are all nodes of the spec's cluster.
 	servers []string
 	// pki, binary and unit tell whether they are there.
@@ -89,6 +91,9 @@ func parseLook(address string, out []byte) (found, error) {
 		return found{}, fmt.Errorf("%w: inspecting %s returned incomplete output", sshhost.ErrAnswer, stateDir)
 	}
 	f := found{address: address, machine: a["machine"], boot: a["boot"], pki: a["pki"] == "yes", binary: a["binary"] == "yes", unit: a["unit"] == "yes", addresses: parseAddresses(a["addresses"]), disks: parseDisks(a["disks"])}
+	if f.unread = strings.TrimSpace(a["unread"]); f.unread == "" && len(f.disks) < len(strings.Fields(a["disks"])) {
+		f.unread = "a disk with a corrupt " + store.FileName
+	}
 	if text, ok := a["record"]; ok {
 		b, err := base64.StdEncoding.DecodeString(text)
 		if err != nil {

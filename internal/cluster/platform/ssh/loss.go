@@ -5,8 +5,12 @@ package ssh
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
 var _ platform.Resetter = (*Platform)(nil)
@@ -14,7 +18,7 @@ var _ platform.Resetter = (*Platform)(nil)
 // Loss implements platform.Resetter. A machine that was reinstalled and still has its data disk counts as a server.
 func (p *Platform) Loss(ctx context.Context, id string) (*platform.Loss, error) {
 	p.Expect(id)
-	return p.lookAll(ctx, p.names(), (*node).try).loss(id), nil
+	return p.lookAll(ctx, p.names(), (*node).try).provenLoss(id)
 }
 
 // Reset implements platform.Resetter. The servers' machines are blank, so there is nothing to delete.
@@ -24,10 +28,35 @@ func (p *Platform) Reset(ctx context.Context, c platform.Cluster, _ func(string)
 	if silent := all.silent(); len(silent) > 0 {
 		return silent.join(len(all))
 	}
-	if all.loss(c.ID) == nil {
+	if loss, err := all.provenLoss(c.ID); err != nil {
+		return err
+	} else if loss == nil {
 		return platform.ErrDataRemains
 	}
 	return p.SetHold(ctx, c.ID, *c.Hold)
+}
+
+var errMayHaveData = errors.New("a disk may still have data of the cluster")
+
+// provenLoss is loss, but fails if a machine that knows nothing of the cluster has a disk that may be the cluster's.
+func (as answers) provenLoss(id string) (*platform.Loss, error) {
+	loss := as.loss(id)
+	if loss == nil {
+		return nil, nil //nolint:nilnil // no loss is known
+	}
+	for _, name := range as.names() {
+		a, why := as[name], ""
+		if i := slices.IndexFunc(a.disks, func(d claim) bool { return d.Cluster.ID == id }); i >= 0 {
+			why = "it has the data disk of node " + a.disks[i].Node
+		} else if a.unread != "" {
+			why = "the contents of " + a.unread + " are unknown"
+		} else {
+			continue
+		}
+		return nil, &problem.Cause{What: "the machine of node " + name + " is not blank", Err: fmt.Errorf("%w: %s", errMayHaveData, why),
+			Next: "Attach each data disk to its own node, and check its file system. If its data is not needed, detach or erase the disk."}
+	}
+	return loss, nil
 }
 
 // loss returns nil unless every machine responded and is blank or a client of the cluster.

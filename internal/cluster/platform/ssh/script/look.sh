@@ -18,16 +18,23 @@ fi
 # them, not the time of a mount; the mount goes with its namespace.
 if [ -n "$EXPECTED" ] && [ ! -e "$DIR/node.json" ] && [ ! -e "$DIR/spec.json" ]; then
   PATH=$PATH:/usr/sbin:/sbin
-  disks=
-  for device in $(blkid -c /dev/null -t LABEL=hf-data1 -o device 2>/dev/null); do
+  disks= unread=
+  devices=$(blkid -c /dev/null -t LABEL=hf-data1 -o device 2>/dev/null)
+  case $? in 0 | 2) ;; *) unread="the list of devices" ;; esac # 2: none has the label
+  for device in $devices; do
     case $(blkid -c /dev/null -o value -s TYPE "$device") in
       ext4) options=ro,noload ;;
       xfs) options=ro,norecovery,nouuid ;;
-      *) continue ;;
+      *) unread="$unread $device"; continue ;;
     esac
-    disks="$disks $(unshare --mount sh -c 'mount -o "$1,nodev,nosuid,noexec" "$2" /mnt && base64 -w 0 < /mnt/store/holdfast-store.json' look "$options" "$device" 2>/dev/null)"
+    identity=$(unshare --mount sh -c 'mount -o "$1,nodev,nosuid,noexec" "$2" /mnt && base64 -w 0 < /mnt/store/holdfast-store.json' look "$options" "$device" 2>/dev/null) &&
+      [ -n "$identity" ] && disks="$disks $identity" || unread="$unread $device"
+  done
+  for device in $(blkid -c /dev/null -s LABEL 2>/dev/null | sed -n 's/: LABEL="hf-data\([2-9]\|[1-9][0-9]\)".*//p'); do
+    unread="$unread $device" # the disk of another store
   done
   say disks "$disks"
+  say unread "$unread"
 fi
 if [ -e "$DIR/pki" ]; then say pki yes; fi
 if [ -e "$BINARY" ]; then say binary yes; fi
