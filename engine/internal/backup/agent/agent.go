@@ -69,6 +69,8 @@ type Agent struct {
 	cfg    Config
 	made   Kept   // the newest of this agent's own; Run's
 	prefix string // of the current turn; Run's
+	// unverified is set while the leader's last upload exists but could not be read back; Run's.
+	unverified bool
 
 	mu struct {
 		sync.Mutex
@@ -113,6 +115,7 @@ func (a *Agent) Run(ctx context.Context) {
 		switch {
 		case ctx.Err() != nil:
 			return
+		case err == nil && leads && a.unverified: // the failure stays until a backup is verified
 		case err == nil:
 			failures = 0
 			a.change(func(s *Status) { s.Failure = nil })
@@ -158,6 +161,7 @@ func (a *Agent) turn(ctx context.Context, leads bool, changed <-chan struct{}) (
 	next := a.next(all)
 	if leads && !time.Now().Before(next) {
 		made, err := a.backUp(ctx, store, changed)
+		a.unverified = errors.Is(err, destination.ErrUnverified)
 		if err != nil {
 			return 0, err
 		}

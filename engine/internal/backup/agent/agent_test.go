@@ -29,13 +29,14 @@ import (
 
 // shelf is a destination in memory.
 type shelf struct {
-	mu     sync.Mutex
-	files  map[string][]byte
-	err    error         // of every call, where set
-	damage bool          // what is written reads back otherwise
-	hangs  chan struct{} // writes wait for it, or for the end of their context
-	writes int
-	locked string // a file that cannot be deleted
+	mu         sync.Mutex
+	files      map[string][]byte
+	err        error         // of every call, where set
+	damage     bool          // what is written reads back otherwise
+	hangs      chan struct{} // writes wait for it, or for the end of their context
+	writes     int
+	unreadable bool   // what is written is kept, but cannot be read back
+	locked     string // a file that cannot be deleted
 }
 
 func (s *shelf) List(context.Context) (files []destination.File, _ error) {
@@ -72,6 +73,9 @@ func (s *shelf) Write(ctx context.Context, name string, fill func(io.Writer) err
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.files[name] = b.Bytes()
+	if s.unreadable {
+		return destination.ErrUnverified
+	}
 	return nil
 }
 
@@ -302,6 +306,21 @@ func TestRefusedDeleteIsNotAFailedBackup(t *testing.T) {
 		c.shelf.set(func(s *shelf) { s.locked = "" })
 		if n, s := c.after(time.Hour), c.agents[0].Status(); n != 1 || s.Retention != nil {
 			t.Errorf("after the lock has expired there are %v, and the status is %+v", c.shelf.names(), s)
+		}
+	})
+}
+
+func TestUnverifiedBackupExpiresNothingAndStaysAFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, options.Backup{Interval: "1h", RetainCount: 1})
+		c.shelf.set(func(s *shelf) { s.unreadable = true })
+		c.lead(0)
+		if n, s := c.after(150*time.Minute), c.agents[0].Status(); n != 3 || !errors.Is(s.Failure, destination.ErrUnverified) {
+			t.Errorf("there are %v, and the status is %+v", c.shelf.names(), s)
+		}
+		c.shelf.set(func(s *shelf) { s.unreadable = false })
+		if n, s := c.after(time.Hour), c.agents[0].Status(); n != 1 || s.Failure != nil {
+			t.Errorf("after a verified backup there are %v, and the status is %+v", c.shelf.names(), s)
 		}
 	})
 }

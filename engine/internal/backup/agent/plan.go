@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
 // Kept is an archive at the destination.
@@ -52,15 +53,20 @@ func due(all []Kept, every time.Duration, now time.Time) time.Time {
 	return last.Begun.Add(every)
 }
 
-// expired are the archives to remove, of all from the newest on: neither among the newest count, nor younger than age.
-// good is one that is known to be whole, and stays whatever the others are.
-func expired(all []Kept, count int, age time.Duration, good string, now time.Time) []Kept {
+// expired returns the archives to remove, of all from the newest on: those that are neither among the newest
+// o.RetainCount nor younger than o.KeepFor. good is known to be intact, and always stays.
+//
+// The gap between two archives adds at most two intervals to the age of the older ones. A clock that jumps ahead, or a
+// long time without backups, therefore does not expire all of them together.
+func expired(all []Kept, o options.Backup, good string, now time.Time) []Kept {
 	var old []Kept
+	count, age, newer := o.RetainCount, time.Duration(0), now
 	for _, k := range all {
 		if k.fromFuture(now) {
 			continue
 		}
-		if count--; count < 0 && now.Sub(k.Begun) >= age && k.Name != good {
+		age, newer = age+min(newer.Sub(k.Begun), 2*o.Every()), k.Begun
+		if count--; count < 0 && age >= o.KeepFor() && k.Name != good {
 			old = append(old, k)
 		}
 	}

@@ -4,12 +4,14 @@
 package agent
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
 var noon = time.Date(2026, 12, 22, 12, 0, 0, 0, time.UTC)
@@ -60,19 +62,38 @@ func TestExpired(t *testing.T) {
 		{"old ones stay within the count", begun(100, 200, 300), 3, time.Hour, 0, 0},
 		{"not those of a clock that was wrong, nor others for them", begun(-300, -200, 1, 2), 1, 0, 2, 1},
 		{"never the last good one", begun(1, 2, 3), 1, 0, 2, 1},
+		{"not because the clock jumped ahead", begun(0, 1, 9000, 9001, 9002), 1, 24 * time.Hour, 0, 0},
 		{"nothing", nil, 1, 0, 0, 0},
 	} {
 		good := ""
 		if len(tc.all) > 0 {
 			good = tc.all[tc.good].Name
 		}
-		got := expired(tc.all, tc.count, tc.age, good, noon)
+		got := expired(tc.all, options.Backup{Interval: "1h", RetainCount: tc.count, RetainAge: tc.age.String()}, good, noon)
 		if len(got) != tc.want {
 			t.Errorf("%s: %d go, want %d: %v", tc.name, len(got), tc.want, got)
 		}
 		for _, k := range got {
 			if k.Name == good {
 				t.Errorf("%s: the one that is known to be good goes", tc.name)
+			}
+		}
+	}
+}
+
+func TestPartialListingExpiresNothingMore(t *testing.T) {
+	all, o := begun(-30, 0, 1, 2, 9, 10, 11, 12), options.Backup{Interval: "1h", RetainCount: 2, RetainAge: "5h"}
+	complete := expired(all, o, all[1].Name, noon)
+	for hidden := range 1 << len(all) {
+		var listed []Kept
+		for i, k := range all {
+			if hidden&(1<<i) == 0 {
+				listed = append(listed, k)
+			}
+		}
+		for _, k := range expired(listed, o, all[1].Name, noon) {
+			if !slices.Contains(complete, k) {
+				t.Fatalf("%s expires only if the listing is %v", k.Name, listed)
 			}
 		}
 	}

@@ -98,7 +98,7 @@ func (a *Agent) tidy(ctx context.Context, store destination.Store, made Kept) er
 	w, ctx := a.watch(ctx)
 	defer w.stop()
 	var refused error // one locked archive must not keep the others
-	for _, old := range expired(all, a.cfg.Options.RetainCount, a.cfg.Options.KeepFor(), made.Name, time.Now()) {
+	for _, old := range expired(all, a.cfg.Options, made.Name, time.Now()) {
 		if err := store.Remove(ctx, old.Name); err != nil {
 			refused = cmp.Or(refused, fmt.Errorf("%s: %w", old.Name, w.why(err)))
 			if ctx.Err() != nil {

@@ -25,7 +25,7 @@ type Store interface {
 	// List returns the files in order of name.
 	List(ctx context.Context) ([]File, error)
 	// Write makes a file of what fill writes, and has check read it back. If either fails there is no file, unless
-	// the error says so: a bucket keeps an upload whose checksum it has accepted if it is unavailable for reading back.
+	// the error says so: a bucket keeps an upload whose checksum it has accepted if it cannot be read back (ErrUnverified).
 	Write(ctx context.Context, name string, fill func(io.Writer) error, check func(io.Reader) error) error
 	// Read has take read a file from its beginning.
 	Read(ctx context.Context, name string, take func(io.Reader) error) error

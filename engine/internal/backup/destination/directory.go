@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 
@@ -20,6 +21,8 @@ import (
 
 // partial is what the name of a file ends with, before digits, while it is written.
 const partial = ".partial-"
+
+var partialName = regexp.MustCompile(regexp.QuoteMeta(partial) + `[0-9]+$`)
 
 // directory is a Store in a directory that somebody made, usually on another machine's disk.
 type directory string
@@ -122,7 +125,7 @@ func removeAbandoned(dir string, ours func(name string) bool) {
 		return // what is wrong with the directory shows when a file is made there
 	}
 	for _, e := range entries {
-		if !e.Type().IsRegular() || !ours(e.Name()) {
+		if !e.Type().IsRegular() || !partialName.MatchString(e.Name()) || !ours(e.Name()) {
 			continue
 		}
 		f, err := os.Open(filepath.Join(dir, e.Name()))

@@ -36,7 +36,7 @@ func TestDirectory(t *testing.T) {
 	destinationtest.Keeps(t, s)
 
 	// What an agent that was killed left behind goes with the next file, and nobody else's.
-	for _, name := range []string{"x.snap.partial-1", "x.partial-1"} {
+	for _, name := range []string{"x.snap.partial-1", "x.partial-1", "x.snap.partial-notes"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte("x"), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -44,7 +44,7 @@ func TestDirectory(t *testing.T) {
 	if err := s.Write(t.Context(), "y.snap", destinationtest.Fill(nil, nil), destinationtest.Same(nil)); err != nil {
 		t.Fatal(err)
 	}
-	if left, err := filepath.Glob(filepath.Join(dir, "*partial*")); err != nil || len(left) != 1 || filepath.Base(left[0]) != "x.partial-1" {
+	if left, err := filepath.Glob(filepath.Join(dir, "*partial*")); err != nil || len(left) != 2 || filepath.Base(left[0]) != "x.partial-1" {
 		t.Errorf("left are %v, %v", left, err)
 	}
 }

@@ -43,11 +43,16 @@ func writeObject(ctx context.Context, s Store, name string, fill func(io.Writer)
 	if err != nil {
 		return err
 	}
-	if err = s.Read(ctx, name, check); err == nil {
+	var download watchedReader
+	err = s.Read(ctx, name, func(r io.Reader) error {
+		download.r = r
+		return check(&download)
+	})
+	if err == nil {
 		return nil
 	}
-	if isTransient(err) && ctx.Err() == nil {
-		return fmt.Errorf("%s was uploaded and is kept, but could not be read back: %w", name, err)
+	if download.r == nil || download.failed || ctx.Err() != nil { // only its content can show that it is corrupt
+		return fmt.Errorf("%s %w: %w", name, ErrUnverified, err)
 	}
 	clean, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanTime)
 	defer cancel()
@@ -61,3 +66,18 @@ var (
 	errGivenUp    = errors.New("the destination accepts no more data")
 	errIncomplete = errors.New("the file is incomplete")
 )
+
+// ErrUnverified is returned by Store.Write for a file that exists although it was not checked.
+var ErrUnverified = errors.New("was uploaded and is kept, but could not be read back")
+
+// watchedReader records whether reading has failed.
+type watchedReader struct {
+	r      io.Reader
+	failed bool
+}
+
+func (w *watchedReader) Read(b []byte) (int, error) {
+	n, err := w.r.Read(b)
+	w.failed = w.failed || err != nil && err != io.EOF //nolint:errorlint // only io.EOF itself is the end
+	return n, err
+}

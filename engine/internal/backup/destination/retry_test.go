@@ -181,7 +181,7 @@ func TestWriteObject(t *testing.T) {
 		"download resumes":      {file: []byte("a much longer archive"), method: "GET", faults: append([]int{broken, 503}, always(broken)...), kept: true},
 		"reading is down":       {method: "GET", faults: always(503), requests: attempts, fail: true, kept: true},
 		"down while resuming":   {method: "GET", faults: append([]int{broken}, always(reset)...), fail: true, kept: true},
-		"reading is denied":     {method: "GET", faults: always(403), requests: 1, fail: true},
+		"reading is denied":     {method: "GET", faults: always(403), requests: 1, fail: true, kept: true},
 		"upload is denied":      {method: "PUT", faults: always(403), requests: 1, fail: true},
 		"upload is down":        {method: "PUT", faults: always(502), requests: attempts, fail: true},
 		"upload breaks":         {method: "PUT", faults: always(reset), requests: attempts, fail: true},
