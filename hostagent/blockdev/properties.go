@@ -8,6 +8,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"os"
 	"os/exec"
 	"slices"
 	"strconv"
@@ -130,6 +132,9 @@ func blkid(ctx context.Context, path string) (Properties, error) {
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		switch exit.ExitCode() {
 		case blkidNothing:
+			if err := readsEnds(path); err != nil { // blkid has the same exit code for a device that it cannot read
+				return nil, fmt.Errorf("probing %s: %w", path, err)
+			}
 			return Properties{}, nil
 		case blkidAmbiguous:
 			return parseBlkid(out), fmt.Errorf("probing %s: %w", path, ErrAmbiguous)
@@ -139,4 +144,27 @@ func blkid(ctx context.Context, path string) (Properties, error) {
 		return nil, fmt.Errorf("probing %s: %w: %s", path, err, bytes.TrimSpace(stderr.Bytes()))
 	}
 	return parseBlkid(out), nil
+}
+
+// signatureSpan is how far from either end of a device the usual signatures are.
+const signatureSpan = 1 << 20
+
+// readsEnds returns an error unless the places of signatures can be read.
+func readsEnds(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }() // it was only read
+	size, err := f.Seek(0, io.SeekEnd)
+	if err != nil {
+		return err
+	}
+	span := make([]byte, min(size, signatureSpan))
+	for _, offset := range []int64{0, size - int64(len(span))} {
+		if _, err := f.ReadAt(span, offset); err != nil {
+			return err
+		}
+	}
+	return nil
 }

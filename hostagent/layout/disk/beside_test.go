@@ -95,3 +95,19 @@ func TestForeignContent(t *testing.T) {
 		})
 	}
 }
+
+func TestPartialListingProvesNothing(t *testing.T) {
+	d := Disk{StoreDir: "store", Directories: []Directory{{Path: "store"}}}
+	for listing, want := range map[string][]string{
+		"end\n":                         nil,
+		"./lost+found\n./store\nend\n":  nil,
+		"./store\n./end\nend\n":         {"end"},
+		"":                              {unlisted},
+		"./store\n./lost+found/#12":     {unlisted},
+		"./store\n./lost+found/#1end\n": {unlisted},
+	} {
+		if diff := cmp.Diff(want, d.beside(parseListing(listing), true)); diff != "" {
+			t.Errorf("%q: %s", listing, diff)
+		}
+	}
+}

@@ -23,6 +23,26 @@ import (
 // peekMost is how much of a list of files is read; what is in nobody's way is short.
 const peekMost = 64 << 10
 
+// listEnd is the last line of a complete listing. unlisted stands for what an incomplete one lacks.
+const (
+	listEnd  = "end"
+	unlisted = "files that could not be listed"
+)
+
+// parseListing returns the entries that find printed. A file system with an incomplete listing is never empty.
+func parseListing(text string) (entries []string) {
+	text, complete := strings.CutSuffix("\n"+text, "\n"+listEnd+"\n")
+	for name := range strings.SplitSeq(text, "\n") {
+		if name != "" {
+			entries = append(entries, strings.TrimPrefix(name, "./"))
+		}
+	}
+	if !complete {
+		entries = append(entries, unlisted)
+	}
+	return entries
+}
+
 // peek reads the identity of the store on a device that is not mounted, and lists the
 // uppermost files of its file system. It writes nothing: neither is the journal replayed
 // nor the time of the mount noted. The mount is in a namespace of its own and goes with
@@ -38,7 +58,7 @@ func peek(ctx context.Context, w Disk, device string) (id store.Identity, entrie
 		options = "ro,nodev,nosuid,noexec,norecovery"
 	}
 	// The identity, a zero byte, and the names: each below the file system's root.
-	const script = `mount -t "$1" -o "$2" "$3" "$4" && cd "$4" && if [ -e "$5" ]; then cat "./$5"; fi && printf '\000' && find . -mindepth 1 -maxdepth "$6" | head -c "$7"`
+	const script = `mount -t "$1" -o "$2" "$3" "$4" && cd "$4" && if [ -e "$5" ]; then cat "./$5"; fi && printf '\000' && { find . -mindepth 1 -maxdepth "$6" && echo ` + listEnd + `; } | head -c "$7"`
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", script, "peek", w.FSType, options, device, dir,
 		filepath.Join(w.StoreDir, store.FileName), strconv.Itoa(w.depth()), strconv.Itoa(peekMost))
 	cmd.Env = toolEnv
@@ -52,9 +72,7 @@ func peek(ctx context.Context, w Disk, device string) (id store.Identity, entrie
 		return store.Identity{}, nil, fmt.Errorf("looking into %s: %w: %s", device, err, bytes.TrimSpace(stderr.Bytes()))
 	}
 	out, names, _ := bytes.Cut(out, []byte{0})
-	for name := range strings.Lines(string(names)) {
-		entries = append(entries, strings.TrimPrefix(strings.TrimSuffix(name, "\n"), "./"))
-	}
+	entries = parseListing(string(names))
 	if len(out) == 0 {
 		return store.Identity{}, entries, store.ErrNoIdentity
 	}
