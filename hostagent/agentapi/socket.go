@@ -49,6 +49,9 @@ func dialUnix(ctx context.Context, path string) (conn net.Conn, err error) {
 // A socket file that an earlier agent left is replaced: the caller holds the
 // lock that says no other agent lives. Closing the listener leaves the file.
 func Listen(path string) (net.Listener, error) {
+	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != os.ModeSocket {
+		return nil, fmt.Errorf("%s is not a socket, and is not replaced: %w", path, os.ErrExist)
+	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("remove the socket of a previous agent: %w", err)
 	}

@@ -37,7 +37,7 @@ var own = []string{
 const machineID = "etc/machine-id"
 
 // nodes is where an agent has what makes a machine a node.
-var nodes = []string{"var/lib/holdfast/node.json", "etc/systemd/system/holdfast-agent.service"}
+var nodes = []string{"var/lib/holdfast/node.json", "var/lib/holdfast/spec.json", "etc/systemd/system/holdfast-agent.service"}
 
 // errNode: an image of a node would be that node again, twice.
 var errNode = errors.New("this machine is a node")
@@ -55,6 +55,8 @@ func Seal(root string, homes []string) ([]string, error) {
 		if _, err := at.Lstat(name); err == nil {
 			return nil, &agentapi.Error{What: "the machine was not sealed", Why: fmt.Sprintf("%v: /%s exists", errNode, name),
 				Next: "Create images from machines that have never been nodes; holdfast agent remove removes a node."}
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("checking that the machine is not a node: %w", err)
 		}
 	}
 	patterns := slices.Clone(own)

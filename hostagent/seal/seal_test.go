@@ -99,3 +99,10 @@ func TestSealNode(t *testing.T) {
 		}
 	}
 }
+
+func TestSealNeedsToSeeThatThereIsNoNode(t *testing.T) {
+	root := machine(t, "var/lib/holdfast", "etc/ssh/ssh_host_ed25519_key") // the directory cannot be searched
+	if removed, err := Seal(root, nil); err == nil || len(removed) > 0 {
+		t.Errorf("got %v, %v; want an error", removed, err)
+	}
+}
