@@ -22,19 +22,28 @@ func Open(dir string, want Identity) (Identity, *Lock, error) {
 	if err != nil {
 		return Identity{}, nil, err
 	}
+	lock, err := LockDir(dir)
+	if err != nil {
+		return Identity{}, nil, err
+	}
+	return id, lock, nil
+}
+
+// LockDir locks the store in dir without reading its identity, which may be corrupt.
+func LockDir(dir string) (*Lock, error) {
 	path := filepath.Join(dir, LockName)
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
-		return Identity{}, nil, fmt.Errorf("locking the store: %w", err)
+		return nil, fmt.Errorf("locking the store: %w", err)
 	}
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		_ = f.Close() // the error to tell is the lock's
 		if errors.Is(err, unix.EWOULDBLOCK) {
-			return Identity{}, nil, fmt.Errorf("%s: %w: stop that engine first", dir, ErrLocked)
+			return nil, fmt.Errorf("%s: %w: stop that engine first", dir, ErrLocked)
 		}
-		return Identity{}, nil, fmt.Errorf("locking %s: %w", path, err)
+		return nil, fmt.Errorf("locking %s: %w", path, err)
 	}
-	return id, &Lock{f: f}, nil
+	return &Lock{f: f}, nil
 }
 
 // Close lets the store go.

@@ -66,19 +66,17 @@ func refuseReset(why, next string) error {
 func (r *reset) run(ctx context.Context, path string) error {
 	id, err := store.Read(path)
 	var lock *store.Lock
-	if err == nil {
-		_, lock, err = store.Open(path, id)
+	if err == nil || errors.Is(err, store.ErrCorrupt) { // an engine may have opened it before it became corrupt
+		lock, err = store.LockDir(path)
 	}
 	if errors.Is(err, store.ErrLocked) {
 		return refuseReset(err.Error(), "Stop the engine, if it cannot be used: sudo systemctl stop holdfast-engine.")
 	}
-	if err != nil && !errors.Is(err, store.ErrCorrupt) {
+	if err != nil {
 		return refuseReset(err.Error(), "Specify the directory that contains "+store.FileName+".")
 	}
-	if lock != nil {
-		defer func() { _ = lock.Close() }() // it goes with its directory
-	}
-	others, err := r.others(ctx, id.Node)
+	defer func() { _ = lock.Close() }() // it goes with its directory
+	others, err := r.others(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -120,7 +118,7 @@ type standing struct {
 }
 
 // others makes sure that a majority does without the server: then it has all that was acknowledged.
-func (r *reset) others(ctx context.Context, node string) (standing, error) {
+func (r *reset) others(ctx context.Context, id store.Identity) (standing, error) {
 	c, ctx, done, err := r.Client(ctx)
 	if err != nil {
 		return standing{}, err
@@ -130,6 +128,16 @@ func (r *reset) others(ctx context.Context, node string) (standing, error) {
 	if err != nil {
 		return standing{}, refuseReset("no other server responds: "+err.Error(), "Specify one with -http-addr. If a majority is lost, see `holdfast operator recover`.")
 	}
+	return standingOf(s, id)
+}
+
+// standingOf decides from another server's status. id is empty if it is corrupt.
+func standingOf(s api.NodeStores, id store.Identity) (standing, error) {
+	if id.ClusterID != "" && id.ClusterID != s.ClusterID {
+		return standing{}, refuseReset(fmt.Sprintf("the store belongs to the cluster %s (%s), but %s (%s) responds at this address", id.Cluster, id.ClusterID, s.Cluster, s.ClusterID),
+			"Specify a server of the store's cluster with -http-addr.")
+	}
+	node := id.Node
 	var leaderless []string
 	leader := ""
 	for _, st := range s.Stores {
