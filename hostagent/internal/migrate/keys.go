@@ -37,7 +37,7 @@ func (r *runner) loadKeys(ctx context.Context) error {
 			return nil
 		}
 		keys[name] = keyState{
-			digest: k.Digest(), size: keyBytes(k), index: k.ModifyIndex, origin: r.history.of(migration.KeyRef(name), k.CreateIndex, k.ModifyIndex),
+			digest: k.Digest(), size: keyBytes(k), index: k.ModifyIndex, origin: r.history.ofKey(k),
 			copied: r.keys[name].copied || r.pending != nil && k.ModifyIndex > r.pending.KeyIndex,
 		}
 		return nil

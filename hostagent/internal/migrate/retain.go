@@ -21,6 +21,7 @@ const (
 	skipped               // the migration into the source left it behind
 	newer                 // it was written to the target after that migration
 	unrecorded            // the source has no record of such a migration
+	locked                // a session holds the key, and there is no receipt to show that it was copied
 )
 
 // reason returns why the key or object must not be deleted, or "".
@@ -30,18 +31,20 @@ func (p provenance) reason() string {
 		skipped:    "the migration to Holdfast left it behind",
 		newer:      "it was written after the migration to Holdfast; -prune-uncopied deletes it",
 		unrecorded: "Holdfast has no record that it ever had it; -prune-uncopied deletes it",
+		locked:     "a session holds it, so the migration to Holdfast may have left it behind",
 	}[p]
 }
 
 // history is what the source knows about an earlier migration from the target.
 type history struct {
-	receipt *migration.Receipt // nil if there is none
+	receipt  *migration.Receipt // nil if there is none
+	toConsul bool
 	// needsReceipt means that nothing was received without one. waived is the operator's consent to delete what is newer or unrecorded.
 	needsReceipt, waived bool
 }
 
 func historyOf(from, to *Info, o *Options) history {
-	h := history{needsReceipt: from.NeedsReceipt && to.Product == Consul, waived: o.PruneUncopied}
+	h := history{toConsul: to.Product == Consul, needsReceipt: from.NeedsReceipt && to.Product == Consul, waived: o.PruneUncopied}
 	if r := from.Receipt; r != nil && (r.Source == to.Name() || r.Source == string(File) && to.Product == Consul) {
 		h.receipt = r
 	}
@@ -61,6 +64,15 @@ func (h history) of(ref migration.Ref, created, modified uint64) provenance {
 		return newer
 	}
 	return received
+}
+
+// ofKey returns the provenance of a key of the target.
+func (h history) ofKey(k *migration.Key) provenance {
+	p := h.of(migration.KeyRef(string(k.Name)), k.CreateIndex, k.ModifyIndex)
+	if p == received && h.toConsul && h.receipt == nil && k.Session != "" {
+		return locked
+	}
+	return p
 }
 
 // protect marks what the way back must leave as it is. In the target, that is what the source skipped or cannot store, and what

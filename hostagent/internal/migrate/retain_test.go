@@ -146,6 +146,9 @@ func TestProvenance(t *testing.T) {
 			t.Errorf("%s: %d, want %d", name, got, tc.want)
 		}
 	}
+	if got := historyOf(&Info{Product: Holdfast}, &Info{Product: Consul}, &Options{}).ofKey(&migration.Key{Session: "s"}); got != locked {
+		t.Errorf("a lock without a receipt: %d", got)
+	}
 }
 
 func marked(o migration.Object) migration.Object {
