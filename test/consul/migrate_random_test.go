@@ -29,8 +29,8 @@ import (
 
 type fields = map[string]any
 
-// generator writes random data. Some of it is beyond what Holdfast can store.
-type generator struct {
+// randomData writes random data. Some of it is beyond what Holdfast can store.
+type randomData struct {
 	*rand.Rand
 	t      *testing.T
 	s      *server
@@ -40,13 +40,13 @@ type generator struct {
 	policies, roles, secrets []string
 }
 
-func (g *generator) oneIn(n int) bool { return g.IntN(n) == 0 }
+func (g *randomData) oneIn(n int) bool { return g.IntN(n) == 0 }
 
-func (g *generator) name(kind string, i int) string {
+func (g *randomData) name(kind string, i int) string {
 	return fmt.Sprintf("%s-%s-%d", g.prefix, kind, i)
 }
 
-func (g *generator) create(method, path string, body fields) identifiers {
+func (g *randomData) create(method, path string, body fields) identifiers {
 	g.t.Helper()
 	text, _ := json.Marshal(body)
 	var ids identifiers
@@ -55,7 +55,7 @@ func (g *generator) create(method, path string, body fields) identifiers {
 }
 
 // grants returns random permissions for a role or token.
-func (g *generator) grants(withRoles bool) fields {
+func (g *randomData) grants(withRoles bool) fields {
 	links := func(names []string) (all []fields) {
 		for _, i := range g.Perm(len(names))[:g.IntN(3)] {
 			all = append(all, fields{"Name": names[i]})
@@ -75,7 +75,7 @@ func (g *generator) grants(withRoles bool) fields {
 	return f
 }
 
-func (g *generator) keys() {
+func (g *randomData) keys() {
 	for i := range 20 {
 		name, query := g.name("key", i), fmt.Sprintf("?flags=%d", g.Uint64())
 		if g.oneIn(8) {
@@ -88,7 +88,7 @@ func (g *generator) keys() {
 	}
 }
 
-func (g *generator) acls() {
+func (g *randomData) acls() {
 	for i := range 6 {
 		rules := fmt.Sprintf("key_prefix %q { policy = %q }\n", g.name("key", i), []string{"read", "write", "deny"}[g.IntN(3)])
 		if g.oneIn(5) {
@@ -129,7 +129,7 @@ func signedJWT(t *testing.T) (public, bearer string) {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})), text + "." + encode(signature)
 }
 
-func (g *generator) logins(ca, public, bearer string) {
+func (g *randomData) logins(ca, public, bearer string) {
 	for i := range 4 {
 		name, isJWT := g.name("method", i), i > 0 && g.modern
 		method := fields{"Name": name, "Type": "kubernetes", "Config": fields{"Host": "https://127.0.0.1:1", "CACert": ca, "ServiceAccountJWT": serviceAccountJWT}}
@@ -148,7 +148,7 @@ func (g *generator) logins(ca, public, bearer string) {
 	}
 }
 
-func (g *generator) catalog() {
+func (g *randomData) catalog() {
 	for i := range 5 {
 		for j := range 1 + g.IntN(3) {
 			id := g.name("service", j)
@@ -268,7 +268,7 @@ func roundTrip(t *testing.T, rng *rand.Rand) {
 	public, bearer := signedJWT(t)
 	modern := !strings.Contains(mustRun(t, dir, "consul", "version"), "Consul v1.7.")
 	generate := func(prefix string) {
-		g := &generator{Rand: rng, t: t, s: consul, prefix: prefix, modern: modern}
+		g := &randomData{Rand: rng, t: t, s: consul, prefix: prefix, modern: modern}
 		g.keys()
 		g.acls()
 		g.logins(string(ca), public, bearer)
