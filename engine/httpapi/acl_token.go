@@ -138,7 +138,8 @@ func (h *handler) deleteToken(w http.ResponseWriter, r *http.Request, p *params,
 	case p.rest == acl.AnonymousID:
 		return failed("Delete operation not permitted on the anonymous token")
 	case id != nil && id.Accessor == p.rest && (c.Settings().Enabled(kv.SettingExactRules) || acl.ManagesAlone(c, was)):
-		return failed("Deletion of the request's authorization token is not permitted: use another token with acl = \"write\"")
+		// Consul responds with 500. After a 403, the provider repeats the request with the owner token.
+		return fmt.Errorf(`%w: Deletion of the request's authorization token is not permitted: use another token with acl = "write"`, acl.ErrDenied)
 	}
 	return h.deleteByID(w, r, p, c, "token", acl.TokenPrefix, closeBootstrapForToken(c, was)...)
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -30,11 +31,23 @@ var (
 	errRestoring     = &statusError{http.StatusTooManyRequests, "this node is already restoring a snapshot: wait until it has finished"}
 )
 
+// restoreParams are the parameters of a restore, and those that clients add to any request. Other routes ignore an unknown
+// parameter, as in Consul, but a misspelt safeguard must not replace the data.
+var restoreParams = []string{
+	"dry-run", "only-empty", "keep-acls", "other-cluster", "partition",
+	"dc", "ns", "token", "pretty", "wait", "relay-factor", "stale", "consistent",
+}
+
 // restore serves PUT /v1/snapshot, and POST for a dry run. A dry run has its own method because earlier releases ignore the
 // parameter, and would restore the archive.
 func (h *handler) restore(w http.ResponseWriter, r *http.Request, p *params) error {
 	if h.restorer == nil {
 		return &statusError{http.StatusNotImplemented, "this node does not support restoring snapshots"}
+	}
+	for name := range r.URL.Query() {
+		if !slices.Contains(restoreParams, name) {
+			return badRequest("unknown parameter %.80q: a restore accepts dry-run, only-empty, keep-acls, other-cluster and partition", name)
+		}
 	}
 	restore, dryRun := h.restorer.Restore, r.URL.Query().Has("dry-run")
 	if dryRun != (r.Method == http.MethodPost) {

@@ -110,6 +110,9 @@ func TestRestoreRefusedEarly(t *testing.T) {
 			t.Errorf("%d %s", status, text)
 		}
 	}
+	if status, text := do(t, http.MethodPut, base+"/v1/snapshot?only_empty", nil); status != http.StatusBadRequest || !strings.Contains(text, "only_empty") {
+		t.Errorf("a misspelt parameter: %d %s", status, text)
+	}
 	if status, text := do(t, http.MethodPut, base+"/v1/snapshot?stale", nil); status != http.StatusInternalServerError || text != "stale not allowed for restore" {
 		t.Errorf("%d %s", status, text)
 	}

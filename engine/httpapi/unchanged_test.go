@@ -48,8 +48,8 @@ func TestNoSuccessWithoutChange(t *testing.T) {
 			{"PUT " + path + "/clone", `{"Policies": [{"Name": "p"}]}`, 400},
 			{"DELETE " + path + "/clone", "", 404},
 			{"DELETE /v1/acl/token/" + token.SecretID, "", 400},
-			{"DELETE /v1/acl/token/" + self.AccessorID, "", 500},
-			{"DELETE /v1/acl/token/" + strings.ToUpper(self.AccessorID), "", 500},
+			{"DELETE /v1/acl/token/" + self.AccessorID, "", 403},
+			{"DELETE /v1/acl/token/" + strings.ToUpper(self.AccessorID), "", 403},
 			{"DELETE /v1/acl/token/" + unknown, "", ifExact(404)},
 			{"DELETE /v1/acl/policy/" + unknown, "", ifExact(404)},
 			{"DELETE /v1/acl/role/" + unknown, "", ifExact(404)},
@@ -89,7 +89,7 @@ func TestNoSuccessWithoutChange(t *testing.T) {
 		g.expect("GET /v1/acl/policy/"+policy, g.first, "", http.StatusNotFound, "")
 
 		second := g.made("PUT /v1/acl/token", g.first, `{"Policies": [{"Name": "global-management"}]}`)
-		g.expect("DELETE /v1/acl/token/"+second.AccessorID, second.SecretID, "", ifExact(500), "")
+		g.expect("DELETE /v1/acl/token/"+second.AccessorID, second.SecretID, "", ifExact(403), "")
 	}
 }
 

@@ -135,11 +135,6 @@ func identityOf(t *api.ACLToken, policies []api.ACLPolicy, m Mode, merge func([]
 	return id
 }
 
-// IdentityOf returns the identity of a token with its policies, without Mode.Exact.
-func IdentityOf(t *api.ACLToken, policies []api.ACLPolicy, allows bool) *Identity {
-	return identityOf(t, policies, Mode{Allows: allows}, new(Authority).mergeLocked)
-}
-
 func (a *Authority) mergeLocked(policies []api.ACLPolicy) *Set {
 	var b strings.Builder
 	for i := range policies {

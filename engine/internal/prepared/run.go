@@ -96,7 +96,9 @@ func (r *Runner) Run(ctx context.Context, c acl.View, a *Ask) (*api.QueryResult,
 		if err != nil {
 			continue // the next one may answer
 		}
-		all = acl.Visible(all, c.Hidden, func(e *api.ServiceEntry) bool { return c.ID.May(acl.Node, e.Node.Node, acl.Read) })
+		all = acl.Visible(all, c.Hidden, func(e *api.ServiceEntry) bool {
+			return c.ID.May(acl.Node, e.Node.Node, acl.Read) && c.ID.May(acl.Service, e.Service.Service, acl.Read)
+		})
 		if found = Choose(&q.Service, all); len(found) > 0 {
 			rand.Shuffle(len(found), func(i, j int) { found[i], found[j] = found[j], found[i] })
 			result.Nodes, result.Datacenter = limited(found, a.Limit), name
