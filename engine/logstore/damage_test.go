@@ -266,8 +266,17 @@ func (im image) verify(t *testing.T, dir string, d damage, r logReader) (found b
 	return found
 }
 
+// cases returns how many of n random cases a test tries.
+func cases(n int) int {
+	if testing.Short() {
+		return max(1, n/6)
+	}
+	return n
+}
+
 // sweep damages the image in many ways. A read-only open is cheap, so it gets most of them.
 func (im image) sweep(t *testing.T, n int) {
+	n = cases(n)
 	dir := filepath.Join(t.TempDir(), "log")
 	writeFiles(t, dir, im.files)
 	for _, d := range im.damages(1, 12*n) {
@@ -343,7 +352,7 @@ func TestDamageBeforeTheFirstStart(t *testing.T) {
 	eachReleased(t, func(t *testing.T, original map[string][]byte, im image) {
 		dir := filepath.Join(t.TempDir(), "log")
 		im.files = original
-		for _, d := range im.damages(4, 25) {
+		for _, d := range im.damages(4, cases(25)) {
 			writeFiles(t, dir, original)
 			d.apply(t, dir)
 			s, err := openSmall(dir, "")

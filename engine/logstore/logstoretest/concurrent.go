@@ -50,7 +50,7 @@ func testReopenAfterEveryStep(t *testing.T, h *harness) {
 func testModel(t *testing.T, h *harness) {
 	runs := 0
 	rapid.Check(t, func(rt *rapid.T) {
-		if runs++; runs > 25 {
+		if runs++; runs > 25 || runs > 6 && testing.Short() {
 			return // each operation syncs a disk
 		}
 		h.close(t)
