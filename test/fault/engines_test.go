@@ -131,7 +131,7 @@ func startEngines(t *testing.T, seed uint64, released string) *engines {
 	if err != nil {
 		t.Fatal(err)
 	}
-	es := &engines{journal: newJournal(), dir: place.Path, released: released, partitions: []string{"default"}, devices: map[string]*faultdisk.Disk{}}
+	es := &engines{journal: newJournal(), dir: place.Path, released: released, lenient: released != "", partitions: []string{"default"}, devices: map[string]*faultdisk.Disk{}}
 	if seed%5 < 3 {
 		es.partitions = append(es.partitions, "p2")
 	}
@@ -196,7 +196,8 @@ func (es *engines) live(seed uint64) {
 	es.awaitWrites(name)
 	load := workload.Start(workload.Config{
 		Seed: seed, Prefix: name + "/", Began: es.began, Duration: realTime, Nodes: es.endpoints, Partitions: es.partitions, Token: managementToken,
-		OldLevel: es.released != "", Think: realThinkTime, Slack: 30 * time.Second, Note: es.note, Fail: es.fail, Count: es.count,
+		OldLevel: es.released != "", LenientTokens: es.lenient,
+		Think: realThinkTime, Slack: 30 * time.Second, Note: es.note, Fail: es.fail, Count: es.count,
 	})
 	es.load.Store(load)
 	if onlyPhase == "" || onlyPhase == "random" || es.released != "" {

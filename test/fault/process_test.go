@@ -36,6 +36,7 @@ type engines struct {
 	dir        string
 	all        []*engine // the servers, then the client node
 	released   string    // the binary that the cluster has yet to be upgraded from, or empty
+	lenient    bool      // a release bootstrapped it, so it has the defaults of an existing cluster
 	tls        *tls.Config
 	thawer     *stall.Thawer              // nil without root
 	network    *netns.Network             // nil without root

@@ -4,17 +4,18 @@
 // Package workload runs clients against a cluster under faults and checks the responses against the documented
 // guarantees. It uses only the HTTP API, in virtual or real time, and injects no faults itself.
 //
-//	register.go   single-key operations are linearizable; stale reads return only written values
-//	keys.go       lists and tree deletes miss no acknowledged write and show no rejected one; large values
-//	txn.go        multi-key transactions are atomic; a full graveyard
-//	lock.go       mutual exclusion, lock delays and session TTLs
-//	watch.go      blocking queries: indexes never decrease, changes arrive in time
-//	catalog.go    catalog reads miss no acknowledged registration
-//	agent.go      services registered with an agent reach the catalog
-//	token.go      created tokens work, deleted tokens stay deleted
-//	anonymous.go  default deny holds, and the ACL bootstrap never reopens
-//	stale.go      stale reads never come from an empty state
-//	snapshot.go   snapshots are complete, and a restore returns to the saved state
+//	register.go       single-key operations are linearizable; stale reads return only written values
+//	keys.go           lists and tree deletes miss no acknowledged write and show no rejected one; large values
+//	txn.go            multi-key transactions are atomic; a full graveyard
+//	lock.go           mutual exclusion, lock delays and session TTLs
+//	watch.go          blocking queries: indexes never decrease, changes arrive in time
+//	catalog.go        catalog reads miss no acknowledged registration
+//	agent.go          services registered with an agent reach the catalog
+//	token.go          created tokens work, deleted tokens stay deleted
+//	service_token.go  no node becomes an instance of a service that its token does not allow
+//	anonymous.go      default deny holds, and the ACL bootstrap never reopens
+//	stale.go          stale reads never come from an empty state
+//	snapshot.go       snapshots are complete, and a restore returns to the saved state
 //
 // Every error must be listed in errors.go.
 //

@@ -27,8 +27,11 @@ type Config struct {
 	// OldLevel means that the format level is not the newest until LevelRaised is called. An older release may lead
 	// until then, so there are no restores, no lock delay checks and no full graveyard.
 	OldLevel bool
-	Think    time.Duration // mean pause between the requests of the busiest clients
-	Slack    time.Duration // added to every liveness bound
+	// LenientTokens means that only the node that receives a registration checks its token, as in an upgraded cluster.
+	LenientTokens bool
+
+	Think time.Duration // mean pause between the requests of the busiest clients
+	Slack time.Duration // added to every liveness bound
 
 	Note, Fail func(format string, args ...any)
 	Count      func(what string)
@@ -96,7 +99,7 @@ func (r *Run) startDurable(parent *epoch) *epoch {
 	e := r.newEpoch(parent.ctx)
 	all := []workload{newRegisters(e), newKeys(e), newCatalog(e), newLocks(e), newLocks(e)}
 	if r.cfg.Token != "" {
-		all = append(all, newTokens(e))
+		all = append(all, newTokens(e), newServiceTokens(e))
 	}
 	e.start(all)
 	return e

@@ -1,0 +1,123 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package workload
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+// serviceTokens registers services with agents, using tokens that allow one service. A node that has missed the deletion of
+// a token may accept a registration, but the catalog must never list it.
+type serviceTokens struct {
+	e              *epoch
+	allowed, other string // service names
+	tokens         []*token
+	valid          agentServices         // registered with tokens that are never deleted
+	forbidden      records[agentService] // added before the request is sent
+}
+
+func newServiceTokens(e *epoch) *serviceTokens {
+	name := e.name + "-allowed"
+	return &serviceTokens{e: e, allowed: name, other: e.name + "-other", valid: agentServices{e: e, name: name}}
+}
+
+func (w *serviceTokens) run() {
+	e := w.e
+	for e.awaitNode() && e.think(30) {
+		t := &token{}
+		o := e.send("token create", e.anyNode(), func(ctx context.Context, c *api.Client) error {
+			created, err := c.CreateACLToken(ctx, api.ACLToken{Description: e.name, ServiceIdentities: []api.ACLServiceIdentity{{ServiceName: w.allowed}}})
+			t.accessor, t.secret = created.AccessorID, created.SecretID
+			return err
+		})
+		if o.err != nil {
+			continue
+		}
+		w.tokens = append(w.tokens, t)
+		if e.cfg.LenientTokens || e.oneIn(3) {
+			to := e.anyNode()
+			s := w.newService(to)
+			s.register = w.register(to, t, s.id, w.allowed).outcome
+			w.valid.services = append(w.valid.services, s)
+			w.tryForbidden(to, t, w.other)
+		} else {
+			w.revoke(t)
+		}
+	}
+}
+
+// revoke has every node resolve a token, deletes it, and then tries it at every node.
+func (w *serviceTokens) revoke(t *token) {
+	e := w.e
+	for _, to := range e.nodes() {
+		e.spawn(func() { w.tryForbidden(to, t, w.other) })
+	}
+	deleted := e.think(8) && e.retry(func() error {
+		o := e.send("token delete", e.anyNode(), t.remove)
+		t.deletes.add(o)
+		return o.err
+	})
+	if !deleted {
+		return
+	}
+	for _, to := range e.nodes() {
+		e.spawn(func() { w.tryForbidden(to, t, w.allowed) })
+	}
+}
+
+func (w *serviceTokens) newService(to *target) agentService {
+	return agentService{id: w.allowed + w.e.unique(), node: to.Name, wipes: w.e.eventsOf(to.Name).wipes, deregister: rejected}
+}
+
+func (w *serviceTokens) register(to *target, t *token, id, name string) op {
+	return w.e.send("agent register with a service token", to, func(ctx context.Context, c *api.Client) error {
+		return c.RegisterService(withToken(ctx, t.secret), api.ServiceRegistration{ID: id, Name: name})
+	}, notPersisted, permissionDenied, tokenNotFound)
+}
+
+// tryForbidden registers a service that a token does not allow. If the node may have accepted it, that has time to reach the
+// catalog.
+func (w *serviceTokens) tryForbidden(to *target, t *token, name string) {
+	e, s := w.e, w.newService(to)
+	w.forbidden.add(s)
+	if w.register(to, t, s.id, name).outcome == rejected {
+		e.cfg.Count("forbidden registrations refused")
+		return
+	}
+	e.cfg.Count("forbidden registrations that a node may have accepted")
+	if e.think(20) {
+		w.read(e.anyNode(), name, e.anyConsistency())
+	}
+}
+
+// read reports a forbidden instance in the catalog.
+func (w *serviceTokens) read(to *target, name string, consistency api.Consistency) op {
+	r := w.e.readService(to, name, api.Read{Consistency: consistency})
+	for _, s := range w.forbidden.all() {
+		if r.err == nil && slices.Contains(r.found, s.id) {
+			w.e.fail("a node is an instance of a service that its token does not allow", fmt.Errorf("%s of %s, as %s %v", s.id, s.node, name, r.op))
+		}
+	}
+	return r.op
+}
+
+func (w *serviceTokens) verify() {
+	w.valid.verify()
+	for _, name := range []string{w.allowed, w.other} {
+		w.e.eventually("the catalog can be read", func() error { return w.read(w.e.anyNode(), name, api.Consistent).err })
+	}
+}
+
+func (w *serviceTokens) cleanup(live *epoch) {
+	(&agentServices{services: slices.Concat(w.valid.services, w.forbidden.all())}).cleanup(live)
+	for _, t := range w.tokens {
+		if !t.deleted() {
+			live.mustSend("cleanup", t.remove)
+		}
+	}
+}
