@@ -222,6 +222,9 @@ func (b *Bakery) machine(cfg Config, r Recipe) instance {
 
 // cook makes the machine, has it baked, and makes the image of its disk.
 func (b *Bakery) cook(ctx context.Context, cfg Config, r Recipe, m instance, in Ingredients, source, hold string, progress func(string)) error {
+	if project, err := b.client.getProject(ctx); err == nil && cfg.overridesOSLogin(enablesOSLogin(project)) {
+		progress("machine " + m.name + " disables the project's OS Login; set os_login to use it")
+	}
 	progress("creating machine " + m.name + " in " + m.zone + " from " + last(source))
 	if err := b.client.insertInstance(ctx, cfg, m); err != nil {
 		return advised("create machine "+m.name, err)
