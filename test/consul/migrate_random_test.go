@@ -29,6 +29,9 @@ import (
 
 type fields = map[string]any
 
+// sessionQuery is in the names of queries that are bound to a session. Like sessions, they are never part of a migration.
+const sessionQuery = "session-query"
+
 // randomData writes random data. Some of it is beyond what Holdfast can store.
 type randomData struct {
 	*rand.Rand
@@ -167,8 +170,8 @@ func (g *randomData) catalog() {
 	}
 	for i := range 8 {
 		query := fields{"Service": fields{"Service": g.name("service", g.IntN(2)), "Connect": g.oneIn(5)}}
-		if g.oneIn(2) {
-			query["Name"] = g.name("query", i)
+		if query["Name"] = g.name("query", i); g.oneIn(5) {
+			query["Name"], query["Session"] = g.name(sessionQuery, i), g.create(http.MethodPut, "/v1/session/create", fields{}).ID
 		}
 		if g.oneIn(3) {
 			query["Token"] = g.secrets[g.IntN(len(g.secrets))]
@@ -298,7 +301,7 @@ func roundTrip(t *testing.T, rng *rand.Rand) {
 		}
 	}
 	holdfast.must(t, http.MethodPut, "/v1/kv/new", rootToken, "v")
-	holdfast.create(t, http.MethodPost, "/v1/query", `{"Service": {"Service": "new"}}`)
+	holdfast.create(t, http.MethodPost, "/v1/query", `{"Name": "new", "Service": {"Service": "new"}}`)
 	remaining, before := holdfast.contents(t), consul.contents(t)
 	plan, done := migrate(append(back, "-dry-run")...), migrate(back...)
 	after := consul.contents(t)
@@ -312,7 +315,7 @@ func roundTrip(t *testing.T, rng *rand.Rand) {
 			t.Errorf("%.80s was never in Holdfast, and changed from %.400s to %.400s", name, before[name].content, after[name].content)
 		case inHoldfast && !inConsul:
 			t.Errorf("%.80s is lost, although Holdfast has it", name)
-		case !inHoldfast && inConsul && !slices.Contains(done.Kept.names(), name):
+		case !inHoldfast && inConsul && !slices.Contains(done.Kept.names(), name) && !strings.Contains(name, sessionQuery):
 			t.Errorf("%.80s is only in Consul, and is not reported", name)
 		case !inConsul:
 			lost = append(lost, name)

@@ -37,12 +37,8 @@ func (all objects) byAlias() map[migration.Ref]*migration.Object {
 	return m
 }
 
-// nameless reports whether only its content identifies an object besides its ID. Several can then have the same alias.
-func nameless(o *migration.Object) bool {
-	return o.Rule != nil || o.Query != nil && o.Query.Name == "" && o.Query.Template.Type == ""
-}
-
-// aliasOf returns what identifies an object besides its ID: a name, a secret, a node's ID, or the content of a nameless one.
+// aliasOf returns what identifies an object besides its ID: a name, a secret or a node's ID. Except for binding rules, no two
+// objects have the same.
 func aliasOf(o *migration.Object) (alias migration.Ref, ok bool) {
 	alias = migration.Ref{Kind: o.Kind, Node: "\x00alias"}
 	switch {
@@ -56,10 +52,6 @@ func aliasOf(o *migration.Object) (alias migration.Ref, ok bool) {
 		alias.ID = o.SecretHash
 	case o.Host != nil:
 		alias.ID = strings.ToLower(o.Host.ID)
-	case nameless(o):
-		q := *o.Query
-		q.ID = ""
-		alias.ID = o.SecretHash + " " + string(migration.Compact(q))
 	case o.Query != nil:
 		alias.ID = "name " + strings.ToLower(o.Query.Name)
 	}

@@ -74,7 +74,7 @@ func planObjects(source, target objects, c *consent) *objectPlan {
 		}
 		alias, _ := aliasOf(&o)
 		switch other := aliases[alias]; {
-		case other == nil || other == old || nameless(&o):
+		case other == nil || other == old || o.Rule != nil:
 		case c.back && c.kept[other.Folded()] != "":
 			p.conflicts = append(p.conflicts, Item{o.Kind, nameOf(&o), "its name or secret belongs to " + other.ID + " in the target, which must stay: " + c.kept[other.Folded()]})
 			continue

@@ -47,7 +47,7 @@ func randomObjects(rng *rand.Rand, all objects, index uint64) objects {
 				s := pick(migration.KindService)
 				o = migration.OfCheck(api.HealthCheck{Node: s.Node, CheckID: id, ServiceID: s.ID})
 			default:
-				o = query(id, id)
+				o = migration.OfQuery(api.PreparedQuery{ID: id, Name: id})
 			}
 			o.CreateIndex, o.ModifyIndex = index, index
 			all = append(all, o)
