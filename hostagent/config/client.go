@@ -66,6 +66,9 @@ func (f *File) client() (*Config, error) {
 	for _, s := range f.Servers {
 		c.Client.Join = append(c.Client.Join, s.Address)
 	}
+	if len(c.Client.Join) > 0 {
+		c.ignore("a client node with retry_join always rejoins", "rejoin_after_leave")
+	}
 	if len(c.Client.Join) == 0 && !f.likeConsul() { // there it waits for `consul join`
 		return nil, refuse("retry_join", "", "required on a client node", "Specify one or more servers of the cluster, as host or as host:port with the server RPC port.")
 	}

@@ -52,10 +52,17 @@ that allows it: distribute tokens to clients first.
 				return err
 			}
 			fmt.Fprintln(env.Stdout, "ACLs are enabled. If no token exists yet, create the first one: holdfast acl bootstrap")
+			// The change is made, so a status that is unavailable is no failure.
+			if node, err := c.Stores(ctx); err == nil && node.Unauthenticated {
+				fmt.Fprintln(env.Stderr, unauthenticatedWarning)
+			}
 			return nil
 		})
 	},
 }
+
+const unauthenticatedWarning = "Warning: ACLs are not enforced on the server port, because it has no TLS. Anyone who can reach it can join " +
+	"the cluster, and read and write all data without a token. Give every node certificates; until then, restrict the port with a firewall."
 
 var aclDisableCommand = command.Command{
 	Synopsis: "Disable ACLs",

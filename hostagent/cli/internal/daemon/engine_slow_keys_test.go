@@ -1,0 +1,113 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/consul/sdk/freeport"
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+)
+
+// These keys take minutes or hours to show their effect. The durations that a file sets are shortened on their way to
+// the node, and the defaults are not, so a key that did not arrive shows no effect in time.
+
+// A hastyCluster is four servers, one more than a demotion needs.
+type hastyCluster struct {
+	*testing.T
+
+	hcl, dir string
+	ports    []int
+	nodes    [4]*node.Node
+	lookups  atomic.Int64
+}
+
+func startHasty(t *testing.T, hcl string) *hastyCluster {
+	c := &hastyCluster{T: t, hcl: hcl, dir: t.TempDir(), ports: freeport.GetN(t, 2)}
+	for i := range c.nodes {
+		c.hcl += fmt.Sprintf("\n"+`servers { name = "s%d" address = "127.86.0.%d:%d" }`, i, i+1, c.ports[0])
+	}
+	for i := range c.nodes {
+		c.start(i)
+	}
+	c.await("four voters in the gossip pool", func() bool { return c.voters() == 4 && c.members() == 4 })
+	return c
+}
+
+func (c *hastyCluster) start(i int) {
+	own := fmt.Sprintf(`bind_addr = "127.86.0.%d" data_dir = "%s/%[1]d" ports { server = %[3]d http = %d }`, i+1, c.dir, c.ports[0], c.ports[1])
+	source, err := config.Input{Fragments: []string{c.hcl, own}}.Load()
+	if err != nil {
+		c.Fatal(err)
+	}
+	read, err := complete(source.File)
+	log := hclog.NewNullLogger()
+	if err != nil || identify(read, log) != nil {
+		c.Fatalf("creating server %d: %v", i, err)
+	}
+	cfg := nodeConfig(read, "test", log)
+	cfg.Timing.HeartbeatTimeout, cfg.Timing.DemoteAfter, cfg.Timing.SettleFor = 250*time.Millisecond, time.Second, cmp.Or(cfg.Timing.SettleFor, time.Hour)
+	cfg.Gossip.Probe, cfg.Gossip.JoinEvery, cfg.Gossip.ReconnectTimeout = 50*time.Millisecond, cfg.Gossip.JoinEvery/20, cfg.Gossip.ReconnectTimeout/(4*3600)
+	if i == 0 {
+		cfg.Gossip.Lookup = func(context.Context) []string { c.lookups.Add(1); return nil }
+	}
+	n, err := node.Start(c.Context(), cfg)
+	if err != nil {
+		c.Fatal(err)
+	}
+	c.nodes[i] = n
+	c.Cleanup(func() { _ = n.Shutdown(context.Background()) })
+}
+
+func (c *hastyCluster) stopLast() {
+	if err := c.nodes[3].Shutdown(c.Context()); err != nil {
+		c.Fatal(err)
+	}
+}
+
+func (c *hastyCluster) voters() int {
+	raft, _ := c.nodes[0].RaftConfiguration("default")
+	return len(slices.DeleteFunc(raft.Servers, func(s api.RaftServer) bool { return !s.Voter }))
+}
+
+func (c *hastyCluster) members() int { return len(c.nodes[0].Gossip().Members()) }
+
+func (c *hastyCluster) await(what string, met func() bool) {
+	c.Helper()
+	for end := time.Now().Add(time.Minute); !met(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			c.Fatalf("still waiting for %s: %d voters, %d members", what, c.voters(), c.members())
+		}
+	}
+}
+
+func TestFailedServerIsForgottenButKeepsItsVote(t *testing.T) {
+	t.Parallel()
+	c := startHasty(t, `reconnect_timeout = "8h" retry_interval = "1s" autopilot { cleanup_dead_servers = false }`)
+	c.stopLast()
+	c.await("the pool to forget the server", func() bool { return c.members() == 3 })
+	if got := c.voters(); got != 4 {
+		t.Errorf("%d voters are left", got)
+	}
+	c.await("more attempts to join than the default interval allows", func() bool { return c.lookups.Load() > 40 })
+}
+
+func TestDemotedServerVotesAgainAfterStabilizing(t *testing.T) {
+	t.Parallel()
+	c := startHasty(t, `autopilot { server_stabilization_time = "100ms" }`)
+	c.stopLast()
+	c.await("the demotion", func() bool { return c.voters() == 3 })
+	c.start(3)
+	c.await("the promotion", func() bool { return c.voters() == 4 })
+}
