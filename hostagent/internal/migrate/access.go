@@ -33,6 +33,7 @@ func widerSettings(from, to *Info) (all []Widening) {
 	if to.ACL.WeakerThan(from.ACL) {
 		all = append(all, widerMode(from, to))
 	}
+	needsUpgrade := to.Level < kv.Level9
 	for _, s := range []struct {
 		name, effect string
 		from, to     bool
@@ -47,8 +48,8 @@ func widerSettings(from, to *Info) (all []Widening) {
 		fix := fmt.Sprintf("Run `holdfast settings set %s true`.", s.name)
 		if to.Product == Consul {
 			fix = configureConsul(s.name + " = true")
-		} else if to.Level < kv.Level9 {
-			fix = fmt.Sprintf("Upgrade all servers, and run `holdfast operator level -raise` and `holdfast settings set %s true`.", s.name)
+		} else if needsUpgrade {
+			fix, needsUpgrade = "Upgrade all servers, and run `holdfast operator level -raise`. "+fix, false
 		}
 		all = append(all, Widening{s.name, "it is disabled in the target, so " + s.effect, fix})
 	}
@@ -89,7 +90,7 @@ func widerAnonymous(from *Info, source, target objects, c *consent) []Widening {
 	switch ours, theirs := source.byRef()[ref], target.byRef()[ref]; {
 	case ours != nil && ours.Unsupported != "" && from.ACL == migration.ACLAllow && (theirs == nil || c.created(theirs)):
 		return []Widening{{"the anonymous token", "it cannot be copied, so no rule would restrict requests without a token: " + ours.Unsupported, makeCopyable}}
-	case ours == nil && theirs != nil && from.ACL == migration.ACLDeny && !c.prune && !c.copied(theirs) && !(c.back && c.kept[ref] != ""):
+	case ours == nil && theirs != nil && from.ACL == migration.ACLDeny && !c.prune && !c.copied(theirs) && (!c.back || c.kept[ref] == ""):
 		return []Widening{{"the anonymous token", "it has permissions in the target, and none in the source", "Remove the policies, roles and identities of the target's token " + migration.AnonymousID + ", or grant them in the source."}}
 	}
 	return nil
@@ -108,7 +109,7 @@ func staleVersions(source, target objects, c *consent) (all []Widening) {
 		if alias, ok := aliasOf(o); old == nil && ok && o.Token != nil {
 			old = aliases[alias]
 		}
-		if old != nil && !equal(o, old) && !c.created(old) && !(c.back && old.Unsupported != "") {
+		if old != nil && !equal(o, old) && !c.created(old) && (!c.back || old.Unsupported == "") {
 			all = append(all, Widening{causeOf(o), "the target would keep another version, which may grant more, because it cannot be copied: " + o.Unsupported, "Change or delete it in the target, or change it in the source so that it can be copied."})
 		}
 	}

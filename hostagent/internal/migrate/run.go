@@ -280,8 +280,9 @@ func (r *runner) converge(ctx context.Context) (difference string, err error) {
 	case len(plan.delete) > 0:
 		return fmt.Sprintf("%s %s was deleted", plan.delete[0].Kind, plan.delete[0].ID), nil
 	}
-	if r.describe(&r.writes, plan, &tables); r.refusal() != nil {
-		return "the source has new objects", nil
+	r.describe(&r.writes, plan, &tables)
+	if err := r.refusal(); err != nil {
+		return "", err
 	}
 	r.receipt = migration.NewReceipt(r.from.Name(), seen, r.withACLs(), slices.Concat(r.lastKeys.skipped, plan.skipped))
 	index, err := r.source.KeyIndex(ctx)
