@@ -163,7 +163,7 @@ func (v *view) sessions(id []byte, node string) []Session {
 	var all []Session
 	one := func(name []byte, r *row) bool {
 		s, err := decodeSession(name, r.value)
-		if s.CreateIndex, s.ModifyIndex = v.of(r.create), v.of(r.modify); err == nil && (node == "" || s.Node == node) {
+		if s.CreateIndex, s.ModifyIndex = v.of(r.create), v.of(r.modify); err == nil && (node == "" || strings.EqualFold(s.Node, node)) {
 			all = append(all, s)
 		}
 		return false

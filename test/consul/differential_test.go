@@ -27,7 +27,7 @@ var (
 // TestDifferential sends the same random requests to Consul and Holdfast. Even seeds run with default-deny ACLs and
 // random policies. Each difference must be one of knownDifferences.
 func TestDifferential(t *testing.T) {
-	program(t, "consul")
+	old := isOldConsul(t)
 	reported := map[string]bool{}
 	for seed := 1; seed <= *seeds; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -42,8 +42,8 @@ func TestDifferential(t *testing.T) {
 			}
 			for step := range *steps {
 				r := g.next()
-				if r.token = g.of(tokens...); strings.Contains(r.body, "check-not-exists") || strings.Contains(r.body, `"get"`) {
-					r.token = tokens[0] // the servers check permissions differently, so their keys would diverge
+				if r.token = g.of(tokens...); strings.Contains(r.body, `"get"`) || old && (strings.Contains(r.body, "check-not-exists") || changedRE.MatchString(r.String())) {
+					r.token = tokens[0] // the servers check permissions differently, so their responses or keys would diverge
 				}
 				consul, holdfast := pair[0].send(t, r, tokens[0], step), pair[1].send(t, r, tokens[0], step)
 				for _, d := range compare(r, consul, holdfast) {

@@ -57,9 +57,15 @@ func TestDifferencesAreDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, section, _ := strings.Cut(string(page), "## What differs from Consul")
-	for _, k := range knownDifferences {
-		if !strings.Contains(section, k.documented) {
-			t.Errorf("the reference lacks %q", k.documented)
+	require := func(phrase string) {
+		if !strings.Contains(section, phrase) {
+			t.Errorf("the reference lacks %q", phrase)
 		}
+	}
+	for _, k := range knownDifferences {
+		require(k.documented)
+	}
+	for _, k := range stricterDecisions {
+		require(k.documented)
 	}
 }

@@ -42,7 +42,11 @@ type server struct {
 func startConsul(t *testing.T, config string) *server {
 	t.Helper()
 	p := freeport.GetN(t, 2)
-	return startServer(t, "consul", "agent", fmt.Sprintf("serf_lan = %d\nserf_wan = %d", p[0], p[1]), "disable_update_check = true\n"+config)
+	ports := fmt.Sprintf("serf_lan = %d\nserf_wan = %d", p[0], p[1])
+	if !isOldConsul(t) {
+		ports += "\ngrpc_tls = -1" // two servers would compete for its default
+	}
+	return startServer(t, "consul", "agent", ports, "disable_update_check = true\n"+config)
 }
 
 // startHoldfast is like startConsul, for Holdfast.
