@@ -302,6 +302,7 @@ func TestRebuildChecksFirst(t *testing.T) {
 	}
 	d.agent.Set(func(s *agentapi.Status) { s.Engine.State = agentapi.EngineRunning })
 	refused(errUnconfirmed)
+	d.refuses(func() error { _, err := d.platform().Pending(t.Context(), d.cluster()); return err }, errUnconfirmed)
 	d.agent.Set(func(s *agentapi.Status) { *s = agentapi.Status{} })
 	d.refuses(func() error { return d.rebuild(d.openWith(&reached{}, d.changes...), testBackup) }, errUnconfirmed)
 	refused(ErrNotFound, func(c *Config) { c.Image = debian + "0" })

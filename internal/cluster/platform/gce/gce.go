@@ -159,6 +159,11 @@ func (p *Platform) Pending(ctx context.Context, c platform.Cluster) (platform.Pe
 	if errors.Is(err, errDestroys) {
 		return platform.Pending{"": {{Text: "finish destroying cluster " + strings.Join(have.doomed(), ", ") + ", and create it again", Irreversible: true}}}, nil
 	}
+	if errors.Is(err, errLost) && !have.of(c.ID).hasData() { // say why restore_from does not apply
+		if _, doubt := p.Loss(ctx, c.ID); doubt != nil {
+			return nil, doubt
+		}
+	}
 	if err == nil {
 		err = p.able(ctx, c, todo, have)
 	}
