@@ -146,13 +146,15 @@ type write struct {
 type batch struct{ service, token string }
 
 // planLocked orders the writes so that no service is without its checks in between: it removes services, writes each
-// service together with its checks, and then removes checks. Only a check with a token of its own is written separately.
+// service together with its checks, including rejected ones, and then removes checks. Only a check with a token of its own
+// is written separately.
 func (a *Agent) planLocked(retry bool, node *api.Node) []write {
 	var removedServices, registrations, removedChecks []write
 	removed, open := map[string]int{}, map[batch]int{} // indexes into the first two
+	written := map[string]bool{}                       // services
 	for _, k := range slices.SortedFunc(maps.Keys(a.mu.pending), key.compare) {
 		r := a.mu.pending[k]
-		if r.settled == r.version && !retry {
+		if r.settled == r.version && !retry && !written[r.service] {
 			continue
 		}
 		r.unsent = false
@@ -167,7 +169,7 @@ func (a *Agent) planLocked(retry bool, node *api.Node) []write {
 			removedServices = append(removedServices, w)
 		case k.table == serviceTable:
 			entry.Service, w.register, open[batch{k.id, w.token}] = new(s.current()), entry, len(registrations)
-			registrations = append(registrations, w)
+			registrations, written[k.id] = append(registrations, w), true
 		case c != nil:
 			i, ok := open[batch{c.def.ServiceID, w.token}]
 			if !ok || len(registrations[i].register.Checks) == checksAtATime {

@@ -137,3 +137,33 @@ func TestInsufficientTokensAreReported(t *testing.T) {
 		})
 	}
 }
+
+// guarded is a catalog that accepts only the token "valid".
+type guarded struct{ *memory }
+
+func (c guarded) Register(ctx context.Context, r api.CatalogRegistration, token string) error {
+	if token != "valid" {
+		return &Rejection{Err: acl.ErrUnknown}
+	}
+	return c.memory.Register(ctx, r, token)
+}
+
+// A service that reached the catalog before its failing check would count as healthy.
+func TestRefusedChecksReturnWithTheirService(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		withToken := func(token string) servicedef.Definitions {
+			return definitions(`{"name": "web", "token": "` + token + `", "check": {"ttl": "1h"}}`)
+		}
+		c := newMemory(t)
+		a, err := Open(Config{Node: "n", Catalog: guarded{c}, Definitions: withToken("deleted"), Logger: hclog.NewNullLogger()})
+		must(t, err)
+		synctest.Wait()
+		must(t, a.SetDefinitions(t.Context(), withToken("valid")))
+		synctest.Wait()
+		got, err := c.Own(t.Context())
+		must(t, err, a.Close(t.Context()))
+		if len(got.Services) != 1 || len(got.Checks) != 1 {
+			t.Errorf("the catalog has the services %v and the checks %v, want one of each", got.Services, got.Checks)
+		}
+	})
+}
