@@ -95,7 +95,7 @@ func (a *Agent) retryLocked(k key) {
 func (a *Agent) audit() {
 	for wait := patience; sleep(a.ctx, wait); {
 		found, err := a.findUnpermitted()
-		if wait = compareEvery; err != nil || len(found) > 0 {
+		if wait = compareEvery; err != nil || len(found) > 0 && a.cfg.ACLs.Enforcement() == acl.Enforced {
 			wait = retryRejectedAfter
 		}
 		if err == nil { // the sync reports unavailable servers

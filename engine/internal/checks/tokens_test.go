@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -164,6 +165,29 @@ func TestRefusedChecksReturnWithTheirService(t *testing.T) {
 		must(t, err, a.Close(t.Context()))
 		if len(got.Services) != 1 || len(got.Checks) != 1 {
 			t.Errorf("the catalog has the services %v and the checks %v, want one of each", got.Services, got.Checks)
+		}
+	})
+}
+
+// countedLookups counts the calls of Who.
+type countedLookups struct {
+	oneToken
+	calls *atomic.Int32
+}
+
+func (c countedLookups) Who(ctx context.Context, secret string) (*acl.Identity, error) {
+	c.calls.Add(1)
+	return c.oneToken.Who(ctx, secret)
+}
+
+// After an upgrade, every node of a cluster may have services without a token, for as long as they run.
+func TestAuditIsRareWithoutEnforcement(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls atomic.Int32
+		start(t, newMemory(t), Config{ACLs: countedLookups{calls: &calls}, Definitions: definitions(`{"name": "web"}`)})
+		time.Sleep(3 * compareEvery)
+		if got := calls.Load(); got != 3 {
+			t.Errorf("the token was resolved %d times, want 3", got)
 		}
 	})
 }
