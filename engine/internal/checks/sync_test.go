@@ -182,6 +182,7 @@ func TestCrashes(t *testing.T) {
 func TestSideFileIsKeptUntilSaved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		root, data := t.TempDir(), vfstest.NewStall(vfs.OS{})
+		defer synctest.Wait() // Close does not wait for the side disk, whose writes would race with the removal of root
 		defer data.Release()
 		in := func(root string) Config {
 			return Config{Dir: filepath.Join(root, DirName), SideFile: filepath.Join(root, SideFileName)}
