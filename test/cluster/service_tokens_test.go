@@ -220,3 +220,31 @@ func TestNodeWithoutTokens(t *testing.T) {
 		c.awaitInstances("vault")
 	})
 }
+
+// After a restore, nodes register their services again if the tokens still exist.
+func TestRestoreWithServiceTokens(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c, n := startWithTokens(t, httpapi.ACLConfig{}, node.Definitions{})
+		a := c.Node("a")
+		c.createServiceToken(a, appToken, "web")
+		c.awaitResponse(n, "/v1/health/node/n"+asRoot, "serfHealth")
+		archive := c.expectResponse(a, "GET /v1/snapshot"+asRoot, "", http.StatusOK, "")
+		c.createServiceToken(a, vaultToken, "vault")
+		for _, at := range []endpoint{a, n} {
+			for name, token := range map[string]string{"web": appToken, "vault": vaultToken} {
+				c.expectResponse(at, "PUT /v1/agent/service/register?token="+token, fmt.Sprintf(`{"Name": %q, "Check": {"TTL": "1h", "Status": "passing"}}`, name), http.StatusOK, "")
+			}
+		}
+
+		c.expectResponse(a, "PUT /v1/snapshot"+asRoot, archive, http.StatusOK, "")
+		c.awaitInstances("web", "a", "n")
+		for _, at := range []endpoint{a, n} {
+			c.awaitResponse(at, "/_status/stores", `service \"vault\", with the token of its registration: ACL not found`)
+		}
+		c.awaitInstances("vault")
+
+		c.createServiceToken(a, vaultToken, "vault")
+		c.awaitInstances("vault", "a", "n")
+	})
+}
