@@ -130,7 +130,7 @@ var authMethodUpdateCommand = command.Command{
 	Help: `Updates the specified fields of an auth method. -config replaces the whole configuration. Existing
 tokens stay valid.
 
-  $ holdfast acl auth-method update -name nomad -max-token-ttl 1h`,
+  $ holdfast acl auth-method update -name ci -max-token-ttl 1h`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		var t command.Target
 		t.Define(env, flags)
