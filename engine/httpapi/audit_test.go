@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // accepting is a datacenter that accepts every request.
@@ -96,6 +97,8 @@ func TestEveryAdministrativeRouteIsAudited(t *testing.T) {
 
 func TestAuditDetails(t *testing.T) {
 	g, lines := audited(t)
+	g.set(kv.SettingExactRules, false) // so that a token may delete itself
+	lines()
 	logged := func(want ...string) {
 		t.Helper()
 		got := lines()

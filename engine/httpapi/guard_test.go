@@ -170,7 +170,8 @@ func (d *datacenter) RoundTrip(r *http.Request) (*http.Response, error) {
 // echoWest responds to every request, as a cluster without ACLs does.
 var echoWest = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 	if strings.HasPrefix(r.URL.Path, "/v1/health/service/") {
-		_, _ = io.WriteString(w, `[{"Node": {"Node": "west-1"}}, {"Node": {"Node": "hidden"}}]`)
+		_, _ = io.WriteString(w, `[{"Node": {"Node": "west-1"}, "Service": {"Service": "web"}}, {"Node": {"Node": "hidden"}, "Service": {"Service": "web"}},
+			{"Node": {"Node": "west-1"}, "Service": {"ID": "hidden", "Service": "Web"}}]`)
 		return
 	}
 	if r.URL.Query().Has("index") {
