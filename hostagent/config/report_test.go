@@ -79,7 +79,7 @@ func TestMisspelledSecurityKeysAreRefused(t *testing.T) {
 		{`backups { destination = "file:///b" }`, "backups.destination", "backup"},
 		{`{"Limits": {"server_checks": "ttl"}}`, "Limits.server_checks", "limits"},
 		{`acls { enabled = true }`, "acls.enabled", "acl"},
-		{`encrpyt = "SECRET"`, "encrpyt", "encrypt"},
+		{`encript = "SECRET"`, "encript", "encrypt"},
 		{`cert_dir = "/c"`, "cert_dir", "certs_dir"},
 		{`verfy_incoming = true`, "verfy_incoming", "verify_incoming"},
 		{`audit { enabld = true }`, "audit.enabld", "audit.enabled"},
