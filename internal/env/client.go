@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
@@ -35,6 +36,12 @@ func (t Target) Direct() bool { return t.Local == nil && t.Location.IsNull() }
 // refuses requests proves nothing.
 func (t Target) Gone(err error) bool {
 	return !t.Direct() && (errors.Is(err, ErrNotThere) || errors.Is(err, api.ErrSetupPending))
+}
+
+// Refused reports whether a working cluster refused a request, as opposed to being unavailable.
+func Refused(err error) bool {
+	e, ok := errors.AsType[*api.Error](err)
+	return ok && e.Status < http.StatusInternalServerError
 }
 
 // Client returns a client of the target's API.

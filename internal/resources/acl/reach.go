@@ -142,7 +142,7 @@ func (b *base) remove(ctx context.Context, w *Where, what string, ds *diag.Diagn
 	err := b.do(ctx, w, fn)
 	switch {
 	case err == nil, w.target().Gone(err):
-	case b.unprotected(ctx, w): // who destroys the cluster deletes first what is in it
+	case !env.Refused(err) && b.unprotected(ctx, w): // who destroys the cluster deletes first what is in it
 		ds.Append(diags.Warning(problem.Error{What: "It was not deleted", Why: fmt.Sprintf("%s: %v", what, err),
 			Next: "It was removed from the state, because the cluster is not protected from deletion. If the cluster is not destroyed now, the permissions remain in effect when it runs again."}))
 	default:

@@ -165,7 +165,7 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 	case m.target().Gone(err): // it went with its cluster
 	case errors.Is(err, errTaken):
 		resp.Diagnostics.Append(diags.Error(changed(m.Key.ValueString())))
-	case err != nil && r.unprotected(ctx, &m): // who destroys the cluster deletes its keys first
+	case err != nil && !env.Refused(err) && r.unprotected(ctx, &m): // who destroys the cluster deletes its keys first
 		resp.Diagnostics.Append(diags.Warning(problem.Error{Field: "key", What: "The key was not deleted", Why: fmt.Sprintf("%s: %v", m.Key.ValueString(), err),
 			Next: "It was removed from the state, because the cluster is not protected from deletion. If the cluster is not destroyed now, the key still exists when it runs again."}))
 	case err != nil:
