@@ -32,6 +32,8 @@ type Setup struct {
 	Restored *Restored `json:"restored,omitempty"`
 	// ACLBootstrapOpen means that ACLs are enabled and any client can create a management token.
 	ACLBootstrapOpen bool `json:"acl_bootstrap_open"`
+	// ACLBootstrapRestricted means that no management token exists yet, and creating one requires a server's owner token.
+	ACLBootstrapRestricted bool `json:"acl_bootstrap_restricted,omitempty"`
 }
 
 // Restored tells the data of a cluster's initial restore from later writes.

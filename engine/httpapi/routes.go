@@ -114,7 +114,7 @@ var routes = []route{
 	{"/v1/query", "GET,POST", (*handler).queries, perQuery, netHTTP},
 	{"/v1/query/", "GET,PUT,DELETE", (*handler).query, perQuery, netHTTP},
 
-	{"/v1/acl/bootstrap", "PUT", (*handler).aclBootstrap, bootstrapRight, netHTTP}, // succeeds once
+	{"/v1/acl/bootstrap", "PUT", (*handler).guardedBootstrap, bootstrapRight, netHTTP}, // succeeds once
 	{"/v1/acl/replication", "GET", (*handler).aclReplication, aclRight, netHTTP},
 	{"/v1/acl/tokens", "GET", (*handler).aclTokens, aclRight, netHTTP},
 	{"/v1/acl/token/self", "GET", (*handler).aclSelf, public, netHTTP}, // the secret is the credential

@@ -38,6 +38,9 @@ const (
 var (
 	errNoSetup   = &statusError{http.StatusNotImplemented, "this node does not support a setup"}
 	errOwnerOnly = fmt.Errorf("%w: the node's owner token is required while the cluster's setup is pending", acl.ErrDenied)
+
+	errBootstrapRestricted = fmt.Errorf("%w: ACL bootstrap requires a server's owner token, because %s is true: "+
+		"run holdfast acl bootstrap as root on a server, or add a holdfast_acl_token with the policy global-management", acl.ErrDenied, kv.SettingRestrictBootstrap)
 )
 
 // admitDuringSetup refuses everything but status and administration while the setup is pending. ACLs are not enabled yet,
@@ -61,6 +64,23 @@ func (h *handler) admitDuringSetup(r *http.Request, path string) error {
 var nodeAdministration = map[string]bool{
 	"/v1/agent/self": true, "/v1/agent/members": true, "/v1/agent/version": true, "/v1/agent/host": true, "/v1/agent/metrics": true,
 	"/v1/agent/monitor": true, "/v1/agent/reload": true, "/v1/agent/join/": true, "/v1/agent/leave": true, "/v1/agent/drain": true, "/v1/agent/force-leave/": true,
+}
+
+// guardedBootstrap is aclBootstrap for the clients that the cluster's settings allow to create the first management token.
+func (h *handler) guardedBootstrap(w http.ResponseWriter, r *http.Request, p *params) error {
+	if on, _ := h.access.On(); !on { // first, because the settings that enable ACLs may also restrict the bootstrap
+		return errACLsOff
+	}
+	if h.setup != nil && !h.setup.IsOwner(secretOf(r)) {
+		s, err := h.setup.Setup(r.Context())
+		if err != nil {
+			return err
+		}
+		if s.ACLBootstrapRestricted {
+			return errBootstrapRestricted
+		}
+	}
+	return h.aclBootstrap(w, r, p)
 }
 
 // serveSetup serves /v1/operator/setup.

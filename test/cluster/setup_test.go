@@ -134,7 +134,7 @@ func TestSetupRestoresAndOpens(t *testing.T) {
 
 		c.expectResponse(c.Node("b"), "PUT /v1/kv/later?token="+ownerToken, "v", http.StatusOK, "true")
 		s, err := owner.Setup(ctx)
-		if err != nil || s.Pending || !s.ACLBootstrapOpen {
+		if err != nil || s.Pending || s.ACLBootstrapOpen || !s.ACLBootstrapRestricted {
 			t.Fatalf("setup: %+v, %v", s, err)
 		}
 		for key, want := range map[string]bool{"k": true, "later": false} {
@@ -288,6 +288,55 @@ func TestManagementTokenClosesBootstrap(t *testing.T) {
 				_, index, _ := strings.Cut(strings.TrimSuffix(refusal, ")"), "reset index: ")
 				must(os.WriteFile(filepath.Join(c.Config("a").Stores[0].Path, "acl-bootstrap-reset"), []byte(index), 0o600))
 				c.expectResponse(c.Node("a"), "PUT /v1/acl/bootstrap", "", http.StatusOK, "SecretID")
+			})
+		})
+	}
+}
+
+// TestSetupRestrictsBootstrap: the entry that opens a cluster with default deny also reserves its bootstrap for a server's owner.
+func TestSetupRestrictsBootstrap(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		settings   map[string]*string
+		restricted bool
+	}{
+		"deny":     {map[string]*string{"acl.default_policy": new("deny")}, true},
+		"allow":    {map[string]*string{}, false},
+		"disabled": {map[string]*string{"acl.default_policy": new("deny"), "acl.restrict_bootstrap": new("false")}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			virtual.Test(t, func(t *testing.T) {
+				ctx := t.Context()
+				c := awaitingSetup(t, Options{}, "")
+				owner := c.as(ownerToken, "a")
+				tc.settings["acl.enabled"] = new("true")
+				if err := owner.CompleteSetup(ctx, tc.settings); err != nil {
+					t.Fatal(err)
+				}
+				if s, err := owner.Setup(ctx); err != nil || s.ACLBootstrapRestricted != tc.restricted || s.ACLBootstrapOpen == tc.restricted {
+					t.Errorf("%+v, %v", s, err)
+				}
+				if !tc.restricted {
+					c.expectResponse(c.Node("a"), "PUT /v1/acl/bootstrap", "", http.StatusOK, "SecretID")
+					return
+				}
+				for _, node := range []string{"c", "b", "a"} {
+					Eventually(t, node+" accepts clients", func() error {
+						_, err := c.as("", node).BootstrapACLs(ctx, "")
+						if err == nil {
+							t.Fatalf("node %s created a management token", node)
+						}
+						if errors.Is(err, api.ErrPermissionDenied) {
+							return nil
+						}
+						return err
+					})
+				}
+				if _, err := c.as(ownerToken, "b").BootstrapACLs(ctx, ""); err != nil {
+					t.Errorf("with the owner token: %v", err)
+				}
+				c.expectResponse(c.Node("b"), "PUT /v1/acl/bootstrap?token="+ownerToken, "", http.StatusForbidden, "no longer allowed")
 			})
 		})
 	}

@@ -9,7 +9,8 @@
 //   - The cluster's settings were never written. Settings are replicated and survive restores, and their index never
 //     returns to zero, so a cluster opens once.
 //
-// The log entry that enables ACLs is therefore also the one that opens the cluster, and no new command is needed.
+// The log entry that enables ACLs is therefore also the one that opens the cluster, and no new command is needed. It
+// restricts ACL bootstrap too, unless the settings say otherwise: a cluster that is set up has servers with owner tokens.
 //
 // After a restore, a record in the ACL table holds the index of each partition. No client could write before, so
 // everything up to these indexes came from the archive. Older versions ignore the record.
@@ -19,6 +20,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -164,9 +166,11 @@ func (g *Gate) State(ctx context.Context) (api.Setup, error) {
 			s.Restored = &api.Restored{Indexes: r.Indexes, ACLIndex: o.ModifyIndex}
 		}
 	}
-	if state.Settings().Set[kv.SettingACL] == "true" {
-		_, closed := acl.BootstrapResetIndex(state.Catalog())
-		s.ACLBootstrapOpen = !closed
+	if settings := state.Settings(); settings.Enabled(kv.SettingACL) {
+		if _, closed := acl.BootstrapResetIndex(state.Catalog()); !closed {
+			s.ACLBootstrapRestricted = settings.Enabled(kv.SettingRestrictBootstrap) && settings.Set[kv.SettingACLDefault] == "deny"
+			s.ACLBootstrapOpen = !s.ACLBootstrapRestricted
+		}
 	}
 	return s, nil
 }
@@ -176,8 +180,12 @@ func (g *Gate) Complete(ctx context.Context, settings map[string]*string) (kv.Re
 	if err := g.Require(ctx); err != nil {
 		return kv.Result{}, err
 	}
-	if len(settings) == 0 { // a command must name a setting: reset one that was never set
-		settings = map[string]*string{kv.SettingMaxSyncDuration: nil}
+	all := map[string]*string{}
+	if g.replica.State().Level() >= kv.Level9 {
+		all[kv.SettingRestrictBootstrap] = new("true")
 	}
-	return g.replica.Apply(ctx, kv.Command{Op: kv.OpSettings, Settings: settings})
+	if maps.Copy(all, settings); len(all) == 0 { // a command must name a setting: reset one that was never set
+		all[kv.SettingMaxSyncDuration] = nil
+	}
+	return g.replica.Apply(ctx, kv.Command{Op: kv.OpSettings, Settings: all})
 }

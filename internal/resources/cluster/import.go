@@ -111,11 +111,18 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 	set("pending", []string{})
 	set("endpoints", map[string]string{})
 	set("ready_nodes", []string{})
+	if d.Settings[restrictBootstrap] == "true" {
+		delete(d.Settings, restrictBootstrap)
+	}
 	if len(d.Settings) > 0 {
 		set("settings", d.Settings)
 	}
 	setIdentity(ctx, resp.Identity, where, &resp.Diagnostics)
 }
+
+// restrictBootstrap is set in every new cluster, also if its configuration omits it. In an imported state, it would
+// appear as an ACL setting that the configuration removes.
+const restrictBootstrap = "acl.restrict_bootstrap"
 
 // found is a cluster that nobody described: what configuration would mean it.
 type found struct {

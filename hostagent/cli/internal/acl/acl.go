@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
 )
 
@@ -89,6 +90,10 @@ var aclBootstrapCommand = command.Command{
 	Help: `Creates and prints the initial management token. A cluster can be bootstrapped once. FILE contains
 the secret to use, a UUID; "-" reads standard input.
 
+A cluster that Terraform or holdfast cluster created requires a server's owner token while its default
+policy is "deny" (acl.restrict_bootstrap). Run the command as root on a server: it gets that token
+from the host agent.
+
 If you lose the token, run this command again, write the reset index from the error to the file
 acl-bootstrap-reset in the first store's directory on the queried node, and retry.
 
@@ -97,6 +102,7 @@ acl-bootstrap-reset in the first store's directory on the queried node, and retr
 		var t command.Target
 		t.Define(env, flags)
 		asJSON := flags.Bool("json", false, "print JSON")
+		socket := flags.String("agent-socket", units.DefaultSocket, "`path` of the agent's socket, used to get the owner token")
 		return func(ctx context.Context, args []string) error {
 			if len(args) > 1 {
 				return command.Usage("specify at most one file")
@@ -109,11 +115,15 @@ acl-bootstrap-reset in the first store's directory on the queried node, and retr
 				}
 				secret = strings.TrimSpace(text)
 			}
+			owner := t.DefaultToOwnerToken(ctx, *socket)
 			c, ctx, done, err := t.Client(ctx)
 			if err != nil {
 				return err
 			}
 			defer done()
+			if owner {
+				command.AwaitOwnerToken(ctx, c, "")
+			}
 			token, err := c.BootstrapACLs(ctx, secret)
 			if err != nil {
 				return err

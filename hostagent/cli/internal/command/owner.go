@@ -8,7 +8,9 @@ import (
 	"net"
 	"net/url"
 	"strings"
+	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
@@ -26,6 +28,25 @@ func (t *Target) DefaultToOwnerToken(ctx context.Context, socket string) bool {
 	}
 	t.ownerToken = owner.Token
 	return true
+}
+
+// AwaitOwnerToken waits briefly until the engine accepts the token. The agent may have just created it, and the
+// engine reads the file at most once a second. The requests that follow report any error.
+func AwaitOwnerToken(ctx context.Context, c *api.Client, partition string) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	tick := time.NewTicker(250 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		if _, err := c.RaftConfiguration(ctx, partition); err == nil {
+			return
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // allLocal reports whether every address is a loopback address or the Unix socket.

@@ -72,7 +72,7 @@ func (r *recovery) run(ctx context.Context) error {
 	}
 	defer done()
 	if owner {
-		awaitOwnerToken(asking, c, r.Partition)
+		command.AwaitOwnerToken(asking, c, r.Partition)
 	}
 	node, err := c.Stores(asking)
 	if err != nil {
@@ -97,25 +97,6 @@ func (r *recovery) run(ctx context.Context) error {
 		return fmt.Errorf("node %s has no partition %q", node.Node, r.Partition)
 	}
 	return nil
-}
-
-// awaitOwnerToken waits briefly until the engine accepts the token. The agent may have just created it, and the
-// engine reads the file at most once a second. The requests that follow report any error.
-func awaitOwnerToken(ctx context.Context, c *api.Client, partition string) {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
-	defer cancel()
-	tick := time.NewTicker(250 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		if _, err := c.RaftConfiguration(ctx, partition); err == nil {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-	}
 }
 
 // partitionOf brings one partition back.
