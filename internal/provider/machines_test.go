@@ -323,39 +323,37 @@ func TestAccMachinesFail(t *testing.T) {
 	})
 }
 
-// TestAccCreateFallsShort: a cluster whose making ends before its settings are set is kept, is not
-// tainted, and gets them from the next apply. With what was observed of them in the state, Terraform
-// takes the provider for broken and destroys the cluster.
-func TestAccCreateFallsShort(t *testing.T) {
+// TestAccCreateFailsOnceOpen: these agents cannot keep a cluster closed, so clients may have written before the creation
+// failed. The cluster is not tainted, and the next apply adopts it.
+func TestAccCreateFailsOnceOpen(t *testing.T) {
 	t.Parallel()
 	f := newMachines(t)
+	var id string
 	take := func(no bool) func() {
 		return func() {
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			f.unset = no
+			f.unset, id = no, f.cluster.ID
 		}
 	}
 	set := `settings = { "storage.max_sync_duration" = "30s" }`
 	resource.Test(t, resource.TestCase{
 		ProtoV6ProviderFactories: f.providers(),
 		Steps: []resource.TestStep{{
-			PreConfig:          take(true),
-			Config:             overSSH(set),
-			ExpectNonEmptyPlan: true,
+			PreConfig:   take(true),
+			Config:      overSSH(set),
+			ExpectError: says(`The cluster could not be created`, `left out of the state`),
 		}, {
-			PreConfig: take(false),
-			Config:    overSSH(set),
-			ConfigPlanChecks: resource.ConfigPlanChecks{PreApply: []plancheck.PlanCheck{
-				plancheck.ExpectResourceAction("holdfast_cluster.c", plancheck.ResourceActionUpdate),
-			}},
+			PreConfig:        take(false),
+			Config:           overSSH(set),
+			ConfigPlanChecks: before(plancheck.ExpectResourceAction("holdfast_cluster.c", plancheck.ResourceActionCreate)),
+			Check:            resource.TestCheckResourceAttrPtr("holdfast_cluster.c", "id", &id),
 		}},
 	})
 }
 
-// TestAccShortIsAnError: with the precondition that the documents show, an apply that falls short ends with
-// an error, keeps the cluster, and the next one goes on.
-func TestAccShortIsAnError(t *testing.T) {
+// TestAccCreateFailsOnMachines: a creation that fails before any agent responds is an error, and the next apply replaces it.
+func TestAccCreateFailsOnMachines(t *testing.T) {
 	t.Parallel()
 	f := newMachines(t)
 	ends := func(err error) func() {
@@ -365,27 +363,17 @@ func TestAccShortIsAnError(t *testing.T) {
 			f.ensures = err
 		}
 	}
-	config := overSSH("") + `
-output "ready" {
-  value = holdfast_cluster.c.ready_nodes
-  precondition {
-    condition     = length(holdfast_cluster.c.ready_nodes) == length(holdfast_cluster.c.nodes)
-    error_message = "Not every node is ready; apply again."
-  }
-}`
 	resource.Test(t, resource.TestCase{
 		ProtoV6ProviderFactories: f.providers(),
 		Steps: []resource.TestStep{{
 			PreConfig:   ends(errors.New("the disk of c is not blank")),
-			Config:      config,
-			ExpectError: says(`Not every node is ready; apply again`),
+			Config:      overSSH(""),
+			ExpectError: says(`The cluster could not be created`, `the disk of c is not blank`),
 		}, {
-			PreConfig: ends(nil),
-			Config:    config,
-			ConfigPlanChecks: resource.ConfigPlanChecks{PreApply: []plancheck.PlanCheck{
-				plancheck.ExpectResourceAction("holdfast_cluster.c", plancheck.ResourceActionUpdate),
-			}},
-			ConfigStateChecks: []statecheck.StateCheck{statecheck.ExpectKnownOutputValue("ready", knownvalue.ListSizeExact(3))},
+			PreConfig:         ends(nil),
+			Config:            overSSH(""),
+			ConfigPlanChecks:  before(plancheck.ExpectResourceAction("holdfast_cluster.c", plancheck.ResourceActionDestroyBeforeCreate)),
+			ConfigStateChecks: []statecheck.StateCheck{statecheck.ExpectKnownValue("holdfast_cluster.c", tfjsonpath.New("ready_nodes"), knownvalue.ListSizeExact(3))},
 		}},
 	})
 }

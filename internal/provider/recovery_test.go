@@ -132,10 +132,10 @@ func newDisaster(t *testing.T, nodes string, key *backupKey) *disaster {
 	return d
 }
 
-func (d *disaster) ok(errs ...error) {
-	d.t.Helper()
+func (tf *workdir) ok(errs ...error) {
+	tf.t.Helper()
 	if err := errors.Join(errs...); err != nil {
-		d.t.Fatal(err)
+		tf.t.Fatal(err)
 	}
 }
 
@@ -225,7 +225,10 @@ func TestAccRecovery(t *testing.T) {
 		t.Errorf("the output or the state contains the identity: %v", err)
 	}
 	d.recovered(old)
-	d.expect(d.must(0, "plan", "-detailed-exitcode"), "ACL bootstrap is open")
+	d.must(0, "plan", "-detailed-exitcode")
+	if _, err := d.as("").BootstrapACLs(ctx, ""); !errors.Is(err, api.ErrPermissionDenied) {
+		t.Errorf("a bootstrap after the restore: %v", err)
+	}
 
 	// What a client wrote after the restore is not adopted, but a policy that was created again is.
 	c := d.client()

@@ -187,7 +187,7 @@ func (d *damaged) interrupted() {
 	d.keyless = true // it would be another thing to apply
 	d.configured(guarded)
 	out := d.endAt("formatting disk", syscall.SIGINT, false, "apply", "-auto-approve")
-	d.says(out, "it was interrupted", "The next apply resumes from here")
+	d.says(out, "it was interrupted", "the next apply replaces it")
 	if strings.Contains(out, "choose another size") {
 		d.t.Errorf("an interruption is taken for a bad disk:\n%s", out)
 	}

@@ -213,17 +213,10 @@ func (tf *Dir) Told() string {
 	return string(b)
 }
 
-// notReady is what an apply says that makes a cluster and does not get there. What it
-// made stays, to be gone on with: after an error terraform would make all of it anew.
-const notReady = "Warning: The cluster is not ready"
-
 // Apply has to get there.
 func (tf *Dir) Apply(t testing.TB) {
 	t.Helper()
-	if out := tf.Must(t, 0, "apply", "-auto-approve", "-input=false"); strings.Contains(out, notReady) {
-		t.Errorf("%s\nprogress:\n%s", Tail(out[strings.Index(out, notReady):], 40), Tail(tf.Told(), 20))
-		tf.Must(t, 0, "apply", "-auto-approve", "-input=false") // for what comes after it
-	}
+	tf.Must(t, 0, "apply", "-auto-approve", "-input=false")
 }
 
 // NothingDiffers plans, and nothing may differ.
@@ -251,7 +244,7 @@ func (tf *Dir) Settles(t testing.TB) {
 func (tf *Dir) Refused(t testing.TB, words ...string) {
 	t.Helper()
 	code, out := tf.Run(t, "apply", "-auto-approve", "-input=false")
-	if code != 1 && !strings.Contains(out, notReady) {
+	if code != 1 {
 		t.Errorf("exit code %d, want an error:\n%s", code, Tail(out, 40))
 	}
 	plain := Unwrap(out)

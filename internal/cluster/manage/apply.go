@@ -89,7 +89,7 @@ func (c *Cluster) Endpoints(p *Plan) map[string]string { return c.Want.Endpoints
 
 // hold is what is to be on record of who holds the cluster.
 func (c *Cluster) hold(s *Seen) platform.Hold {
-	h := platform.Hold{Revision: 1, Unfinished: true}
+	h := platform.Hold{Unfinished: true}
 	if s.ID != "" && !s.Dying {
 		h = *cmp.Or(s.hold, &platform.Hold{})
 	}
@@ -101,6 +101,13 @@ func (c *Cluster) hold(s *Seen) platform.Hold {
 func (c *Cluster) Destroy(ctx context.Context, s *Seen, step func(format string, args ...any)) error {
 	if s.ID == "" {
 		return nil
+	}
+	if s.unopened { // another apply may have opened it while the user confirmed
+		hold, err := s.at.Hold(ctx, s.ID)
+		if err != nil {
+			return err
+		}
+		s.hold, s.unopened = hold, run.Unopened(ctx, s.at, s.ID, hold)
 	}
 	if p := c.Spared(s); p != nil {
 		return p
@@ -117,7 +124,7 @@ func (c *Cluster) Destroy(ctx context.Context, s *Seen, step func(format string,
 // Spared is why the cluster is not destroyed; nil where it may be.
 func (c *Cluster) Spared(s *Seen) *problem.Error {
 	switch {
-	case s.ID == "" || s.Dying:
+	case s.ID == "" || s.Dying, s.unopened && s.hold.Word == word:
 		return nil
 	case c.Want.Protected, s.hold != nil && s.hold.Protected:
 		p := plan.Protected(c.Want.Name)

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
@@ -33,6 +34,8 @@ type Seen struct {
 
 	at   platform.Platform // of all nodes that there are
 	hold *platform.Hold
+	// unopened is set for a failed creation that has never accepted clients, and so has no data to protect.
+	unopened bool
 }
 
 // Look asks the machines what is there, and changes nothing.
@@ -56,6 +59,7 @@ func (c *Cluster) Look(ctx context.Context) (*Seen, error) {
 	if s.hold, err = p.Hold(ctx, id); err != nil {
 		return nil, err
 	}
+	s.unopened = run.Unopened(ctx, p, id, s.hold)
 	if s.Machines, err = p.Observe(ctx); err != nil {
 		return nil, err
 	}

@@ -16,9 +16,12 @@ import (
 // NextHold is the hold of a state that makes a cluster, or takes over the one that was held as was says; found
 // is whether there is one.
 func NextHold(was *platform.Hold, found, protected bool) platform.Hold {
-	next := platform.Hold{Word: strings.ToLower(rand.Text()[:12]), Protected: protected, Revision: 1, Unfinished: !found}
-	if was != nil {
+	next := platform.Hold{Word: strings.ToLower(rand.Text()[:12]), Protected: protected, Unfinished: !found}
+	switch {
+	case was != nil:
 		next.Revision, next.Unfinished = was.Revision+1, was.Unfinished
+	case found:
+		next.Revision = 1
 	}
 	return next
 }
@@ -26,7 +29,7 @@ func NextHold(was *platform.Hold, found, protected bool) platform.Hold {
 // Guarded refuses to take over a cluster that is protected, or of which nobody says that it is not, by a
 // configuration that does not protect it: the next destroy would have its data.
 func Guarded(d spec.Cluster, id string, was *platform.Hold) *problem.Error {
-	if d.Protected || was != nil && (was.Unfinished || !was.Protected) {
+	if d.Protected || was != nil && (was.Unopened() || !was.Protected) {
 		return nil
 	}
 	why := "it is protected from deletion"

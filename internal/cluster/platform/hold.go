@@ -17,9 +17,13 @@ type Hold struct {
 	// Unfinished: the apply that makes the cluster has not come to its end. The next one goes on with it.
 	Unfinished bool `json:"unfinished,omitempty"`
 	// Revision rises with every change. Of several records that differ, as a machine did not
-	// answer when one was written, the highest one counts.
+	// answer when one was written, the highest one counts. A new cluster starts at 0, or at 1 up to release 0.2.0.
 	Revision int `json:"revision"`
 }
+
+// Unopened reports whether the hold is the first one of a new cluster. An apply raises the revision in all records
+// before any server accepts clients, so a single record at revision 0 proves that none ever has. h may be nil.
+func (h *Hold) Unopened() bool { return h != nil && h.Unfinished && h.Word != "" && h.Revision == 0 }
 
 // Newer is the one of two holds that counts; either may be nil.
 func (h *Hold) Newer(o *Hold) *Hold {

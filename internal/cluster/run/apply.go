@@ -63,6 +63,8 @@ type Apply struct {
 	told    told
 	// rebuilds is set by Rebuild.
 	rebuilds bool
+	// unopened is the recorded hold for as long as it promises that the cluster is closed to clients.
+	unopened *platform.Hold
 	// made are the machines, once StageMachines has run.
 	made map[string]platform.Machine
 }

@@ -31,6 +31,8 @@ type Findings struct {
 	Refused []problem.Error
 	// Notices are what whoever says yes to the plan has to know, and what could not be seen.
 	Notices []problem.Error
+	// Unopened is set if the location holds a failed creation that has never accepted clients.
+	Unopened bool
 	// Want is the cluster with the zones in which the platform will make nodes that name none.
 	Want spec.Cluster
 }
@@ -52,6 +54,7 @@ func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, bina
 	var was *platform.Hold
 	if err == nil && ok {
 		was, err = p.Hold(asking, id)
+		all.Unopened = err == nil && Unopened(asking, p, id, was)
 	}
 	cancel()
 	if err == nil && ok && name != want.Name {
@@ -62,6 +65,9 @@ func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, bina
 		looking, cancel := context.WithTimeout(ctx, adoptTimeout)
 		refused, _ := Unlike(looking, p, want, id) // what cannot be told now, an apply tells
 		cancel()
+		if p := CheckBinary(ctx, p, id, want, binary); p != nil {
+			refused = append(refused, *p)
+		}
 		for _, p := range refused {
 			all.refuse(p)
 		}
@@ -72,6 +78,9 @@ func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, bina
 		}
 	} else {
 		id = uuid.NewString() // that of a cluster which is being destroyed is not taken up again
+		if p := checkNewBinary(want, binary); p != nil {
+			all.refuse(*p)
+		}
 	}
 	if err == nil || errors.Is(err, sshhost.ErrUnreachable) { // then no machine that answers is anybody's
 		looking, cancel := context.WithTimeout(ctx, preflightTimeout)

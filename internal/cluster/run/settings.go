@@ -33,8 +33,8 @@ func (w *Apply) settle(ctx context.Context) error {
 	if len(closed) > 0 {
 		return w.open(ctx, closed, setup, change)
 	}
-	if len(change) == 0 {
-		return nil
+	if err := w.recordOpening(ctx); err != nil || len(change) == 0 { // an operator may have completed the setup
+		return err
 	}
 	c, err := nodes.Client(w.Platform)
 	if err != nil {

@@ -15,13 +15,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 )
 
-// A cluster that is created with restore_from or with ACLs accepts no clients until an apply opens it: putSpecs marks its
-// stores, restore loads the data, and settle opens it together with its settings.
+// A new cluster accepts no clients until an apply opens it: putSpecs marks its stores, restore loads the data, and settle
+// opens it together with its settings. A creation that fails before that has no data of clients.
 
 // awaitsSetup reports whether stores that are created now must refuse clients. That has no effect in a cluster that was opened.
 func (w *Apply) awaitsSetup(ctx context.Context) bool {
-	if w.First || w.Restore {
-		return w.Want.NeedsSetup()
+	if w.First || w.unopened != nil || w.Restore && w.Want.NeedsSetup() {
+		return true
 	}
 	return len(observe.Agents(ctx, w.Platform, w.Want.Names()).AwaitingSetup()) > 0
 }
@@ -54,6 +54,9 @@ func (w *Apply) open(ctx context.Context, closed observe.Nodes, setup api.Setup,
 		return errors.New("the cluster stays closed to clients: its restore is not recorded")
 	}
 	w.Step("%s", plan.Opens(w.Want))
+	if err := w.recordOpening(ctx); err != nil {
+		return err
+	}
 	c, err := closed.Client(w.Platform)
 	if err != nil {
 		return fmt.Errorf("open the cluster: %w", err)
@@ -71,5 +74,12 @@ func (w *Apply) open(ctx context.Context, closed observe.Nodes, setup api.Setup,
 		case <-ctx.Done():
 			return fmt.Errorf("nodes %s do not accept clients yet: %w", strings.Join(closed.Names(), ", "), context.Cause(ctx))
 		}
+	}
+}
+
+// warnOfOpenBootstrap adds a notice if the apply leaves a cluster in which any client can create a management token.
+func (w *Apply) warnOfOpenBootstrap(ctx context.Context) {
+	if observe.Agents(ctx, w.Platform, w.Want.Names()).BootstrapOpen(ctx, w.Platform, w.Want.Settings) {
+		w.Notices = append(w.Notices, plan.OpenBootstrap())
 	}
 }

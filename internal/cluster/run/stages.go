@@ -31,6 +31,7 @@ func (w *Apply) converge(ctx context.Context) error {
 			return err
 		}
 	}
+	w.warnOfOpenBootstrap(ctx)
 	return nil
 }
 
@@ -52,6 +53,9 @@ func (w *Apply) provide(ctx context.Context) (err error) {
 		if err := w.sameAgain(ctx); err != nil { // all agents respond now
 			return err
 		}
+	}
+	if err := w.keepClosed(ctx); err != nil {
+		return err
 	}
 	return w.recoverCA(ctx, w.made)
 }

@@ -17,8 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
 
-// Create implements resource.Resource. Once anything durable exists it ends with
-// a warning instead of an error: Terraform would destroy a tainted cluster.
+// Create implements resource.Resource. See failed.go for what a failure leaves in the state.
 func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var m model
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
@@ -71,7 +70,14 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	w.First = !w.Adopted
 	w.Plan = plan.ForNew(w.Want)
 	w.Restore = w.Want.NeedsSetup()
-	w.Hold = new(plan.NextHold(was, w.Adopted, w.Want.Protected))
+	own := plan.NextHold(was, w.Adopted, w.Want.Protected)
+	w.Hold = new(own)
+	switch {
+	case was.Unopened(): // it is replaced only after the cluster has opened, because any change voids its evidence
+		w.Hold = new(*was)
+	case was != nil && was.Word == "" && run.Unopened(limited, w.Platform, w.ID, was): // no disk has a record yet
+		w.Hold.Revision = 0
+	}
 	if err := w.Platform.Preflight(limited, w.Want.Platform(w.ID, w.Binary, nil)); err != nil {
 		fail(problem.From("The cluster cannot be created here", err, "Nothing was changed."))
 		return
@@ -102,31 +108,37 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 		fail(problem.From("The cluster cannot be created here", err, ""))
 		return
 	}
+	warn(w.Notices, &resp.Diagnostics)
+	var failure *problem.Error
 	if err != nil {
-		if _, there, durable, aerr := w.Platform.Adopt(after); aerr == nil && (!durable || there != w.ID) { // another one may have been made there meanwhile
+		p, inState := creationError(after, w, err)
+		if failure = &p; !inState {
 			resp.State.RemoveResource(ctx)
-			fail(problem.From("The cluster could not be created", err, "No resources were created."))
+			fail(p)
 			return
 		}
-		p := problem.From("The cluster is not ready", err, "")
-		p.Next = join(p.Next, "The resources created so far are kept. The next apply resumes from here; a destroy removes them.")
-		resp.Diagnostics.Append(diags.Warning(p))
 	} else {
-		held{Word: w.Hold.Word}.keep(ctx, resp.Private, &resp.Diagnostics)
-	}
-	warn(w.Notices, &resp.Diagnostics)
-	if err := w.Finished(after); err != nil {
-		resp.Diagnostics.Append(diags.Warning(problem.From("The cluster's owner is not recorded on all nodes", err, "The next apply that changes something records it.")))
+		w.Hold.Word, w.Hold.Protected = own.Word, own.Protected
+		held{Word: own.Word}.keep(ctx, resp.Private, &resp.Diagnostics)
+		if err := w.Finished(after); err != nil {
+			resp.Diagnostics.Append(diags.Warning(problem.From("The cluster's owner is not recorded on all nodes", err, "The next apply that changes something records it.")))
+		}
 	}
 	v := r.afterApply(after, w, nil, resp.Private, &resp.Diagnostics)
 	m.observeCA(after, w.Platform, w.Want, v.seen.Nodes)
 	for _, p := range plan.OneDevice(w.Want, knownOf(v.effective), v.specs) {
 		resp.Diagnostics.Append(diags.Warning(p))
 	}
+	if failure != nil {
+		v.pending = append(v.pending, failedCreation)
+	}
 	resp.Diagnostics.Append(v.set(ctx, &m)...)
 	// What the plan did not leave open is the plan's, also where the apply did not get there:
-	// Terraform takes another value for a bug and would destroy the cluster. The next refresh
+	// Terraform takes another value for a bug. The next refresh
 	// tells what is.
 	m.Settings = plannedSettings(ctx, req.Plan, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
+	if failure != nil {
+		fail(*failure)
+	}
 }

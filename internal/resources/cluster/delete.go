@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 )
@@ -22,50 +23,64 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 	if !ok || resp.Diagnostics.HasError() {
 		return
 	}
-	mine, _ := heldIn(ctx, req.Private, &resp.Diagnostics)
-	if m.DeletionProtection.ValueBool() && !mine.Dying && !mine.Loss.complete() {
-		resp.Diagnostics.Append(diags.Error(plan.Protected(m.Name.ValueString())))
-		return
-	}
 	timeout, ds := m.Timeouts.Delete(ctx, deleteTimeout)
 	resp.Diagnostics.Append(ds...)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	step := func(line string) { r.env.Progress.Step(ctx, m.Name.ValueString(), "%s", line) }
-	var hold *platform.Hold
+	mine, _ := heldIn(ctx, req.Private, &resp.Diagnostics)
 	p, err := r.env.Open(where)
-	if err == nil {
-		hold, err = p.Hold(ctx, m.ID.ValueString())
+	switch {
+	case !m.creationFailed() && m.DeletionProtection.ValueBool() && !mine.Dying && !mine.Loss.complete():
+		resp.Diagnostics.Append(diags.Error(plan.Protected(m.Name.ValueString())))
+		return
+	case err != nil:
+		resp.Diagnostics.Append(diags.Error(notDestroyed(err)))
+		return
+	case m.creationFailed():
+		if !mayDeleteFailed(ctx, p, &m, mine.Word, &resp.Diagnostics) {
+			return
+		}
+	case !mayDelete(ctx, p, &m, where, mine, resp):
+		return
 	}
+	step := func(line string) { r.env.Progress.Step(ctx, m.Name.ValueString(), "%s", line) }
+	if err := p.Destroy(ctx, m.ID.ValueString(), step); err != nil {
+		resp.Diagnostics.Append(diags.Error(problem.From("The cluster could not be destroyed", err, "Destroy it again: resources that are already deleted are skipped.")))
+	}
+}
+
+// mayDelete reports whether this state holds the cluster and it is unprotected. Otherwise it adds an error.
+func mayDelete(ctx context.Context, p platform.Platform, m *model, where spec.Location, mine held, resp *resource.DeleteResponse) bool {
+	hold, err := p.Hold(ctx, m.ID.ValueString())
 	var loss *platform.Loss
 	if err == nil && mine.Loss.complete() { // a disk may have been put back since the refresh
 		loss, err = platform.LossOf(ctx, p, m.ID.ValueString())
 	}
+	var refusal problem.Error
 	switch {
 	case err != nil:
+		refusal = notDestroyed(err)
 	case hold.Foreign(mine.Word):
 		mine.Lost = true
 		mine.keep(ctx, resp.Private, &resp.Diagnostics)
-		p := plan.TakenOver(m.Name.ValueString(), where.String())
-		p.What = "The cluster is not destroyed"
-		p.Next = "Nothing was destroyed, and the next plan removes it from this state. If this apply was meant to replace the cluster, the new resource adopted the old cluster: with create_before_destroy it is created first, " +
+		refusal = plan.TakenOver(m.Name.ValueString(), where.String())
+		refusal.What = "The cluster is not destroyed"
+		refusal.Next = "Nothing was destroyed, and the next plan removes it from this state. If this apply was meant to replace the cluster, the new resource adopted the old cluster: with create_before_destroy it is created first, " +
 			"at the same location. Remove create_before_destroy, also from resources that depend on the cluster, and replace it again."
-		resp.Diagnostics.Append(diags.Error(p))
-		return
 	case protected(m.DeletionProtection.ValueBool() && !mine.Dying, hold, loss):
-		resp.Diagnostics.Append(diags.Error(plan.Protected(m.Name.ValueString())))
-		return
+		refusal = plan.Protected(m.Name.ValueString())
+	default:
+		return true
 	}
-	if err != nil {
-		failed := problem.From("The cluster could not be destroyed", err, "")
-		failed.Next = join(failed.Next, "Nothing was destroyed. "+forgetGone)
-		resp.Diagnostics.Append(diags.Error(failed))
-		return
-	}
-	err = p.Destroy(ctx, m.ID.ValueString(), step)
-	if err != nil {
-		resp.Diagnostics.Append(diags.Error(problem.From("The cluster could not be destroyed", err, "Destroy it again: resources that are already deleted are skipped.")))
-	}
+	resp.Diagnostics.Append(diags.Error(refusal))
+	return false
+}
+
+// notDestroyed is the error of a destroy that could not inspect the cluster.
+func notDestroyed(err error) problem.Error {
+	p := problem.From("The cluster could not be destroyed", err, "")
+	p.Next = join(p.Next, "Nothing was destroyed. "+forgetGone)
+	return p
 }
 
 // protected reports whether deletion protection forbids a destroy. inState is the protection in the state; hold is nil for

@@ -10,8 +10,7 @@
 //
 // The state carries what was configured and what was observed. What changes by
 // itself (leader, counters, free space) is in neither, so that an election is no
-// difference. Creation never ends in an error once anything durable exists,
-// because Terraform would destroy a tainted cluster: it ends with a warning, and
-// the next apply goes on. Secrets of provisioning steps go from the configuration to
+// difference. A creation that fails is an error, and is tainted only if the cluster
+// has never accepted clients (failed.go). Secrets of provisioning steps go from the configuration to
 // the agents and are in neither plan nor state.
 package cluster

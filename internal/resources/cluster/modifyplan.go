@@ -43,7 +43,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	mine.Protected, mine.Lowers = was.DeletionProtection.ValueBool() && !mine.Dying && !mine.Loss.complete(), false
 	defer func() { mine.keep(ctx, resp.Private, &resp.Diagnostics) }()
 	if req.Plan.Raw.IsNull() { // a destroy
-		if mine.Protected {
+		if mine.Protected && !was.creationFailed() { // Delete removes that only if it has no data
 			resp.Diagnostics.Append(diags.Error(plan.Protected(was.Name.ValueString())))
 		}
 		return
@@ -175,6 +175,10 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	keepUnrepairable(ctx, req, resp)
 	changes := !resp.Plan.Raw.Equal(req.State.Raw)
 	if changes {
+		if p := r.checkBinary(ctx, c, ops); p != nil {
+			resp.Diagnostics.Append(diags.Error(*p))
+			return
+		}
 		m.planCA(ctx, &was, old, req.Private, &resp.Diagnostics)
 		m.PlannedOperations = listOf(ctx, ops.Lines(), &resp.Diagnostics)
 		if nowhere != nil {
@@ -192,6 +196,8 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		if cloud != nil { // the project responds
 			warn(r.cloudNotices(ctx, want, c.id, made(want, now)), &resp.Diagnostics)
 		}
+	} else if cloud != nil {
+		warn(r.loginNotices(ctx, want, c.id, made(want, now)), &resp.Diagnostics)
 	}
 	if !was.SecretsVersion.Equal(m.SecretsVersion) || !reflect.DeepEqual(machinery(old), machinery(want)) {
 		maps.DeleteFunc(cloud, func(node string, steps []platform.Step) bool { return slices.Equal(steps, base.Platform[node]) }) // listed already

@@ -66,8 +66,14 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 	}
 	found := run.Preflight(ctx, p, want, binary)
 	steps(found.Want)
-	for _, p := range found.Refused {
-		resp.Diagnostics.Append(diags.Error(p))
+	// Terraform does not say whether it replaces a tainted resource, and also makes this plan before it destroys one.
+	// What the failed creation left may be the only obstacle, and Create checks again once it is gone.
+	if found.Unopened {
+		warn(found.Refused, &resp.Diagnostics)
+	} else {
+		for _, p := range found.Refused {
+			resp.Diagnostics.Append(diags.Error(p))
+		}
 	}
 	warn(found.Notices, &resp.Diagnostics)
 	if len(found.Refused) == 0 && !slices.ContainsFunc(found.Notices, func(p problem.Error) bool { return run.Unanswered(p.Err) }) {

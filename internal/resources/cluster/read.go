@@ -108,6 +108,9 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	if mine.Restore = mine.Restore || len(v.seen.Nodes.AwaitingSetup()) > 0; mine.Restore {
 		v.pending = append(v.pending, plan.Setup(d).Lines()...)
 	}
+	if m.creationFailed() {
+		v.pending = append(v.pending, failedCreation)
+	}
 	if v.seen.Nodes.BootstrapOpen(ctx, p, v.settings) {
 		resp.Diagnostics.Append(diags.Warning(plan.OpenBootstrap()))
 	}

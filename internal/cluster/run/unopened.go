@@ -1,0 +1,90 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package run
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+)
+
+// Unopened reports whether there is positive evidence that a cluster has never accepted clients, so that deleting it loses
+// nothing. hold is its recorded hold, and may be nil. The creation must be unfinished, and one of these must hold:
+//
+//   - The hold was never changed, and no server contradicts it. This needs no machine to respond.
+//   - Every server awaits its setup, and a majority confirms that.
+//   - Only resources without an owner remain, such as firewall rules, and the platform is certain that no data disk exists.
+func Unopened(ctx context.Context, p platform.Platform, id string, hold *platform.Hold) bool {
+	if hold == nil || !hold.Unfinished {
+		return false
+	}
+	if hold.Word == "" {
+		loss, err := platform.LossOf(ctx, p, id)
+		return err == nil && loss != nil && len(loss.Clients) == 0
+	}
+	machines, err := p.Observe(ctx)
+	if err != nil {
+		return hold.Unopened()
+	}
+	nodes := observe.Agents(ctx, p, slices.Sorted(maps.Keys(machines)))
+	maps.DeleteFunc(nodes, func(_ string, n observe.Node) bool { return n.Client() })
+	closed := nodes.AwaitingSetup()
+	for name, n := range nodes {
+		if _, awaits := closed[name]; !awaits && n.Status.Engine.Stores != nil {
+			return false
+		}
+	}
+	if hold.Unopened() {
+		return true
+	}
+	if len(closed) == 0 || len(closed) < len(nodes) {
+		return false
+	}
+	setup, err := closed.Setup(ctx, p)
+	return err == nil && setup.Pending
+}
+
+// keepClosed reads whether the hold promises that the cluster is closed to clients. It withdraws the promise if an agent
+// is too old to keep it. It must run before the first spec is sent.
+func (w *Apply) keepClosed(ctx context.Context) error {
+	hold, err := w.Platform.Hold(ctx, w.ID)
+	if err != nil {
+		return err
+	}
+	if hold = cmp.Or(hold, w.Hold); !hold.Unopened() {
+		return nil
+	}
+	w.unopened = hold
+	for _, name := range w.Want.Names() {
+		st, err := w.status(ctx, w.Platform.Node(name).Agent())
+		if err != nil {
+			return fmt.Errorf("node %s: %w", name, err)
+		}
+		if !st.Agent.SupportsSetup {
+			return w.recordOpening(ctx)
+		}
+	}
+	return nil
+}
+
+// recordOpening records that the cluster may accept clients from now on. It must succeed before any server does.
+func (w *Apply) recordOpening(ctx context.Context) error {
+	if w.unopened == nil {
+		return nil
+	}
+	next := *w.unopened
+	next.Revision, next.Protected = next.Revision+1, next.Protected || w.Want.Protected
+	if err := w.Platform.SetHold(ctx, w.ID, next); err != nil {
+		return fmt.Errorf("record that the cluster opens: %w", err)
+	}
+	if w.unopened = nil; w.Hold != nil {
+		w.Hold.Revision = next.Revision
+	}
+	return nil
+}

@@ -1,0 +1,103 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+)
+
+// Terraform taints a resource whose creation failed, and destroys it in the next apply. Two rules keep data out of its reach:
+//
+//   - A failed creation stays in the state only if the cluster has never accepted clients. Any other is left out, as
+//     after a killed apply, and the next apply adopts it.
+//   - Delete requires that evidence again, because the cluster may have been completed by other means since.
+
+// failedCreation is the line of the attribute pending that marks a failed creation. The private state cannot hold the
+// mark: Terraform does not pass it on when it replaces a tainted resource.
+const failedCreation = "complete the failed creation"
+
+// creationFailed reports whether the state is that of a failed creation which no apply has continued.
+func (m *model) creationFailed() bool {
+	return slices.ContainsFunc(m.Pending.Elements(), types.StringValue(failedCreation).Equal)
+}
+
+// remains is what a creation that failed has left at its location.
+type remains int
+
+const (
+	remainsNone     remains = iota // the location does not hold the cluster
+	remainsUnopened                // it has never accepted clients, or its destruction was started
+	remainsInUse                   // it may hold data
+)
+
+// remainsOf inspects the location of the cluster with that ID.
+func remainsOf(ctx context.Context, p platform.Platform, id string) (remains, error) {
+	_, found, exists, err := p.Adopt(ctx)
+	switch {
+	case err != nil:
+		return remainsInUse, err
+	case found != id:
+		return remainsNone, nil
+	case !exists:
+		return remainsUnopened, nil
+	}
+	hold, err := p.Hold(ctx, id)
+	if err != nil || !run.Unopened(ctx, p, id, hold) {
+		return remainsInUse, err
+	}
+	return remainsUnopened, nil
+}
+
+// creationError returns the error of a creation that failed with cause, and whether the cluster stays in the state.
+func creationError(ctx context.Context, w *run.Apply, cause error) (p problem.Error, inState bool) {
+	left, err := remainsOf(ctx, w.Platform, w.ID)
+	if err != nil && w.Hold.Unopened() { // this apply has not opened it
+		left = remainsUnopened
+	}
+	p = problem.From("The cluster could not be created", cause, "")
+	switch left {
+	case remainsNone:
+		p.Next = join(p.Next, "No resources were created.")
+	case remainsUnopened:
+		p.Next = join(p.Next, "The cluster has not accepted clients, so the next apply replaces it, and a destroy removes it. "+
+			"To resume the creation instead, run terraform untaint first.")
+	case remainsInUse:
+		p.Next = join(p.Next, fmt.Sprintf("The cluster may hold data, so it is kept and left out of the state: the next apply adopts and completes it. "+
+			"To destroy it instead, import it first: terraform import ADDRESS '%s'.", w.Want.Location))
+	}
+	return p, left == remainsUnopened
+}
+
+// mayDeleteFailed reports whether the cluster of a failed creation may be destroyed. If not, and ds has no error, it is
+// only removed from the state. word is this state's; it is empty when Terraform replaces the resource.
+func mayDeleteFailed(ctx context.Context, p platform.Platform, m *model, word string, ds *diag.Diagnostics) bool {
+	left, err := remainsOf(ctx, p, m.ID.ValueString())
+	var hold *platform.Hold
+	if err == nil && left == remainsInUse {
+		hold, err = p.Hold(ctx, m.ID.ValueString())
+	}
+	kept := problem.Error{What: "The cluster is not destroyed",
+		Why: fmt.Sprintf("the creation of %q in %s failed, but the cluster may have accepted clients since", m.Name.ValueString(), m.Location.ValueString())}
+	switch {
+	case err != nil:
+		ds.Append(diags.Error(notDestroyed(err)))
+	case left == remainsInUse && (word == "" || hold.Foreign(word)):
+		kept.Next = "It is kept with its data for the resource that adopts or has adopted it."
+		ds.Append(diags.Warning(kept))
+	case left == remainsInUse:
+		kept.Next = "To destroy it with its data, apply first, which adopts it, and then destroy it. To keep it, run terraform state rm."
+		ds.Append(diags.Error(kept))
+	}
+	return left == remainsUnopened
+}
