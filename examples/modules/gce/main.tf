@@ -3,6 +3,9 @@ locals {
   region   = replace(sort(var.zones)[0], "/-[a-z]$/", "")
   network  = data.google_compute_subnetwork.this.network
   api_port = 8501
+
+  # With these, an application's certificate grants nothing without a token, and cannot create the first one.
+  acl = { "acl.enabled" = "true", "acl.default_policy" = "deny", "acl.restrict_bootstrap" = "true" }
 }
 
 data "google_compute_subnetwork" "this" {
@@ -21,8 +24,10 @@ resource "holdfast_cluster" "this" {
     machine_type = var.machine_type
     image        = var.image
     labels       = var.labels
-    os_login     = var.os_login_user != null
-    user         = var.os_login_user
+
+    os_login               = var.os_login_user != null ? true : var.os_login
+    user                   = var.os_login_user
+    block_project_ssh_keys = var.block_project_ssh_keys
 
     service_account = google_service_account.servers.email
     scopes          = ["https://www.googleapis.com/auth/devstorage.read_write"]
@@ -40,7 +45,8 @@ resource "holdfast_cluster" "this" {
 
   ports    = { https = local.api_port }
   tls      = var.tls
-  settings = merge(var.settings, { "acl.enabled" = "true", "acl.default_policy" = "deny" })
+  limits   = var.limits
+  settings = merge(var.settings, local.acl)
 
   load_balancer = {
     address     = google_compute_address.api.address

@@ -64,6 +64,18 @@ variable "os_login_user" {
   default     = null
 }
 
+variable "os_login" {
+  description = "Set to false to disable OS Login on the servers although the project enables it. os_login_user enables it."
+  type        = bool
+  default     = null
+}
+
+variable "block_project_ssh_keys" {
+  description = "Ignore the project's SSH keys, which would grant root on the servers. Default: true for a new cluster."
+  type        = bool
+  default     = null
+}
+
 variable "servers" {
   description = "Names of the servers. Add and remove servers in separate applies."
   type        = set(string)
@@ -143,9 +155,31 @@ variable "settings" {
   default     = {}
 
   validation {
-    condition     = length(setintersection(keys(var.settings), ["acl.enabled", "acl.default_policy"])) == 0
-    error_message = "This module always enables ACLs and denies by default. Grant access with holdfast_acl_policy and holdfast_acl_token."
+    condition     = length(setintersection(keys(var.settings), ["acl.enabled", "acl.default_policy", "acl.restrict_bootstrap"])) == 0
+    error_message = "This module always enables ACLs, denies by default and restricts their bootstrap. Grant access with holdfast_acl_policy and holdfast_acl_token."
   }
+}
+
+variable "limits" {
+  description = "The limits of holdfast_cluster. By default, servers accept only TTL checks: an HTTP or TCP check lets a client send requests from a server."
+  type = object({
+    server_checks             = optional(string, "ttl")
+    memory                    = optional(string)
+    data_quota                = optional(string)
+    filter_max_cost           = optional(number)
+    http_body_timeout         = optional(string)
+    http_max_conns            = optional(number)
+    http_max_conns_per_client = optional(number)
+    request_limits = optional(object({
+      mode              = optional(string)
+      read_rate         = optional(number)
+      write_rate        = optional(number)
+      client_read_rate  = optional(number)
+      client_write_rate = optional(number)
+    }))
+  })
+  default  = {}
+  nullable = false
 }
 
 variable "labels" {

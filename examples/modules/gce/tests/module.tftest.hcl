@@ -70,6 +70,10 @@ run "defaults" {
     error_message = "ACLs must deny by default."
   }
   assert {
+    condition     = holdfast_cluster.this.settings["acl.restrict_bootstrap"] == "true" && holdfast_cluster.this.limits.server_checks == "ttl"
+    error_message = "Applications must not bootstrap ACLs, or send requests from a server."
+  }
+  assert {
     condition     = holdfast_cluster.this.wal_failover.mode == "side-disk" && holdfast_cluster.this.deletion_protection
     error_message = "Failover and deletion protection must be enabled."
   }
@@ -104,6 +108,25 @@ run "shared_vpc_and_existing_zone" {
   assert {
     condition     = length(google_dns_managed_zone.private) == 0 && google_dns_record_set.api.managed_zone == "corp" && output.endpoint == "https://kv.corp.example:8501"
     error_message = "The record must be in the existing zone."
+  }
+}
+
+run "limits_and_logins" {
+  command = plan
+
+  variables {
+    limits                 = { request_limits = { mode = "enforcing", client_write_rate = 100 } }
+    os_login               = false
+    block_project_ssh_keys = false
+  }
+
+  assert {
+    condition     = holdfast_cluster.this.limits.request_limits.client_write_rate == 100 && holdfast_cluster.this.limits.server_checks == "ttl"
+    error_message = "Other limits must not allow network checks."
+  }
+  assert {
+    condition     = !holdfast_cluster.this.gce.os_login && !holdfast_cluster.this.gce.block_project_ssh_keys
+    error_message = "The choices for SSH logins must reach the cluster."
   }
 }
 
