@@ -58,8 +58,8 @@ func NewCheckpoints(partition string, o options.Verification, log hclog.Logger, 
 }
 
 const (
-	verifierMetrics  Metrics = "raft.logstore.verifier."
-	repairedFailures         = "repaired_failures"
+	verifierMetrics  = Metrics("raft.logstore.verifier.")
+	repairedFailures = "repaired_failures"
 )
 
 // Unreadable implements verify.Watcher. It has a corrupt file repaired.
