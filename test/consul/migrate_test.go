@@ -275,7 +275,7 @@ func (app *application) write(t *testing.T, s *server, keys int) (stop func() fl
 			}
 			for ; n < int(time.Since(start)/(10*time.Millisecond)); n++ {
 				i, method, value := n*7919%(keys+keys/10), http.MethodPut, strconv.Itoa(n)
-				if n%10 == 3 {
+				if n%10 == 3 && i >= applications { // expectWorking needs a key below every prefix
 					method = http.MethodDelete
 				}
 				inFlight <- struct{}{}
