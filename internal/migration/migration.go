@@ -66,9 +66,6 @@ type State struct {
 	Enforces Enforcement `json:"enforces,omitzero"`
 	// Receipt describes the last migration into the cluster. It is nil if none was recorded.
 	Receipt *Receipt `json:"receipt,omitempty"`
-	// NeedsReceipt means that only a receipt shows what the cluster has received. Otherwise a release without receipts may have
-	// filled it, and it still refuses exactly what that release skipped.
-	NeedsReceipt bool `json:"needs_receipt,omitempty"`
 }
 
 // Enforcement lists the settings, other than the ACLMode, that restrict what a token may do.

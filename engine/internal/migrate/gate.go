@@ -153,8 +153,6 @@ func (g *Gate) State(ctx context.Context) (migration.State, error) {
 		Enforces: migration.Enforcement{
 			ExactRules: settings.Enabled(kv.SettingExactRules), AgentTokens: settings.Enabled(kv.SettingEnforceAgentTokens), KeyListPolicy: settings.Enabled(kv.SettingKeyListPolicy),
 		},
-		// Receipts came with level 9. Storing more kinds of data takes a higher level, so up to 9 Check refuses what the releases did.
-		NeedsReceipt: settings.Founded >= kv.Level9 || m.Level() > kv.Level9,
 	}
 	if o, ok := m.Catalog().Object(kv.ACL, migration.ReceiptRecord); ok {
 		s.Receipt = new(acl.Decode[migration.Receipt](&o))

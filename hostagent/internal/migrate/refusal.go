@@ -41,7 +41,7 @@ func compatible(from, to *Info) error {
 	return nil
 }
 
-func warnings(from, to *Info, o *Options) []string {
+func warnings(from, to *Info) []string {
 	all := []string{}
 	if from.Datacenter != "" && from.Datacenter != to.Datacenter {
 		all = append(all, fmt.Sprintf("The datacenter changes from %s to %s. Policies, identities and DNS names that contain it are not adjusted.", from.Datacenter, to.Datacenter))
@@ -51,9 +51,6 @@ func warnings(from, to *Info, o *Options) []string {
 	}
 	if from.Product == File && from.ACL != migration.ACLOff && !from.Enforces.KeyListPolicy && !to.Enforces.KeyListPolicy {
 		all = append(all, fmt.Sprintf("A snapshot does not record %s, and no policy uses list. If Consul had it enabled, run holdfast settings set %[1]s true.", kv.SettingKeyListPolicy))
-	}
-	if h := historyOf(from, to, o); o.Prune && to.Product == Consul && h.receipt == nil && !h.needsReceipt {
-		all = append(all, "Holdfast has no record of the migration from Consul, which releases before 0.3.0 did not keep. -prune therefore also deletes what was written to Consul since then, if Holdfast could store it.")
 	}
 	if to.Product == Consul {
 		all = append(all, "Consul keeps its own indexes, and assigns new IDs to the policies, roles and queries that it creates. It serves clients during the copy.")
@@ -83,7 +80,7 @@ func (r *runner) refusal() error {
 	case len(r.report.Unsupported) > 0 && !r.SkipUnsupported:
 		return refuse(ErrUnsupported, r.report.Unsupported, "Change it in the source, or use -skip-unsupported to leave it behind.")
 	case len(withheld) > 0:
-		return refuse(ErrNoReceipt, withheld, "Check both addresses. Then omit -prune, or review a dry run with -prune-uncopied.")
+		return refuse(ErrNoReceipt, withheld, "Check both addresses. Releases before 0.3.0 kept no such record. Omit -prune, or review a dry run with -prune-uncopied.")
 	}
 	return nil
 }

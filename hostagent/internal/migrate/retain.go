@@ -39,12 +39,11 @@ func (p provenance) reason() string {
 type history struct {
 	receipt  *migration.Receipt // nil if there is none
 	toConsul bool
-	// needsReceipt means that nothing was received without one. waived is the operator's consent to delete what is newer or unrecorded.
-	needsReceipt, waived bool
+	waived   bool // the operator consents to deleting what is newer or unrecorded
 }
 
 func historyOf(from, to *Info, o *Options) history {
-	h := history{toConsul: to.Product == Consul, needsReceipt: from.NeedsReceipt && to.Product == Consul, waived: o.PruneUncopied}
+	h := history{toConsul: to.Product == Consul, waived: o.PruneUncopied}
 	if r := from.Receipt; r != nil && (r.Source == to.Name() || r.Source == string(File) && to.Product == Consul) {
 		h.receipt = r
 	}
@@ -58,7 +57,7 @@ func (h history) of(ref migration.Ref, created, modified uint64) provenance {
 		return skipped
 	case h.waived:
 		return received
-	case r == nil && h.needsReceipt, r != nil && r.Index == 0:
+	case r == nil && h.toConsul, r != nil && r.Index == 0:
 		return unrecorded
 	case r != nil && modified > r.Index:
 		return newer
@@ -68,11 +67,10 @@ func (h history) of(ref migration.Ref, created, modified uint64) provenance {
 
 // ofKey returns the provenance of a key of the target.
 func (h history) ofKey(k *migration.Key) provenance {
-	p := h.of(migration.KeyRef(string(k.Name)), k.CreateIndex, k.ModifyIndex)
-	if p == received && h.toConsul && h.receipt == nil && k.Session != "" {
+	if h.toConsul && k.Session != "" && (h.receipt == nil || h.receipt.Index == 0) {
 		return locked
 	}
-	return p
+	return h.of(migration.KeyRef(string(k.Name)), k.CreateIndex, k.ModifyIndex)
 }
 
 // protect marks what the way back must leave as it is. In the target, that is what the source skipped or cannot store, and what

@@ -90,8 +90,8 @@ func TestWayBackLosesNothing(t *testing.T) {
 			fallthrough
 		case 1:
 			consul = randomObjects(rng, consul, later)
-		default: // a release without receipts has migrated
-			h = history{}
+		default: // a release without receipts has migrated, and the operator consents
+			h = history{toConsul: true, waived: true}
 		}
 
 		holdfast, target := without(copied, func(migration.Ref) bool { return rng.IntN(3) == 0 }), portable(consul, true, time.Time{})
@@ -127,27 +127,28 @@ func TestProvenance(t *testing.T) {
 		created, modified uint64
 		want              provenance
 	}{
-		"copied":                     {migration.State{Receipt: receipt}, false, key, 5, 10, received},
-		"skipped":                    {migration.State{Receipt: receipt}, false, left, 5, 10, skipped},
-		"skipped, with consent":      {migration.State{Receipt: receipt}, true, left, 5, 11, skipped},
-		"changed later":              {migration.State{Receipt: receipt}, false, key, 5, 11, newer},
-		"created again":              {migration.State{Receipt: receipt}, false, left, 11, 11, newer},
-		"newer, with consent":        {migration.State{Receipt: receipt}, true, key, 11, 11, received},
-		"ACLs were disabled":         {migration.State{Receipt: migration.NewReceipt("Consul dc1", 10, false, nil)}, false, role, 5, 5, skipped},
-		"imported":                   {migration.State{Receipt: migration.NewReceipt(string(File), 10, true, nil), NeedsReceipt: true}, false, key, 5, 5, received},
-		"from another datacenter":    {migration.State{Receipt: migration.NewReceipt("Consul dc2", 10, true, nil), NeedsReceipt: true}, false, key, 5, 5, unrecorded},
-		"too much was skipped":       {migration.State{Receipt: migration.NewReceipt("Consul dc1", 10, true, make([]migration.Ref, 50_000))}, false, key, 5, 5, unrecorded},
-		"never migrated":             {migration.State{NeedsReceipt: true}, false, key, 5, 5, unrecorded},
-		"unrecorded, with consent":   {migration.State{NeedsReceipt: true}, true, key, 5, 5, received},
-		"migrated by an old release": {migration.State{}, false, key, 5, 5, received},
+		"copied":                   {migration.State{Receipt: receipt}, false, key, 5, 10, received},
+		"skipped":                  {migration.State{Receipt: receipt}, false, left, 5, 10, skipped},
+		"skipped, with consent":    {migration.State{Receipt: receipt}, true, left, 5, 11, skipped},
+		"changed later":            {migration.State{Receipt: receipt}, false, key, 5, 11, newer},
+		"created again":            {migration.State{Receipt: receipt}, false, left, 11, 11, newer},
+		"newer, with consent":      {migration.State{Receipt: receipt}, true, key, 11, 11, received},
+		"ACLs were disabled":       {migration.State{Receipt: migration.NewReceipt("Consul dc1", 10, false, nil)}, false, role, 5, 5, skipped},
+		"imported":                 {migration.State{Receipt: migration.NewReceipt(string(File), 10, true, nil)}, false, key, 5, 5, received},
+		"from another datacenter":  {migration.State{Receipt: migration.NewReceipt("Consul dc2", 10, true, nil)}, false, key, 5, 5, unrecorded},
+		"too much was skipped":     {migration.State{Receipt: migration.NewReceipt("Consul dc1", 10, true, make([]migration.Ref, 50_000))}, false, key, 5, 5, unrecorded},
+		"no receipt":               {migration.State{}, false, key, 5, 5, unrecorded},
+		"unrecorded, with consent": {migration.State{}, true, key, 5, 5, received},
 	} {
 		h := historyOf(&Info{Product: Holdfast, State: tc.state}, &Info{Product: Consul, State: migration.State{Datacenter: "dc1"}}, &Options{PruneUncopied: tc.waived})
 		if got := h.of(tc.ref, tc.created, tc.modified); got != tc.want {
 			t.Errorf("%s: %d, want %d", name, got, tc.want)
 		}
 	}
-	if got := historyOf(&Info{Product: Holdfast}, &Info{Product: Consul}, &Options{}).ofKey(&migration.Key{Session: "s"}); got != locked {
-		t.Errorf("a lock without a receipt: %d", got)
+	for _, h := range []history{{toConsul: true}, {toConsul: true, waived: true}, {toConsul: true, waived: true, receipt: &migration.Receipt{}}} {
+		if got := h.ofKey(&migration.Key{Session: "s"}); got != locked {
+			t.Errorf("a lock with %+v: %d", h, got)
+		}
 	}
 }
 

@@ -76,7 +76,7 @@ type runner struct {
 func Run(ctx context.Context, source Source, from Info, target Target, to Info, o Options) (*Report, error) {
 	r := &runner{
 		Options: o, source: source, target: target, from: from, to: to, pending: to.Pending, lastKeys: &keyPass{}, copied: map[migration.Ref]bool{}, history: historyOf(&from, &to, &o),
-		report: &Report{Source: from.Name(), Target: to.Name(), DryRun: o.DryRun, Warnings: warnings(&from, &to, &o)},
+		report: &Report{Source: from.Name(), Target: to.Name(), DryRun: o.DryRun, Warnings: warnings(&from, &to)},
 	}
 	err := compatible(&from, &to)
 	if err == nil {
