@@ -40,6 +40,14 @@ func (i *Info) Name() string {
 	return string(i.Product) + " " + i.Datacenter
 }
 
+// origin names the cluster whose data this is. A snapshot has that of the Consul datacenter that saved it, if it records one.
+func (i *Info) origin() string {
+	if i.Product == File && i.Datacenter != "" {
+		return (&Info{Product: Consul, State: i.State}).Name()
+	}
+	return i.Name()
+}
+
 // A Source is read. All reads are consistent, and fail if they cannot return everything.
 type Source interface {
 	Describe(ctx context.Context) (Info, error)

@@ -120,6 +120,10 @@ func TestWayBackLosesNothing(t *testing.T) {
 func TestProvenance(t *testing.T) {
 	key, left, role := migration.KeyRef("a"), migration.KeyRef("A"), migration.Ref{Kind: migration.KindRole, ID: "r"}
 	receipt := migration.NewReceipt("Consul dc1", 10, true, []migration.Ref{left})
+	imported := func(datacenter string) migration.State {
+		file := Info{Product: File, State: migration.State{Datacenter: datacenter}}
+		return migration.State{Receipt: migration.NewReceipt(file.origin(), 10, true, nil)}
+	}
 	for name, tc := range map[string]struct {
 		state             migration.State
 		waived            bool
@@ -134,7 +138,9 @@ func TestProvenance(t *testing.T) {
 		"created again":            {migration.State{Receipt: receipt}, false, left, 11, 11, newer},
 		"newer, with consent":      {migration.State{Receipt: receipt}, true, key, 11, 11, received},
 		"ACLs were disabled":       {migration.State{Receipt: migration.NewReceipt("Consul dc1", 10, false, nil)}, false, role, 5, 5, skipped},
-		"imported":                 {migration.State{Receipt: migration.NewReceipt(string(File), 10, true, nil)}, false, key, 5, 5, received},
+		"imported":                 {imported(""), false, key, 5, 5, received},
+		"imported from there":      {imported("dc1"), false, key, 5, 5, received},
+		"imported from elsewhere":  {imported("dc2"), false, key, 5, 5, unrecorded},
 		"from another datacenter":  {migration.State{Receipt: migration.NewReceipt("Consul dc2", 10, true, nil)}, false, key, 5, 5, unrecorded},
 		"too much was skipped":     {migration.State{Receipt: migration.NewReceipt("Consul dc1", 10, true, make([]migration.Ref, 50_000))}, false, key, 5, 5, unrecorded},
 		"no receipt":               {migration.State{}, false, key, 5, 5, unrecorded},

@@ -284,7 +284,7 @@ func (r *runner) converge(ctx context.Context) (difference string, err error) {
 	if err := r.refusal(); err != nil {
 		return "", err
 	}
-	r.receipt = migration.NewReceipt(r.from.Name(), seen, r.withACLs(), slices.Concat(r.lastKeys.skipped, plan.skipped))
+	r.receipt = migration.NewReceipt(r.from.origin(), seen, r.withACLs(), slices.Concat(r.lastKeys.skipped, plan.skipped))
 	index, err := r.source.KeyIndex(ctx)
 	if r.report.SourceIndex = r.source.Index(); err == nil && !r.Online && index != r.keyIndex {
 		return "keys of the source are still being written", nil
