@@ -30,8 +30,8 @@ const (
 	responseTimeout = 2 * time.Minute
 )
 
-// AnonymousSecret selects the anonymous token, also on an agent that has a default token.
-const AnonymousSecret = "anonymous"
+// anonymousSecret selects the anonymous token, also on an agent that has a default token.
+const anonymousSecret = "anonymous"
 
 // transientError is a failure that may not recur. The outcome of a write is unknown.
 type transientError struct{ error }
@@ -122,7 +122,7 @@ func (c *client) do(ctx context.Context, r request, read func(*json.Decoder) err
 	}
 	maps.Copy(req.Header, c.header)
 	if r.anonymous {
-		req.Header.Set("X-Consul-Token", AnonymousSecret)
+		req.Header.Set("X-Consul-Token", anonymousSecret)
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {

@@ -35,7 +35,7 @@ func fakeConsul(t *testing.T, replies map[string]reply) api.Config {
 	maps.Copy(all, replies)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name := r.URL.Path
-		if r.Header.Get("X-Consul-Token") == AnonymousSecret {
+		if r.Header.Get("X-Consul-Token") == anonymousSecret {
 			if name = "anonymous"; r.URL.Query().Has("keys") {
 				name = "anonymous list"
 			}
@@ -48,7 +48,10 @@ func fakeConsul(t *testing.T, replies map[string]reply) api.Config {
 			w.Header().Set("X-Consul-Results-Filtered-By-ACLs", "true")
 		}
 		w.WriteHeader(cmp.Or(reply.status, http.StatusOK))
-		_, _ = io.WriteString(w, cmp.Or(reply.body, "[]"))
+		if reply.status == 0 {
+			reply.body = cmp.Or(reply.body, "[]")
+		}
+		_, _ = io.WriteString(w, reply.body)
 	}))
 	t.Cleanup(s.Close)
 	return api.Config{Addresses: []string{s.URL}, Header: http.Header{"X-Consul-Token": {"root"}}}
@@ -120,6 +123,16 @@ func TestClientAgent(t *testing.T) {
 		}
 		if err == nil {
 			done()
+		}
+	}
+}
+
+// A release that does not know the anonymous token's secret refuses it whatever its default policy is.
+func TestUnknownSecretIsNoEvidenceOfProtection(t *testing.T) {
+	for body, want := range map[string]error{"Permission denied": nil, "ACL not found": ErrWiderAccess} {
+		cfg := fakeConsul(t, map[string]reply{"anonymous": {status: http.StatusForbidden, body: body}})
+		if err := CheckKeysProtected(t.Context(), cfg, ""); !errors.Is(err, want) {
+			t.Errorf("%s: %v, want %v", body, err, want)
 		}
 	}
 }

@@ -5,8 +5,15 @@ package migrate
 
 import (
 	"context"
+	"errors"
 	"io"
+	"maps"
+	"net/http"
 
+	"github.com/google/uuid"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/consuldata"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/migration"
@@ -63,3 +70,36 @@ func (f *snapshotFile) Tables(context.Context) (migration.Tables, error) {
 
 // Index implements Source.
 func (f *snapshotFile) Index() uint64 { return f.contents.Index }
+
+// CheckKeysProtected returns an error that wraps ErrWiderAccess if a cluster serves keys without a token. It tries such a read,
+// because the token of an import may not be allowed to read the cluster's settings.
+func CheckKeysProtected(ctx context.Context, cfg api.Config, partition string) error {
+	header := http.Header{}
+	maps.Copy(header, cfg.Header)
+	cfg.Header = header
+	read := func() error {
+		c, err := api.New(cfg)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		_, err = c.GetValue(ctx, uuid.NewString(), api.Read{Partition: partition})
+		return err
+	}
+	header.Set("X-Consul-Token", anonymousSecret)
+	err := read()
+	if errors.Is(err, api.ErrUnknownToken) { // releases before 0.2.0 do not accept that secret
+		header.Del("X-Consul-Token")
+		err = read()
+	}
+	switch {
+	case errors.Is(err, api.ErrPermissionDenied):
+		return nil
+	case errors.Is(err, api.ErrNotFound):
+		return refuseWider([]Widening{{
+			kv.SettingACLDefault, "the target would expose the data: it serves keys without a token, and a snapshot with ACLs does not record its default policy",
+			"Run `holdfast acl enable -default-policy deny`, and check the policies of the anonymous token.",
+		}})
+	}
+	return err
+}

@@ -104,14 +104,6 @@ func refuseWider(all []Widening) error {
 	}
 }
 
-// RefuseOpenKeys returns the error for an import of a snapshot's keys into a cluster that serves them without a token.
-func RefuseOpenKeys() error {
-	return refuseWider([]Widening{{
-		kv.SettingACLDefault, "the target would expose the data: it serves keys without a token, and a snapshot with ACLs does not record its default policy",
-		"Run `holdfast acl enable -default-policy deny`, and check the policies of the anonymous token.",
-	}})
-}
-
 // explain adds to an error what state the target is in.
 func (r *runner) explain(err error) error {
 	if err == nil || !r.started {

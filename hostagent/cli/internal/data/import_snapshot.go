@@ -8,11 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"net/http"
 	"slices"
-
-	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -63,8 +59,7 @@ func (o *importFile) connectTables(ctx context.Context, file io.ReadSeeker, cont
 	return nil, nil //nolint:nilnil // likewise
 }
 
-// checkKeysProtected refuses to import only the keys of a snapshot with ACLs into a cluster that serves keys without a token. It
-// tries such a read, because the token of the import may not be allowed to read the cluster's settings.
+// checkKeysProtected refuses to import only the keys of a snapshot with ACLs into a cluster that serves keys without a token.
 func (o *importFile) checkKeysProtected(ctx context.Context, in *importSource) error {
 	if !in.isSnapshot || o.allowWiderAccess {
 		return nil
@@ -77,25 +72,10 @@ func (o *importFile) checkKeysProtected(ctx context.Context, in *importSource) e
 	if err != nil {
 		return err
 	}
-	header := http.Header{}
-	maps.Copy(header, cfg.Header)
-	header.Set("X-Consul-Token", migrate.AnonymousSecret)
-	cfg.Addresses, cfg.Datacenter, cfg.Header = o.Addrs(), o.flags.Lookup("datacenter").Value.String(), header
-	c, err := api.New(cfg)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+	cfg.Addresses, cfg.Datacenter = o.Addrs(), o.flags.Lookup("datacenter").Value.String()
 	ctx, cancel := context.WithTimeout(ctx, command.CallTimeout)
 	defer cancel()
-	switch _, err := c.GetValue(ctx, uuid.NewString(), api.Read{Partition: o.Partition}); {
-	case errors.Is(err, api.ErrPermissionDenied):
-		return nil
-	case errors.Is(err, api.ErrNotFound):
-		return migrate.RefuseOpenKeys()
-	default:
-		return err
-	}
+	return migrate.CheckKeysProtected(ctx, cfg, o.Partition)
 }
 
 // closes reports whether the cluster can be closed to clients during the import, because it has no keys, services, queries or sessions.
