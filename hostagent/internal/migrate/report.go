@@ -27,6 +27,8 @@ type Report struct {
 	Conflicts   []Item `json:"conflicts"`
 	// Deleted is what a dry run would delete from the target, or what a migration has deleted.
 	Deleted []Item `json:"deleted"`
+	// Started means that the migration got past its refusals. If it is not complete, some of Deleted may be gone.
+	Started bool `json:"started"`
 	// Kept is what the source lacks and the target keeps, although the options permit deletions.
 	Kept []Item `json:"kept"`
 	// WiderAccess lists how the target grants more than the source.

@@ -89,7 +89,7 @@ func Run(ctx context.Context, source Source, from Info, target Target, to Info, 
 		return nil, r.explain(err)
 	}
 	notCopied, onlyInTarget := r.report.Differences()
-	r.report.Equal = r.report.Complete && notCopied+onlyInTarget == 0
+	r.report.Started, r.report.Equal = r.started, r.report.Complete && notCopied+onlyInTarget == 0
 	return r.report, r.explain(err)
 }
 

@@ -247,8 +247,8 @@ func TestResumeAndAbort(t *testing.T) {
 	}
 	interrupt := func() {
 		t.Helper()
-		if _, err := run(from, to, Options{Overwrite: true}, killed); !errors.Is(err, errKilled) {
-			t.Fatal(err)
+		if report, err := run(from, to, Options{Overwrite: true}, killed); !errors.Is(err, errKilled) || !report.Started {
+			t.Fatal(report, err)
 		}
 		to.expectClosed()
 	}

@@ -49,9 +49,11 @@ func printRemarks(out io.Writer, r *migrate.Report) {
 	item := func(i migrate.Item) string { return fmt.Sprintf("%s %.100q: %s", i.Kind, i.Name, i.Reason) }
 	text := func(s string) string { return s }
 	if len(r.Deleted) > 0 { // unlike the other lists, it is never shortened
-		title := "Deleted from the target"
-		if !r.Complete {
-			title = "To be deleted from the target"
+		title := "To be deleted from the target"
+		if r.Complete {
+			title = "Deleted from the target"
+		} else if r.Started {
+			title = "Deleted from the target, unless the error prevented it"
 		}
 		fmt.Fprintf(out, "\n%s:\n", title)
 		for _, i := range r.Deleted {
