@@ -47,6 +47,7 @@ var awaited = map[string][]string{
 	"raft.logstore.verifier.": {
 		"raft.logstore.verifier.ranges_verified",
 		"raft.logstore.verifier.read_checksum_failures",
+		"raft.logstore.verifier.repaired_failures",
 		"raft.logstore.verifier.write_checksum_failures",
 	},
 	"http.connections.": { // where there were too many
