@@ -208,7 +208,7 @@ func (p *Repairer) replace(ctx context.Context, kind damage.Kind) error {
 	case damage.Lineage:
 		return p.opts.Members.RewriteLineage()
 	case damage.Identity:
-		return store.Rewrite(p.r.Log().StorePath, currentIdentity(p.r.Log().Identity, p.r.Name(), p.r.ID(), p.opts.Settings()))
+		return store.Rewrite(p.r.Log().StorePath, currentIdentity(p.r.Log().Identity, p.r.Name(), p.r.ID(), p.r.State().Level(), p.opts.Settings()))
 	default:
 		return p.purgeLog(ctx)
 	}
@@ -243,8 +243,9 @@ func (p *Repairer) advance(ctx context.Context) (last uint64, err error) {
 }
 
 // currentIdentity returns the identity of a running server's store, given the one that it started with.
-func currentIdentity(id store.Identity, partition, server string, settings kv.Settings) store.Identity {
+func currentIdentity(id store.Identity, partition, server string, level uint64, settings kv.Settings) store.Identity {
 	id.Bootstrapped, id.New, id.Settings = []string{partition}, false, settings.Set
+	id.Level = max(id.Level, level)
 	id.AwaitSetup = id.AwaitSetup && settings.Index == 0
 	if server != id.Node {
 		id.ServerID = server
