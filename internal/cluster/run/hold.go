@@ -30,7 +30,7 @@ func (w *Apply) Protect(ctx context.Context, word string, changed bool) error {
 	case was == nil && !changed: // a cluster of the first release stays one that it can read
 		return nil
 	case was == nil:
-		was = &platform.Hold{}
+		was = &platform.Hold{Word: word}
 	case was.Word != word, was.Protected == w.Want.Protected && !was.Unfinished:
 		return nil
 	}
