@@ -6,7 +6,9 @@ package run
 import (
 	"context"
 	"errors"
+	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
@@ -21,6 +23,11 @@ func (w *Apply) Rebuild(ctx context.Context, word string) error {
 	was, err := w.Platform.Hold(ctx, w.ID)
 	if err != nil {
 		return err
+	}
+	if !was.Rebuilding(word) {
+		if err := w.checkRemains(ctx); err != nil {
+			return err
+		}
 	}
 	w.Known, w.Restore, w.rebuilds, w.Hold = nil, true, true, new(platform.RebuildHold(word, was))
 	asked := w.Want.Platform(w.ID, w.Binary, nil)
@@ -47,6 +54,27 @@ func (w *Apply) Rebuild(ctx context.Context, word string) error {
 	}
 	w.Hold.Word, w.Hold.Protected = word, w.Want.Protected
 	return w.Finished(ctx)
+}
+
+// ErrBackupsOnRemains is returned by Rebuild if it would delete disks that may have the only backups.
+var ErrBackupsOnRemains = errors.New("a backup directory may be on a boot or side disk")
+
+// checkRemains refuses to delete the servers' boot and side disks if backups are kept in a directory of the servers. A
+// snapshot file makes those backups unnecessary, because it was verified. A destination was not: only a server can read it.
+func (w *Apply) checkRemains(ctx context.Context) error {
+	inDirectory := func(destination string) bool { return strings.HasPrefix(strings.ToLower(destination), "file://") }
+	onServers := inDirectory(w.Want.RestoreFrom) || w.Want.Backup != nil && inDirectory(w.Want.Backup.Destination)
+	if w.Want.Cloud == nil || !onServers || !options.IsRestoreSource(w.Want.RestoreFrom) {
+		return nil
+	}
+	loss, err := platform.LossOf(ctx, w.Platform, w.ID)
+	if loss == nil || len(loss.Remains) == 0 {
+		return err
+	}
+	return &problem.Error{Field: "restore_from", What: "The restore could delete the backups", Err: ErrBackupsOnRemains,
+		Why: "a file:// destination may be on what the restore deletes first: " + strings.Join(loss.Remains, ", "),
+		Next: "Copy the newest backup to the machine that runs Terraform, and set restore_from to the path of that file. " +
+			"If the backups are stored elsewhere, you can instead delete these resources yourself. Nothing was changed."}
 }
 
 // withoutData says how to give up a restore that fails. A rebuild never leaves a cluster empty under its old ID.
