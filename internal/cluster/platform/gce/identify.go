@@ -248,11 +248,15 @@ func (o observed) reservedFor(cluster string) []address {
 // conflicts returns an error for each outsider that has a name which the node needs.
 func (o observed) conflicts(id string, n wantedNode) problems {
 	var all problems
+	advice := "Use another name for the cluster or the node."
+	if len(o.instances)+len(o.disks)+len(o.firewalls)+len(o.reserved) > 0 { // a new cluster has no ID yet
+		advice = claimAdvice(n.instance.labels[labelName], id) + " Otherwise use another name for the cluster or the node."
+	}
 	for _, x := range o.outsiders {
 		needed := x.name == n.instance.name || x.kind == "disk" && slices.ContainsFunc(n.disks, func(d disk) bool { return d.name == x.name })
 		if needed && x.zone == n.instance.zone {
 			all.add(&problem.Cause{What: x.String(), Err: fmt.Errorf("%w: nothing shows that it belongs to the cluster", ErrTaken),
-				Next: claimAdvice(n.instance.labels[labelName], id) + " Otherwise use another name for the cluster or the node. It was not modified."})
+				Next: advice + " It was not modified."})
 		}
 	}
 	return all
