@@ -16,6 +16,7 @@ func init() {
 		"compute.projects.get": getProject,
 
 		"compute.projects.getXpnHost": getXpnHost, "compute.routers.list": listRouters, "compute.subnetworks.testIamPermissions": testSubnetworkPermissions,
+		"compute.images.testIamPermissions": testImagePermissions,
 
 		"compute.zones.get": getZone, "compute.zones.list": listZones,
 		"compute.regions.get": getRegion, "compute.regions.list": listRegions,

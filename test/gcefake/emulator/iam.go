@@ -54,6 +54,23 @@ func testSubnetworkPermissions(s *Server, r *request) (answer, error) {
 	return &computepb.TestPermissionsResponse{Permissions: s.grantedLocked(r.params["project"], asked.GetPermissions())}, nil
 }
 
+func testImagePermissions(s *Server, r *request) (answer, error) {
+	asked, project := &computepb.TestPermissionsRequest{}, r.params["project"]
+	if err := r.decode(asked); err != nil {
+		return nil, err
+	}
+	if slices.Contains(s.mu.denied[project], listImagesPermission) {
+		return nil, forbidden(listImagesPermission, r.path)
+	}
+	if _, err := s.imageLocked(ref{project, "global", "images", r.params["resource"]}); err != nil {
+		return nil, err
+	}
+	return &computepb.TestPermissionsResponse{Permissions: s.grantedLocked(project, asked.GetPermissions())}, nil
+}
+
+// listImagesPermission is also needed to test the permissions on an image.
+const listImagesPermission = "compute.images.list"
+
 var projectPermissionsPath = regexp.MustCompile(`^/v1/projects/([^/]+)(?:/serviceAccounts/([^/]+))?:testIamPermissions$`)
 
 // serveProjectPermissions serves projects.testIamPermissions of the Cloud Resource Manager API and that of service

@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
@@ -45,6 +46,7 @@ func deploy(t *testing.T, project emulator.Config, released bool, servers []stri
 	t.Helper()
 	project.Zones = []string{"us-east4-a", "us-east4-b", "us-central1-a", "us-west2-a"}
 	d := &deployment{cloud: newCloud(t, project), agent: &clustertest.Agent{}}
+	d.engineIs(agentapi.EngineFailed)
 	agents := httptest.NewServer(agentapi.Handler(d.agent))
 	t.Cleanup(agents.Close)
 	d.on, d.api = &reached{agent: agents.Listener.Addr().String()}, d.google()
@@ -74,6 +76,10 @@ func deploy(t *testing.T, project emulator.Config, released bool, servers []stri
 	}
 	d.ensure(p, cl)
 	return d
+}
+
+func (d *deployment) engineIs(state string) {
+	d.agent.Set(func(s *agentapi.Status) { s.Engine.State = state })
 }
 
 func (d *deployment) platform(more ...func(*Config)) *Platform {
@@ -300,10 +306,12 @@ func TestRebuildChecksFirst(t *testing.T) {
 		t.Helper()
 		d.refuses(func() error { return d.rebuild(d.platform(changes...), testBackup) }, want)
 	}
-	d.agent.Set(func(s *agentapi.Status) { s.Engine.State = agentapi.EngineRunning })
-	refused(errUnconfirmed)
+	for _, state := range []string{"", agentapi.EngineStarting, agentapi.EngineRunning} {
+		d.engineIs(state)
+		refused(errUnconfirmed)
+	}
 	d.refuses(func() error { _, err := d.platform().Pending(t.Context(), d.cluster()); return err }, errUnconfirmed)
-	d.agent.Set(func(s *agentapi.Status) { *s = agentapi.Status{} })
+	d.engineIs(agentapi.EngineFailed)
 	d.refuses(func() error { return d.rebuild(d.openWith(&reached{}, d.changes...), testBackup) }, errUnconfirmed)
 	refused(ErrNotFound, func(c *Config) { c.Image = debian + "0" })
 	refused(errMachineType, func(c *Config) { c.MachineType = "c3-standard-5" })
@@ -317,6 +325,15 @@ func TestRebuildChecksFirst(t *testing.T) {
 		t.Errorf("without the snapshot: %v", err)
 	}
 	d.harmless("without the snapshot")
+	if err := d.rebuild(d.platform(), "file:///mnt"); !errors.Is(err, run.ErrBackupsOnRemains) {
+		t.Errorf("from a directory of the server: %v", err)
+	}
+	d.want.Backup = &options.Backup{Destination: "file:///mnt"}
+	if err := d.rebuild(d.platform(), testBackup); !errors.Is(err, run.ErrBackupsOnRemains) {
+		t.Errorf("with backups in a directory of the server: %v", err)
+	}
+	d.want.Backup = nil
+	d.harmless("with backups on the server")
 	if err := d.rebuild(d.platform(), testBackup); !errors.Is(err, errProvided) {
 		t.Fatal(err)
 	}
@@ -343,11 +360,29 @@ func TestReplacementChecksFirst(t *testing.T) {
 			p := d.platform(func(c *Config) { c.BootDisk, c.API.SkipPermissionCheck = "pd-ssd", tc.skip })
 			replace := func() error { return p.Stop(t.Context(), d.cluster(), "a", nil) }
 			if tc.want != nil {
+				d.refuses(func() error { _, err := p.Stops(t.Context(), d.cluster(), nil); return err }, tc.want)
 				d.refuses(replace, tc.want)
 			} else if err := replace(); err != nil {
 				t.Fatal(err)
 			}
 		})
+	}
+}
+
+// TestPrivateImageIsCheckedFirst changes to an image that the credentials can read, but may not be allowed to use.
+func TestPrivateImageIsCheckedFirst(t *testing.T) {
+	const project, use, list = "acme-images", "compute.images.useReadOnly", "compute.images.list"
+	private := emulator.PublicImage{Project: project, Name: "base-1", Family: "base", SizeGB: 10, Architecture: "X86_64", UEFI: true}
+	d := deploy(t, emulator.Config{Images: []emulator.PublicImage{private}}, false, []string{"a"})
+	p := d.platform(func(c *Config) { c.Image = "projects/" + project + "/global/images/family/base" })
+	replace := func() error { return p.Stop(t.Context(), d.cluster(), "a", nil) }
+	d.Deny(project, use)
+	d.refuses(replace, ErrPermission, use)
+	d.Deny(project, use, list)
+	d.refuses(replace, errUntested)
+	d.Deny(project, list)
+	if err := replace(); err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -371,6 +406,19 @@ func TestUnprovenDisk(t *testing.T) {
 	d.relabel(replaceLabels, sortedKeys(d.labels())...)
 	if err := d.unconfigured().Destroy(t.Context(), testID, nil); err != nil || len(d.labels()) > 0 {
 		t.Errorf("a destroy without labels left %v: %v", sortedKeys(d.labels()), err)
+	}
+}
+
+// TestUnprotectWithoutLabels lowers the protection without a configuration, as the provider does if the cluster cannot be applied.
+func TestUnprotectWithoutLabels(t *testing.T) {
+	d := deploy(t, emulator.Config{}, false, []string{"a"})
+	d.relabel(replaceLabels, sortedKeys(d.labels())...)
+	p := d.unconfigured()
+	if err := (&run.Apply{Platform: p, ID: testID}).Protect(t.Context(), testWord, true); err != nil {
+		t.Fatal(err)
+	}
+	if hold, err := p.Hold(t.Context(), testID); err != nil || hold == nil || hold.Foreign(testWord) || hold.Protected {
+		t.Errorf("the hold is %+v: %v", hold, err)
 	}
 }
 

@@ -201,6 +201,9 @@ func (p *Platform) Stops(ctx context.Context, c platform.Cluster, progress func(
 	if err := p.able(ctx, c, plan{serial: left}, have); err != nil {
 		return nil, err
 	}
+	if err := p.permitted(ctx, plan{serial: left}.actions()); err != nil { // before a node is drained or its engine is stopped
+		return nil, err
+	}
 	var all []platform.Stop
 	for _, t := range left {
 		s := platform.Stop{Node: t.node, Changes: t.lines(), Replaces: t.replaces()}

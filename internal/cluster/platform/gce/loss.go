@@ -58,8 +58,8 @@ func (p *Platform) idle(ctx context.Context, i instance) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("its agent does not respond: %w", err)
-	case status.Engine.State == agentapi.EngineRunning:
-		return errors.New("its engine is running")
+	case !slices.Contains([]string{agentapi.EngineStopped, agentapi.EngineFailed, agentapi.EngineHeld, agentapi.EngineNone}, status.Engine.State):
+		return fmt.Errorf("its agent reports the engine as %q", status.Engine.State) // a stalled engine is reported as starting
 	}
 	return nil
 }

@@ -45,10 +45,11 @@ func (p plan) actions() (all []action) {
 	return all
 }
 
-// grants returns the permissions that actions need, by the path of the project, subnetwork or service account that must grant them.
-// It omits images, which are usually public.
+// grants returns the permissions that actions need, by the path of the project, subnetwork, service account or image that must
+// grant them. It includes an image only if a machine is deleted first.
 func (c Config) grants(actions []action) map[string][]iam.Permission {
 	all := map[string][]iam.Permission{}
+	deletes := slices.ContainsFunc(actions, action.needsSuccessor)
 	for _, a := range actions {
 		calls := callsOf[a.do]
 		switch {
@@ -62,6 +63,9 @@ func (c Config) grants(actions []action) map[string][]iam.Permission {
 		}
 		if (a.do == createInstance || a.do == setAccount) && a.instance.account != "" {
 			all[accountsPath+a.instance.account] = []iam.Permission{iam.ActAs}
+		}
+		if image := path(a.instance.image, c.Project); deletes && a.do == createInstance && !isPublicImage(image) {
+			all[image] = []iam.Permission{iam.UseImage}
 		}
 		for _, p := range iam.Of(calls...) {
 			on := "projects/" + c.Project
@@ -80,6 +84,9 @@ func (c Config) grants(actions []action) map[string][]iam.Permission {
 	}
 	return all
 }
+
+// isPublicImage reports whether the image is in a project such as debian-cloud or ubuntu-os-cloud, which everybody may use.
+func isPublicImage(image string) bool { return strings.HasSuffix(projectOf(image), "-cloud") }
 
 // errUntested is returned before a deletion if Google cannot be asked whether the credentials can create the successor.
 var errUntested = errors.New("the permissions cannot be tested")
@@ -113,16 +120,24 @@ func (p *Platform) permitted(ctx context.Context, actions []action) error {
 	case untested != nil && slices.ContainsFunc(actions, action.needsSuccessor):
 		return &problem.Cause{What: "no machine is deleted before it is known that it can be created again", Err: fmt.Errorf("%w: %w", errUntested, untested),
 			Next: "Run gcloud services enable cloudresourcemanager.googleapis.com iam.googleapis.com, and check that the credentials have " +
-				"roles/iam.serviceAccountUser on gce.service_account. To proceed without the test, set gce.skip_permission_check in the provider."}
+				"roles/iam.serviceAccountUser on gce.service_account, roles/compute.imageUser on the image's project, and compute.subnetworks.list " +
+				"on the subnetwork's project. To proceed without the test, set gce.skip_permission_check in the provider."}
 	}
 	return nil
 }
 
-// missing returns the permissions that the credentials lack on a project, subnetwork or service account.
+// missing returns the permissions that the credentials lack on a project, subnetwork, service account or image.
 func (c *client) missing(ctx context.Context, on string, needed []iam.Permission) ([]string, error) {
 	var asked []string
 	for _, p := range slices.Sorted(slices.Values(needed)) {
 		asked = append(asked, string(p))
+	}
+	if strings.Contains(on, imagesPath+"family/") {
+		image, err := c.getImage(ctx, on)
+		if err != nil {
+			return nil, err
+		}
+		on = "projects/" + projectOf(on) + imagesPath + image.GetName()
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -134,8 +149,15 @@ func (c *client) missing(ctx context.Context, on string, needed []iam.Permission
 	if err == nil {
 		return slices.DeleteFunc(asked, func(p string) bool { return slices.Contains(granted, p) }), nil
 	}
-	if errors.Is(err, ErrDisabled) && strings.HasPrefix(on, accountsPath) { // the project's accounts inherit its grants
-		if missing, failed := c.missing(ctx, "projects/"+c.project, needed); failed == nil && len(missing) == 0 {
+	project := "" // accounts and images inherit the grants of their project
+	switch {
+	case errors.Is(err, ErrDisabled) && strings.HasPrefix(on, accountsPath):
+		project = c.project
+	case errors.Is(err, ErrPermission) && strings.Contains(on, imagesPath):
+		project = projectOf(on)
+	}
+	if project != "" {
+		if missing, failed := c.missing(ctx, "projects/"+project, needed); failed == nil && len(missing) == 0 {
 			return nil, nil
 		}
 	}
@@ -144,6 +166,9 @@ func (c *client) missing(ctx context.Context, on string, needed []iam.Permission
 
 // accountsPath precedes the email address in the resource name of a service account of any project.
 const accountsPath = "projects/-/serviceAccounts/"
+
+// imagesPath separates the project from the name in the path of an image.
+const imagesPath = "/global/images/"
 
 func (c *client) granted(ctx context.Context, on, asked []string) ([]string, error) {
 	switch len(on) {
@@ -159,12 +184,16 @@ func (c *client) granted(ctx context.Context, on, asked []string) ([]string, err
 			return nil, err
 		}
 		return got.Permissions, nil
+	case 5: // projects/P/global/images/I
+		got, err := c.images.TestIamPermissions(ctx, &computepb.TestIamPermissionsImageRequest{Project: on[1], Resource: on[4],
+			TestPermissionsRequestResource: &computepb.TestPermissionsRequest{Permissions: asked}}, onceOnly)
+		return got.GetPermissions(), err
 	case 6: // projects/P/regions/R/subnetworks/S
 		got, err := c.subnetworks.TestIamPermissions(ctx, &computepb.TestIamPermissionsSubnetworkRequest{Project: on[1], Region: on[3], Resource: on[5],
 			TestPermissionsRequestResource: &computepb.TestPermissionsRequest{Permissions: asked}}, onceOnly)
 		return got.GetPermissions(), err
 	}
-	return nil, &googleapi.Error{Code: http.StatusBadRequest, Message: "not the path of a project, subnetwork or service account"}
+	return nil, &googleapi.Error{Code: http.StatusBadRequest, Message: "not the path of a project, subnetwork, service account or image"}
 }
 
 // everyRemoval lists the actions of all stages of a removal.

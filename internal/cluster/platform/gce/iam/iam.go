@@ -37,6 +37,8 @@ var methods = map[string][]string{
 	"images.insert":        {"images.create", "images.setLabels", "disks.useReadOnly"},
 	"images.patch":         {"images.update"},
 	"images.setLabels":     {"images.setLabels"},
+	// Without images.list, the permissions on the image's project are tested instead.
+	"images.testIamPermissions": {},
 
 	"instanceGroups.addInstances":  {"instanceGroups.update", "instances.use"},
 	"instanceGroups.listInstances": {"instanceGroups.list"},
@@ -89,6 +91,9 @@ const (
 
 // ActAs is needed on the service account that an instance is given.
 const ActAs Permission = "iam.serviceAccounts.actAs"
+
+// UseImage is needed on the image of a boot disk.
+const UseImage Permission = "compute.images.useReadOnly"
 
 // Of returns the sorted permissions of methods such as "disks.insert".
 func Of(calls ...string) []Permission {
