@@ -176,8 +176,9 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	changes := !resp.Plan.Raw.Equal(req.State.Raw)
 	if changes {
 		if p := r.checkBinary(ctx, c, ops); p != nil {
-			resp.Diagnostics.Append(diags.Error(*p))
-			return
+			if resp.Diagnostics.Append(obstacle(*p, old, want)); resp.Diagnostics.HasError() { // after a warning, the apply refuses it
+				return
+			}
 		}
 		m.planCA(ctx, &was, old, req.Private, &resp.Diagnostics)
 		m.PlannedOperations = listOf(ctx, ops.Lines(), &resp.Diagnostics)
