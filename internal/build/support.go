@@ -29,12 +29,12 @@ const (
 	RevisionLineage Revision = 3 // 0.2.0: lineages, quarantines, engine options, client nodes without the CA key
 )
 
+const declarationPrefix = "holdfast-supports:"
+
 // declaration is found in the file of every binary that links Own. That works for any architecture, and does not depend
-// on linker flags. Later versions may add fields before the semicolon.
-const (
-	declarationPrefix = "holdfast-supports:"
-	declaration       = declarationPrefix + " level=9 revision=3;"
-)
+// on linker flags. It is a variable because the compiler may turn a short constant into instructions. Later versions may
+// add fields before the semicolon.
+var declaration = declarationPrefix + " level=9 revision=3;"
 
 // Own returns what this program supports.
 func Own() Support {
