@@ -64,7 +64,7 @@ func openKeyring(dir string, configured []byte, log hclog.Logger) (*keyringFile,
 	case pendingErr == nil:
 		ring = pending
 	case err != nil:
-		return nil, fmt.Errorf("%w: %s: %w. Copy the file from another node, or set encrypt to the primary key that holdfast keyring -list shows and restart",
+		return nil, fmt.Errorf("%w: %s: %w. Copy the file from another node. Alternatively, delete it, set encrypt to the primary key that holdfast keyring -list shows, and restart",
 			ErrKeyringUnreadable, f.path, err)
 	case !errors.Is(pendingErr, fs.ErrNotExist):
 		log.Warn("the last change of the gossip keyring was interrupted and is not in effect on this node: repeat it", "file", f.pendingPath(), "error", pendingErr)
