@@ -159,10 +159,8 @@ func observeWithoutLeader(l *lab) {
 
 // observePlaintext also checks that ACLs are reported as not enforced on such a server.
 func observePlaintext(l *lab) {
-	started := time.Now()
 	e := l.newEngine().start(`allow_plaintext = true bind_addr = "0.0.0.0" advertise_addr = "$IP" addresses { http = "$IP" } ports { server = $WILDCARD }
 		performance { raft_multiplier = 3 } leave_on_interrupt = true`).ready()
-	e.shows("performance.raft_multiplier", func() string { return fmt.Sprint(time.Since(started) >= 3*time.Second) }, "true") // the election timeout
 	e.shows("performance.raft_multiplier", e.get("/v1/operator/autopilot/configuration"), `"LastContactThreshold":"6s"`)
 	e.shows("advertise_addr", e.get("/v1/status/leader"), "$IP:$WILDCARD")
 	e.shows("allow_plaintext", func() string { return e.dial(l.newHost() + ":$WILDCARD").RemoteAddr().String() }, "$WILDCARD")

@@ -96,6 +96,25 @@ func TestMisspelledSecurityKeysAreRefused(t *testing.T) {
 	}
 }
 
+// These keys of Consul are in a protected block, or their names are close to that of one.
+func TestConsulKeysAreNotMisspellings(t *testing.T) {
+	for _, text := range []string{
+		`limits { http_max_conns_per_client = 9 https_handshake_timeout = "5s" kv_max_value_size = 9 txn_max_req_len = 9 }`,
+		`limits { rpc_client_timeout = "5s" rpc_handshake_timeout = "5s" rpc_max_burst = 9 rpc_max_conns_per_client = 9 rpc_rate = 9 }`,
+		`limits { request_limits { mode = "permissive" read_rate = 9 write_rate = 9 } }`,
+		`unix_sockets { user = "0" group = "0" mode = "0600" }`,
+		`audit { enabled = false rpc_enabled = false sink "main" { type = "file" } }`,
+		`tls { grpc { use_auto_cert = true } }`,
+		`ui = true xds { update_max_per_second = 9 } rpc { enable_streaming = true } cache { entry_fetch_rate = 9 }`,
+	} {
+		for _, base := range []string{onLoopback, asClient} {
+			if r := validate(HoldfastDefaults, base, text); !r.Valid {
+				t.Errorf("%s with %s: %+v", base, text, r)
+			}
+		}
+	}
+}
+
 // Whatever a file contains, Validate returns, and it accepts only what the engine starts with.
 func FuzzValidate(f *testing.F) {
 	f.Add(aConsulServer)
