@@ -4,6 +4,7 @@
 package node
 
 import (
+	"context"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -20,3 +21,6 @@ func (n *Node) Stalled(partition string) time.Duration {
 	p, _ := n.partition(partition)
 	return p.Log().Stalled()
 }
+
+// RefusesLinkLocal returns what the node tells its health checks about the setting checks.refuse_link_local.
+func (n *Node) RefusesLinkLocal(ctx context.Context) (bool, error) { return n.refusesLinkLocal(ctx) }
