@@ -4,6 +4,7 @@
 package httpapi
 
 import (
+	"encoding/json"
 	"net/http"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -55,9 +56,14 @@ func (h *handler) agentCheckFail(_ http.ResponseWriter, r *http.Request, p *para
 }
 
 func (h *handler) agentCheckUpdate(w http.ResponseWriter, r *http.Request, p *params) error {
-	var said struct{ Status, Output string }
-	if err := readJSON(w, r, &said); err != nil {
+	body, err := readBody(w, r, maxRegistration)
+	if err != nil {
 		return err
+	}
+	// Unknown fields are ignored: Status is required, and refusing a heartbeat would take the service out of discovery.
+	var said struct{ Status, Output string }
+	if err := json.Unmarshal(body, &said); err != nil {
+		return badRequest("Request decode failed: %v", err)
 	}
 	return h.updateCheck(r, p, said.Status, said.Output)
 }

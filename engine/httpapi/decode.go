@@ -10,6 +10,8 @@ import (
 	"errors"
 	"io"
 	"net/http"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // As in Consul, a request body with an unknown field is refused: the client would believe that the field took effect. The
@@ -26,6 +28,21 @@ func decodeStrictly(body []byte, v any) error {
 		return errors.New("there is more than one JSON value")
 	}
 	return nil
+}
+
+// exactRules reports whether the cluster refuses the requests that only earlier releases accepted.
+func (h *handler) exactRules() bool {
+	return h.backend.Settings().Settings[kv.SettingExactRules] == "true"
+}
+
+// decodeCompatibly is decodeStrictly for the requests of applications, which must keep working after an upgrade. Without
+// exact rules it ignores unknown fields, as earlier releases did.
+func (h *handler) decodeCompatibly(body []byte, v any) error {
+	err := decodeStrictly(body, v)
+	if err != nil && !h.exactRules() && json.Unmarshal(body, v) == nil {
+		return nil
+	}
+	return err
 }
 
 // A validator is a request that can refuse its own content.

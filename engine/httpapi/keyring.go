@@ -25,6 +25,7 @@ func (h *handler) keyring(w http.ResponseWriter, r *http.Request, p *params) err
 		// Consul accepts these too. They affect only how a change is delivered.
 		Token       string
 		RelayFactor uint8
+		LocalOnly   bool
 	}
 	if op != gossip.ListKeys {
 		if err := readJSON(w, r, &req); err != nil {

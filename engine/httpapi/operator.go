@@ -89,7 +89,8 @@ func (h *handler) removePeer(w http.ResponseWriter, r *http.Request, p *params) 
 	if err := h.remover.RemoveServer(r.Context(), p.partition, id); err != nil { // the leader may know a server that this node does not
 		return err
 	}
-	if !known && !relay.Retried(r.Context()) { // an earlier attempt may have removed it
+	// An earlier attempt may have removed it, and released clients expect that a removal can be repeated.
+	if !known && !relay.Retried(r.Context()) && h.exactRules() {
 		return failed(fmt.Sprintf("id %q was not found in the Raft configuration", p.id))
 	}
 	return writeJSON(w, true, p.pretty)

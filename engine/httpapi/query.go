@@ -162,7 +162,7 @@ func (h *handler) executeQuery(w http.ResponseWriter, r *http.Request, p *params
 	return writeJSON(w, result, p.pretty)
 }
 
-func readQuery(w http.ResponseWriter, r *http.Request) (*api.PreparedQuery, error) {
+func (h *handler) readQuery(w http.ResponseWriter, r *http.Request) (*api.PreparedQuery, error) {
 	body, err := readBody(w, r, prepared.MaxDefinition)
 	if err != nil {
 		return nil, err
@@ -174,8 +174,8 @@ func readQuery(w http.ResponseWriter, r *http.Request) (*api.PreparedQuery, erro
 			Namespace, Partition, Peer, SamenessGroup string
 		}
 	}
-	if err := decodeRequest(body, &q); err != nil {
-		return nil, err
+	if err := h.decodeCompatibly(body, &q); err != nil {
+		return nil, badRequest("Request decode failed: %v", err)
 	}
 	for name, v := range map[string]string{"Namespace": q.Service.Namespace, "Partition": q.Service.Partition, "Peer": q.Service.Peer, "SamenessGroup": q.Service.SamenessGroup} {
 		if v != "" && v != "default" {
@@ -187,7 +187,7 @@ func readQuery(w http.ResponseWriter, r *http.Request) (*api.PreparedQuery, erro
 }
 
 func (h *handler) createQuery(w http.ResponseWriter, r *http.Request, p *params) error {
-	q, err := readQuery(w, r)
+	q, err := h.readQuery(w, r)
 	if err != nil {
 		return err
 	}
@@ -222,7 +222,7 @@ const maxAttempts = 5
 
 // updateQuery replaces a definition. Of several at a time the last one stays.
 func (h *handler) updateQuery(w http.ResponseWriter, r *http.Request, p *params) error {
-	q, err := readQuery(w, r)
+	q, err := h.readQuery(w, r)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -31,10 +32,6 @@ type sessionRequest struct {
 	Checks, NodeChecks        []string
 	ServiceChecks             []api.ServiceCheck
 	inScope
-
-	// Clients copy these from responses.
-	ID                       string
-	CreateIndex, ModifyIndex uint64
 }
 
 func (h *handler) createSession(w http.ResponseWriter, r *http.Request, p *params) error {
@@ -44,9 +41,12 @@ func (h *handler) createSession(w http.ResponseWriter, r *http.Request, p *param
 	}
 	var req sessionRequest
 	if len(body) > 0 {
-		if err := decodeRequest(body, &req); err != nil {
-			return err
+		if err := json.Unmarshal(body, &req); err != nil { // Consul ignores unknown fields of a session too
+			return badRequest("Request decode failed: %v", err)
 		}
+	}
+	if err := req.validate(); err != nil {
+		return err
 	}
 	if err := p.selectPartition(req.Partition); err != nil {
 		return err

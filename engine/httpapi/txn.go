@@ -116,7 +116,7 @@ func (h *handler) txn(w http.ResponseWriter, r *http.Request, p *params) error {
 		return err
 	}
 	var ops []txnOp
-	if err := decodeStrictly(body, &ops); err != nil {
+	if err := h.decodeCompatibly(body, &ops); err != nil {
 		return badRequest("Failed to parse body: %v", err)
 	}
 	if len(ops) > kv.MaxTxnOps {

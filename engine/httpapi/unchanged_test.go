@@ -5,13 +5,16 @@ package httpapi_test
 
 import (
 	"bytes"
+	"errors"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -63,16 +66,16 @@ func TestNoSuccessWithoutChange(t *testing.T) {
 			{"PUT /v1/acl/bootstrap", `{"Secret": "` + unknown + `"}`, 400},
 			{"POST /v1/acl/login", `{"AuthMethod": "m", "Metadata": {}}`, 400},
 			{"PUT /v1/agent/token/default", `{"Secret": "x"}`, 400},
-			{"PUT /v1/agent/check/update/c", `{"Status": "passing", "Note": "x"}`, 400},
-			{"PUT /v1/session/create", `{"Node": "db", "NodeChecks": [], "TimeToLive": "10s"}`, 400},
+			{"PUT /v1/agent/check/update/c", `{"State": "passing"}`, 400},
+			{"PUT /v1/session/create", `{"Node": "db", "NodeChecks": [], "Namespace": "team"}`, 501},
 			{"PUT /v1/session/create", `{"Node": "db", "NodeChecks": [], "Checks": ["missing"]}`, 500},
 			{"PUT /v1/catalog/deregister", `{"Node": "db", "Service": "web"}`, 400},
 			{"PUT /v1/catalog/deregister", `{"Node": "db", "PeerName": "other"}`, 501},
-			{"PUT /v1/txn", `[{"KV": {"Verb": "set", "Key": "k", "Val": "eA=="}}]`, 400},
+			{"PUT /v1/txn", `[{"KV": {"Verb": "set", "Key": "k", "Val": "eA=="}}]`, ifExact(400)},
 			{"PUT /v1/txn", `[{"KV": {"Verb": "set", "Key": "k", "Namespace": "team"}}]`, 501},
 			{"PUT /v1/txn", `[{"KV": {"Verb": "set", "Key": "k"}, "Node": {"Verb": "delete", "Node": {"Node": "db"}}}]`, 400},
-			{"POST /v1/query", `{"Name": "q", "Service": {"Service": "web", "Passing": true}}`, 400},
-			{"DELETE /v1/operator/raft/peer?id=" + unknown, "", 500},
+			{"POST /v1/query", `{"Name": "q", "Service": {"Service": "web", "Passing": true}}`, ifExact(400)},
+			{"DELETE /v1/operator/raft/peer?id=" + unknown, "", ifExact(500)},
 		} {
 			g.expect(tc.request, g.first, tc.body, tc.status, "")
 		}
@@ -90,6 +93,51 @@ func TestNoSuccessWithoutChange(t *testing.T) {
 
 		second := g.made("PUT /v1/acl/token", g.first, `{"Policies": [{"Name": "global-management"}]}`)
 		g.expect("DELETE /v1/acl/token/"+second.AccessorID, second.SecretID, "", ifExact(403), "")
+	}
+}
+
+// Earlier releases accepted these requests, and a refusal would cost an application its lock or its health.
+func TestUnknownFieldsOfSessionsAndHeartbeats(t *testing.T) {
+	g := startGuarded(t, "deny")
+	g.set(kv.SettingExactRules, true)
+	g.do("PUT /v1/catalog/register", `{"Node": "db", "Address": "10.0.0.1"}`)
+	session := g.create("PUT /v1/session/create", `{"node": "db", "nodechecks": [], "ttl": "30s", "dc": "dc1"}`)
+	g.expect("GET /v1/session/info/"+session, g.first, "", http.StatusOK, `"TTL":"30s"`)
+	g.do("PUT /v1/agent/check/register", `{"Name": "c", "TTL": "1h"}`)
+	g.do("PUT /v1/agent/check/update/c", `{"CheckID": "c", "Status": "passing"}`)
+	g.expect("GET /v1/agent/checks", g.first, "", http.StatusOK, `"Status":"passing"`)
+}
+
+// TestClientDeletions has the deletions of a Terraform destroy: one of an object that is gone, and one of the token that a
+// request has before Authorize adds the owner token.
+func TestClientDeletions(t *testing.T) {
+	g := startGuarded(t, "deny")
+	g.set(kv.SettingExactRules, true)
+	server := httptest.NewServer(g.Handler)
+	defer server.Close()
+	own := g.made("PUT /v1/acl/token", g.first, `{"Policies": [{"Name": "global-management"}]}`)
+	c, err := api.New(api.Config{
+		Addresses: []string{server.Listener.Addr().String()},
+		Header:    http.Header{"X-Consul-Token": {own.SecretID}},
+		Authorize: func(r *http.Request) { r.Header.Set("X-Consul-Token", g.first) },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	policy, role := g.create("PUT /v1/acl/policy", `{"Name": "p"}`), g.create("PUT /v1/acl/role", `{"Name": "r"}`)
+	for attempt := range 2 {
+		ctx := t.Context()
+		if err := errors.Join(c.DeleteACLToken(ctx, own.AccessorID), c.DeleteACLPolicy(ctx, policy), c.DeleteACLRole(ctx, role),
+			c.DeleteACLAuthMethod(ctx, "gone"), c.DeleteACLBindingRule(ctx, policy)); err != nil {
+			t.Errorf("attempt %d: %v", attempt, err)
+		}
+		g.expect("GET /v1/acl/token/"+own.AccessorID, g.first, "", http.StatusNotFound, "")
+	}
+	// A name is not an ID, and the object that has it remains.
+	g.do("PUT /v1/acl/policy", `{"Name": "kept"}`)
+	if err := c.DeleteACLPolicy(t.Context(), "kept"); err == nil {
+		t.Error("a deletion by name succeeded")
 	}
 }
 

@@ -164,14 +164,11 @@ func sameAnswers(t *testing.T, file, comment string, client *http.Client, base s
 		}
 	}
 	for _, line := range recorded(t, file, comment, func() []string { return slices.Sorted(maps.Keys(now)) }) {
-		if !now[line] && !strings.HasPrefix(line, corrected) {
+		if !now[line] {
 			t.Errorf("no answer has any more what the release answered: %s", line)
 		}
 	}
 }
-
-// corrected is a request for which the releases reported success without having changed anything.
-const corrected = "DELETE /v1/operator/raft/peer?id=missing: "
 
 // byChance reports whether an answer has a field or not as the machine and the moment will have it.
 func byChance(r request, line string) bool {
