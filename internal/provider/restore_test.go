@@ -15,7 +15,7 @@ import (
 )
 
 // TestAccRestoreFrom makes clusters that begin with a snapshot: one that is damaged is refused by the plan, one that the
-// cluster cannot take stays to be done, and an apply that was killed is gone on with.
+// cluster cannot take fails the creation, and a killed apply is resumed.
 func TestAccRestoreFrom(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
@@ -38,7 +38,7 @@ func TestAccRestoreFrom(t *testing.T) {
 	}
 
 	from(snapshot, "") // one store has one partition
-	if out := tf.must(0, "apply", "-auto-approve"); !strings.Contains(out, `no such partition "p2"`) {
+	if out := tf.must(1, "apply", "-auto-approve"); !strings.Contains(out, `no such partition "p2"`) {
 		t.Errorf("an apply that cannot restore:\n%s", out)
 	}
 	if out := tf.must(2, "plan", "-detailed-exitcode"); !strings.Contains(out, "restore the keys of") {
