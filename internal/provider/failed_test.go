@@ -123,6 +123,34 @@ func TestAccFailedCreationKeepsData(t *testing.T) {
 	first.must(0, "destroy", "-auto-approve")
 }
 
+// TestAccFailedCreationOfFile: holdfast cluster destroy removes a protected cluster whose creation failed, unless an
+// operator has opened it since. Its hold does not record that, so only the server can tell.
+func TestAccFailedCreationOfFile(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, os.Geteuid() != 0)
+	tf := newWorkdir(s)
+	tf.binary = os.Getenv("HOLDFAST_BINARY")
+	tf.file("cluster.hcl", fmt.Sprintf("name = \"acc\"\nlocal = { directory = %q }\nnodes = { a = {} }%s\n", s.dir, tf.failing()))
+	run := func(command string, succeeds bool, words string) {
+		t.Helper()
+		cmd, out := tf.command("cluster", command, "-auto-approve", "cluster.hcl")
+		if err := <-tf.start(cmd); (err == nil) != succeeds {
+			t.Fatalf("%s: %v\n%s", command, err, out)
+		}
+		tf.says(out.String(), words)
+	}
+	run("apply", false, "The restore failed")
+	run("destroy", true, "Destroyed the cluster")
+	s.nothingLeft()
+
+	run("apply", false, "The restore failed")
+	tf.ok(s.client().CompleteSetup(t.Context(), nil))
+	s.write(1)
+	run("destroy", false, "The cluster is protected")
+	s.read("a", 1)
+	tf.ok(destroy(s.dir))
+}
+
 // TestAccBootstrapIsRestricted: in a new cluster with default deny, only a server's owner creates the first management token.
 func TestAccBootstrapIsRestricted(t *testing.T) {
 	t.Parallel()

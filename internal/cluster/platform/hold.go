@@ -22,7 +22,8 @@ type Hold struct {
 }
 
 // Unopened reports whether the hold is the first one of a new cluster. An apply raises the revision in all records
-// before any server accepts clients, so a single record at revision 0 proves that none ever has. h may be nil.
+// before any server accepts clients, so a single record at revision 0 proves that no apply has opened the cluster.
+// An operator or release 0.2.0 opens it without raising the revision, so also ask the servers. h may be nil.
 func (h *Hold) Unopened() bool { return h != nil && h.Unfinished && h.Word != "" && h.Revision == 0 }
 
 // Newer is the one of two holds that counts; either may be nil.
