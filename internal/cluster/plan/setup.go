@@ -28,7 +28,7 @@ func Opens(want spec.Cluster) Operation {
 // OpenBootstrap is the warning for a cluster with ACLs and without a management token.
 func OpenBootstrap() problem.Error {
 	return problem.Error{Field: "settings", What: "ACL bootstrap is open",
-		Why:  "ACLs are enabled and no management token exists, so any client that reaches the API can create one",
+		Why: "ACLs are enabled and no management token exists, so any client that reaches the API can create one",
 		Next: `Add a holdfast_acl_token with policies = ["global-management"], or run holdfast acl bootstrap. With the default policy "deny", ` +
 			`you can instead set acl.restrict_bootstrap to "true", which requires a server's owner token for the bootstrap.`}
 }
