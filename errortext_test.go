@@ -22,6 +22,8 @@ var textBoundaries = map[string]string{
 	"api.noQuery":         "Consul's API has no error codes",
 	"api.SessionRenew":    "Consul's API has no error codes",
 	"api.lockOp":          "Consul's API has no error codes",
+	"api.deleteACL":       "Consul's API has no error codes",
+	"api.RemoveServer":    "Consul's API has no error codes",
 	"migrate.isTransient": "Consul's API has no error codes",
 	"migrate.complete":    "Consul's API has no error codes",
 	"failover.readStable": "raft.StableStore defines a missing key by its text",
