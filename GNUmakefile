@@ -7,7 +7,7 @@ SHELL := /bin/bash
 
 GO      ?= go
 BIN     := $(CURDIR)/bin
-VERSION ?= $(shell sed -n 's/^const development = "\(.*\)"/\1/p' internal/build/version.go)
+VERSION ?= $(shell sed -n 's/^const development = "\(.*\)"/\1/p' internal/shared/build/version.go)
 LDFLAGS := -s -w -X main.version=$(VERSION)
 EXAMPLE := examples/local
 

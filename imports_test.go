@@ -31,36 +31,40 @@ func matchesAny(list, pkg string) bool {
 	return slices.ContainsFunc(patterns(list), func(p pattern) bool { return p.matches(pkg) })
 }
 
-// layers is the picture in ARCHITECTURE.md, from the top. A package belongs to the layer with its longest pattern.
-var layers = []struct{ name, packages string }{
-	{"tests", "test/... docs/... examples/... internal/testca"},
-	{"programs", ". cmd/... hostagent internal/packaging"},
-	{"provider and command line", "internal/provider internal/resources/... internal/env internal/apiclient internal/diags internal/protocol internal/progress hostagent/cli/..."},
-	{"cluster", "internal/cluster/..."},
-	{"host agent", "hostagent/... internal/enroll internal/problem"},
-	{"node", "engine/node"},
-	{"client node", "engine/internal/clientnode"},
-	{"front end", "engine/internal/frontend"},
-	{"HTTP API", "engine/httpapi/... engine/console"},
-	{"features", "engine/internal/session engine/internal/catalog engine/internal/auth engine/internal/enrollment engine/internal/setup engine/internal/migrate engine/internal/backup/live"},
-	{"membership", "engine/internal/membership engine/internal/repair engine/internal/survey engine/internal/statehash engine/internal/discovery engine/internal/placement/live"},
-	{"replica", "engine/internal/replica"},
-	{"replication", "engine/internal/raftnet/... engine/internal/raftlog engine/internal/forward engine/internal/stores"},
-	{"server port", "engine/internal/peernet"},
-	{"contracts", "engine/internal/feature engine/internal/contract"},
-	{"components", `engine/kv engine/failover engine/logstore/... engine/verify engine/store engine/vfs/... engine/mountinfo engine/options
-		engine/telemetry engine/internal/acl engine/internal/admission engine/internal/backup/... engine/internal/brief engine/internal/checks engine/internal/damage engine/internal/distance
-		engine/internal/divergence engine/internal/gossip engine/internal/lineage engine/internal/names engine/internal/prepared
-		engine/internal/balancer engine/internal/compress engine/internal/login engine/internal/filter engine/internal/pattern engine/internal/placement engine/internal/probe engine/internal/servicedef engine/internal/profiling engine/internal/quorum engine/internal/readiness engine/internal/relay engine/internal/revocation engine/internal/socket engine/internal/stdlog`},
-	{"base", `engine/api engine/internal/checked engine/internal/direct engine/internal/seal
-		internal/aclrules internal/backupcrypt internal/build internal/enroll/protocol internal/health internal/memlimit internal/memlock internal/migration internal/nearest internal/nodename internal/reclaim internal/resident internal/step internal/textfile/...`},
+// layers is the folder tree of ARCHITECTURE.md, from the top. A package belongs to the layer with its longest pattern.
+var layers = []string{
+	"test/... docs/... examples/...",
+	". cmd/... hostagent hostagent/cli internal/packaging",
+	"internal/provider/...",
+	"internal/resources/...",
+	"internal/cli/...",
+	"internal/daemon/...",
+	"internal/command/...",
+	"internal/cluster/...",
+	"hostagent/...",
+	"engine/node",
+	"engine/internal/server/...",
+	"engine/httpapi/... engine/console engine/internal/endpoint/...",
+	"engine/internal/features/...",
+	"engine/internal/consensus/...",
+	"engine/internal/service/...",
+	"engine/internal/peer/...",
+	"engine/internal/access/...",
+	"engine/internal/backup/...",
+	"engine/...",
+	"engine/internal/base/...",
+	"engine/kv",
+	"internal/shared/...",
 }
+
+// wireTypes are the packages that every layer may import.
+const wireTypes = "engine/api engine/options hostagent/agentapi"
 
 // layerOf returns the index of a package's layer, or -1.
 func layerOf(pkg string) int {
 	found, longest := -1, 0
 	for i, layer := range layers {
-		for _, p := range patterns(layer.packages) {
+		for _, p := range patterns(layer) {
 			length := len(strings.TrimSuffix(string(p), "..."))
 			if string(p) == pkg {
 				length = len(pkg) + 2 // more specific than the tree below it
@@ -82,8 +86,8 @@ func TestLayers(t *testing.T) {
 			continue
 		}
 		for _, imported := range imports {
-			if other := layerOf(imported); other >= 0 && other < own {
-				t.Errorf("%s (%s) imports %s (%s), which is above it", pkg, layers[own].name, imported, layers[other].name)
+			if other := layerOf(imported); other >= 0 && other < own && !matchesAny(wireTypes, imported) {
+				t.Errorf("%s imports %s, which is above it", pkg, imported)
 			}
 		}
 	}
@@ -92,7 +96,7 @@ func TestLayers(t *testing.T) {
 const (
 	raft      = "github.com/hashicorp/raft/..."
 	terraform = `github.com/hashicorp/terraform-plugin-framework/... github.com/hashicorp/terraform-plugin-go/... github.com/hashicorp/terraform-plugin-log/...
-		internal/provider internal/resources/... internal/env internal/diags`
+		internal/provider internal/resources/...`
 	libraries = "github.com/... golang.org/... go.etcd.io/... google.golang.org/... cloud.google.com/... filippo.io/..."
 )
 
@@ -100,7 +104,7 @@ const (
 func TestLinks(t *testing.T) {
 	deps := listPackages(t, ".Deps")
 	for _, tc := range []struct{ packages, never, why string }{
-		{".", raft + " go.etcd.io/bbolt/... engine/node engine/kv hostagent/cli/...", "the provider only talks to agents and APIs"},
+		{".", raft + " go.etcd.io/bbolt/... engine/node engine/kv internal/cli/...", "the provider only talks to agents and APIs"},
 		{"cmd/holdfast", terraform + " cloud.google.com/go/auth/... cloud.google.com/go/compute/apiv1/... google.golang.org/grpc/...", "the host agent is independent of Terraform, and stays small"},
 		{"internal/cluster/...", terraform + " engine/node " + raft, "a cluster can be managed without Terraform, and without an engine"},
 		{"internal/cluster/platform/...", "internal/cluster/run internal/cluster/plan internal/cluster/spec internal/cluster/observe", "a platform does not call back"},
@@ -108,12 +112,12 @@ func TestLinks(t *testing.T) {
 		{"internal/cluster/run", "cloud.google.com/... google.golang.org/...", "an apply needs only the platform that it is given"},
 		{"hostagent/pki", raft + " engine/node", "certificates are issued without an engine"},
 		{"hostagent/rotation", libraries + " hostagent/pki", "the provider links it, and it handles no keys"},
-		{"hostagent/agentapi engine/api internal/health internal/textfile", libraries, "clients link the standard library only"},
+		{"hostagent/agentapi engine/api internal/shared/health internal/shared/textfile", libraries, "clients link the standard library only"},
 		{"engine/console", raft + " engine/httpapi", "the console knows only the API's types"},
 		{"engine/httpapi", raft, "the HTTP API reaches a server through its Backend"},
-		{"engine/internal/session engine/internal/catalog engine/internal/auth engine/internal/setup engine/internal/backup/live engine/internal/feature", raft + " engine/internal/replica",
+		{"engine/internal/features/session engine/internal/features/catalog engine/internal/features/resolver engine/internal/features/setup engine/internal/features/backups engine/internal/base/feature", raft + " engine/internal/consensus/replica",
 			"a feature reaches its replica through package feature"},
-		{"engine/internal/frontend engine/internal/clientnode", "engine/internal/replica engine/internal/stores", "a client node has no data"},
+		{"engine/internal/server/frontend engine/internal/server/clientnode", "engine/internal/consensus/replica engine/internal/consensus/stores", "a client node has no data"},
 		{"engine/kv", raft + " engine/vfs engine/store engine/options engine/telemetry", "the state machine has no clock and no I/O"},
 	} {
 		matched := false

@@ -11,9 +11,9 @@ import (
 	"os"
 	runtimedebug "runtime/debug"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/build"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/protocol"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider/protocol"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 // version is set by the linker where make builds it.

@@ -10,8 +10,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 // version is set by the linker where make builds it.

@@ -36,7 +36,7 @@ check: ## quick check: the short engine and agent tests that need neither root n
 	$(GO) test -short -timeout 15m ./engine/... ./hostagent/...
 
 # The slowest packages start first, so that none of them runs alone at the end.
-SLOWEST := ./internal/cluster/platform/local ./hostagent/cli ./hostagent/agent ./internal/cluster/platform/ssh
+SLOWEST := ./internal/cluster/platform/local ./internal/cli ./hostagent/agent ./internal/cluster/platform/ssh
 # This one compares all block devices of the machine with what lsblk reports, so it runs when no others come and go.
 ALONE   := ./hostagent/blockdev
 UNIT     = $(TEST) $(ISOLATED) $(if $(SHORT),-short) -parallel $(JOBS) -timeout 25m
@@ -76,8 +76,9 @@ testkilled: build terraform deps-containers ## applies that change or restore a 
 
 # Packages with concurrency. The race detector runs all tests of RACE_WHOLE, and the short form of RACE_SHORT.
 RACE_SHORT  := ./engine/console/... ./engine/verify/...
+RACE_NEVER  := access/acl backup/% base/checksum features/backups peer/gossip server/dnsserver service/proximity service/prepared
 RACE_WHOLE  := ./engine/node/... ./hostagent/drill/... ./hostagent/supervise/... ./test/gcefake/metadata/... \
-  $(addsuffix ...,$(filter-out $(patsubst %,./engine/internal/%/,acl backup distance gossip names prepared seal),$(wildcard ./engine/internal/*/)))
+  $(addsuffix ...,$(filter-out $(patsubst %,./engine/internal/%/,$(RACE_NEVER)),$(wildcard ./engine/internal/*/*/)))
 RACE         = CGO_ENABLED=1 $(TEST) $(ISOLATED) -race -short -timeout 25m
 
 .PHONY: race
@@ -86,7 +87,7 @@ race: $(BIN)/testreport ## the tests of concurrent packages under the race detec
 
 .PHONY: script
 script: ## the command line, feature by feature, as a user runs it (included in make unit)
-	$(GO) test -count=1 -timeout 10m ./hostagent/cli/...
+	$(GO) test -count=1 -timeout 10m ./internal/cli/...
 
 .PHONY: browser
 browser: deps-browser ## test the console in headless Chromium; screenshots in bin/screenshots

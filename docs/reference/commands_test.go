@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli"
 )
 
 var (

@@ -20,7 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/direct"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/direct"
 )
 
 // Config says which nodes a client talks to, and how.

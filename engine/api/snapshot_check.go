@@ -12,7 +12,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/seal"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checksum"
 )
 
 // ErrNoSnapshot: a file is no whole snapshot as Snapshot gives them.
@@ -35,7 +35,7 @@ const maxSnapshotMeta = 1 << 20
 // CheckSnapshot reads a snapshot to its end. Without an error every bit of it is as a server wrote it: nothing was
 // cut off or changed. Whether a cluster can take its keys, that says when they are restored.
 func CheckSnapshot(r io.Reader) (SnapshotInfo, error) {
-	sealed := seal.NewReader(r)
+	sealed := checksum.NewReader(r)
 	info, err := snapshotInfo(sealed)
 	if err != nil && sealed.Failed() == nil {
 		return SnapshotInfo{}, fmt.Errorf("%w: %w", ErrNoSnapshot, err)
@@ -44,7 +44,7 @@ func CheckSnapshot(r io.Reader) (SnapshotInfo, error) {
 		_, err = io.Copy(io.Discard, sealed)
 	}
 	switch {
-	case errors.Is(err, seal.ErrDamaged):
+	case errors.Is(err, checksum.ErrDamaged):
 		return SnapshotInfo{}, fmt.Errorf("%w: %w", ErrNoSnapshot, err)
 	case err != nil:
 		return SnapshotInfo{}, err

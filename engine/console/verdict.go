@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 // tone is how much something wants attention; a page shows it in colour, shape

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 // state is what a page shows, gathered at one moment.

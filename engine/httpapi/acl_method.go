@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/login"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/login"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 

@@ -7,7 +7,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 

@@ -8,7 +8,7 @@ import (
 	"net/http"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/servicedef"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 )
 
 func (h *handler) agentChecks(w http.ResponseWriter, r *http.Request, p *params) error {

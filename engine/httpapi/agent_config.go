@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 // Addresses are where a node is reached, as host:port.

@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/servicedef"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 )
 
 // agentService is a service as its node answers about it.
@@ -32,14 +32,14 @@ type agentService struct {
 
 // localError converts an error of the node's agent to a response.
 func localError(err error) error {
-	refusal, refused := errors.AsType[*checks.Refusal](err)
-	_, rejected := errors.AsType[*checks.Rejection](err)
+	refusal, refused := errors.AsType[*localstate.Refusal](err)
+	_, rejected := errors.AsType[*localstate.Rejection](err)
 	switch {
 	case refused && refusal.Unknown:
 		return &statusError{http.StatusNotFound, refusal.Text}
 	case refused:
 		return &statusError{http.StatusBadRequest, refusal.Text}
-	case errors.Is(err, checks.ErrBacklog):
+	case errors.Is(err, localstate.ErrBacklog):
 		return &statusError{http.StatusTooManyRequests, err.Error()}
 	case rejected && !errors.Is(err, admission.ErrQuota) && !acl.Refused(err):
 		return &statusError{http.StatusConflict, err.Error()}
@@ -215,8 +215,8 @@ func (h *handler) healthOf(ctx context.Context, choose func(*api.NodeService) bo
 				one.Checks = append(one.Checks, known[check])
 			}
 		}
-		one.AggregatedStatus = checks.Worst(one.Checks)
-		if all = append(all, one); checks.Worse(one.AggregatedStatus, worst) {
+		one.AggregatedStatus = localstate.Worst(one.Checks)
+		if all = append(all, one); localstate.Worse(one.AggregatedStatus, worst) {
 			worst = one.AggregatedStatus
 		}
 	}

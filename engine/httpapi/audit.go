@@ -18,9 +18,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/migration"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
 // An endpoint is a method and the path of a route.
@@ -35,12 +35,12 @@ var auditedActions = map[endpoint]string{
 	{"PUT", "/v1/operator/settings"}:                "settings.update",
 	{"PUT", setupPath}:                              "setup.complete",
 	{"PUT", setupRestorePath}:                       "setup.restore",
-	{"PUT", migration.Path}:                         "migration.begin",
-	{"GET", migration.KeysPath}:                     "migration.read_keys",
-	{"GET", migration.TablesPath}:                   "migration.read_tables",
-	{"PUT", migration.CheckPath}:                    "migration.check",
-	{"PUT", migration.ChangesPath}:                  "migration.write",
-	{"PUT", migration.CompletePath}:                 "migration.complete",
+	{"PUT", migrateproto.Path}:                      "migration.begin",
+	{"GET", migrateproto.KeysPath}:                  "migration.read_keys",
+	{"GET", migrateproto.TablesPath}:                "migration.read_tables",
+	{"PUT", migrateproto.CheckPath}:                 "migration.check",
+	{"PUT", migrateproto.ChangesPath}:               "migration.write",
+	{"PUT", migrateproto.CompletePath}:              "migration.complete",
 	{"GET", "/v1/snapshot"}:                         "snapshot.save",
 	{"PUT", "/v1/snapshot"}:                         "snapshot.restore",
 	{"POST", "/v1/snapshot"}:                        "snapshot.check",

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/distance"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/proximity"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -93,8 +93,8 @@ func (h *handler) catalogNodes(w http.ResponseWriter, r *http.Request, p *params
 			nodes = append(nodes, n)
 		}
 	}
-	h.nearest(r, p, c, func(from string, where distance.Map) {
-		distance.Sort(nodes, from, where, func(n *api.Node) string { return n.Node })
+	h.nearest(r, p, c, func(from string, where proximity.Map) {
+		proximity.Sort(nodes, from, where, func(n *api.Node) string { return n.Node })
 	})
 	return writeFiltered(w, p, nodes)
 }
@@ -228,8 +228,8 @@ func (h *handler) providers(w http.ResponseWriter, r *http.Request, p *params) (
 		return nil, err
 	}
 	all := slices.DeleteFunc(c.Service(p.rest), func(e api.ServiceEntry) bool { return !p.hasMeta(&e.Node) || !p.hasTags(&e.Service) })
-	h.nearest(r, p, c, func(from string, where distance.Map) {
-		distance.Sort(all, from, where, func(e *api.ServiceEntry) string { return e.Node.Node })
+	h.nearest(r, p, c, func(from string, where proximity.Map) {
+		proximity.Sort(all, from, where, func(e *api.ServiceEntry) string { return e.Node.Node })
 	})
 	return all, nil
 }

@@ -8,8 +8,8 @@ import (
 	"net/http"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/catalog"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/catalog"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 

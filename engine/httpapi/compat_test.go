@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/build"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/testca"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
 )
 
 func (g *guarded) get(path string, header ...string) *httptest.ResponseRecorder {

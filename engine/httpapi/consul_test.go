@@ -21,14 +21,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi/httpapitest"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 )
 
 // noCatalog is one that a node does not reach.
-type noCatalog struct{ checks.Catalog }
+type noCatalog struct{ localstate.Catalog }
 
-func (noCatalog) Own(context.Context) (checks.Listing, error) {
-	return checks.Listing{}, httpapi.ErrNoLeader
+func (noCatalog) Own(context.Context) (localstate.Listing, error) {
+	return localstate.Listing{}, httpapi.ErrNoLeader
 }
 
 // TestConsul runs the scripts of testdata/consul: what a client sends, and
@@ -43,7 +43,7 @@ func TestConsul(t *testing.T) {
 	datadriven.Walk(t, "testdata/consul", func(t *testing.T, path string) {
 		b := newBackend()
 		id := "$ID"
-		services, err := checks.Open(checks.Config{Node: "n1", Dir: t.TempDir() + "/services", Catalog: noCatalog{}, Logger: hclog.NewNullLogger()})
+		services, err := localstate.Open(localstate.Config{Node: "n1", Dir: t.TempDir() + "/services", Catalog: noCatalog{}, Logger: hclog.NewNullLogger()})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -3,7 +3,7 @@
 
 package httpapi
 
-import "github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
+import "github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 
 // Errors that a Backend returns, wrapped, and the status code of each.
 var (

@@ -16,16 +16,16 @@ import (
 	"github.com/hashicorp/serf/coordinate"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/distance"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/prepared"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/proximity"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // where are the nodes that this one has probed.
-func (h *handler) where() distance.Map {
+func (h *handler) where() proximity.Map {
 	if pool := h.pool(); pool != nil {
 		return pool.Coordinates()
 	}
@@ -33,7 +33,7 @@ func (h *handler) where() distance.Map {
 }
 
 // nearest has sort put the nearest first where the client asks for it (?near).
-func (h *handler) nearest(r *http.Request, p *params, c acl.View, sort func(from string, where distance.Map)) {
+func (h *handler) nearest(r *http.Request, p *params, c acl.View, sort func(from string, where proximity.Map)) {
 	if p.near != "" {
 		sort(prepared.From(c, p.near, h.here(r), h.clientAddress(r)), h.where())
 	}

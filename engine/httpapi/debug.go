@@ -6,8 +6,8 @@ package httpapi
 import (
 	"net/http"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/profiling"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/profiling"
 )
 
 var errDebugDisabled = &statusError{http.StatusNotFound, "profiles are disabled: set enable_debug = true, or enable ACLs and use a token with operator read permission"}

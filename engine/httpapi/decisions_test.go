@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/revocation"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/revocation"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 

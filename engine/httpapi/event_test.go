@@ -14,7 +14,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi/httpapitest"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 )
 
 // gossiper is a backend that hears events.

@@ -11,7 +11,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/filter"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/filter"
 )
 
 // filterParam is ?filter.

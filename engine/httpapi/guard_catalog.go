@@ -11,10 +11,10 @@ import (
 	"reflect"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -95,7 +95,7 @@ func mayCatalog(id *acl.Identity, state kv.Catalog, written writtenServices, abo
 	case kv.VerbSetNode:
 		was, found := state.Node(about.Node) // it also finds a node by its ID
 		next, writes := about.Next.(api.Node)
-		if writes && found && checks.SameID(was.Node, about.Node) && (about.IfNew || sameNode(was, next)) {
+		if writes && found && localstate.SameID(was.Node, about.Node) && (about.IfNew || sameNode(was, next)) {
 			return nil // it changes nothing
 		}
 		if other, taken := state.NodeWithID(next.ID); taken { // the registration deletes that node
@@ -117,10 +117,10 @@ func mayCatalog(id *acl.Identity, state kv.Catalog, written writtenServices, abo
 		return nil
 	}
 	if next, ok := about.Next.(api.HealthCheck); ok {
-		if err := owner(cmp.Or(written[[2]string{about.Node, checks.FoldID(next.ServiceID)}], service(next.ServiceID))); err != nil {
+		if err := owner(cmp.Or(written[[2]string{about.Node, localstate.FoldID(next.ServiceID)}], service(next.ServiceID))); err != nil {
 			return err
 		}
-		if checks.SameID(about.ID, contract.SerfHealth) { // the node's sessions depend on it, even while it is missing
+		if localstate.SameID(about.ID, contract.SerfHealth) { // the node's sessions depend on it, even while it is missing
 			if err := owner(""); err != nil {
 				return err
 			}
@@ -147,7 +147,7 @@ func mayNode(id *acl.Identity, state kv.Catalog, about *kv.About, access acl.Acc
 }
 
 func sameNode(a, b api.Node) bool {
-	same := a.ID == b.ID && checks.SameID(a.Node, b.Node) && a.Address == b.Address && reflect.DeepEqual(a.Locality, b.Locality) &&
+	same := a.ID == b.ID && localstate.SameID(a.Node, b.Node) && a.Address == b.Address && reflect.DeepEqual(a.Locality, b.Locality) &&
 		len(a.Meta) == len(b.Meta) && len(a.TaggedAddresses) == len(b.TaggedAddresses)
 	for k, v := range a.Meta {
 		same = same && b.Meta[k] == v

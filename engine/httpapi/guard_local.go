@@ -10,15 +10,15 @@ import (
 	"net/http"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/servicedef"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 )
 
-// own are the services and checks of this node, for who asks. Its methods are those of checks.Agent.
+// own are the services and checks of this node, for who asks. Its methods are those of localstate.Agent.
 type own struct {
-	agent  *checks.Agent
+	agent  *localstate.Agent
 	ctx    context.Context //nolint:containedctx // the request's
 	id     *acl.Identity
 	token  string // for the catalog
@@ -49,7 +49,7 @@ func (o own) owner(name string, a acl.Access) error {
 }
 
 // mayWrite requires write on the service with an ID, or on the node if there is no such service.
-func (o own) mayWrite(has checks.Owners, service string) error {
+func (o own) mayWrite(has localstate.Owners, service string) error {
 	return o.owner(has.ServiceName(service), acl.Write)
 }
 
@@ -90,12 +90,12 @@ func (o own) Checks() map[string]api.HealthCheck {
 }
 
 // by returns the sender of a change.
-func (o own) by(check checks.Permit) *checks.Caller {
-	return &checks.Caller{Token: o.token, Permit: check}
+func (o own) by(check localstate.Permit) *localstate.Caller {
+	return &localstate.Caller{Token: o.token, Permit: check}
 }
 
 // permit is by, but omits the check without ACLs, because some checks search all entries of the node.
-func (o own) permit(check checks.Permit) *checks.Caller {
+func (o own) permit(check localstate.Permit) *localstate.Caller {
 	if o.id == nil {
 		return o.by(nil)
 	}
@@ -103,9 +103,9 @@ func (o own) permit(check checks.Permit) *checks.Caller {
 }
 
 // mayReplaceService requires write on each service whose catalog entry has this ID.
-func (o own) mayReplaceService(has checks.Owners, id string) error {
+func (o own) mayReplaceService(has localstate.Owners, id string) error {
 	names := has.NamesOfServices(id)
-	if checks.SameID(id, contract.ServersName) {
+	if localstate.SameID(id, contract.ServersName) {
 		names = append(names, contract.ServersName)
 	}
 	for _, name := range names {
@@ -117,9 +117,9 @@ func (o own) mayReplaceService(has checks.Owners, id string) error {
 }
 
 // mayReplaceChecks requires write on the owner of each check whose catalog entry has this ID, or may get it.
-func (o own) mayReplaceChecks(has checks.Owners, id string) error {
+func (o own) mayReplaceChecks(has localstate.Owners, id string) error {
 	owners := has.ServicesOfChecks(id) // the empty string stands for the node
-	if service, reserved := checks.MaintenanceOf(id); reserved || checks.SameID(id, contract.SerfHealth) {
+	if service, reserved := localstate.MaintenanceOf(id); reserved || localstate.SameID(id, contract.SerfHealth) {
 		owners = append(owners, service)
 	}
 	for _, service := range owners {
@@ -131,7 +131,7 @@ func (o own) mayReplaceChecks(has checks.Owners, id string) error {
 }
 
 // mayRun checks the permissions that a check needs because of what it does.
-func (o own) mayRun(has checks.Owners, d *servicedef.Check) error {
+func (o own) mayRun(has localstate.Owners, d *servicedef.Check) error {
 	switch kind := d.Kind(); {
 	case kind == servicedef.Script && !has.AcceptsScripts(): // the agent refuses it
 	case kind == servicedef.Script && (o.id == nil || !o.denies):
@@ -151,7 +151,7 @@ func (o own) AddService(ctx context.Context, s servicedef.Service, replace bool)
 	if err := o.id.Check(acl.Service, s.Service, acl.Write); err != nil && s.Service != "" {
 		return err
 	}
-	return o.agent.AddService(ctx, s, replace, o.by(func(has checks.Owners) (err error) {
+	return o.agent.AddService(ctx, s, replace, o.by(func(has localstate.Owners) (err error) {
 		for i := range s.Checks {
 			err = cmp.Or(err, o.mayRun(has, &s.Checks[i]))
 		}
@@ -166,13 +166,13 @@ func (o own) AddService(ctx context.Context, s servicedef.Service, replace bool)
 }
 
 func (o own) RemoveService(ctx context.Context, id string) error {
-	return o.agent.RemoveService(ctx, id, o.permit(func(has checks.Owners) error {
+	return o.agent.RemoveService(ctx, id, o.permit(func(has localstate.Owners) error {
 		return cmp.Or(o.mayWrite(has, id), o.mayReplaceService(has, id))
 	}))
 }
 
 func (o own) AddCheck(ctx context.Context, d servicedef.Check) error {
-	return o.agent.AddCheck(ctx, d, o.by(func(has checks.Owners) error {
+	return o.agent.AddCheck(ctx, d, o.by(func(has localstate.Owners) error {
 		if err := o.mayRun(has, &d); err != nil || o.id == nil {
 			return err
 		}
@@ -181,7 +181,7 @@ func (o own) AddCheck(ctx context.Context, d servicedef.Check) error {
 }
 
 // mayWriteCheck passes for an unknown check, so that the client gets 404 and registers it again.
-func (o own) mayWriteCheck(has checks.Owners, id string) error {
+func (o own) mayWriteCheck(has localstate.Owners, id string) error {
 	if !has.HasCheck(id) {
 		return nil
 	}
@@ -189,7 +189,7 @@ func (o own) mayWriteCheck(has checks.Owners, id string) error {
 }
 
 func (o own) RemoveCheck(ctx context.Context, id string) error {
-	return o.agent.RemoveCheck(ctx, id, o.permit(func(has checks.Owners) error {
+	return o.agent.RemoveCheck(ctx, id, o.permit(func(has localstate.Owners) error {
 		if !has.HasCheck(id) {
 			return nil
 		}
@@ -198,9 +198,9 @@ func (o own) RemoveCheck(ctx context.Context, id string) error {
 }
 
 func (o own) Update(ctx context.Context, id, status, output string) error {
-	return o.agent.Update(ctx, id, status, output, o.permit(func(has checks.Owners) error { return o.mayWriteCheck(has, id) }))
+	return o.agent.Update(ctx, id, status, output, o.permit(func(has localstate.Owners) error { return o.mayWriteCheck(has, id) }))
 }
 
 func (o own) Maintain(ctx context.Context, service string, on bool, reason string) error {
-	return o.agent.Maintain(ctx, service, on, reason, o.permit(func(has checks.Owners) error { return o.mayWrite(has, service) }))
+	return o.agent.Maintain(ctx, service, on, reason, o.permit(func(has localstate.Owners) error { return o.mayWrite(has, service) }))
 }

@@ -6,7 +6,7 @@ package httpapi
 import (
 	"context"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 

@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 )
 
 // cachingAccess is an Access that caches tokens.

@@ -19,9 +19,9 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi/httpapitest"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/revocation"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/servicedef"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/revocation"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -83,7 +83,7 @@ func TestRegistrationNeedsPermissionOnWhatItReplaces(t *testing.T) {
 func TestServicePermissions(t *testing.T) {
 	const script = `{"Name": "web", "Check": {"Args": ["true"], "Interval": "1000h"}}`
 	scripted := func(policy string) *guarded {
-		services, err := checks.Open(checks.Config{Node: "n1", Catalog: noCatalog{}, Logger: hclog.NewNullLogger(), Scripts: servicedef.ScriptsAll})
+		services, err := localstate.Open(localstate.Config{Node: "n1", Catalog: noCatalog{}, Logger: hclog.NewNullLogger(), Scripts: servicedef.ScriptsAll})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -264,7 +264,7 @@ func TestRevocationEndsRequests(t *testing.T) {
 		for _, changes := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
 				log := hclog.NewInterceptLogger(&hclog.LoggerOptions{Output: io.Discard})
-				services, err := checks.Open(checks.Config{Node: "n1", Catalog: noCatalog{}, Logger: log})
+				services, err := localstate.Open(localstate.Config{Node: "n1", Catalog: noCatalog{}, Logger: log})
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/distance"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/proximity"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -76,8 +76,8 @@ func (h *handler) healthState(w http.ResponseWriter, r *http.Request, p *params)
 			checks = append(checks, one)
 		}
 	}
-	h.nearest(r, p, c, func(from string, where distance.Map) {
-		distance.Sort(checks, from, where, func(c *api.HealthCheck) string { return c.Node })
+	h.nearest(r, p, c, func(from string, where proximity.Map) {
+		proximity.Sort(checks, from, where, func(c *api.HealthCheck) string { return c.Node })
 	})
 	return writeFiltered(w, p, checks)
 }

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 )
 
 var keyOps = map[string]gossip.KeyOp{

@@ -10,14 +10,14 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/migrate"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/migration"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/importer"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
 // migrator is a Backend that holdfast migrate can copy into and out of.
-type migrator interface{ Migration() *migrate.Gate }
+type migrator interface{ Migration() *importer.Gate }
 
 // admitDuringMigration refuses requests for replicated data while a migration is in progress. Nodes can be administered,
 // and services can be registered with them, so that they are in the catalog when the cluster opens.
@@ -46,7 +46,7 @@ func (g *guard) reader(ctx context.Context, c Consistency) (*acl.Identity, error
 }
 
 // migrating adapts a function that serves a route of package migration, and returns the value of its response.
-func migrating(serve func(*handler, *migrate.Gate, http.ResponseWriter, *http.Request) (any, error)) func(*handler, http.ResponseWriter, *http.Request, *params) error {
+func migrating(serve func(*handler, *importer.Gate, http.ResponseWriter, *http.Request) (any, error)) func(*handler, http.ResponseWriter, *http.Request, *params) error {
 	return func(h *handler, w http.ResponseWriter, r *http.Request, p *params) error {
 		g, err := h.migrationGate(r)
 		if err != nil {
@@ -60,7 +60,7 @@ func migrating(serve func(*handler, *migrate.Gate, http.ResponseWriter, *http.Re
 	}
 }
 
-func (h *handler) migrationGate(r *http.Request) (*migrate.Gate, error) {
+func (h *handler) migrationGate(r *http.Request) (*importer.Gate, error) {
 	switch {
 	case h.migrator == nil:
 		return nil, &statusError{http.StatusNotImplemented, "this node does not support migrations"}
@@ -76,7 +76,7 @@ func (h *handler) migrationGate(r *http.Request) (*migrate.Gate, error) {
 }
 
 func readMigration(w http.ResponseWriter, r *http.Request, v any) error {
-	body, err := readBody(w, r, migration.MaxBody)
+	body, err := readBody(w, r, migrateproto.MaxBody)
 	if err != nil {
 		return err
 	}
@@ -86,9 +86,9 @@ func readMigration(w http.ResponseWriter, r *http.Request, v any) error {
 	return nil
 }
 
-func (h *handler) migrationState(g *migrate.Gate, w http.ResponseWriter, r *http.Request) (any, error) {
+func (h *handler) migrationState(g *importer.Gate, w http.ResponseWriter, r *http.Request) (any, error) {
 	if r.Method == http.MethodPut {
-		var b migration.Begin
+		var b migrateproto.Begin
 		if err := readMigration(w, r, &b); err != nil {
 			return nil, err
 		}
@@ -98,41 +98,41 @@ func (h *handler) migrationState(g *migrate.Gate, w http.ResponseWriter, r *http
 	s, err := g.State(r.Context())
 	switch on, allows := h.access.On(); {
 	case !on:
-		s.ACL = migration.ACLOff
+		s.ACL = migrateproto.ACLOff
 	case allows:
-		s.ACL = migration.ACLAllow
+		s.ACL = migrateproto.ACLAllow
 	default:
-		s.ACL = migration.ACLDeny
+		s.ACL = migrateproto.ACLDeny
 	}
 	return s, err
 }
 
-func (*handler) migrationTables(g *migrate.Gate, _ http.ResponseWriter, r *http.Request) (any, error) {
+func (*handler) migrationTables(g *importer.Gate, _ http.ResponseWriter, r *http.Request) (any, error) {
 	return g.Tables(r.Context())
 }
 
-func (*handler) migrationChecksum(g *migrate.Gate, _ http.ResponseWriter, r *http.Request) (any, error) {
+func (*handler) migrationChecksum(g *importer.Gate, _ http.ResponseWriter, r *http.Request) (any, error) {
 	return g.Checksum(r.Context())
 }
 
-func (*handler) migrationCheck(g *migrate.Gate, w http.ResponseWriter, r *http.Request) (any, error) {
-	var objects []migration.Object
+func (*handler) migrationCheck(g *importer.Gate, w http.ResponseWriter, r *http.Request) (any, error) {
+	var objects []migrateproto.Object
 	if err := readMigration(w, r, &objects); err != nil {
 		return nil, err
 	}
 	return g.Check(r.Context(), objects)
 }
 
-func (*handler) migrationChanges(g *migrate.Gate, w http.ResponseWriter, r *http.Request) (any, error) {
-	var c migration.Changes
+func (*handler) migrationChanges(g *importer.Gate, w http.ResponseWriter, r *http.Request) (any, error) {
+	var c migrateproto.Changes
 	if err := readMigration(w, r, &c); err != nil {
 		return nil, err
 	}
 	return true, g.Apply(r.Context(), &c)
 }
 
-func (*handler) migrationComplete(g *migrate.Gate, w http.ResponseWriter, r *http.Request) (any, error) {
-	var c migration.Complete
+func (*handler) migrationComplete(g *importer.Gate, w http.ResponseWriter, r *http.Request) (any, error) {
+	var c migrateproto.Complete
 	if err := readMigration(w, r, &c); err != nil {
 		return nil, err
 	}
@@ -148,7 +148,7 @@ func (h *handler) migrationKeys(w http.ResponseWriter, r *http.Request, _ *param
 	w.Header()["Content-Type"] = jsonType
 	out := bufio.NewWriterSize(&patient{w, http.NewResponseController(w)}, archiveStep)
 	enc, separator := json.NewEncoder(out), "["
-	err = g.Keys(r.Context(), func(k *migration.Key) error {
+	err = g.Keys(r.Context(), func(k *migrateproto.Key) error {
 		_, _ = out.WriteString(separator) // the error is sticky
 		separator = ","
 		return enc.Encode(k)
@@ -157,7 +157,7 @@ func (h *handler) migrationKeys(w http.ResponseWriter, r *http.Request, _ *param
 	case separator == "[" && err != nil:
 		return err
 	case separator == "[":
-		return writeJSON(w, []migration.Key{}, false)
+		return writeJSON(w, []migrateproto.Key{}, false)
 	case err != nil, out.WriteByte(']') != nil, out.Flush() != nil:
 		panic(http.ErrAbortHandler) // the client must see that the list is incomplete
 	}

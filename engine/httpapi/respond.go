@@ -12,12 +12,12 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/compress"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/migrate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/compress"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/importer"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/migration"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
 // Header values that every answer shares. Keys are in canonical form, so that
@@ -89,8 +89,8 @@ func (h *handler) failErr(w http.ResponseWriter, err error) {
 		if errors.Is(err, contract.ErrSetupPending) {
 			w.Header()[api.SetupHeader] = yes
 		}
-		if errors.Is(err, migrate.ErrPending) {
-			w.Header()[migration.Header] = yes
+		if errors.Is(err, importer.ErrPending) {
+			w.Header()[migrateproto.Header] = yes
 		}
 		fail(w, http.StatusServiceUnavailable, err.Error())
 	case errors.Is(err, ErrNoLeader):

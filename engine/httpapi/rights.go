@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 )
 
 // right is what a route asks of who uses it, before it does anything. A route without one is closed.

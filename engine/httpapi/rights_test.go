@@ -18,8 +18,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi/httpapitest"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -71,7 +71,7 @@ func startGuarded(t testing.TB, policy string) *guarded {
 			t.Fatal(res, err)
 		}
 	}
-	services, err := checks.Open(checks.Config{Node: "n1", Dir: t.TempDir() + "/services", Catalog: noCatalog{}, Logger: hclog.NewNullLogger()})
+	services, err := localstate.Open(localstate.Config{Node: "n1", Dir: t.TempDir() + "/services", Catalog: noCatalog{}, Logger: hclog.NewNullLogger()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/profiling"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/migration"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/profiling"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
 // route is one endpoint. A path that ends in a slash matches everything below it.
@@ -48,13 +48,13 @@ var routes = []route{
 	{setupPath, "GET,PUT", (*handler).serveSetup, setupRight, netHTTP}, // a client that manages one key must know whether it was restored
 	{setupRestorePath, "PUT", (*handler).restoreBackup, restoreRight, netHTTP},
 
-	{migration.Path, "GET,PUT", migrating((*handler).migrationState), restoreRight, netHTTP},
-	{migration.KeysPath, "GET", (*handler).migrationKeys, restoreRight, netHTTP},
-	{migration.TablesPath, "GET", migrating((*handler).migrationTables), restoreRight, netHTTP},
-	{migration.ChecksumPath, "GET", migrating((*handler).migrationChecksum), restoreRight, netHTTP},
-	{migration.CheckPath, "PUT", migrating((*handler).migrationCheck), restoreRight, netHTTP},
-	{migration.ChangesPath, "PUT", migrating((*handler).migrationChanges), restoreRight, netHTTP},
-	{migration.CompletePath, "PUT", migrating((*handler).migrationComplete), restoreRight, netHTTP},
+	{migrateproto.Path, "GET,PUT", migrating((*handler).migrationState), restoreRight, netHTTP},
+	{migrateproto.KeysPath, "GET", (*handler).migrationKeys, restoreRight, netHTTP},
+	{migrateproto.TablesPath, "GET", migrating((*handler).migrationTables), restoreRight, netHTTP},
+	{migrateproto.ChecksumPath, "GET", migrating((*handler).migrationChecksum), restoreRight, netHTTP},
+	{migrateproto.CheckPath, "PUT", migrating((*handler).migrationCheck), restoreRight, netHTTP},
+	{migrateproto.ChangesPath, "PUT", migrating((*handler).migrationChanges), restoreRight, netHTTP},
+	{migrateproto.CompletePath, "PUT", migrating((*handler).migrationComplete), restoreRight, netHTTP},
 
 	{"/v1/session/create", "PUT", (*handler).createSession, perSession, fastPath},
 	{"/v1/session/destroy/", "PUT", (*handler).destroySession, perSession, fastPath},

@@ -17,14 +17,14 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/compress"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/login"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/prepared"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/revocation"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/survey"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/login"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/compress"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/revocation"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/clusterstatus"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
 )
 
 // Config is what the handlers need.
@@ -37,7 +37,7 @@ type Config struct {
 	// Console answers /ui and what is below it; where it is nil nothing does.
 	Console http.Handler
 	// Surveyor serves /_status/cluster. The type is internal, so setting it from another module is not supported.
-	Surveyor *survey.Surveyor
+	Surveyor *clusterstatus.Surveyor
 	// Hosts are names, without port, that clients may call this node by,
 	// besides IP addresses and localhost; "*" allows any.
 	Hosts []string
@@ -45,7 +45,7 @@ type Config struct {
 	Datacenter string
 	// Services are those that clients register with this node; 501 where it is nil.
 	// The type is internal, so setting it from another module is not supported.
-	Services *checks.Agent
+	Services *localstate.Agent
 	// Autopilot is what the cluster does by itself with its servers.
 	Autopilot Autopilot
 	// ServersByNodeID identifies servers by the IDs of their nodes, as Consul does, unless a request has ?server-ids.
@@ -160,11 +160,11 @@ type handler struct {
 	log                 hclog.Logger
 	metrics, prometheus http.Handler
 	console             http.Handler
-	surveyor            *survey.Surveyor
+	surveyor            *clusterstatus.Surveyor
 	times               Times
 	hosts               []string
 	anyHost             bool
-	services            *checks.Agent
+	services            *localstate.Agent
 	datacenter          string
 	autopilot           Autopilot
 	reload              func(context.Context) error

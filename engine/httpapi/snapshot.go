@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 )
 
 // Archiver is a Backend that can put all of its keys into an archive.

@@ -4,14 +4,14 @@
 package node
 
 import (
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/auth"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/clientnode"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/discovery"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/resolver"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/clientnode"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 )
 
 // Types of Config that other packages of the engine declare.
@@ -52,21 +52,21 @@ type (
 	// Client is a client node: it holds no data, and relays requests to the servers.
 	Client = clientnode.Client
 	// A Founding is the cluster that a server bootstraps or joins.
-	Founding = discovery.Founding
+	Founding = bootstrap.Founding
 	// KnownServers is the content of ServersFile.
-	KnownServers = discovery.KnownServers
+	KnownServers = bootstrap.KnownServers
 )
 
 // Files in the directory of a node's first store.
 const (
 	// ServersFile lists the servers that a node has discovered, if its configuration does not name them all.
-	ServersFile = discovery.ServersFile
+	ServersFile = bootstrap.ServersFile
 	// ResetFile holds the reset index that allows ACLs to be bootstrapped again.
-	ResetFile = auth.ResetFile
+	ResetFile = resolver.ResetFile
 )
 
 // SaveServers writes the ServersFile of a store.
-func SaveServers(store string, k KnownServers) error { return discovery.SaveServers(store, k) }
+func SaveServers(store string, k KnownServers) error { return bootstrap.SaveServers(store, k) }
 
 // SavedServers reads the ServersFile of a store. It returns no servers if the file does not exist.
-func SavedServers(store string) (k KnownServers, err error) { return discovery.SavedServers(store) }
+func SavedServers(store string) (k KnownServers, err error) { return bootstrap.SavedServers(store) }

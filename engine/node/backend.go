@@ -9,8 +9,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/console"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/relay"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/replica"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/replica"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
 )
 
 // ErrNoBackup means that the destination has no such archive.

@@ -11,15 +11,15 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/live"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/feature"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/lineage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/backups"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
 )
 
-func (n *Node) newBackups() *live.Backups {
-	return live.New(live.Options{
+func (n *Node) newBackups() *backups.Backups {
+	return backups.New(backups.Options{
 		Cluster: n.cfg.Cluster, ClusterID: n.cfg.ClusterID, Node: n.cfg.Node, Partitions: n.partitionNames(), Prefix: n.backupPrefix, Logger: n.log,
 		Usage: n.quota.Usage, Memory: n.cfg.Limits.Memory,
 		Opened:  func() <-chan struct{} { return n.gate.Opened() },

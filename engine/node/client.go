@@ -6,7 +6,7 @@ package node
 import (
 	"cmp"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/clientnode"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/clientnode"
 )
 
 // StartClient starts a client node. It uses the node's identity, its addresses, Gossip and Security from cfg, and ignores

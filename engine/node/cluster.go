@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/discovery"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/membership"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/quorum"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/membership"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 )
 
 // Gather finds the cluster of a server that has none. expect is the number of servers that bootstrap one, or 0 to only
@@ -27,7 +27,7 @@ func Gather(ctx context.Context, cfg Config, expect int, join func(context.Conte
 	if err := front.ListenPeers(); err != nil {
 		return Founding{}, err
 	}
-	return discovery.Gather(ctx, front.Mux(), cfg.discovery(), expect, join)
+	return bootstrap.Gather(ctx, front.Mux(), cfg.discovery(), expect, join)
 }
 
 // SetServers replaces the list of servers of a running node: it accepts connections from new ones and contacts them.
@@ -79,14 +79,14 @@ func (n *Node) updateServers(time.Time) {
 		return
 	}
 	current := p.members.Servers()
-	members := discovery.Verified(current, n.front.GossipMembers(), func(node, address string) error {
+	members := bootstrap.Verified(current, n.front.GossipMembers(), func(node, address string) error {
 		err := n.front.Mux().VerifyServer(n.front.Draining(), node, address)
 		if err != nil {
 			n.log.Debug("ignoring a node that claims to be a server", "node", node, "address", address, "error", err)
 		}
 		return err
 	})
-	found, changed := discovery.Update(current, config, members, n.cfg.Node)
+	found, changed := bootstrap.Update(current, config, members, n.cfg.Node)
 	if !changed {
 		return
 	}

@@ -19,10 +19,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/discovery"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/nodename"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 )
 
 // ErrConfig is wrapped by every error of Validate.
@@ -478,6 +478,6 @@ func (c *Config) frontend() frontend.Options {
 	}
 }
 
-func (c *Config) discovery() discovery.Options {
-	return discovery.Options{Cluster: c.Cluster, Node: c.Node, AdvertiseAddress: c.AdvertiseAddress, Logger: c.Logger}
+func (c *Config) discovery() bootstrap.Options {
+	return bootstrap.Options{Cluster: c.Cluster, Node: c.Node, AdvertiseAddress: c.AdvertiseAddress, Logger: c.Logger}
 }

@@ -7,7 +7,7 @@ import (
 	"net"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 )
 
 type (

@@ -3,7 +3,7 @@
 
 package node
 
-import "github.com/holdfastdb/terraform-provider-holdfast/engine/internal/names"
+import "github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
 
 // DNSOptions are Consul's dns_config, recursors and alt_domain. The zero value has Consul's defaults.
-type DNSOptions = names.Options
+type DNSOptions = dnsserver.Options

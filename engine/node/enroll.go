@@ -7,8 +7,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/enrollment"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/enrollment"
 )
 
 // Issuer signs the certificates of client nodes that enroll with a token.

@@ -4,11 +4,11 @@
 package node
 
 import (
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/membership"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/membership"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 )
 
 var (

@@ -6,8 +6,8 @@ package node
 import (
 	"context"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/discovery"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 )
 
 // ListedClusterID asks cfg.Servers for their cluster's ID, for a new server whose cfg.ClusterID was derived from that list. Only
@@ -17,5 +17,5 @@ func ListedClusterID(ctx context.Context, cfg Config) (id, wait string) {
 	cfg.setDefaults()
 	front := frontend.New(cfg.frontend())
 	defer front.Close()
-	return discovery.ListedID(ctx, front.Mux(), cfg.discovery(), cfg.Servers, cfg.ClusterID)
+	return bootstrap.ListedID(ctx, front.Mux(), cfg.discovery(), cfg.Servers, cfg.ClusterID)
 }

@@ -18,17 +18,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/console"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/admission"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/auth"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/live"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/discovery"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/gossip"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/migrate"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/setup"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/survey"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/backups"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/clusterstatus"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/importer"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/resolver"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/setup"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
@@ -39,21 +39,21 @@ type Node struct {
 	started time.Time
 	origin  uint64 // of the IDs of this process's writes
 	front   *frontend.Frontend
-	backups *live.Backups
+	backups *backups.Backups
 	quota   *admission.Quota
 
 	// Set by start, in this order. Constant afterwards.
 	stores     *stores.Set
 	partitions []*partition // in the order of the stores
-	access     *auth.Resolver
+	access     *resolver.Resolver
 	gate       *setup.Gate
-	migration  *migrate.Gate
-	services   *checks.Agent // registered with this node
+	migration  *importer.Gate
+	services   *localstate.Agent // registered with this node
 	console    *console.Console
-	history    survey.History
+	history    clusterstatus.History
 
 	writes      console.Latency // of this node's clients
-	differences discovery.Differences
+	differences bootstrap.Differences
 
 	leaving atomic.Bool // Leave was called
 	up      atomic.Bool // Start has succeeded
@@ -157,7 +157,7 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline) (err error) {
 	if cfg.FindServers {
 		n.front.Every(time.Second, n.updateServers)
 	}
-	discovery.Announce(n.front.Mux(), cfg.discovery(), first.members.Servers)
+	bootstrap.Announce(n.front.Mux(), cfg.discovery(), first.members.Servers)
 	n.front.StartGossip(frontend.RoleServer, n.services, cfg.Stores[0].Path, first.members.Others)
 	n.front.Mux().WatchPaths()
 	n.front.Mux().Serve()

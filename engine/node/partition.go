@@ -12,18 +12,18 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/auth"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/catalog"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/damage"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/membership"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/placement/live"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/raftlog"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/repair"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/replica"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/session"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/statehash"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/damage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/membership"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/placement/live"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftlog"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/repair"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/replica"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/statehash"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/catalog"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/resolver"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/session"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
@@ -145,7 +145,7 @@ func (n *Node) connect(log *stores.Log, snapshots *raftlog.Snapshots, findings *
 	})
 	p.members = membership.New(r, membership.Options{
 		Node: cfg.Node, Endpoint: endpoint, Hashes: p.hashes, Snapshots: snapshots, Servers: cfg.Servers, Joins: cfg.Joins, New: cfg.New, Timing: cfg.Timing,
-		NodeID: cfg.NodeID, Version: cfg.Version, Locality: cfg.Locality, ACLPolicy: auth.DefaultPolicy,
+		NodeID: cfg.NodeID, Version: cfg.Version, Locality: cfg.Locality, ACLPolicy: resolver.DefaultPolicy,
 		Settings: func() kv.Settings { return cmp.Or(o.Default, r).State().Settings() },
 	})
 	p.integrity = repair.New(r, repair.Options{
@@ -165,7 +165,7 @@ func (n *Node) connect(log *stores.Log, snapshots *raftlog.Snapshots, findings *
 	p.catalog = catalog.NewRegistrar(r, catalog.Options{Datacenter: cfg.datacenter(), Servers: p.members, Gossip: n.Gossip, Logger: r.Logger()})
 	r.Use(p.catalog.Hooks())
 	if isDefault {
-		n.access = auth.New(r, auth.Options{
+		n.access = resolver.New(r, resolver.Options{
 			Datacenter: cfg.datacenter(), Dir: log.StorePath, CachedSettings: n.stores.CachedSettings(), LeaderPolicy: p.members.LeaderACLPolicy,
 			OwnerToken: cfg.OwnerToken, Node: cfg.Node, Config: cfg.Restrictions.ACL, SetupPending: n.SetupPending, Logger: n.log,
 		})

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/frontend"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/repair"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/replica"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stores"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/repair"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/replica"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )

@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/catalog"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/checks"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/servicedef"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/catalog"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
@@ -45,10 +45,10 @@ func (n *Node) openServices() (err error) {
 	side := p.Log().SideDir()
 	var sideFS vfs.FS
 	if side != "" {
-		side, sideFS = filepath.Join(side, checks.SideFileName), cfg.Disks.FS(side)
+		side, sideFS = filepath.Join(side, localstate.SideFileName), cfg.Disks.FS(side)
 	}
-	dir := filepath.Join(cfg.Stores[0].Path, checks.DirName)
-	n.services, err = checks.Open(checks.Config{
+	dir := filepath.Join(cfg.Stores[0].Path, localstate.DirName)
+	n.services, err = localstate.Open(localstate.Config{
 		Node: cfg.Node, Dir: dir, FS: cfg.Disks.FS(dir), SideFile: side, SideFS: sideFS, Logger: n.log.Named("services"),
 		Catalog: local, Generation: local.Generation, Lookup: local.Lookup, HasLeader: func() bool { return p.View().Addr != "" },
 		Tokens: cfg.Restrictions.ACL, ACLs: n.access,
@@ -57,7 +57,7 @@ func (n *Node) openServices() (err error) {
 	return err
 }
 
-// refusesLinkLocal implements checks.Config.RefusesLinkLocal.
+// refusesLinkLocal implements localstate.Config.RefusesLinkLocal.
 func (n *Node) refusesLinkLocal(ctx context.Context) (bool, error) {
 	p := n.partitions[0]
 	if err := p.Readable(ctx); err != nil {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/feature"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/setup"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/setup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 

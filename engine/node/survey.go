@@ -7,14 +7,14 @@ import (
 	"context"
 	"net"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peernet"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/survey"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/clusterstatus"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 )
 
 // newSurveyor returns the source of /_status/cluster.
-func (n *Node) newSurveyor() *survey.Surveyor {
-	return survey.New(survey.Config{Self: n.Stores, Servers: n.surveyed, Dial: func(ctx context.Context, s contract.Server) (net.Conn, error) {
+func (n *Node) newSurveyor() *clusterstatus.Surveyor {
+	return clusterstatus.New(clusterstatus.Config{Self: n.Stores, Servers: n.surveyed, Dial: func(ctx context.Context, s contract.Server) (net.Conn, error) {
 		return n.front.Mux().Dial(ctx, peernet.Peer{ID: s.Name, Addr: s.Address}, peernet.Route{Kind: peernet.KindAPI})
 	}})
 }

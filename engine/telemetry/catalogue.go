@@ -102,7 +102,7 @@ var catalogue = []Description{
 	{"raft.logstore.verifier.skipped_ranges", "counter", nil, "Ranges that were not compared; skipped in /_status/stores has the reasons."},
 	{"raft.logstore.verifier.write_checksum_failures", "counter", nil, "Ranges that reached this node differently from what the leader wrote."},
 
-	// Backups that the cluster makes by itself (engine/internal/backup/agent).
+	// Backups that the cluster makes by itself (engine/internal/features/backups/agent).
 	{"backup.count", "gauge", nil, "Backups at the destination."},
 	{"backup.failing", "gauge", nil, "1 while this node's last attempt to create or list backups has failed."},
 	{"backup.interval", "gauge", nil, "Interval between backups in seconds; 0 after backups are disabled."},

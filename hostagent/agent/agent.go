@@ -21,11 +21,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/program"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/status"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enginebinary"
 )
 
 // Bounds of what an agent waits for.
@@ -91,8 +91,8 @@ type Agent struct {
 	side    *status.Dirs   // of directories that are no stores: the side disk, backups
 	disks   status.Bounded // making directories, by path, and theDisks
 
-	keyring  *pki.Keyring     // of the cluster's certificates
-	program  *program.Program // of the engine
+	keyring  *pki.Keyring          // of the cluster's certificates
+	program  *enginebinary.Program // of the engine
 	applying applying
 	sum      func() string // SHA-256 of the agent's program
 	token    sync.Mutex    // held by whoever makes the engine's token
@@ -217,7 +217,7 @@ func idle(opts Options) *Agent {
 	a := &Agent{opts: opts, log: opts.Logger, started: time.Now(), turn: make(chan struct{}, 1), due: make(chan struct{}, 1)}
 	a.turn <- struct{}{}
 	a.sum = sync.OnceValue(ownSum)
-	a.program = program.New(opts.Binary, programDir(opts))
+	a.program = enginebinary.New(opts.Binary, programDir(opts))
 	a.keyring = pki.NewKeyring(vfs.OS{}, pki.Dir(filepath.Join(opts.Dir, pkiDir)))
 	a.dirs = &status.Dirs{Contents: contents, Bound: lookBound}
 	a.side = &status.Dirs{Bound: lookBound}

@@ -24,7 +24,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agent"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli"
 	scratchdir "github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
 )
 

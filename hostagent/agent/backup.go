@@ -13,7 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
 )
 
 // backupDirectory is the directory that a node keeps the cluster's backups in, empty where it keeps none, or elsewhere.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/status"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/memlock"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/resident"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/memlock"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
 // firstLookBound is how long the status waits for a value that it has never read.

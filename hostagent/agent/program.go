@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 // programDir is where the engine's program is kept: beside the agent's own on a whole machine, where programs are

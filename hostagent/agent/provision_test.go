@@ -21,7 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/program"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enginebinary"
 )
 
 // shell is a step of the node's whose commands run in its directory.
@@ -299,7 +299,7 @@ func TestSecretsAreNowhere(t *testing.T) {
 	collect := func() { // the files of the agent's as they are
 		t.Helper()
 		err := filepath.WalkDir(n.dir, func(path string, d fs.DirEntry, err error) error {
-			if err != nil || !d.Type().IsRegular() || d.Name() == program.Name { // which has these tests in it
+			if err != nil || !d.Type().IsRegular() || d.Name() == enginebinary.Name { // which has these tests in it
 				return err
 			}
 			b, err := os.ReadFile(path)

@@ -20,10 +20,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/program"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout/disk"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enginebinary"
 )
 
 // claimFile says whose a machine is. The provider writes it before there is an agent,
@@ -116,7 +116,7 @@ func Remove(ctx context.Context, r Removal) error {
 	if err != nil {
 		return err
 	}
-	if err := program.Remove(filepath.Dir(own)); err != nil {
+	if err := enginebinary.Remove(filepath.Dir(own)); err != nil {
 		return err
 	}
 	if err := r.forget(); err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/rotation"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/testca"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
 )
 
 // TestRoles takes a server and a client node that has the CA key, as in earlier releases, through the upgrade, a CA

@@ -30,10 +30,10 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/program"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/rotation"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enginebinary"
 )
 
 // secured is a cluster of agents whose engines have certificates.
@@ -386,7 +386,7 @@ func (s *secured) secrets() {
 		}
 		err = filepath.WalkDir(n.dir, func(path string, d fs.DirEntry, err error) error {
 			rel, _ := filepath.Rel(n.dir, path)
-			if err != nil || !d.Type().IsRegular() || slices.Contains([]string{"pki/host.key", "pki/node.key", "certs/node.key", "pki/client.root.key", program.Name}, rel) {
+			if err != nil || !d.Type().IsRegular() || slices.Contains([]string{"pki/host.key", "pki/node.key", "certs/node.key", "pki/client.root.key", enginebinary.Name}, rel) {
 				return err
 			}
 			b, err := os.ReadFile(path)

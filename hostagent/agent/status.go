@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/status"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 // Status implements agentapi.Backend.

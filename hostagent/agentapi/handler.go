@@ -11,7 +11,7 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
 // MaxBody bounds the body of a request in bytes.

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/nodename"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 )
 
 // SpecVersion is the version of the spec's format that this package knows.

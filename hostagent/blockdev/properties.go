@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/resident"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
 // Properties are what udev's database or blkid say of a device, by udev's

@@ -1,61 +1,17 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+// Package cli runs the holdfast command line inside another program. The commands are in internal/cli.
 package cli
 
 import (
 	"context"
-	"io"
-	"slices"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/catalog"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/certs"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/cluster"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/command"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/daemon"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/data"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/debug"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/host"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/operator"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli/internal/snapshot"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli"
 )
 
 // Env is the environment in which a command runs.
-type Env struct {
-	Stdin          io.Reader
-	Stdout, Stderr io.Writer
-	Getenv         func(string) string
-	Version        string
-	// Name is the name under which the program was invoked. If it is "consul", Consul's environment variables apply.
-	Name string
-}
+type Env = cli.Env
 
 // Run runs one command line and returns its exit code.
-func Run(ctx context.Context, args []string, env Env) int {
-	if slices.Equal(args, operator.ThawerArgs) {
-		return operator.RunThawer(env.Stderr)
-	}
-	all := commands()
-	if env.Name == command.ConsulName {
-		all["agent"] = daemon.ConsulAgent()
-	}
-	return all.Run(ctx, args, command.Env{
-		Stdin: env.Stdin, Stdout: env.Stdout, Stderr: env.Stderr, Getenv: env.Getenv, Version: env.Version, Name: env.Name,
-	})
-}
-
-func commands() command.Set {
-	return command.NewSet(
-		acl.Commands(),
-		catalog.Commands(),
-		certs.Commands(),
-		cluster.Commands(),
-		daemon.Commands(),
-		data.Commands(),
-		debug.Commands(),
-		host.Commands(),
-		operator.Commands(),
-		snapshot.Commands(),
-	)
-}
+func Run(ctx context.Context, args []string, env Env) int { return cli.Run(ctx, args, env) }

@@ -12,7 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/nodename"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 )
 
 // Client is what a node that is no server needs beside its addresses and certificates.

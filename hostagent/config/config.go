@@ -20,7 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/nodename"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 )
 
 // Config is what an engine runs with: complete and valid.

@@ -13,8 +13,8 @@ import (
 	"github.com/go-viper/mapstructure/v2"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile/hcltext"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile/hcltext"
 )
 
 // Read merges the files in order, later ones over earlier ones, and then every

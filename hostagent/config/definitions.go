@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
 // Definitions are what a node registers and runs for its machine. A reload replaces them. They may contain tokens, so

@@ -27,8 +27,8 @@ import (
 
 	"github.com/hashicorp/consul/sdk/freeport"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli"
 )
 
 // TestMain runs the test binary as holdfast, so that each engine has its own signals, metrics and log.

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/discover"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/autojoin"
 )
 
 // Finds is for a server whose configuration does not name all others: it finds them before it starts.
@@ -105,7 +105,7 @@ func (c *Config) WithOwnName() *Config {
 
 func checkJoin(entries []string) error {
 	for _, entry := range entries {
-		if err := discover.Check(entry); err != nil {
+		if err := autojoin.Check(entry); err != nil {
 			return refuse("retry_join", entry, err.Error(), "Specify an address, a DNS name, or provider=gce label=KEY:VALUE.")
 		}
 	}

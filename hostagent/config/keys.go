@@ -9,7 +9,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
 // effectiveKeys returns the keys that can be obeyed, under their current names and sorted. No other key gets that verdict,

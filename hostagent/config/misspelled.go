@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/nearest"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nearest"
 )
 
 // protectingKeys are the blocks and keys that protect data or restrict access, besides the securityGroups. If one of

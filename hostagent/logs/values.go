@@ -19,7 +19,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
 // scalar reads one plain value with parse, whose failure says why and what next.

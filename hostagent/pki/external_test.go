@@ -20,7 +20,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/testca"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
 )
 
 func externalDir(t *testing.T, c *testca.Cert) Dir {

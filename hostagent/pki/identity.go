@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/nodename"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 )
 
 // Role is what a certificate is for.

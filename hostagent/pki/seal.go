@@ -16,7 +16,7 @@ import (
 	"filippo.io/age"
 	"filippo.io/age/armor"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )

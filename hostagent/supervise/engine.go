@@ -17,7 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/resident"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
 // Info is what is remembered of an engine's process.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/testca"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
 )
 
 // TestAccAuthMethod applies the examples with a static key, and logs in after each change.

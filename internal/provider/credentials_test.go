@@ -21,7 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/rotation"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/testca"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
 )
 
 // connection is the output of examples/application/platform.

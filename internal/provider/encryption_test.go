@@ -10,7 +10,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
 )
 
 // backupKey is an age key pair.

@@ -23,10 +23,10 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/ssh"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/diags"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/env"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
 // What says how Compute Engine is reached, where the configuration does not.

@@ -25,8 +25,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/local"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/protocol"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider/protocol"
 )
 
 // places is where the clusters of acceptance tests live: a directory per run below

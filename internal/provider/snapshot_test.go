@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-testing/terraform"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
 )
 
 // TestAccSnapshot saves a cluster before it is changed, and only when that is asked for. Before the first apply there is

@@ -25,8 +25,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/local"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/protocol"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider/protocol"
 )
 
 // TestValues gives every attribute of the schema what a variable may bring: nothing, what is not known yet, fractions,

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/enroll"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/enroll"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 

@@ -19,17 +19,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/migration"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 const migratingText = "accepts no clients until the migration"
 
 // beginMigration starts or resumes a migration, and returns its run.
-func (c *Cluster) beginMigration(at string, run uint64) migration.Pending {
+func (c *Cluster) beginMigration(at string, run uint64) migrateproto.Pending {
 	c.tb.Helper()
-	var p migration.Pending
-	text := c.expectResponse(c.Node(at), "PUT "+migration.Path, fmt.Sprintf(`{"source": "Consul dc1", "run": %d}`, run), http.StatusOK, "")
+	var p migrateproto.Pending
+	text := c.expectResponse(c.Node(at), "PUT "+migrateproto.Path, fmt.Sprintf(`{"source": "Consul dc1", "run": %d}`, run), http.StatusOK, "")
 	if err := json.Unmarshal([]byte(text), &p); err != nil {
 		c.tb.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func TestMigrationClosesTheCluster(t *testing.T) {
 			}
 		}
 		closed()
-		c.expectResponse(cl, "PUT "+migration.ChangesPath, putK(first.Run), http.StatusOK, "")
+		c.expectResponse(cl, "PUT "+migrateproto.ChangesPath, putK(first.Run), http.StatusOK, "")
 		c.expectResponse(cl, "PUT /v1/agent/service/register", `{"Name": "web"}`, http.StatusOK, "")
 
 		for _, name := range c.Names() { // one of them leads
@@ -84,20 +84,20 @@ func TestMigrationClosesTheCluster(t *testing.T) {
 		closed()
 
 		// A second process cannot start another migration, and one that resumes it fences the first.
-		c.expectResponse(c.Node("a"), "PUT "+migration.Path, `{"source": "Consul dc2"}`, http.StatusConflict, "another process")
+		c.expectResponse(c.Node("a"), "PUT "+migrateproto.Path, `{"source": "Consul dc2"}`, http.StatusConflict, "another process")
 		second := c.beginMigration("a", first.Run)
 		if second.KeyIndex != first.KeyIndex || second.ObjectIndex != first.ObjectIndex {
 			t.Errorf("resumed as %+v, started as %+v", second, first)
 		}
-		c.expectResponse(c.Node("b"), "PUT "+migration.ChangesPath, putK(first.Run), http.StatusConflict, "another process")
-		c.expectResponse(c.Node("b"), "PUT "+migration.CompletePath, fmt.Sprintf(`{"run": %d}`, first.Run), http.StatusConflict, "another process")
-		c.expectResponse(c.Node("b"), "PUT "+migration.CompletePath, fmt.Sprintf(`{"run": %d, "index": 9000}`, second.Run), http.StatusOK, "")
+		c.expectResponse(c.Node("b"), "PUT "+migrateproto.ChangesPath, putK(first.Run), http.StatusConflict, "another process")
+		c.expectResponse(c.Node("b"), "PUT "+migrateproto.CompletePath, fmt.Sprintf(`{"run": %d}`, first.Run), http.StatusConflict, "another process")
+		c.expectResponse(c.Node("b"), "PUT "+migrateproto.CompletePath, fmt.Sprintf(`{"run": %d, "index": 9000}`, second.Run), http.StatusOK, "")
 		for _, at := range []interface{ HTTPAddr() string }{c.Node("a"), c.Node("b"), c.Node("c"), cl} {
 			c.expectResponse(at, "GET /v1/kv/k?raw", "", http.StatusOK, "v")
 			c.expectResponse(at, "GET /v1/kv/missing", "", http.StatusNotFound, "")
 			c.expectResponse(at, "GET /v1/catalog/service/web", "", http.StatusOK, `"x"`)
 		}
-		c.expectResponse(c.Node("b"), "PUT "+migration.ChangesPath, putK(second.Run), http.StatusConflict, "another process")
+		c.expectResponse(c.Node("b"), "PUT "+migrateproto.ChangesPath, putK(second.Run), http.StatusConflict, "another process")
 		if res := c.Put("a", "next", "v"); res.Index <= 9000 {
 			t.Errorf("the next write has index %d", res.Index)
 		}
@@ -136,7 +136,7 @@ func TestRestoredMigrationStaysClosed(t *testing.T) {
 		if _, err := archive.WriteTo(&saved); errors.Join(err, archive.Close()) != nil {
 			t.Fatal(err)
 		}
-		c.expectResponse(c.Node("a"), "PUT "+migration.CompletePath, fmt.Sprintf(`{"run": %d}`, p.Run), http.StatusOK, "")
+		c.expectResponse(c.Node("a"), "PUT "+migrateproto.CompletePath, fmt.Sprintf(`{"run": %d}`, p.Run), http.StatusOK, "")
 		restored := c.Put("a", "k", "v").Index
 		c.expectResponse(c.Node("a"), "PUT /v1/snapshot", saved.String(), http.StatusOK, "")
 		c.expectResponse(c.Node("a"), "GET /v1/kv/own", "", http.StatusServiceUnavailable, migratingText)
@@ -164,6 +164,6 @@ func TestMigrationClosesDNS(t *testing.T) {
 	}
 	p := c.beginMigration("a", 0)
 	expect(dns.RcodeServerFailure)
-	c.expectResponse(c.Node("a"), "PUT "+migration.CompletePath, fmt.Sprintf(`{"run": %d}`, p.Run), http.StatusOK, "")
+	c.expectResponse(c.Node("a"), "PUT "+migrateproto.CompletePath, fmt.Sprintf(`{"run": %d}`, p.Run), http.StatusOK, "")
 	expect(dns.RcodeNameError)
 }

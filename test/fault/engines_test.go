@@ -22,7 +22,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/cli"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/fault/internal/workload"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/scratch"

@@ -77,7 +77,7 @@ func parse(fset *token.FileSet, text string) (all []released, imports []string, 
 			if err != nil {
 				return nil, nil, err
 			}
-			outside[p] = true
+			outside[followMove(spec, p)] = true
 		}
 	}
 	if len(all) == 0 {

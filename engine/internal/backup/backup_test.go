@@ -20,7 +20,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/seal"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checksum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -147,7 +147,7 @@ func pack(tb testing.TB, files ...file) []byte {
 		tb.Fatal(err)
 	}
 	sum := sha256.Sum256(b.Bytes())
-	return append(b.Bytes(), seal.Of(sum[:])...)
+	return append(b.Bytes(), checksum.Of(sum[:])...)
 }
 
 // withState is an archive of state.bin for which meta.json claims a partition.
@@ -214,7 +214,7 @@ func FuzzRead(f *testing.F) {
 			return
 		}
 		// The seal is a hash: whoever finds another that fits has made it on purpose.
-		if end := len(b) - seal.Size; !bytes.Equal(b[end:], seal.Of(sum(b[:end]))) {
+		if end := len(b) - checksum.Size; !bytes.Equal(b[end:], checksum.Of(sum(b[:end]))) {
 			t.Error("bytes without a seal are taken for an archive")
 		}
 	})

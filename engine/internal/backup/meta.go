@@ -9,13 +9,13 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/seal"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checksum"
 )
 
 // Errors of reading, wrapped.
 var (
 	// ErrDamaged: the file is not as it was written, or not whole.
-	ErrDamaged = seal.ErrDamaged
+	ErrDamaged = checksum.ErrDamaged
 	// ErrForeign: the file is no archive of Holdfast.
 	ErrForeign = errors.New("not a Holdfast archive")
 	// ErrVersion: a newer Holdfast wrote the archive.

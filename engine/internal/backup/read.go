@@ -11,9 +11,9 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/seal"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checksum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/backupcrypt"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
 )
 
 // maxSmallFile bounds meta.json and SHA256SUMS.
@@ -41,7 +41,7 @@ func Read(r io.Reader, v Visitor) (*Meta, error) {
 	default:
 		r = whole
 	}
-	u := seal.NewReader(r)
+	u := checksum.NewReader(r)
 	zip, err := gzip.NewReader(u)
 	if err != nil {
 		return nil, why(u, err, ErrForeign)
@@ -67,8 +67,8 @@ func Verify(r io.Reader) (*Meta, error) { return Read(r, Visitor{}) }
 // ReadFile is Read for a file, of which it looks at the end first: one that was cut off is
 // refused at once, however long it is.
 func ReadFile(f io.ReadSeeker, v Visitor) (*Meta, error) {
-	var end [seal.Size]byte
-	if at, err := f.Seek(-int64(seal.Size), io.SeekEnd); err == nil && at > 0 {
+	var end [checksum.Size]byte
+	if at, err := f.Seek(-int64(checksum.Size), io.SeekEnd); err == nil && at > 0 {
 		if _, err := io.ReadFull(f, end[:]); err != nil {
 			return nil, err
 		}
@@ -76,17 +76,17 @@ func ReadFile(f io.ReadSeeker, v Visitor) (*Meta, error) {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return nil, err
 	}
-	if seal.Is(end[:]) {
+	if checksum.Is(end[:]) {
 		return Read(f, v)
 	}
 	// A foreign or newer one may end as it likes, and is better called what it is.
-	_, err := Read(f, Visitor{Meta: func(*Meta) error { return seal.ErrCut }})
+	_, err := Read(f, Visitor{Meta: func(*Meta) error { return checksum.ErrCut }})
 	return nil, err
 }
 
 // why is the error to tell of one that decoding what u returns ended with. class is what it
 // means where nothing else is known.
-func why(u *seal.Reader, err, class error) error {
+func why(u *checksum.Reader, err, class error) error {
 	switch {
 	case errors.Is(err, ErrDamaged), u.Failed() != nil:
 		return err
@@ -99,7 +99,7 @@ func why(u *seal.Reader, err, class error) error {
 // unarchiver reads the files of a tar in their order.
 type unarchiver struct {
 	tar  *tar.Reader
-	end  *seal.Reader
+	end  *checksum.Reader
 	sums string
 }
 

@@ -12,7 +12,7 @@ import (
 	"hash"
 	"io"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/seal"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checksum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -64,7 +64,7 @@ func Write(w io.Writer, m Meta, exports []*kv.Export) error {
 	if err := zip.Close(); err != nil {
 		return err
 	}
-	_, err = w.Write(seal.Of(all.Sum(nil)))
+	_, err = w.Write(checksum.Of(all.Sum(nil)))
 	return err
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
-	_ "github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stdlog" // raft-wal replaces the standard logger
+	_ "github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/stdlog" // raft-wal replaces the standard logger
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/internal/guard"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"

@@ -19,7 +19,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
-	_ "github.com/holdfastdb/terraform-provider-holdfast/engine/internal/stdlog" // raft-wal replaces the standard logger
+	_ "github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/stdlog" // raft-wal replaces the standard logger
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 

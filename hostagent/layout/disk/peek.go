@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/resident"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
 // peekMost is how much of a list of files is read; what is in nobody's way is short.

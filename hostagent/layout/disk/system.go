@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/resident"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
 // toolEnv is what the tools see: messages in English, and where they are.

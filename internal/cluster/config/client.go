@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Client tells whether the node is no server: server = false.

@@ -5,7 +5,7 @@ package manage
 
 import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 // NodeStatus is one node as its agent tells of it.

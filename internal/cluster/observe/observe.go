@@ -16,7 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 // DefaultPartition is the partition that every cluster has.

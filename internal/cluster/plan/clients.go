@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // A client holds no data and has no vote: the cluster can do without it at any time, and it comes and goes without a gate.

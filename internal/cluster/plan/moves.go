@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Moves are the servers that the others find at another address after an apply, in order.

@@ -6,7 +6,7 @@ package plan
 import (
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // NewCA warns that an existing cluster gets a new CA because the old one is lost, for the given reason.

@@ -5,7 +5,7 @@ package plan
 
 import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Setup returns the operations that complete a cluster which accepts no clients yet.

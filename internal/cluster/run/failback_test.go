@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/step"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
 )
 
 // failedOver is a cluster in which the log of b is on its side disk until a given time.

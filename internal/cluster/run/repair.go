@@ -10,7 +10,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/step"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
 )
 
 // repair replaces the damaged store that the configuration names, while the others serve: they take the server out of the cluster, and

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/step"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
 )
 
 // machines makes machines, disks and agents. What stops a machine, or replaces it, is done to one node at

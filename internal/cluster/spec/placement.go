@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // unmatchedPreference returns an error if no voter is in the preferred locality. A voter whose zone is not chosen yet may be.

@@ -6,7 +6,7 @@ package spec
 import (
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 func TestThresholdAboveSync(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/aclrules"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // Policy is holdfast_acl_policy.

@@ -19,9 +19,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/authority"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/env"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/validate"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 const (

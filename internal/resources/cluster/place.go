@@ -15,8 +15,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/validate"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // kinds are those that the configuration gives; ok is false while that is not known.

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 // A plan that mends a node whose agent is gone leaves agent_version open. What it

@@ -6,7 +6,7 @@ package clusterstatus
 import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 // verdict holds the attributes that show a health.Verdict.

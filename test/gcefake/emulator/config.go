@@ -51,7 +51,7 @@ type Config struct {
 	OnCall func(Call)
 
 	Machines Machines            // None
-	Document *discovery.Document // discovery.Shared
+	Document *discovery.Document // bootstrap.Shared
 }
 
 // PublicImage is an image that exists from the beginning.

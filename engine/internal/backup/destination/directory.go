@@ -16,7 +16,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/reclaim"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/reclaim"
 )
 
 // partial is what the name of a file ends with, before digits, while it is written.

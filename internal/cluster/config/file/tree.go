@@ -10,9 +10,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/textfile/hcltext"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile/hcltext"
 )
 
 // parse returns the tree of a file, and records the line of each attribute.

@@ -9,7 +9,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // bringBack are the actions by which a machine runs again.

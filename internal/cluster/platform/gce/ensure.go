@@ -16,7 +16,7 @@ import (
 	"github.com/googleapis/gax-go/v2"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // rounds is how often the same plan may come again before that is an error: then what the API

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Other tools replace labels, so labels alone decide neither what belongs to a cluster nor what a disk holds. The name of an

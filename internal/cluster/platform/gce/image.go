@@ -18,7 +18,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Recipe says what is in an image, and what it is called. All images of one recipe's name in a project are

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // limits are those of a type of disk, as Google's pages give them, for writes: those are what a store

@@ -19,7 +19,7 @@ import (
 	accounts "google.golang.org/api/iam/v1"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/iam"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // callsOf lists the API methods that each action, and the work that always follows it, cannot do without. Reserving an

@@ -15,8 +15,8 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/build"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 const binaryPrefix = "holdfast-"

@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 var _ platform.Resetter = (*Local)(nil)

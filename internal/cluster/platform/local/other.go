@@ -10,7 +10,7 @@ import (
 	"runtime"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // New refuses: loop devices, loopback addresses beyond 127.0.0.1 and pidfds are Linux's.

@@ -11,9 +11,9 @@ import (
 	"runtime"
 	"strings"
 
-	product "github.com/holdfastdb/terraform-provider-holdfast/internal/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	product "github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 //go:embed script/uninstall.sh

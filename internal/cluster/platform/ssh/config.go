@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Config says which machines the nodes are, and how they are reached.

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // goneForGood is how to finish a destroy that a machine no longer responds to.

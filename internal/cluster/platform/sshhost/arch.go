@@ -7,8 +7,8 @@ import (
 	"debug/elf"
 	"fmt"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/build"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // goarch is what a program must be built for to run on a machine, by what

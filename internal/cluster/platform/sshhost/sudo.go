@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // rights are how the user is root on the machine.

@@ -1,0 +1,200 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package acl
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"unicode"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checked"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+)
+
+// TokenKind names one of a node's own tokens, as in acl.tokens and /v1/agent/token/.
+type TokenKind string
+
+// The kinds of agent tokens.
+const (
+	TokenDefault      TokenKind = "default"
+	TokenAgent        TokenKind = "agent"
+	TokenRecovery     TokenKind = "agent_recovery"
+	TokenDNS          TokenKind = "dns"
+	TokenRegistration TokenKind = "config_file_service_registration"
+	TokenReplication  TokenKind = "replication"
+)
+
+// ParseTokenKind accepts the names of the kinds, and Consul's earlier names for them.
+func ParseTokenKind(name string) (TokenKind, bool) {
+	switch kind := TokenKind(name); kind {
+	case TokenDefault, TokenAgent, TokenRecovery, TokenDNS, TokenRegistration, TokenReplication:
+		return kind, true
+	case "acl_token":
+		return TokenDefault, true
+	case "acl_agent_token":
+		return TokenAgent, true
+	case "agent_master", "acl_agent_master_token":
+		return TokenRecovery, true
+	case "acl_replication_token":
+		return TokenReplication, true
+	}
+	return "", false
+}
+
+// TokensFile holds the tokens that were set through the API, if Config.PersistTokens is set:
+//
+//	{"version": 1, "tokens": {"default": "SECRET"}}
+const TokensFile = "acl-tokens.json"
+
+const tokensVersion = 1
+
+type tokenSet = map[TokenKind]string
+
+type tokensRecord struct {
+	Version int      `json:"version"`
+	Tokens  tokenSet `json:"tokens"`
+}
+
+// agentTokens are the tokens of a running node. All copies of its Config share them.
+type agentTokens struct {
+	current atomic.Pointer[tokenSet] // set, over configured; readers never wait for the disk
+
+	mu struct {
+		sync.Mutex
+		configured, set tokenSet
+		dir             string // of TokensFile; empty without persistence
+	}
+}
+
+func (t *agentTokens) publishLocked() {
+	all := maps.Clone(t.mu.configured)
+	maps.Copy(all, t.mu.set)
+	t.current.Store(&all)
+}
+
+// Start lets the tokens change while the node runs. Copies of the Config that are made afterwards see the changes.
+func (c *Config) Start() {
+	if c.tokens == nil {
+		c.tokens = &agentTokens{}
+		c.ReloadTokens(c)
+	}
+}
+
+// LoadTokens enables persistence in a directory, if it is configured. It requires Start.
+func (c *Config) LoadTokens(dir string) error {
+	if !c.PersistTokens || dir == "" {
+		return nil
+	}
+	name, record := filepath.Join(dir, TokensFile), tokensRecord{Version: tokensVersion}
+	text, err := os.ReadFile(name)
+	if err == nil {
+		err = checked.Unmarshal(text, &record)
+	}
+	switch {
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("reading the agent tokens in %s: %w: delete the file, and set the tokens again", name, err)
+	case record.Version != tokensVersion:
+		return fmt.Errorf("%s has version %d, but this binary supports %d: upgrade it, or delete the file", name, record.Version, tokensVersion)
+	}
+	t := c.tokens
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.mu.dir, t.mu.set = dir, record.Tokens
+	t.publishLocked()
+	return nil
+}
+
+// ReloadTokens applies the agent tokens of a reloaded configuration. As in Consul, tokens that were set through the API
+// remain only if they are persisted. It requires Start.
+func (c *Config) ReloadTokens(next *Config) {
+	t := c.tokens
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.mu.configured = next.configured(); t.mu.dir == "" {
+		t.mu.set = nil
+	}
+	t.publishLocked()
+}
+
+// SetToken replaces a token. If it cannot be persisted, nothing changes. It requires Start.
+func (c *Config) SetToken(kind TokenKind, secret string) error {
+	t := c.tokens
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	set := tokenSet{}
+	maps.Copy(set, t.mu.set)
+	set[kind] = secret
+	if t.mu.dir != "" {
+		text, err := checked.Marshal(tokensRecord{tokensVersion, set})
+		if err == nil {
+			err = vfs.OS{}.MkdirAll(t.mu.dir)
+		}
+		if err == nil {
+			err = vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(t.mu.dir, TokensFile), text)
+		}
+		if err != nil {
+			return fmt.Errorf("persisting the token: %w", err)
+		}
+	}
+	t.mu.set = set
+	t.publishLocked()
+	return nil
+}
+
+func (c *Config) configured() tokenSet {
+	return tokenSet{
+		TokenDefault: c.DefaultToken, TokenAgent: c.AgentToken, TokenRecovery: c.RecoveryToken, TokenDNS: c.DNSToken, TokenRegistration: c.RegistrationToken,
+	}
+}
+
+func (c *Config) current() tokenSet {
+	if c.tokens != nil {
+		return *c.tokens.current.Load()
+	}
+	return c.configured()
+}
+
+// Token returns the secret that the node uses now. As in Consul, the default token stands in for any other except the
+// recovery token. The empty string selects the anonymous token.
+func (c *Config) Token(kind TokenKind) string {
+	tokens := c.current()
+	if secret := tokens[kind]; secret != "" || kind == TokenRecovery {
+		return secret
+	}
+	return tokens[TokenDefault]
+}
+
+// ServiceToken returns the secret for a service that has no token of its own, and its kind. configured means that a
+// configuration file defines the service.
+//
+// The order is Consul's. The agent token comes last, where Consul would use the anonymous token: it usually permits no service,
+// and must not displace a default token that does.
+func (c *Config) ServiceToken(configured bool) (string, TokenKind) {
+	tokens := c.current()
+	if configured {
+		for _, kind := range []TokenKind{TokenRegistration, TokenDefault, TokenAgent} {
+			if tokens[kind] != "" {
+				return tokens[kind], kind
+			}
+		}
+	}
+	return tokens[TokenDefault], TokenDefault
+}
+
+const maxSecret = 512
+
+// ErrMalformed describes a secret that is not WellFormed.
+var ErrMalformed = fmt.Errorf("the token must be one line of at most %d bytes", maxSecret)
+
+// WellFormed reports whether a secret can be sent in a request's header.
+func WellFormed(secret string) bool {
+	return len(secret) <= maxSecret && !strings.ContainsFunc(secret, unicode.IsControl)
+}

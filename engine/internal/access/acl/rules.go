@@ -1,0 +1,42 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package acl
+
+import "github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
+
+// What rules say. Package aclrules reads them, also for who plans a policy and has no engine.
+type (
+	Access   = aclrules.Access
+	Resource = aclrules.Resource
+	Rule     = aclrules.Rule
+)
+
+// What rules give.
+const (
+	Unsaid = aclrules.Unsaid
+	Deny   = aclrules.Deny
+	Read   = aclrules.Read
+	List   = aclrules.List
+	Write  = aclrules.Write
+)
+
+// What rules are about.
+const (
+	Key      = aclrules.Key
+	Node     = aclrules.Node
+	Service  = aclrules.Service
+	Session  = aclrules.Session
+	Event    = aclrules.Event
+	Query    = aclrules.Query
+	Agent    = aclrules.Agent
+	Enroll   = aclrules.Enroll
+	ACL      = aclrules.ACL
+	Operator = aclrules.Operator
+	Keyring  = aclrules.Keyring
+
+	resources = aclrules.Resources
+)
+
+// Parse reads the rules of a policy.
+func Parse(text string) ([]Rule, error) { return aclrules.Parse(text) }

@@ -1,0 +1,136 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package admission
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+)
+
+// ErrQuota is wrapped by the error for a write that would add data beyond the quota. The write had no effect. Servers
+// recognize it in a leader's reply by its text, which therefore must not change.
+var ErrQuota = errors.New("data quota exceeded")
+
+// ParseQuotaError returns the error that another node reported as text. It wraps ErrQuota.
+func ParseQuotaError(text string) error {
+	return fmt.Errorf("%w: %s", ErrQuota, strings.TrimPrefix(text, ErrQuota.Error()+": "))
+}
+
+const (
+	// warnPercent is the usage from which the status has a warning.
+	warnPercent = 80
+	// aclReserve is how much the ACL table may grow while the quota is exceeded. Deleting data requires a token, which an
+	// operator may first have to obtain by a login, a bootstrap or a new policy.
+	aclReserve = 1 << 20
+	raiseQuota = "Delete data, or give the servers more memory, or raise limits.data_quota"
+)
+
+// A Quota limits the memory that the partitions of a server use for data. Writes that are already admitted may exceed it.
+type Quota struct {
+	limit  int64 // 0 is unlimited
+	log    hclog.Logger
+	states atomic.Pointer[[]*kv.StateMachine]
+	// aclCeiling is the size at which the ACL table has used its reserve. It is 0 until the reserve is needed.
+	aclCeiling atomic.Int64
+	logged     string // the problem that Measure logged last
+}
+
+// NewQuota returns a quota of limit bytes. Zero is unlimited.
+func NewQuota(limit int64, log hclog.Logger) *Quota {
+	q := &Quota{limit: limit, log: log}
+	q.states.Store(new([]*kv.StateMachine))
+	return q
+}
+
+// Add counts a partition. Calls must not be concurrent with each other.
+func (q *Quota) Add(state *kv.StateMachine) {
+	q.states.Store(new(append(slices.Clone(*q.states.Load()), state)))
+}
+
+func (q *Quota) sum(size func(*kv.StateMachine) int64) (total int64) {
+	for _, state := range *q.states.Load() {
+		total += size(state)
+	}
+	return total
+}
+
+// Check returns an error that wraps ErrQuota if an encoded command must not be applied to a partition. It does not block.
+func (q *Quota) Check(state *kv.StateMachine, cmd []byte) error {
+	if q.limit == 0 {
+		return nil
+	}
+	if kv.OpOf(cmd) == kv.OpLoad { // earlier releases send loads without CheckRestore
+		if c, _, err := kv.DecodeCommand(cmd); err == nil && c.Index > 0 && !strings.HasPrefix(c.Key, CheckedLoad) && q.sum((*kv.StateMachine).LoadBytes) >= q.limit {
+			return fmt.Errorf("%w: the snapshot needs more than the quota of %s. Give the servers more memory, or raise limits.data_quota", ErrQuota, mebibytes(q.limit))
+		}
+		return nil
+	}
+	if used := q.sum((*kv.StateMachine).Bytes); used >= q.limit && state.Grows(cmd) && !q.exempt(state, cmd) {
+		return fmt.Errorf("%w: %s. %s", ErrQuota, q.describe(used), raiseQuota)
+	}
+	return nil
+}
+
+// exempt reports whether a command that adds data may be needed to get below the quota again.
+func (q *Quota) exempt(state *kv.StateMachine, cmd []byte) bool {
+	rows := kv.ACLRows(cmd)
+	if len(rows) == 0 {
+		return false
+	}
+	if _, pending := state.Catalog().Object(kv.ACL, migrateproto.Record); len(rows) == 1 && rows[0] == migrateproto.Record {
+		return pending // an abort rewrites the record, and a new migration must not close a full cluster
+	}
+	size := state.ACLBytes()
+	q.aclCeiling.CompareAndSwap(0, size+aclReserve)
+	return size < q.aclCeiling.Load()
+}
+
+func (q *Quota) describe(used int64) string {
+	return fmt.Sprintf("the data uses %s of memory, and the quota is %s", mebibytes(used), mebibytes(q.limit))
+}
+
+// Problem returns the status entry for data that approaches or exceeds the quota, or nil.
+func (q *Quota) Problem() *api.Problem {
+	switch used := q.sum((*kv.StateMachine).Bytes); {
+	case q.limit == 0 || float64(used) < float64(q.limit)*warnPercent/100:
+		return nil
+	case used < q.limit:
+		return &api.Problem{What: fmt.Sprintf("the data exceeds %d %% of its quota", warnPercent), Why: q.describe(used), Next: raiseQuota}
+	default:
+		return &api.Problem{What: "the data quota is exceeded, and writes that add data are refused", Why: q.describe(used), Next: raiseQuota, Failing: true}
+	}
+}
+
+// Usage returns the size of the data and the limit.
+func (q *Quota) Usage() *api.DataUsage {
+	return &api.DataUsage{Bytes: q.sum((*kv.StateMachine).Bytes), QuotaBytes: q.limit}
+}
+
+// Measure sets the gauges, renews the reserve for ACLs below the quota, and logs a change of Problem. One goroutine calls it periodically.
+func (q *Quota) Measure() {
+	used := q.sum((*kv.StateMachine).Bytes)
+	if used < q.limit {
+		q.aclCeiling.Store(0)
+	}
+	telemetry.Process().Gauge("storage.data.size").Set(float64(used))
+	telemetry.Process().Gauge("storage.data.quota").Set(float64(q.limit))
+	switch p := q.Problem(); {
+	case p != nil && p.What != q.logged:
+		q.logged = p.What
+		q.log.Warn(p.What, "why", p.Why, "next", p.Next)
+	case p == nil && q.logged != "":
+		q.logged = ""
+		q.log.Info("the data is well below its quota again")
+	}
+}

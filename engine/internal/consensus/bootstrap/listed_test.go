@@ -1,0 +1,47 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package bootstrap
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+)
+
+func TestChooseID(t *testing.T) {
+	list := func(names string) (servers []contract.Server) {
+		for _, name := range strings.Split(names, "") {
+			servers = append(servers, contract.Server{Name: name, Address: name + ":8300"})
+		}
+		return servers
+	}
+	has := func(id, names string) announcement {
+		return announcement{Cluster: "orders", ClusterID: id, Servers: list(names)}
+	}
+	moved := has("old", "abcd")
+	moved.Servers[3].Address = "elsewhere:8300"
+	for name, tc := range map[string]struct {
+		responses []announcement
+		id, wait  string
+	}{
+		"no response":                    {responses: []announcement{{}}, id: "derived"},
+		"a new cluster":                  {responses: []announcement{has("derived", "abcd")}, id: "derived"},
+		"the list was extended":          {responses: []announcement{has("old", "dcba")}, id: "old"},
+		"only one server was reloaded":   {responses: []announcement{has("old", "abc"), has("old", "abcd")}, id: "old"},
+		"other new servers":              {responses: []announcement{has("derived", "abcd"), has("derived", "abcd"), has("old", "abcd")}, id: "old"},
+		"no server was reloaded":         {responses: []announcement{has("old", "abc")}, wait: "reload them"},
+		"a foreign cluster":              {responses: []announcement{has("other", "axy")}, wait: "belongs to the cluster with id other"},
+		"a foreign server among its own": {responses: []announcement{has("other", "axy"), has("derived", "abcd")}, id: "derived"},
+		"the name has another address":   {responses: []announcement{moved}, wait: "d=elsewhere:8300"},
+		"another cluster name":           {responses: []announcement{{Cluster: "billing", ClusterID: "other", Servers: list("abcd")}}, id: "derived"},
+		"two clusters":                   {responses: []announcement{has("old", "abcd"), has("other", "abcd")}, wait: "different clusters"},
+		"two clusters, one with more":    {responses: []announcement{has("old", "abcd"), has("aaa", "abcd"), has("old", "abcd")}, id: "old"},
+	} {
+		id, wait := chooseID("orders", list("abcd"), "derived", tc.responses)
+		if id != tc.id || !strings.Contains(wait, tc.wait) || (wait == "") != (tc.wait == "") {
+			t.Errorf("%s: id %q, wait %q", name, id, wait)
+		}
+	}
+}

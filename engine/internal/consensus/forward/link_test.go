@@ -1,0 +1,125 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package forward
+
+import (
+	"context"
+	"net"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+)
+
+type notLeader struct{}
+
+func (notLeader) Serve(_ Kind, _ []byte, to Sink) { to.Send(&Reply{Outcome: NotLeader}) }
+
+// farEnd is the other end of a link: it takes a connection per dial, and closes
+// it at once while refuse is set, as a partition does that is shutting down.
+type farEnd struct {
+	t  *testing.T
+	wg sync.WaitGroup
+
+	mu     sync.Mutex
+	refuse bool
+}
+
+func (p *farEnd) dial(context.Context) (net.Conn, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	ours, theirs := net.Pipe()
+	if p.refuse {
+		return ours, theirs.Close()
+	}
+	p.wg.Go(func() { _ = Serve(theirs, notLeader{}) })
+	return ours, nil
+}
+
+func (p *farEnd) set(refuse bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.refuse = refuse
+}
+
+// lateHook is a context whose AfterFunc takes its time: what serve does after
+// it has started a connection's reader comes after the reader has ended.
+type lateHook struct{ context.Context }
+
+func (lateHook) Value(any) any { return nil } // else package context finds the one inside
+
+func (lateHook) AfterFunc(func()) func() bool {
+	time.Sleep(time.Second)
+	return func() bool { return true }
+}
+
+// ask sends a read and returns what became of it.
+func ask(t *testing.T, l *Link) Outcome {
+	t.Helper()
+	c := new(Calls).get(KindRead, time.Minute)
+	c.body = append(c.body, 1, 0, 0)
+	if _, err := l.Send(c); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case <-c.Done:
+		return c.Reply.Outcome
+	case <-c.Deadline.C:
+		return 0
+	}
+}
+
+// TestLinkOutlivesARefusal: a connection that is dead before the link has
+// made it everybody's is taken away again, and the next call dials anew.
+func TestLinkOutlivesARefusal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		p := &farEnd{t: t, refuse: true}
+		l := NewLink(p.dial, hclog.NewNullLogger())
+		p.wg.Go(func() { l.Run(lateHook{ctx}) })
+		if got := ask(t, l); got != Unknown {
+			t.Errorf("the call that met the refusal: outcome %d", got)
+		}
+		p.set(false)
+		if got := ask(t, l); got != NotLeader {
+			t.Errorf("the peer is well again, and a call ends with outcome %d", got)
+		}
+		cancel()
+		l.mu.Lock()
+		_ = l.mu.out.conn.Close() // lateHook does not
+		l.mu.Unlock()
+		p.wg.Wait()
+	})
+}
+
+// TestParkedBeyondTheQueue: more bytes wait for a connection than may wait on
+// one. Every call is answered all the same.
+func TestParkedBeyondTheQueue(t *testing.T) {
+	l := NewLink(nil, hclog.NewNullLogger())
+	const n = contract.MaxQueuedBytes>>20 + 3
+	var parked []*Call
+	for range n {
+		c := new(Calls).get(KindApply, time.Minute)
+		c.body = make([]byte, 1<<20)
+		if _, err := l.Send(c); err != nil {
+			t.Fatal(err)
+		}
+		parked = append(parked, c)
+	}
+	l.connect(newOutbox(nil)) // queues, and writes nothing
+	l.disconnect()
+	busy := 0
+	for _, c := range parked {
+		if <-c.Done; c.Reply.Outcome == Busy {
+			busy++
+		}
+	}
+	if busy == 0 || busy == n {
+		t.Errorf("%d of %d calls were told that the queue is full", busy, n)
+	}
+}

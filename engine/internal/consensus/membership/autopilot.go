@@ -1,0 +1,318 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/replica"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+)
+
+// errReplaced stops a server that is no longer a member of the cluster.
+var errReplaced = errors.New("this store is no longer a member of the cluster")
+
+// noReplacement is sent instead of a server ID to a server that was removed, or abandoned in a recovery.
+const noReplacement = "one that is to come"
+
+// autopilot maintains the raft configuration. The leader grants join requests, one change at a time, as package quorum
+// decides. The other servers send their requests to it.
+type autopilot struct {
+	m        *Manager
+	rules    quorum.Rules
+	interval time.Duration
+
+	mu struct {
+		sync.Mutex
+		requests map[string]joinRequest // by server ID
+		why      map[string]string      // why a request is not granted yet, by server ID
+	}
+
+	// changing is held while the configuration is inspected and changed. It guards the fields below.
+	changing      *semaphore.Weighted
+	term          uint64               // in which this server leads
+	termStart     time.Time            // the start of that term
+	healthySince  map[string]time.Time // by server ID
+	noDemoteUntil time.Time            // no demotion before this time, because the last one failed
+	granted       grant
+}
+
+// A joinRequest is a server's latest request to join, or to gain or lose its vote.
+type joinRequest struct {
+	server quorum.Server
+	at     time.Time
+}
+
+// changeTimeout limits how long a change may wait for a majority before the leader reconsiders.
+const changeTimeout = 10 * time.Second
+
+// RulesOf returns the rules by which a leader changes the configuration.
+func RulesOf(t *contract.Timing) quorum.Rules {
+	return quorum.Rules{ReplaceAfter: t.ReplaceAfter, DemoteAfter: t.DemoteAfter, Answering: 2 * t.HeartbeatTimeout, Near: health.MaxLag, Settle: t.SettleFor}
+}
+
+func newAutopilot(m *Manager, t *contract.Timing) *autopilot {
+	a := &autopilot{m: m, changing: semaphore.NewWeighted(1), interval: t.HeartbeatTimeout, rules: RulesOf(t)}
+	a.mu.requests, a.mu.why = map[string]joinRequest{}, map[string]string{}
+	return a
+}
+
+// handleHello records a server's request on the leader, and returns why it is not granted yet. A removed server is never
+// readmitted, because its votes and acknowledgments no longer count: it is told its replacement instead.
+func (a *autopilot) handleHello(h hello) (why, replaced string) {
+	servers := a.m.r.Raft().Servers()
+	if h.State == quorum.Begun && !slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == h.ID }) {
+		replaced = noReplacement
+		for _, s := range servers {
+			if peernet.NodeOf(string(s.ID)) == h.Node {
+				replaced = string(s.ID)
+			}
+		}
+		return "", replaced
+	}
+	if !h.Asks {
+		return "", ""
+	}
+	if level := a.m.r.State().Level(); h.Level < level {
+		return fmt.Sprintf("its version does not support the cluster's format (level %d, it supports %d): upgrade it", level, h.Level), ""
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.mu.requests[h.ID] = joinRequest{quorum.Server{ID: h.ID, Node: h.Node, Address: h.Address, Voter: h.Voter, Leaves: h.Leaves}, time.Now()}
+	return a.mu.why[h.ID], ""
+}
+
+// run changes the configuration, or requests a change, until ctx is done.
+func (a *autopilot) run(ctx context.Context) {
+	tick := time.NewTicker(a.interval)
+	defer tick.Stop()
+	for {
+		if v := a.m.r.View(); v.Ready {
+			a.m.waiting.Store(nil)
+			a.lead(v)
+		} else if v.Addr == "" || !a.m.isConfigured() {
+			a.requestMembership() // to join, or to learn that it was removed
+		} else if a.m.waiting.Load() != nil && a.m.r.VoteFloor().AllowsCandidate(a.m.r.Raft().LastPosition()) == nil {
+			a.m.waiting.Store(nil)
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// requestMembership sends a hello to all other servers, one of which may lead.
+func (a *autopilot) requestMembership() {
+	m := a.m
+	ctx, cancel := context.WithTimeout(m.ctx, peernet.HandshakeTimeout)
+	defer cancel()
+	for _, g := range m.greetAll(ctx) {
+		switch {
+		case g.Replaced != "":
+			m.replacedBy(g.Replaced)
+		case g.Why != "":
+			m.reportWaiting(fmt.Sprintf("the leader, %s, reports: %s", g.ID, g.Why))
+		}
+	}
+}
+
+// replacedBy stops this server, which is no longer a member.
+func (m *Manager) replacedBy(id string) {
+	if id == noReplacement {
+		m.r.Fail(fmt.Errorf("%w: the server was removed from the cluster. %s", errReplaced, rejoinAdvice))
+		return
+	}
+	m.r.Fail(fmt.Errorf("%w: it was replaced by server %s after being unresponsive for too long; the other servers have its data. Move its directory away, and start with the store of that server or an empty one",
+		errReplaced, id))
+}
+
+// lead makes the next change, if one is due.
+func (a *autopilot) lead(v *replica.View) {
+	if a.changing.Acquire(a.m.ctx, 1) != nil {
+		return
+	}
+	defer a.changing.Release(1)
+	now := time.Now()
+	if !a.m.votes.Load() && len(a.m.voterNodes()) > 1 { // the only voter has to admit a successor first
+		to, ok := a.m.r.Successor(now, a.resigning())
+		if !ok {
+			to, ok = a.m.r.Successor(now, nil)
+		}
+		if ok {
+			a.m.r.TransferTo(to, "this server is being demoted to a non-voter")
+		}
+		return
+	}
+	view := a.view(v, now)
+	view.Asking = a.asking(now)
+	rules := a.currentRules()
+	if now.Before(a.noDemoteUntil) {
+		rules.DemoteAfter = 0
+	}
+	change, why := quorum.Next(view, rules)
+	if change.Kind != quorum.None {
+		if err := a.apply(change, view.Asking); err != nil {
+			if change.Kind == quorum.Demote { // not urgent
+				a.noDemoteUntil = now.Add(time.Minute)
+			}
+			a.m.log.Warn("could not change the raft configuration", "change", describe(change), "error", err)
+			for _, s := range view.Asking {
+				why[s.ID] = err.Error()
+			}
+		}
+	}
+	a.mu.Lock()
+	a.mu.why = why
+	a.mu.Unlock()
+}
+
+// asking returns the servers whose requests are current, and forgets the others.
+func (a *autopilot) asking(now time.Time) (servers []quorum.Server) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for id, r := range a.mu.requests {
+		if now.Sub(r.at) > max(5*time.Second, 3*a.interval) {
+			delete(a.mu.requests, id)
+			continue
+		}
+		servers = append(servers, r.server)
+	}
+	slices.SortFunc(servers, func(a, b quorum.Server) int { return strings.Compare(a.ID, b.ID) })
+	return servers
+}
+
+// currentRules applies the cluster's autopilot settings, which override this server's configuration.
+func (a *autopilot) currentRules() quorum.Rules {
+	rules, set := a.rules, map[string]string(nil)
+	if settings := a.m.opts.Settings; settings != nil {
+		set = settings().Set
+	}
+	if cleanup := set[kv.SettingCleanupDeadServers]; cleanup == "false" || cleanup == "" && a.m.opts.Timing.KeepDeadServers {
+		rules.DemoteAfter = 0
+	}
+	if d, err := time.ParseDuration(set[kv.SettingStabilizationTime]); err == nil {
+		rules.Settle = max(d, time.Nanosecond) // even with 0s, a server must have caught up
+	}
+	return rules
+}
+
+// resigning returns the servers that are also meant to lose their vote, and would transfer leadership straight back.
+func (a *autopilot) resigning() (ids []raft.ServerID) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, s := range a.m.r.Raft().Servers() {
+		request, asks := a.mu.requests[string(s.ID)]
+		if asks && !request.server.Voter || slices.ContainsFunc(a.m.others.all(), func(o contract.Server) bool { return o.Name == peernet.NodeOf(string(s.ID)) && !o.Voter }) {
+			ids = append(ids, s.ID)
+		}
+	}
+	return ids
+}
+
+// view returns what the leader knows about the servers. The caller holds a.changing.
+func (a *autopilot) view(leads *replica.View, now time.Time) *quorum.View {
+	if leads.Term != a.term {
+		a.term, a.termStart, a.healthySince = leads.Term, now, map[string]time.Time{}
+	}
+	m := a.m
+	v := &quorum.View{Self: m.r.ID(), Health: map[string]quorum.Health{}}
+	commit := m.r.Raft().Load().CommitIndex()
+	for _, s := range m.r.Raft().Servers() {
+		id := string(s.ID)
+		v.Servers = append(v.Servers, quorum.Server{ID: id, Node: peernet.NodeOf(id), Address: string(s.Address), Voter: s.Suffrage == raft.Voter})
+		ack := m.r.Transport().Ack(s.ID)
+		h := quorum.Health{Unheard: ack.Sent.IsZero(), Silent: now.Sub(later(ack.Sent, a.termStart))}
+		if commit > ack.Last {
+			h.Behind = commit - ack.Last
+		}
+		if h.Unheard || h.Silent > a.rules.Answering || h.Behind > a.rules.Near {
+			delete(a.healthySince, id)
+		} else if a.healthySince[id].IsZero() {
+			a.healthySince[id] = now
+		}
+		if since := a.healthySince[id]; !since.IsZero() {
+			h.Well = now.Sub(since)
+		}
+		v.Health[id] = h
+	}
+	return v
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// apply changes the raft configuration, and returns when the change is committed.
+func (a *autopilot) apply(c quorum.Change, asking []quorum.Server) error {
+	m := a.m
+	ctx, cancel := context.WithTimeout(m.ctx, peernet.HandshakeTimeout)
+	defer cancel()
+	for _, g := range m.greetAll(ctx) {
+		// A version without server IDs would try to reach the node's original store.
+		if errors.Is(g.err, peernet.ErrRejected) {
+			return fmt.Errorf("server %s does not support the join protocol: upgrade it first (%w)", g.server.Name, g.err)
+		}
+	}
+	if c.Kind != quorum.Demote { // a demotion has no request
+		i := slices.IndexFunc(asking, func(s quorum.Server) bool { return s.Node == c.Server.Node })
+		w, err := m.greet(ctx, asking[i].Node, asking[i].Address)
+		if err != nil {
+			return fmt.Errorf("server %s requested to join, but is unreachable: %w", asking[i].ID, err)
+		}
+		if w.ID != asking[i].ID {
+			return fmt.Errorf("%s is the address of server %s, but %s requested to join with it", asking[i].Address, w.ID, asking[i].ID)
+		}
+	}
+	id, addr := raft.ServerID(c.Server.ID), raft.ServerAddress(c.Server.Address)
+	var f raft.Future
+	switch {
+	case c.Kind == quorum.Remove:
+		f = m.r.Raft().Load().RemoveServer(id, 0, changeTimeout)
+	case c.Kind == quorum.Demote:
+		f = m.r.Raft().Load().DemoteVoter(id, 0, changeTimeout)
+	case c.Server.Voter:
+		f = m.r.Raft().Load().AddVoter(id, addr, 0, changeTimeout)
+	default:
+		f = m.r.Raft().Load().AddNonvoter(id, addr, 0, changeTimeout)
+	}
+	if err := m.r.Wait(f); err != nil {
+		return err
+	}
+	m.r.Transport().RefreshVoters() // before anything else changes
+	m.log.Info("the raft configuration changed", "change", describe(c))
+	return nil
+}
+
+func describe(c quorum.Change) string {
+	what := map[quorum.Kind]string{quorum.Remove: "removed", quorum.Add: "added as a non-voter", quorum.Vote: "votes", quorum.Demote: "demoted to a non-voter"}
+	return c.Server.ID + " " + what[c.Kind]
+}
+
+// isConfigured reports whether the local raft configuration contains this server with its intended suffrage.
+func (m *Manager) isConfigured() bool {
+	for _, s := range m.r.Raft().Servers() {
+		if string(s.ID) == m.r.ID() {
+			return (s.Suffrage == raft.Voter) == m.votes.Load()
+		}
+	}
+	return false
+}

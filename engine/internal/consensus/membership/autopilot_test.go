@@ -1,0 +1,31 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package membership
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/replica"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+func TestOlderLevelCannotJoin(t *testing.T) {
+	m := &Manager{r: replica.New(replica.Options{Log: &stores.Log{}, Logger: hclog.NewNullLogger()}, nil)}
+	if _, err := m.r.State().Apply(kv.AppendBatch(nil, kv.Command{Op: kv.OpLevel, Index: kv.LatestLevel()})); err != nil {
+		t.Fatal(err)
+	}
+	for level, admitted := range map[uint64]bool{kv.LatestLevel() - 1: false, kv.LatestLevel(): true} {
+		a := newAutopilot(m, &contract.Timing{})
+		why, _ := a.handleHello(hello{Level: level, Node: "d", ID: "d.00000001", State: quorum.Lost, Asks: true})
+		if _, queued := a.mu.requests["d.00000001"]; queued != admitted || strings.Contains(why, "upgrade it") == admitted {
+			t.Errorf("level %d: queued %t, reason %q", level, queued, why)
+		}
+	}
+}

@@ -1,0 +1,219 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package membership
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+)
+
+// ErrLogLost means that the log of a bootstrapped partition is gone, and with it votes and acknowledged entries.
+var ErrLogLost = errors.New("the raft log is missing")
+
+// keyCurrentTerm is raft's key in the stable store.
+var keyCurrentTerm = []byte("CurrentTerm")
+
+// The backoff of a server that waits for others. It starts short, because servers start at about the same time.
+const (
+	minRetry = 20 * time.Millisecond
+	maxRetry = 500 * time.Millisecond
+)
+
+// stateOfLog determines whether the partition has a log. A missing log is lost, with its votes and acknowledged entries, if
+// the store's identity or a snapshot shows that it existed. A term alone is not a log: the power failed before the first
+// entry was written.
+func (m *Manager) stateOfLog() (quorum.State, error) {
+	st := m.r.Log()
+	last, err := st.LastIndex()
+	if err != nil {
+		return "", err
+	}
+	term, err := optional(st.GetUint64(keyCurrentTerm))
+	if err != nil {
+		return "", err
+	}
+	kept, err := m.r.Snapshots().List()
+	if err != nil {
+		return "", err
+	}
+	promised, err := optional(st.Get(logstore.KeyPromised))
+	if err != nil {
+		return "", err
+	}
+	switch {
+	case last > 0 || len(kept) > 0 && term > 0:
+		return quorum.Begun, nil
+	case st.Identity.ServerID != "" || slices.Contains(st.Identity.Bootstrapped, st.Partition) || len(kept) > 0:
+		return quorum.Lost, nil
+	case len(promised) > 0:
+		return quorum.Promised, nil
+	}
+	return quorum.Blank, nil
+}
+
+// optional converts a stable store's error for a missing key into the zero value. Raft also recognizes it by its text.
+func optional[T any](v T, err error) (T, error) {
+	if err != nil && err.Error() == "not found" {
+		var none T
+		return none, nil
+	}
+	return v, err
+}
+
+// bootstrap creates the log together with the other servers, or joins them, and then starts raft. Until then the server
+// responds only to hellos: one that lost its log must not vote. It also returns when ctx is done.
+func (m *Manager) bootstrap(ctx context.Context) error {
+	st := m.r.Log()
+	if *m.logState.Load() == quorum.Lost && len(m.others.all()) == 0 {
+		return fmt.Errorf("%w: the store's identity records that it was bootstrapped here. No other server has its entries: restore the log, or start with an empty store",
+			ErrLogLost)
+	}
+	for delay := minRetry; ; {
+		state := *m.logState.Load()
+		greetings := m.greetAll(ctx)
+		states, unresponsive, level := survey(greetings)
+		founder := st.Identity.New && state != quorum.Lost
+		step, err := m.lineage.bootstrap(quorum.Begin(state, states, m.opts.New || st.Identity.New), greetings, founder)
+		if err != nil {
+			return err
+		}
+		switch step {
+		case quorum.Promise:
+			if err := st.Set(logstore.KeyPromised, []byte{1}); err != nil {
+				return err
+			}
+			m.setState(quorum.Promised)
+			delay = minRetry
+			continue
+		case quorum.Found:
+			if err := m.createLog(level); err != nil {
+				return fmt.Errorf("bootstrapping the log: %w", err)
+			}
+			err := m.run(m.node) // before the state changes: a new server has no vote floor to restore
+			m.setState(quorum.Begun)
+			return err
+		case quorum.Join:
+			if founder && len(m.lineage.Record().ID.Recoveries) == 0 {
+				// This server missed the bootstrap. Its identity is as old as the store, so it has lost nothing, and the
+				// initial configuration already includes it.
+				if err := m.createLog(kv.FirstLevel); err != nil { // the leader has the rest
+					return fmt.Errorf("bootstrapping the log after the other servers: %w", err)
+				}
+				m.setState(quorum.Begun) // it restores its vote floor, because the store may be a copy
+				return m.run(m.node)
+			}
+			id, err := m.joinAs()
+			if err != nil {
+				return err
+			}
+			return m.run(id)
+		}
+		m.reportBootstrapWait(state, unresponsive)
+		select {
+		case <-time.After(delay):
+			delay = min(2*delay, maxRetry)
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// survey returns the states of the other servers, those that did not respond, and the latest level that all are known to
+// support.
+func survey(greetings []greeting) (states []quorum.State, unresponsive []string, level uint64) {
+	level = kv.LatestLevel()
+	for _, g := range greetings {
+		states = append(states, g.State)
+		level = max(kv.FirstLevel, min(level, g.Level))
+		if g.err != nil {
+			unresponsive = append(unresponsive, fmt.Sprintf("%s at %s (%v)", g.server.Name, g.server.Address, g.err))
+		}
+	}
+	return states, unresponsive, level
+}
+
+// reportBootstrapWait reports what a server without a log is waiting for.
+func (m *Manager) reportBootstrapWait(state quorum.State, unresponsive []string) {
+	what := "the other servers are about to bootstrap the log"
+	switch {
+	case state == quorum.Lost:
+		what = "its log is missing, and no responding server has one: it joins as soon as one does"
+	case len(unresponsive) > 0:
+		what = "bootstrapping requires all servers, because an unresponsive one may already have a log"
+	}
+	if len(unresponsive) > 0 {
+		what += ". Silent: " + strings.Join(unresponsive, ", ")
+	}
+	m.reportWaiting(what)
+}
+
+var digits = strings.NewReplacer("0", "", "1", "", "2", "", "3", "", "4", "", "5", "", "6", "", "7", "", "8", "", "9", "")
+
+// reportWaiting shows in the status what the server is waiting for, and logs it unless only a number has changed.
+func (m *Manager) reportWaiting(what string) {
+	if was := m.waiting.Swap(&what); was == nil || digits.Replace(*was) != digits.Replace(what) {
+		m.log.Warn("this server is not yet a full member of the cluster", "because", what)
+	}
+}
+
+func (m *Manager) setState(s quorum.State) { m.logState.Store(&s) }
+
+// createLog creates the log with the configuration that every server was given. All write the same entry at index 1 in term
+// 1, so their order does not matter. Unlike raft.BootstrapCluster, it resumes an interrupted bootstrap.
+//
+// A new cluster has no data for older versions to read, so it starts at the latest level that all servers support. A server
+// that knows less about the others writes only the first entry. Raft adds or removes the second, as on any server whose log
+// differs from the leader's.
+func (m *Manager) createLog(level uint64) error {
+	st := m.r.Log()
+	var c raft.Configuration
+	for _, s := range m.opts.Servers {
+		suffrage := raft.Voter
+		if !s.Voter {
+			suffrage = raft.Nonvoter
+		}
+		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(s.Name), Address: raft.ServerAddress(s.Address), Suffrage: suffrage})
+	}
+	if err := st.SetUint64(keyCurrentTerm, 1); err != nil {
+		return err
+	}
+	entries := []*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)}}
+	if level > kv.FirstLevel {
+		entries = append(entries, &raft.Log{Index: 2, Term: 1, Type: raft.LogCommand, Data: kv.AppendBatch(nil, kv.Command{Op: kv.OpLevel, Index: level})})
+	}
+	if err := st.StoreLogs(entries); err != nil {
+		return err
+	}
+	m.log.Info("bootstrapped the raft log", "servers", len(c.Servers))
+	return store.MarkBootstrapped(st.StorePath, st.Partition)
+}
+
+// joinAs gives the store a new server ID. The previous server's votes and entries are lost, so this one must not be
+// mistaken for it. The cluster has the entries, and the leader admits the new server (autopilot.go).
+func (m *Manager) joinAs() (string, error) {
+	var suffix [4]byte
+	if _, err := rand.Read(suffix[:]); err != nil {
+		return "", err
+	}
+	id := m.node + "." + hex.EncodeToString(suffix[:])
+	if err := store.SetServerID(m.r.Log().StorePath, id); err != nil {
+		return "", err
+	}
+	m.setState(quorum.Lost)
+	m.log.Warn("the cluster has a log but this store does not: joining as a new server, as a non-voter until it has caught up", "server", id)
+	return id, nil
+}

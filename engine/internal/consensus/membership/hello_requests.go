@@ -1,0 +1,102 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package membership
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/divergence"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+)
+
+// checkpointRetry is the interval between requests for a checkpoint.
+const checkpointRetry = time.Second
+
+// requestCheckpoints asks the leader for checkpoints until this server has verified a range of its newly converted log. The
+// regular interval may be long, and no other log is converted until then.
+func (m *Manager) requestCheckpoints(ctx context.Context) {
+	tick := time.NewTicker(checkpointRetry)
+	defer tick.Stop()
+	for !m.r.Checkpoints().Verified() {
+		if v := m.r.View(); v.Self {
+			m.r.Checkpoints().Request()
+		} else if v.Addr != "" {
+			h := m.hello()
+			h.Check = true
+			bound, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
+			if _, err := m.ask(bound, peernet.NodeOf(v.ID), v.Addr, h); err != nil {
+				m.log.Debug("could not request a checkpoint from the leader", "leader", v.ID, "error", err)
+			}
+			cancel()
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// RequestBarrier asks the leader to append an entry that changes nothing. Older versions ignore the request.
+func (m *Manager) RequestBarrier(ctx context.Context) error {
+	v := m.r.View()
+	switch {
+	case v.Self:
+		return m.r.WaitFor(ctx, func() raft.Future { return m.r.Raft().Load().Barrier(peernet.HandshakeTimeout) })
+	case v.Addr == "":
+		return contract.ErrNoLeader
+	}
+	h := m.hello()
+	h.Barrier = true
+	_, err := m.ask(ctx, peernet.NodeOf(v.ID), v.Addr, h)
+	return err
+}
+
+// LeaderLevel implements replica.Peers.
+func (m *Manager) LeaderLevel(ctx context.Context, leader peernet.Peer) (uint64, error) {
+	w, err := m.greet(ctx, peernet.NodeOf(leader.ID), leader.Addr)
+	if !w.Leads && !errors.Is(err, peernet.ErrRejected) { // the first release rejects every hello
+		return 0, contract.ErrNotLeader
+	}
+	return w.ActiveLevel, nil
+}
+
+// LeaderACLPolicy asks another server that leads for its default policy, which is empty if ACLs are disabled.
+// ok is false if no such server responded.
+func (m *Manager) LeaderACLPolicy(ctx context.Context) (policy string, ok bool) {
+	v := m.r.View()
+	if v.Self || v.Addr == "" {
+		return "", false
+	}
+	return m.aclPolicyOf(ctx, v.Peer())
+}
+
+func (m *Manager) aclPolicyOf(ctx context.Context, leader peernet.Peer) (policy string, ok bool) {
+	w, err := m.greet(ctx, peernet.NodeOf(leader.ID), leader.Addr)
+	if !errors.Is(err, peernet.ErrRejected) {
+		return w.ACL, err == nil && w.Leads
+	}
+	// A leader that rejects a hello but accepts forwarded calls runs the first release, which has no ACLs.
+	conn, err := m.opts.Endpoint.Dial(ctx, leader, peernet.KindForward)
+	if err == nil {
+		_ = conn.Close() // nothing was sent
+	}
+	return "", err == nil
+}
+
+// exchangeHashes is a statehash.ExchangeFunc.
+func (m *Manager) exchangeHashes(ctx context.Context, s raft.Server, own *divergence.Report) (*divergence.Report, error) {
+	ctx, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
+	defer cancel()
+	id, request := string(s.ID), m.hello()
+	request.Hash = own
+	response, err := m.ask(ctx, peernet.NodeOf(id), cmp.Or(m.opts.Endpoint.Address(id), string(s.Address)), request)
+	return response.Hash, err
+}

@@ -1,0 +1,75 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+)
+
+// ErrStays means that the cluster needs the vote of a server that wants to leave.
+var ErrStays = errors.New("the server remains a voter")
+
+// leaveInterval is how often a leaving server repeats its request.
+const leaveInterval = 50 * time.Millisecond
+
+// Resign gives up this server's vote until it restarts. A leader transfers leadership first. It returns ErrStays if
+// fewer than three voters would remain.
+func (m *Manager) Resign(ctx context.Context) error {
+	if !m.r.Running() || !m.votes.Load() {
+		return nil
+	}
+	voters := 0
+	for _, s := range m.r.Raft().Servers() {
+		if s.Suffrage == raft.Voter {
+			voters++
+		}
+	}
+	if voters <= 1 {
+		return fmt.Errorf("%w: it is the only voter", ErrStays)
+	}
+	if voters <= quorum.LeastVoters { // decided locally, so that it also works without a leader
+		return fmt.Errorf("%w: without it %d voters would remain, and at least %d are required to tolerate a failure", ErrStays, voters-1, quorum.LeastVoters)
+	}
+	m.leaving.Store(true)
+	m.votes.Store(false)
+	tick := time.NewTicker(leaveInterval)
+	defer tick.Stop()
+	for !m.isConfigured() {
+		if why := m.requestDemotion(ctx); why != "" {
+			m.votes.Store(true)
+			return fmt.Errorf("%w: %s", ErrStays, why)
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return fmt.Errorf("%w: no leader demoted it in time (%w)", ErrStays, ctx.Err())
+		case <-m.ctx.Done():
+			return contract.ErrStopping
+		}
+	}
+	m.log.Info("this server was demoted to a non-voter, and is promoted again when it returns")
+	return nil
+}
+
+// requestDemotion asks the leader to demote this server, and returns its reason if it refuses.
+func (m *Manager) requestDemotion(ctx context.Context) string {
+	v := m.r.View()
+	if v.Self || v.Addr == "" {
+		return ""
+	}
+	w, err := m.ask(ctx, peernet.NodeOf(v.ID), v.Addr, m.hello())
+	if err != nil || !w.Leads {
+		return ""
+	}
+	return w.Why
+}

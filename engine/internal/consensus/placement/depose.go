@@ -1,0 +1,293 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package placement
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
+)
+
+// An election interrupts all clients, so a leader in trouble gives way only if that helps: a majority must work without it,
+// and the successor must be healthier. There are two kinds of evidence. Acknowledgements cost nothing, and rule out
+// followers whose disks are as slow as the leader's. They can be out of date, so a Check then confirms the others.
+
+const (
+	// clearly is how many times faster than the leader's a disk must be. With equal disks, a write that queues behind others
+	// already takes two or three times as long.
+	clearly = 4
+	// fastWrite is the longest append of a healthy disk.
+	fastWrite = 100 * time.Millisecond
+	// SlowWrite is the latency above which a leader's disks count as slow.
+	SlowWrite = clearly * fastWrite
+	// stallPause is the base of the backoff for stalls. A stall of longStall overrides it.
+	stallPause = time.Second
+	longStall  = 3 * time.Second
+	// ackTime is how long a follower with working disks has to acknowledge entries, in addition to the writes themselves.
+	ackTime = time.Second
+	// checkLifetime is when a check is repeated, in addition to a multiple of its own duration.
+	checkLifetime = 3 * time.Second
+	// maxPauseDoublings limits the backoff.
+	maxPauseDoublings = 4
+	// ForgetTroubleAfter is the time without an attempt after which a Backoff starts over.
+	ForgetTroubleAfter = 5 * time.Minute
+)
+
+// A Trouble is why a leader may have to give way. The zero value is none.
+type Trouble int
+
+// The troubles, the most urgent first.
+const (
+	Stalled     Trouble = iota + 1 // no disk completes a write
+	Uncommitted                    // the followers respond, but do not acknowledge entries
+	OnSide                         // the log is on its side disk
+	SlowDisks                      // writes keep taking longer than SlowWrite
+)
+
+// A Symptom is the state of one trouble.
+type Symptom struct {
+	Trouble Trouble
+	// For is how long the trouble has lasted while this server leads, and Limit how long it is tolerated without backoff.
+	For, Limit time.Duration
+	Backoff    Backoff
+}
+
+// A Backoff is what a server remembers about giving way for one trouble.
+type Backoff struct {
+	Count int           // of attempts; for the urgent troubles, of terms with an attempt
+	Age   time.Duration // of the last attempt
+	Retry bool          // that attempt was in the current term, so it has failed
+}
+
+func (b Backoff) double(d time.Duration) time.Duration { return d << min(b.Count, maxPauseDoublings) }
+
+// A Follower is another voter as the leader sees it.
+type Follower struct {
+	ID       string
+	Responds bool
+	// Last is the last index that it has acknowledged, and Complete whether that covers all committed entries.
+	Last     uint64
+	Complete bool
+	// Storing is for how long it has lacked entries without acknowledging any, and Stored how long its recent ones took.
+	Storing, Stored time.Duration
+	// Tried means that it was just told to take over, and did not.
+	Tried bool
+	// Check is its latest, or nil.
+	Check *Check
+}
+
+// A Check is a follower's response to a request to test its disks.
+type Check struct {
+	// Age is the time since the response.
+	Age time.Duration
+	// Report is nil for a version without probes.
+	Report *Report
+	// Disk is nil for a version that does not test its disks.
+	Disk *DiskTest
+}
+
+// A DiskTest is the result of one write to a server's log.
+type DiskTest struct {
+	// Written is false if the write failed, did not complete in time, or was skipped because the server is unfit.
+	Written bool             `json:"written"`
+	Skipped bool             `json:"skipped,omitempty"`
+	Took    time.Duration    `json:"took,omitempty"`
+	Last    lineage.Position `json:"last"` // the end of the log
+}
+
+func (c *Check) took() time.Duration {
+	if c.Disk == nil {
+		return 0
+	}
+	return c.Disk.Took
+}
+
+func (c *Check) fit() bool { return c.Report == nil || c.Report.Unfit == "" }
+
+// Health is the input of a leader's decision to give way.
+type Health struct {
+	Symptoms  []Symptom // the most urgent first
+	Followers []Follower
+}
+
+// A Verdict is what a leader does about its trouble. The zero value is nothing.
+type Verdict struct {
+	Trouble Trouble
+	// To is the successor. If it is empty and Why is not, the leader would give way but has no healthier successor.
+	To, Why string
+	// Check lists the followers that must test their disks. With IfFit, those that are unfit to lead need not write.
+	Check []string
+	IfFit bool
+}
+
+// Decide returns the verdict for the most urgent trouble that has a successor, or else for the first that needs evidence.
+func (h *Health) Decide() Verdict {
+	var pending Verdict
+	for _, s := range h.Symptoms {
+		switch v := s.decide(h.Followers); {
+		case v.To != "":
+			return v
+		case len(pending.Check) == 0 && (len(v.Check) > 0 || pending.Why == ""):
+			pending = v
+		}
+	}
+	return pending
+}
+
+func (s Symptom) decide(followers []Follower) Verdict {
+	limit := s.limit()
+	if s.For <= limit/2 || s.Trouble == Uncommitted && slices.ContainsFunc(followers, s.catchesUp) {
+		return Verdict{}
+	}
+	v := Verdict{Trouble: s.Trouble, IfFit: s.Trouble >= OnSide}
+	// The leader may be unable to store a vote, and it must not be needed for commits either.
+	quorum := (len(followers)+1)/2 + 1
+	working := filter(followers, s.seemsToWork)
+	if len(working) >= quorum && slices.ContainsFunc(working, s.seemsHealthier) {
+		for i, f := range working {
+			if c := f.Check; c != nil && (c.Age+c.took() > s.For || c.Disk != nil && c.Disk.Skipped && !v.IfFit) {
+				working[i].Check, f.Check = nil, nil // it says nothing about this trouble
+			}
+			if f.Check == nil || f.Check.Age > checkLifetime+clearly*f.Check.took() {
+				v.Check = append(v.Check, f.ID)
+			}
+		}
+	} else {
+		working = nil
+	}
+	if s.For <= limit {
+		return v
+	}
+	working = filter(working, s.works)
+	successors := filter(working, func(f Follower) bool { return !f.Tried && s.seemsHealthier(f) && s.isHealthier(f) })
+	if len(working) < quorum || len(successors) == 0 {
+		if len(v.Check) == 0 {
+			v.Why = s.describe()
+		}
+		return v
+	}
+	to := slices.MinFunc(successors, s.rank)
+	return Verdict{Trouble: s.Trouble, To: to.ID, Why: s.describe() + ", and " + evidence(to)}
+}
+
+// limit returns how long the trouble is tolerated.
+func (s Symptom) limit() time.Duration {
+	b := s.Backoff
+	if b.Count == 0 {
+		return s.Limit
+	}
+	// The pause between attempts is over when the trouble has lasted this long.
+	afterPause := func(base time.Duration) time.Duration { return s.For + b.double(base) - b.Age }
+	switch s.Trouble {
+	case Stalled:
+		if b.Retry {
+			return s.Limit
+		}
+		return max(s.Limit, min(afterPause(stallPause), longStall))
+	case Uncommitted: // a longer limit also lets a large entry pass over a slow link
+		if b.Retry {
+			b.Count--
+		}
+		return b.double(s.Limit)
+	default:
+		return max(s.Limit, afterPause(s.Limit))
+	}
+}
+
+// catchesUp reports whether a follower acknowledges entries, and only has not reached the uncommitted ones yet.
+func (s Symptom) catchesUp(f Follower) bool { return f.Storing > 0 && f.Storing < s.For/2 }
+
+// seemsToWork reports whether a follower could be part of a majority, judging by its acknowledgements.
+func (s Symptom) seemsToWork(f Follower) bool {
+	switch s.Trouble {
+	case Stalled:
+		return f.Responds && 2*f.Storing <= s.For
+	case Uncommitted: // on disks that are known to be this slow, a check would only delay the commit further
+		return f.Responds && clearly*f.Stored <= s.For
+	default:
+		return f.Responds
+	}
+}
+
+// seemsHealthier reports whether a follower could be the successor, judging by its acknowledgements.
+func (s Symptom) seemsHealthier(f Follower) bool {
+	switch latency := max(f.Storing, f.Stored); s.Trouble {
+	case Stalled:
+		return f.Complete && clearly*latency <= s.For
+	case Uncommitted:
+		return true // their absence is the trouble
+	default:
+		return f.Complete && latency <= fastWrite
+	}
+}
+
+// works reports whether a follower's check confirms that it could be part of a majority.
+func (s Symptom) works(f Follower) bool {
+	switch c := f.Check; {
+	case c == nil:
+		return false
+	case s.Trouble == Uncommitted: // otherwise its disks may be the cause, or may have just recovered
+		return c.Disk != nil && c.Disk.Written && clearly*c.took() <= s.For && c.Age >= ackTime+2*c.took()
+	case s.Trouble == Stalled:
+		return c.Disk == nil || c.Disk.Written
+	}
+	return true // this leader can still vote and store entries
+}
+
+// isHealthier reports whether a follower's check confirms that it could be the successor.
+func (s Symptom) isHealthier(f Follower) bool {
+	switch c := f.Check; s.Trouble {
+	case Stalled:
+		return clearly*c.took() <= s.For
+	case Uncommitted:
+		return true
+	default: // the test takes two flushes
+		return c.fit() && (c.Report == nil || c.Report.FitFor >= s.Limit) && (c.Disk == nil || c.Disk.Written && c.took() <= 2*fastWrite)
+	}
+}
+
+// rank orders successors, the best first. Only one with the longest log is sure to win the election.
+func (s Symptom) rank(a, b Follower) int {
+	logs := cmp.Compare(b.Last, a.Last)
+	if s.Trouble == Uncommitted { // it may have entries whose acknowledgements were lost
+		x, y := a.Check.Disk.Last, b.Check.Disk.Last
+		logs = cmp.Or(cmp.Compare(y.Term, x.Term), cmp.Compare(y.Index, x.Index))
+	}
+	if logs == 0 && a.Check.fit() != b.Check.fit() {
+		if a.Check.fit() {
+			return -1
+		}
+		return 1
+	}
+	return cmp.Or(logs, cmp.Compare(a.Check.took(), b.Check.took()), cmp.Compare(a.ID, b.ID))
+}
+
+func (s Symptom) describe() string {
+	d := s.For.Round(time.Millisecond)
+	switch s.Trouble {
+	case Stalled:
+		return fmt.Sprintf("the log has been waiting for its disks for %v", d)
+	case Uncommitted:
+		return fmt.Sprintf("no entry has been committed for %v", d)
+	case OnSide:
+		return fmt.Sprintf("the log has been on its side disk for %v", d)
+	default:
+		return fmt.Sprintf("writes to the log have been taking more than %v for %v", SlowWrite, d)
+	}
+}
+
+func evidence(f Follower) string {
+	if f.Check.Disk == nil {
+		return fmt.Sprintf("server %s keeps up with the log, but its version cannot test its disks", f.ID)
+	}
+	return fmt.Sprintf("server %s completed a test write in %v", f.ID, f.Check.took().Round(10*time.Microsecond))
+}
+
+// filter returns a new slice with the followers that meet a condition.
+func filter(followers []Follower, keep func(Follower) bool) []Follower {
+	return slices.DeleteFunc(slices.Clone(followers), func(f Follower) bool { return !keep(f) })
+}

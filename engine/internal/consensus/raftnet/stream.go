@@ -1,0 +1,92 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package raftnet
+
+import (
+	"context"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+)
+
+// stream is raft's StreamLayer over a peernet.Endpoint. It tracks every connection, because closing raft's transport leaves
+// accepted connections open, with their goroutines blocked in a read.
+type stream struct {
+	endpoint  *peernet.Endpoint
+	advertise net.Addr
+	accepted  chan net.Conn // from the mux; depth 8; never closed
+	done      chan struct{} // closed by Close
+	conns     peernet.ConnSet
+}
+
+// NewStream registers the raft connections of a server with its endpoint.
+func NewStream(endpoint *peernet.Endpoint, self peernet.Peer) raft.StreamLayer {
+	s := &stream{
+		endpoint: endpoint, advertise: peernet.Addr(self.Addr),
+		accepted: make(chan net.Conn, 8), done: make(chan struct{}),
+	}
+	endpoint.Handle(peernet.KindRaft, self.ID, func(conn net.Conn, _ string) {
+		tracked, ok := s.conns.Add(conn)
+		if !ok {
+			return
+		}
+		select {
+		case s.accepted <- tracked:
+		case <-s.done:
+			_ = tracked.Close()
+		}
+	})
+	return s
+}
+
+// Dial implements raft.StreamLayer. The address is a result of target.
+func (s *stream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	conn, err := s.endpoint.Dial(ctx, peerOf(to), peernet.KindRaft)
+	if err != nil {
+		return nil, err
+	}
+	tracked, ok := s.conns.Add(conn)
+	if !ok {
+		return nil, net.ErrClosed
+	}
+	return tracked, nil
+}
+
+// Accept implements net.Listener.
+func (s *stream) Accept() (net.Conn, error) {
+	select {
+	case conn := <-s.accepted:
+		return conn, nil
+	case <-s.done:
+		return nil, net.ErrClosed
+	}
+}
+
+// Close implements net.Listener; it closes every connection too.
+func (s *stream) Close() error {
+	if s.conns.Close() {
+		close(s.done)
+	}
+	return nil
+}
+
+// Addr implements net.Listener. It returns the advertised address.
+func (s *stream) Addr() net.Addr { return s.advertise }
+
+// target encodes a peer as ID@address, because raft's transport passes only one string to its stream.
+func target(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
+	return raft.ServerAddress(id) + "@" + addr
+}
+
+// peerOf reverses target.
+func peerOf(t raft.ServerAddress) peernet.Peer {
+	id, addr, _ := strings.Cut(string(t), "@")
+	return peernet.Peer{ID: id, Addr: addr}
+}

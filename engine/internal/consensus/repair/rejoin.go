@@ -1,0 +1,110 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package repair
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/damage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/membership"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftlog"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+)
+
+// Offline is a server that could not start because a file of one partition is corrupt.
+type Offline struct {
+	Log      stores.ClosedLog // its store is locked
+	Servers  []contract.Server
+	Endpoint *peernet.Endpoint
+	// Settings are the cluster's settings as the server has cached them. The leader's take precedence.
+	Settings map[string]string
+	Logger   hclog.Logger
+}
+
+// SetAside moves the partition's data to the store's evidence, if the leader permits that. The next start then joins
+// the cluster under a new ID. Otherwise the error gives the reason and the next step, and wraps
+// membership.ErrRejoinLater if a later attempt may succeed without an operator.
+func (o Offline) SetAside(ctx context.Context, cause *vfs.CorruptError) error {
+	l := o.Log
+	server := membership.Rejoiner{Node: l.Identity.Node, ID: cmp.Or(l.Identity.ServerID, l.Identity.Node), Servers: o.Servers, Endpoint: o.Endpoint}
+	if record, err := lineage.Load(l.Dir); err == nil {
+		server.Lineage = &record
+	} else if !errors.Is(err, vfs.ErrCorrupt) { // without it, the leader of another lineage could give the permission
+		return err
+	}
+	err := cmp.Or(damage.CheckRecurring(l.StorePath), fitsCopy(l.Dir, l.StorePath, l.QuerySize))
+	if err == nil {
+		err = server.Ask(ctx, cause)
+	}
+	if errors.Is(err, membership.ErrNoMajority) && !autoRepair(o.Settings) {
+		err = membership.ErrRepairDisabled
+	}
+	if err != nil {
+		return fmt.Errorf("%w. %s", err, nextStep(err, l.StorePath))
+	}
+	now := time.Now()
+	to, err := damage.EvidenceOf(l.StorePath, l.Partition, now).PathFor(l.Dir)
+	if err == nil {
+		err = damage.Condemn(l.Dir, damage.Finding{Err: cause, FoundAt: now})
+	}
+	if err == nil {
+		err = l.SetAside(to, ".corrupt-"+damage.Stamp(now))
+	}
+	if err != nil {
+		_ = os.Remove(filepath.Dir(to)) // only if it is empty: each attempt would leave one
+		return fmt.Errorf("setting the data aside: %w. Check the disk; the next start continues the repair", err)
+	}
+	stats := newStats(l.Partition)
+	stats.found.Add(1) // a start that fails has no registry of findings
+	stats.repairs.Add(1)
+	o.Logger.Warn("set the partition's data aside because of a corrupt file: this server rejoins the cluster under a new ID",
+		"partition", l.Partition, "file", cause.Path, "error", cause.Err, "kept_in", to)
+	return nil
+}
+
+// fitsCopy returns an error unless the disk has space for the leader's snapshot and the one that follows it.
+func fitsCopy(dir, store string, size func() (total, free int64)) error {
+	var largest int64
+	snapshots, _ := os.ReadDir(filepath.Join(dir, raftlog.SnapshotDir)) // without them, only the log needs space
+	for _, s := range snapshots {
+		if info, err := os.Stat(filepath.Join(dir, raftlog.SnapshotDir, s.Name(), "state.bin")); err == nil {
+			largest = max(largest, info.Size())
+		}
+	}
+	total, free := size()
+	return damage.Space{Total: total, Free: free}.Fits(2*largest, store)
+}
+
+func autoRepair(settings map[string]string) bool { return settings[kv.SettingAutoRepair] != "false" }
+
+// nextStep tells an operator what to do about a rejoin that was refused.
+func nextStep(refusal error, store string) string {
+	reset := "`holdfast operator reset-server -http-addr OTHER_SERVER " + store + "`"
+	switch {
+	case errors.Is(refusal, membership.ErrRejoinLater):
+		return "Start any servers that are down: this one then repairs itself. If a majority is lost, see `holdfast operator recover`"
+	case errors.Is(refusal, membership.ErrRepairDisabled):
+		return "Set it to true, or stop the engine and run " + reset
+	case errors.Is(refusal, membership.ErrNoOtherServer):
+		return "Its files are unchanged. Check the disk, and restore a snapshot into a new cluster"
+	case errors.Is(refusal, damage.ErrRecurring):
+		return "Replace the disk. To resume repairs on this one, delete that directory"
+	case errors.Is(refusal, damage.ErrNoSpace):
+		return "Nothing was changed"
+	}
+	return "To discard its data, stop the engine and run " + reset
+}

@@ -1,0 +1,150 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package repair
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/damage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+)
+
+// stats are the metrics of one partition.
+type stats struct {
+	corrupt, found, repairs, scrubbed, lastScrub *telemetry.Series
+}
+
+func newStats(name string) stats {
+	m, partition := telemetry.Process(), telemetry.Label{Name: "partition", Value: name}
+	return stats{
+		corrupt:   m.Gauge("storage.corrupt_files", partition),
+		found:     m.Counter("storage.corruptions", partition),
+		repairs:   m.Counter("storage.repairs", partition),
+		scrubbed:  m.Counter("storage.scrub.bytes", partition),
+		lastScrub: m.Gauge("storage.scrub.last_completed", partition),
+	}
+}
+
+// NewFindings returns the registry of a partition's corrupt files, which logs and counts each.
+func NewFindings(partition string, log hclog.Logger) *damage.Registry {
+	found := newStats(partition).found
+	return damage.NewRegistry(func(file *vfs.CorruptError) {
+		found.Add(1)
+		log.Error("found a corrupt file", "file", file.Path, "error", file.Err)
+	})
+}
+
+// scrubbed records the result of a scrub.
+func (p *Repairer) scrubbed(bytes int64, repaired []damage.Finding, err error) {
+	for _, f := range repaired {
+		p.stats.repairs.Add(1)
+		p.r.Repaired(f.Err.Path)
+		p.log.Info("a corrupt file was repaired", "file", f.Err.Path, "kept_in", filepath.Join(p.r.Log().StorePath, damage.EvidenceDir))
+	}
+	if len(repaired) > 0 {
+		p.listEvidence()
+	}
+	if err != nil {
+		p.log.Warn("the scrubber could not read all files", "error", err)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s := &p.mu.status
+	if err != nil {
+		s.ScrubError = err.Error()
+		return
+	}
+	s.LastScrub, s.ScrubbedBytes, s.ScrubError = time.Now(), bytes, ""
+	if len(p.opts.Findings.All()) == 0 {
+		s.Repair, s.RepairReason, p.mu.next = "", "", ""
+	}
+}
+
+// setState shows the state of the repair, and logs an obstacle when it changes.
+func (p *Repairer) setState(state api.RepairState, obstacle error, next string) {
+	var reason string
+	if obstacle != nil {
+		reason = strings.ReplaceAll(obstacle.Error(), "\n", "; ")
+	}
+	p.mu.Lock()
+	changed := reason != p.mu.status.RepairReason
+	p.mu.status.Repair, p.mu.status.RepairReason, p.mu.next = state, reason, next
+	p.mu.Unlock()
+	if changed && obstacle != nil {
+		p.log.Error("a corrupt file is not repaired yet", "why", reason, "next", next)
+	}
+}
+
+func (p *Repairer) listEvidence() {
+	dirs := damage.ListEvidence(p.r.Log().StorePath)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.status.Evidence = dirs
+}
+
+// Status returns the store's part of /_status/stores. It reads memory only.
+func (p *Repairer) Status() *api.Integrity {
+	s, _ := p.status()
+	return s
+}
+
+func (p *Repairer) status() (_ *api.Integrity, next string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s := p.mu.status
+	for _, f := range p.opts.Findings.All() {
+		s.Damage = append(s.Damage, api.Damage{Path: f.Err.Path, Error: f.Err.Err.Error(), FoundAt: f.FoundAt})
+		s.Repair = cmp.Or(s.Repair, api.RepairFromMemory)
+	}
+	return &s, p.mu.next
+}
+
+// Problems returns the corrupt files of this server and of those that wait to rejoin, and the evidence of earlier ones.
+// It reads memory only.
+func (p *Repairer) Problems() (found []api.Problem) {
+	s, next := p.status()
+	if s.RepairReason == "" {
+		next = "The server is replacing it with its state in memory. Check the disk for errors"
+	} else {
+		next = "It is not repaired yet: " + s.RepairReason + ". " + next
+	}
+	for _, d := range s.Damage {
+		found = append(found, api.Problem{Kind: string(health.FileCorrupt), What: d.Path + " is corrupt", Why: d.Error, Next: next})
+	}
+	for _, other := range p.opts.Members.CorruptServers() {
+		other.Kind = string(health.Other) // FileCorrupt would mean that this server cannot be relied on
+		found = append(found, other)
+	}
+	if len(s.Evidence) > 0 && len(s.Damage) == 0 {
+		found = append(found, api.Problem{
+			Kind: string(health.CorruptionKept), What: fmt.Sprintf("this server has repaired corrupt files of partition %s", p.r.Name()),
+			Why: "they are kept in " + filepath.Dir(s.Evidence[0]), Next: "Check the disk for errors, and then delete that directory",
+		})
+	}
+	return found
+}
+
+// Unfit returns why leadership should not move to this server, or the empty string.
+func (p *Repairer) Unfit() string {
+	if len(p.opts.Findings.All()) > 0 {
+		return "it has a corrupt file"
+	}
+	return ""
+}
+
+// Measure sets the gauges.
+func (p *Repairer) Measure() {
+	s := p.Status()
+	p.stats.corrupt.Set(float64(len(s.Damage)))
+	p.stats.lastScrub.Set(float64(max(0, s.LastScrub.Unix())))
+}

@@ -1,0 +1,306 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package replica
+
+import (
+	"errors"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/forward"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// coalescer builds log entries on the leader. Commands that arrive while no further entry may be launched (see pacing)
+// wait, and share the next entry.
+//
+// Behind a backlog, commands that are much smaller than the waiting ones share an express entry, which alternates with the
+// others. Waiting commands are concurrent, so any order is correct.
+//
+// It adds no goroutine to the write path: a submitter that finds a free slot passes the entry to raft, and the state
+// machine, after applying one, passes on the next and replies. The reaper only handles entries that raft has abandoned.
+type coalescer struct {
+	apply func([]byte) raft.ApplyFuture // never blocks: see maxInFlight
+	pace  pacing
+	stats *stats
+	wake  chan struct{} // launch → listen; depth 1; never closed
+
+	mu struct {
+		sync.Mutex
+		waiting   []*entry    // oldest first; only the last one grows
+		bytes     int         // of waiting
+		commands  int         // of waiting
+		express   *entry      // nil if no command is in it
+		overtook  bool        // the last entry that was launched was an express entry
+		contended int         // how many more entries are launched before new ones have their full size again
+		inFlight  []*entry    // passed to raft, not completed
+		futures   []proposal  // for listen
+		launching bool        // a submitter is about to call launchLocked
+		launched  time.Time   // the newest entry
+		timer     *time.Timer // calls launchLocked when the next entry is due; nil unless it is running
+		closed    bool
+	}
+}
+
+// entry is a log entry with the recipients of its results.
+type entry struct {
+	data      []byte
+	sinks     []forward.Sink
+	completed bool // guarded by the coalescer's mu
+}
+
+type proposal struct {
+	entry  *entry
+	future raft.ApplyFuture
+}
+
+func newCoalescer(apply func([]byte) raft.ApplyFuture, pace pacing, stats *stats) *coalescer {
+	return &coalescer{apply: apply, pace: pace, stats: stats, wake: make(chan struct{}, 1)}
+}
+
+// submit queues a copy of an encoded command. The sink receives the reply, unless submit returns an error.
+func (c *coalescer) submit(cmd []byte, s forward.Sink) error {
+	c.mu.Lock()
+	e, err := c.entryLocked(len(cmd))
+	if err != nil {
+		c.mu.Unlock()
+		return err
+	}
+	e.data = append(e.data, cmd...)
+	e.sinks = append(e.sinks, s)
+	if c.mu.launching || !c.dueLocked() {
+		c.mu.Unlock()
+		return nil
+	}
+	c.mu.launching = true
+	c.mu.Unlock()
+	// Let concurrent submitters add their commands to the entry first.
+	runtime.Gosched()
+	c.mu.Lock()
+	c.launchLocked()
+	c.mu.Unlock()
+	return nil
+}
+
+// A command overtakes a backlog of at least backlogBytes whose commands are on average expressRatio times as large.
+const (
+	backlogBytes = 256 << 10
+	expressRatio = 8
+)
+
+// An express entry still waits for the entry in flight, so the next contendedEntries are limited to half the size.
+const contendedEntries = 16
+
+// entryLocked returns the entry to which a command of the given size must be appended.
+func (c *coalescer) entryLocked(size int) (*entry, error) {
+	switch {
+	case c.mu.closed:
+		return nil, contract.ErrStopping
+	case c.mu.bytes >= backlogBytes && size*expressRatio <= c.mu.bytes/c.mu.commands && (c.mu.express == nil || c.mu.express.fits(size, contract.MaxEntryBytes)):
+		if c.mu.express == nil {
+			c.mu.express = newEntry(size)
+		}
+		return c.mu.express, nil
+	case c.mu.bytes+size > contract.MaxQueuedBytes:
+		return nil, contract.ErrBusy
+	}
+	limit := contract.MaxEntryBytes
+	if c.mu.contended > 0 {
+		limit /= 2
+	}
+	if n := len(c.mu.waiting); n == 0 || !c.mu.waiting[n-1].fits(size, limit) {
+		c.mu.waiting = append(c.mu.waiting, newEntry(size))
+	}
+	c.mu.bytes += size
+	c.mu.commands++
+	return c.mu.waiting[len(c.mu.waiting)-1], nil
+}
+
+// newEntry returns an entry with capacity for a command. Raft keeps its buffer in the log cache, so it is never reused.
+func newEntry(size int) *entry {
+	return &entry{data: kv.AppendBatchHeader(make([]byte, 0, max(512, size+16)))}
+}
+
+func (e *entry) fits(size, limit int) bool { return len(e.data)+size <= limit }
+
+// nextLocked removes the entry that is launched next. It returns nil if no command waits.
+func (c *coalescer) nextLocked() *entry {
+	if e := c.mu.express; e != nil && (!c.mu.overtook || len(c.mu.waiting) == 0) {
+		c.mu.express, c.mu.overtook, c.mu.contended = nil, true, contendedEntries
+		return e
+	}
+	if len(c.mu.waiting) == 0 {
+		return nil
+	}
+	e := c.mu.waiting[0]
+	c.mu.waiting[0] = nil
+	c.mu.waiting, c.mu.overtook, c.mu.contended = c.mu.waiting[1:], false, max(c.mu.contended-1, 0)
+	c.mu.bytes -= len(e.data)
+	if c.mu.commands -= len(e.sinks); c.mu.commands == 0 {
+		c.mu.waiting, c.mu.bytes = nil, 0
+	}
+	return e
+}
+
+// dueLocked reports whether a waiting entry may be launched now. If only time has to pass, it starts the timer.
+func (c *coalescer) dueLocked() bool {
+	if c.mu.closed || len(c.mu.waiting) == 0 && c.mu.express == nil {
+		return false
+	}
+	interval, ok := c.pace.interval(len(c.mu.inFlight), len(c.mu.waiting) > 1)
+	if !ok || interval == 0 {
+		return ok
+	}
+	wait := interval - time.Since(c.mu.launched)
+	if wait > 0 && c.mu.timer == nil {
+		c.mu.timer = time.AfterFunc(wait, func() {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.mu.timer = nil
+			c.launchLocked()
+		})
+	}
+	return wait <= 0
+}
+
+// launchLocked passes the entries that are due to raft.
+func (c *coalescer) launchLocked() {
+	c.mu.launching = false
+	for c.dueLocked() {
+		e := c.nextLocked()
+		c.mu.launched = time.Now()
+		c.mu.inFlight = append(c.mu.inFlight, e)
+		c.mu.futures = append(c.mu.futures, proposal{e, c.apply(e.data)})
+		c.stats.entry(len(e.sinks), len(e.data))
+	}
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+// complete is called by the state machine for every applied entry, and replies to the commands of one that was built here.
+func (c *coalescer) complete(data []byte, results []kv.Result) {
+	c.mu.Lock()
+	e := c.removeLocked(func(e *entry) bool { return &e.data[0] == &data[0] })
+	if e != nil {
+		c.launchLocked() // first, so that the disk works while the replies are sent
+	}
+	c.mu.Unlock()
+	if e != nil {
+		e.reply(results)
+	}
+}
+
+// removeLocked removes the matching entry in flight and marks it as completed. It returns nil if there is no match.
+func (c *coalescer) removeLocked(match func(*entry) bool) *entry {
+	for i, e := range c.mu.inFlight {
+		if match(e) {
+			c.mu.inFlight = append(c.mu.inFlight[:i], c.mu.inFlight[i+1:]...)
+			e.completed = true
+			return e
+		}
+	}
+	return nil
+}
+
+func (e *entry) reply(results []kv.Result) {
+	if len(results) != len(e.sinks) {
+		// The results cannot be matched to the commands, so a client could receive the wrong one.
+		e.fail(forward.Unknown)
+		return
+	}
+	reply := forward.Reply{Outcome: forward.OK}
+	for i := range e.sinks {
+		reply.Result = results[i]
+		e.sinks[i].Send(&reply)
+	}
+}
+
+func (e *entry) fail(out forward.Outcome) {
+	reply := forward.Reply{Outcome: out}
+	for i := range e.sinks {
+		e.sinks[i].Send(&reply)
+	}
+}
+
+// reap fails the entries that raft abandons, until stop is closed. Raft has shut down by then without completing the
+// futures in its queues, so reap fails those too.
+func (c *coalescer) reap(stop <-chan struct{}) {
+	go c.listen(stop)
+	<-stop
+	c.mu.Lock()
+	inFlight := c.mu.inFlight
+	c.mu.inFlight = nil
+	for _, e := range inFlight {
+		e.completed = true
+	}
+	c.mu.Unlock()
+	for _, e := range inFlight {
+		e.fail(forward.Unknown)
+	}
+}
+
+// listen waits for raft's futures in order. It returns when stop is closed, or never if raft abandoned the next future.
+func (c *coalescer) listen(stop <-chan struct{}) {
+	var futures []proposal
+	for {
+		c.mu.Lock()
+		futures, c.mu.futures = c.mu.futures, futures[:0]
+		c.mu.Unlock()
+		for i, f := range futures {
+			c.reapOne(f)
+			futures[i] = proposal{}
+		}
+		if len(futures) > 0 {
+			continue
+		}
+		select {
+		case <-c.wake:
+		case <-stop:
+			return
+		}
+	}
+}
+
+func (c *coalescer) reapOne(f proposal) {
+	err := f.future.Error()
+	c.mu.Lock()
+	completed := f.entry.completed
+	if !completed {
+		c.removeLocked(func(e *entry) bool { return e == f.entry })
+		c.launchLocked()
+	}
+	c.mu.Unlock()
+	switch {
+	case completed:
+	case err == nil:
+		// The entry was applied, but complete did not recognize its buffer because raft copied it.
+		results, _ := f.future.Response().([]kv.Result) // without results the outcome is unknown
+		f.entry.reply(results)
+	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress), errors.Is(err, raft.ErrEnqueueTimeout):
+		f.entry.fail(forward.NotLeader) // it never entered the log
+	default:
+		f.entry.fail(forward.Unknown)
+	}
+}
+
+// close fails the waiting commands and refuses new ones.
+func (c *coalescer) close() {
+	c.mu.Lock()
+	c.mu.closed = true
+	waiting := c.mu.waiting
+	if c.mu.express != nil {
+		waiting = append(waiting, c.mu.express)
+	}
+	c.mu.waiting, c.mu.express, c.mu.bytes, c.mu.commands = nil, nil, 0, 0
+	c.mu.Unlock()
+	for _, e := range waiting {
+		e.fail(forward.NotLeader)
+	}
+}

@@ -1,0 +1,233 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package replica
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/readiness"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+const (
+	catchUpInterval = 10 * time.Millisecond
+	contactInterval = 100 * time.Millisecond
+	// shortWait is how long a request waits if it should fail quickly, but not just before the node could serve it.
+	shortWait = time.Second
+)
+
+// QuarantineReason is the partition's error in the status and in responses.
+const QuarantineReason = "quarantined: its data differs from the majority of the servers"
+
+// freshness is what a partition knows about the age of its state. After a restart the state machine holds the last
+// snapshot, or nothing, until a leader reports which log entries are committed.
+type freshness struct {
+	applied  atomic.Uint64 // the raft index of the last command applied by this process
+	caughtUp atomic.Bool   // everything that was committed before the start is applied; never reset
+	contact  *readiness.Contact
+	current  *readiness.Contact // like contact, but a follower counts only appends whose commit index it has applied
+
+	forwarding atomic.Pointer[forwarding] // nil before the first leader other than this server
+
+	startedEmpty atomic.Bool // there was no log
+
+	// What the log entries after the snapshot may do, as found at the start.
+	logChangesSettings, logChangesACLs, logEnablesACLs atomic.Bool
+
+	outOfService     context.Context // canceled when inService fails
+	markOutOfService context.CancelFunc
+	settingsMu       sync.Mutex // orders the calls of Options.OnSettings
+}
+
+func (f *freshness) init(leaderLoss time.Duration) {
+	f.contact = readiness.NewContact(leaderLoss)
+	f.current = readiness.NewContact(leaderLoss)
+	f.outOfService, f.markOutOfService = context.WithCancel(context.Background())
+}
+
+// MarkEmpty records that the server had no log at the start.
+func (r *Replica) MarkEmpty() { r.fresh.startedEmpty.Store(true) }
+
+// Status implements feature.Replica.
+func (r *Replica) Status() feature.Status {
+	v, f := r.view.Load(), &r.fresh
+	return feature.Status{
+		Err: r.inService(), Leader: v.leader, Changed: v.Changed, CaughtUp: f.caughtUp.Load(), StartedEmpty: f.startedEmpty.Load(),
+		Pending: kv.Effect{ChangesSettings: f.logChangesSettings.Load(), ChangesACLs: f.logChangesACLs.Load(), EnablesACLs: f.logEnablesACLs.Load()},
+	}
+}
+
+// inspectAtStart sees every entry that raft reads. While raft starts, those are all entries after the snapshot.
+func (r *Replica) inspectAtStart(e *raft.Log) {
+	if r.Running() || e.Type != raft.LogCommand || r.opts.OnSettings == nil {
+		return
+	}
+	effect := kv.EffectOf(e.Data)
+	r.fresh.logChangesSettings.CompareAndSwap(false, effect.ChangesSettings)
+	r.fresh.logChangesACLs.CompareAndSwap(false, effect.ChangesACLs)
+	r.fresh.logEnablesACLs.CompareAndSwap(false, effect.EnablesACLs)
+}
+
+// resetInspection is called when a snapshot is restored. At its start raft first reads the last entry, which the
+// snapshot may cover.
+func (r *Replica) resetInspection() {
+	if !r.Running() {
+		r.fresh.logChangesSettings.Store(false)
+		r.fresh.logChangesACLs.Store(false)
+		r.fresh.logEnablesACLs.Store(false)
+	}
+}
+
+// watchCatchUp returns when the partition has caught up or stops.
+func (r *Replica) watchCatchUp(log raft.LogStore) {
+	var catchUp readiness.CatchUp
+	for {
+		v := r.view.Load()
+		var poll <-chan time.Time
+		if v.Ready {
+			break
+		}
+		if v.Addr != "" && !v.Self {
+			if catchUp.Done(r.progress(), log) {
+				break
+			}
+			poll = time.After(catchUpInterval)
+		}
+		select {
+		case <-poll:
+		case <-v.Changed:
+		case <-r.ctx.Done():
+			return
+		}
+	}
+	r.fresh.caughtUp.Store(true)
+	r.publishSettings()
+	r.log.Info("caught up with the cluster", "index", r.raft.AppliedIndex())
+}
+
+func (r *Replica) progress() readiness.Progress {
+	heard, snapshot := r.trans.Leader(), r.running.SnapshotPosition()
+	return readiness.Progress{
+		Term: r.raft.CurrentTerm(), Commit: readiness.Position{Term: heard.Term, Index: heard.Commit},
+		Snapshot: readiness.Position{Term: snapshot.Term, Index: snapshot.Index}, Dispatched: r.raft.AppliedIndex(), Applied: r.fresh.applied.Load(),
+	}
+}
+
+// publishSnapshotSettings activates the settings of the snapshot at the start, unless the log has newer ones.
+func (r *Replica) publishSnapshotSettings() {
+	if s := r.machine.Settings(); r.opts.OnSettings != nil && s.Index > 0 && !r.fresh.logChangesSettings.Load() {
+		r.opts.OnSettings(s)
+	}
+}
+
+// publishSettings activates the settings of the state machine. Until the partition has caught up they may be older
+// than the cached ones, which stay active.
+func (r *Replica) publishSettings() {
+	r.fresh.settingsMu.Lock()
+	defer r.fresh.settingsMu.Unlock()
+	if r.opts.OnSettings != nil && r.fresh.caughtUp.Load() {
+		r.opts.OnSettings(r.machine.Settings())
+	}
+}
+
+// watchContact tracks the contact with the leader until the partition stops. It does not depend on raft's main loop,
+// which cannot make an isolated leader step down while its disk hangs.
+func (r *Replica) watchContact() {
+	tick := time.NewTicker(contactInterval)
+	defer tick.Stop()
+	r.Spawn(r.watchForwarding)
+	r.Spawn(r.watchLinks)
+	var lag readiness.Lag
+	for previous := new(View); r.inService() == nil; {
+		v := r.view.Load()
+		var at time.Time
+		switch {
+		case v.Addr == "":
+		case !v.sameLeader(previous):
+			at = time.Now()
+		case v.Self:
+			at = r.trans.LeaseStart(v.Term)
+		default:
+			at = r.raft.LastContact()
+		}
+		r.fresh.contact.Update(at)
+		if !at.IsZero() && !v.Self && v.sameLeader(previous) {
+			at = lag.CurrentAsOf(r.trans.LastCommit(), r.running.Applied())
+		}
+		r.fresh.current.Update(at)
+		previous = v
+		select {
+		case <-tick.C:
+		case <-v.Changed:
+		case <-r.ctx.Done():
+			if r.inService() == nil {
+				return
+			}
+		}
+	}
+	r.fresh.markOutOfService()
+}
+
+func (r *Replica) errCatchingUp() error {
+	return fmt.Errorf("%w: partition %q has not caught up with a leader since the node started: retry, or use another node", contract.ErrNotReady, r.name)
+}
+
+// awaitState waits for up to timeout until the partition's state meets a condition.
+func (r *Replica) awaitState(ctx context.Context, timeout time.Duration, met func() bool) error {
+	if met() {
+		return nil
+	}
+	deadline := time.Now().Add(timeout)
+	for pause := time.Millisecond; !met(); pause = min(2*pause, 5*catchUpInterval) {
+		if err := r.inService(); err != nil {
+			return err
+		}
+		if time.Now().After(deadline) {
+			if r.view.Load().Addr == "" {
+				return contract.ErrNoLeader
+			}
+			return fmt.Errorf("%w: partition %q lags behind its leader: retry, or use another node", contract.ErrNotReady, r.name)
+		}
+		select {
+		case <-time.After(pause):
+		case <-r.stopped:
+			return contract.ErrStopping
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// readable returns nil if the local state may be served without asking the leader. It waits only briefly, and only if
+// a leader is known.
+func (r *Replica) readable(ctx context.Context) error {
+	if err := r.inService(); err != nil || r.fresh.caughtUp.Load() {
+		return err
+	}
+	if r.view.Load().Addr == "" || r.awaitState(ctx, shortWait, r.fresh.caughtUp.Load) != nil {
+		return r.errCatchingUp()
+	}
+	return nil
+}
+
+// inService returns nil unless the partition's state must not be used for any request, in which case the error wraps
+// contract.ErrNotReady. Every request for data calls it, so it must not block.
+func (r *Replica) inService() error {
+	if r.quarantined.Load() {
+		return fmt.Errorf("%w: partition %q is %s: use another node", contract.ErrNotReady, r.name, QuarantineReason)
+	}
+	if r.failure.Load() != nil {
+		return fmt.Errorf("%w: partition %q has failed: use another node", contract.ErrNotReady, r.name)
+	}
+	return nil
+}

@@ -1,0 +1,148 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package replica
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// An Observer sees the log as the state machine does. Its methods must not block.
+type Observer interface {
+	// Observe is called before an entry is applied. If it returns true, the entry is a marker and is skipped.
+	Observe(*raft.Log) bool
+	// Restored is called after a snapshot has replaced the state.
+	Restored()
+}
+
+// hooks are constant from Start on.
+type hooks struct {
+	features []feature.Hooks
+	admit    []func(cmd []byte) ([]byte, *kv.Result, error)
+	apply    feature.ApplyFunc
+	observer Observer // may be nil
+}
+
+// Use adds the hooks of a feature. It must be called before Start.
+func (r *Replica) Use(h feature.Hooks) {
+	r.hooks.features = append(r.hooks.features, h)
+	if h.Admit != nil {
+		r.hooks.admit = append(r.hooks.admit, h.Admit)
+	}
+	if h.WrapApply != nil {
+		r.hooks.apply = h.WrapApply(r.hooks.apply)
+	}
+}
+
+// SetObserver sets the observer of the log. It must be called before Start.
+func (r *Replica) SetObserver(o Observer) { r.hooks.observer = o }
+
+func (r *Replica) startHooks() {
+	for _, h := range r.hooks.features {
+		if h.Run != nil {
+			r.wg.Go(func() { h.Run(r.ctx) })
+		}
+		if h.Lead != nil {
+			r.wg.Go(func() { r.eachTerm(h.Lead) })
+		}
+	}
+}
+
+func (h *hooks) restored() {
+	for _, f := range h.features {
+		if f.Restored != nil {
+			f.Restored()
+		}
+	}
+	if h.observer != nil {
+		h.observer.Restored()
+	}
+}
+
+// eachTerm calls lead for each term that this server leads, until the replica stops.
+func (r *Replica) eachTerm(lead func(context.Context, feature.Leader)) {
+	for r.ctx.Err() == nil {
+		v := r.view.Load()
+		if !v.Ready {
+			select {
+			case <-v.Changed:
+			case <-r.ctx.Done():
+			}
+			continue
+		}
+		term, cancel := r.while(r.ctx, func(now *View) bool { return now.Ready && now.Term == v.Term })
+		lead(term, v.leader)
+		<-term.Done()
+		cancel()
+	}
+}
+
+// while returns a context that is canceled when the view no longer meets a condition.
+func (r *Replica) while(ctx context.Context, holds func(*View) bool) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		defer cancel()
+		for v := r.view.Load(); holds(v); v = r.view.Load() {
+			select {
+			case <-v.Changed:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return ctx, cancel
+}
+
+// leadership implements feature.Leader.
+type leadership struct {
+	r    *Replica
+	term uint64
+}
+
+func (l *leadership) current() bool {
+	v := l.r.view.Load()
+	return v.Ready && v.Term == l.term
+}
+
+func (l *leadership) Term() uint64 { return l.term }
+
+func (l *leadership) LastContact(node string) (at time.Time, isServer bool) {
+	if node == l.r.opts.Node {
+		return time.Now(), true
+	}
+	for _, s := range l.r.running.Servers() {
+		if peernet.NodeOf(string(s.ID)) == node {
+			if sent := l.r.trans.Ack(s.ID).Sent; sent.After(at) {
+				at = sent
+			}
+			isServer = true
+		}
+	}
+	return at, isServer
+}
+
+func (l *leadership) Propose(ctx context.Context, cmds ...kv.Command) error {
+	if !l.current() {
+		return contract.ErrNotLeader
+	}
+	return l.r.Propose(ctx, cmds...)
+}
+
+// proposeTimeout limits how long Propose waits for a majority.
+const proposeTimeout = 10 * time.Second
+
+// Propose appends the commands as one entry if this server leads, and waits until it is applied.
+func (r *Replica) Propose(ctx context.Context, cmds ...kv.Command) error {
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	entry := kv.AppendBatch(nil, cmds...)
+	return r.WaitFor(ctx, func() raft.Future { return r.raft.Apply(entry, 0) })
+}

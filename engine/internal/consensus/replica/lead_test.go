@@ -1,0 +1,344 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package replica
+
+import (
+	"context"
+	"io"
+	"math"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftnet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftnet/raftnettest"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/session"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+const ledLease = time.Second
+
+// led is a replica that leads, with an in-memory raft. The test plays the other voter, b, which accepts every request that
+// the test does not hold back.
+type led struct {
+	*Replica
+	sessions *session.Manager
+	peer     *raft.NetworkTransport
+	gate     chan struct{} // depth 1; full while the state machine shall not go on
+
+	mu   sync.Mutex
+	hold func(command any) bool
+	held []raft.RPC
+}
+
+// Apply implements raft.FSM.
+func (l *led) Apply(e *raft.Log) any {
+	l.gate <- struct{}{}
+	defer func() { <-l.gate }()
+	return (&fsm{l.Replica}).Apply(e)
+}
+
+func (l *led) Snapshot() (raft.FSMSnapshot, error) { return (&fsm{l.Replica}).Snapshot() }
+func (l *led) Restore(in io.ReadCloser) error      { return (&fsm{l.Replica}).Restore(in) }
+
+// newLed starts raft; elect has it lead. Both in a bubble.
+func newLed(t *testing.T) *led {
+	t.Helper()
+	a, b := raftnettest.NewPipes("a"), raftnettest.NewPipes("b")
+	a.To, b.To = b, a
+	log := hclog.NewNullLogger()
+	l := &led{gate: make(chan struct{}, 1), hold: func(any) bool { return false }}
+	l.peer = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: b, MaxPool: 3, Timeout: time.Minute, Logger: log})
+	timing := contract.Timing{HeartbeatTimeout: 2 * ledLease, ElectionTimeout: 2 * ledLease, LeaderLeaseTimeout: ledLease,
+		CommitTimeout: ledLease / 10, SnapshotInterval: time.Hour, SnapshotThreshold: 1 << 20, TrailingLogs: 1 << 20, EntriesInFlight: 1}
+	logs, snaps := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+	r := New(Options{
+		Node: "a", Address: "a", Log: &stores.Log{Partition: "default"}, Timing: timing, RetryWindow: 100 * time.Millisecond,
+		OnWrite: func(time.Duration) {}, OnFail: func(err error) { t.Error(err) }, Logger: log,
+	}, snaps)
+	l.Replica, r.id = r, "a"
+	l.sessions = session.New(r, log)
+	r.Use(l.sessions.Hooks())
+	r.floor.Set(lineage.Position{}, 0)
+	r.trans = raftnet.New(raftnet.Options{Self: peernet.Peer{ID: "a", Addr: "a"}, Raft: &r.running, Stream: a, VoteFloor: &r.floor, LeaseTime: ledLease,
+		Stalled: func() bool { return false }, OnLeader: r.wakeWatcher, Spawn: r.Spawn, Await: r.Wait, Logger: log})
+	rc := raftConfig(&timing, "a", log)
+	servers := raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b"}}}
+	if err := raft.BootstrapCluster(rc, logs, logs, snaps, r.trans, servers); err != nil {
+		t.Fatal(err)
+	}
+	err := logs.StoreLog(&raft.Log{Index: 2, Term: 1, Data: kv.AppendBatchHeader(nil)}) // of an earlier leader
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.raft, err = raft.NewRaft(rc, l, logs, logs, snaps, r.trans); err != nil {
+		t.Fatal(err)
+	}
+	r.running.Store(r.raft)
+	go l.agree()
+	return l
+}
+
+// agree plays b.
+func (l *led) agree() {
+	for {
+		select {
+		case rpc := <-l.peer.Consumer():
+			l.mu.Lock()
+			held := l.hold(rpc.Command)
+			if held {
+				l.held = append(l.held, rpc)
+			}
+			l.mu.Unlock()
+			if !held {
+				agreeTo(rpc)
+			}
+		case <-l.stopped:
+			return
+		}
+	}
+}
+
+func agreeTo(rpc raft.RPC) {
+	switch req := rpc.Command.(type) {
+	case *raft.AppendEntriesRequest:
+		rpc.Respond(&raft.AppendEntriesResponse{Term: req.Term, Success: true, LastLog: req.PrevLogEntry + uint64(len(req.Entries))}, nil)
+	case *raft.RequestVoteRequest:
+		rpc.Respond(&raft.RequestVoteResponse{Term: req.Term, Granted: true}, nil)
+	case *raft.RequestPreVoteRequest:
+		rpc.Respond(&raft.RequestPreVoteResponse{Term: req.Term, Granted: true}, nil)
+	case *raft.TimeoutNowRequest:
+		rpc.Respond(&raft.TimeoutNowResponse{}, nil)
+	}
+}
+
+// holdBack has b leave unanswered, from here on, what match says.
+func (l *led) holdBack(match func(command any) bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.hold = match
+}
+
+// release answers what was held back, and returns how many requests that were.
+func (l *led) release() int { return l.releaseFirst(math.MaxInt) }
+
+// releaseFirst is release for the oldest of them.
+func (l *led) releaseFirst(most int) int {
+	l.mu.Lock()
+	most = min(most, len(l.held))
+	held := l.held[:most:most]
+	l.held = l.held[most:]
+	l.mu.Unlock()
+	for _, rpc := range held {
+		agreeTo(rpc)
+	}
+	return len(held)
+}
+
+// elect waits until raft leads, and refreshes the view.
+func (l *led) elect() {
+	for !l.leads() {
+		time.Sleep(ledLease / 10)
+	}
+	synctest.Wait()
+	l.refreshView()
+	synctest.Wait()
+}
+
+func (l *led) stop(t *testing.T) {
+	t.Helper()
+	l.holdBack(func(any) bool { return false })
+	l.release()
+	close(l.stopped)
+	l.cancel()
+	f := l.raft.Shutdown()
+	_ = l.trans.Close()
+	_ = l.peer.Close()
+	l.trans.CloseStreams()
+	l.peer.CloseStreams()
+	if err := f.Error(); err != nil {
+		t.Error(err)
+	}
+	close(l.raftStopped)
+	l.wg.Wait()
+}
+
+// read starts a read and returns where its answer will be: whether there was one.
+func (l *led) read(consistency contract.Consistency) <-chan bool {
+	out := make(chan bool, 1)
+	go func() {
+		_, _, err := l.Read(context.Background(), kv.Query{Kind: kv.QueryGet, Key: "k"}, consistency)
+		out <- err == nil
+	}()
+	return out
+}
+
+// answered tells whether a read has its answer by now.
+func answered(read <-chan bool) bool {
+	synctest.Wait()
+	select {
+	case ok := <-read:
+		return ok
+	default:
+		return false
+	}
+}
+
+func isAppend(command any) bool { _, ok := command.(*raft.AppendEntriesRequest); return ok }
+func isStand(command any) bool  { _, ok := command.(*raft.TimeoutNowRequest); return ok }
+
+// bubble runs a test with a partition that is made in its bubble.
+func bubble(t *testing.T, test func(t *testing.T, l *led)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		l := newLed(t)
+		defer l.stop(t)
+		test(t, l)
+	})
+}
+
+// What earlier leaders committed may not be applied yet when a server is
+// elected: it serves no read before.
+func TestReadsWaitForEarlierTerms(t *testing.T) {
+	bubble(t, func(t *testing.T, l *led) {
+		l.gate <- struct{}{}
+		l.elect()
+		if answered(l.read(contract.Default)) || answered(l.read(contract.Consistent)) {
+			t.Error("a read was answered before the state machine was there")
+		}
+		<-l.gate
+		synctest.Wait()
+		if !answered(l.read(contract.Default)) || !answered(l.read(contract.Consistent)) {
+			t.Error("no read is answered")
+		}
+	})
+}
+
+// A follower may turn away right after it answered. So a consistent read counts
+// no answer to what was sent before the read began, although raft does.
+func TestConsistentReadAsksAnew(t *testing.T) {
+	bubble(t, func(t *testing.T, l *led) {
+		l.elect()
+		l.holdBack(isAppend)
+		time.Sleep(ledLease / 2) // a heartbeat is on its way
+		synctest.Wait()
+		before := len(l.held)
+		read := l.read(contract.Consistent)
+		if answered(read) {
+			t.Error("answered without asking anybody")
+		}
+		if l.releaseFirst(before) == 0 {
+			t.Fatal("no heartbeat was on its way")
+		}
+		if answered(read) {
+			t.Fatal("the answer to an earlier heartbeat was counted")
+		}
+		l.release()
+		l.holdBack(func(any) bool { return false })
+		if !<-read {
+			t.Error("not answered")
+		}
+	})
+}
+
+// A server that has voted for the next leader answers no consistent read, though the followers that it asks know of none yet.
+func TestNoReadAfterVote(t *testing.T) {
+	bubble(t, func(t *testing.T, l *led) {
+		l.elect()
+		if !answered(l.read(contract.Consistent)) {
+			t.Fatal("no read is answered")
+		}
+		req := &raft.RequestVoteRequest{RPCHeader: raftnettest.Header("b"), Term: l.raft.CurrentTerm() + 1, LastLogIndex: 100, LastLogTerm: l.raft.CurrentTerm(), LeadershipTransfer: true}
+		var resp raft.RequestVoteResponse
+		if err := l.peer.RequestVote("a", "a", req, &resp); err != nil || !resp.Granted {
+			t.Fatalf("a does not vote: %+v, %v", resp, err)
+		}
+		if answered(l.read(contract.Consistent)) {
+			t.Error("a read was answered by a server that had voted for another")
+		}
+	})
+}
+
+// Whoever is told to stand for election may be elected within this leader's
+// lease, so default reads ask a majority from there on.
+func TestDefaultReadsAreConfirmed(t *testing.T) {
+	to := raft.Server{ID: "b", Address: "b"}
+	for name, give := range map[string]func(*led){
+		"every disk hangs":       func(l *led) { l.forceTransfer(to) },
+		"the log is on its side": func(l *led) { l.TransferTo(to, "a test asks for it") },
+		"transfer-leader":        func(l *led) { _ = l.TransferLeader(context.Background(), Transfer{To: "b"}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, l *led) {
+				l.elect()
+				if !answered(l.read(contract.Default)) {
+					t.Fatal("no default read is answered")
+				}
+				l.holdBack(func(c any) bool { return isAppend(c) || isStand(c) })
+				l.Spawn(func() { give(l) })
+				synctest.Wait()
+				if !slices.ContainsFunc(l.held, func(rpc raft.RPC) bool { return isStand(rpc.Command) }) {
+					t.Fatal("b was not told to stand")
+				}
+				if answered(l.read(contract.Default)) {
+					t.Error("a default read was answered under the lease")
+				}
+			})
+		})
+	}
+}
+
+// A node that stops hands leadership over: it serves no read from there on.
+func TestReadsEndWithHandOver(t *testing.T) {
+	bubble(t, func(t *testing.T, l *led) {
+		l.elect()
+		l.holdBack(isStand)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		l.Spawn(func() { l.Resign(ctx) })
+		synctest.Wait()
+		if len(l.held) == 0 {
+			t.Fatal("b was not told to stand")
+		}
+		l.refreshView() // which would have it serve reads again
+		for _, c := range []contract.Consistency{contract.Default, contract.Consistent} {
+			if answered(l.read(c)) {
+				t.Errorf("a read was answered: %v", c)
+			}
+		}
+	})
+}
+
+// A leader whose main loop hangs hears of the next one, and raft does not take
+// note of it. It tells nobody to stand for election any more.
+func TestDeposedWhileHung(t *testing.T) {
+	bubble(t, func(t *testing.T, l *led) {
+		l.elect()
+		l.trans.Observe(raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: raftnettest.Header("b"), Term: l.raft.CurrentTerm() + 1}})
+		if l.leads() || l.raft.State() != raft.Leader {
+			t.Errorf("the partition leads: %v; raft is the %v", l.leads(), l.raft.State())
+		}
+	})
+}
+
+// A server that may have voted in a term still grants a pre-vote for it, so that the candidate can move past that term.
+func TestPreVoteInRememberedTerm(t *testing.T) {
+	bubble(t, func(t *testing.T, l *led) {
+		l.floor.Set(lineage.Position{}, 7)
+		var resp raft.RequestPreVoteResponse
+		req := &raft.RequestPreVoteRequest{RPCHeader: raftnettest.Header("b"), Term: 7, LastLogIndex: 100, LastLogTerm: 6}
+		if err := l.peer.RequestPreVote("a", "a", req, &resp); err != nil || !resp.Granted {
+			t.Errorf("%+v, %v", resp, err)
+		}
+	})
+}

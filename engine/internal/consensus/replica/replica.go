@@ -1,0 +1,249 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package replica
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/forward"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftlog"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftnet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+)
+
+// Options configure a replica.
+type Options struct {
+	Node     string
+	Address  string      // of the server port, as other servers dial it
+	Log      *stores.Log // Shutdown closes it
+	Endpoint *peernet.Endpoint
+	Timing   contract.Timing
+	LogStore options.RaftLogStore
+	// Quota is shared by the partitions of a node; nil is unlimited. Memory is the partition's share of the node's memory,
+	// or 0 if that is unknown.
+	Quota  *admission.Quota
+	Memory int64
+	// RetryWindow is how long a request waits for a leader and is retried across elections.
+	RetryWindow time.Duration
+	// Origin identifies this process in the IDs of its writes. It must be random and not 0.
+	Origin uint64
+	// Default is the replica of the default partition, which holds settings and ACLs; nil for that replica itself.
+	Default *Replica
+	// OnSettings receives the cluster's settings when they change. It is set for the default partition only.
+	OnSettings func(kv.Settings)
+	// OnWrite receives the latency of each write, and OnFail the first background failure. None of the three may block.
+	OnWrite func(time.Duration)
+	OnFail  func(error)
+	// OnCorrupt receives every error of a read that found a corrupt file. It must not block, and may be nil.
+	OnCorrupt func(error)
+	Logger    hclog.Logger
+}
+
+// A Replica is this server's member of one raft group. It implements feature.Replica.
+type Replica struct {
+	opts    Options
+	name    string
+	log     hclog.Logger
+	stats   *stats
+	started time.Time
+
+	machine   *kv.StateMachine
+	snapshots raft.SnapshotStore
+	compactor *raftlog.Compactor
+	floor     raftnet.VoteFloor
+	hooks     hooks
+	checker   Checker
+
+	// Start sets these before running.
+	id          string
+	peers       Peers
+	checkpoints *raftlog.Checkpoints // nil without verification
+	trans       *raftnet.Transport
+	votes       *raftnet.Votes
+	rpc         *leaderRPC
+	raft        *raft.Raft
+	running     raftnet.Handle
+	guard       atomic.Pointer[raftlog.Guard]
+
+	coalescer *coalescer
+	confirmer *confirmer
+	window    *forward.Window
+	calls     forward.Calls
+
+	fresh       freshness
+	settings    atomic.Uint64 // the index of the settings that were last published
+	quarantined atomic.Bool
+	failure     atomic.Pointer[error]
+
+	view       atomic.Pointer[View]
+	viewMu     sync.Mutex    // serializes the writers of view
+	claimed    chan struct{} // the transport → watchLeader: a server claims a newer term; depth 1; never closed
+	resigning  bool          // no view becomes ready any more; guarded by viewMu
+	catchingUp atomic.Bool   // catchUp is running
+
+	transferring  atomic.Bool                // TransferLeader is running
+	deferWrites   atomic.Bool                // it waits for its target to catch up or be elected
+	stalledAt     atomic.Pointer[time.Time]  // when the watchdog last saw this server stalled as leader
+	steppedDownAt atomic.Pointer[time.Time]  // when it last gave way because nothing was committed
+	commitWait    atomic.Pointer[commitWait] // nil unless this server leads and has uncommitted entries
+
+	// Shutdown signals these in the order of their declaration.
+	stopping     atomic.Bool
+	stopped      chan struct{} // fails waiting requests
+	ctx          context.Context
+	cancel       context.CancelFunc
+	conns        peernet.ConnSet // accepted for forwarding and calls
+	starting     chan struct{}   // held by Start, and by Shutdown from then on; depth 1; never closed
+	raftStopping chan struct{}   // raft was told to shut down
+	raftStopped  chan struct{}   // raft has shut down
+
+	mu struct {
+		sync.Mutex
+		links  map[peernet.Peer]*forward.Link
+		closed bool
+	}
+	wg sync.WaitGroup
+}
+
+var _ feature.Replica = (*Replica)(nil)
+
+// New returns a replica that refuses requests until Start. The caller must call Shutdown.
+func New(o Options, snapshots raft.SnapshotStore) *Replica {
+	name := o.Log.Partition
+	if o.Quota == nil {
+		o.Quota = admission.NewQuota(0, o.Logger)
+	}
+	r := &Replica{
+		opts: o, name: name, log: o.Logger.With("partition", name), stats: newStats(telemetry.Process(), name), started: time.Now(),
+		machine: kv.New(), snapshots: snapshots, window: forward.NewWindow(), claimed: make(chan struct{}, 1),
+		stopped: make(chan struct{}), starting: make(chan struct{}, 1), raftStopping: make(chan struct{}), raftStopped: make(chan struct{}),
+	}
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	r.compactor = raftlog.NewCompactor(o.Log.Dir, o.Log.QuerySize, r.log)
+	r.hooks.apply = r.machine.Apply
+	o.Quota.Add(r.machine)
+	r.fresh.init(r.leaderLossTimeout())
+	r.confirmer = &confirmer{r: r}
+	r.coalescer = newCoalescer(func(data []byte) raft.ApplyFuture { return r.raft.Apply(data, 0) }, newPacing(&o, r.QuorumRoundTrip), r.stats)
+	r.mu.links = make(map[peernet.Peer]*forward.Link)
+	r.view.Store(&View{Changed: make(chan struct{})})
+	return r
+}
+
+// Name returns the name of the partition.
+func (r *Replica) Name() string { return r.name }
+
+// State implements feature.Replica.
+func (r *Replica) State() *kv.StateMachine { return r.machine }
+
+// Log returns the raft log.
+func (r *Replica) Log() *stores.Log { return r.opts.Log }
+
+// Snapshots returns the store of raft's snapshots.
+func (r *Replica) Snapshots() raft.SnapshotStore { return r.snapshots }
+
+// Logger returns the partition's logger.
+func (r *Replica) Logger() hclog.Logger { return r.log }
+
+// Context is canceled when the replica shuts down.
+func (r *Replica) Context() context.Context { return r.ctx }
+
+// VoteFloor restricts this server's votes. It allows none until it is set.
+func (r *Replica) VoteFloor() *raftnet.VoteFloor { return &r.floor }
+
+// Raft returns the raft instance, for packages membership and statehash.
+func (r *Replica) Raft() *raftnet.Handle { return &r.running }
+
+// Running reports whether Start has succeeded.
+func (r *Replica) Running() bool { return r.running.Load() != nil }
+
+// ID returns the server ID. The replica must be running.
+func (r *Replica) ID() string { return r.id }
+
+// Transport returns raft's transport. The replica must be running.
+func (r *Replica) Transport() *raftnet.Transport { return r.trans }
+
+// QuorumRoundTrip returns how long the network took to reach a majority when this server last led, or 0.
+func (r *Replica) QuorumRoundTrip() time.Duration {
+	if !r.Running() {
+		return 0
+	}
+	return r.trans.QuorumRoundTrip()
+}
+
+// Checkpoints returns the log verifier, or nil if it is disabled. The replica must be running.
+func (r *Replica) Checkpoints() *raftlog.Checkpoints { return r.checkpoints }
+
+// link returns the forwarding link to a peer, or nil during shutdown.
+func (r *Replica) link(to peernet.Peer) *forward.Link {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	l := r.mu.links[to]
+	if l == nil && !r.mu.closed {
+		l = forward.NewLink(func(ctx context.Context) (net.Conn, error) {
+			return r.opts.Endpoint.Dial(ctx, to, peernet.KindForward)
+		}, r.log.With("peer", to.Addr))
+		r.mu.links[to] = l
+		r.wg.Go(func() { l.Run(r.ctx) })
+	}
+	return l
+}
+
+// Spawn runs fn in a goroutine that Shutdown waits for. During shutdown it returns false instead.
+func (r *Replica) Spawn(fn func()) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.mu.closed {
+		return false
+	}
+	r.wg.Go(fn)
+	return true
+}
+
+// Fail records the first background failure, which stops the node.
+func (r *Replica) Fail(err error) {
+	err = fmt.Errorf("partition %q: %w", r.name, err)
+	if r.failure.CompareAndSwap(nil, &err) {
+		r.opts.OnFail(err)
+	}
+}
+
+// failAndBlock is Fail for raft's main loop, which must not continue. It returns once raft was told to shut down.
+func (r *Replica) failAndBlock(err error) {
+	r.Fail(err)
+	<-r.raftStopping
+}
+
+func (r *Replica) wakeWatcher() {
+	select {
+	case r.claimed <- struct{}{}:
+	default:
+	}
+}
+
+// checkSettings logs and publishes a change of the cluster's settings.
+func (r *Replica) checkSettings() {
+	s := r.machine.Settings()
+	if s.Index == r.settings.Load() {
+		return
+	}
+	r.settings.Store(s.Index)
+	r.log.Info("the cluster's settings changed", "index", s.Index, "set", s.Set)
+	r.publishSettings()
+}

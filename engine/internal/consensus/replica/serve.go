@@ -1,0 +1,114 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package replica
+
+import (
+	"errors"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/forward"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// smallLoad is the size up to which a leader accepts any load command. Without keep-alives a waiting load would expire.
+const smallLoad = 1 << 10
+
+// Serve implements forward.Handler.
+func (r *Replica) Serve(kind forward.Kind, body []byte, to forward.Sink) {
+	v := r.view.Load()
+	if !v.Self {
+		to.Send(&forward.Reply{Outcome: forward.NotLeader})
+		return
+	}
+	if kind == forward.KindApply {
+		r.write(body, to)
+		return
+	}
+	if forward.IsProbe(body) {
+		to.Send(forward.ProbeReply(r.cannotCommit()))
+		return
+	}
+	q, tail, err := forward.DecodeRead(body)
+	switch {
+	case err != nil:
+		to.Send(&forward.Reply{Outcome: forward.Refused, Text: "cannot parse the query"})
+	case !v.Ready:
+		to.Send(&forward.Reply{Outcome: forward.NotLeader})
+	case kind == forward.KindConsistentRead && tail.Term == v.Term && r.trans.ConfirmedBy(tail.ID, v.Term):
+		to.Send(r.read(q))
+	case kind == forward.KindConsistentRead || v.confirm:
+		r.confirmer.submit(pendingRead{q, v, to})
+	case r.trans.HasLease(v.Term):
+		to.Send(r.read(q))
+	case time.Since(r.trans.LeaseStart(v.Term)) < r.opts.Timing.LeaderLeaseTimeout: // round trips are longer than maxReadLease
+		r.confirmer.submit(pendingRead{q, v, to})
+	default:
+		to.Send(&forward.Reply{Outcome: forward.NotLeader})
+	}
+}
+
+// write admits a command and queues it for the log.
+func (r *Replica) write(cmd []byte, to forward.Sink) {
+	if r.deferWrites.Load() {
+		to.Send(&forward.Reply{Outcome: forward.NotLeader})
+		return
+	}
+	if why := r.compactor.Refuses(r.machine, cmd); why != "" {
+		to.Send(&forward.Reply{Outcome: forward.Refused, Text: why})
+		return
+	}
+	if err := r.opts.Quota.Check(r.machine, cmd); err != nil {
+		to.Send(&forward.Reply{Outcome: forward.Refused, Text: err.Error()})
+		return
+	}
+	if r.refusesLoad(cmd) {
+		to.Send(&forward.Reply{Outcome: forward.Busy})
+		return
+	}
+	for _, admit := range r.hooks.admit {
+		admitted, refusal, err := admit(cmd)
+		switch {
+		case errors.Is(err, contract.ErrNotLeader):
+			to.Send(&forward.Reply{Outcome: forward.NotLeader})
+		case err != nil:
+			to.Send(&forward.Reply{Outcome: forward.Refused, Text: err.Error()})
+		case refusal != nil:
+			refusal.Code = kv.CodeDelayed // not from the log, so an earlier attempt may have had another result
+			to.Send(&forward.Reply{Outcome: forward.OK, Result: *refusal})
+		default:
+			cmd = admitted
+			continue
+		}
+		return
+	}
+	switch err := r.coalescer.submit(cmd, to); {
+	case errors.Is(err, contract.ErrBusy):
+		to.Send(&forward.Reply{Outcome: forward.Busy})
+	case err != nil:
+		to.Send(&forward.Reply{Outcome: forward.NotLeader})
+	}
+}
+
+// read serves a query on a leader that is allowed to. For a list it only opens a scan, which the requester reads, so that a
+// goroutine with other requests to serve is not delayed.
+func (r *Replica) read(q kv.Query) *forward.Reply {
+	for i := range r.hooks.features {
+		if admit := r.hooks.features[i].AdmitRead; admit != nil {
+			if err := admit(q); err != nil {
+				return &forward.Reply{Outcome: forward.Refused, Text: err.Error()}
+			}
+		}
+	}
+	if !q.Kind.IsList() {
+		return &forward.Reply{Outcome: forward.OK, Answer: r.machine.Read(q)}
+	}
+	return &forward.Reply{Outcome: forward.OK, Scan: r.machine.Scan(q)}
+}
+
+// refusesLoad reports whether the leader defers a part of a restore. The side disk has little capacity, and client writes
+// are more urgent.
+func (r *Replica) refusesLoad(cmd []byte) bool {
+	return len(cmd) > smallLoad && kv.OpOf(cmd) == kv.OpLoad && !r.opts.Log.OnSideSince().IsZero()
+}

@@ -1,0 +1,124 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package replica
+
+import (
+	"context"
+	"errors"
+	"net"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/forward"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftlog"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftnet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+)
+
+// logCacheEntries returns the length of the log cache, whose largest entries must fit a sixteenth of the memory. A follower
+// that lags further is served from the log.
+func logCacheEntries(memory int64) int {
+	const least, most = 8, 128
+	if memory == 0 {
+		return most
+	}
+	return int(min(max(memory/16/contract.MaxEntryBytes, least), most))
+}
+
+// Peers is what a replica needs to know from other servers outside of raft. Package membership implements it.
+type Peers interface {
+	// LeaderLevel returns the format level that a leader has applied, or 0 if its version does not report it.
+	// It returns contract.ErrNotLeader if the server does not lead or cannot be reached.
+	LeaderLevel(ctx context.Context, leader peernet.Peer) (uint64, error)
+}
+
+// Start starts raft as the server with the given ID, and then the hooks. It may be called once.
+func (r *Replica) Start(id string, peers Peers) error {
+	select {
+	case r.starting <- struct{}{}:
+		defer func() { <-r.starting }()
+	case <-r.ctx.Done():
+		return contract.ErrStopping
+	}
+	o := &r.opts
+	r.id, r.peers = id, peers
+	if err := raftlog.DropIfOutdated(o.Log, r.snapshots); err != nil {
+		return err
+	}
+	self := peernet.Peer{ID: id, Addr: o.Address}
+	ahead := raftnet.NewAheadLog(o.Log.Log, raft.ServerID(id), r.running.Load)
+	r.trans = raftnet.New(raftnet.Options{
+		Self: self, Raft: &r.running, Stream: raftnet.NewStream(o.Endpoint, self), Dial: o.Endpoint.Dial, Log: ahead, VoteFloor: &r.floor,
+		Entry:     func(index uint64, e *raft.Log) error { return r.guard.Load().LogStore.GetLog(index, e) },
+		LeaseTime: o.Timing.LeaderLeaseTimeout, Stalled: r.stalled, OnLeader: r.wakeWatcher, Spawn: r.Spawn, Await: r.Wait, Logger: r.log.Named("raft-net"),
+	})
+	r.votes = raftnet.NewVotes(o.Log, r.trans)
+	o.Endpoint.Handle(peernet.KindAppend, id, r.acceptAppends)
+	r.checkpoints = raftlog.NewCheckpoints(r.name, o.LogStore.Verification, o.Logger, ahead, r.snapshots, o.OnCorrupt)
+	r.rpc = newLeaderRPC(r)
+	entries, err := r.startRaft(r.checkpoints.Wrap(ahead))
+	if err != nil {
+		return errors.Join(err, r.trans.Close())
+	}
+	r.publishSnapshotSettings()
+	r.electSoleVoter()
+	o.Endpoint.Handle(peernet.KindForward, id, r.acceptForward)
+	o.Endpoint.Handle(peernet.KindHTTP, id, r.rpc.accept)
+	r.wg.Go(r.rpc.run)
+	r.wg.Go(func() { r.watchLeader(r.raftStopped) })
+	r.wg.Go(func() { r.watchCatchUp(entries) })
+	r.wg.Go(r.watchContact)
+	r.wg.Go(func() { r.trans.WatchLeader(r.raftStopped, r.prepareElection) })
+	r.wg.Go(func() { newWatchdog(r).run(r.raftStopped) })
+	r.wg.Go(func() { r.coalescer.reap(r.raftStopped) })
+	r.wg.Go(func() { r.compactor.Run(r.raftStopped, r.raft, r.running.Reload, o.Timing.TrailingLogs, r.Wait) })
+	r.wg.Go(func() { r.checkpoints.Run(r.raftStopped, r.raft) })
+	r.startHooks()
+	return nil
+}
+
+// startRaft puts the cache and the guard on top of a log and starts raft. It returns the log below the guard.
+func (r *Replica) startRaft(entries raft.LogStore) (_ raft.LogStore, err error) {
+	if !r.opts.LogStore.DisableLogCache {
+		if entries, err = raft.NewLogCache(logCacheEntries(r.opts.Memory), entries); err != nil {
+			return nil, err
+		}
+	}
+	guard := &raftlog.Guard{
+		LogStore: entries, Snapshots: r.snapshots, Refused: r.failAndBlock, Applied: r.running.Applied, Inspect: r.inspectAtStart,
+		Leads:   func() bool { return r.Running() && r.raft.State() == raft.Leader },
+		Running: r.Running, Corrupt: r.opts.OnCorrupt,
+	}
+	r.guard.Store(guard)
+	if r.raft, err = newRaft(raftConfig(&r.opts.Timing, r.id, r.log), &fsm{r}, guard, r.votes, r.snapshots, r.trans); err != nil {
+		return nil, err
+	}
+	r.running.Store(r.raft)
+	return entries, nil
+}
+
+func (r *Replica) acceptForward(conn net.Conn, from string) {
+	tracked, ok := r.conns.Add(conn)
+	if !ok {
+		return
+	}
+	if !r.Spawn(func() {
+		if err := forward.Serve(tracked, r); err != nil {
+			r.log.Debug("a forwarding connection failed", "from", from, "error", err)
+		}
+	}) {
+		_ = tracked.Close()
+	}
+}
+
+func (r *Replica) acceptAppends(conn net.Conn, from string) {
+	if !r.Spawn(func() {
+		if err := r.trans.ServeAppends(conn); errors.Is(err, peernet.ErrFrame) {
+			r.log.Error("an append was corrupted in transit: the leader will resend it", "from", from, "error", err)
+		}
+	}) {
+		_ = conn.Close() // the replica is shutting down
+	}
+}

@@ -1,0 +1,94 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package replica
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+)
+
+// Configuration returns the latest raft configuration that this server knows.
+func (r *Replica) Configuration() (api.RaftConfiguration, error) {
+	if !r.Running() {
+		return api.RaftConfiguration{}, nil
+	}
+	f := r.raft.GetConfiguration() // from memory
+	if err := f.Error(); err != nil {
+		return api.RaftConfiguration{}, err
+	}
+	c := api.RaftConfiguration{Index: f.Index()}
+	view := r.view.Load()
+	for _, s := range f.Configuration().Servers {
+		out := api.RaftServer{
+			ID: string(s.ID), Node: peernet.NodeOf(string(s.ID)), Address: cmp.Or(r.opts.Endpoint.Address(string(s.ID)), string(s.Address)),
+			Leader: string(s.ID) == view.ID, Voter: s.Suffrage == raft.Voter, ProtocolVersion: "3",
+		}
+		switch {
+		case string(s.ID) == r.id:
+			out.Address = r.opts.Address
+			out.LastIndex = r.raft.LastIndex()
+		case view.Self: // a follower does not know the progress of the others
+			out.LastIndex = r.trans.Ack(s.ID).Last
+		}
+		c.Servers = append(c.Servers, out)
+	}
+	return c, nil
+}
+
+// Repaired records that a corrupt file was replaced or removed.
+func (r *Replica) Repaired(path string) {
+	if r.Running() {
+		r.checkpoints.Repaired(path)
+	}
+}
+
+// Verification returns the status of log verification, or nil if it is not running.
+func (r *Replica) Verification() *api.Verification {
+	if !r.Running() {
+		return nil
+	}
+	return r.checkpoints.Status()
+}
+
+// Report returns raft's part of the partition's status. It reads memory only.
+func (r *Replica) Report() api.Partition {
+	if !r.Running() {
+		return api.Partition{Name: r.name, State: "Waiting", LastContactMS: -1}
+	}
+	view := r.view.Load()
+	s := api.Partition{
+		Name: r.name, State: r.state(r.raft).String(), Leader: peernet.NodeOf(view.ID), LeaderAddr: view.Addr, Term: r.raft.CurrentTerm(),
+		CommitIndex: r.raft.CommitIndex(), AppliedIndex: r.raft.AppliedIndex(), LastIndex: r.raft.LastIndex(),
+		Index: r.machine.Index(), Keys: r.machine.Keys(), LastContactMS: r.lastContact().Milliseconds(),
+	}
+	if !view.Self && r.raft.LastContact().IsZero() {
+		s.LastContactMS = -1
+	}
+	if err := r.Ready(); err != nil {
+		s.NotReady = strings.TrimPrefix(err.Error(), contract.ErrNotReady.Error()+": ")
+	}
+	if view.Self {
+		if err := r.cannotCommit(); err != nil {
+			s.NoProgress = err.Error()
+		}
+	}
+	if err := r.failure.Load(); err != nil {
+		s.Error = (*err).Error()
+	}
+	return s
+}
+
+// DiskFull returns why the disk accepts no new data, or nil.
+func (r *Replica) DiskFull() *api.Problem { return r.compactor.Full() }
+
+// Meta returns the metadata of a stale read.
+func (r *Replica) Meta() contract.Meta {
+	return contract.Meta{Index: r.machine.Index(), KnownLeader: r.view.Load().Addr != "", LastContact: r.lastContact()}
+}

@@ -1,0 +1,198 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package replica
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+)
+
+var errRaftStopped = errors.New("raft stopped unexpectedly")
+
+// A View is what this server knows about the leader. It is immutable, and replaced on every change.
+type View struct {
+	Addr string // empty while no leader is known
+	ID   string
+	Term uint64
+	// Self means that this server leads and accepts writes.
+	Self bool
+	// Ready means that it has also applied all entries of earlier terms, and may serve reads.
+	Ready bool
+	// confirm means that another server may have been told to start an election, which does not wait for this one's lease
+	// to expire. For the rest of the term a majority confirms default reads, like consistent ones.
+	confirm bool
+	// Changed is closed when the view is replaced.
+	Changed chan struct{}
+
+	leader feature.Leader // nil unless ready
+}
+
+// View returns what this server knows about the leader now.
+func (r *Replica) View() *View { return r.view.Load() }
+
+// Peer returns the leader's ID and address.
+func (v *View) Peer() peernet.Peer { return peernet.Peer{ID: v.ID, Addr: v.Addr} }
+
+// sameLeader reports whether both views have the same leader and term, so that a request sent under v may still succeed.
+func (v *View) sameLeader(w *View) bool {
+	return v.Addr == w.Addr && v.Self == w.Self && v.Term == w.Term
+}
+
+// withSignal returns v's leader with the Changed channel of next.
+func (v *View) withSignal(next *View) *View {
+	return &View{Addr: v.Addr, ID: v.ID, Term: v.Term, Self: v.Self, Changed: next.Changed}
+}
+
+// watchLeader maintains the view until stop is closed. Raft's observations and leader channel only trigger a refresh: the
+// view is always built from raft's current state.
+func (r *Replica) watchLeader(stop <-chan struct{}) {
+	seen := make(chan raft.Observation, 64) // from raft, which drops what does not fit; never closed
+	observer := raft.NewObserver(seen, false, func(o *raft.Observation) bool {
+		switch o.Data.(type) {
+		case raft.LeaderObservation, raft.RaftState, raft.PeerObservation:
+			return true
+		}
+		return false
+	})
+	r.raft.RegisterObserver(observer)
+	defer r.raft.DeregisterObserver(observer)
+	// Terms change without an observation, and a dropped one must not matter.
+	tick := time.NewTicker(100 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		r.refreshView()
+		select {
+		case <-seen:
+		case <-r.raft.LeaderCh():
+		case <-tick.C:
+		case <-r.claimed:
+		case <-stop:
+			return
+		}
+	}
+}
+
+// refreshView publishes a new view if the leader has changed.
+func (r *Replica) refreshView() {
+	r.trans.RefreshVoters()
+	r.viewMu.Lock()
+	defer r.viewMu.Unlock()
+	old := r.view.Load()
+	state := r.raft.State()
+	quarantined := r.quarantined.Load()
+	if quarantined {
+		state = raft.Shutdown
+	}
+	addr, id := r.raft.LeaderWithID()
+	v := &View{Addr: string(addr), ID: string(id), Term: r.raft.CurrentTerm(), Self: state == raft.Leader}
+	if state == raft.Shutdown {
+		if !r.stopping.Load() && !quarantined {
+			r.Fail(errRaftStopped)
+		}
+		v = &View{Term: v.Term}
+	}
+	heard := r.trans.Leader()
+	if heard.Term > v.Term && heard.ID != r.id && state != raft.Shutdown {
+		// Raft adopts a newer term only after persisting it. Clients need not wait for that while the disks hang.
+		v = &View{Addr: heard.Addr, ID: heard.ID, Term: heard.Term}
+	} else if v.Self {
+		v.Addr, v.ID = r.opts.Address, r.id
+	} else if v.ID == r.id {
+		v.Addr, v.ID = "", "" // it is stepping down, and raft still names it as leader
+	}
+	if old.sameLeader(v) {
+		if v.Self && !old.Ready && !r.resigning {
+			r.catchUpLocked(old) // an earlier attempt may have failed
+		}
+		return
+	}
+	r.publishLocked(v)
+	if v.Self {
+		r.log.Info("this node is now the partition's leader", "term", v.Term)
+		r.stats.elected()
+		r.catchUpLocked(v)
+	} else if old.Addr != v.Addr {
+		r.log.Info("leader", "leader", v.ID, "address", v.Addr, "term", v.Term)
+	}
+}
+
+// publishLocked replaces the view with v. The caller holds viewMu.
+func (r *Replica) publishLocked(v *View) {
+	v.Changed = make(chan struct{})
+	if v.Ready {
+		v.leader = &leadership{r, v.Term}
+	}
+	close(r.view.Swap(v).Changed)
+}
+
+// catchUpLocked starts catchUp for v, unless it is already running.
+func (r *Replica) catchUpLocked(v *View) {
+	if r.catchingUp.CompareAndSwap(false, true) {
+		if !r.Spawn(func() { defer r.catchingUp.Store(false); r.catchUp(v) }) {
+			r.catchingUp.Store(false)
+		}
+	}
+}
+
+// catchUp waits until all entries of earlier terms are applied, and then lets the leader serve reads.
+func (r *Replica) catchUp(v *View) {
+	if err := r.Wait(r.raft.Barrier(0)); err != nil {
+		r.log.Debug("the new leader did not become ready to serve reads", "term", v.Term, "error", err)
+		return
+	}
+	r.viewMu.Lock()
+	defer r.viewMu.Unlock()
+	if cur := r.view.Load(); cur == v && !r.resigning {
+		r.publishLocked(&View{Addr: v.Addr, ID: v.ID, Term: v.Term, Self: true, Ready: true, confirm: v.confirm})
+	}
+}
+
+// Wait waits for a future, or until the replica has stopped: raft never completes futures that are queued at its shutdown.
+func (r *Replica) Wait(f raft.Future) error {
+	done := make(chan error, 1) // buffered: the caller may be gone
+	go func() { done <- f.Error() }()
+	select {
+	case err := <-done:
+		return err
+	case <-r.raftStopped:
+		return contract.ErrStopping
+	}
+}
+
+// WaitFor starts a raft operation and waits for it. If ctx is done first, the operation continues.
+func (r *Replica) WaitFor(ctx context.Context, start func() raft.Future) error {
+	done := make(chan error, 1) // buffered: the caller may be gone
+	if !r.Spawn(func() { done <- r.Wait(start()) }) {
+		return contract.ErrStopping
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// leads reports whether raft is the leader now. It does not block, and returns false before raft runs.
+func (r *Replica) leads() bool {
+	rf := r.running.Load()
+	return rf != nil && r.state(rf) == raft.Leader
+}
+
+// state returns raft's state. A leader whose main loop hangs does not notice the leader of a newer term, and counts as a
+// follower.
+func (r *Replica) state(rf *raft.Raft) raft.RaftState {
+	s := rf.State()
+	if s == raft.Leader && r.trans.Leader().Term > rf.CurrentTerm() {
+		return raft.Follower
+	}
+	return s
+}

@@ -1,0 +1,130 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package statehash
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/divergence"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+)
+
+// A quarantined partition runs without raft. It cannot lead, vote, send or install a snapshot,
+// or compact its log, and the other servers treat it as failed. It still responds to hello.
+
+// Files in the partition's directory.
+const (
+	// quarantineFile keeps the partition quarantined for as long as it exists.
+	quarantineFile = "diverged.json"
+	// quarantineArchive holds the state that was in memory, which the log may not reproduce.
+	quarantineArchive = "diverged.snap"
+	// liftedSuffix is appended to a quarantineFile that was written in error. That file is never read.
+	liftedSuffix = ".lifted"
+)
+
+// quarantine stops raft and records why. Requests are already being refused.
+func (c *Checker) quarantine(q *divergence.Quarantine) {
+	r := c.r
+	stopped := r.Halt()
+	c.logQuarantine(q)
+	c.exchangeNow()
+	data, err := json.MarshalIndent(q, "", "  ")
+	if err == nil {
+		err = vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(r.Log().Dir, quarantineFile), append(data, '\n'))
+	}
+	if err != nil {
+		c.log.Error("failed to record the quarantine: after a restart this server would serve until it is compared again", "error", err)
+	}
+	_ = stopped.Error() // always nil
+	if err := c.saveState(); err != nil {
+		c.log.Warn("failed to save the diverged state for inspection", "error", err)
+	}
+}
+
+// saveState writes the state in the format of `holdfast snapshot save`.
+func (c *Checker) saveState() error {
+	r, export := c.r, c.r.State().Export()
+	defer export.Close()
+	meta := backup.Meta{
+		Cluster: c.cfg.Cluster, ClusterID: c.cfg.ClusterID, Node: c.cfg.Node, Created: time.Now().UTC(), Stale: true,
+		Partitions: []backup.Partition{{Name: r.Name(), Term: r.Raft().Load().CurrentTerm()}},
+	}
+	_, err := destination.SaveArchive(r.Context(), filepath.Join(r.Log().Dir, quarantineArchive), backup.Verify, func(w io.Writer) error {
+		return backup.Write(w, meta, []*kv.Export{export})
+	})
+	return err
+}
+
+// LoadQuarantine reports whether an earlier process quarantined the partition. A file that
+// does not parse counts as a quarantine. One that the log shows to be unfounded is lifted.
+func (c *Checker) LoadQuarantine(id string) (bool, error) {
+	path := filepath.Join(c.r.Log().Dir, quarantineFile)
+	data, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("checking for a quarantine: %w", err)
+	}
+	q, err := divergence.ParseQuarantine(data)
+	if err != nil {
+		c.log.Error("failed to parse the quarantine record", "path", path, "error", err)
+		q = &divergence.Quarantine{}
+	}
+	if index := stoppedAt(c.r.Log(), q); index != 0 {
+		c.log.Warn("lifting a quarantine by an older version, which hashed its state after an entry that it could not apply", "path", path, "entry", index)
+		if err := os.Rename(path, path+liftedSuffix); err != nil {
+			return false, fmt.Errorf("lifting a quarantine: %w", err)
+		}
+		return false, vfs.OS{}.SyncDir(filepath.Dir(path))
+	}
+	c.Identify(id)
+	c.quarantined.Store(q)
+	c.r.Quarantine()
+	c.logQuarantine(q)
+	return true, nil
+}
+
+// stoppedAt returns the index of an entry before the marker that raised the format level beyond what the quarantine's author
+// supports, or 0. The author's state machine had stopped there, so its hash says nothing about the server's data. 0.2.0
+// hashes such a state while it exits.
+func stoppedAt(log raft.LogStore, q *divergence.Quarantine) uint64 {
+	supported := cmp.Or(q.SupportedLevel, kv.Level7)
+	if supported >= kv.LatestLevel() {
+		return 0
+	}
+	for next := q.Own.Index; next > 1; next-- {
+		var e raft.Log
+		if log.GetLog(next-1, &e) != nil {
+			return 0
+		}
+		if e.Type != raft.LogCommand {
+			continue
+		}
+		cmds, _ := kv.DecodeBatch(e.Data) // an entry that does not decode is no evidence
+		if slices.ContainsFunc(cmds, func(c kv.Command) bool { return c.Op == kv.OpLevel && c.Index > supported }) {
+			return e.Index
+		}
+	}
+	return 0
+}
+
+func (c *Checker) logQuarantine(q *divergence.Quarantine) {
+	problem := c.ownProblem(q)
+	c.log.Error(problem.What, "why", problem.Why, "next", problem.Next)
+}

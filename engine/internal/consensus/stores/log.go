@@ -1,0 +1,187 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package stores
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftlog"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+)
+
+// A Log is the raft log of a store's partition, with failover to its side disk.
+type Log struct {
+	*failover.Log
+	Partition string
+	Dir       string // of the partition
+	StorePath string
+	Identity  store.Identity // of the store, as it was at the start
+
+	// Converted reports that this start moved the log to another backend.
+	Converted bool
+
+	set         *Set
+	store       *openStore
+	side        *side                            // nil without failover
+	backend     atomic.Pointer[logstore.Backend] // the effective one
+	primary     atomic.Pointer[logstore.Store]   // the one that was opened last
+	unconverted *api.Problem                     // why the log is not in the configured backend
+	stats       *logStats
+	log         hclog.Logger
+}
+
+// memoryBudget is how many bytes of a stalled log's backlog stay in memory. The rest is read back from the side disk.
+const memoryBudget = 16 << 20
+
+// OpenLog opens the log of the i-th store, and converts it if that was requested. The caller must close it.
+func (set *Set) OpenLog(ctx context.Context, clock *Deadline, i int) (*Log, error) {
+	cfg, st, name := &set.cfg, set.stores[i], store.PartitionName(i)
+	l := &Log{
+		Partition: name, Dir: filepath.Join(st.cfg.Path, "raft", name), StorePath: st.cfg.Path, Identity: st.id,
+		set: set, store: st, stats: newLogStats(name, st.id.StoreID), log: set.log.With("partition", name),
+	}
+	if err := (vfs.OS{}).MkdirAll(l.Dir); err != nil {
+		return nil, err
+	}
+	opts := logstore.Options{
+		Backend: logstore.Backend(cfg.LogStore.Backend), WALSegmentSizeMB: cfg.LogStore.WAL.SegmentSizeMB, NoFreelistSync: cfg.LogStore.BoltDB.NoFreelistSync,
+		Logger: l.log, Metrics: raftlog.Metrics("raft.wal."),
+	}
+	warned := cfg.ConvertLog // a conversion logs its own result
+	limits := set.limits.Load()
+	fc := failover.Config{
+		FS: cfg.Disks.FS(l.Dir), Dir: l.Dir,
+		Open: func() (failover.Store, error) {
+			logs, warning, err := cfg.Disks.OpenLog(l.Dir, opts)
+			if err != nil {
+				return nil, err
+			}
+			if warning != "" && !warned {
+				warned = true
+				l.log.Warn(warning)
+			}
+			l.primary.Store(&logs)
+			backend := logs.Backend()
+			l.backend.Store(&backend)
+			return logs, nil
+		},
+		Cluster: cfg.ClusterID, Node: cfg.NodeID, Store: st.id.StoreID, Partition: name,
+		Previous:  cfg.previousSides(i),
+		Threshold: limits.threshold, MaxSync: limits.maxSync, Hedge: limits.hedge,
+		JournalFileSize: cfg.Failover.JournalFileSize, JournalBudget: cfg.Failover.JournalBudget,
+		MemoryBudget: memoryBudget, Metrics: l.stats, Progress: clock.Progress,
+		Outlast: func(ctx context.Context) bool { return !set.limits.Load().exitAlways && !cfg.Dispensable(ctx) },
+		Fatal: func(err error) {
+			cfg.Fatal(fmt.Errorf("the disk of the store %s (%s): %w", st.cfg.Path, st.describeDevice(), err))
+		},
+		Logger: l.log.Named("failover"),
+	}
+	if l.side = set.sides[cfg.sidePath(i)]; l.side != nil {
+		fc.Side = l.side.disk
+	}
+	open := func() (log *failover.Log, err error) {
+		var reading time.Duration
+		if backend, found, _ := logstore.Detect(l.Dir); found && backend == logstore.BoltDB { // Open reports an error
+			reading = store.ReadTime(st.cfg.Path) // it verifies the whole file
+		}
+		err = clock.Extend(reading, func() error {
+			bound, cancel := clock.Context(ctx)
+			defer cancel()
+			log, err = failover.Open(bound, fc)
+			return err
+		})
+		return log, err
+	}
+	log, err := open()
+	if err == nil && cfg.ConvertLog && *l.backend.Load() != opts.Backend {
+		timeout := cfg.OpenTimeout/2 + store.ReadTime(st.cfg.Path)
+		if err := clock.Extend(timeout, func() error { return set.convert(ctx, timeout, l, log, opts) }); err != nil {
+			return nil, err
+		}
+		log, err = open()
+	}
+	if errors.Is(err, vfs.ErrCorrupt) || errors.Is(err, types.ErrCorrupt) {
+		err = fmt.Errorf("%w: %w", contract.ErrLogDamaged, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	set.addLog(log)
+	l.Log = log
+	return l, nil
+}
+
+// minStallLimit is the lowest StallLimit of a log without failover, whose only disk may be slow occasionally.
+const minStallLimit = time.Second
+
+// slowStallFactor is how many times its usual latency an append on slow disks takes before it may be stalled.
+const slowStallFactor = 4
+
+// StallLimit is how long an append may hang before a leader looks for a healthier server.
+func (l *Log) StallLimit() time.Duration {
+	limits := l.set.limits.Load()
+	limit := max(2*limits.threshold, slowStallFactor*l.UsualLatency())
+	if l.side == nil || limits.off() {
+		return max(minStallLimit, limit)
+	}
+	return limit
+}
+
+// DroppedTail implements logstore.TailReporter.
+func (l *Log) DroppedTail() (logstore.DroppedTail, bool) {
+	if r, ok := (*l.primary.Load()).(logstore.TailReporter); ok {
+		return r.DroppedTail()
+	}
+	return logstore.DroppedTail{}, false
+}
+
+// ForgetDroppedTail implements logstore.TailReporter. It waits for the data disk.
+func (l *Log) ForgetDroppedTail() error {
+	if r, ok := (*l.primary.Load()).(logstore.TailReporter); ok {
+		return r.ForgetDroppedTail()
+	}
+	return nil
+}
+
+// SideDir returns the store's directory on the side disk, which contains the log's journal. It is empty without failover.
+func (l *Log) SideDir() string {
+	if l.side == nil {
+		return ""
+	}
+	return filepath.Join(l.side.path, "side", l.Identity.StoreID)
+}
+
+// OnSideSince returns when the log failed over to its side disk, or zero while it writes to the primary.
+func (l *Log) OnSideSince() time.Time {
+	if s := l.Status(); s.Active == "secondary" {
+		return s.LastSwitch
+	}
+	return time.Time{}
+}
+
+// QuerySize asks the file system for the disk's capacity and free space. It may block, and returns zeros on an error.
+func (l *Log) QuerySize() (total, free int64) {
+	size := statfs
+	if s, ok := l.set.cfg.Disks.(sizer); ok {
+		size = s.Size
+	}
+	total, free, err := size(l.Dir)
+	if err != nil {
+		return 0, 0 // the disk watcher logs it
+	}
+	return total, free
+}

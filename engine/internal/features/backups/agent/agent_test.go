@@ -1,0 +1,326 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package agent
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
+
+	"filippo.io/age"
+)
+
+// shelf is a destination in memory.
+type shelf struct {
+	mu         sync.Mutex
+	files      map[string][]byte
+	err        error         // of every call, where set
+	damage     bool          // what is written reads back otherwise
+	hangs      chan struct{} // writes wait for it, or for the end of their context
+	writes     int
+	unreadable bool   // what is written is kept, but cannot be read back
+	locked     string // a file that cannot be deleted
+}
+
+func (s *shelf) List(context.Context) (files []destination.File, _ error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name, b := range s.files {
+		files = append(files, destination.File{Name: name, Size: int64(len(b))})
+	}
+	return files, s.err
+}
+
+func (s *shelf) Write(ctx context.Context, name string, fill func(io.Writer) error, check func(io.Reader) error) error {
+	s.mu.Lock()
+	s.writes++
+	err, damage, hangs := s.err, s.damage, s.hangs
+	s.mu.Unlock()
+	if hangs != nil {
+		select {
+		case <-hangs:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	var b bytes.Buffer
+	if err = errors.Join(err, fill(&b)); err != nil {
+		return err
+	}
+	if damage {
+		b.Bytes()[b.Len()-20] ^= 1
+	}
+	if err := check(bytes.NewReader(b.Bytes())); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.files[name] = b.Bytes()
+	if s.unreadable {
+		return destination.ErrUnverified
+	}
+	return nil
+}
+
+func (s *shelf) Read(context.Context, string, func(io.Reader) error) error {
+	panic("an agent fetches nothing")
+}
+
+func (s *shelf) Remove(_ context.Context, name string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if name == s.locked {
+		return fs.ErrPermission
+	}
+	delete(s.files, name)
+	return s.err
+}
+
+func (s *shelf) Close() error { return nil }
+
+func (s *shelf) set(f func(*shelf)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f(s)
+}
+
+func (s *shelf) names() (all []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name := range s.files {
+		all = append(all, name)
+	}
+	slices.Sort(all)
+	return all
+}
+
+// cluster has the agents of two nodes, of which one leads.
+type cluster struct {
+	shelf  *shelf
+	agents [2]*Agent
+
+	mu      sync.Mutex
+	leader  int // -1 for none
+	changed chan struct{}
+}
+
+func newCluster(t *testing.T, o options.Backup) *cluster {
+	c := &cluster{shelf: &shelf{files: map[string][]byte{}}, leader: -1, changed: make(chan struct{})}
+	var wg sync.WaitGroup
+	ctx, cancel := context.WithCancel(t.Context())
+	for i := range c.agents {
+		c.agents[i] = New(Config{
+			Options: o.WithDefaults(), Open: func(context.Context) (destination.Store, error) { return c.shelf, nil }, Prefix: func() string { return "c-1-" }, Logger: hclog.NewNullLogger(),
+			Leads: func() (bool, <-chan struct{}) {
+				c.mu.Lock()
+				defer c.mu.Unlock()
+				return c.leader == i, c.changed
+			},
+			Save: func(_ context.Context, w io.Writer) error {
+				m := kv.New()
+				return backup.Write(w, backup.Meta{Cluster: "c", Created: time.Now(), Partitions: []backup.Partition{{Name: "default"}}}, []*kv.Export{m.Export()})
+			},
+		})
+		wg.Go(func() { c.agents[i].Run(ctx) })
+	}
+	t.Cleanup(func() { cancel(); wg.Wait() })
+	return c
+}
+
+// lead has a node lead, or none.
+func (c *cluster) lead(i int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.leader = i
+	close(c.changed)
+	c.changed = make(chan struct{})
+}
+
+// after lets time pass, and returns how many archives there are.
+func (c *cluster) after(d time.Duration) int {
+	time.Sleep(d) // of the bubble
+	synctest.Wait()
+	return len(c.shelf.names())
+}
+
+func TestLeaderBacksUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, options.Backup{Interval: "1h", RetainCount: 4})
+		if n := c.after(time.Hour); n != 0 {
+			t.Fatalf("%d backups without a leader", n)
+		}
+		c.lead(0)
+		if n := c.after(time.Second); n != 1 {
+			t.Fatalf("%d backups after the first election", n)
+		}
+		if n := c.after(2 * time.Hour); n != 3 {
+			t.Fatalf("%d backups after two hours", n)
+		}
+		// The next leader goes on where this one was.
+		c.after(30 * time.Minute)
+		c.lead(1)
+		if n := c.after(29 * time.Minute); n != 3 {
+			t.Fatalf("the new leader made one too early: there are %d", n)
+		}
+		if n := c.after(2 * time.Minute); n != 4 {
+			t.Fatalf("%d backups when the new leader's first is due", n)
+		}
+		if n := c.after(24 * time.Hour); n != 4 || c.shelf.writes != 28 {
+			t.Fatalf("%d of %d backups are left, want 4 of 28", n, c.shelf.writes)
+		}
+		c.after(lookEvery)
+		for i, a := range c.agents {
+			s := a.Status()
+			if names := c.shelf.names(); s.Last == nil || s.Last.Name != names[3] || s.Last.Size != int64(len(c.shelf.files[names[3]])) || s.Count != 4 || s.Failure != nil || s.Next.Sub(s.Last.Begun).Round(time.Second) != time.Hour {
+				t.Errorf("agent %d says %+v of %v", i, s, names)
+			}
+		}
+	})
+}
+
+func TestFailures(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, options.Backup{Interval: "1h", RetainCount: 1})
+		c.lead(0)
+		c.after(time.Second)
+		last := c.shelf.names()
+		full := errors.New("no room here")
+		c.shelf.set(func(s *shelf) { s.err = full })
+		c.after(3 * time.Hour)
+		if s := c.agents[0].Status(); !errors.Is(s.Failure, full) || s.Last == nil || s.Last.Name != last[0] {
+			t.Errorf("while the destination is full the leader says %+v", s)
+		}
+		if s := c.agents[1].Status(); !errors.Is(s.Failure, full) {
+			t.Errorf("and its follower %+v", s)
+		}
+		// What reads back otherwise is no backup, and the last good one stays.
+		c.shelf.set(func(s *shelf) { s.err, s.damage = nil, true })
+		c.after(3 * time.Hour)
+		if s := c.agents[0].Status(); !errors.Is(s.Failure, backup.ErrDamaged) || !slices.Equal(c.shelf.names(), last) {
+			t.Errorf("after damage there are %v, and the leader says %+v", c.shelf.names(), s)
+		}
+		c.shelf.set(func(s *shelf) { s.damage = false })
+		c.after(time.Hour)
+		if s := c.agents[0].Status(); s.Failure != nil || len(c.shelf.names()) != 1 || slices.Equal(c.shelf.names(), last) {
+			t.Errorf("once it is mended there are %v, and the leader says %+v", c.shelf.names(), s)
+		}
+	})
+}
+
+// A backup under way ends with its maker's leadership, and when the destination does nothing.
+func TestGivenUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, options.Backup{})
+		c.shelf.hangs = make(chan struct{})
+		c.lead(0)
+		c.after(time.Second)
+		if s := c.agents[0].Status(); s.Running.IsZero() {
+			t.Fatalf("it does not say that it runs: %+v", s)
+		}
+		c.lead(-1)
+		c.after(time.Second)
+		if s := c.agents[0].Status(); !s.Running.IsZero() || s.Failure != nil {
+			t.Errorf("it goes on without leadership: %+v", s)
+		}
+		c.lead(1)
+		c.after(silence + time.Second)
+		if s := c.agents[1].Status(); !s.Running.IsZero() || s.Failure == nil || !strings.Contains(s.Failure.Error(), "no progress for 5m") {
+			t.Errorf("after a long silence: %+v", s)
+		}
+		close(c.shelf.hangs)
+		if n := c.after(2 * time.Minute); n != 1 {
+			t.Errorf("%d backups soon after it answered again", n)
+		}
+	})
+}
+
+func TestEncryptedBackups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		id, err := age.GenerateX25519Identity()
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := newCluster(t, options.Backup{RetainCount: 2, Recipients: id.Recipient().String()})
+		plain := backup.Name("c-1-", time.Now().Add(-time.Minute))
+		c.shelf.set(func(s *shelf) { s.files[plain] = nil })
+		c.lead(0)
+		if n := c.after(time.Second); n != 2 {
+			t.Fatalf("a recent unencrypted backup delays the first encrypted one: %v", c.shelf.names())
+		}
+		c.lead(1)
+		c.after(time.Hour)
+		good := c.shelf.names()
+		if len(good) != 2 || c.shelf.writes != 2 {
+			t.Fatalf("after %d backups there are %v", c.shelf.writes, good)
+		}
+		for _, name := range good {
+			file := c.shelf.files[name]
+			if _, err := backup.Read(bytes.NewReader(file), backup.Visitor{}); !errors.Is(err, backup.ErrForeign) || !strings.HasSuffix(name, ".snap.age") {
+				t.Errorf("%s is not encrypted: %v", name, err)
+			}
+			r, err := backupcrypt.Decrypt(bytes.NewReader(file), backupcrypt.Identity(id.String()))
+			if err == nil {
+				_, err = backup.Read(r, backup.Visitor{})
+			}
+			if err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+		// The servers have no identity, and still detect damage before they delete anything.
+		c.shelf.set(func(s *shelf) { s.damage = true })
+		c.after(3 * time.Hour)
+		if s := c.agents[1].Status(); !errors.Is(s.Failure, backupcrypt.ErrDamaged) || !slices.Equal(c.shelf.names(), good) {
+			t.Errorf("after damage there are %v, and the status is %+v", c.shelf.names(), s)
+		}
+	})
+}
+
+func TestRefusedDeleteIsNotAFailedBackup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, options.Backup{RetainCount: 1})
+		locked, older := backup.Name("c-1-", time.Now().Add(-2*time.Hour)), backup.Name("c-1-", time.Now().Add(-3*time.Hour))
+		c.shelf.set(func(s *shelf) { s.files[locked], s.files[older], s.locked = nil, nil, locked })
+		c.lead(0)
+		for _, wait := range []time.Duration{time.Second, 30 * time.Minute} {
+			if n, s := c.after(wait), c.agents[0].Status(); n != 2 || s.Failure != nil || !errors.Is(s.Retention, fs.ErrPermission) {
+				t.Errorf("there are %v, and the status is %+v", c.shelf.names(), s)
+			}
+		}
+		c.shelf.set(func(s *shelf) { s.locked = "" })
+		if n, s := c.after(time.Hour), c.agents[0].Status(); n != 1 || s.Retention != nil {
+			t.Errorf("after the lock has expired there are %v, and the status is %+v", c.shelf.names(), s)
+		}
+	})
+}
+
+func TestUnverifiedBackupExpiresNothingAndStaysAFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, options.Backup{Interval: "1h", RetainCount: 1})
+		c.shelf.set(func(s *shelf) { s.unreadable = true })
+		c.lead(0)
+		if n, s := c.after(150*time.Minute), c.agents[0].Status(); n != 3 || !errors.Is(s.Failure, destination.ErrUnverified) {
+			t.Errorf("there are %v, and the status is %+v", c.shelf.names(), s)
+		}
+		c.shelf.set(func(s *shelf) { s.unreadable = false })
+		if n, s := c.after(time.Hour), c.agents[0].Status(); n != 1 || s.Failure != nil {
+			t.Errorf("after a verified backup there are %v, and the status is %+v", c.shelf.names(), s)
+		}
+	})
+}

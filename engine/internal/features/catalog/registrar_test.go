@@ -1,0 +1,109 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package catalog
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// The leader writes what changed of its servers, and leaves other nodes alone.
+func TestRegistrar(t *testing.T) {
+	r, m := &Registrar{opts: Options{Datacenter: "dc1"}}, kv.New()
+	other, err := kv.Register(&api.CatalogRegistration{Node: "other", Address: "x", Service: &api.NodeService{ID: "web", Service: "web"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := m.Apply(kv.AppendBatch(nil, other)); err != nil {
+		t.Fatal(err)
+	}
+	server := func(name string, alive bool) contract.Member {
+		return contract.Member{Node: name, Address: "127.0.0.1:8300", Voter: true, Alive: alive}
+	}
+	for _, step := range []struct {
+		servers []contract.Member
+		writes  int
+		want    string
+	}{
+		{[]contract.Member{server("a", true), server("b", true)}, 2, "a=passing b=passing other="},
+		{[]contract.Member{server("a", true), server("b", true)}, 0, "a=passing b=passing other="},
+		{[]contract.Member{server("a", true), server("b", false)}, 1, "a=passing b=critical other="},
+		{[]contract.Member{server("a", true)}, 1, "a=passing other="},
+	} {
+		cmds := r.due(m, step.servers, nil, nil)
+		if len(cmds) != step.writes {
+			t.Errorf("%d commands for %s, want %d", len(cmds), step.want, step.writes)
+		}
+		if _, err := m.Apply(kv.AppendBatch(nil, cmds...)); err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for _, n := range m.Catalog().Nodes() {
+			status := ""
+			for _, c := range m.Catalog().ChecksOf(n.Node) {
+				status += c.Status
+			}
+			got = append(got, fmt.Sprintf("%s=%s", n.Node, status))
+		}
+		if got := strings.Join(got, " "); got != step.want {
+			t.Errorf("the catalog has %s, want %s", got, step.want)
+		}
+	}
+}
+
+// A server whose store is replaced is gone for a moment, and its node's sessions are not.
+func TestRegistrarWaits(t *testing.T) {
+	r, now := &Registrar{}, time.Now()
+	for _, tc := range []struct {
+		after time.Duration
+		asked bool
+		waits bool
+	}{{0, true, true}, {50 * time.Second, true, true}, {55 * time.Second, false, false}, {70 * time.Second, true, true}, {129 * time.Second, true, true}, {131 * time.Second, true, false}} {
+		waits := r.gracePeriod(now.Add(tc.after))
+		if tc.asked && waits("b") != tc.waits {
+			t.Errorf("after %v: %v", tc.after, !tc.waits)
+		}
+	}
+}
+
+// A gossip member cannot replace or remove another node by claiming its name or ID.
+func TestGossipDoesNotUsurp(t *testing.T) {
+	const serverID, webID, newID = "00000000-0000-4000-8000-00000000000a", "00000000-0000-4000-8000-00000000000b", "00000000-0000-4000-8000-00000000000c"
+	servers := []contract.Member{{Node: "a", NodeID: serverID, Address: "127.0.0.1:8300", Voter: true, Alive: true}}
+	member := func(name, id string, status gossip.Status) gossip.Member {
+		return gossip.Member{Name: name, Address: "127.0.0.2:8300", Status: status, Tags: map[string]string{"role": "node", "id": id}}
+	}
+	for _, tc := range []struct {
+		name    string
+		web     gossip.Status
+		claim   gossip.Member
+		applied bool
+	}{
+		{"a new node", gossip.Alive, member("new", newID, gossip.Alive), true},
+		{"a server's name", gossip.Alive, member("A", newID, gossip.Alive), false},
+		{"a server's departure", gossip.Alive, member("a", newID, gossip.Left), false},
+		{"a server's ID", gossip.Alive, member("new", serverID, gossip.Alive), false},
+		{"a live node's ID", gossip.Alive, member("new", webID, gossip.Alive), false},
+		{"a renamed node", gossip.Failed, member("new", webID, gossip.Alive), true},
+	} {
+		r, m := &Registrar{opts: Options{Datacenter: "dc1"}}, kv.New()
+		for _, status := range []gossip.Status{gossip.Alive, tc.web} {
+			if cmds := r.due(m, servers, []gossip.Member{member("web", webID, status)}, nil); len(cmds) > 0 {
+				if _, err := m.Apply(kv.AppendBatch(nil, cmds...)); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		if cmds := r.due(m, servers, []gossip.Member{tc.claim}, nil); len(cmds) > 0 != tc.applied {
+			t.Errorf("%s: %d commands", tc.name, len(cmds))
+		}
+	}
+}

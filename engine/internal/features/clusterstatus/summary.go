@@ -1,0 +1,103 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package clusterstatus
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+)
+
+// Cluster is the response of /_status/cluster.
+type Cluster struct {
+	Name string `json:"name"`
+	// Observer is the server that collected the status, and At when it had it.
+	Observer string         `json:"observer"`
+	At       time.Time      `json:"at"`
+	Health   health.Verdict `json:"health"`
+	// Leaders maps each partition to its leader, or to the empty string.
+	Leaders map[string]string `json:"leaders"`
+	Servers []Server          `json:"servers"`
+	Backup  *api.Backup       `json:"backup,omitempty"`
+	// History has the recent incidents of all servers, the newest first.
+	History []api.Incident `json:"history"`
+}
+
+// Server is the status of one server. If Error is set, only its name, address and vote are known.
+type Server struct {
+	Name      string         `json:"name"`
+	Address   string         `json:"address"`
+	Voter     bool           `json:"voter"`
+	Error     string         `json:"error,omitempty"`
+	Version   string         `json:"version,omitempty"`
+	StartedAt time.Time      `json:"started_at,omitzero"`
+	Data      *api.DataUsage `json:"data,omitempty"`
+	Disks     []Disk         `json:"disks"`
+}
+
+// Disk is the data disk of one store.
+type Disk struct {
+	Path      string       `json:"path"`
+	SizeBytes int64        `json:"size_bytes"`
+	FreeBytes int64        `json:"free_bytes"`
+	Failover  api.LogState `json:"failover"`
+}
+
+// An observation is a server's report, or why there is none.
+type observation struct {
+	contract.Server
+
+	report *api.NodeStores
+	err    error
+}
+
+func summarize(self *api.NodeStores, all []observation, now time.Time) *Cluster {
+	slices.SortFunc(all, func(a, b observation) int { return cmp.Compare(a.Name, b.Name) })
+	c := &Cluster{Name: self.Cluster, Observer: self.Node, At: now}
+	var nodes []health.Node
+	var reports []*api.NodeStores
+	for _, o := range all {
+		server := Server{Name: o.Name, Address: o.Address, Voter: o.Voter, Disks: []Disk{}}
+		node := health.Node{Name: o.Name, Report: o.report}
+		if !o.Voter {
+			node.Role = health.NonVoter
+		}
+		if r := o.report; r == nil {
+			server.Error, node.Reason = o.err.Error(), o.err.Error()
+		} else {
+			node.Engine, reports = health.Running, append(reports, r)
+			server.Version, server.StartedAt, server.Data = r.Version, r.StartedAt, r.Data
+			for i := range r.Stores {
+				s := &r.Stores[i]
+				server.Disks = append(server.Disks, Disk{Path: s.Path, SizeBytes: s.SizeBytes, FreeBytes: s.FreeBytes, Failover: s.Failover.Verdict().State})
+			}
+		}
+		c.Servers, nodes = append(c.Servers, server), append(nodes, node)
+	}
+	c.Health = health.Judge(nodes, now)
+	c.Leaders, c.Backup, c.History = c.Health.Leaders, api.LastBackup(reports...), mergeHistory(reports)
+	return c
+}
+
+// mergeHistory lists an election once, at the time of the server that saw it first.
+func mergeHistory(reports []*api.NodeStores) []api.Incident {
+	all := []api.Incident{}
+	for _, r := range reports {
+		all = append(all, r.History...)
+	}
+	slices.SortStableFunc(all, func(a, b api.Incident) int { return a.At.Compare(b.At) })
+	seen := map[api.Incident]bool{}
+	all = slices.DeleteFunc(all, func(i api.Incident) bool {
+		i.At = time.Time{}
+		repeated := i.Kind == api.IncidentElection && seen[i]
+		seen[i] = true
+		return repeated
+	})
+	slices.Reverse(all)
+	return all[:min(len(all), maxHistory)]
+}

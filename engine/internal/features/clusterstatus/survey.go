@@ -1,0 +1,129 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package clusterstatus collects the status of all servers, for /_status/cluster and the console.
+//
+// A server asks the others for /_status/stores over the server port, as a client node does, and passes their reports to
+// package health. It needs no leader and no disk, so it works during the outages that it describes.
+package clusterstatus
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+)
+
+const (
+	// timeout is how long a server has to respond before it counts as unreachable.
+	timeout = 2 * time.Second
+	// reuse is how long a result is served again. It bounds the load that clients can put on the other servers.
+	reuse     = 500 * time.Millisecond
+	maxReport = 1 << 20
+)
+
+// Config is what a Surveyor needs.
+type Config struct {
+	// Self returns this server's report, and Servers all servers, including this one.
+	Self    func() api.NodeStores
+	Servers func() []contract.Server
+	// Dial connects to the HTTP API on the server port of another server.
+	Dial func(ctx context.Context, server contract.Server) (net.Conn, error)
+}
+
+// A Surveyor reaches the other servers on demand. It has no goroutines besides those of its idle connections.
+type Surveyor struct {
+	cfg       Config
+	transport *http.Transport
+
+	turn   chan struct{} // held while latest is read or replaced; depth 1; never closed
+	latest *Cluster
+}
+
+// New returns a Surveyor. Its connections are closed with the network that Dial uses.
+func New(cfg Config) *Surveyor {
+	s := &Surveyor{cfg: cfg, turn: make(chan struct{}, 1)}
+	s.transport = &http.Transport{DialContext: s.dial, DisableCompression: true, IdleConnTimeout: 30 * time.Second, MaxConnsPerHost: 4}
+	return s
+}
+
+func (s *Surveyor) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	for _, server := range s.cfg.Servers() {
+		if server.Address == address {
+			return s.cfg.Dial(ctx, server)
+		}
+	}
+	return nil, fmt.Errorf("no server has the address %s", address)
+}
+
+// Get requests a path, with its query, from the named server. The request has no token.
+func (s *Surveyor) Get(ctx context.Context, name, path string) (*http.Response, error) {
+	for _, server := range s.cfg.Servers() {
+		if server.Name == name {
+			req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server.Address+path, http.NoBody)
+			if err != nil {
+				return nil, err
+			}
+			return s.transport.RoundTrip(req)
+		}
+	}
+	return nil, fmt.Errorf("the cluster has no server named %q", name)
+}
+
+// Cluster returns the current status. Concurrent calls share one survey. The result must not be modified.
+func (s *Surveyor) Cluster(ctx context.Context) (*Cluster, error) {
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if s.latest == nil || time.Since(s.latest.At) >= reuse {
+		s.latest = s.survey(context.WithoutCancel(ctx)) // a client that leaves must not make servers look unreachable
+	}
+	return s.latest, nil
+}
+
+func (s *Surveyor) survey(ctx context.Context) *Cluster {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	self, servers := s.cfg.Self(), s.cfg.Servers()
+	all := make([]observation, len(servers))
+	var wg sync.WaitGroup
+	for i, server := range servers {
+		all[i].Server = server
+		if server.Name == self.Node {
+			all[i].report = &self
+		} else {
+			wg.Go(func() { all[i].report, all[i].err = s.report(ctx, server.Name) })
+		}
+	}
+	wg.Wait()
+	return summarize(&self, all, time.Now())
+}
+
+func (s *Surveyor) report(ctx context.Context, name string) (*api.NodeStores, error) {
+	resp, err := s.Get(ctx, name, "/_status/stores")
+	if err != nil {
+		if ctx.Err() != nil {
+			err = fmt.Errorf("no response within %v", timeout)
+		}
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("its status request returned %s", resp.Status)
+	}
+	report := new(api.NodeStores)
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxReport)).Decode(report); err != nil {
+		return nil, fmt.Errorf("reading its status: %w", err)
+	}
+	return report, nil
+}

@@ -1,0 +1,169 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package enrollment decides which client nodes receive a certificate.
+//
+// Every request, including a renewal, needs a token with the enroll permission for the node's name, so deleting the token
+// stops renewals. The package stores nothing and holds no key: an Issuer signs.
+package enrollment
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
+)
+
+// An Issuer signs the certificates of client nodes. It is safe for concurrent use.
+type Issuer interface {
+	// TLS configures one handshake of the enrollment protocol. It does not wait for a disk.
+	TLS() *tls.Config
+	// Sign returns a certificate, in DER, that does not allow the node to be a server. Its error may be a *enrollproto.Refusal.
+	Sign(csr []byte, node string, hosts []string) ([]byte, error)
+}
+
+// Options configure a Service.
+type Options struct {
+	Issuer Issuer
+	// Cluster returns the nodes of the cluster, from a state as recent as the leader's.
+	Cluster func(context.Context) (Cluster, error)
+	// Who resolves a token. The identity is nil while ACLs are disabled.
+	Who    func(ctx context.Context, secret string) (*acl.Identity, error)
+	Logger hclog.Logger
+}
+
+const (
+	// maxInFlight limits concurrent requests, so that a missing leader or a hung disk cannot use up the server port's handshakes.
+	maxInFlight = 16
+	// timeout limits the handling of one request.
+	timeout = 3 * time.Second
+)
+
+// A Service implements peernet.Enrollment.
+type Service struct {
+	opts  Options
+	slots chan struct{} // one per request in flight; never closed
+}
+
+// New returns a service.
+func New(o Options) *Service { return &Service{opts: o, slots: make(chan struct{}, maxInFlight)} }
+
+// TLS implements peernet.Enrollment.
+func (s *Service) TLS() *tls.Config { return s.opts.Issuer.TLS() }
+
+// Serve implements peernet.Enrollment.
+func (s *Service) Serve(ctx context.Context, conn net.Conn) {
+	req, err := enrollproto.Read[enrollproto.Request](conn)
+	if err != nil {
+		return // usually a node that only checks the CAs
+	}
+	response := s.respond(ctx, req, conn.RemoteAddr().String())
+	if err := conn.SetWriteDeadline(time.Now().Add(timeout)); err == nil {
+		_ = enrollproto.Write(conn, response) // the node retries
+	}
+}
+
+func (s *Service) respond(ctx context.Context, req enrollproto.Request, from string) enrollproto.Response {
+	select {
+	case s.slots <- struct{}{}:
+	default:
+		return unavailable(errors.New("too many requests are in flight"))
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	done := make(chan enrollproto.Response, 1) // one value; never closed
+	go func() {                                // not waited for: the disk with the key may hang
+		defer func() { <-s.slots }()
+		cert, err := s.issue(ctx, req, from)
+		switch refusal, refused := errors.AsType[*enrollproto.Refusal](err); {
+		case refused:
+			s.opts.Logger.Warn("refused a certificate request", "node", fmt.Sprintf("%.64s", req.Node), "from", from, "why", refusal.Why)
+			done <- enrollproto.Response{Refusal: refusal}
+		case err != nil:
+			done <- unavailable(err)
+		default:
+			done <- enrollproto.Response{Certificate: cert}
+		}
+	}()
+	select {
+	case response := <-done:
+		return response
+	case <-ctx.Done():
+		return unavailable(errors.New("it has no leader, or its disk does not respond"))
+	}
+}
+
+func unavailable(err error) enrollproto.Response {
+	return enrollproto.Response{Refusal: &enrollproto.Refusal{
+		Why: "the server cannot issue certificates now: " + err.Error(), Next: "If this persists, run holdfast status on a server.", Temporary: true,
+	}}
+}
+
+func (s *Service) issue(ctx context.Context, req enrollproto.Request, from string) ([]byte, error) {
+	if nodename.Check(req.Node) != nil {
+		return nil, &enrollproto.Refusal{Why: "the node name is invalid", Next: nodename.Rule}
+	}
+	cluster, err := s.opts.Cluster(ctx) // first, so that a deleted token is gone from the local state
+	if err != nil {
+		return nil, err
+	}
+	id, err := s.authorize(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	csr, err := x509.ParseCertificateRequest(req.CSR)
+	if err == nil {
+		err = csr.CheckSignature()
+	}
+	if err != nil {
+		return nil, &enrollproto.Refusal{Why: "the certificate request is invalid: " + err.Error(), Next: "Send a signed PKCS #10 request."}
+	}
+	source, _, _ := net.SplitHostPort(from) // that of a connection
+	if refusal := cluster.checkName(req.Node, enrollproto.KeyID(csr.RawSubjectPublicKeyInfo), source); refusal != nil {
+		return nil, refusal
+	}
+	cert, err := s.opts.Issuer.Sign(req.CSR, req.Node, hosts(req.Address, from))
+	if err == nil {
+		s.opts.Logger.Info("issued a client node certificate", "node", req.Node, "from", from, "accessor", id.Accessor)
+	}
+	return cert, err
+}
+
+func (s *Service) authorize(ctx context.Context, req enrollproto.Request) (*acl.Identity, error) {
+	const newToken = "Create a token with an enroll_prefix rule, and write its secret to auto_encrypt.token_file."
+	id, err := s.opts.Who(ctx, req.Token)
+	switch {
+	case errors.Is(err, acl.ErrUnknown):
+		return nil, &enrollproto.Refusal{Why: "the token does not exist or has expired", Next: newToken}
+	case err != nil:
+		return nil, err
+	case id == nil:
+		return nil, &enrollproto.Refusal{Why: "ACLs are disabled, so no token can authorize the request", Next: "Enable ACLs on the cluster."}
+	case id.Accessor == acl.AnonymousID:
+		return nil, &enrollproto.Refusal{Why: "the anonymous token cannot enroll nodes", Next: newToken}
+	}
+	if err := id.Check(acl.Enroll, req.Node, acl.Write); err != nil {
+		return nil, &enrollproto.Refusal{Why: err.Error(), Next: `Add enroll_prefix "PREFIX" { policy = "write" } to a policy of the token, with a prefix of the node's name.`}
+	}
+	return id, nil
+}
+
+// hosts returns the names for a certificate. A node cannot choose them, or it could pose as a server to HTTPS clients.
+func hosts(claimed, from string) []string {
+	all := []string{"localhost", "127.0.0.1", "::1"}
+	address, err := netip.ParseAddr(claimed)
+	if source, serr := netip.ParseAddrPort(from); err == nil && serr == nil && source.Addr().Unmap() == address && address.Zone() == "" {
+		all = append(all, address.String())
+	}
+	return all
+}

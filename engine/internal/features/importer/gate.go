@@ -1,0 +1,297 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package importer is the cluster's side of holdfast migrate. It keeps the cluster closed to clients while data is copied
+// into it, stores that data with its IDs, and exports it for a comparison or for the way back.
+//
+// The cluster is closed while the ACL table of the default partition has a record of the migration. The record is
+// replicated and part of every backup, so incomplete data is never served. Each write of a migration is conditional on the
+// record's index, so a request that outlives its process cannot undo a later write.
+package importer
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+)
+
+var (
+	// ErrPending is the error for clients while a migration is in progress.
+	ErrPending = fmt.Errorf("%w: the cluster accepts no clients until the migration into it is complete", contract.ErrNotReady)
+
+	errSuperseded = fmt.Errorf("%w: another process has started, resumed or finished the migration", contract.ErrRefused)
+)
+
+const (
+	recordName = migrateproto.Record
+	// confirmTimeout is how long a client's request waits to learn whether the migration has just completed.
+	confirmTimeout = 250 * time.Millisecond
+)
+
+type record struct {
+	Source  string
+	Started time.Time
+	// KeyIndex is the partition's index after the cluster was closed. It is valid only in the cluster ClusterID, and while
+	// the record has the CreateIndex Created: a restore gives all data new indexes.
+	KeyIndex, Created uint64
+	ClusterID         string
+	// Runs makes every Begin change the record.
+	Runs uint64
+}
+
+// Options describe the cluster.
+type Options struct {
+	ClusterID, Datacenter string
+	OtherPartitions       []string
+	// Usage returns the size of the server's data and its quota.
+	Usage func() *api.DataUsage
+}
+
+// Gate is the state of a migration on one server. It is safe for concurrent use.
+type Gate struct {
+	opts    Options
+	replica feature.Replica
+}
+
+// New returns the gate for the replica of the default partition. The caller must install its Hooks.
+func New(r feature.Replica, o Options) *Gate { return &Gate{opts: o, replica: r} }
+
+// Hooks returns the hooks to install in the replica.
+func (g *Gate) Hooks() feature.Hooks { return feature.Hooks{Admit: g.admit, AdmitRead: g.admitRead} }
+
+// admit refuses writes of keys that a lagging server forwards. The migration would mistake them for its own.
+func (g *Gate) admit(cmd []byte) ([]byte, *kv.Result, error) {
+	switch kv.OpOf(cmd) {
+	case kv.OpPut, kv.OpCAS, kv.OpDelete, kv.OpDeleteCAS, kv.OpDeleteTree, kv.OpLock, kv.OpUnlock, kv.OpTxn, kv.OpSwitch:
+		if err := g.Err(); err != nil {
+			return nil, nil, err
+		}
+	}
+	return cmd, nil, nil
+}
+
+// admitRead refuses reads of keys that a lagging server forwards. Servers use the empty key to compare their progress.
+func (g *Gate) admitRead(q kv.Query) error {
+	switch {
+	case q.Kind == kv.QueryGet && q.Key == "", q.Kind == kv.QueryKeys && q.Key == "" && g.replica.State().Keys() == 0:
+		return nil
+	case q.Kind == kv.QueryGet, q.Kind == kv.QueryTxn, q.Kind == kv.QueryCatalogTxn, q.Kind.IsList():
+		return g.Err()
+	}
+	return nil
+}
+
+// Err returns ErrPending while the local state has a migration in progress. It does not block.
+func (g *Gate) Err() error {
+	if _, pending := g.replica.State().Catalog().Object(kv.ACL, recordName); pending {
+		return ErrPending
+	}
+	return nil
+}
+
+// Confirmed is like Err, but catches up with the leader before it refuses, so that all servers open at the same time.
+func (g *Gate) Confirmed(ctx context.Context) error {
+	if g.Err() == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	_, _, _ = g.replica.Catalog(ctx, contract.Default) // without a leader, the local state decides
+	return g.Err()
+}
+
+// Problem describes a migration in progress for the status, or returns nil.
+func (g *Gate) Problem() *api.Problem {
+	p := g.pending(g.replica.State().Catalog())
+	if p == nil {
+		return nil
+	}
+	return &api.Problem{
+		What: "the cluster accepts no clients", Why: fmt.Sprintf("a migration from %s started at %s and is not complete", p.Source, p.Started.Format(time.RFC3339)),
+		Next: "If holdfast migrate or holdfast import is no longer running, run it again to resume, or run holdfast migrate -abort", Failing: true,
+	}
+}
+
+func (g *Gate) pending(c kv.Catalog) *migrateproto.Pending {
+	o, ok := c.Object(kv.ACL, recordName)
+	if !ok {
+		return nil
+	}
+	r := acl.Decode[record](&o)
+	p := &migrateproto.Pending{Source: r.Source, Started: r.Started, Run: o.ModifyIndex, KeyIndex: r.KeyIndex, ObjectIndex: o.CreateIndex}
+	if r.Created != o.CreateIndex || r.ClusterID != g.opts.ClusterID {
+		p.KeyIndex = math.MaxUint64
+	}
+	return p
+}
+
+// state returns a state with every acknowledged write.
+func (g *Gate) state(ctx context.Context) (*kv.StateMachine, error) {
+	s, err := g.replica.Snapshot(ctx, contract.Consistent)
+	return s.State, err
+}
+
+// State describes the cluster, except for its ACL mode.
+func (g *Gate) State(ctx context.Context) (migrateproto.State, error) {
+	m, err := g.state(ctx)
+	if err != nil {
+		return migrateproto.State{}, err
+	}
+	settings := m.Settings()
+	s := migrateproto.State{
+		ClusterID: g.opts.ClusterID, Datacenter: g.opts.Datacenter, OtherPartitions: g.opts.OtherPartitions, Level: m.Level(), Pending: g.pending(m.Catalog()),
+		Index: max(m.Index(), catalogIndex(m)), KeyIndex: m.Read(kv.Query{Kind: kv.QueryGet}).Index, Data: *g.opts.Usage(),
+		Enforces: migrateproto.Enforcement{
+			ExactRules: settings.Enabled(kv.SettingExactRules), AgentTokens: settings.Enabled(kv.SettingEnforceAgentTokens), KeyListPolicy: settings.Enabled(kv.SettingKeyListPolicy),
+		},
+	}
+	if o, ok := m.Catalog().Object(kv.ACL, migrateproto.ReceiptRecord); ok {
+		s.Receipt = new(acl.Decode[migrateproto.Receipt](&o))
+	}
+	return s, nil
+}
+
+func catalogIndex(m *kv.StateMachine) uint64 {
+	return m.Catalog().Index(kv.Query{Kind: kv.QueryCatalog})
+}
+
+// current returns the newest state and the record in it, if run is the current one. For run 0 there must be no record.
+func (g *Gate) current(ctx context.Context, run uint64) (*kv.StateMachine, *kv.Object, error) {
+	m, err := g.state(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := contract.RequireLevel(m.Level(), kv.Level7); err != nil {
+		return nil, nil, err
+	}
+	o, _ := m.Catalog().Object(kv.ACL, recordName)
+	if o.ModifyIndex != run {
+		return nil, nil, errSuperseded
+	}
+	return m, &o, nil
+}
+
+// maxSource bounds the name of a source, which the status shows.
+const maxSource = 256
+
+// Begin closes the cluster, or takes over a migration in progress.
+func (g *Gate) Begin(ctx context.Context, b migrateproto.Begin) (*migrateproto.Pending, error) {
+	if b.Source == "" || len(b.Source) > maxSource {
+		return nil, fmt.Errorf("%w: the source needs a name of 1 to %d bytes", kv.ErrInvalid, maxSource)
+	}
+	m, o, err := g.current(ctx, b.Run)
+	if err != nil {
+		return nil, err
+	}
+	r := acl.Decode[record](o)
+	if b.Run == 0 {
+		r = record{Source: b.Source, Started: time.Now().UTC().Truncate(time.Second)}
+		if o, err = g.store(ctx, r, 0); err != nil {
+			return nil, err
+		}
+	}
+	if r.Created != o.CreateIndex || r.ClusterID != g.opts.ClusterID {
+		res, err := g.replica.Apply(ctx, kv.Command{Op: kv.OpBarrier}) // follows every write that was admitted
+		if err != nil {
+			return nil, err
+		}
+		r.KeyIndex, r.Created, r.ClusterID = res.Index, o.CreateIndex, g.opts.ClusterID
+	}
+	r.Runs++
+	if o, err = g.store(ctx, r, o.ModifyIndex); err != nil {
+		return nil, err
+	}
+	if p := g.pending(m.Catalog()); p != nil && p.Run == o.ModifyIndex {
+		return p, nil
+	}
+	return nil, errSuperseded
+}
+
+// store replaces the record that has an index, and returns the new one.
+func (g *Gate) store(ctx context.Context, r record, index uint64) (*kv.Object, error) {
+	text, err := json.Marshal(r)
+	if err != nil {
+		return nil, err
+	}
+	if err := g.fenced(ctx, kv.ACL.SetIf(&kv.Object{Name: recordName, JSON: text}, index)); err != nil {
+		return nil, err
+	}
+	m, err := g.state(ctx)
+	if err != nil {
+		return nil, err
+	}
+	o, _ := m.Catalog().Object(kv.ACL, recordName)
+	if string(o.JSON) != string(text) {
+		return nil, errSuperseded
+	}
+	return &o, nil
+}
+
+// Complete opens the cluster, and stores the receipt atomically with that.
+func (g *Gate) Complete(ctx context.Context, c migrateproto.Complete) error {
+	if c.Run == 0 {
+		return fmt.Errorf("%w: the run is missing", kv.ErrInvalid)
+	}
+	_, o, err := g.current(ctx, c.Run)
+	if err != nil {
+		return err
+	}
+	if err := g.advance(ctx, kv.AdvanceQueries(c.Index)); err != nil {
+		return err
+	}
+	ops := []kv.TxnOp{fence(o), kv.ACL.Delete(recordName)}
+	if c.Receipt != nil {
+		text, err := json.Marshal(c.Receipt)
+		if err != nil {
+			return err
+		}
+		ops = append(ops, kv.ACL.Set(&kv.Object{Name: migrateproto.ReceiptRecord, JSON: text}))
+	}
+	return g.fenced(ctx, ops...)
+}
+
+func (g *Gate) advance(ctx context.Context, cmd kv.Command) error {
+	if err := cmd.Validate(); err != nil {
+		return err
+	}
+	_, err := g.replica.Apply(ctx, cmd)
+	return err
+}
+
+// fence returns an operation that changes nothing, and fails unless the record is still o.
+func fence(o *kv.Object) kv.TxnOp {
+	if o.ModifyIndex == 0 {
+		return kv.ACL.DeleteIf(recordName, 0)
+	}
+	return kv.ACL.SetIf(o, o.ModifyIndex)
+}
+
+// fenced applies operations atomically. The first is a condition on the record.
+func (g *Gate) fenced(ctx context.Context, ops ...kv.TxnOp) error {
+	cmd, err := kv.ChangeObjects(ops...)
+	if err != nil {
+		return err
+	}
+	res, err := g.replica.Apply(ctx, cmd)
+	switch {
+	case err != nil || res.OK:
+		return err
+	case res.Code != kv.CodeOK:
+		return fmt.Errorf("%w: %s", contract.ErrOutcomeUnknown, res.Message)
+	}
+	done, err := kv.DecodeTxnResult([]byte(res.Message))
+	if err != nil || len(done.Errors) == 0 || done.Errors[0].Op == 0 {
+		return errSuperseded
+	}
+	failed := done.Errors[0]
+	return fmt.Errorf("%w: %v %q: %s", contract.ErrRefused, ops[failed.Op].Verb, ops[failed.Op].Key, failed.What)
+}

@@ -1,0 +1,135 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package importer
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+)
+
+// commandBytes is the size from which a command is not filled further.
+const commandBytes = 256 << 10
+
+// Check returns for each object why it cannot be stored, or "".
+func (g *Gate) Check(ctx context.Context, objects []migrateproto.Object) ([]string, error) {
+	m, err := g.state(ctx)
+	if err != nil {
+		return nil, err
+	}
+	e, reasons := g.encoder(m.Catalog()), make([]string, len(objects))
+	for i := range objects {
+		if _, err := e.put(ctx, &objects[i]); err != nil {
+			reasons[i] = err.Error()
+		}
+	}
+	return reasons, nil
+}
+
+// Apply writes changes. Nothing is written if one is invalid; after any other error, some may have been.
+func (g *Gate) Apply(ctx context.Context, c *migrateproto.Changes) error {
+	if c.Run == 0 && len(c.Keys)+len(c.DeleteKeys) > 0 {
+		return fmt.Errorf("%w: keys can be written only during a migration", kv.ErrInvalid)
+	}
+	m, record, err := g.current(ctx, c.Run)
+	if err != nil {
+		return err
+	}
+	groups, err := g.encoder(m.Catalog()).operations(ctx, c)
+	if err != nil {
+		return err
+	}
+	if index, locks := floors(c); c.Run != 0 && (index > min(m.Index(), catalogIndex(m)) || len(locks) > 0) {
+		if err := g.advance(ctx, kv.Advance(index, locks)); err != nil {
+			return err
+		}
+	}
+	ops, size := []kv.TxnOp{fence(record)}, 0
+	for _, group := range groups {
+		if len(ops)+len(group) > kv.MaxTxnOps || size > commandBytes {
+			if err := g.fenced(ctx, ops...); err != nil {
+				return err
+			}
+			ops, size = ops[:1], 0
+		}
+		for _, op := range group {
+			ops, size = append(ops, op), size+len(op.Key)+len(op.Value)
+		}
+	}
+	return g.fenced(ctx, ops...)
+}
+
+// floors returns the highest index that the changes had at their source, and the keys that have been locked there.
+func floors(c *migrateproto.Changes) (index uint64, locks []kv.Entry) {
+	for i := range c.Keys {
+		k := &c.Keys[i]
+		if index = max(index, k.ModifyIndex); k.LockIndex > 0 {
+			locks = append(locks, kv.Entry{Key: string(k.Name), LockIndex: k.LockIndex})
+		}
+	}
+	for i := range c.Objects {
+		index = max(index, c.Objects[i].ModifyIndex)
+	}
+	return index, locks
+}
+
+// operations converts changes into groups of operations. Each group must be applied atomically.
+func (e *encoder) operations(ctx context.Context, c *migrateproto.Changes) (groups [][]kv.TxnOp, err error) {
+	key := func(op kv.TxnOp) {
+		if err == nil && (op.Key == "" || len(op.Key) > kv.MaxKeyBytes || len(op.Value) > kv.MaxValueBytes) {
+			err = fmt.Errorf("%w: key %.80q needs a name of 1 to %d bytes and a value of up to %d", kv.ErrInvalid, op.Key, kv.MaxKeyBytes, kv.MaxValueBytes)
+		}
+		groups = append(groups, []kv.TxnOp{op})
+	}
+	object := func(ref migrateproto.Ref, ops []kv.TxnOp, invalid error) {
+		if err == nil && invalid != nil {
+			err = fmt.Errorf("%w: %.20s %.80q: %w", kv.ErrInvalid, ref.Kind, ref.ID, invalid)
+		}
+		groups = append(groups, ops)
+	}
+	for _, name := range c.DeleteKeys {
+		key(kv.TxnOp{Verb: kv.VerbDelete, Key: string(name)})
+	}
+	for i := range c.Keys {
+		k := &c.Keys[i]
+		key(kv.TxnOp{Verb: kv.VerbSet, Key: string(k.Name), Value: k.Value, Flags: k.Flags})
+	}
+	for _, ref := range c.DeleteObjects {
+		op, invalid := remove(e.state, ref)
+		object(ref, []kv.TxnOp{op}, invalid)
+	}
+	for i := range c.Objects {
+		ops, invalid := e.put(ctx, &c.Objects[i])
+		object(c.Objects[i].Ref, ops, invalid)
+	}
+	return groups, err
+}
+
+// put returns the operations that store an object.
+func (e *encoder) put(ctx context.Context, o *migrateproto.Object) ([]kv.TxnOp, error) {
+	op, err := e.encode(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	ops := []kv.TxnOp{op}
+	if o.Replaces != "" {
+		old, err := remove(e.state, migrateproto.Ref{Kind: o.Kind, ID: o.Replaces})
+		if err != nil {
+			return nil, err
+		}
+		ops = slices.Insert(ops, 0, old)
+	}
+	// ACL bootstrap must stay closed if a copied management token is deleted later.
+	if _, closed := e.state.Object(kv.ACL, acl.BootstrapName); !closed && (o.Token != nil && acl.HasManagement(o.Token.Policies) || o.Role != nil && acl.HasManagement(o.Role.Policies)) {
+		ops = append(ops, kv.ACL.Set(&kv.Object{Name: acl.BootstrapName, JSON: []byte("{}")}))
+	}
+	if _, err := kv.ChangeObjects(ops...); err != nil {
+		return nil, err
+	}
+	return ops, nil
+}

@@ -1,0 +1,191 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package setup keeps a new cluster closed to clients until its restore and its ACL settings are in place.
+//
+// A server is closed while both hold:
+//
+//   - Its store was created with store.Identity.AwaitSetup. This covers the time before there is a log.
+//   - The cluster's settings were never written. Settings are replicated and survive restores, and their index never
+//     returns to zero, so a cluster opens once.
+//
+// The log entry that enables ACLs is therefore also the one that opens the cluster, and no new command is needed. It
+// restricts ACL bootstrap too, unless the settings say otherwise: a cluster that is set up has servers with owner tokens.
+//
+// After a restore, a record in the ACL table holds the index of each partition. No client could write before, so
+// everything up to these indexes came from the archive. Older versions ignore the record.
+package setup
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"sync"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// Options configure a Gate.
+type Options struct {
+	// Await is the store's AwaitSetup.
+	Await     bool
+	ClusterID string
+	// Partitions are the names of all partitions, starting with the default one. Replica returns the replica of one.
+	Partitions []string
+	Replica    func(partition string) (feature.Replica, error)
+}
+
+// Gate is the state of the setup on one server.
+type Gate struct {
+	opts    Options
+	replica feature.Replica // of the default partition
+	opened  chan struct{}   // closed by open
+	open    func()
+}
+
+// New returns a gate for the replica of the default partition. The caller must pass changes of settings to OnSettings.
+func New(r feature.Replica, o Options) *Gate {
+	g := &Gate{opts: o, replica: r, opened: make(chan struct{})}
+	g.open = sync.OnceFunc(func() { close(g.opened) })
+	if !o.Await {
+		g.open()
+	}
+	return g
+}
+
+// Pending reports whether the server is closed to clients. It does not block.
+func (g *Gate) Pending() bool { return g.opts.Await && g.replica.State().Settings().Index == 0 }
+
+// Err returns contract.ErrSetupPending while the server is closed to clients.
+func (g *Gate) Err() error {
+	if g.Pending() {
+		return contract.ErrSetupPending
+	}
+	return nil
+}
+
+// Problem describes a pending setup for the status, or returns nil.
+func (g *Gate) Problem() *api.Problem {
+	if !g.Pending() {
+		return nil
+	}
+	return &api.Problem{
+		What: "the cluster accepts no clients and takes no backups", Why: "its restore or ACL setup is not complete",
+		Next: "Run terraform apply or holdfast cluster apply again", Failing: true,
+	}
+}
+
+// OnSettings observes the cluster's settings. It does not block.
+func (g *Gate) OnSettings(s kv.Settings) {
+	if s.Index > 0 {
+		g.open()
+	}
+}
+
+// Opened is closed once the server accepts clients.
+func (g *Gate) Opened() <-chan struct{} { return g.opened }
+
+// indexes waits until all partitions are as recent as their leaders, and returns their indexes.
+func (g *Gate) indexes(ctx context.Context) (map[string]uint64, error) {
+	all := map[string]uint64{}
+	for _, name := range g.opts.Partitions {
+		r, err := g.opts.Replica(name)
+		if err != nil {
+			return nil, err
+		}
+		s, err := r.Snapshot(ctx, contract.Consistent)
+		if err != nil {
+			return nil, err
+		}
+		all[name] = s.State.Index()
+	}
+	return all, nil
+}
+
+// Require returns contract.ErrRefused unless a majority confirms that the setup is pending.
+func (g *Gate) Require(ctx context.Context) error {
+	if _, err := g.indexes(ctx); err != nil {
+		return err
+	}
+	if !g.Pending() {
+		return fmt.Errorf("%w: the cluster's setup is already complete", contract.ErrRefused)
+	}
+	return nil
+}
+
+// recordName is the name of the record in the ACL table.
+const recordName = "restored"
+
+type record struct {
+	// ClusterID tells this cluster's record from one that was restored with another cluster's archive.
+	ClusterID string
+	Indexes   map[string]uint64
+}
+
+// RecordRestore marks everything that the cluster holds as restored. It does nothing once the cluster is open.
+func (g *Gate) RecordRestore(ctx context.Context) error {
+	indexes, err := g.indexes(ctx)
+	if err != nil || !g.Pending() || g.replica.State().Level() < kv.OpObjects.Level() {
+		return err
+	}
+	text, err := json.Marshal(record{g.opts.ClusterID, indexes})
+	if err != nil {
+		return err
+	}
+	cmd, err := kv.ChangeObjects(kv.ACL.Set(&kv.Object{Name: recordName, JSON: text}))
+	if err != nil {
+		return err
+	}
+	res, err := g.replica.Apply(ctx, cmd)
+	if err != nil {
+		return err
+	}
+	return res.Refused()
+}
+
+// State returns the state of the setup as the leader has it.
+func (g *Gate) State(ctx context.Context) (api.Setup, error) {
+	var err error
+	if g.Pending() {
+		_, err = g.indexes(ctx)
+	} else {
+		_, err = g.replica.Snapshot(ctx, contract.Default)
+	}
+	if err != nil {
+		return api.Setup{}, err
+	}
+	state := g.replica.State()
+	s := api.Setup{Pending: g.Pending()}
+	if o, ok := state.Catalog().Object(kv.ACL, recordName); ok {
+		if r := acl.Decode[record](&o); r.ClusterID == g.opts.ClusterID {
+			s.Restored = &api.Restored{Indexes: r.Indexes, ACLIndex: o.ModifyIndex}
+		}
+	}
+	if settings := state.Settings(); settings.Enabled(kv.SettingACL) {
+		if _, closed := acl.BootstrapResetIndex(state.Catalog()); !closed {
+			s.ACLBootstrapRestricted = settings.Enabled(kv.SettingRestrictBootstrap) && settings.Set[kv.SettingACLDefault] == "deny"
+			s.ACLBootstrapOpen = !s.ACLBootstrapRestricted
+		}
+	}
+	return s, nil
+}
+
+// Complete changes the settings, which opens the cluster. The result reports an invalid setting.
+func (g *Gate) Complete(ctx context.Context, settings map[string]*string) (kv.Result, error) {
+	if err := g.Require(ctx); err != nil {
+		return kv.Result{}, err
+	}
+	all := map[string]*string{}
+	if g.replica.State().Level() >= kv.Level9 {
+		all[kv.SettingRestrictBootstrap] = new("true")
+	}
+	if maps.Copy(all, settings); len(all) == 0 { // a command must name a setting: reset one that was never set
+		all[kv.SettingMaxSyncDuration] = nil
+	}
+	return g.replica.Apply(ctx, kv.Command{Op: kv.OpSettings, Settings: all})
+}

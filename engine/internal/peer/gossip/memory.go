@@ -1,0 +1,115 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package gossip
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checked"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+)
+
+// MemoryFile is the name of the file in which a node remembers the others:
+//
+//	{"version": 1, "left": false, "members": [{"name": "b", "address": "10.0.0.2:8300"}]}
+//
+// It is JSON, replaced whole. One that is damaged is worth no more than none.
+const MemoryFile = "members.json"
+
+const memoryVersion = 1
+
+// memory is what the file has.
+type memory struct {
+	Version int `json:"version"`
+	// Left: the node left the cluster on purpose, and does not go back by itself.
+	Left    bool   `json:"left"`
+	Members []Seed `json:"members"`
+}
+
+// A Seed is somebody who may know the cluster. Name may be empty.
+type Seed struct {
+	Name    string `json:"name"`
+	Address string `json:"address"`
+}
+
+func (s Seed) String() string {
+	if s.Name == "" {
+		return s.Address
+	}
+	return s.Name + "/" + s.Address
+}
+
+// RememberedAddresses returns the addresses in the MemoryFile of dir. A node that left has none, unless it is to rejoin.
+func RememberedAddresses(dir string, rejoin bool) (all []string) {
+	if dir == "" {
+		return nil
+	}
+	if m, err := recall(dir); err == nil && (!m.Left || rejoin) { // the pool logs the error
+		for _, s := range m.Members {
+			all = append(all, s.Address)
+		}
+	}
+	return all
+}
+
+// maxMemory bounds what is read.
+const maxMemory = 4 << 20
+
+func recall(dir string) (memory, error) {
+	name := filepath.Join(dir, MemoryFile)
+	info, err := os.Stat(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return memory{}, nil
+	}
+	if err == nil && info.Size() > maxMemory {
+		err = fmt.Errorf("%s has %d bytes", name, info.Size())
+	}
+	if err != nil {
+		return memory{}, err
+	}
+	b, err := os.ReadFile(name)
+	if err != nil {
+		return memory{}, err
+	}
+	var m memory
+	if err := checked.Unmarshal(b, &m); err != nil {
+		return memory{}, fmt.Errorf("%s: %w", name, err)
+	}
+	if m.Version != memoryVersion {
+		return memory{}, fmt.Errorf("%s has version %d, but this binary supports %d", name, m.Version, memoryVersion)
+	}
+	return m, nil
+}
+
+func (m memory) save(dir string) error {
+	m.Version = memoryVersion
+	b, err := checked.Marshal(m)
+	if err != nil {
+		return err
+	}
+	if err := (vfs.OS{}).MkdirAll(dir); err != nil { // a client has nothing else there
+		return err
+	}
+	return vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(dir, MemoryFile), append(b, '\n'))
+}
+
+func (m memory) equal(o memory) bool { return m.Left == o.Left && slices.Equal(m.Members, o.Members) }
+
+// worthKeeping are the members that a node may find the cluster by.
+func worthKeeping(members []Member, self string) []Seed {
+	var seeds []Seed
+	for _, m := range members {
+		if m.Name != self && m.Status == Alive {
+			seeds = append(seeds, Seed{m.Name, m.Address})
+		}
+	}
+	slices.SortFunc(seeds, func(a, b Seed) int { return strings.Compare(a.Name, b.Name) })
+	return seeds
+}

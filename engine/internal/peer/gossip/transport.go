@@ -1,0 +1,320 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package gossip
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
+)
+
+// Dial connects to the gossip of a node. Without a name it is whoever has the address.
+type Dial func(ctx context.Context, name, address string) (net.Conn, error)
+
+const (
+	forPackets = 'p'
+	forStream  = 's'
+
+	// maxPacket bounds what is read. Ours have packetSize at most, and some bytes of encryption.
+	maxPacket  = 64 << 10
+	packetSize = 8 << 10
+
+	dialTime  = 2 * time.Second
+	writeTime = 2 * time.Second
+	// idleTime is how long a connection for packets is kept that has none. With 100 members each is probed by each other once in
+	// 100 s, so that a third of the pairs are connected.
+	idleTime = 30 * time.Second
+	// restTime is how long an address is left alone that did not answer.
+	restTime = 500 * time.Millisecond
+	// maxWaiting is how many packets wait for a connection.
+	maxWaiting = 64
+)
+
+// transport is memberlist's, over connections of the cluster's port.
+//
+// Goroutines: one per address that packets go to (outlet), and one per connection that brings some. Shutdown ends them.
+type transport struct {
+	dial    Dial
+	ip      net.IP
+	port    int
+	packets chan *memberlist.Packet // to memberlist; never closed
+	streams chan net.Conn           // to memberlist; never closed
+	done    chan struct{}           // closed by Shutdown
+	wg      sync.WaitGroup
+
+	mu struct {
+		sync.Mutex
+		outlets map[memberlist.Address]*outlet
+		conns   map[net.Conn]struct{} // for packets, made by others
+		closed  bool
+	}
+}
+
+var _ memberlist.NodeAwareTransport = (*transport)(nil)
+
+func newTransport(dial Dial, ip net.IP, port int) *transport {
+	t := &transport{dial: dial, ip: ip, port: port, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), done: make(chan struct{})}
+	t.mu.outlets, t.mu.conns = map[memberlist.Address]*outlet{}, map[net.Conn]struct{}{}
+	return t
+}
+
+// FinalAdvertiseAddr implements memberlist.Transport.
+func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) { return t.ip, t.port, nil }
+
+// PacketCh implements memberlist.Transport.
+func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packets }
+
+// StreamCh implements memberlist.Transport.
+func (t *transport) StreamCh() <-chan net.Conn { return t.streams }
+
+// WriteTo implements memberlist.Transport.
+func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
+	return t.WriteToAddress(b, memberlist.Address{Addr: addr})
+}
+
+// WriteToAddress implements memberlist.NodeAwareTransport. It never waits.
+func (t *transport) WriteToAddress(b []byte, to memberlist.Address) (time.Time, error) {
+	if len(b) > maxPacket-1 {
+		return time.Time{}, fmt.Errorf("a packet of %d bytes", len(b))
+	}
+	frame := append(binary.LittleEndian.AppendUint16(make([]byte, 0, 2+len(b)), uint16(len(b))), b...) //nolint:gosec // checked above
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.mu.closed {
+		return time.Time{}, net.ErrClosed
+	}
+	o := t.mu.outlets[to]
+	if o == nil {
+		o = &outlet{t: t, to: to, waiting: make(chan []byte, maxWaiting)}
+		t.mu.outlets[to] = o
+		t.wg.Go(o.run)
+	}
+	select {
+	case o.waiting <- frame:
+	default: // lost, as packets are
+	}
+	return time.Now(), nil
+}
+
+// DialTimeout implements memberlist.Transport.
+func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+	return t.DialAddressTimeout(memberlist.Address{Addr: addr}, timeout)
+}
+
+// DialAddressTimeout implements memberlist.NodeAwareTransport.
+func (t *transport) DialAddressTimeout(to memberlist.Address, timeout time.Duration) (net.Conn, error) {
+	return t.connect(to, forStream, timeout)
+}
+
+func (t *transport) connect(to memberlist.Address, kind byte, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	go func() { // a shutdown does not wait for an address that hangs
+		select {
+		case <-t.done:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	conn, err := t.dial(ctx, to.Name, to.Addr)
+	if err != nil {
+		return nil, err
+	}
+	if err = conn.SetWriteDeadline(time.Now().Add(writeTime)); err == nil {
+		_, err = conn.Write([]byte{kind})
+	}
+	if err == nil {
+		err = conn.SetWriteDeadline(time.Time{})
+	}
+	if err == nil {
+		return conn, nil
+	}
+	_ = conn.Close() // it was never used
+	return nil, err
+}
+
+// take takes a connection that another node made. It does not wait.
+func (t *transport) take(conn net.Conn) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.mu.closed {
+		_ = conn.Close()
+		return
+	}
+	t.mu.conns[conn] = struct{}{}
+	t.wg.Go(func() { t.read(conn) })
+}
+
+// read hands on what a connection brings. A stream is memberlist's from then on.
+func (t *transport) read(conn net.Conn) {
+	forget := func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		delete(t.mu.conns, conn)
+	}
+	defer forget()
+	var kind [1]byte
+	_ = conn.SetReadDeadline(time.Now().Add(writeTime)) // a failure shows in the read
+	if _, err := io.ReadFull(conn, kind[:]); err != nil {
+		_ = conn.Close()
+		return
+	}
+	_ = conn.SetReadDeadline(time.Time{})
+	if kind[0] == forStream {
+		forget()
+		select {
+		case t.streams <- conn:
+		case <-t.done:
+			_ = conn.Close()
+		}
+		return
+	}
+	defer func() { _ = conn.Close() }() // packets are worth no goodbye
+	if kind[0] != forPackets {
+		return
+	}
+	for {
+		_ = conn.SetReadDeadline(time.Now().Add(2 * idleTime))
+		var head [2]byte
+		if _, err := io.ReadFull(conn, head[:]); err != nil {
+			return
+		}
+		b := make([]byte, binary.LittleEndian.Uint16(head[:]))
+		if _, err := io.ReadFull(conn, b); err != nil {
+			return
+		}
+		select {
+		case t.packets <- &memberlist.Packet{Buf: b, From: conn.RemoteAddr(), Timestamp: time.Now()}:
+		case <-t.done:
+			return
+		}
+	}
+}
+
+// Shutdown implements memberlist.Transport.
+func (t *transport) Shutdown() error {
+	t.mu.Lock()
+	closed := t.mu.closed
+	t.mu.closed = true
+	for conn := range t.mu.conns {
+		_ = conn.Close() // its reader sees it
+	}
+	t.mu.Unlock()
+	if !closed {
+		close(t.done)
+	}
+	t.wg.Wait()
+	return nil
+}
+
+// An outlet sends packets to one address, over one connection while there are any.
+type outlet struct {
+	t       *transport
+	to      memberlist.Address
+	waiting chan []byte // from WriteToAddress; depth maxWaiting; never closed
+}
+
+func (o *outlet) run() {
+	var conn net.Conn
+	defer func() {
+		if conn != nil {
+			_ = conn.Close()
+		}
+	}()
+	idle := time.NewTimer(idleTime)
+	defer idle.Stop()
+	for {
+		select {
+		case b := <-o.waiting:
+			idle.Reset(idleTime)
+			var err error
+			if conn, err = o.send(conn, b); err != nil && !o.rest() {
+				return
+			}
+		case <-idle.C:
+			if o.leave() {
+				return
+			}
+			idle.Reset(idleTime)
+		case <-o.t.done:
+			return
+		}
+	}
+}
+
+// send writes a packet, to a new connection where there is none.
+func (o *outlet) send(conn net.Conn, b []byte) (net.Conn, error) {
+	if conn == nil {
+		var err error
+		if conn, err = o.t.connect(o.to, forPackets, dialTime); err != nil {
+			return nil, err
+		}
+	}
+	err := conn.SetWriteDeadline(time.Now().Add(writeTime))
+	if err == nil {
+		_, err = conn.Write(b)
+	}
+	if err != nil {
+		_ = conn.Close() // the error to tell is the write's
+		return nil, err
+	}
+	return conn, nil
+}
+
+// rest passes over what comes for a while. It returns false where the transport ends.
+func (o *outlet) rest() bool {
+	end := time.NewTimer(restTime)
+	defer end.Stop()
+	for {
+		select {
+		case <-o.waiting:
+		case <-end.C:
+			return true
+		case <-o.t.done:
+			return false
+		}
+	}
+}
+
+// leave takes the outlet out of the transport, unless a packet has just come.
+func (o *outlet) leave() bool {
+	o.t.mu.Lock()
+	defer o.t.mu.Unlock()
+	if len(o.waiting) > 0 {
+		return false
+	}
+	delete(o.t.mu.outlets, o.to)
+	return true
+}
+
+// resolve is the address that gossip carries: it has IP addresses alone.
+func resolve(ctx context.Context, address string) (net.IP, int, error) {
+	host, text, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, 0, err
+	}
+	port, err := strconv.Atoi(text)
+	if err != nil {
+		return nil, 0, fmt.Errorf("%q is not a port", text)
+	}
+	if ip := net.ParseIP(host); ip != nil {
+		return ip, port, nil
+	}
+	ips, err := resident.LookupHost(ctx, host)
+	if err != nil {
+		return nil, 0, err
+	}
+	ip, _, _ := strings.Cut(ips[0], "%") // without an IPv6 zone
+	return net.ParseIP(ip), port, nil
+}

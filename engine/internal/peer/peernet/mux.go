@@ -1,0 +1,435 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package peernet
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
+)
+
+const (
+	// HandshakeTimeout limits dialing, TLS and the preamble.
+	HandshakeTimeout = 3 * time.Second
+	// maxHandshakes limits the resources that unauthenticated callers can hold.
+	maxHandshakes = 256
+	// slotTimeout is how long a new connection waits for one of those handshakes to complete.
+	slotTimeout = 500 * time.Millisecond
+)
+
+// A refused peer retries constantly, so each reason is logged once per logRefusalEvery. maxLogged limits the memory that
+// unauthenticated callers can fill with reasons.
+const (
+	logRefusalEvery = 10 * time.Minute
+	maxLogged       = 64
+)
+
+var (
+	// ErrRejected means that the peer refused the handshake.
+	ErrRejected  = errors.New("the peer refused the connection")
+	errHandshake = errors.New("the peer does not speak Holdfast's protocol")
+)
+
+// A Mux shares the server port among all protocols and partitions.
+type Mux struct {
+	listeners []net.Listener
+	network   Network
+	security  Security // nil without TLS
+	node      string
+	log       hclog.Logger
+
+	enrollment Enrollment // nil unless the node issues certificates
+
+	slots chan struct{} // one per handshake in progress; depth maxHandshakes; never closed
+	wg    sync.WaitGroup
+
+	ctx    context.Context // of paths and tunnels
+	cancel context.CancelFunc
+
+	mu struct {
+		sync.Mutex
+		clusterID string // empty until the node has found its cluster
+		routes    map[Route]handler
+		fences    map[string]*Fence     // by partition
+		conns     map[net.Conn]struct{} // in their handshake
+		logged    map[string]time.Time  // when a refusal was last logged, by its reason
+		nodes     map[string]bool       // names of the expected servers
+		servers   []contract.Server
+		paths     map[Peer]*path // to the other servers, by name and address; nil before WatchPaths
+		closed    bool
+	}
+}
+
+// A Route selects the handler of a connection.
+type Route struct {
+	Kind      Kind
+	Partition string
+}
+
+// A handler receives the connections of a route that are addressed to id.
+type handler struct {
+	id    string
+	serve func(conn net.Conn, from string)
+}
+
+// Options configure a Mux.
+type Options struct {
+	Node      string
+	ClusterID string // empty until the node has found its cluster
+	Servers   []contract.Server
+	Network   Network
+	Security  Security // nil without TLS
+	Logger    hclog.Logger
+	// MaxHandshakes, if it is not 0, lowers the limit on concurrent handshakes.
+	MaxHandshakes int
+}
+
+// NewMux returns a Mux that can dial. It accepts connections after Listen and Serve.
+func NewMux(o Options) *Mux {
+	m := &Mux{
+		network: o.Network, node: o.Node, security: o.Security, log: o.Logger.Named("server"),
+		slots: make(chan struct{}, min(cmp.Or(o.MaxHandshakes, maxHandshakes), maxHandshakes)),
+	}
+	m.ctx, m.cancel = context.WithCancel(context.Background())
+	m.mu.clusterID = o.ClusterID
+	m.SetServers(o.Servers)
+	m.mu.routes = make(map[Route]handler)
+	m.mu.fences = make(map[string]*Fence)
+	m.mu.conns = make(map[net.Conn]struct{})
+	return m
+}
+
+// ClusterID returns the ID of the node's cluster, or the empty string if it is not known yet.
+func (m *Mux) ClusterID() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mu.clusterID
+}
+
+// SetClusterID records the cluster that the node has found.
+func (m *Mux) SetClusterID(clusterID string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.clusterID = clusterID
+}
+
+// SetServers sets the only nodes that may connect as servers, which is enforced only with TLS, and that tunnels may lead to.
+func (m *Mux) SetServers(servers []contract.Server) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.nodes = make(map[string]bool, len(servers))
+	for _, s := range servers {
+		m.mu.nodes[s.Name] = true
+	}
+	m.mu.servers = slices.Clone(servers)
+	m.updatePathsLocked()
+}
+
+// Handle passes the connections of a route that are addressed to id to fn, which owns them and must not block.
+func (m *Mux) Handle(r Route, id string, fn func(conn net.Conn, from string)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.routes[r] = handler{id, fn}
+}
+
+// Listen opens the server port, with TLS if it is configured. Each call before Serve adds an address.
+func (m *Mux) Listen(address string) error {
+	ln, err := m.network.Listen(address)
+	if err != nil {
+		return err
+	}
+	if m.security != nil {
+		ln = &securedListener{ln, fullRecords(m.listenerTLS()), m.security}
+	}
+	m.listeners = append(m.listeners, ln)
+	return nil
+}
+
+// Addr returns the first address that Listen has bound.
+func (m *Mux) Addr() net.Addr { return m.listeners[0].Addr() }
+
+// Serve accepts connections in the background until Close.
+func (m *Mux) Serve() {
+	for _, ln := range m.listeners {
+		m.serve(ln)
+	}
+}
+
+func (m *Mux) serve(ln net.Listener) {
+	m.wg.Go(func() {
+		for delay, stalled := time.Duration(0), false; ; {
+			conn, err := ln.Accept()
+			if err != nil {
+				if m.isClosed() || errors.Is(err, net.ErrClosed) {
+					return
+				}
+				// Most likely out of file descriptors: wait for some to be closed.
+				delay = min(max(2*delay, 5*time.Millisecond), time.Second)
+				m.log.Error("could not accept a connection", "error", err, "retry_in", delay)
+				time.Sleep(delay)
+				continue
+			}
+			delay = 0
+			if stalled = !m.takeSlot(stalled); stalled {
+				_ = conn.Close() // too many handshakes in progress
+				continue
+			}
+			m.wg.Go(func() { m.accept(conn); <-m.slots })
+		}
+	})
+}
+
+// takeSlot reserves a handshake. While handshakes complete, a burst of connections waits in the listener's backlog. Once they
+// have stalled it does not wait, because silent callers would then fill the backlog ahead of the servers.
+func (m *Mux) takeSlot(stalled bool) bool {
+	select {
+	case m.slots <- struct{}{}:
+		return true
+	default:
+		if stalled {
+			return false
+		}
+	}
+	select {
+	case m.slots <- struct{}{}:
+		return true
+	case <-time.After(slotTimeout):
+		return false
+	}
+}
+
+func (m *Mux) isClosed() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mu.closed
+}
+
+// accept performs the handshake and passes the connection to its handler.
+func (m *Mux) accept(conn net.Conn) {
+	m.mu.Lock()
+	if m.mu.closed {
+		m.mu.Unlock()
+		_ = conn.Close()
+		return
+	}
+	m.mu.conns[conn] = struct{}{}
+	m.mu.Unlock()
+
+	fn, from, err := m.handshake(conn)
+
+	m.mu.Lock()
+	delete(m.mu.conns, conn)
+	closed := m.mu.closed
+	shouldLog := err != nil && !errors.Is(err, io.EOF) && !closed && m.shouldLogLocked(err.Error())
+	m.mu.Unlock()
+	if err != nil || closed {
+		if shouldLog {
+			m.log.Warn("a connection was refused", "from", conn.RemoteAddr(), "error", err)
+		}
+		_ = conn.Close()
+		return
+	}
+	fn(conn, from)
+}
+
+// shouldLogLocked reports whether a refusal has not been logged recently, and records it.
+func (m *Mux) shouldLogLocked(reason string) bool {
+	if time.Since(m.mu.logged[reason]) < logRefusalEvery {
+		return false
+	}
+	if m.mu.logged == nil || len(m.mu.logged) >= maxLogged {
+		m.mu.logged = make(map[string]time.Time)
+	}
+	m.mu.logged[reason] = time.Now()
+	return true
+}
+
+func (m *Mux) handshake(conn net.Conn) (fn func(net.Conn, string), from string, err error) {
+	if err := conn.SetDeadline(time.Now().Add(HandshakeTimeout)); err != nil {
+		return nil, "", err
+	}
+	if m.enrolls(conn) {
+		m.enrollment.Serve(m.ctx, conn)
+		return nil, "", io.EOF // nothing follows
+	}
+	p, err := readPreamble(conn)
+	if err == nil {
+		err = m.authenticate(conn, &p)
+	}
+	if err == nil {
+		fn, err = m.admit(&p)
+	} else if !errors.Is(err, errHandshake) && !errors.Is(err, ErrImpostor) {
+		return nil, "", err
+	}
+	response := []byte{0, 0, 0}
+	if err != nil {
+		text := err.Error()
+		response[0] = 1
+		binary.LittleEndian.PutUint16(response[1:], uint16(len(text)))
+		response = append(response, text...)
+	}
+	if _, werr := conn.Write(response); err == nil && werr != nil {
+		err = werr
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	return fn, p.from, conn.SetDeadline(time.Time{})
+}
+
+// authenticate checks that the caller is the node in its certificate, and a server if the kind requires one. Without TLS it
+// accepts every caller.
+func (m *Mux) authenticate(conn net.Conn, p *preamble) error {
+	c, ok := conn.(authenticated)
+	if !ok {
+		return nil
+	}
+	name, err := c.Node()
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w: %w", ErrImpostor, err)
+	case name != "" && name != p.from:
+		return fmt.Errorf("%w: the certificate belongs to node %q, but the caller identifies itself as %q", ErrImpostor, name, p.from)
+	}
+	server := c.MayServe()
+	m.mu.Lock()
+	listed := m.mu.nodes[p.from]
+	m.mu.Unlock()
+	switch {
+	case !server && (!p.kind.forClientNodes() || listed && name == ""): // a shared certificate cannot use a server's name
+		return fmt.Errorf("%w: node %q: %w", ErrImpostor, p.from, errClientNode)
+	case !listed && !p.kind.open():
+		return fmt.Errorf("%w: node %q is not in the list of servers of node %q", ErrImpostor, p.from, m.node)
+	}
+	return nil
+}
+
+func (m *Mux) admit(p *preamble) (func(net.Conn, string), error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p.clusterID != m.mu.clusterID && (p.clusterID != "" || !p.kind.anonymous()) {
+		return nil, fmt.Errorf("node %s belongs to the cluster with id %q, but the caller %q belongs to %q", m.node, m.mu.clusterID, p.from, p.clusterID)
+	}
+	h, ok := m.mu.routes[Route{p.kind, p.partition}]
+	switch {
+	case !ok:
+		return nil, fmt.Errorf("node %s has no partition %q (connection kind %d)", m.node, p.partition, p.kind)
+	case p.to != h.id && (p.to != "" || !p.kind.open()):
+		return nil, fmt.Errorf("this is server %q, but the caller %q expects %q: an address is wrong, or this node's previous store is missing", h.id, p.from, p.to)
+	}
+	f := m.mu.fences[p.partition]
+	if f == nil || !p.kind.fenced() {
+		return h.serve, nil
+	}
+	allowed, err := f.incoming(p.lineage)
+	return func(conn net.Conn, from string) {
+		if conn, err := allowed.track(conn); err == nil {
+			h.serve(conn, from)
+		}
+	}, err
+}
+
+// permitFor returns the permit for an outgoing connection.
+func (m *Mux) permitFor(r Route) (permit, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if f := m.mu.fences[r.Partition]; f != nil && r.Kind.fenced() {
+		return f.outgoing()
+	}
+	return permit{}, nil
+}
+
+// Dial connects to another node and performs the handshake for a route.
+func (m *Mux) Dial(ctx context.Context, to Peer, r Route) (net.Conn, error) {
+	return m.dial(ctx, m.connectorFor(to, r), to, r)
+}
+
+// A connectFunc opens a connection to the server port at an address.
+type connectFunc func(ctx context.Context, address string) (net.Conn, error)
+
+func (m *Mux) dial(ctx context.Context, connect connectFunc, to Peer, r Route) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, HandshakeTimeout)
+	defer cancel()
+	allowed, err := m.permitFor(r)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := connect(ctx, to.Addr)
+	if err != nil {
+		return nil, err
+	}
+	if m.security != nil {
+		if conn, err = secure(ctx, conn, m.security, NodeOf(to.ID), r.Kind); err != nil {
+			m.handshakeFailed()
+			return nil, fmt.Errorf("TLS with node %s at %s: %w", NodeOf(to.ID), to.Addr, err)
+		}
+	}
+	if err := m.introduce(conn, to, r, allowed.id); err != nil {
+		if !errors.Is(err, ErrRejected) { // in TLS 1.3, a refused client certificate fails the first read
+			m.handshakeFailed()
+		}
+		_ = conn.Close() // the handshake's error is returned
+		return nil, fmt.Errorf("connecting to %s: %w", to.Addr, err)
+	}
+	return allowed.track(conn)
+}
+
+func (m *Mux) introduce(conn net.Conn, to Peer, r Route, id lineage.ID) error {
+	p := preamble{kind: r.Kind, clusterID: m.ClusterID(), partition: r.Partition, from: m.node, to: to.ID, lineage: id}
+	b, err := p.encode()
+	if err != nil {
+		return err
+	}
+	if err := conn.SetDeadline(time.Now().Add(HandshakeTimeout)); err != nil {
+		return err
+	}
+	if _, err := conn.Write(b); err != nil {
+		return err
+	}
+	var response [3]byte
+	if _, err := io.ReadFull(conn, response[:]); err != nil {
+		return err
+	}
+	switch n := binary.LittleEndian.Uint16(response[1:]); {
+	case response[0] == 0 && n == 0:
+	case response[0] == 1:
+		text := make([]byte, n)
+		if _, err := io.ReadFull(bufio.NewReader(conn), text); err != nil {
+			return err
+		}
+		return fmt.Errorf("%w: %s", ErrRejected, text)
+	default:
+		return fmt.Errorf("%w: it responded with %x", errHandshake, response)
+	}
+	return conn.SetDeadline(time.Time{})
+}
+
+// Close stops accepting, aborts handshakes and waits for them. It closes tunnels and the connections of paths. Connections
+// that were passed to handlers stay open.
+func (m *Mux) Close() {
+	m.cancel()
+	m.mu.Lock()
+	m.mu.closed = true
+	for conn := range m.mu.conns {
+		_ = conn.Close() // its handshake sees the error
+	}
+	m.mu.Unlock()
+	for _, ln := range m.listeners {
+		_ = ln.Close()
+	}
+	m.wg.Wait()
+}

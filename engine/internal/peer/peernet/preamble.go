@@ -1,0 +1,132 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package peernet
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"io"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
+)
+
+// Every connection starts with a preamble that states its purpose. The acceptor responds before anything else is sent, so a
+// node of another cluster is refused with an explanation, before raft sees any of its bytes.
+//
+//	preamble  0        4         5      6
+//	         ┌────────┬─────────┬──────┬────────┬────────────┬───────────┬──────┬────┐
+//	         │ "HFRP" │ version │ kind │ length │ cluster id │ partition │ from │ to │
+//	         │        │ 1       │ 1    │ 2, LE  │ str        │ str       │ str  │ str│
+//	         └────────┴─────────┴──────┴────────┴────────────┴───────────┴──────┴────┘
+//
+//	response  0            1
+//	         ┌────────────┬────────┬──────┐
+//	         │ 0 accepted │ length │ text │   text is empty if accepted
+//	         │ 1 refused  │ 2, LE  │      │
+//	         └────────────┴────────┴──────┘
+//
+// str is a length byte and that many bytes; length covers all four. from is the caller's node, and to is the server ID that
+// it expects. Hellos and gossip are addressed to a node instead. For gossip, an empty to accepts any node.
+//
+// In version 2 the caller's lineage.ID follows, as JSON, and length includes it. Version 1 means the zero ID, so servers
+// that know only version 1 connect to clusters that they bootstrapped and that were never recovered, and to no others.
+const (
+	preambleMagic   = "HFRP"
+	preambleVersion = 1
+	lineageVersion  = 2
+	preambleHeader  = len(preambleMagic) + 4
+)
+
+// Kind is the purpose of a connection. The values are part of the wire format.
+type Kind byte
+
+// The kinds of connections.
+const (
+	KindRaft      Kind = 1
+	KindForward   Kind = 2
+	KindHello     Kind = 3 // membership
+	KindHTTP      Kind = 4 // calls to the leader
+	KindGossip    Kind = 5 // of no partition
+	KindAPI       Kind = 6 // requests that client nodes relay; of no partition
+	KindDiscovery Kind = 7 // discovery of servers; of no partition
+	KindAppend    Kind = 8
+	KindProbe     Kind = 9  // leader placement
+	KindPing      Kind = 10 // checks the path to a server; of no partition
+	KindTunnel    Kind = 11 // to another server; of no partition
+)
+
+// forClientNodes reports whether a client node may use the kind.
+func (k Kind) forClientNodes() bool { return k == KindGossip || k == KindAPI }
+
+// open reports whether a node that is not in the list of servers may use the kind, and may address the peer without
+// knowing its ID.
+func (k Kind) open() bool { return k == KindGossip || k.anonymous() }
+
+// anonymous reports whether a node may use the kind before it knows the cluster's ID, in order to learn it.
+func (k Kind) anonymous() bool { return k == KindAPI || k == KindDiscovery }
+
+// fenced reports whether a connection of the kind requires the same lineage on both sides.
+func (k Kind) fenced() bool { return !k.open() && k != KindHello }
+
+// preamble is the decoded start of a connection.
+type preamble struct {
+	kind                           Kind
+	clusterID, partition, from, to string
+	lineage                        lineage.ID
+}
+
+func (p *preamble) encode() ([]byte, error) {
+	b := append([]byte(preambleMagic), preambleVersion, byte(p.kind), 0, 0)
+	start := len(b)
+	for _, s := range []string{p.clusterID, p.partition, p.from, p.to} {
+		if len(s) > 255 {
+			return nil, fmt.Errorf("%q is too long for a preamble: the limit is 255 bytes", s)
+		}
+		b = append(append(b, byte(len(s))), s...)
+	}
+	if !p.lineage.IsZero() {
+		id, err := json.Marshal(p.lineage)
+		if err != nil {
+			return nil, err
+		}
+		b[start-4] = lineageVersion
+		b = append(b, id...)
+	}
+	binary.LittleEndian.PutUint16(b[start-2:], uint16(len(b)-start))
+	return b, nil
+}
+
+// readPreamble reads exactly the preamble, and leaves the following bytes in the connection.
+func readPreamble(r io.Reader) (preamble, error) {
+	var head [preambleHeader]byte
+	if _, err := io.ReadFull(r, head[:]); err != nil {
+		return preamble{}, err
+	}
+	switch n := len(preambleMagic); {
+	case string(head[:n]) != preambleMagic:
+		return preamble{}, fmt.Errorf("%w: it starts with %q", errHandshake, head[:n])
+	case head[n] != preambleVersion && head[n] != lineageVersion:
+		return preamble{}, fmt.Errorf("%w: version %d, but this node supports %d", errHandshake, head[n], lineageVersion)
+	}
+	p := preamble{kind: Kind(head[len(preambleMagic)+1])}
+	b := make([]byte, binary.LittleEndian.Uint16(head[preambleHeader-2:]))
+	if _, err := io.ReadFull(r, b); err != nil {
+		return preamble{}, err
+	}
+	for _, s := range []*string{&p.clusterID, &p.partition, &p.from, &p.to} {
+		if len(b) == 0 || len(b) < 1+int(b[0]) {
+			return preamble{}, fmt.Errorf("%w: the preamble is truncated", errHandshake)
+		}
+		*s, b = string(b[1:1+int(b[0])]), b[1+int(b[0]):]
+	}
+	if head[len(preambleMagic)] == lineageVersion {
+		if err := json.Unmarshal(b, &p.lineage); err != nil {
+			return preamble{}, fmt.Errorf("%w: the lineage in a preamble of version 2: %w", errHandshake, err)
+		}
+	} else if len(b) != 0 {
+		return preamble{}, fmt.Errorf("%w: the preamble is too long", errHandshake)
+	}
+	return p, nil
+}

@@ -1,0 +1,76 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http/httptrace"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	verdict "github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+)
+
+// Probes are small and have their own connection, so they pass a link that loses large packets, and a firewall that admits
+// no new connection. A server therefore counts as ready only if a padded request also passes on a connection for requests.
+
+const (
+	// pathInterval is how often that is tested. A failed request or test causes another test with the next probe.
+	pathInterval = 5 * time.Second
+	// paddingBytes exceeds the usual MTU. It is small because every client node of a cluster sends it.
+	paddingBytes = 2 << 10
+)
+
+var errLargePackets = errors.New("large packets are lost, although small ones arrive")
+
+// testPath returns why requests cannot reach a server that responds to probes, or nil. previous is the last result.
+func (r *Relay) testPath(server string, previous error) error {
+	ctx, cancel := context.WithTimeout(r.Context, probeTimeout)
+	defer cancel()
+	var connected atomic.Bool
+	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
+	req, err := r.newProbe(traced, server, "/_status/ready")
+	if err != nil {
+		return err
+	}
+	req.Header.Set(paddingHeader, strings.Repeat("x", paddingBytes))
+	resp, err := r.Transport.RoundTrip(req)
+	switch {
+	case err == nil:
+		_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, maxKept)) // so that the connection is reused
+		_ = resp.Body.Close()
+		return nil
+	case ctx.Err() != nil && (connected.Load() || errors.Is(previous, errLargePackets)): // a TLS handshake is large too
+		return errLargePackets
+	}
+	return fmt.Errorf("new connections fail, although an established one works: %w", err)
+}
+
+// Problems reports the failing links from a client node to its servers.
+func (m *Members) Problems(node string) (found []api.Problem) {
+	const next = "Check the routes, MTU, firewall rules and certificates between them"
+	m.Relay.mu.Lock()
+	defer m.Relay.mu.Unlock()
+	for _, server := range slices.Sorted(maps.Keys(m.Relay.mu.probes)) {
+		if p := m.Relay.mu.probes[server]; p.pathErr != nil && time.Since(p.at) < 2*probeTTL {
+			found = append(found, api.Problem{
+				What: fmt.Sprintf("the link from node %s to the server at %s fails", node, server), Why: p.pathErr.Error(), Next: next, Failing: !m.Ready(),
+			})
+		}
+	}
+	if !m.reached.Load() {
+		found = append(found, api.Problem{What: fmt.Sprintf("the links from node %s to all servers fail", node), Why: "no server responds", Next: next, Failing: true})
+	}
+	for i := range found {
+		found[i].Kind = string(verdict.LinkFailed)
+	}
+	return found
+}

@@ -1,0 +1,113 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package relay
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+
+	"github.com/google/uuid"
+)
+
+// Headers between a relay and a server. Older versions neither send nor read them. Applications cannot send them: the relay removes
+// every request header that begins with Holdfast-.
+const (
+	// retryHeader marks a write of which an earlier attempt may have been applied.
+	retryHeader = "Holdfast-Retry"
+	// secretHeader is the secret for a token that the request creates. It cannot be derived from the write's number, which is in the log.
+	secretHeader = "Holdfast-Secret"
+	// resultHeader marks a response that holds for all attempts of a write.
+	resultHeader = "Holdfast-Result"
+	// callerHeader has the address and the certificate's name of the application that sent a request, as a URL query.
+	callerHeader = "Holdfast-Caller"
+	// paddingHeader makes a request and its response large.
+	paddingHeader = "Holdfast-Padding"
+	// notReadyHeader is httpapi.NotReadyHeader: the attempt had no effect.
+	notReadyHeader = "Holdfast-Not-Ready"
+	// setupHeader is api.SetupHeader: no server accepts clients yet, so a retry is futile.
+	setupHeader = "Holdfast-Setup-Pending"
+	// migrationHeader is migrateproto.Header: every server would refuse the request.
+	migrationHeader = "Holdfast-Migration-Pending"
+)
+
+// Errors that servers of all versions report with status 500, and that only their text identifies.
+const (
+	textNoLeader = "No cluster leader"
+	textUnknown  = "the outcome of the write is unknown"
+	textStopping = "the node is stopping"
+)
+
+type withKey struct{}
+
+// With adds a header whose name begins with Holdfast- to the requests of a context.
+func With(ctx context.Context, header, value string) context.Context {
+	return context.WithValue(ctx, withKey{}, [2]string{header, value})
+}
+
+type (
+	acceptedKey struct{}
+	accepted    struct{ request, response http.Header }
+)
+
+// Accept prepares a request from an authenticated client node for CallerOf, Retried, Secret and SetFinal. It returns padding.
+func Accept(w http.ResponseWriter, r *http.Request) *http.Request {
+	if padding, ok := r.Header[paddingHeader]; ok {
+		w.Header()[paddingHeader] = padding
+	}
+	return r.WithContext(context.WithValue(r.Context(), acceptedKey{}, accepted{r.Header, w.Header()}))
+}
+
+func acceptedOf(ctx context.Context) accepted {
+	a, _ := ctx.Value(acceptedKey{}).(accepted)
+	return a
+}
+
+// A Caller is the sender of a request.
+type Caller struct {
+	Address     string
+	Certificate string // the common name, or empty
+}
+
+// PeerOf returns the other end of a request's connection.
+func PeerOf(r *http.Request) Caller {
+	c := Caller{Address: r.RemoteAddr}
+	if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
+		c.Certificate = r.TLS.VerifiedChains[0][0].Subject.CommonName
+	}
+	return c
+}
+
+func (c Caller) encode() string {
+	return "address=" + url.QueryEscape(c.Address) + "&certificate=" + url.QueryEscape(c.Certificate)
+}
+
+// CallerOf returns the application for which a client node relays a request, as that node reports it. Older versions do not.
+func CallerOf(ctx context.Context) (c Caller, ok bool) {
+	fields, _ := url.ParseQuery(acceptedOf(ctx).request.Get(callerHeader)) // an invalid field is absent
+	return Caller{fields.Get("address"), fields.Get("certificate")}, fields.Has("address")
+}
+
+// Retried reports whether an earlier attempt of the request may have been applied.
+func Retried(ctx context.Context) bool { return acceptedOf(ctx).request.Get(retryHeader) != "" }
+
+// Secret returns a random secret, which is the same for all attempts of a forwarded request.
+func Secret(ctx context.Context) string {
+	if id, err := uuid.Parse(acceptedOf(ctx).request.Get(secretHeader)); err == nil {
+		return id.String()
+	}
+	return uuid.NewString()
+}
+
+// SetFinal records whether the response holds for the earlier attempts too, as a result from the log does. Call it from the handler's
+// goroutine, before the response is written.
+func SetFinal(ctx context.Context, final bool) {
+	switch {
+	case !Retried(ctx):
+	case final:
+		acceptedOf(ctx).response.Set(resultHeader, "final")
+	default:
+		acceptedOf(ctx).response.Del(resultHeader)
+	}
+}

@@ -1,0 +1,130 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package relay forwards HTTP API requests: from a client node to the servers of its cluster, and from a server to another datacenter.
+//
+// The relay probes the server that it uses (health.go), and moves requests to another one when that server becomes unresponsive, loses
+// its leader or is no longer ready (send.go). A write is sent again only if it has a number, by which the cluster applies it once.
+//
+// A write has one of three outcomes: its result, an error that means nothing was written, or "the outcome of the write is unknown".
+// Once an attempt may have been applied, only the result stored in the log replaces the third (protocol.go).
+package relay
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+)
+
+// writeTime is how long a client may take to read one piece of a response.
+const writeTime = 5 * time.Minute
+
+// Relay is an http.Handler and an http.RoundTripper. Set all fields before its first use.
+//
+// Goroutines: at most one probe per server, and one watchdog per slow request. All exit when Context is canceled.
+type Relay struct {
+	// Context is canceled when the node stops.
+	Context context.Context
+	// Servers returns host:port of the targets, in order of preference. The relay does not modify the slice.
+	Servers func() []string
+	// Transport connects to them, by Scheme, which is http by default.
+	Transport http.RoundTripper
+	Scheme    string
+	// Probes, if set, replaces Transport for probes, so that they do not wait for a connection behind a burst of requests.
+	// The connections of Transport are then tested separately (path.go).
+	Probes http.RoundTripper
+	// Window is how long a request waits for a server that can serve it.
+	Window time.Duration
+	// Number adds a header with the number of a write; done reports that the write will not be sent again. If Number is nil or ok is
+	// false, the write is sent once.
+	Number func(*http.Request) (done func(), ok bool)
+	// Observe, if set, sees the header of each response before the caller does.
+	Observe func(http.Header)
+	Logger  hclog.Logger
+
+	mu struct {
+		sync.Mutex
+		current string // the server that was chosen last
+		probes  map[string]*probe
+	}
+}
+
+// ServeHTTP implements http.Handler.
+func (r *Relay) ServeHTTP(w http.ResponseWriter, in *http.Request) {
+	ctx := in.Context()
+	if !isRead(in) {
+		// net/http cancels the context when a client closes its sending side, although that client still waits for the result.
+		ctx = context.WithoutCancel(ctx)
+	}
+	req, err := r.prepare(in)
+	if err != nil {
+		status, text := admission.BodyError(err)
+		w.Header().Set("Connection", "close")
+		respond(w, status, text)
+		return
+	}
+	req.out.Header.Set(callerHeader, PeerOf(in).encode())
+	conn := http.NewResponseController(w)
+	_ = conn.SetWriteDeadline(time.Time{}) // a blocking query may outlast it
+	resp, err := r.send(ctx, req)
+	switch {
+	case errors.Is(err, errUnknown):
+		respond(w, http.StatusInternalServerError, err.Error())
+		return
+	case err != nil && ctx.Err() != nil:
+		respond(w, http.StatusServiceUnavailable, ctx.Err().Error()) // a bare return would send 200
+		return
+	case err != nil:
+		respond(w, http.StatusInternalServerError, textNoLeader)
+		r.Logger.Debug("no server is available", "error", err)
+		return
+	}
+	defer func() { _ = resp.Body.Close() }() // it was only read
+	h := w.Header()
+	resp.Header.Del("Connection")
+	resp.Header.Del(resultHeader)
+	maps.Copy(h, resp.Header)
+	w.WriteHeader(resp.StatusCode)
+	_ = conn.Flush()
+	buf := make([]byte, 32<<10)
+	for {
+		n, err := resp.Body.Read(buf)
+		if n > 0 {
+			_ = conn.SetWriteDeadline(time.Now().Add(writeTime))
+			if _, err := w.Write(buf[:n]); err != nil {
+				return
+			}
+			_ = conn.Flush()
+		}
+		if errors.Is(err, io.EOF) {
+			return
+		}
+		if err != nil {
+			panic(http.ErrAbortHandler) // the client must see that the response is incomplete
+		}
+	}
+}
+
+// RoundTrip implements http.RoundTripper, for the node's own requests.
+func (r *Relay) RoundTrip(in *http.Request) (*http.Response, error) {
+	req, err := r.prepare(in)
+	if err != nil {
+		return nil, err
+	}
+	return r.send(in.Context(), req)
+}
+
+func respond(w http.ResponseWriter, status int, text string) {
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.WriteHeader(status)
+	_, _ = io.WriteString(w, text) // the client may have disconnected
+}

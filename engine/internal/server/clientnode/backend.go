@@ -1,0 +1,81 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package clientnode
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// errNoServer never reaches a client, because requests that need a server are relayed.
+var errNoServer = errors.New("this node is not a server")
+
+var (
+	_ httpapi.Backend           = (*Client)(nil)
+	_ httpapi.Gossiper          = (*Client)(nil)
+	_ httpapi.Leaver            = (*Client)(nil)
+	_ httpapi.Hoster            = (*Client)(nil)
+	_ httpapi.ReadinessReporter = (*Client)(nil)
+)
+
+// Apply implements httpapi.Backend.
+func (c *Client) Apply(context.Context, string, kv.Command) (kv.Result, error) {
+	return kv.Result{}, errNoServer
+}
+
+// Read implements httpapi.Backend.
+func (c *Client) Read(context.Context, string, kv.Query, contract.Consistency) (kv.Answer, contract.Meta, error) {
+	return kv.Answer{}, contract.Meta{}, errNoServer
+}
+
+// LeaderAddress implements httpapi.Backend.
+func (c *Client) LeaderAddress(string) (string, error) { return "", errNoServer }
+
+// RaftConfiguration implements httpapi.Backend.
+func (c *Client) RaftConfiguration(string) (api.RaftConfiguration, error) {
+	return api.RaftConfiguration{}, errNoServer
+}
+
+// Settings implements httpapi.Backend.
+func (c *Client) Settings() api.Settings { return api.Settings{} }
+
+// Stores implements httpapi.Backend. A client node has no stores.
+func (c *Client) Stores() api.NodeStores {
+	out := api.NodeStores{
+		Node: c.cfg.Node, NodeID: c.cfg.NodeID, Cluster: c.cfg.Cluster, ClusterID: c.front.Mux().ClusterID(), Version: c.cfg.Version, StartedAt: c.started,
+		ConfigHash: c.cfg.ConfigHash, Stores: []api.Store{}, Problems: append(c.front.Problems(time.Now()), c.access.problems()...),
+	}
+	out.LoadBalancer, out.Unauthenticated = c.front.BalancerStatus(), c.front.Unauthenticated()
+	out.Problems = slices.Concat(out.Problems, c.nameProblems(), c.services.Problems(), c.servers.Problems(c.cfg.Node))
+	if c.cfg.RunningConfig != nil {
+		out.Config = c.cfg.RunningConfig()
+	}
+	return out
+}
+
+// Ready implements httpapi.ReadinessReporter.
+func (c *Client) Ready() error {
+	if c.taken.Load() != nil {
+		return errors.New("its name is in use by another node")
+	}
+	if !c.servers.Ready() {
+		return errors.New("it cannot reach a server that is ready")
+	}
+	return nil
+}
+
+// Gossip implements httpapi.Gossiper.
+func (c *Client) Gossip() *gossip.Pool { return c.front.Gossip() }
+
+// Host implements httpapi.Hoster.
+func (c *Client) Host() httpapi.Host { return frontend.Host("", 0, 0) }

@@ -1,0 +1,263 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package clientnode
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/forward"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// Limits of the connections to servers.
+const (
+	idleTimeout = time.Minute
+	maxResponse = 1 << 20  // of responses that the node itself decodes
+	maxMembers  = 32 << 20 // the same for the list of members
+)
+
+// localPaths are the routes that a client node serves itself.
+var localPaths = []string{"/v1/agent/", "/v1/event/", "/_status/", "/debug/"}
+
+// Options configure a Client.
+type Options struct {
+	// Options must have Gossip, with addresses of servers. Its ClusterID may be empty: any server reports it.
+	frontend.Options
+	// Cluster is the expected name of the cluster, or empty.
+	Cluster, ConfigHash string
+	// RunningConfig, if set, returns the configuration for /_status/stores.
+	RunningConfig func() *api.RunningConfig
+	// Dir is where the node keeps its services and the members that it knows, or empty.
+	Dir string
+	// Definitions and Scripts are as in localstate.Config.
+	Definitions servicedef.Definitions
+	Scripts     servicedef.Scripts
+	// OwnerToken reports whether a secret is that of the machine's owner. It may be nil.
+	OwnerToken func(secret string) bool
+}
+
+// Client is a client node. It holds no data, takes part in gossip, and serves the whole API by relaying requests to the
+// servers. If a server fails, the next one receives the request, and a write is applied once.
+//
+// It owns three goroutines, which Shutdown stops: one tracks the servers, one joins the gossip, and one learns the ACL mode.
+type Client struct {
+	cfg     Options
+	log     hclog.Logger
+	started time.Time
+	front   *frontend.Frontend
+
+	services *localstate.Agent         // registered with this node
+	taken    atomic.Pointer[nameTaken] // while another node has its name
+	access   *tokenCache
+	relay    *relay.Relay
+	servers  *relay.Members
+	origin   uint64 // of the IDs of this process's writes
+	window   *forward.Window
+
+	joined     atomic.Pointer[string] // the address of the last JoinCluster
+	retry      chan struct{}          // from JoinCluster to run; depth 1; never closed
+	remembered func() []string        // the members' addresses from before the start
+
+	ctx    context.Context // canceled by Shutdown
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+}
+
+// Start returns when the node's listeners are open, whether or not a server has responded.
+func Start(o Options) (*Client, error) {
+	o.Relays = true
+	c := &Client{cfg: o, log: o.Logger, started: time.Now(), front: frontend.New(o.Options), origin: rand.Uint64() | 1, window: forward.NewWindow()}
+	c.retry = make(chan struct{}, 1)
+	c.remembered = sync.OnceValue(func() []string { return gossip.RememberedAddresses(o.Dir, o.Gossip.RejoinAfterLeave) })
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	if err := c.start(); err != nil {
+		return nil, errors.Join(err, c.Shutdown(context.Background()))
+	}
+	return c, nil
+}
+
+func (c *Client) start() error {
+	if err := c.cfg.Restrictions.ACL.LoadTokens(c.cfg.Dir); err != nil {
+		return err
+	}
+	if err := c.front.ListenPeers(); err != nil {
+		return err
+	}
+	c.access = &tokenCache{owner: c.cfg.OwnerToken, node: c.cfg.Node, config: c.cfg.Restrictions.ACL}
+	c.servers = &relay.Members{Seeds: c.seeds, Gossiped: c.gossipedServers}
+	recoveries := &lineageFilter{log: c.log}
+	transport := func(maxIdle int) http.RoundTripper {
+		return &lineageTransport{&http.Transport{DialContext: c.dial, DisableCompression: true, IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: maxIdle}, recoveries}
+	}
+	c.relay = &relay.Relay{
+		Context: c.ctx, Servers: c.servers.List, Window: c.cfg.RetryWindow, Number: c.number, Observe: c.access.observe, Logger: c.log.Named("relay"),
+		Transport: transport(256), Probes: transport(1),
+	}
+	c.servers.Relay, c.access.relay = c.relay, c.relay
+	if err := c.openServices(); err != nil {
+		return err
+	}
+	if err := c.front.ServeAPI(httpapi.Config{Backend: c, Relay: c.relay, Local: localPaths, Services: c.services, Access: c.access}); err != nil {
+		return err
+	}
+	c.front.Mux().Serve()
+	c.wg.Go(c.run)
+	c.log.Info("started in client mode", "node", c.cfg.Node, "address", c.cfg.ServerAddress, "http", c.front.HTTPAddr(), "https", c.front.HTTPSAddr())
+	return nil
+}
+
+// Done is closed when the node has failed or was shut down.
+func (c *Client) Done() <-chan struct{} { return c.front.Done() }
+
+// Wait waits for Done, and returns why the node failed, or nil after a Shutdown.
+func (c *Client) Wait() error { return c.front.Wait() }
+
+// HTTPAddr returns the host:port that the HTTP API listens on.
+func (c *Client) HTTPAddr() string { return c.front.HTTPAddr() }
+
+// Leave announces that the node leaves on purpose. Call Shutdown next.
+func (c *Client) Leave(ctx context.Context) error { return c.front.Leave(ctx) }
+
+// Shutdown drains the node's clients and then stops it. It may be called again.
+func (c *Client) Shutdown(ctx context.Context) error {
+	return c.front.Stop(func() error {
+		err := c.front.Drain(ctx)
+		c.cancel()
+		if c.services != nil {
+			if err := c.services.Close(ctx); err != nil {
+				c.log.Warn("could not save the latest health of this node's services", "error", err)
+			}
+		}
+		c.front.Close()
+		c.wg.Wait()
+		return err
+	})
+}
+
+// number gives a write its ID, as a server does for its own clients.
+func (c *Client) number(req *http.Request) (done func(), ok bool) {
+	if dc := req.URL.Query().Get("dc"); dc != "" && !strings.EqualFold(dc, c.cfg.Datacenter) {
+		return nil, false // the ID does not reach another datacenter
+	}
+	seq, floor, ok := c.window.Begin()
+	if !ok {
+		return nil, false
+	}
+	req.Header.Set(frontend.WriteHeader, frontend.WriteNumber(kv.ID{Origin: c.origin, Seq: seq, Floor: floor}))
+	return func() { c.window.End(seq) }, true
+}
+
+// gossipedServers returns the names, by address, of the live nodes that claim to be servers.
+func (c *Client) gossipedServers() map[string]string {
+	all := map[string]string{}
+	for _, m := range c.front.GossipMembers() {
+		if m.Tags["role"] == string(frontend.RoleServer) && m.Status == gossip.Alive {
+			all[m.Address] = m.Name
+		}
+	}
+	return all
+}
+
+func (c *Client) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	return c.front.Mux().Dial(ctx, peernet.Peer{ID: c.gossipedServers()[address], Addr: address}, peernet.Route{Kind: peernet.KindAPI, Partition: ""})
+}
+
+// run identifies the cluster, joins its gossip, and tracks its servers until the node stops.
+func (c *Client) run() {
+	logged, digits := "", regexp.MustCompile(`\d`)
+	for wait := 100 * time.Millisecond; ; wait = min(2*wait, 5*time.Second) {
+		seed, err := c.identifyCluster()
+		if err == nil {
+			c.wg.Go(func() { c.joinGossip(seed) })
+			c.wg.Go(func() { c.access.learn(c.ctx) })
+			c.servers.Run(c.ctx)
+			return
+		}
+		if why := err.Error(); digits.ReplaceAllString(why, "") != logged && c.ctx.Err() == nil {
+			logged = digits.ReplaceAllString(why, "")
+			c.log.Warn("no server of the cluster has responded yet", "error", err)
+		}
+		select {
+		case <-time.After(wait):
+		case <-c.retry:
+		case <-c.ctx.Done():
+			return
+		}
+	}
+}
+
+// identifyCluster learns the cluster's ID from the first seed that responds and matches the configuration.
+func (c *Client) identifyCluster() (seed string, err error) {
+	ctx, cancel := context.WithTimeout(c.ctx, 10*time.Second)
+	defer cancel()
+	addresses := c.seeds(ctx)
+	if len(addresses) == 0 {
+		return "", errors.New("no server address is known: set retry_join, or run holdfast join")
+	}
+	var errs []error
+	for _, address := range addresses {
+		id, err := c.clusterAt(address)
+		if err == nil {
+			c.front.Mux().SetClusterID(id)
+			return address, nil
+		}
+		errs = append(errs, err)
+	}
+	return "", errors.Join(errs...)
+}
+
+// clusterAt returns the ID of a server's cluster, if that matches the configuration.
+func (c *Client) clusterAt(address string) (string, error) {
+	var s api.NodeStores
+	err := c.query(c.ctx, address, "/_status/stores", &s)
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("%s: %w", address, err)
+	case c.cfg.ClusterID != "" && s.ClusterID != c.cfg.ClusterID, c.cfg.Cluster != "" && s.Cluster != c.cfg.Cluster:
+		return "", fmt.Errorf("%s belongs to the cluster %q with id %s, but this node belongs to %q: one of them is configured with another cluster's address", address, s.Cluster, s.ClusterID, c.cfg.Cluster)
+	}
+	return s.ClusterID, nil
+}
+
+// query decodes one server's response to a request of the node itself.
+func (c *Client) query(ctx context.Context, address, path string, into any) error {
+	ctx, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, http.NoBody)
+	if err != nil {
+		return err
+	}
+	req.Header.Set(frontend.OwnHeader, "1")
+	resp, err := c.relay.Transport.RoundTrip(req)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = resp.Body.Close() }() // it was only read
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("it returned %s", resp.Status)
+	}
+	return json.NewDecoder(io.LimitReader(resp.Body, maxMembers)).Decode(into)
+}

@@ -1,0 +1,72 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package clientnode
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
+)
+
+var errAbandonedServer = errors.New("the cluster was recovered without this server")
+
+// lineageTransport is a client node's transport. Once it has seen a recovered cluster, it rejects the responses of the servers that the
+// recovery abandoned: they can elect their own leader, and are usually still in retry_join.
+type lineageTransport struct {
+	*http.Transport
+	*lineageFilter
+}
+
+// lineageFilter is what the transports of a node know about recoveries.
+type lineageFilter struct {
+	log hclog.Logger
+	mu  struct {
+		sync.Mutex
+		newest lineage.ID
+		warned bool // since newest changed
+	}
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t *lineageTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := t.Transport.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	if err := t.admit(req.URL.Host, resp.Header.Get(frontend.LineageHeader)); err != nil {
+		_ = resp.Body.Close() // it is discarded
+		return nil, err
+	}
+	resp.Header.Del(frontend.LineageHeader)
+	return resp, nil
+}
+
+func (t *lineageFilter) admit(server, header string) error {
+	var id lineage.ID
+	if header != "" {
+		if err := json.Unmarshal([]byte(header), &id); err != nil {
+			return fmt.Errorf("invalid %s header: %w", frontend.LineageHeader, err)
+		}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch relation := t.mu.newest.Compare(id); {
+	case relation == lineage.Older:
+		if !t.mu.warned {
+			t.mu.warned = true
+			t.log.Warn("ignoring a server from before the last recovery; if the recovery was undone, restart this node", "server", server)
+		}
+		return errAbandonedServer
+	case relation != lineage.Same && len(id.Recoveries) > 0:
+		t.mu.newest, t.mu.warned = id, false
+	}
+	return nil
+}

@@ -1,0 +1,107 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package clientnode
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+)
+
+// Two nodes with one name share their entries in the catalog, and each would remove the other's services. Their IDs do
+// not tell them apart, because a clone has the same. Their addresses do: a name belongs to the address at which gossip
+// knows it, until that member fails or leaves.
+
+// nameTaken is the error of a node whose name belongs to a live node at another address.
+type nameTaken struct{ name, address string }
+
+func (e *nameTaken) Error() string {
+	return fmt.Sprintf("the node name %q is in use by the live node at %s: set another node_name, or stop that node", e.name, e.address)
+}
+
+// claimEvery is how often a node checks whether its name has become free.
+const claimEvery = 2 * time.Second
+
+// joinGossip starts gossip once no live member has this node's name. Until then even its leave would count against that one.
+func (c *Client) joinGossip(seed string) {
+	for logged := false; !c.claimName(seed); logged = true {
+		if !logged {
+			c.log.Error("cannot join the cluster", "error", c.taken.Load())
+		}
+		select {
+		case <-time.After(claimEvery):
+		case <-c.ctx.Done():
+			return
+		}
+	}
+	if c.ctx.Err() == nil {
+		c.front.StartGossip(frontend.RoleClient, c.services, c.cfg.Dir, func() []contract.Server { return nil })
+	}
+}
+
+// claimName updates c.taken from the members of the first server that responds, and reports whether the name is free.
+// Without a response the last result stands: gossip must work in an outage, and ownsEntry still guards the catalog.
+func (c *Client) claimName(seed string) bool {
+	host, port := contract.SplitAddress(c.cfg.AdvertiseAddress)
+	for _, server := range slices.Concat(c.servers.List(), []string{seed}) {
+		var members []struct {
+			Name, Addr string
+			Port       int
+			Status     gossip.Status
+		}
+		if err := c.query(c.ctx, server, "/v1/agent/members", &members); err != nil {
+			c.log.Debug("cannot list the members", "server", server, "error", err)
+			continue
+		}
+		var taken *nameTaken
+		for _, m := range members {
+			if strings.EqualFold(m.Name, c.cfg.Node) && m.Status == gossip.Alive && (m.Port != port || !sameHost(m.Addr, host)) {
+				taken = &nameTaken{c.cfg.Node, net.JoinHostPort(m.Addr, strconv.Itoa(m.Port))}
+			}
+		}
+		c.taken.Store(taken)
+		break
+	}
+	return c.taken.Load() == nil
+}
+
+// ownsEntry returns an error unless the leader has written a node's catalog entry for this node. It stops a node that
+// returns after another one has taken over its name.
+func (c *Client) ownsEntry(entry *api.Node) error {
+	host, _ := contract.SplitAddress(c.cfg.AdvertiseAddress)
+	if !sameHost(entry.Address, host) || !strings.EqualFold(entry.ID, c.cfg.NodeID) {
+		return fmt.Errorf("the catalog has the node name %q for the node %s at %s: give each node its own node_name", c.cfg.Node, entry.ID, entry.Address)
+	}
+	return nil
+}
+
+func sameHost(a, b string) bool {
+	x, errX := netip.ParseAddr(a)
+	y, errY := netip.ParseAddr(b)
+	if errX != nil || errY != nil {
+		return strings.EqualFold(a, b)
+	}
+	return x.Unmap().WithZone("") == y.Unmap().WithZone("")
+}
+
+func (c *Client) nameProblems() []api.Problem {
+	taken := c.taken.Load()
+	if taken == nil {
+		return nil
+	}
+	return []api.Problem{{
+		What: "this node has not joined the cluster", Why: fmt.Sprintf("its name is in use by the live node at %s", taken.address),
+		Next: "Set another node_name. If this node replaces that one, stop that one: this node then joins automatically.", Failing: true, Kind: string(health.DuplicateName),
+	}}
+}

@@ -1,0 +1,264 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package clientnode
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+)
+
+// tokenCache implements httpapi.Access for a client node: the servers resolve tokens. Their responses are cached, and stay in use
+// while no server is available.
+//
+// Any server can make the ACL mode stricter. Only a confirmed leader can relax it, because other servers may have outdated settings.
+// The node starts in the strictest mode, so this holds across restarts too.
+type tokenCache struct {
+	relay *relay.Relay
+	owner func(secret string) bool // may be nil
+	// node is this node's name, and config its acl block.
+	node   string
+	config acl.Config
+	mu     struct {
+		sync.Mutex
+		mode   aclMode
+		seen   [aclOff]time.Time   // when a server last reported each stricter mode
+		off    time.Time           // until when requests skip the check
+		known  map[string]resolved // by the hash of the secret
+		exists map[string]bool     // hashes of the secrets that Exists has confirmed
+	}
+}
+
+// aclMode is ordered from strict to permissive.
+type aclMode int
+
+const (
+	aclDeny aclMode = iota
+	aclAllow
+	aclOff
+)
+
+func aclModeOf(defaultPolicy string) aclMode {
+	if defaultPolicy == "allow" {
+		return aclAllow
+	}
+	return aclDeny
+}
+
+type resolved struct {
+	id    *acl.Identity
+	until time.Time
+}
+
+const (
+	// tokenTime is how long a token is used without consulting the servers.
+	tokenTime = time.Second
+	// resolvedTime is the same for the response that ACLs are disabled, and for a token while no server responds.
+	resolvedTime = 10 * time.Second
+	maxResolved  = 10_000
+)
+
+// On implements httpapi.Access. It reports that ACLs are on until Who has learned otherwise from the servers.
+func (a *tokenCache) On() (on, allows bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.config.Deny || !time.Now().Before(a.mu.off), !a.config.Deny && a.mu.mode != aclDeny
+}
+
+// Settled implements httpapi.Access.
+func (a *tokenCache) Settled(context.Context) error { return nil }
+
+// Holder implements httpapi.Access. Servers execute queries.
+func (a *tokenCache) Holder(context.Context, string) (*acl.Identity, error) {
+	return nil, acl.ErrUnknown
+}
+
+// Again implements httpapi.Access.
+func (a *tokenCache) Again() (uint64, func()) { return 0, func() {} }
+
+// observe adopts a stricter mode from any response of a server.
+func (a *tokenCache) observe(h http.Header) {
+	policy := h.Get("X-Consul-Default-Acl-Policy")
+	if policy == "" {
+		return
+	}
+	mode := aclModeOf(policy)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.mu.seen[mode] = time.Now()
+	a.setModeLocked(min(mode, a.mu.mode))
+}
+
+func (a *tokenCache) setModeLocked(mode aclMode) {
+	if mode != a.mu.mode {
+		a.mu.mode, a.mu.off, a.mu.known = mode, time.Time{}, nil
+	}
+}
+
+// learn confirms the mode after a start, so that the first request does not depend on a leader.
+func (a *tokenCache) learn(ctx context.Context) {
+	for {
+		attempt, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
+		_, err := a.resolve(attempt, "", false)
+		cancel()
+		if err == nil || errors.Is(err, acl.ErrUnknown) {
+			return
+		}
+		select {
+		case <-time.After(peernet.HandshakeTimeout):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Expire makes the next use of a token consult the servers.
+func (a *tokenCache) Expire(secret string) {
+	hash := acl.HashSecret(secret)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if was, ok := a.mu.known[hash]; ok {
+		a.mu.known[hash] = resolved{id: was.id}
+	}
+}
+
+// Exists reports whether the servers have confirmed a token at some time. It waits for them for at most tokenTime.
+func (a *tokenCache) Exists(ctx context.Context, secret string) bool {
+	hash := acl.HashSecret(secret)
+	a.mu.Lock()
+	exists, off := a.mu.exists[hash], a.mu.mode == aclOff
+	a.mu.Unlock()
+	if exists || off {
+		return exists
+	}
+	ctx, cancel := context.WithTimeout(ctx, tokenTime)
+	defer cancel()
+	if id, _, _ := resolveToken(ctx, a.relay, "cluster", secret); id == nil { // the request itself reports the error
+		return false
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.mu.exists == nil || len(a.mu.exists) > maxResolved {
+		a.mu.exists = map[string]bool{}
+	}
+	a.mu.exists[hash] = true
+	return true
+}
+
+// lookUp returns a token's identity from the cache or the servers.
+func (a *tokenCache) lookUp(ctx context.Context, secret string) (*acl.Identity, error) {
+	hash, timeout := acl.HashSecret(secret), peernet.HandshakeTimeout
+	a.mu.Lock()
+	was, known := a.mu.known[hash]
+	if !known && a.mu.off.IsZero() { // there is nothing to fall back on
+		timeout = max(timeout, a.relay.Window)
+	}
+	a.mu.Unlock()
+	if known && time.Now().Before(was.until) && !was.id.Expired(time.Now()) {
+		return was.id, nil
+	}
+	bound, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	id, err := a.resolve(bound, secret, true)
+	if err == nil {
+		return id, nil
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch was, known = a.mu.known[hash]; {
+	case errors.Is(err, acl.ErrUnknown), errors.Is(err, contract.ErrSetupPending):
+		delete(a.mu.known, hash)
+		return nil, err
+	case ctx.Err() != nil: // a caller must not get an expired entry by closing its connection
+		return nil, ctx.Err()
+	case known && was.id.Expired(time.Now()):
+		return nil, acl.ErrUnknown
+	case known && !a.config.DenyWhenDown:
+		a.mu.known[hash] = resolved{was.id, time.Now().Add(resolvedTime)} // so that not every request waits for the timeout
+		return was.id, nil
+	case !a.mu.off.IsZero():
+		a.mu.off = time.Now().Add(time.Second)
+		return nil, nil //nolint:nilnil // the identity with every permission
+	}
+	return nil, fmt.Errorf("%w: %w", contract.ErrNoLeader, err)
+}
+
+// resolve asks any server for a token's identity, and the leader if the response would relax the mode.
+func (a *tokenCache) resolve(ctx context.Context, secret string, cache bool) (*acl.Identity, error) {
+	var confirmed time.Time
+	id, mode, err := resolveToken(ctx, a.relay, "cluster", secret)
+	for err == nil && !a.adopt(secret, id, mode, confirmed, cache) {
+		confirmed = time.Now()
+		var leader string
+		if leader, err = a.relay.Leader(ctx); err == nil {
+			id, mode, err = resolveToken(ctx, a.relay.Transport, leader, secret)
+		}
+	}
+	return id, err
+}
+
+// adopt records a response, unless it may be outdated. confirmed is when the leader was asked, and zero for any other server.
+func (a *tokenCache) adopt(secret string, id *acl.Identity, mode aclMode, confirmed time.Time, cache bool) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for stricter := a.mu.mode; stricter < mode; stricter++ {
+		if confirmed.IsZero() || a.mu.seen[stricter].After(confirmed) {
+			return false
+		}
+	}
+	a.setModeLocked(mode)
+	switch now := time.Now(); {
+	case !cache:
+	case mode == aclOff:
+		a.mu.off = now.Add(resolvedTime)
+	default:
+		if a.mu.known == nil || len(a.mu.known) > maxResolved {
+			a.mu.known = map[string]resolved{}
+		}
+		a.mu.known[acl.HashSecret(secret)] = resolved{id, now.Add(tokenTime)}
+	}
+	return true
+}
+
+// resolveToken asks a server for a token's identity, which is nil if ACLs are off.
+func resolveToken(ctx context.Context, via http.RoundTripper, server, secret string) (*acl.Identity, aclMode, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server+"/v1/acl/token/self?expanded", http.NoBody)
+	if err != nil {
+		return nil, aclDeny, err
+	}
+	req.Header.Set("X-Consul-Token", secret)
+	resp, err := via.RoundTrip(req)
+	if err != nil {
+		return nil, aclDeny, err
+	}
+	defer func() { _ = resp.Body.Close() }() // it was only read
+	if resp.Header.Get(api.SetupHeader) != "" {
+		return nil, aclDeny, contract.ErrSetupPending
+	}
+	switch resp.StatusCode {
+	case http.StatusOK:
+	case http.StatusUnauthorized, http.StatusNotFound: // off, or a version without ACLs
+		return nil, aclOff, nil
+	case http.StatusForbidden:
+		return nil, aclDeny, acl.ErrUnknown
+	default:
+		return nil, aclDeny, fmt.Errorf("resolving the token: %s", resp.Status)
+	}
+	var t acl.ExpandedToken
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxResponse)).Decode(&t); err != nil {
+		return nil, aclDeny, err
+	}
+	return t.Identity(), aclModeOf(t.AgentACLDefaultPolicy), nil
+}

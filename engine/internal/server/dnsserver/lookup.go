@@ -1,0 +1,212 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package dnsserver
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+const (
+	// maxAnswers is the number of A records that fill a message of 64 KiB.
+	maxAnswers = 4096
+	// maxAliases bounds the host names that one query resolves, and so the length of a chain of CNAME records.
+	maxAliases = 8
+)
+
+// A result is what a name has, before it is fitted into a message.
+type result struct {
+	// exists is false for NXDOMAIN.
+	exists bool
+	// interchangeable means that each answer is an instance of a service, so that a subset is a useful response.
+	interchangeable   bool
+	answer, authority []dns.RR
+	// additional holds records by the name that an answer refers to. notes are the first to go if space is short.
+	additional, notes map[string][]dns.RR
+}
+
+// A lookup resolves one query, including the host names that it leads to.
+type lookup struct {
+	*Server
+
+	aliases int
+}
+
+// resolve returns the records of a name in one of the served domains.
+func (l *lookup) resolve(ctx context.Context, q dns.Question, s subject) (result, error) {
+	if s.kind == kindInvalid {
+		return result{}, nil
+	}
+	if s.datacenter == l.cfg.Datacenter {
+		s.datacenter = ""
+	}
+	switch {
+	case s.kind == kindAddress:
+		return result{exists: true, answer: addressRecords(q.Name, addressHost(s.address), q.Qtype, l.cfg.NodeTTL)}, nil
+	case s.kind == kindBranch && s.datacenter == "":
+		return result{exists: true}, nil
+	}
+	c, err := l.cfg.Source.Catalog(ctx, s.datacenter, l.cfg.Freshness)
+	if errors.Is(err, ErrNoDatacenter) {
+		return result{}, nil
+	}
+	if err != nil {
+		return result{}, err
+	}
+	switch s.kind {
+	case kindApex:
+		return l.apex(ctx, c, q, s)
+	case kindReverse:
+		return l.reverse(ctx, c, q, s)
+	case kindNode:
+		return l.node(ctx, c, q, s)
+	case kindService:
+		return l.service(ctx, c, q, s)
+	case kindQuery:
+		return l.query(ctx, c, q, s)
+	}
+	return result{exists: true}, nil
+}
+
+func (l *lookup) node(ctx context.Context, c Catalog, q dns.Question, s subject) (result, error) {
+	n, ok, err := c.Node(ctx, s.name)
+	if err != nil {
+		return result{}, err
+	}
+	if !ok { // example.node.consul exists if a node is named a.example
+		all, err := c.Nodes(ctx)
+		return result{exists: slices.ContainsFunc(all, func(n api.Node) bool { return strings.HasSuffix(strings.ToLower(n.Node), "."+s.name) })}, err
+	}
+	r := result{exists: true}
+	h, valid := nodeHost(&n)
+	switch {
+	case !valid:
+	case h.name != "" && q.Qtype != dns.TypeTXT:
+		r.answer = l.alias(ctx, q, h.name, l.cfg.NodeTTL)
+	default:
+		r.answer = addressRecords(q.Name, h, q.Qtype, l.cfg.NodeTTL)
+	}
+	if meta := metaRecords(q.Name, &n, l.cfg.NodeTTL); q.Qtype == dns.TypeTXT || q.Qtype == dns.TypeANY && h.name == "" {
+		r.answer = append(r.answer, meta...)
+	} else if !l.cfg.OmitNodeMeta {
+		r.notes = map[string][]dns.RR{q.Name: meta}
+	}
+	return r, nil
+}
+
+func (l *lookup) service(ctx context.Context, c Catalog, q dns.Question, s subject) (result, error) {
+	entries, err := c.Service(ctx, s.name)
+	if err != nil {
+		return result{}, err
+	}
+	entries = healthy(entries, l.cfg.OnlyPassing)
+	// b.web.service.consul exists if a tag is a.b, and _tcp.service.consul because _web._tcp.service.consul may.
+	branch := s.tag == "" && underscored(s.name)
+	if s.tag != "" {
+		entries = slices.DeleteFunc(entries, func(e api.ServiceEntry) bool {
+			branch = branch || hasTag(&e, func(tag string) bool { return strings.HasSuffix(tag, "."+s.tag) })
+			return !hasTag(&e, func(tag string) bool { return tag == s.tag })
+		})
+	}
+	rand.Shuffle(len(entries), func(i, j int) { entries[i], entries[j] = entries[j], entries[i] })
+	r := l.instances(ctx, q, l.zone(s.datacenter, s.domain), entries, l.cfg.serviceTTL(s.name))
+	r.exists = r.exists || branch
+	return r, nil
+}
+
+// query keeps the order of the results, which may have the nearest instance first.
+func (l *lookup) query(ctx context.Context, c Catalog, q dns.Question, s subject) (result, error) {
+	found, ok, err := c.Query(ctx, s.name)
+	if err != nil || !ok {
+		return result{exists: underscored(s.name) && !strings.Contains(s.name, ".")}, err
+	}
+	ttl, err := time.ParseDuration(found.DNS.TTL)
+	if err != nil { // it is empty: other texts are refused when a query is written
+		ttl = l.cfg.serviceTTL(strings.ToLower(found.Service))
+	}
+	return l.instances(ctx, q, l.zone(strings.ToLower(found.Datacenter), s.domain), found.Nodes, ttl), nil
+}
+
+// zone returns the suffix of the names in a datacenter.
+func (s *Server) zone(datacenter, domain string) string {
+	return cmp.Or(datacenter, s.cfg.Datacenter) + "." + domain
+}
+
+// instances returns the records of the instances of a service.
+func (l *lookup) instances(ctx context.Context, q dns.Question, zone string, entries []api.ServiceEntry, ttl time.Duration) result {
+	all := instancesOf(entries)
+	if q.Qtype == dns.TypeSRV {
+		return l.locations(ctx, q, zone, all, ttl)
+	}
+	r, seen := result{exists: len(entries) > 0, interchangeable: true}, recordSet{}
+	limit := min(cmp.Or(l.cfg.ARecordLimit, maxAnswers), maxAnswers)
+	for i := 0; i < len(all) && len(r.answer) < limit; i++ {
+		r.answer = seen.add(r.answer, addressRecords(q.Name, all[i].host, q.Qtype, ttl)...)
+	}
+	// A name with a CNAME record has no others (RFC 1034, section 3.6.2), so addresses take precedence over host names.
+	if len(all) > 0 && !slices.ContainsFunc(all, func(i instance) bool { return i.name == "" }) {
+		r.answer, r.interchangeable = l.alias(ctx, q, all[0].name, ttl), false
+	}
+	return r
+}
+
+// locations returns SRV records, with the addresses of their targets.
+func (l *lookup) locations(ctx context.Context, q dns.Question, zone string, all []instance, ttl time.Duration) result {
+	r := result{exists: len(all) > 0, interchangeable: true, additional: map[string][]dns.RR{}, notes: map[string][]dns.RR{}}
+	seen := map[dns.SRV]bool{}
+	for i := 0; i < len(all) && len(r.answer) < maxAnswers; i++ {
+		target, h := all[i].target(zone)
+		endpoint := dns.SRV{Target: target, Port: all[i].port}
+		if seen[endpoint] {
+			continue
+		}
+		seen[endpoint] = true
+		r.answer = append(r.answer, &dns.SRV{Hdr: header(q.Name, dns.TypeSRV, ttl), Priority: 1, Weight: all[i].weight, Port: all[i].port, Target: target})
+		if node := all[i].node.Node + ".node." + zone; !l.cfg.OmitNodeMeta && isHostName(node) {
+			r.notes[target] = append(r.notes[target], metaRecords(node, all[i].node, ttl)...)
+		}
+		if _, done := r.additional[target]; done {
+			continue
+		}
+		r.additional[target] = addressRecords(target, h, dns.TypeANY, ttl)
+		if h.name != "" {
+			r.additional[target] = l.follow(ctx, target, dns.TypeA)
+		}
+	}
+	return r
+}
+
+// alias returns a CNAME record, followed by the records of its target.
+func (l *lookup) alias(ctx context.Context, q dns.Question, target string, ttl time.Duration) []dns.RR {
+	all := []dns.RR{&dns.CNAME{Hdr: header(q.Name, dns.TypeCNAME, ttl), Target: target}}
+	if q.Qtype != dns.TypeA && q.Qtype != dns.TypeAAAA {
+		return all
+	}
+	return recordSet{}.add(nil, append(all, l.follow(ctx, target, q.Qtype)...)...) // a loop repeats its records
+}
+
+// follow resolves a host name from the catalog. It returns nothing if that fails: the client can still resolve it.
+func (l *lookup) follow(ctx context.Context, name string, qtype uint16) []dns.RR {
+	if l.aliases++; l.aliases > maxAliases {
+		return nil
+	}
+	if s := parse(name, l.domains); s.kind != kindForeign {
+		r, _ := l.resolve(ctx, dns.Question{Name: name, Qtype: qtype, Qclass: dns.ClassINET}, s)
+		return r.answer
+	}
+	m, err := l.recurse(ctx, new(dns.Msg).SetQuestion(name, qtype), "udp")
+	if err != nil {
+		return nil
+	}
+	return m.Answer
+}

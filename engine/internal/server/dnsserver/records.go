@@ -1,0 +1,102 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package dnsserver
+
+import (
+	"encoding/hex"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+func header(name string, rrtype uint16, ttl time.Duration) dns.RR_Header {
+	return dns.RR_Header{Name: name, Rrtype: rrtype, Class: dns.ClassINET, Ttl: seconds(ttl)}
+}
+
+// addressRecords returns the A and AAAA records of a host that match qtype.
+func addressRecords(name string, h host, qtype uint16, ttl time.Duration) (all []dns.RR) {
+	if h.v4.IsValid() && (qtype == dns.TypeA || qtype == dns.TypeANY) {
+		all = append(all, &dns.A{Hdr: header(name, dns.TypeA, ttl), A: h.v4.AsSlice()})
+	}
+	if h.v6.IsValid() && (qtype == dns.TypeAAAA || qtype == dns.TypeANY) {
+		all = append(all, &dns.AAAA{Hdr: header(name, dns.TypeAAAA, ttl), AAAA: h.v6.AsSlice()})
+	}
+	return all
+}
+
+func addressHost(ip netip.Addr) host {
+	if ip.Is4() {
+		return host{v4: ip}
+	}
+	return host{v6: ip}
+}
+
+// target returns the name by which SRV and NS records refer to an instance, and the host that the name resolves to.
+// zone is the datacenter and the domain.
+func (i *instance) target(zone string) (string, host) {
+	node := i.node.Node + ".node." + zone
+	ip := i.own
+	switch {
+	case i.name != "":
+		return i.name, i.host
+	case ip.IsValid():
+	case isHostName(node):
+		return node, i.host
+	case i.v4.IsValid():
+		ip = i.v4
+	default:
+		ip = i.v6
+	}
+	return hex.EncodeToString(ip.AsSlice()) + ".addr." + zone, addressHost(ip)
+}
+
+// metaRecords returns a node's metadata as TXT records: key=value as in RFC 1464, or only the value if the key starts
+// with "rfc1035-".
+func metaRecords(name string, n *api.Node, ttl time.Duration) (all []dns.RR) {
+	for _, key := range slices.Sorted(maps.Keys(n.Meta)) {
+		text := n.Meta[key]
+		if !strings.HasPrefix(strings.ToLower(key), "rfc1035-") {
+			text = key + "=" + quoteValue(text)
+		}
+		all = append(all, &dns.TXT{Hdr: header(name, dns.TypeTXT, ttl), Txt: characterStrings(text)})
+	}
+	return all
+}
+
+// quoteValue quotes backquotes and the spaces at both ends, as Consul does. Keys contain nothing that needs quoting.
+func quoteValue(value string) string {
+	value = strings.ReplaceAll(value, "`", "``")
+	rest := strings.TrimLeft(value, " ")
+	inner := strings.TrimRight(rest, " ")
+	return strings.Repeat("` ", len(value)-len(rest)) + inner + strings.Repeat("` ", len(rest)-len(inner))
+}
+
+// characterStrings splits text into strings of at most 255 bytes. The library treats a backslash as an escape.
+func characterStrings(text string) (all []string) {
+	for {
+		n := min(len(text), 255)
+		all, text = append(all, strings.ReplaceAll(text[:n], `\`, `\\`)), text[n:]
+		if text == "" {
+			return all
+		}
+	}
+}
+
+// A recordSet appends records to a list, each only once.
+type recordSet map[string]bool
+
+func (s recordSet) add(to []dns.RR, more ...dns.RR) []dns.RR {
+	for _, rr := range more {
+		if key := rr.String(); !s[key] {
+			s[key], to = true, append(to, rr)
+		}
+	}
+	return to
+}

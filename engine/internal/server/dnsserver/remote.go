@@ -1,0 +1,131 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package dnsserver
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+// maxResponse bounds the JSON that is read for one query.
+const maxResponse = 64 << 20
+
+var errNotFound = errors.New("404 Not Found")
+
+// Remote is a Source that uses the HTTP API of a cluster.
+type Remote struct {
+	// Transport chooses the server.
+	Transport http.RoundTripper
+	// Token is sent with each request, unless it is empty.
+	Token string
+}
+
+// Catalog implements Source.
+func (r Remote) Catalog(ctx context.Context, datacenter string, f Freshness) (Catalog, error) {
+	c := remoteCatalog{Remote: r, freshness: f}
+	if datacenter == "" {
+		return c, nil
+	}
+	var all []string
+	if err := c.get(ctx, "/v1/catalog/datacenters", url.Values{}, &all); err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(all, func(name string) bool { return strings.EqualFold(name, datacenter) }) {
+		return nil, ErrNoDatacenter
+	}
+	c.datacenter = datacenter
+	return c, nil
+}
+
+type remoteCatalog struct {
+	Remote
+
+	datacenter string
+	freshness  Freshness
+}
+
+// Node implements Catalog.
+func (c remoteCatalog) Node(ctx context.Context, name string) (api.Node, bool, error) {
+	var found struct{ Node *api.Node }
+	if err := c.get(ctx, "/v1/catalog/node/"+name, url.Values{}, &found); err != nil || found.Node == nil {
+		return api.Node{}, false, err
+	}
+	return *found.Node, true, nil
+}
+
+// Nodes implements Catalog.
+func (c remoteCatalog) Nodes(ctx context.Context) (all []api.Node, err error) {
+	err = c.get(ctx, "/v1/catalog/nodes", url.Values{}, &all)
+	return all, err
+}
+
+// Service implements Catalog.
+func (c remoteCatalog) Service(ctx context.Context, name string) (all []api.ServiceEntry, err error) {
+	err = c.get(ctx, "/v1/health/service/"+name, url.Values{}, &all)
+	return all, err
+}
+
+// ServicesAt implements Catalog.
+func (c remoteCatalog) ServicesAt(ctx context.Context, address netip.Addr) ([]string, error) {
+	var tags map[string][]string
+	err := c.get(ctx, "/v1/catalog/services", url.Values{"filter": {"ServiceAddress == " + strconv.Quote(address.String())}}, &tags)
+	return slices.Collect(maps.Keys(tags)), err
+}
+
+// Query implements Catalog.
+func (c remoteCatalog) Query(ctx context.Context, name string) (result api.QueryResult, ok bool, err error) {
+	if err = c.get(ctx, "/v1/query/"+name+"/execute", url.Values{}, &result); errors.Is(err, errNotFound) {
+		return result, false, nil
+	}
+	return result, err == nil, err
+}
+
+// get decodes the response to a read. It repeats a read that was too stale at the leader.
+func (c remoteCatalog) get(ctx context.Context, path string, query url.Values, into any) error {
+	query.Del("stale")
+	if !c.freshness.Leader {
+		query.Set("stale", "")
+	}
+	if c.datacenter != "" {
+		query.Set("dc", c.datacenter)
+	}
+	u := url.URL{Scheme: "http", Host: "cluster:8500", Path: path, RawQuery: query.Encode()}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), http.NoBody)
+	if err != nil {
+		return err
+	}
+	if c.Token != "" {
+		req.Header.Set("X-Consul-Token", c.Token)
+	}
+	resp, err := c.Transport.RoundTrip(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	lastContact, _ := time.ParseDuration(resp.Header.Get("X-Consul-LastContact") + "ms") // 0 without the header
+	switch {
+	case !c.freshness.Leader && c.freshness.Exceeded(lastContact):
+		c.freshness.Leader = true
+		return c.get(ctx, path, query, into)
+	case resp.StatusCode == http.StatusNotFound:
+		return errNotFound
+	case resp.StatusCode != http.StatusOK:
+		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 256)) // the status is enough if this fails
+		return fmt.Errorf("%s: %s: %s", path, resp.Status, reason)
+	}
+	return json.NewDecoder(io.LimitReader(resp.Body, maxResponse)).Decode(into)
+}

@@ -1,0 +1,177 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package dnsserver
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/miekg/dns"
+)
+
+// Config is what a Server needs.
+type Config struct {
+	Options
+
+	Address    string // host:port, UDP and TCP
+	Domain     string // consul. by default
+	Datacenter string
+	Source     Source
+	Logger     hclog.Logger
+}
+
+const (
+	localTimeout = 2 * time.Second
+	// remoteTimeout is for queries that may involve other datacenters. Resolvers wait for 5 s.
+	remoteTimeout = 4 * time.Second
+	// maxQueries is the number of concurrent queries. Further ones are dropped, and their clients retry. Half of them
+	// may wait for recursors, so that a recursor that does not respond cannot block the catalog's names.
+	maxQueries = 1024
+)
+
+// Server serves DNS until Close. Goroutines: one per listener, and one per query.
+type Server struct {
+	cfg     Config
+	domains []string // as parse takes them
+	servers []*dns.Server
+
+	// queries and forwards hold one element per query in progress; never closed.
+	queries, forwards chan struct{}
+}
+
+func newServer(cfg Config) *Server {
+	cfg.Options = cfg.withDefaults()
+	cfg.Domain = dns.CanonicalName(cmp.Or(cfg.Domain, "consul."))
+	cfg.Datacenter = strings.ToLower(cfg.Datacenter)
+	s := &Server{cfg: cfg, domains: []string{cfg.Domain}, queries: make(chan struct{}, maxQueries), forwards: make(chan struct{}, maxQueries/2)}
+	if cfg.AltDomain != "" {
+		s.domains = append(s.domains, dns.CanonicalName(cfg.AltDomain))
+		slices.SortFunc(s.domains, func(a, b string) int { return len(b) - len(a) })
+	}
+	return s
+}
+
+// Start opens both listeners.
+func Start(cfg Config) (*Server, error) {
+	s := newServer(cfg)
+	for _, network := range []string{"udp", "tcp"} {
+		ready, failed := make(chan struct{}), make(chan error, 1)
+		server := &dns.Server{Addr: cfg.Address, Net: network, Handler: s, UDPSize: dns.DefaultMsgSize, NotifyStartedFunc: func() { close(ready) }}
+		go func() { failed <- server.ListenAndServe() }()
+		select {
+		case <-ready:
+			s.servers = append(s.servers, server)
+		case err := <-failed:
+			return nil, errors.Join(fmt.Errorf("listening for DNS on %s (%s): %w", cfg.Address, network, err), s.Close())
+		}
+	}
+	return s, nil
+}
+
+// Close stops the server, and waits for the queries in progress.
+func (s *Server) Close() error {
+	var errs []error
+	for _, server := range s.servers {
+		errs = append(errs, server.Shutdown())
+	}
+	return errors.Join(errs...)
+}
+
+// ServeDNS implements dns.Handler.
+func (s *Server) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
+	select {
+	case s.queries <- struct{}{}:
+		defer func() { <-s.queries }()
+	default:
+		return
+	}
+	if err := w.WriteMsg(s.respond(context.Background(), query, w.RemoteAddr().Network())); err != nil {
+		s.cfg.Logger.Debug("failed to send a DNS response", "error", err)
+	}
+}
+
+// respond returns the response to a query that arrived over "udp" or "tcp".
+func (s *Server) respond(ctx context.Context, query *dns.Msg, network string) *dns.Msg {
+	m := new(dns.Msg).SetReply(query)
+	m.Compress, m.RecursionAvailable = !s.cfg.DisableCompression, len(s.cfg.Recursors) > 0
+	if query.IsEdns0() != nil {
+		m.SetEdns0(dns.DefaultMsgSize, false)
+	}
+	if m.Rcode = refusal(query); m.Rcode != dns.RcodeSuccess {
+		return m
+	}
+	q := query.Question[0]
+	subject := parse(q.Name, s.domains)
+	if subject.kind == kindForeign {
+		return s.forward(ctx, query, m, network)
+	}
+	timeout := localTimeout
+	if subject.kind == kindQuery || subject.datacenter != "" && subject.datacenter != s.cfg.Datacenter {
+		timeout = remoteTimeout
+	}
+	bounded, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	r, err := (&lookup{Server: s}).resolve(bounded, q, subject)
+	switch {
+	case subject.kind == kindReverse && !r.exists && (err == nil || m.RecursionAvailable): // most addresses are not the catalog's
+		return s.forward(ctx, query, m, network)
+	case err != nil:
+		s.cfg.Logger.Debug("DNS lookup failed", "name", q.Name, "error", err)
+		m.Rcode = dns.RcodeServerFailure
+		return m
+	case !r.exists:
+		m.Rcode = dns.RcodeNameError
+	}
+	if len(r.answer) == 0 {
+		r.authority = []dns.RR{s.soa(subject.domain)}
+	}
+	m.Authoritative = true
+	s.cfg.fit(m, r, capacity(query, network == "udp"), network == "udp")
+	return m
+}
+
+// refusal returns the response code for a query that is not served, and otherwise RcodeSuccess.
+func refusal(query *dns.Msg) int {
+	opts := slices.DeleteFunc(slices.Clone(query.Extra), func(rr dns.RR) bool { return rr.Header().Rrtype != dns.TypeOPT })
+	switch {
+	case len(opts) > 1:
+		return dns.RcodeFormatError
+	case len(opts) == 1 && query.IsEdns0().Version() != 0:
+		return dns.RcodeBadVers
+	case len(query.Question) != 1 || query.Opcode != dns.OpcodeQuery:
+		return dns.RcodeNotImplemented
+	}
+	if q := query.Question[0]; q.Qclass != dns.ClassINET || q.Qtype == dns.TypeAXFR || q.Qtype == dns.TypeIXFR {
+		return dns.RcodeNotImplemented
+	}
+	return dns.RcodeSuccess
+}
+
+// forward returns a recursor's response to a query, or else reply with an error code.
+func (s *Server) forward(ctx context.Context, query, reply *dns.Msg, network string) *dns.Msg {
+	if len(s.cfg.Recursors) == 0 {
+		reply.Rcode = dns.RcodeRefused
+		return reply
+	}
+	reply.Rcode = dns.RcodeServerFailure
+	select {
+	case s.forwards <- struct{}{}:
+		defer func() { <-s.forwards }()
+	default:
+		return reply
+	}
+	m, err := s.recurse(ctx, query, network)
+	if err != nil {
+		s.cfg.Logger.Debug("all recursors failed", "name", query.Question[0].Name, "error", err)
+		return reply
+	}
+	m.Truncate(capacity(query, network == "udp")) // compresses the message if it has to
+	return m
+}

@@ -1,0 +1,81 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package dnsserver
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+const (
+	// serversService is the service that every server is registered as.
+	serversService = "consul"
+	maxNameServers = 3
+)
+
+// soa returns the SOA record of a domain. Its TTL is how long a negative response may be cached (RFC 2308).
+func (s *Server) soa(domain string) dns.RR {
+	t := s.cfg.SOA
+	return &dns.SOA{
+		Hdr: header(domain, dns.TypeSOA, t.MinTTL), Ns: "ns." + domain, Mbox: "hostmaster." + domain, Serial: uint32(time.Now().Unix()),
+		Refresh: seconds(t.Refresh), Retry: seconds(t.Retry), Expire: seconds(t.Expire), Minttl: seconds(t.MinTTL),
+	}
+}
+
+// apex returns the records of the domain itself. Some of the healthy servers are its name servers.
+func (l *lookup) apex(ctx context.Context, c Catalog, q dns.Question, s subject) (result, error) {
+	r := result{exists: true, additional: map[string][]dns.RR{}}
+	if q.Qtype != dns.TypeSOA && q.Qtype != dns.TypeNS {
+		return r, nil
+	}
+	entries, err := c.Service(ctx, serversService)
+	if err != nil {
+		return result{}, err
+	}
+	servers := instancesOf(healthy(entries, false))
+	rand.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
+	for _, server := range servers[:min(len(servers), maxNameServers)] {
+		target, h := server.target(l.zone("", s.domain))
+		r.answer = append(r.answer, &dns.NS{Hdr: header(s.domain, dns.TypeNS, l.cfg.NodeTTL), Ns: target})
+		r.additional[target] = addressRecords(target, h, dns.TypeANY, l.cfg.NodeTTL)
+	}
+	if q.Qtype == dns.TypeSOA {
+		r.answer, r.authority = []dns.RR{l.soa(s.domain)}, r.answer
+	}
+	return r, nil
+}
+
+// reverse returns the PTR records of the nodes that have an address, or else of the first service that has it.
+func (l *lookup) reverse(ctx context.Context, c Catalog, q dns.Question, s subject) (result, error) {
+	nodes, err := c.Nodes(ctx)
+	if err != nil {
+		return result{}, err
+	}
+	var names []string
+	for i := range nodes {
+		if h, _ := nodeHost(&nodes[i]); h.v4 == s.address || h.v6 == s.address {
+			names = append(names, nodes[i].Node+".node."+l.zone("", l.cfg.Domain))
+		}
+	}
+	if len(names) == 0 {
+		services, err := c.ServicesAt(ctx, s.address)
+		if err != nil {
+			return result{}, err
+		}
+		if len(services) > 0 {
+			names = []string{slices.Min(services) + ".service." + l.cfg.Domain}
+		}
+	}
+	var r result
+	for _, name := range names {
+		if isHostName(name) && q.Qtype == dns.TypePTR {
+			r.exists, r.answer = true, append(r.answer, &dns.PTR{Hdr: header(q.Name, dns.TypePTR, 0), Ptr: name})
+		}
+	}
+	return r, nil
+}

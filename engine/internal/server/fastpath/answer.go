@@ -1,0 +1,210 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package fastpath
+
+import (
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// answer is the http.ResponseWriter of a connection. What a handler writes is
+// kept until it returns, and leaves in one piece with the headers before it.
+type answer struct {
+	conn   *Conn
+	header http.Header
+	names  []string // of header, in order
+	status int
+	head   []byte  // status line and headers
+	out    *[]byte // room for them, and the body; nil before there is one
+	sent   bool
+	last   bool // the connection ends with it
+	err    error
+}
+
+const (
+	// headRoom is kept free before a body: most answers have shorter headers.
+	headRoom = 1 << 10
+	// keptBytes is the longest buffer that is used again.
+	keptBytes = 64 << 10
+	// longBytes is how long a body has to be to leave at once, where it is whole:
+	// a client that takes its time for it would hold a copy.
+	longBytes = 32 << 10
+)
+
+var buffers = sync.Pool{New: func() any { b := make([]byte, headRoom, 2*headRoom); return &b }}
+
+// Header implements http.ResponseWriter.
+func (a *answer) Header() http.Header { return a.header }
+
+// WriteHeader implements http.ResponseWriter.
+func (a *answer) WriteHeader(status int) {
+	if a.status == 0 && status >= http.StatusOK {
+		a.status = status
+	}
+}
+
+// Write implements http.ResponseWriter.
+func (a *answer) Write(p []byte) (int, error) {
+	if err := a.body(); err != nil {
+		return 0, err
+	}
+	if len(p) >= longBytes && a.out == nil && a.header.Get("Content-Length") == strconv.Itoa(len(p)) {
+		a.begin(p, time.Now())
+		if _, a.err = a.conn.Write(a.head); a.err != nil {
+			return 0, a.err
+		}
+		var n int
+		n, a.err = a.conn.Write(p)
+		return n, a.err
+	}
+	b := a.buffer()
+	*b = append(*b, p...)
+	return len(p), nil
+}
+
+// WriteString implements io.StringWriter.
+func (a *answer) WriteString(s string) (int, error) {
+	if err := a.body(); err != nil {
+		return 0, err
+	}
+	b := a.buffer()
+	*b = append(*b, s...)
+	return len(s), nil
+}
+
+// body begins a piece of the body, and tells why there can be none.
+func (a *answer) body() error {
+	a.WriteHeader(http.StatusOK)
+	switch {
+	case !hasBody(a.status):
+		return http.ErrBodyNotAllowed
+	case a.sent:
+		return http.ErrContentLength
+	}
+	return nil
+}
+
+func hasBody(status int) bool {
+	return status != http.StatusNoContent && status != http.StatusNotModified
+}
+
+func (a *answer) buffer() *[]byte {
+	if a.out == nil {
+		a.out = buffers.Get().(*[]byte) //nolint:forcetypeassert // New's
+	}
+	return a.out
+}
+
+// SetReadDeadline is asked for by http.ResponseController.
+func (a *answer) SetReadDeadline(t time.Time) error {
+	a.conn.readUntil = time.Time{}
+	return a.conn.SetReadDeadline(t)
+}
+
+// SetWriteDeadline is asked for by http.ResponseController.
+func (a *answer) SetWriteDeadline(t time.Time) error {
+	a.conn.writeUntil = t
+	return a.conn.SetWriteDeadline(t)
+}
+
+// finish sends the answer, and tells whether the connection may go on.
+func (a *answer) finish(now time.Time) bool {
+	a.WriteHeader(http.StatusOK)
+	if !a.sent {
+		a.send(now)
+	}
+	again := a.err == nil && !a.last
+	a.status, a.sent, a.last, a.err = 0, false, false, nil
+	clear(a.header)
+	return again
+}
+
+// begin makes the headers before a body, and sets the time for both.
+func (a *answer) begin(body []byte, now time.Time) {
+	a.sent = true
+	if len(body) > 0 && a.header["Content-Type"] == nil {
+		a.header["Content-Type"] = []string{http.DetectContentType(body)}
+	}
+	a.last = strings.EqualFold(a.header.Get("Connection"), "close")
+	if !a.last && a.conn.server.ending.Load() {
+		a.last = true
+		a.header["Connection"] = []string{"close"}
+	}
+	a.head = a.appendHead(a.head[:0], len(body), now)
+	if long := a.conn.server.WriteTimeout; a.conn.writeUntil.Sub(now) < long {
+		a.conn.writeUntil = after(now, long+long/4)
+		_ = a.conn.SetWriteDeadline(a.conn.writeUntil) // a broken connection shows by itself
+	}
+}
+
+// send writes what was kept.
+func (a *answer) send(now time.Time) {
+	out := *a.buffer()
+	body := out[headRoom:]
+	a.begin(body, now)
+	if unused := headRoom - len(a.head); unused >= 0 {
+		copy(out[unused:], a.head)
+		_, a.err = a.conn.Write(out[unused:])
+	} else {
+		_, a.err = a.conn.Write(slices.Concat(a.head, body))
+	}
+	if cap(out) <= keptBytes {
+		*a.out = out[:headRoom]
+		buffers.Put(a.out)
+	}
+	a.out = nil
+}
+
+func (a *answer) appendHead(b []byte, length int, now time.Time) []byte {
+	b = append(b, "HTTP/1.1 "...)
+	b = strconv.AppendInt(b, int64(a.status), 10)
+	b = append(append(append(b, ' '), http.StatusText(a.status)...), "\r\n"...)
+	a.names = a.names[:0]
+	for name := range a.header {
+		a.names = append(a.names, name)
+	}
+	slices.Sort(a.names)
+	for _, name := range a.names {
+		if name == "Content-Length" { // where net/http has it, too
+			b = a.appendLength(b, length)
+			continue
+		}
+		for _, v := range a.header[name] {
+			b = appendHeader(b, name, v)
+		}
+	}
+	if a.header["Date"] == nil {
+		b = appendHeader(b, "Date", a.conn.server.dateText(now))
+	}
+	if a.header["Content-Length"] == nil {
+		b = a.appendLength(b, length)
+	}
+	return append(b, "\r\n"...)
+}
+
+func (a *answer) appendLength(b []byte, length int) []byte {
+	if !hasBody(a.status) {
+		return b
+	}
+	return append(strconv.AppendInt(append(b, "Content-Length: "...), int64(length), 10), "\r\n"...)
+}
+
+// date is the Date header of a second.
+type date struct {
+	second int64
+	text   string
+}
+
+func (s *Server) dateText(now time.Time) string {
+	d := s.date.Load()
+	if d == nil || d.second != now.Unix() {
+		d = &date{now.Unix(), now.UTC().Format(http.TimeFormat)}
+		s.date.Store(d)
+	}
+	return d.text
+}

@@ -1,0 +1,39 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package fastpath
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"testing"
+	"testing/synctest"
+)
+
+// TestLeave: a connection is closed between two requests or not at all.
+func TestLeave(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		served, leaves := 0, false
+		s, ln := start(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			served++
+			leaves = w.(*answer).conn.Leave() //nolint:forcetypeassert // the request is brief
+		}))
+		c := ln.dial()
+		c.send(t, get)
+		c.answer(t)
+		synctest.Wait()
+		if leaves {
+			t.Error("it was to be closed while it had a request")
+		}
+		for conn := range s.mu.conns {
+			if !conn.Leave() {
+				t.Error("it is idle, and stays")
+			}
+		}
+		c.send(t, get)
+		if _, err := c.r.ReadByte(); !errors.Is(err, io.EOF) || served != 1 {
+			t.Errorf("%v; %d requests were served", err, served)
+		}
+	})
+}

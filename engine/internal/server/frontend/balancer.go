@@ -1,0 +1,90 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package frontend
+
+import (
+	"crypto/tls"
+	"net"
+	"net/http"
+	"net/netip"
+	"strconv"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"golang.org/x/net/netutil"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/socket"
+)
+
+// LoadBalancer configures the listeners for a load balancer. The zero value opens none.
+type LoadBalancer struct {
+	// Address is the IP address of a passthrough load balancer, or empty. HTTPS and the health port listen there too, even
+	// before the machine has a local route for it.
+	Address string
+	// HealthPort serves GET /_status/ready over plain HTTP, and nothing else.
+	HealthPort int
+}
+
+// healthTimeout limits a connection to the health port, which anyone may open.
+const healthTimeout = 5 * time.Second
+
+// BalancerStatus returns what the load balancer sees of the node, or nil if it has no health port.
+func (f *Frontend) BalancerStatus() *api.LoadBalancer {
+	lb := f.opts.LoadBalancer
+	if lb.HealthPort == 0 {
+		return nil
+	}
+	s := f.balancer.Status()
+	s.Address, s.HealthPort = lb.Address, lb.HealthPort
+	return &s
+}
+
+// serveBalancer opens HTTPS at the load balancer's address, and then the health port. The API must be served already.
+func (f *Frontend) serveBalancer(cfg httpapi.Config) error {
+	o := &f.opts
+	if o.LoadBalancer.HealthPort == 0 {
+		return nil
+	}
+	if address, ok := o.LoadBalancer.counterpart(f.httpsAddr); ok {
+		ln, err := socket.ListenNonlocal(address)
+		if err != nil {
+			return listenError("HTTPS API", address, "load_balancer.address", err)
+		}
+		f.serveClients(cfg, tls.NewListener(f.sockets.Listen(f.limiter.watch(ln)), o.Security.HTTPS()), true)
+	}
+	reporter, _ := cfg.Backend.(httpapi.ReadinessReporter)
+	ready := func() bool { return f.Draining().Err() == nil && (reporter == nil || reporter.Ready() == nil) }
+	f.Every(time.Second, func(time.Time) { f.balancer.Observe(ready()) })
+
+	host, _, _ := net.SplitHostPort(o.ServerAddress) // validated
+	addresses := []string{net.JoinHostPort(host, strconv.Itoa(o.LoadBalancer.HealthPort))}
+	if address, ok := o.LoadBalancer.counterpart(addresses[0]); ok { // a passthrough load balancer checks its own address
+		addresses = append(addresses, address)
+	}
+	for _, address := range addresses {
+		ln, err := socket.ListenNonlocal(address)
+		if err != nil {
+			return listenError("health checks", address, "load_balancer.health_port", err)
+		}
+		s := &http.Server{
+			Handler: f.balancer.Handler(ready), DisableGeneralOptionsHandler: true,
+			ReadHeaderTimeout: healthTimeout, ReadTimeout: healthTimeout, WriteTimeout: healthTimeout, MaxHeaderBytes: 4 << 10,
+			ErrorLog: f.log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
+		}
+		s.SetKeepAlivesEnabled(false)
+		f.serve(s, netutil.LimitListener(f.sockets.Listen(ln), divideDescriptors(maxFiles(), o.Relays).excess/len(addresses)))
+	}
+	return nil
+}
+
+// counterpart returns the load balancer's address with the port of a listener. ok is false if there is no such address or
+// listener, or if the listener accepts those connections already.
+func (lb LoadBalancer) counterpart(listener string) (address string, ok bool) {
+	host, port, err := net.SplitHostPort(listener)
+	own, _ := netip.ParseAddr(host) // invalid for localhost
+	balancer, _ := netip.ParseAddr(lb.Address)
+	return net.JoinHostPort(lb.Address, port), err == nil && balancer.IsValid() && !own.IsUnspecified() && own != balancer
+}

@@ -1,0 +1,91 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package frontend
+
+import (
+	"crypto/x509"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+)
+
+type certificate struct {
+	name string // node | ca
+	cert *x509.Certificate
+}
+
+// certificates returns the certificates in use, if the node's Security exposes them.
+func (f *Frontend) certificates() (all []certificate) {
+	s, ok := f.opts.Security.(interface {
+		InUse() map[string]*x509.Certificate
+	})
+	if !ok {
+		return nil
+	}
+	in := s.InUse()
+	for _, name := range slices.Sorted(maps.Keys(in)) {
+		all = append(all, certificate{name, in[name]})
+	}
+	return all
+}
+
+// expiryWarning is how long before its expiry a certificate is reported, which leaves time to find who can issue a new one.
+// A short-lived certificate is reported only in its last quarter: daily issuers have their own schedule, and a node's agent
+// renews in the last third.
+const expiryWarning = 30 * 24 * time.Hour
+
+// expiryProblem returns the problem with a certificate that has expired or expires soon, or nil.
+func expiryProblem(name string, c *x509.Certificate, now time.Time) *api.Problem {
+	left := c.NotAfter.Sub(now)
+	if left > min(expiryWarning, c.NotAfter.Sub(c.NotBefore)/4) {
+		return nil
+	}
+	p := &api.Problem{
+		Kind: string(health.Certificate),
+		What: "the certificate " + name + ".crt expires soon",
+		Why:  fmt.Sprintf("it expires at %s, after which all connections to this node fail", c.NotAfter.UTC().Format(time.RFC3339)),
+		Next: "Issue a new one with holdfast cert and -overwrite: it is reloaded within 10 s",
+	}
+	if name == "ca" {
+		p.Next = "Replace the CA with holdfast tls rotate -ca; without agents, add the new CA to every ca.crt, and then issue new certificates"
+	}
+	if left <= 0 {
+		p.What, p.Failing = "the certificate "+name+".crt has expired", true
+		p.Why = fmt.Sprintf("it expired at %s, and all connections to this node fail", c.NotAfter.UTC().Format(time.RFC3339))
+	}
+	return p
+}
+
+// reminders records when each message was last logged.
+type reminders map[string]time.Time
+
+// remindEvery is how often a message is repeated.
+const remindEvery = 24 * time.Hour
+
+// checkCertificates logs expiring certificates and updates their metrics.
+func (f *Frontend) checkCertificates(logged reminders, now time.Time) {
+	if f.opts.Security != nil {
+		for name, at := range f.opts.Security.Expirations() { // as Unix time
+			telemetry.Process().Gauge("security.certificate.expiration." + name).Set(float64(at.Unix()))
+		}
+	}
+	for _, c := range f.certificates() {
+		p := expiryProblem(c.name, c.cert, now)
+		telemetry.Process().Gauge("security.certificate.ending", telemetry.Label{Name: "certificate", Value: c.name}).SetBool(p != nil)
+		if p == nil || now.Sub(logged[p.What]) < remindEvery {
+			continue
+		}
+		logged[p.What] = now
+		log := f.log.Warn
+		if p.Failing {
+			log = f.log.Error
+		}
+		log(p.What, "why", p.Why, "next", p.Next)
+	}
+}

@@ -1,0 +1,66 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package frontend
+
+import (
+	"bytes"
+	"crypto/x509"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+)
+
+// ends are certificates of which the tests need no more than when they end.
+type ends struct {
+	peernet.Security
+	certs map[string]*x509.Certificate
+}
+
+func (ends) Expirations() map[string]time.Time     { return nil }
+func (e ends) InUse() map[string]*x509.Certificate { return e.certs }
+
+// A certificate ran out without a word, and with it every way into the node.
+func TestCertificatesAreSaidToEnd(t *testing.T) {
+	const day = 24 * time.Hour
+	now := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
+	for name, c := range map[string]struct {
+		life, left time.Duration
+		want       string // in the log; empty: nothing
+	}{
+		"a year, five weeks left":        {365 * day, 35 * day, ""},
+		"a year, four weeks left":        {365 * day, 28 * day, "[WARN]  the certificate node.crt expires soon"},
+		"a day, a third of it left":      {day, 8 * time.Hour, ""}, // what makes one every day does so by now
+		"a day, an hour left":            {day, time.Hour, "[WARN]  the certificate node.crt expires soon"},
+		"it expired a minute ago":        {365 * day, -time.Minute, "[ERROR] the certificate node.crt has expired"},
+		"it expires at this very moment": {365 * day, 0, "[ERROR] the certificate node.crt has expired"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var log bytes.Buffer
+			end := now.Add(c.left)
+			n := New(Options{Logger: hclog.New(&hclog.LoggerOptions{Output: &log, DisableTime: true})})
+			n.opts.Security = ends{certs: map[string]*x509.Certificate{
+				"node": {NotBefore: end.Add(-c.life), NotAfter: end}, "ca": {NotBefore: now, NotAfter: now.Add(3650 * day)},
+			}}
+			told := reminders{}
+			for i := range 100 {
+				n.checkCertificates(told, now.Add(time.Duration(i)*time.Millisecond))
+			}
+			if got := log.String(); !strings.HasPrefix(got, c.want) || strings.Count(got, "\n") > 1 || (got == "") != (c.want == "") {
+				t.Errorf("the log has %q, want one line of %q", got, c.want)
+			}
+			problems := n.Problems(now)
+			if (len(problems) == 1) != (c.want != "") {
+				t.Errorf("the status has %v", problems)
+			}
+			log.Reset()
+			if n.checkCertificates(told, now.Add(day)); c.want != "" && log.Len() == 0 {
+				t.Error("a day later nothing is said any more")
+			}
+		})
+	}
+}

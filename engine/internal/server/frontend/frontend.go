@@ -1,0 +1,255 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package frontend
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/balancer"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+)
+
+// ErrFailed wraps the background failure that stopped a node.
+var ErrFailed = errors.New("the engine failed")
+
+// Options configure a Frontend. Addresses are host:port.
+type Options struct {
+	Node, NodeID, ClusterID, Version, Datacenter string
+	// Servers may connect to the server port for raft and forwarding.
+	Servers []contract.Server
+
+	ServerAddress, AdvertiseAddress string
+	HTTPAddress, HTTPSAddress       string
+	Listeners                       Listeners
+	// HTTPHosts are the names, other than loopback names, that clients may use for HTTPAddress.
+	HTTPHosts       []string
+	DisableFastPath bool
+	// DNSAddress is empty if the node serves no DNS.
+	DNSAddress, Domain string
+	DNS                dnsserver.Options
+	Gossip             *Gossip // nil without gossip
+
+	LoadBalancer LoadBalancer
+
+	// Limits must have their defaults. Relays means that the node relays requests to servers.
+	Limits admission.Limits
+	Relays bool
+	// RetryWindow is how long a write waits for its turn.
+	RetryWindow time.Duration
+
+	Network    peernet.Network
+	ListenHTTP func(address string) (net.Listener, error) // nil for TCP
+	Security   peernet.Security                           // nil without TLS
+
+	Restrictions   httpapi.Restrictions
+	ConfigProblems []api.Problem // for Problems
+	// HostProblems returns the current problems of the process around the node, from memory. It may be nil.
+	HostProblems func() []api.Problem
+
+	// Times, Reload and Stop are as in httpapi.Config.
+	Times  httpapi.Times
+	Reload func(context.Context) error
+	Stop   func()
+	Logger hclog.Logger
+}
+
+// A Frontend owns every listener and connection of a node.
+type Frontend struct {
+	opts    Options
+	log     hclog.Logger
+	sockets peernet.ConnSet
+	mux     *peernet.Mux
+	limiter *connLimiter
+	admit   *admission.Controller
+	gossip  atomic.Pointer[gossip.Pool]
+
+	// Set during the start.
+	http                []webServer
+	httpAddr, httpsAddr string
+	dns                 []*dnsserver.Server
+
+	balancer balancer.Tracker
+
+	drainer drainer
+	wg      sync.WaitGroup // the HTTP servers, and the loops of Every
+
+	failure  atomic.Pointer[error]
+	stop     sync.Once
+	stopErr  error
+	done     chan struct{}
+	finished sync.Once // closes done
+}
+
+// New returns a Frontend that listens nowhere yet. The caller must call Drain and Close, inside Stop.
+func New(o Options) *Frontend {
+	files := divideDescriptors(maxFiles(), o.Relays)
+	o.Limits.MaxConns = min(cmp.Or(o.Limits.MaxConns, files.clients), files.clients)
+	f := &Frontend{
+		opts: o, log: o.Logger, done: make(chan struct{}),
+		limiter: newConnLimiter(o.Limits, files.excess, o.Logger), admit: admission.NewController(o.Limits, o.RetryWindow, o.Logger),
+	}
+	f.mux = peernet.NewMux(peernet.Options{
+		Node: o.Node, ClusterID: o.ClusterID, Servers: o.Servers, Network: f.sockets.Network(o.Network), Security: o.Security, Logger: o.Logger,
+		MaxHandshakes: files.handshakes,
+	})
+	f.drainer.ctx, f.drainer.cancel = context.WithCancel(context.Background())
+	return f
+}
+
+// Mux returns the multiplexer of the server port.
+func (f *Frontend) Mux() *peernet.Mux { return f.mux }
+
+// SetRoundTrip adapts admission to the round trip between this server and a majority.
+func (f *Frontend) SetRoundTrip(trip time.Duration) { f.admit.SetRoundTrip(trip) }
+
+// ListenPeers opens the server port. Connections wait until Mux().Serve is called.
+func (f *Frontend) ListenPeers() error {
+	if err := f.mux.Listen(f.opts.ServerAddress); err != nil {
+		return listenError("server RPC", f.opts.ServerAddress, "ServerPort", err)
+	}
+	if address := f.opts.Listeners.Gossip; address != "" {
+		if err := f.mux.Listen(address); err != nil {
+			f.log.Warn("cannot open the gossip port: other nodes must join at the server port", "address", address, "error", err)
+		}
+	}
+	return nil
+}
+
+// StartDNS serves DNS from a source, if that is configured. A port that is in use is logged and does not stop the node.
+func (f *Frontend) StartDNS(source dnsserver.Source) {
+	o := &f.opts
+	if o.DNSAddress == "" {
+		return
+	}
+	log := f.log.Named("dns")
+	for _, address := range append([]string{o.DNSAddress}, o.Listeners.DNS...) {
+		dns, err := dnsserver.Start(dnsserver.Config{Options: o.DNS, Address: address, Domain: o.Domain, Datacenter: o.Datacenter, Source: source, Logger: log})
+		if err != nil {
+			log.Error("this node does not serve DNS", "address", address, "error", err)
+			continue
+		}
+		f.dns = append(f.dns, dns)
+	}
+}
+
+// Every calls fn immediately and then periodically, in a goroutine that Drain stops. Call it during the start only.
+func (f *Frontend) Every(interval time.Duration, fn func(now time.Time)) {
+	f.wg.Go(func() {
+		tick := time.NewTicker(interval)
+		defer tick.Stop()
+		for {
+			fn(time.Now())
+			select {
+			case <-tick.C:
+			case <-f.Draining().Done():
+				return
+			}
+		}
+	})
+}
+
+// Problems returns the limits that the front end is approaching. It reads memory only.
+func (f *Frontend) Problems(now time.Time) (found []api.Problem) {
+	found = append(found, f.opts.ConfigProblems...)
+	if f.opts.HostProblems != nil {
+		found = append(found, f.opts.HostProblems()...)
+	}
+	for _, p := range []*api.Problem{f.limiter.problem(now), f.admit.Problem(now)} {
+		if p != nil {
+			p.Kind = string(health.Overloaded)
+			found = append(found, *p)
+		}
+	}
+	if pool := f.Gossip(); pool != nil {
+		if err := pool.KeyringErr(); err != nil {
+			found = append(found, api.Problem{Kind: string(health.Other), What: "this node does not gossip", Why: err.Error(), Next: "Gossip starts within a minute after the file is restored"})
+		}
+	}
+	if p := f.balancer.Problem(); p != nil {
+		p.Kind = string(health.Draining)
+		found = append(found, *p)
+	}
+	if renewer, ok := f.opts.Security.(interface{ Problem() *api.Problem }); ok {
+		if p := renewer.Problem(); p != nil {
+			found = append(found, *p)
+		}
+	}
+	for _, c := range f.certificates() {
+		if p := expiryProblem(c.name, c.cert, now); p != nil {
+			found = append(found, *p)
+		}
+	}
+	return found
+}
+
+// Draining is canceled when Drain starts. Blocking queries must return then.
+func (f *Frontend) Draining() context.Context { return f.drainer.ctx }
+
+// Drain lets clients move to other nodes, and stops HTTP, DNS and gossip. The server port stays open.
+func (f *Frontend) Drain(ctx context.Context) (err error) {
+	f.drainer.drain(f.limiter)
+	f.stopHTTP(ctx)
+	f.wg.Wait()
+	for _, dns := range f.dns {
+		err = errors.Join(err, dns.Close())
+	}
+	if pool := f.Gossip(); pool != nil {
+		pool.Close()
+	}
+	return err
+}
+
+// Sever closes every listener and connection immediately. It is safe at any time, and waits for no disk.
+func (f *Frontend) Sever() { f.sockets.Close() }
+
+// Close closes the server port and all remaining connections.
+func (f *Frontend) Close() {
+	f.mux.Close()
+	f.Sever()
+}
+
+// Stop runs the node's shutdown once, closes Done, and returns the same result on every call.
+func (f *Frontend) Stop(shutdown func() error) error {
+	f.stop.Do(func() {
+		f.stopErr = shutdown()
+		f.finished.Do(func() { close(f.done) })
+	})
+	return f.stopErr
+}
+
+// Fail records the first background failure and closes Done.
+func (f *Frontend) Fail(err error) {
+	if f.failure.CompareAndSwap(nil, new(fmt.Errorf("%w: %w", ErrFailed, err))) {
+		f.log.Error("the engine is exiting after a fatal error", "error", err)
+		f.finished.Do(func() { close(f.done) })
+	}
+}
+
+// Done is closed when the node has failed or was stopped.
+func (f *Frontend) Done() <-chan struct{} { return f.done }
+
+// Wait waits for Done, and returns the failure or nil.
+func (f *Frontend) Wait() error {
+	<-f.done
+	if err := f.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}

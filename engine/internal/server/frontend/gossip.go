@@ -1,0 +1,132 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package frontend
+
+import (
+	"context"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
+)
+
+// Gossip configures how a node takes part in its cluster's gossip.
+type Gossip struct {
+	// Join lists addresses, as host:port, to contact in addition to those of the servers.
+	Join []string
+	// Lookup, if set, finds more addresses, from DNS or cloud labels. It is called repeatedly, and must return when ctx is
+	// done.
+	Lookup func(ctx context.Context) []string
+	// AwaitJoin is for a client node without Join and Lookup. It uses the members that it remembers, or else waits for
+	// PUT /v1/agent/join.
+	AwaitJoin bool
+	// JoinEvery is the longest time between two attempts to join: 30 s.
+	JoinEvery time.Duration
+	// Key encrypts gossip in addition to TLS. It has 16, 24 or 32 bytes and is the same on all nodes, or is nil.
+	Key []byte
+	// RejoinAfterLeave makes a node that has left rejoin the members that it remembers at its next start.
+	RejoinAfterLeave bool
+	// ReconnectTimeout is how long a failed node is remembered: 72 h.
+	ReconnectTimeout time.Duration
+	// AdvertiseReconnectTimeout, if set, is how long the other nodes remember this client node after it has failed.
+	AdvertiseReconnectTimeout time.Duration
+	// KeyID identifies the key of a client node that renews its own certificate.
+	KeyID string
+	// Probe is how often a node probes another one: 1 s.
+	Probe time.Duration
+}
+
+// JoinAddresses returns the addresses to contact for the cluster.
+func JoinAddresses(ctx context.Context, g *Gossip) []string {
+	all := slices.Clone(g.Join)
+	if g.Lookup != nil {
+		all = append(all, g.Lookup(ctx)...)
+	}
+	return all
+}
+
+// A Role is the value of the gossip tag "role", as in Consul.
+type Role string
+
+// The roles of nodes.
+const (
+	RoleServer Role = "consul"
+	RoleClient Role = "node"
+)
+
+// StartGossip joins the gossip pool, if that is configured. The pool remembers its members in dir, if it is not empty.
+// servers returns further addresses to contact. It may be called concurrently with Drain.
+func (f *Frontend) StartGossip(role Role, services *localstate.Agent, dir string, servers func() []contract.Server) {
+	o, g := &f.opts, f.opts.Gossip
+	if g == nil {
+		return
+	}
+	tags := map[string]string{"role": string(role), "dc": o.Datacenter, "id": o.NodeID, "build": o.Version, "vsn": "2"}
+	if role == RoleServer {
+		_, tags["port"], _ = net.SplitHostPort(o.AdvertiseAddress) // validated
+		tags["raft_vsn"] = "3"
+	}
+	if role == RoleClient && g.AdvertiseReconnectTimeout > 0 {
+		tags[gossip.ReconnectTag] = g.AdvertiseReconnectTimeout.String()
+	}
+	if g.KeyID != "" {
+		tags[gossip.KeyTag] = g.KeyID
+	}
+	route := peernet.Route{Kind: peernet.KindGossip}
+	pool := gossip.Start(gossip.Config{
+		Services: func(yield func(string, []string) bool) {
+			if role == RoleServer && !yield(contract.ServersName, nil) { // as the leader registers it
+				return
+			}
+			all, _ := services.Services()
+			for _, s := range all {
+				if !yield(s.Service, s.Tags) {
+					return
+				}
+			}
+		},
+		Node: o.Node, Address: o.AdvertiseAddress, Tags: tags, Key: g.Key, Dir: dir, Rejoin: g.RejoinAfterLeave,
+		JoinEvery: g.JoinEvery, ReconnectTimeout: g.ReconnectTimeout, Probe: g.Probe, Logger: f.log.Named("gossip"),
+		Dial: func(ctx context.Context, name, address string) (net.Conn, error) {
+			return f.mux.Dial(ctx, peernet.Peer{ID: name, Addr: address}, route)
+		},
+		Seeds: func(ctx context.Context) (all []gossip.Seed) {
+			for _, s := range servers() {
+				all = append(all, gossip.Seed{Name: s.Name, Address: s.Address})
+			}
+			for _, address := range JoinAddresses(ctx, g) {
+				all = append(all, gossip.Seed{Address: address})
+			}
+			return all
+		},
+	})
+	f.mux.Handle(route, o.Node, func(conn net.Conn, _ string) { pool.Take(conn) })
+	f.gossip.Store(pool)
+	if f.Draining().Err() != nil { // Drain may have missed it
+		pool.Close()
+	}
+}
+
+// Gossip returns the gossip pool, or nil before StartGossip and without gossip.
+func (f *Frontend) Gossip() *gossip.Pool { return f.gossip.Load() }
+
+// GossipMembers returns the members of the gossip pool, if there is one.
+func (f *Frontend) GossipMembers() []gossip.Member {
+	if pool := f.Gossip(); pool != nil {
+		return pool.Members()
+	}
+	return nil
+}
+
+// Leave announces that the node leaves on purpose.
+func (f *Frontend) Leave(ctx context.Context) error {
+	if pool := f.Gossip(); pool != nil {
+		return pool.Leave(ctx)
+	}
+	return nil
+}

@@ -1,0 +1,105 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package frontend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/fastpath"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+)
+
+// ServeAPI opens the listeners of the HTTP API and serves it. It completes cfg with what all nodes have in common.
+// Call it only when requests can be served: a client whose connection is refused tries another node immediately.
+func (f *Frontend) ServeAPI(cfg httpapi.Config) error {
+	if err := f.listenAPI(cfg); err != nil {
+		return err
+	}
+	logged := reminders{}
+	f.Every(time.Second, func(now time.Time) { f.checkCertificates(logged, now) })
+	return f.serveBalancer(cfg)
+}
+
+// serveClients serves the API on a listener that clients connect to directly.
+func (f *Frontend) serveClients(cfg httpapi.Config, ln net.Listener, anyHost bool) {
+	s := f.newHTTP(cfg, anyHost)
+	s.Handler = f.balancer.CloseWhileDraining(s.Handler)
+	f.limiter.attach(s, false)
+	if cfg.Relay != nil { // it streams responses and uses requests after the handler returns, which the fast path does not allow
+		f.serve(s, ln)
+	} else {
+		f.serve(withFastPath(&f.opts, s), ln)
+	}
+}
+
+// HTTPAddr returns the address of the first plain TCP listener, or the empty string.
+func (f *Frontend) HTTPAddr() string { return f.httpAddr }
+
+// HTTPSAddr returns the address of the first TLS listener, or the empty string.
+func (f *Frontend) HTTPSAddr() string { return f.httpsAddr }
+
+func (f *Frontend) newHTTP(cfg httpapi.Config, anyHost bool) *http.Server {
+	o, metrics := &f.opts, telemetry.Process()
+	cfg.Logger, cfg.Metrics, cfg.Prometheus = f.log.Named("http"), metrics.JSON(), metrics.Prometheus()
+	cfg.Datacenter, cfg.Times, cfg.Reload, cfg.Stop, cfg.Stopping = o.Datacenter, o.Times, o.Reload, o.Stop, f.Draining().Done()
+	cfg.Restrictions = o.Restrictions
+	cfg.Addresses = httpapi.Addresses{Server: o.AdvertiseAddress, DNS: o.DNSAddress, Domain: o.Domain}
+	cfg.Hosts = append(httpapi.LoopbackNames(), o.HTTPHosts...)
+	if anyHost {
+		cfg.Hosts = []string{"*"} // TLS proves to the client that the name is this node's, or no browser can connect
+	}
+	cfg.Admission, cfg.Drainer = f.admit, &f.balancer
+	s := httpapi.NewServer(cfg)
+	s.Handler = f.drainer.wrap(timed(metrics, s.Handler))
+	return s
+}
+
+func (f *Frontend) serve(s webServer, ln net.Listener) {
+	f.http = append(f.http, s)
+	f.wg.Go(func() {
+		if err := s.Serve(ln); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
+			f.Fail(fmt.Errorf("the HTTP API stopped: %w", err))
+		}
+	})
+}
+
+// webServer is a server of the HTTP API.
+type webServer interface {
+	Serve(ln net.Listener) error
+	Shutdown(ctx context.Context) error
+	Close() error
+}
+
+// withFastPath puts the fast path for short requests in front of s, unless it is disabled.
+func withFastPath(cfg *Options, s *http.Server) webServer {
+	if cfg.DisableFastPath {
+		return s
+	}
+	return fastpath.New(s, httpapi.Brief)
+}
+
+// drainTime is how long requests in flight have to complete.
+const drainTime = 2 * time.Second
+
+// stopHTTP stops the HTTP servers, gracefully for up to drainTime.
+func (f *Frontend) stopHTTP(ctx context.Context) {
+	drain, cancel := context.WithTimeout(ctx, drainTime)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, s := range f.http {
+		wg.Go(func() {
+			if err := s.Shutdown(drain); err != nil {
+				_ = s.Close() // cuts off the remaining requests
+			}
+		})
+	}
+	wg.Wait()
+}

@@ -1,0 +1,349 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package frontend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/fastpath"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+)
+
+const (
+	// 1/reservedShare of the descriptors, and at least minReserved, are not for clients. One of three servers with one
+	// store has about 30 open.
+	reservedShare = 8
+	minReserved   = 32
+	// stalledAfter is how long a connection must be idle, or its request make no progress, before a new one may replace
+	// it. A connection that is in use is likely to send a write just as it is closed.
+	stalledAfter = 250 * time.Millisecond
+)
+
+// descriptors is the division of a process's file descriptors. A quarter of the reserve remains for disks and raft.
+type descriptors struct {
+	clients    int // connections of clients
+	excess     int // connections above a limit, which serve one request
+	handshakes int // connections to the server port that have not authenticated yet
+}
+
+// divideDescriptors divides a limit of open files. A node that relays needs two descriptors for each connection.
+func divideDescriptors(files int, relays bool) descriptors {
+	reserved := max(minReserved, files/reservedShare)
+	d := descriptors{clients: files - reserved, excess: reserved / 4, handshakes: reserved / 2}
+	if relays {
+		d.clients /= 2
+	}
+	d.clients = max(d.clients, 1)
+	return d
+}
+
+// maxFiles returns the process's limit of open files.
+func maxFiles() int {
+	var files unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &files); err != nil || files.Cur > math.MaxInt32 {
+		return math.MaxInt32
+	}
+	return int(files.Cur)
+}
+
+// connLimiter limits the connections of clients and client nodes. At the limit, a new connection replaces the one that has
+// been idle or stalled the longest. If all are busy it is an excess connection, which serves an operator's request or
+// receives status 429.
+type connLimiter struct {
+	limit, perAddress int // perAddress is 0 if unlimited
+	maxExcess         int
+	log               hclog.Logger
+	crowded           atomic.Bool // at least half of limit is used
+	scarce            atomic.Bool // at least 15/16
+
+	mu struct {
+		sync.Mutex
+		conns     map[net.Conn]*clientConn // by the connection that the listener returned
+		admitted  int
+		direct    int            // the admitted connections that are not relayed
+		byAddress map[string]int // the same, by address
+		excess    []*clientConn  // oldest first
+		full      time.Time      // when a client was last refused, or a listener had no descriptor
+		logged    time.Time      // when that was last logged
+	}
+}
+
+// standing is how a connection is counted.
+type standing int
+
+const (
+	accepted standing = iota // not yet
+	admitted
+	excess
+	evicted // no longer: it was closed, and its server has not noticed yet
+)
+
+// clientConn is a connection of a client or a client node. The limiter's mutex guards it.
+type clientConn struct {
+	admission.Conn
+	conn     net.Conn
+	fast     *fastpath.Conn // nil without the fast path
+	standing standing
+	state    http.ConnState
+	since    time.Time // when it entered that state
+}
+
+// current returns the up-to-date state. The fast path tracks the state of its connections itself, so that its requests do
+// not contend for the limiter's mutex.
+func (cc *clientConn) current() (http.ConnState, time.Time) {
+	if cc.fast == nil || !cc.fast.Here() {
+		return cc.state, cc.since
+	}
+	if since, idle := cc.fast.Idle(); idle {
+		return http.StateIdle, since
+	}
+	return http.StateActive, cc.since
+}
+
+// replaceable reports whether the connection has been waiting for its client for stalledAfter, and since when.
+func (cc *clientConn) replaceable(now time.Time) (since time.Time, ok bool) {
+	state, since := cc.current()
+	if ok = state != http.StateActive; !ok {
+		since, ok = cc.Receiving()
+	}
+	if !ok && cc.fast != nil {
+		since, ok = cc.fast.Receiving()
+	}
+	return since, ok && now.Sub(since) >= stalledAfter
+}
+
+// retire reports whether a replaceable connection may be closed, because it has not started a request meanwhile, which
+// could be a write. Only the fast path can guarantee that; http.Server cannot.
+func (cc *clientConn) retire(now time.Time) bool {
+	if cc.fast == nil || !cc.fast.Here() || cc.fast.Leave() {
+		return true
+	}
+	_, idle := cc.fast.Idle()
+	_, stalled := cc.replaceable(now)
+	return stalled && !idle
+}
+
+func newConnLimiter(limits admission.Limits, maxExcess int, log hclog.Logger) *connLimiter {
+	c := &connLimiter{limit: limits.MaxConns, perAddress: limits.MaxConnsPerClient, maxExcess: maxExcess, log: log}
+	c.mu.conns, c.mu.byAddress = map[net.Conn]*clientConn{}, map[string]int{}
+	return c
+}
+
+// attach makes the limiter count the connections of a server. relayed means that they come from client nodes.
+func (c *connLimiter) attach(s *http.Server, relayed bool) {
+	next := s.ConnContext
+	s.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
+		if next != nil {
+			ctx = next(ctx, conn)
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return admission.WithConn(ctx, &c.findLocked(conn, relayed).Conn)
+	}
+	s.ConnState = func(conn net.Conn, state http.ConnState) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		cc := c.findLocked(conn, relayed)
+		cc.state, cc.since = state, time.Now()
+		switch {
+		case state == http.StateClosed || state == http.StateHijacked:
+			c.uncountLocked(cc)
+			delete(c.mu.conns, cc.conn)
+		case cc.standing == accepted:
+			c.admitLocked(cc)
+		}
+	}
+}
+
+// findLocked returns the record of a connection, and creates it if necessary. The two servers call their hooks in
+// different orders.
+func (c *connLimiter) findLocked(conn net.Conn, relayed bool) *clientConn {
+	fast, _ := conn.(*fastpath.Conn)
+	if fast != nil {
+		conn = fast.Conn
+	}
+	cc := c.mu.conns[conn]
+	if cc == nil {
+		cc = &clientConn{conn: conn, fast: fast}
+		cc.Address, _, _ = net.SplitHostPort(conn.RemoteAddr().String()) // other networks have one, empty, address
+		cc.Relayed, cc.Crowded, cc.Scarce = relayed, &c.crowded, &c.scarce
+		c.mu.conns[conn] = cc
+	}
+	return cc
+}
+
+// admitLocked decides the standing of a new connection.
+func (c *connLimiter) admitLocked(cc *clientConn) {
+	limit := c.limit
+	if cc.Relayed {
+		limit -= limit / 32 // a burst from one client node must not lock out the direct clients
+	}
+	switch {
+	case !cc.Relayed && c.perAddress > 0 && c.mu.byAddress[cc.Address] >= c.perAddress:
+		cc.Refusal = &admission.Refusal{
+			Limit: admission.MaxConnsPerClient, Why: fmt.Sprintf("%s has reached the limit of %d connections per client", cc.Address, c.perAddress),
+			Next: "Close or share connections, or raise limits.http_max_conns_per_client",
+		}
+	case c.mu.admitted >= limit && !c.replaceLocked(cc.since, cc.Relayed && c.mu.direct <= c.limit/32):
+		cc.Refusal = &admission.Refusal{Limit: admission.MaxConns, Why: fmt.Sprintf("all %d connections of the node are busy", c.limit), Next: admission.RaiseMaxConns}
+		c.mu.full = cc.since
+		telemetry.Process().Counter("http.connections.refused").Add(1)
+		c.logLocked(hclog.Error, "refused a client: all connections are busy, and the remaining file descriptors are reserved for disks and peers", nil)
+	default:
+		cc.standing = admitted
+		c.countLocked(cc, 1)
+		return
+	}
+	if len(c.mu.excess) >= c.maxExcess {
+		c.evictLocked(c.mu.excess[0])
+	}
+	cc.standing, c.mu.excess = excess, append(c.mu.excess, cc)
+}
+
+func (c *connLimiter) countLocked(cc *clientConn, delta int) {
+	c.mu.admitted += delta
+	c.crowded.Store(c.mu.admitted >= c.limit/2)
+	c.scarce.Store(c.mu.admitted >= c.limit-c.limit/16)
+	if cc.Relayed {
+		return
+	}
+	c.mu.direct += delta
+	if c.mu.byAddress[cc.Address] += delta; c.mu.byAddress[cc.Address] == 0 {
+		delete(c.mu.byAddress, cc.Address)
+	}
+}
+
+func (c *connLimiter) uncountLocked(cc *clientConn) {
+	switch cc.standing {
+	case admitted:
+		c.countLocked(cc, -1)
+	case excess:
+		c.mu.excess = slices.DeleteFunc(c.mu.excess, func(other *clientConn) bool { return other == cc })
+	case accepted, evicted:
+	}
+	cc.standing = evicted
+}
+
+// replaceLocked closes the connection that has been replaceable the longest. It prefers a stalled one, because the client of
+// an idle one may be about to send a write. It returns false if all are busy. onlyRelayed spares direct clients.
+func (c *connLimiter) replaceLocked(now time.Time, onlyRelayed bool) bool {
+	for {
+		var victim *clientConn
+		var oldest time.Time
+		victimIdle := true
+		for _, cc := range c.mu.conns {
+			since, ok := cc.replaceable(now)
+			if !ok || cc.standing != admitted || onlyRelayed && !cc.Relayed {
+				continue
+			}
+			state, _ := cc.current()
+			if idle := state == http.StateIdle; victim == nil || victimIdle && !idle || victimIdle == idle && since.Before(oldest) {
+				victim, oldest, victimIdle = cc, since, idle
+			}
+		}
+		if victim == nil {
+			return false
+		}
+		if victim.retire(now) {
+			c.evictLocked(victim)
+			c.logLocked(hclog.Warn, "client connections exceed this node's limit or its available file descriptors: closing idle and stalled ones", nil)
+			return true
+		}
+	}
+}
+
+func (c *connLimiter) evictLocked(cc *clientConn) {
+	c.uncountLocked(cc)
+	conn := cc.conn
+	for { // closing a TLS connection could block on close_notify
+		wrapper, ok := conn.(interface{ NetConn() net.Conn })
+		if !ok {
+			break
+		}
+		conn = wrapper.NetConn()
+	}
+	_ = conn.Close() // its user sees the error
+}
+
+// quiet reports whether no connection of a client has had a request since the given time. Client nodes do not count.
+func (c *connLimiter) quiet(after time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, cc := range c.mu.conns {
+		if state, since := cc.current(); !cc.Relayed && (state == http.StateActive || since.After(after)) {
+			return false
+		}
+	}
+	return true
+}
+
+// hasClients reports whether a client is connected. Client nodes do not count.
+func (c *connLimiter) hasClients() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.mu.byAddress) > 0
+}
+
+// logLocked logs at most one line a minute.
+func (c *connLimiter) logLocked(level hclog.Level, what string, err error) {
+	now := time.Now()
+	if now.Sub(c.mu.logged) < admission.ReportWindow {
+		return
+	}
+	c.mu.logged = now
+	args := []any{"connections", c.mu.admitted, "limit", c.limit, "next", admission.RaiseMaxConns}
+	if err != nil {
+		args = append(args, "error", err)
+	}
+	c.log.Log(level, what, args...)
+}
+
+// problem returns the status entry if a client was recently refused, or nil.
+func (c *connLimiter) problem(now time.Time) *api.Problem {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.mu.full.IsZero() || now.Sub(c.mu.full) > admission.ReportWindow {
+		return nil
+	}
+	return &api.Problem{
+		What: "clients are refused because the node has no connections or file descriptors left",
+		Why:  fmt.Sprintf("%d connections are open, and the limit is %d", c.mu.admitted, c.limit),
+		Next: admission.RaiseMaxConns, Failing: true,
+	}
+}
+
+// watch makes a listener log when it runs out of descriptors. net/http only retries.
+func (c *connLimiter) watch(ln net.Listener) net.Listener { return &watchedListener{ln, c} }
+
+type watchedListener struct {
+	net.Listener
+	limiter *connLimiter
+}
+
+// Accept implements net.Listener.
+func (l *watchedListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
+		l.limiter.mu.Lock()
+		l.limiter.mu.full = time.Now()
+		l.limiter.logLocked(hclog.Error, "no file descriptor is available: new clients must wait", err)
+		l.limiter.mu.Unlock()
+	}
+	return conn, err
+}

@@ -1,0 +1,241 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package frontend
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/fastpath"
+)
+
+func TestDivideDescriptors(t *testing.T) {
+	for _, tc := range []struct {
+		files  int
+		relays bool
+		want   descriptors
+	}{
+		{65536, false, descriptors{57344, 2048, 4096}},
+		{1024, false, descriptors{896, 32, 64}},
+		{1024, true, descriptors{448, 32, 64}},
+		{20, true, descriptors{1, 8, 16}},
+	} {
+		if got := divideDescriptors(tc.files, tc.relays); got != tc.want {
+			t.Errorf("%d files, relays %t: got %+v, want %+v", tc.files, tc.relays, got, tc.want)
+		}
+	}
+}
+
+const (
+	short    = "GET /v1/kv/k HTTP/1.1\r\nHost: h\r\n\r\n"
+	long     = "GET /long HTTP/1.1\r\nHost: h\r\n\r\n"
+	operator = "GET /_status/stores HTTP/1.1\r\nHost: h\r\n\r\n"
+)
+
+// limitedServer is a server on in-memory connections. Requests for /long wait until release is closed.
+type limitedServer struct {
+	t       *testing.T
+	limiter *connLimiter
+	ln      *peernet.Listener
+	release chan struct{}
+	log     strings.Builder
+}
+
+// withBothServers runs a test on virtual time, with and without the fast path.
+func withBothServers(t *testing.T, limits admission.Limits, test func(*testing.T, *limitedServer)) {
+	t.Helper()
+	for _, fast := range []bool{true, false} {
+		t.Run(fmt.Sprint("fast=", fast), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := &limitedServer{t: t, ln: peernet.NewListener(peernet.Addr("node")), release: make(chan struct{})}
+				s.limiter = newConnLimiter(limits, 2, hclog.New(&hclog.LoggerOptions{Output: &s.log}))
+				handler := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+					if _, err := io.ReadAll(r.Body); err == nil && r.URL.Path == "/long" {
+						<-s.release
+					}
+				})
+				controller := admission.NewController(limits, time.Second, hclog.NewNullLogger())
+				standard := &http.Server{ReadHeaderTimeout: time.Minute, Handler: controller.Handler(handler, nil)}
+				s.limiter.attach(standard, false)
+				var server webServer = standard
+				if fast {
+					server = fastpath.New(standard, func(*http.Request) bool { return true })
+				}
+				go func() { _ = server.Serve(s.ln) }() // its error is that it was closed
+				test(t, s)
+				close(s.release)
+				_ = server.Close()
+				time.Sleep(time.Second) // net/http lingers before it closes a connection
+				synctest.Wait()
+				if len(s.limiter.mu.conns)+len(s.limiter.mu.excess)+s.limiter.mu.admitted != 0 || s.limiter.hasClients() {
+					t.Error("closed connections are still counted")
+				}
+			})
+		})
+	}
+}
+
+// A testClient records what its connection receives: the status codes, and "closed".
+type testClient struct{ events chan string }
+
+// send opens a connection, sends text, and waits until the server has reacted.
+func (s *limitedServer) send(text string) testClient {
+	client, server := net.Pipe()
+	s.t.Cleanup(func() { _ = client.Close() })
+	s.ln.Offer(server, "")
+	c := testClient{make(chan string, 4)}
+	go func() {
+		for r := bufio.NewReader(client); ; {
+			resp, err := http.ReadResponse(r, nil)
+			if err != nil {
+				c.events <- "closed"
+				return
+			}
+			_, _ = io.Copy(io.Discard, resp.Body)
+			_ = resp.Body.Close()
+			c.events <- fmt.Sprint(resp.StatusCode)
+		}
+	}()
+	if text != "" {
+		_, _ = io.WriteString(client, text) // the events show a closed connection
+	}
+	synctest.Wait()
+	return c
+}
+
+func (c testClient) expect(t *testing.T, want string) {
+	t.Helper()
+	var got []string
+	for len(c.events) > 0 {
+		got = append(got, <-c.events)
+	}
+	if text := strings.Join(got, " "); text != want {
+		t.Errorf("the client received %q, want %q", text, want)
+	}
+}
+
+func TestIdleAndStalledConnectionsAreReplaced(t *testing.T) {
+	for name, tc := range map[string]struct{ request, want string }{
+		"idle":               {short, "200 closed"},
+		"silent":             {"", "closed"},
+		"incomplete headers": {"GET /v1/kv/k HTTP/1.1\r\nHo", "closed"},
+		"incomplete body":    {"PUT /v1/kv/k HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\n\r\n1234", "closed"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withBothServers(t, admission.Limits{MaxConns: 3}, func(t *testing.T, s *limitedServer) {
+				busy := s.send("PUT /long HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\n\r\n1")
+				oldest := s.send(tc.request)
+				time.Sleep(time.Second)
+				newer := s.send(short)
+				time.Sleep(time.Second)
+				s.send(short).expect(t, "200")
+				oldest.expect(t, tc.want)
+				newer.expect(t, "200")
+				busy.expect(t, "")
+				if p := s.limiter.problem(time.Now()); p != nil {
+					t.Errorf("the status has %v", p)
+				}
+			})
+		})
+	}
+}
+
+func TestStalledConnectionsAreReplacedFirst(t *testing.T) {
+	withBothServers(t, admission.Limits{MaxConns: 2}, func(t *testing.T, s *limitedServer) {
+		idle := s.send(short)
+		time.Sleep(time.Second)
+		stalled := s.send("PUT /v1/kv/k HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\n\r\n1234")
+		time.Sleep(time.Second)
+		s.send(short).expect(t, "200")
+		stalled.expect(t, "closed")
+		idle.expect(t, "200")
+	})
+}
+
+func TestOperatorIsServedWhenAllConnectionsAreBusy(t *testing.T) {
+	withBothServers(t, admission.Limits{MaxConns: 2}, func(t *testing.T, s *limitedServer) {
+		busy := s.send(long)
+		time.Sleep(time.Second)
+		inUse := s.send(short)
+		s.send(short).expect(t, "429 closed")
+		silent := s.send("")
+		s.send("")
+		s.send(operator).expect(t, "200 closed")
+		silent.expect(t, "closed") // excess connections are limited too
+		busy.expect(t, "")
+		inUse.expect(t, "200")
+
+		if p := s.limiter.problem(time.Now()); p == nil || !p.Failing {
+			t.Errorf("the status has %v", p)
+		}
+		if p := s.limiter.problem(time.Now().Add(2 * admission.ReportWindow)); p != nil {
+			t.Errorf("the status still has %v", p)
+		}
+		if n := strings.Count(s.log.String(), "file descriptors"); n != 1 {
+			t.Errorf("the log has %d lines about it:\n%s", n, s.log.String())
+		}
+	})
+}
+
+func TestConnectionsPerClient(t *testing.T) {
+	withBothServers(t, admission.Limits{MaxConns: 100, MaxConnsPerClient: 2}, func(t *testing.T, s *limitedServer) {
+		s.send(long)
+		s.send("GET / HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n").expect(t, "200 closed")
+		s.send(short).expect(t, "200")
+		s.send(short).expect(t, "429 closed")
+		s.send(operator).expect(t, "200 closed")
+	})
+}
+
+func TestClientNodesLeaveConnections(t *testing.T) {
+	c := newConnLimiter(admission.Limits{MaxConns: 64}, 100, hclog.NewNullLogger())
+	for _, step := range []struct {
+		relayed  bool
+		admitted int
+	}{{true, 62}, {false, 64}} {
+		var s http.Server
+		c.attach(&s, step.relayed)
+		for range 70 {
+			conn, _ := net.Pipe()
+			s.ConnState(conn, http.StateActive)
+		}
+		if c.mu.admitted != step.admitted || !c.scarce.Load() {
+			t.Errorf("%+v: %d connections are admitted", step, c.mu.admitted)
+		}
+	}
+}
+
+// A client node replaces the idle connections of direct clients only if they exceed their reserve.
+func TestClientNodesSpareIdleConnections(t *testing.T) {
+	for direct, want := range map[int]standing{2: excess, 3: admitted} {
+		c, now := newConnLimiter(admission.Limits{MaxConns: 64}, 2, hclog.NewNullLogger()), time.Now()
+		admit := func(relayed bool, state http.ConnState, since time.Time) standing {
+			conn, _ := net.Pipe()
+			cc := c.findLocked(conn, relayed)
+			cc.state, cc.since = state, since
+			c.admitLocked(cc)
+			return cc.standing
+		}
+		for range direct {
+			admit(false, http.StateIdle, now.Add(-time.Minute))
+		}
+		for range 62 - direct {
+			admit(true, http.StateActive, now)
+		}
+		if got := admit(true, http.StateNew, now); got != want {
+			t.Errorf("beside %d idle direct connections: standing %d, want %d", direct, got, want)
+		}
+	}
+}

@@ -1,0 +1,67 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package frontend
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// Client nodes relay requests of the HTTP API over the server port, where they have authenticated as nodes.
+
+// WriteHeader carries the ID of a write, as ORIGIN-SEQ-FLOOR in hexadecimal.
+const WriteHeader = "Holdfast-Write"
+
+// OwnHeader marks a request that a node makes for itself, and not for a client. Clients cannot send it: package relay
+// removes it.
+const OwnHeader = "Holdfast-Own"
+
+// LineageHeader has the lineage.ID of the default partition, as JSON, in every response to a client node. Older servers omit it.
+const LineageHeader = "Holdfast-Lineage"
+
+// EnforcementHeader has the acl.Enforcement in the response to a node's own request. Older servers omit it.
+const EnforcementHeader = "Holdfast-Agent-Tokens"
+
+// WriteNumber formats the value of WriteHeader.
+func WriteNumber(id kv.ID) string { return fmt.Sprintf("%x-%x-%x", id.Origin, id.Seq, id.Floor) }
+
+// parseWriteNumber reverses WriteNumber. It returns the zero ID for invalid text.
+func parseWriteNumber(text string) kv.ID {
+	var id kv.ID
+	if n, err := fmt.Sscanf(text, "%x-%x-%x", &id.Origin, &id.Seq, &id.Floor); n != 3 || err != nil || id.Floor > id.Seq {
+		return kv.ID{}
+	}
+	return id
+}
+
+// ServeRelayed serves the HTTP API to client nodes. Their connections count against the same limit as those of clients.
+// lineageOf returns the lineage of the default partition.
+func (f *Frontend) ServeRelayed(cfg httpapi.Config, lineageOf func() lineage.ID) {
+	s := f.newHTTP(cfg, true)
+	api := s.Handler
+	s.ConnContext = peernet.ConnContext
+	f.limiter.attach(s, true)
+	acls, _ := cfg.Access.(interface{ Enforcement() acl.Enforcement })
+	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		id, _ := json.Marshal(lineageOf()) // strings only
+		w.Header().Set(LineageHeader, string(id))
+		origin := &httpapi.Origin{Node: peernet.Caller(r.Context()), Own: r.Header.Get(OwnHeader) != "", Write: parseWriteNumber(r.Header.Get(WriteHeader))}
+		if origin.Own && acls != nil {
+			w.Header().Set(EnforcementHeader, string(acls.Enforcement()))
+		}
+		api.ServeHTTP(w, httpapi.From(relay.Accept(w, r), origin))
+	})
+	ln := peernet.NewListener(f.mux.Addr())
+	f.mux.Handle(peernet.Route{Kind: peernet.KindAPI}, f.opts.Node, func(conn net.Conn, from string) { go ln.Offer(conn, from) })
+	f.serve(withFastPath(&f.opts, s), ln)
+}

@@ -1,0 +1,248 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package localstate
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/probe"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+)
+
+// A Listing is what the catalog has of one node.
+type Listing struct {
+	Node     api.Node // without a name if the catalog does not have the node
+	Services []api.NodeService
+	Checks   []api.HealthCheck
+}
+
+// Catalog is the cluster's. One goroutine calls its methods, which return a *Rejection if retrying is pointless for now.
+// It wraps acl.ErrDenied or acl.ErrUnknown if the token is the reason.
+type Catalog interface {
+	Register(ctx context.Context, r api.CatalogRegistration, token string) error
+	// Deregister succeeds for an entry that does not exist.
+	Deregister(ctx context.Context, d api.CatalogDeregistration, token string) error
+	// Own returns this node's entries, including every acknowledged write, but not the service and checks that the leader
+	// maintains. It fails until the leader has registered this node.
+	Own(ctx context.Context) (Listing, error)
+}
+
+// Config is what an Agent needs.
+type Config struct {
+	Node string
+	Dir  string // its own, created when there is something to keep; empty for none
+	// FS holds Dir, and SideFS holds SideFile; the operating system's by default.
+	FS, SideFS vfs.FS
+	// SideFile receives the changes while Dir's disk is late; empty for none. Its directory is not created.
+	SideFile string
+	Catalog  Catalog
+	// HasLeader reports whether this node can reach a leader. It must not block. If it is nil, any failure of Catalog
+	// means that there is none.
+	HasLeader func() bool
+	// Generation, if set, returns a number that changes when the node's catalog entry is replaced, as by a restore. One goroutine
+	// polls it, and it may block until there is a change.
+	Generation func(context.Context) (uint64, error)
+	// Lookup returns the entries of any node, for alias checks. They may be stale.
+	Lookup func(ctx context.Context, node string) (Listing, error)
+	Logger hclog.Logger
+	Probe  func(context.Context, *servicedef.Check) (status, output string) // if set, it replaces package probe
+	Dial   probe.Dialer                                                     // the operating system's by default
+	// RefusesLinkLocal reports whether checks that are not in Definitions must avoid link-local and metadata addresses. It
+	// fails while the node does not know. If it is nil, they must.
+	RefusesLinkLocal func(context.Context) (bool, error)
+
+	// Tokens has the node's own tokens, for the services that have none.
+	Tokens acl.Config
+	// ACLs, if set, are used to report insufficient tokens before the servers refuse them.
+	ACLs ACLs
+
+	// Definitions come from the configuration files.
+	Definitions servicedef.Definitions
+	// Scripts and TTLOnly restrict the checks that may be registered. Stored ones that they forbid become critical, and are
+	// not run. TTLOnly forbids those that use the network or run a command, unless they are in Definitions.
+	Scripts servicedef.Scripts
+	TTLOnly bool
+}
+
+// Agent has the services and checks of one node. It is safe for concurrent use.
+type Agent struct {
+	cfg    Config
+	ctx    context.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	// Each has depth 1, and is never closed.
+	wake     chan struct{} // a change → run
+	replaced chan struct{} // watch → run
+	saveWake chan struct{} // a change → save
+	sideWake chan struct{} // a change, or save → saveToSide
+
+	mu struct {
+		sync.Mutex
+		services map[string]*service
+		checks   map[string]*check
+		meta     map[string]string
+		// clock advances with every change. It starts above its values in earlier processes.
+		clock    uint64
+		changed  chan struct{} // closed by the next change
+		progress chan struct{} // closed by the next result of a write to the catalog or a disk
+
+		unpermitted map[key]denial // the result of the last audit
+		logged      logged
+
+		ledger
+		disk
+	}
+}
+
+// service is guarded by Agent.mu.
+type service struct {
+	def        api.NodeService
+	configured bool     // it comes from Definitions
+	token      string   // of its definition or registration; may be empty
+	tags       []string // those of the catalog, if EnableTagOverride has let them replace def's
+}
+
+func (s *service) current() api.NodeService {
+	out := s.def
+	if s.tags != nil {
+		out.Tags = s.tags
+	}
+	return out
+}
+
+// check is guarded by Agent.mu, except for its constant def and configured.
+type check struct {
+	def            servicedef.Check
+	configured     bool
+	token          string // if it has another than its service; def has none
+	status, output string
+	until          time.Time // when the TTL expires
+	critical       time.Time // since when; zero while it is not
+	good, bad      int       // consecutive results
+	stop           context.CancelFunc
+}
+
+// Open reads the files, applies cfg.Definitions, and starts the checks.
+func Open(cfg Config) (*Agent, error) {
+	set, err := cfg.Definitions.Parse(cfg.Node, cfg.Scripts)
+	if err != nil {
+		return nil, err
+	}
+	if cfg.SideFS == nil {
+		cfg.SideFS = vfs.OS{}
+	}
+	if cfg.FS == nil {
+		cfg.FS = vfs.OS{}
+	}
+	signal := func() chan struct{} { return make(chan struct{}, 1) }
+	a := &Agent{cfg: cfg, wake: signal(), replaced: signal(), saveWake: signal(), sideWake: signal()}
+	a.mu.services, a.mu.checks, a.mu.changed, a.mu.progress = map[string]*service{}, map[string]*check{}, make(chan struct{}), make(chan struct{})
+	a.mu.pending, a.mu.unsaved, a.mu.onSide = map[key]*record{}, map[string]*unsaved{}, map[string]bool{}
+	files, err := a.readFiles()
+	if err != nil {
+		return nil, err
+	}
+	side := a.readSideAtStart()
+
+	a.ctx, a.cancel = context.WithCancel(context.Background())
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.loadLocked(files, side)
+	a.defineLocked(&set)
+	a.wg.Go(a.run)
+	a.wg.Go(a.save)
+	if cfg.Generation != nil {
+		a.wg.Go(a.watch)
+	}
+	if cfg.ACLs != nil {
+		a.wg.Go(a.audit)
+	}
+	if cfg.SideFile != "" {
+		go a.saveToSide(side)
+	}
+	return a, nil
+}
+
+// Close stops the checks and writes the remaining changes to disk. It returns when that is done, or ctx is. The catalog
+// keeps its entries.
+func (a *Agent) Close(ctx context.Context) (err error) {
+	a.cancel()
+	stopped := make(chan struct{}) // closed when the goroutines have exited
+	go func() { a.wg.Wait(); close(stopped) }()
+	select {
+	case <-stopped:
+	case <-ctx.Done():
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, u := range a.mu.unsaved {
+		err = cmp.Or(err, u.err, ctx.Err())
+	}
+	return err
+}
+
+// Services returns the node's services by ID. changed is closed by the next change of any service or check.
+func (a *Agent) Services() (all map[string]api.NodeService, changed <-chan struct{}) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	all = make(map[string]api.NodeService, len(a.mu.services))
+	for id, s := range a.mu.services {
+		all[id] = s.current()
+	}
+	return all, a.mu.changed
+}
+
+// Checks returns the checks of the node and of its services, by ID.
+func (a *Agent) Checks() map[string]api.HealthCheck {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	all := make(map[string]api.HealthCheck, len(a.mu.checks))
+	for id, c := range a.mu.checks {
+		all[id] = a.healthLocked(c)
+	}
+	return all
+}
+
+// NodeMeta returns the node's metadata from its configuration.
+func (a *Agent) NodeMeta() map[string]string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return maps.Clone(a.mu.meta)
+}
+
+func (a *Agent) healthLocked(c *check) api.HealthCheck {
+	h := c.def.Health()
+	h.Node, h.Status, h.Output = a.cfg.Node, c.status, c.output
+	if _, ok := MaintenanceOf(h.CheckID); ok && h.Type == "" {
+		h.Type = Maintenance
+	}
+	if s, ok := a.mu.services[c.def.ServiceID]; ok {
+		h.ServiceName, h.ServiceTags = s.def.Service, append([]string{}, s.current().Tags...)
+	}
+	return h
+}
+
+// notify signals a channel of depth 1 without blocking.
+func notify(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// broadcast closes a channel and replaces it.
+func broadcast(c *chan struct{}) {
+	close(*c)
+	*c = make(chan struct{})
+}

@@ -1,0 +1,147 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package localstate
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+)
+
+const (
+	// leaderWait is how long a change waits for the catalog while no leader is known. That knowledge lags an election.
+	leaderWait = time.Second
+	// syncWait is how long it waits while one is known, and how long it waits for a disk.
+	syncWait = 8 * time.Second
+	// pollEvery is how often it checks those limits, and has a failed sync retried.
+	pollEvery = 100 * time.Millisecond
+)
+
+// A change is what one request has modified.
+type change struct {
+	version uint64   // the clock afterwards
+	entries []key    // of the catalog
+	files   []string // by service
+	undo    []func() // to be called in reverse order, under the mutex
+	// volatile means that the change need not be durable, because it is repeated after a restart, like a heartbeat or a
+	// definition in a configuration file.
+	volatile bool
+}
+
+// noteLocked schedules an entry for the catalog, and the file of a service for the disk. Either state may be absent.
+func (a *Agent) noteLocked(ch *change, k key, service string, existed, exists bool) {
+	a.mu.clock++
+	a.markLocked(k, service, existed, exists)
+	a.unsavedLocked(service)
+	broadcast(&a.mu.changed)
+	ch.version, ch.entries, ch.files = a.mu.clock, append(ch.entries, k), append(ch.files, service)
+}
+
+// putServiceLocked replaces a service, or removes it with its checks if s is nil.
+func (a *Agent) putServiceLocked(ch *change, id string, s *service) {
+	a.supersedeSideLocked(id)
+	old := a.mu.services[id]
+	if s != nil {
+		a.mu.services[id] = s
+	} else {
+		for check, c := range a.mu.checks {
+			if c.def.ServiceID == id {
+				a.putCheckLocked(ch, check, nil)
+			}
+		}
+		delete(a.mu.services, id)
+	}
+	a.noteLocked(ch, serviceKey(id), id, old != nil, s != nil)
+	ch.undo = append(ch.undo, func() {
+		if a.mu.services[id] == s {
+			a.putServiceLocked(&change{}, id, old)
+		}
+	})
+}
+
+// putCheckLocked replaces a check and starts the new one, or removes it if c is nil.
+func (a *Agent) putCheckLocked(ch *change, id string, c *check) {
+	old := a.mu.checks[id]
+	if old != nil {
+		old.stop()
+		a.supersedeSideLocked(old.def.ServiceID)
+		delete(a.mu.checks, id)
+		a.noteLocked(ch, checkKey(id), old.def.ServiceID, true, c != nil)
+	}
+	if c != nil {
+		a.startLocked(c)
+		a.supersedeSideLocked(c.def.ServiceID)
+		a.noteLocked(ch, checkKey(id), c.def.ServiceID, old != nil, true)
+	}
+	ch.undo = append(ch.undo, func() {
+		switch {
+		case a.mu.checks[id] != c: // a later change has replaced it
+		case old != nil && (old.def.ServiceID == "" || a.mu.services[old.def.ServiceID] != nil):
+			restored := *old // its goroutine may not have exited yet
+			a.putCheckLocked(&change{}, id, &restored)
+		case c != nil:
+			a.putCheckLocked(&change{}, id, nil)
+		}
+	})
+}
+
+// commit is await, and undoes a change that the catalog rejects.
+func (a *Agent) commit(ctx context.Context, ch *change) error {
+	err := a.await(ctx, ch)
+	if !rejected(err) {
+		return err
+	}
+	a.mu.Lock()
+	for _, undo := range slices.Backward(ch.undo) {
+		undo()
+	}
+	undone := &change{version: a.mu.clock, files: ch.files, volatile: true}
+	a.mu.Unlock()
+	_ = a.await(ctx, undone) // the rejection is the error to report
+	return err
+}
+
+// await returns nil when a change is durable on one of the disks and, if there is a leader, in the catalog.
+func (a *Agent) await(ctx context.Context, ch *change) error {
+	if len(ch.entries)+len(ch.files) == 0 {
+		return nil
+	}
+	start, tick := time.Now(), time.NewTicker(pollEvery)
+	defer tick.Stop()
+	for {
+		waited, leader := time.Since(start), a.hasLeader()
+		a.mu.Lock()
+		synced, rejection := a.syncedLocked(ch)
+		saved, diskErr := a.savedLocked(ch, waited)
+		failure, progress := a.mu.failure, a.mu.progress
+		a.mu.Unlock()
+		offline := !leader && waited >= leaderWait || a.cfg.HasLeader == nil && failure != nil
+		switch {
+		case rejection != nil:
+			return rejection
+		case diskErr != nil && !ch.volatile:
+			return fmt.Errorf("the change applies only until the node stops, because it could not be written down: %w", diskErr)
+		case saved && (synced || offline):
+			return nil
+		case waited >= syncWait && !saved:
+			return ErrUnsaved
+		case waited >= syncWait:
+			return ErrUnconfirmed
+		}
+		select {
+		case <-progress:
+		case <-tick.C:
+			if !synced {
+				notify(a.wake)
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-a.ctx.Done():
+			return a.ctx.Err()
+		}
+	}
+}
+
+func (a *Agent) hasLeader() bool { return a.cfg.HasLeader == nil || a.cfg.HasLeader() }

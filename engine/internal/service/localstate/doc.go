@@ -1,0 +1,30 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package localstate keeps the services and checks of one node, runs the checks, and syncs both to the cluster's catalog.
+//
+// The node is the authority on its own entries: any other that the catalog lists for it is removed, except those that the
+// leader maintains. A change is written immediately, and everything is compared every minute. An output that changes while
+// the status does not waits for that comparison.
+//
+// # Guarantees
+//
+// A change returns when it is in the catalog and on the data disk or the side disk. It does not wait for a cluster without a
+// leader. If no disk responds, its outcome is unknown; only the update of a TTL check succeeds then. A registration that the
+// catalog refuses is undone. No entry delays the others by failing.
+//
+// # Tokens
+//
+// A service is written with the token of its definition or registration, or else with one of the node's (tokens.go). Its checks
+// use the same one unless they have their own. The servers decide what needs a token.
+//
+// # What it puts on disk
+//
+// A file for each service (file.go), replaced whenever the service or the status of one of its checks changes. While that
+// disk is late, the changes go to one file on the side disk (side.go).
+//
+// # Goroutines
+//
+// One syncs, one triggers a comparison after a restore, one audits the tokens, one writes the files, and each check has one.
+// Close waits for them. It does not wait for the one that writes to the side disk, which may hang.
+package localstate

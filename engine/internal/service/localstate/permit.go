@@ -1,0 +1,76 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package localstate
+
+import "github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
+
+// A Caller is the client that requests a change. A nil Caller has no token, and may change anything.
+type Caller struct {
+	// Token authorizes the change in the catalog. A registration keeps it for later changes.
+	Token  string
+	Permit Permit
+}
+
+func (c *Caller) token() string {
+	if c == nil {
+		return ""
+	}
+	return c.Token
+}
+
+// A Permit authorizes a change, and nil allows any. The agent calls it under its mutex, so the entries cannot get another
+// owner before the change is made. It must not block, call the agent, or retain its argument.
+type Permit func(Owners) error
+
+// Owners reports to which services the entries of an agent belong.
+type Owners struct{ agent *Agent }
+
+func (a *Agent) permitLocked(by *Caller) error {
+	if by == nil || by.Permit == nil {
+		return nil
+	}
+	return by.Permit(Owners{a})
+}
+
+// ServiceName returns the name of the service with an ID, or the empty string.
+func (o Owners) ServiceName(id string) string {
+	if s := o.agent.mu.services[id]; s != nil {
+		return s.def.Service
+	}
+	return ""
+}
+
+// AcceptsScripts reports whether the node's configuration lets clients register script checks.
+func (o Owners) AcceptsScripts() bool { return o.agent.cfg.Scripts == servicedef.ScriptsAll }
+
+// HasCheck reports whether a check exists.
+func (o Owners) HasCheck(id string) bool { return o.agent.mu.checks[id] != nil }
+
+// ServiceOfCheck returns the ID of a check's service. It is empty for a check of the node, and for an unknown one.
+func (o Owners) ServiceOfCheck(id string) string {
+	if c := o.agent.mu.checks[id]; c != nil {
+		return c.def.ServiceID
+	}
+	return ""
+}
+
+// NamesOfServices is ServiceName for all services that have the SameID.
+func (o Owners) NamesOfServices(id string) (names []string) {
+	for other := range o.agent.mu.services {
+		if SameID(other, id) {
+			names = append(names, o.ServiceName(other))
+		}
+	}
+	return names
+}
+
+// ServicesOfChecks is ServiceOfCheck for all checks that have the SameID.
+func (o Owners) ServicesOfChecks(id string) (services []string) {
+	for other, c := range o.agent.mu.checks {
+		if SameID(other, id) {
+			services = append(services, c.def.ServiceID)
+		}
+	}
+	return services
+}

@@ -1,0 +1,102 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package localstate
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+)
+
+// patience is how long syncing may fail before that is a problem: a cluster that starts has no catalog at first.
+const patience = 10 * time.Second
+
+// Problems reports the services and checks that are not in the catalog, or not on disk. It reads memory only.
+func (a *Agent) Problems() (found []api.Problem) {
+	leader := a.hasLeader()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, p := range []*api.Problem{a.syncProblemLocked(leader), a.tokenProblemLocked(), a.diskProblemLocked()} {
+		if p != nil {
+			p.Kind = cmp.Or(p.Kind, string(health.Services))
+			found = append(found, *p)
+		}
+	}
+	return found
+}
+
+// syncProblemLocked omits the lack of a leader, which has its own report.
+func (a *Agent) syncProblemLocked(leader bool) *api.Problem {
+	failing := leader && a.mu.failure != nil && time.Since(a.mu.failingSince) >= patience
+	if !failing && !a.mu.rejections {
+		return nil
+	}
+	failed := slices.DeleteFunc(slices.Collect(maps.Keys(a.mu.pending)), func(k key) bool {
+		err := a.mu.pending[k].err
+		return err == nil || acl.Refused(err) || !failing && !rejected(err)
+	})
+	switch {
+	case len(failed) > 0:
+		first := slices.MinFunc(failed, key.compare)
+		return &api.Problem{
+			What: fmt.Sprintf("the catalog does not accept %d of this node's services and checks", len(failed)),
+			Why:  fmt.Sprintf("%v: %v", first, a.mu.pending[first].err),
+			Next: "Fix the cause, or deregister the entry. The node keeps retrying.",
+		}
+	case failing && len(a.mu.services)+len(a.mu.checks) > 0:
+		return &api.Problem{
+			What: "this node cannot sync its services and checks to the catalog", Why: a.mu.failure.Error(),
+			Next: "Their health in the catalog may be outdated. The node keeps retrying.",
+		}
+	}
+	return nil
+}
+
+func (a *Agent) diskProblemLocked() *api.Problem {
+	why := ""
+	for _, u := range a.mu.unsaved {
+		switch {
+		case u.last <= a.mu.sideSaved:
+		case u.err != nil:
+			why = u.err.Error()
+		case why == "" && a.diskHangsLocked():
+			why = "the disk of " + a.cfg.Dir + " does not respond"
+		}
+	}
+	if why == "" {
+		return nil
+	}
+	return &api.Problem{
+		What: "changes of this node's services and checks are not saved", Why: why,
+		Next: "Check the disk. If the node restarts before they are saved, register them again.",
+	}
+}
+
+// logged has the reasons of the problems that were logged last.
+type logged struct{ sync, tokens string }
+
+// logProblems logs why the catalog is not in sync, unless that is what it logged last.
+func (a *Agent) logProblems() {
+	var changed []*api.Problem
+	note := func(last *string, p *api.Problem) {
+		if p == nil {
+			*last = ""
+		} else if p.Why != *last {
+			*last, changed = p.Why, append(changed, p)
+		}
+	}
+	a.mu.Lock()
+	note(&a.mu.logged.sync, a.syncProblemLocked(true))
+	note(&a.mu.logged.tokens, a.tokenProblemLocked())
+	a.mu.Unlock()
+	for _, p := range changed {
+		a.cfg.Logger.Warn(p.What, "error", p.Why, "next", p.Next)
+	}
+}

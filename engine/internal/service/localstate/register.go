@@ -1,0 +1,201 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package localstate
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
+)
+
+// maxOffline is the number of services and checks from which a node that cannot sync refuses new ones. Otherwise the
+// cluster's data quota bounds them.
+const maxOffline = 2048
+
+// AddService registers a service with its checks, replacing one with the same ID. The service's other checks stay, unless
+// replace is set.
+func (a *Agent) AddService(ctx context.Context, s servicedef.Service, replace bool, by *Caller) error {
+	s.Complete()
+	bad := invalid(s.Validate(a.cfg.Node))
+	for i := range s.Checks {
+		bad = cmp.Or(bad, a.forbids(&s.Checks[i], false))
+	}
+	bad = cmp.Or(bad, a.forbidsTargets(ctx, s.Checks...))
+	leader := a.hasLeader()
+	a.mu.Lock()
+	if err := cmp.Or(a.permitLocked(by), bad, a.admitLocked(leader, s.ID, s.Checks...)); err != nil {
+		a.mu.Unlock()
+		return err
+	}
+	level := a.cfg.Logger.Debug
+	if a.mu.services[s.ID] == nil {
+		level = a.cfg.Logger.Info
+	}
+	ch := &change{}
+	a.putServiceLocked(ch, s.ID, &service{def: s.NodeService, token: a.ownToken(by)})
+	for id, c := range a.mu.checks {
+		if replace && c.def.ServiceID == s.ID && !slices.ContainsFunc(s.Checks, func(d servicedef.Check) bool { return d.CheckID == id }) {
+			a.putCheckLocked(ch, id, nil)
+		}
+	}
+	for _, d := range s.Checks {
+		d.Token = "" // the request's token counts, as in Consul
+		a.putCheckLocked(ch, d.CheckID, a.successorLocked(d, false))
+	}
+	a.mu.Unlock()
+	err := a.commit(ctx, ch)
+	if err == nil {
+		level("registered a service", "service", s.ID)
+	}
+	return err
+}
+
+// AddCheck registers a check of the node, or of the service that it names.
+func (a *Agent) AddCheck(ctx context.Context, d servicedef.Check, by *Caller) error {
+	d.CheckID = cmp.Or(d.CheckID, d.Name)
+	bad, leader := cmp.Or(invalid(d.ValidateOn(a.cfg.Node)), a.forbids(&d, false), a.forbidsTargets(ctx, d)), a.hasLeader()
+	a.mu.Lock()
+	if d.ServiceID != "" && a.mu.services[d.ServiceID] == nil {
+		bad = cmp.Or(bad, unknown("ServiceID %q does not exist", d.ServiceID))
+	}
+	if err := cmp.Or(a.permitLocked(by), bad, a.admitLocked(leader, d.ServiceID, d)); err != nil {
+		a.mu.Unlock()
+		return err
+	}
+	d.Token = ""
+	_, maintenance := MaintenanceOf(d.CheckID) // an operator's token is not stored for it
+	if s := a.mu.services[d.ServiceID]; s != nil && !maintenance && s.token != by.token() {
+		d.Token = a.ownToken(by)
+	}
+	ch := &change{}
+	a.putCheckLocked(ch, d.CheckID, a.successorLocked(d, false))
+	a.lendLocked(d.CheckID, by)
+	a.mu.Unlock()
+	return a.commit(ctx, ch)
+}
+
+// RemoveService deregisters a service with its checks.
+func (a *Agent) RemoveService(ctx context.Context, id string, by *Caller) error {
+	ch, err := a.removeService(id, by)
+	if err != nil {
+		return a.absent(ctx, err)
+	}
+	a.cfg.Logger.Info("deregistered a service", "service", id)
+	return a.await(ctx, ch)
+}
+
+func (a *Agent) removeService(id string, by *Caller) (*change, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.mu.services[id] == nil {
+		return nil, unknownService(id)
+	}
+	if err := a.permitLocked(by); err != nil {
+		return nil, err
+	}
+	ch := &change{}
+	a.putServiceLocked(ch, id, nil)
+	return ch, nil
+}
+
+// RemoveCheck deregisters a check.
+func (a *Agent) RemoveCheck(ctx context.Context, id string, by *Caller) error {
+	a.mu.Lock()
+	if err := a.permitLocked(by); err != nil || a.mu.checks[id] == nil {
+		a.mu.Unlock()
+		return a.absent(ctx, cmp.Or(err, unknownCheck(id)))
+	}
+	ch := &change{}
+	a.putCheckLocked(ch, id, nil)
+	a.lendLocked(id, by)
+	a.mu.Unlock()
+	return a.commit(ctx, ch)
+}
+
+// Update sets the status of a TTL check, and restarts its TTL.
+func (a *Agent) Update(ctx context.Context, id, status, output string, by *Caller) error {
+	ch, err := a.update(id, status, output, by)
+	if err != nil {
+		return err
+	}
+	return a.await(ctx, ch)
+}
+
+func (a *Agent) update(id, status, output string, by *Caller) (*change, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	c := a.mu.checks[id]
+	switch err := a.permitLocked(by); {
+	case err != nil:
+		return nil, err
+	case !servicedef.ValidStatus(status):
+		return nil, refuse("Invalid check status: '%s'", status)
+	case c == nil:
+		return nil, unknownCheck(id)
+	case c.def.TTL == 0:
+		return nil, refuse("CheckID %q does not have associated TTL", id)
+	}
+	ch := &change{volatile: true}
+	if c.status != status {
+		ch.files = []string{c.def.ServiceID}
+	}
+	c.until = time.Now().Add(time.Duration(c.def.TTL))
+	a.setLocked(c, status, output)
+	a.lendLocked(id, by)
+	if r := a.mu.pending[checkKey(id)]; r != nil { // an earlier update may have set the same status
+		ch.entries, ch.version = []key{checkKey(id)}, r.version
+	}
+	return ch, nil
+}
+
+const (
+	probesForbidden  = `this server runs only TTL and alias checks (limits.server_checks = "ttl"): use one of those, or register with a client node`
+	scriptsForbidden = "Scripts are disabled on this agent: set enable_local_script_checks = true, and define the check in a configuration file"
+)
+
+// forbids returns a refusal if the node's configuration does not let it run a check.
+func (a *Agent) forbids(d *servicedef.Check, configured bool) error {
+	needs := servicedef.ScriptsAll
+	if configured {
+		needs = servicedef.ScriptsLocal
+	}
+	switch kind := d.Kind(); {
+	case kind == servicedef.Script && a.cfg.Scripts < needs:
+		return refuse("Invalid check: %s", scriptsForbidden)
+	case a.cfg.TTLOnly && kind.Probes() && !configured:
+		return refuse("Invalid check: %s", probesForbidden)
+	}
+	return nil
+}
+
+// admitLocked refuses a new service or check that would share its catalog entry with another, or exceed maxOffline. An
+// empty service stands for the node.
+func (a *Agent) admitLocked(leader bool, service string, defs ...servicedef.Check) error {
+	added := 0
+	if service != "" && a.mu.services[service] == nil {
+		if other, ok := sameIn(a.mu.services, service); ok {
+			return caseConflict("service", service, other)
+		}
+		added++
+	}
+	for i := range defs {
+		if id := defs[i].CheckID; a.mu.checks[id] == nil {
+			if other, ok := sameIn(a.mu.checks, id); ok {
+				return caseConflict("check", id, other)
+			}
+			added++
+		}
+	}
+	if added > 0 && len(a.mu.services)+len(a.mu.checks)+added > maxOffline && (!leader || a.mu.failure != nil || a.mu.rejections) {
+		return ErrBacklog
+	}
+	return nil
+}
+
+func caseConflict(what, id, other string) error {
+	return refuse("Invalid %s: the ID %q differs from the registered %q only in case: use another ID", what, id, other)
+}

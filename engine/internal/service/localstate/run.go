@@ -1,0 +1,158 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package localstate
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
+)
+
+// reapEvery is how often the agent looks for services that have been critical for too long.
+const reapEvery = 30 * time.Second
+
+// successorLocked returns a check that is not started yet. It continues with the status of the check that it replaces,
+// as in Consul, so that registering again cannot make a failing service look healthy.
+func (a *Agent) successorLocked(d servicedef.Check, configured bool) *check {
+	c := &check{def: d, configured: configured, token: d.Token}
+	c.def.Token = ""
+	if old := a.mu.checks[d.CheckID]; old != nil && old.def.ServiceID == d.ServiceID {
+		c.status, c.output, c.critical = old.status, old.output, old.critical
+	}
+	c.status = cmp.Or(c.status, d.Status, api.HealthCritical)
+	return c
+}
+
+// startLocked adds a check and starts its goroutine.
+func (a *Agent) startLocked(c *check) {
+	ctx, stop := context.WithCancel(a.ctx)
+	c.stop, a.mu.checks[c.def.CheckID] = stop, c
+	switch kind, forbidden := c.def.Kind(), a.forbids(&c.def, c.configured); {
+	case ctx.Err() != nil: // Close may be waiting already
+	case forbidden != nil:
+		c.status, c.output = api.HealthCritical, forbidden.Error()
+	case kind == servicedef.TTL:
+		c.until = time.Now().Add(time.Duration(c.def.TTL))
+		a.wg.Go(func() { a.expire(ctx, c) })
+	case kind == servicedef.Alias:
+		a.wg.Go(func() { a.follow(ctx, c) })
+	case c.def.Interval > 0:
+		a.wg.Go(func() { a.repeat(ctx, c) })
+	}
+	c.noteCritical()
+}
+
+func (c *check) noteCritical() {
+	if c.status != api.HealthCritical {
+		c.critical = time.Time{}
+	} else if c.critical.IsZero() {
+		c.critical = time.Now()
+	}
+}
+
+// setLocked records a result.
+func (a *Agent) setLocked(c *check, status, output string) {
+	if limit := min(cmp.Or(c.def.OutputMaxSize, servicedef.MaxOutput), servicedef.MaxOutput); len(output) > limit {
+		output = strings.Clone(output[:limit]) // a substring would retain all of it
+	}
+	was := c.status
+	c.status, c.output = status, strings.ToValidUTF8(output, "?") // as it comes back from the catalog
+	c.noteCritical()
+	if was != status {
+		a.noteLocked(&change{}, checkKey(c.def.CheckID), c.def.ServiceID, true, true)
+	}
+}
+
+// expire turns a check critical that nobody renewed in time.
+func (a *Agent) expire(ctx context.Context, c *check) {
+	for {
+		a.mu.Lock()
+		left := time.Until(c.until)
+		if left <= 0 {
+			if ctx.Err() == nil && c.status != api.HealthCritical {
+				a.setLocked(c, api.HealthCritical, strings.TrimSuffix("Check TTL expired (last output before timeout follows): "+c.output, " (last output before timeout follows): "))
+			}
+			left = time.Duration(c.def.TTL) // an update now ends no sooner
+		}
+		a.mu.Unlock()
+		if !sleep(ctx, left) {
+			return
+		}
+	}
+}
+
+// repeat asks at intervals. The first time is by chance, so that those that were registered together do not stay so.
+func (a *Agent) repeat(ctx context.Context, c *check) {
+	a.mu.Lock() // Open may still remove the check, which then must not run
+	every := time.Duration(c.def.Interval)
+	a.mu.Unlock()
+	for wait := rand.N(every); sleep(ctx, wait); wait = every {
+		status, output, ok := a.probe(ctx, c)
+		a.mu.Lock()
+		if ok && ctx.Err() == nil {
+			a.setLocked(c, c.counted(status), output)
+		}
+		a.mu.Unlock()
+	}
+}
+
+// counted is the status after a result, of which a check may want several in a row.
+func (c *check) counted(status string) string {
+	if status != api.HealthCritical {
+		c.good, c.bad = c.good+1, 0
+		if c.good >= c.def.SuccessBeforePassing {
+			return status
+		}
+		return c.status
+	}
+	c.good, c.bad = 0, c.bad+1
+	critical := max(c.def.FailuresBeforeCritical, 1)
+	warning := max(c.def.FailuresBeforeWarning, 1)
+	if c.def.FailuresBeforeWarning == 0 {
+		warning = critical
+	}
+	switch {
+	case c.bad >= critical:
+		return api.HealthCritical
+	case c.bad >= warning:
+		return api.HealthWarning
+	}
+	return c.status
+}
+
+func sleep(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return ctx.Err() == nil
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// reap deregisters the services that have been critical for longer than a check's DeregisterCriticalServiceAfter.
+func (a *Agent) reap() {
+	now := time.Now()
+	due := map[string]bool{}
+	a.mu.Lock()
+	for _, c := range a.mu.checks {
+		after := time.Duration(c.def.DeregisterCriticalServiceAfter)
+		if after > 0 && c.def.ServiceID != "" && !c.critical.IsZero() && now.Sub(c.critical) > after {
+			due[c.def.ServiceID] = true
+		}
+	}
+	for id := range due {
+		a.putServiceLocked(&change{}, id, nil)
+	}
+	a.mu.Unlock()
+	for id := range due {
+		a.cfg.Logger.Info("deregistered a service that was critical for too long", "service", id)
+	}
+}

@@ -1,0 +1,244 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package localstate
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+const (
+	// compareEvery is how often the catalog is compared with everything that the node has.
+	compareEvery = time.Minute
+	// retryAfter replaces it after a failure, and retryRejectedAfter while the catalog rejects an entry.
+	retryAfter         = 2 * time.Second
+	retryRejectedAfter = 10 * time.Second
+	// watchEvery is the pause between two calls of Config.Generation.
+	watchEvery = time.Second
+	// callTimeout bounds one call of the Catalog.
+	callTimeout = 30 * time.Second
+	// checksAtATime is how many checks share a registration.
+	checksAtATime = 100
+)
+
+// run syncs the catalog until the agent is closed.
+func (a *Agent) run() {
+	reap := time.NewTicker(reapEvery)
+	defer reap.Stop()
+	compare := time.NewTimer(0)
+	defer compare.Stop()
+	full, rejections := true, false
+	for {
+		select {
+		case <-a.wake:
+		case <-compare.C:
+			full = true
+		case <-a.replaced:
+			full = true
+		case <-reap.C:
+			a.reap()
+			continue
+		case <-a.ctx.Done():
+			return
+		}
+		err, hadRejections := a.round(full), rejections
+		switch rejections = a.endRound(err); {
+		case err != nil:
+			compare.Reset(retryAfter)
+		case rejections && (full || !hadRejections):
+			compare.Reset(retryRejectedAfter)
+		case full:
+			compare.Reset(compareEvery)
+		}
+		if full && a.ctx.Err() == nil {
+			a.logProblems()
+		}
+		full = err != nil
+	}
+}
+
+// watch triggers a full comparison whenever the node's catalog entry is replaced.
+func (a *Agent) watch() {
+	var last uint64
+	for wait := time.Duration(0); sleep(a.ctx, wait); wait = watchEvery {
+		if generation, err := a.cfg.Generation(a.ctx); err == nil && generation != last { // run reports an unavailable catalog
+			last = generation
+			notify(a.replaced)
+		}
+	}
+}
+
+// endRound records the result of a round, and reports whether rejected entries remain.
+func (a *Agent) endRound(err error) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.mu.failure == nil {
+		a.mu.failingSince = time.Now()
+	}
+	a.mu.failure, a.mu.rejections = err, false
+	for _, r := range a.mu.pending {
+		a.mu.rejections = a.mu.rejections || rejected(r.err)
+	}
+	broadcast(&a.mu.progress)
+	return a.mu.rejections
+}
+
+// round writes the pending entries. A full one first compares everything, and also retries rejected entries.
+func (a *Agent) round(full bool) (failure error) {
+	a.mu.Lock()
+	if r := a.mu.pending[nodeKey]; r != nil && r.settled < r.version {
+		full = true // it is written with the rest of the node's entry
+	}
+	a.mu.Unlock()
+	var listing Listing
+	if full {
+		if listing, failure = a.own(); failure != nil {
+			return failure
+		}
+	}
+	a.mu.Lock()
+	if full {
+		a.compareLocked(&listing)
+	}
+	writes := a.planLocked(full, &listing.Node)
+	a.mu.Unlock()
+	for i := range writes {
+		if err := a.send(&writes[i]); err != nil && !rejected(err) {
+			failure = cmp.Or(failure, err)
+			if _, down := a.own(); down != nil { // otherwise the fault is this entry's, and the others continue
+				return down
+			}
+		}
+	}
+	return failure
+}
+
+// own reads the node's entries. If the catalog rejects the node, that is the result for all pending ones.
+func (a *Agent) own() (Listing, error) {
+	ctx, cancel := context.WithTimeout(a.ctx, callTimeout)
+	defer cancel()
+	listing, err := a.cfg.Catalog.Own(ctx)
+	if rejected(err) {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		for k, r := range a.mu.pending {
+			a.settleLocked(k, r.version, err)
+		}
+	}
+	return listing, err
+}
+
+// A write is one call of the Catalog, with the versions of the entries that it settles.
+type write struct {
+	register   *api.CatalogRegistration // or else
+	deregister api.CatalogDeregistration
+	versions   map[key]uint64
+	token      string
+}
+
+// A batch identifies the entries that can share a registration.
+type batch struct{ service, token string }
+
+// planLocked orders the writes so that no service is without its checks in between: it removes services, writes each
+// service together with its checks, including rejected ones, and then removes checks. Only a check with a token of its own
+// is written separately.
+func (a *Agent) planLocked(retry bool, node *api.Node) []write {
+	var removedServices, registrations, removedChecks []write
+	removed, open := map[string]int{}, map[batch]int{} // indexes into the first two
+	written := map[string]bool{}                       // services
+	for _, k := range slices.SortedFunc(maps.Keys(a.mu.pending), key.compare) {
+		r := a.mu.pending[k]
+		if r.settled == r.version && !retry && !written[r.service] {
+			continue
+		}
+		r.unsent = false
+		w := write{versions: map[key]uint64{k: r.version}, deregister: api.CatalogDeregistration{Node: a.cfg.Node}, token: a.tokenLocked(k, r.service).secret}
+		entry := &api.CatalogRegistration{Node: a.cfg.Node, SkipNodeUpdate: true}
+		switch s, c := a.mu.services[k.id], a.mu.checks[k.id]; {
+		case k == nodeKey:
+			w.register = withMeta(node, a.mu.meta)
+			registrations = append(registrations, w)
+		case k.table == serviceTable && s == nil:
+			w.deregister.ServiceID, removed[k.id] = k.id, len(removedServices)
+			removedServices = append(removedServices, w)
+		case k.table == serviceTable:
+			entry.Service, w.register, open[batch{k.id, w.token}] = new(s.current()), entry, len(registrations)
+			registrations, written[k.id] = append(registrations, w), true
+		case c != nil:
+			i, ok := open[batch{c.def.ServiceID, w.token}]
+			if !ok || len(registrations[i].register.Checks) == checksAtATime {
+				i, w.register = len(registrations), entry
+				open[batch{c.def.ServiceID, w.token}], registrations = i, append(registrations, w)
+			}
+			registrations[i].register.Checks = append(registrations[i].register.Checks, a.healthLocked(c))
+			registrations[i].versions[k] = r.version
+		default:
+			if i, ok := removed[r.service]; ok { // it goes with its service
+				removedServices[i].versions[k] = r.version
+			} else if _, reused := sameIn(a.mu.checks, k.id); reused {
+				a.settleLocked(k, r.version, nil)
+			} else {
+				w.deregister.CheckID = k.id
+				removedChecks = append(removedChecks, w)
+			}
+		}
+	}
+	return slices.Concat(removedServices, registrations, removedChecks)
+}
+
+// send executes a write. If it has several entries and is rejected, they are written separately: the status of a check
+// that the catalog already has must stay current.
+func (a *Agent) send(w *write) error {
+	err := a.call(w)
+	if w.register == nil || len(w.versions) == 1 || !rejected(err) {
+		a.settle(w.versions, err)
+		return err
+	}
+	part := func(k key, r api.CatalogRegistration) error {
+		r.Node, r.SkipNodeUpdate = a.cfg.Node, true
+		return a.send(&write{register: &r, versions: map[key]uint64{k: w.versions[k]}, token: w.token})
+	}
+	if s := w.register.Service; s != nil {
+		if err := part(serviceKey(s.ID), api.CatalogRegistration{Service: s}); err != nil && !rejected(err) {
+			return err
+		}
+	}
+	for i := range w.register.Checks {
+		if err := part(checkKey(w.register.Checks[i].CheckID), api.CatalogRegistration{Checks: w.register.Checks[i : i+1]}); err != nil && !rejected(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *Agent) call(w *write) error {
+	ctx, cancel := context.WithTimeout(a.ctx, callTimeout)
+	defer cancel()
+	if w.register == nil {
+		return a.cfg.Catalog.Deregister(ctx, w.deregister, w.token)
+	}
+	err := a.cfg.Catalog.Register(ctx, *w.register, w.token)
+	if err == nil || w.register.Service != nil || len(w.register.Checks) == 0 {
+		return err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if r := a.mu.pending[serviceKey(w.register.Checks[0].ServiceID)]; r != nil && rejected(r.err) {
+		return r.err // the catalog may lack the service
+	}
+	return err
+}
+
+func (a *Agent) settle(versions map[key]uint64, err error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for k, version := range versions {
+		a.settleLocked(k, version, err)
+	}
+}

@@ -1,0 +1,99 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package probe runs a health check once: over HTTP, TCP, UDP, gRPC or HTTP/2, or as a command.
+//
+// It keeps no connection between runs, and does not decide whether a check is permitted.
+package probe
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
+)
+
+const (
+	defaultTimeout       = 10 * time.Second
+	defaultScriptTimeout = 30 * time.Second
+)
+
+// A Prober runs checks. Its zero value connects to any address, through the operating system.
+type Prober struct {
+	Dial Dialer
+	// Permit decides on every connection, also after a redirect. It does not restrict commands.
+	Permit Permit
+}
+
+// Run returns the status and output of a check. It returns within the check's timeout, or when ctx is done.
+func (p Prober) Run(ctx context.Context, c *servicedef.Check) (status, output string) {
+	kind, timeout := c.Kind(), defaultTimeout
+	if kind == servicedef.Script {
+		timeout = defaultScriptTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(c.Timeout), timeout))
+	defer cancel()
+	switch kind {
+	case servicedef.HTTP:
+		return p.httpRequest(ctx, c)
+	case servicedef.TCP:
+		return verdict("TCP connect "+c.TCP, p.connect(ctx, c))
+	case servicedef.UDP:
+		return verdict("UDP connect "+c.UDP, p.datagram(ctx, c.UDP))
+	case servicedef.GRPC:
+		return verdict("gRPC check "+c.GRPC, p.grpcHealth(ctx, c))
+	case servicedef.H2Ping:
+		return verdict("HTTP/2 ping "+c.H2PING, p.h2Ping(ctx, c))
+	case servicedef.Script:
+		return script(ctx, c.Args)
+	}
+	return api.HealthCritical, "this version cannot run the check: register it again"
+}
+
+func verdict(what string, err error) (status, output string) {
+	if err != nil {
+		return api.HealthCritical, fmt.Sprintf("%s: %v", what, err)
+	}
+	return api.HealthPassing, what + ": Success"
+}
+
+func tlsConfig(c *servicedef.Check, protocols ...string) *tls.Config {
+	return &tls.Config{
+		ServerName: c.TLSServerName, NextProtos: protocols, MinVersion: tls.VersionTLS12,
+		InsecureSkipVerify: c.TLSSkipVerify, //nolint:gosec // as the definition specifies
+	}
+}
+
+func (p Prober) connect(ctx context.Context, c *servicedef.Check) error {
+	var config *tls.Config
+	if c.TCPUseTLS {
+		config = tlsConfig(c)
+	}
+	conn, err := p.dial(ctx, "tcp", c.TCP, config)
+	if err == nil {
+		_ = conn.Close() // the address has accepted it
+	}
+	return err
+}
+
+// datagram fails only if the address refuses it: many UDP services do not respond to what they cannot parse.
+func (p Prober) datagram(ctx context.Context, address string) error {
+	conn, err := p.dial(ctx, "udp", address, nil)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	if _, err := conn.Write([]byte("holdfast health check")); err != nil {
+		return err
+	}
+	if _, err := conn.Read(make([]byte, 1)); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,113 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package acl
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+)
+
+// maxBearerToken is a little below the engine's limit for a login request.
+const maxBearerToken = 56 << 10
+
+var loginCommand = command.Command{
+	Synopsis: "Log in with an auth method",
+	Usage:    "-method NAME -bearer-token-file FILE [options]",
+	Help: `Exchanges a JWT or Kubernetes service account token for an ACL token. With -token-sink-file, it
+writes the secret to that file, readable only by its owner. Otherwise it prints the token.
+
+  $ holdfast login -method ci -bearer-token-file job.jwt -token-sink-file token
+  $ holdfast logout -token-file token`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		req := api.ACLLogin{Meta: map[string]string{}}
+		flags.StringVar(&req.AuthMethod, "method", "", "`name` of the auth method")
+		bearerFile := flags.String("bearer-token-file", "", "`file` with the bearer token, or - for standard input")
+		sink := flags.String("token-sink-file", "", "`file` to write the token's secret to")
+		flags.Func("meta", "`KEY=VALUE` to add to the token's description; may be repeated", func(pair string) error {
+			key, value, ok := strings.Cut(pair, "=")
+			if !ok {
+				return errors.New("expected KEY=VALUE")
+			}
+			req.Meta[key] = value
+			return nil
+		})
+		asJSON := flags.Bool("json", false, "print JSON")
+		return t.Change(func(ctx context.Context, c *api.Client) error {
+			if req.AuthMethod == "" || *bearerFile == "" {
+				return command.Usage("-method and -bearer-token-file are required")
+			}
+			bearer, err := readText(env, *bearerFile, maxBearerToken)
+			if err != nil {
+				return err
+			}
+			req.BearerToken = strings.TrimSpace(bearer)
+			var token api.ACLToken
+			logIn := func() (string, error) {
+				token, err = c.Login(ctx, req)
+				return token.SecretID, err
+			}
+			if *sink == "" {
+				_, err = logIn()
+			} else {
+				err = writeSink(*sink, logIn)
+				token.SecretID = ""
+			}
+			if err != nil {
+				return err
+			}
+			return printToken(env, *asJSON, &token)
+		})
+	},
+}
+
+// writeSink replaces a file with a secret. It asks for the secret only once the directory has proved writable.
+func writeSink(name string, secret func() (string, error)) error {
+	f, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name))
+	if err != nil {
+		return fmt.Errorf("creating the token sink file: %w", err)
+	}
+	defer func() { _ = os.Remove(f.Name()) }() // fails after the rename
+	text, err := secret()
+	if err != nil {
+		_ = f.Close() // nothing was written
+		return err
+	}
+	_, err = f.WriteString(text)
+	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+		err = os.Rename(f.Name(), name)
+	}
+	if err != nil {
+		return fmt.Errorf("writing the token sink file: %w", err)
+	}
+	return nil
+}
+
+var logoutCommand = command.Command{
+	Synopsis: "Delete a token from a login",
+	Usage:    "[options]",
+	Help: `Deletes the token that the command is run with, which must come from holdfast login.
+
+  $ holdfast logout -token-file token`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		return t.Change(func(ctx context.Context, c *api.Client) error {
+			if err := c.Logout(ctx); err != nil {
+				return err
+			}
+			fmt.Fprintln(env.Stdout, "Logged out.")
+			return nil
+		})
+	},
+}

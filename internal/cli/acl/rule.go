@@ -1,0 +1,161 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package acl
+
+import (
+	"context"
+	"flag"
+	"fmt"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+)
+
+const bindingRuleHelp = `A binding rule grants a service identity, node identity, role or policy to the logins of an auth
+method that match its selector. Selectors and names use the method's claim mappings.
+
+  $ holdfast acl binding-rule create -method nomad -bind-type service -bind-name '${value.service}'
+  $ holdfast acl binding-rule list -method nomad`
+
+func printRule(env *command.Env, asJSON bool, r *api.ACLBindingRule) error {
+	if asJSON {
+		return command.PrintJSON(env.Stdout, r)
+	}
+	for _, f := range [][2]string{{"ID", r.ID}, {"Auth method", r.AuthMethod}, {"Description", r.Description}, {"Bind type", string(r.BindType)}, {"Bind name", r.BindName}, {"Selector", r.Selector}} {
+		field(env.Stdout, f[0], f[1])
+	}
+	return nil
+}
+
+// defineRule defines the flags of a binding rule's fields. The result applies those that were given.
+func defineRule(flags *flag.FlagSet) func(*api.ACLBindingRule) {
+	flags.String("bind-name", "", "`name` of what is granted; may contain ${value.FIELD}")
+	flags.String("bind-type", "", "`type` of what is granted: service (for a new rule, the default), node, role or policy")
+	flags.String("description", "", "`text` that describes the rule")
+	flags.String("selector", "", "filter `expression` that a login must match (default: all logins)")
+	return func(r *api.ACLBindingRule) {
+		setGiven(flags, map[string]*string{"bind-name": &r.BindName, "bind-type": (*string)(&r.BindType), "description": &r.Description, "selector": &r.Selector})
+	}
+}
+
+var bindingRuleCreateCommand = command.Command{
+	Synopsis: "Create a binding rule",
+	Usage:    "-method NAME -bind-name NAME [options]",
+	Help: `Creates a binding rule and prints it.
+
+  $ holdfast acl binding-rule create -method ci -bind-type role -bind-name ops -selector 'ops in list.groups'`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		method := flags.String("method", "", "`name` of the auth method")
+		apply := defineRule(flags)
+		asJSON := flags.Bool("json", false, "print JSON")
+		return t.Change(func(ctx context.Context, c *api.Client) error {
+			r := api.ACLBindingRule{AuthMethod: *method, BindType: api.BindService}
+			if apply(&r); r.AuthMethod == "" || r.BindName == "" {
+				return command.Usage("-method and -bind-name are required")
+			}
+			r, err := c.SetACLBindingRule(ctx, r)
+			if err != nil {
+				return err
+			}
+			return printRule(env, *asJSON, &r)
+		})
+	},
+}
+
+var bindingRuleReadCommand = command.Command{
+	Synopsis: "Show a binding rule",
+	Usage:    "-id ID [options]",
+	Help: `Shows a binding rule.
+
+  $ holdfast acl binding-rule read -id 0f4c9d52-7b1e-4a36-9c85-2d6e1b7a3f90`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		id := flags.String("id", "", "`ID` of the binding rule")
+		asJSON := flags.Bool("json", false, "print JSON")
+		return t.Change(func(ctx context.Context, c *api.Client) error {
+			r, err := read(ctx, "binding rule", "id", *id, c.ACLBindingRule)
+			if err != nil {
+				return err
+			}
+			return printRule(env, *asJSON, &r)
+		})
+	},
+}
+
+var bindingRuleUpdateCommand = command.Command{
+	Synopsis: "Update a binding rule",
+	Usage:    "-id ID [options]",
+	Help: `Updates the specified fields of a binding rule. Existing tokens keep what they were granted.
+
+  $ holdfast acl binding-rule update -id 0f4c9d52-7b1e-4a36-9c85-2d6e1b7a3f90 -bind-name dev`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		id := flags.String("id", "", "`ID` of the binding rule")
+		apply := defineRule(flags)
+		asJSON := flags.Bool("json", false, "print JSON")
+		return t.Change(func(ctx context.Context, c *api.Client) error {
+			r, err := read(ctx, "binding rule", "id", *id, c.ACLBindingRule)
+			if err != nil {
+				return err
+			}
+			apply(&r)
+			if r, err = c.SetACLBindingRule(ctx, r); err != nil {
+				return err
+			}
+			return printRule(env, *asJSON, &r)
+		})
+	},
+}
+
+var bindingRuleDeleteCommand = command.Command{
+	Synopsis: "Delete a binding rule",
+	Usage:    "-id ID [options]",
+	Help: `Deletes a binding rule. Existing tokens keep what they were granted.
+
+  $ holdfast acl binding-rule delete -id 0f4c9d52-7b1e-4a36-9c85-2d6e1b7a3f90`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		id := flags.String("id", "", "`ID` of the binding rule")
+		return t.Change(func(ctx context.Context, c *api.Client) error {
+			r, err := read(ctx, "binding rule", "id", *id, c.ACLBindingRule)
+			if err == nil {
+				err = c.DeleteACLBindingRule(ctx, r.ID)
+			}
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(env.Stdout, "Deleted the binding rule %s.\n", *id)
+			return nil
+		})
+	},
+}
+
+var bindingRuleListCommand = command.Command{
+	Synopsis: "List binding rules",
+	Usage:    "[options]",
+	Help: `Lists binding rules.
+
+  $ holdfast acl binding-rule list -method nomad`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		method := flags.String("method", "", "list only the rules of the auth method with this `name`")
+		list := func(ctx context.Context, c *api.Client) ([]api.ACLBindingRule, error) {
+			return c.ACLBindingRules(ctx, *method)
+		}
+		return command.Show(&t, flags, list, func(all []api.ACLBindingRule) error {
+			w := command.NewTable(env.Stdout)
+			w.Row("ID", "METHOD", "TYPE", "NAME", "SELECTOR")
+			for _, r := range all {
+				w.Row(r.ID, r.AuthMethod, string(r.BindType), r.BindName, command.OrDash(r.Selector))
+			}
+			return w.Flush()
+		})
+	},
+}

@@ -1,0 +1,237 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package acl
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+)
+
+const aclTokenHelp = `A token authenticates a client. Its accessor ID identifies it, and clients send its secret ID. The
+secret is printed only when the token is created: the cluster stores only its hash.
+
+  $ holdfast acl token create -description "the app" -policy-name app
+  $ holdfast acl token list`
+
+func printToken(env *command.Env, asJSON bool, t *api.ACLToken) error {
+	if asJSON {
+		return command.PrintJSON(env.Stdout, t)
+	}
+	services, nodes := namesOfIdentities(t.ServiceIdentities, t.NodeIdentities)
+	for _, f := range [][2]string{{"AccessorID", t.AccessorID}, {"SecretID", t.SecretID}, {"Description", t.Description}, {"Auth method", t.AuthMethod}, {"Create Time", timeOf(&t.CreateTime)}, {"Expiration Time", timeOf(t.ExpirationTime)},
+		{"Policies", namesOf(t.Policies)}, {"Roles", namesOf(t.Roles)}, {"Service identities", services}, {"Node identities", nodes}} {
+		field(env.Stdout, f[0], f[1])
+	}
+	return nil
+}
+
+func timeOf(t *time.Time) string {
+	if t == nil || t.IsZero() {
+		return ""
+	}
+	return t.Format(time.RFC3339)
+}
+
+// tokenFlags are what a token is made of.
+type tokenFlags struct {
+	aclFlags
+	roles links
+}
+
+func (t *tokenFlags) define(flags *flag.FlagSet) {
+	t.aclFlags.define(flags, "`description` of the token")
+	flags.Var(t.roles.byID(), "role-id", "`ID` of a role to attach; may be repeated")
+	flags.Var(t.roles.byName(), "role-name", "`name` of a role to attach; may be repeated")
+}
+
+// apply changes what is given.
+func (t *tokenFlags) apply(flags *flag.FlagSet, to *api.ACLToken) {
+	t.aclFlags.apply(flags, &to.Description, &to.Policies, &to.ServiceIdentities, &to.NodeIdentities)
+	if len(t.roles) > 0 {
+		to.Roles = t.roles
+	}
+}
+
+var aclTokenCreateCommand = command.Command{
+	Synopsis: "Create a token",
+	Usage:    "[options]",
+	Help: `Creates a token and prints it with its secret. Save the secret: it cannot be retrieved later.
+
+  $ holdfast acl token create -description "the app" -policy-name app
+  $ holdfast acl token create -policy-name app -expires-ttl 1h -json`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		var with tokenFlags
+		with.define(flags)
+		ttl := flags.Duration("expires-ttl", 0, "lifetime of the token, a `duration` from 1m to 24h (default: unlimited)")
+		accessor := flags.String("accessor", "", "accessor ID of the token, a `UUID` (default: generated)")
+		asJSON := flags.Bool("json", false, "print JSON")
+		return t.Change(func(ctx context.Context, c *api.Client) error {
+			token := api.ACLToken{AccessorID: *accessor}
+			if with.apply(flags, &token); *ttl != 0 {
+				token.ExpirationTTL = ttl.String()
+			}
+			token, err := c.CreateACLToken(ctx, token)
+			if err != nil {
+				return err
+			}
+			return printToken(env, *asJSON, &token)
+		})
+	},
+}
+
+func tokenID(flags *flag.FlagSet) *string {
+	id := flags.String("accessor-id", "", "accessor `ID` of the token")
+	flags.StringVar(id, "id", "", "alias of -accessor-id")
+	return id
+}
+
+func findToken(ctx context.Context, c *api.Client, id string) (api.ACLToken, error) {
+	if id == "" {
+		return api.ACLToken{}, command.Usage("-accessor-id is required")
+	}
+	t, err := c.ACLToken(ctx, id)
+	if errors.Is(err, api.ErrNoACL) {
+		err = fmt.Errorf("no token has the accessor ID %q", id)
+	}
+	return t, err
+}
+
+var aclTokenReadCommand = command.Command{
+	Synopsis: "Show a token",
+	Usage:    "-accessor-id ID | -self [options]",
+	Help: `Shows a token without its secret.
+
+  $ holdfast acl token read -self`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		id := tokenID(flags)
+		self := flags.Bool("self", false, "show the token that this command uses")
+		asJSON := flags.Bool("json", false, "print JSON")
+		return t.Change(func(ctx context.Context, c *api.Client) (err error) {
+			var token api.ACLToken
+			if *self {
+				if *id != "" {
+					return command.Usage("specify either -accessor-id or -self")
+				}
+				token, err = c.OwnACLToken(ctx)
+				token.SecretID = "" // whoever asks has it
+			} else {
+				token, err = findToken(ctx, c, *id)
+			}
+			if err != nil {
+				return err
+			}
+			return printToken(env, *asJSON, &token)
+		})
+	},
+}
+
+var aclTokenUpdateCommand = command.Command{
+	Synopsis: "Update a token",
+	Usage:    "-accessor-id ID [options]",
+	Help: `Updates the specified fields of a token. Specified policies and roles replace the existing ones.
+
+  $ holdfast acl token update -accessor-id 6a1253d2-1785-24fd-91c2-f8e78c745511 -policy-name app`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		id := tokenID(flags)
+		var with tokenFlags
+		with.define(flags)
+		asJSON := flags.Bool("json", false, "print JSON")
+		return t.Change(func(ctx context.Context, c *api.Client) error {
+			token, err := findToken(ctx, c, *id)
+			if err != nil {
+				return err
+			}
+			with.apply(flags, &token)
+			if token, err = c.UpdateACLToken(ctx, token); err != nil {
+				return err
+			}
+			return printToken(env, *asJSON, &token)
+		})
+	},
+}
+
+var aclTokenCloneCommand = command.Command{
+	Synopsis: "Create a token with the permissions of another",
+	Usage:    "-accessor-id ID [options]",
+	Help: `Creates an independent token with the same policies, roles and identities, and prints it with its
+secret. Save the secret: it cannot be retrieved later.
+
+  $ holdfast acl token clone -accessor-id 6a1253d2-1785-24fd-91c2-f8e78c745511 -description "second instance"`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		id := tokenID(flags)
+		description := flags.String("description", "", "description, as free `text` (default: that of the original)")
+		asJSON := flags.Bool("json", false, "print JSON")
+		return t.Change(func(ctx context.Context, c *api.Client) error {
+			token, err := findToken(ctx, c, *id)
+			if err == nil {
+				token, err = c.CloneACLToken(ctx, token.AccessorID, *description)
+			}
+			if err != nil {
+				return err
+			}
+			return printToken(env, *asJSON, &token)
+		})
+	},
+}
+
+var aclTokenDeleteCommand = command.Command{
+	Synopsis: "Delete a token",
+	Usage:    "-accessor-id ID [options]",
+	Help: `Deletes a token. Each server rejects it as soon as it applies the deletion, and its blocking queries
+and log streams stop within a second. On its agent endpoints, a client node can still accept it for
+reads, log streams and TTL updates for a second, or while no server responds.
+
+  $ holdfast acl token delete -accessor-id 6a1253d2-1785-24fd-91c2-f8e78c745511`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		id := tokenID(flags)
+		return t.Change(func(ctx context.Context, c *api.Client) error {
+			token, err := findToken(ctx, c, *id)
+			if err == nil {
+				err = c.DeleteACLToken(ctx, token.AccessorID)
+			}
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(env.Stdout, "Deleted the token %s.\n", token.AccessorID)
+			return nil
+		})
+	},
+}
+
+var aclTokenListCommand = command.Command{
+	Synopsis: "List tokens",
+	Usage:    "[options]",
+	Help: `Lists all tokens, without their secrets.
+
+  $ holdfast acl token list`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) ([]api.ACLToken, error) { return c.ACLTokens(ctx) }, func(all []api.ACLToken) error {
+			w := command.NewTable(env.Stdout)
+			w.Row("ACCESSOR ID", "DESCRIPTION", "POLICIES", "ROLES", "EXPIRES")
+			for i := range all {
+				one := &all[i]
+				w.Printf("%s\t%s\t%s\t%s\t%s\n", one.AccessorID, command.OrDash(one.Description), command.OrDash(namesOf(one.Policies)), command.OrDash(namesOf(one.Roles)), command.OrDash(timeOf(one.ExpirationTime)))
+			}
+			return w.Flush()
+		})
+	},
+}

@@ -1,0 +1,182 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package certs
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/rotation"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+)
+
+const tlsHelp = `Inspect and rotate the certificates of a cluster whose nodes have host agents. Without agents, use
+holdfast cert.
+
+` + agentsHelp
+
+var tlsRotateCommand = command.Command{
+	Synopsis: "Rotate the certificates or the CA of a cluster",
+	Usage:    "[-ca] [options]",
+	Help: `Replaces the key and certificate of every node, one node at a time. Engines reload them without
+downtime. With -ca, every node first trusts a new CA, then the certificates are reissued, and then
+the old CA is removed. Each step waits until every engine has loaded the previous one. If the
+command is interrupted, run it again to resume. You must specify every node of the cluster. Client
+nodes never receive the CA key: a server signs their certificates.
+
+To issue a client certificate, run sudo holdfast cert create-client on any server, with a name and
+--certs-dir=/var/lib/holdfast/pki. It becomes invalid when its CA is removed. To keep clients
+working, run rotate -ca -hold, copy ca.crt to them, reissue their certificates with --overwrite, and
+then run rotate -ca. A rotation without -hold, or an apply, completes a held rotation.
+
+` + agentsHelp + `
+
+  $ sudo holdfast tls rotate
+  $ holdfast tls rotate -ssh admin@10.0.0.1,admin@10.0.0.2,admin@10.0.0.3 -dry-run
+  $ holdfast tls rotate -ca -ssh a=db1 -ssh b=db2 -ssh c=db3
+  $ holdfast tls rotate -connect 'docker exec -i db1 holdfast agent connect /run/holdfast/agent.sock'`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var f agentFlags
+		f.define(flags)
+		ca := flags.Bool("ca", false, "also replace the CA")
+		hold := flags.Bool("hold", false, "with -ca: stop once every node trusts the new CA")
+		dry := flags.Bool("dry-run", false, "print the steps without running them")
+		asJSON := flags.Bool("json", false, "print the result as JSON")
+		return func(ctx context.Context, args []string) error {
+			if err := command.NoArgs(args); err != nil {
+				return err
+			}
+			if *hold && !*ca {
+				return command.Usage("-hold requires -ca")
+			}
+			list, err := f.list()
+			if err != nil {
+				return err
+			}
+			c, err := meet(ctx, list)
+			if err != nil {
+				return err
+			}
+			if err := c.whole(); err != nil {
+				return err
+			}
+			r := rotateRun{env: env, nodes: c, ca: *ca, hold: *hold, json: *asJSON}
+			return r.run(ctx, *dry)
+		}
+	},
+}
+
+// whole refuses what is not all of a cluster with certificates.
+func (c *clusterNodes) whole() error {
+	switch {
+	case len(c.missing) > 0:
+		return refuseNodes("these servers were not specified: "+strings.Join(c.missing, ", "), "Specify every server: an omitted server could lose its connection to the cluster.")
+	case len(c.plain) > 0:
+		return refuseNodes("the spec has no tls: "+strings.Join(c.plain, ", "), "Send specs with tls first.")
+	}
+	return nil
+}
+
+type rotateRun struct {
+	env      *command.Env
+	nodes    *clusterNodes
+	ca, hold bool
+	json     bool
+}
+
+// rotateResult is what -json prints.
+type rotateResult struct {
+	Cluster agentapi.Cluster `json:"cluster"`
+	DryRun  bool             `json:"dry_run"`
+	Steps   []rotation.Step  `json:"steps"` // that were taken, or would be
+	Error   string           `json:"error,omitempty"`
+}
+
+func (r *rotateRun) run(ctx context.Context, dry bool) error {
+	said, silent, err := rotation.Ask(ctx, r.nodes.agents)
+	if err != nil {
+		return err
+	}
+	want := r.want(said, silent)
+	res := rotateResult{Cluster: r.nodes.cluster, DryRun: dry, Steps: []rotation.Step{}}
+	took := func(s rotation.Step) {
+		res.Steps = append(res.Steps, s)
+		if !r.json {
+			fmt.Fprintln(r.env.Stdout, s)
+		}
+	}
+	if dry {
+		var steps []rotation.Step
+		steps, err = rotation.Plan(said, want)
+		for _, s := range steps {
+			took(s)
+		}
+	} else {
+		err = rotation.Run(ctx, r.nodes.agents, want, func(_ string, args ...any) {
+			if s, ok := args[0].(rotation.Step); ok {
+				took(s)
+			}
+		})
+	}
+	if err != nil {
+		res.Error = err.Error()
+	}
+	if r.json {
+		if perr := command.PrintJSON(r.env.Stdout, res); perr != nil {
+			return perr
+		}
+	} else if len(res.Steps) == 0 && err == nil {
+		fmt.Fprintln(r.env.Stdout, "nothing to do")
+	}
+	if err != nil {
+		return &agentapi.Error{What: "the rotation is incomplete", Why: err.Error(), Next: "All nodes can still connect. Fix the cause, and run the same command again to resume."}
+	}
+	if !dry && r.ca {
+		fmt.Fprintln(r.env.Stderr, r.clients())
+	}
+	return nil
+}
+
+// clients says what is left to do for clients.
+func (r *rotateRun) clients() string {
+	next := "Clients need the new ca.crt and new certificates: sudo holdfast cert create-client NAME --overwrite --certs-dir=/var/lib/holdfast/pki, on any server."
+	if r.hold {
+		next += " Then run rotate -ca without -hold."
+	}
+	return next
+}
+
+// want is what the flags come to. A rotation of the CA that is under way is gone on with,
+// and no other one is begun.
+func (r *rotateRun) want(said map[string]agentapi.PKI, silent []string) rotation.Want {
+	want := rotation.Want{Cluster: r.nodes.cluster, Clients: r.nodes.clients, Silent: silent, Hold: r.hold}
+	if !r.ca {
+		for _, p := range said {
+			if p.Certificate != nil {
+				want.Replace = append(want.Replace, p.Certificate.Fingerprint)
+			}
+		}
+		return want
+	}
+	rest := want
+	rest.Hold = false
+	steps, err := rotation.Plan(said, rest)
+	steps = slices.DeleteFunc(steps, func(s rotation.Step) bool { return s.Do == rotation.Await })
+	switch {
+	case err != nil, len(steps) > 0 && steps[0].Do == rotation.Make: // the first
+		return want
+	case len(steps) > 0:
+		fmt.Fprintln(r.env.Stderr, "A CA rotation is in progress: resuming it.")
+		return want
+	}
+	for _, p := range said {
+		want.CARotation = rotation.Continue(p.CARotation, time.Now().UTC().Format("20060102T150405.000000Z"))
+	}
+	return want
+}

@@ -1,0 +1,64 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+)
+
+var clusterDestroyCommand = command.Command{
+	Synopsis: "Destroy a cluster and all its data",
+	Usage:    "[options] FILE",
+	Help: `Stops the cluster and removes its disks and everything created for it. ALL DATA IS LOST. It first
+prompts for the name of the cluster.
+
+It is refused until deletion_protection = false has been applied. If Terraform manages the cluster,
+destroy it with Terraform.
+
+  $ holdfast cluster destroy cluster.hcl`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var o onFile
+		o.access.define(flags)
+		o.env = env
+		approved := flags.Bool("auto-approve", false, "skip the confirmation; required if standard input is not a terminal")
+		return func(ctx context.Context, args []string) error {
+			c, _, err := o.read(args)
+			if err != nil {
+				return err
+			}
+			s, err := c.Look(ctx)
+			if err != nil {
+				return err
+			}
+			if s.ID == "" {
+				fmt.Fprintf(env.Stdout, "No cluster exists in %s.\n", c.Want.Location)
+				return nil
+			}
+			if p := c.Spared(s); p != nil {
+				return p
+			}
+			if !*approved {
+				fmt.Fprintf(env.Stderr, "The cluster %s (%s) in %s will be destroyed with all its data: nodes %s.\n", c.Want.Name, s.ID, c.Want.Location, strings.Join(s.Names(), ", "))
+				if err := env.Confirm("Type its name to destroy it.", c.Want.Name); err != nil {
+					return err
+				}
+			}
+			ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+			defer stop()
+			if err := c.Destroy(ctx, s, env.Progress()); err != nil {
+				return err
+			}
+			fmt.Fprintf(env.Stdout, "Destroyed the cluster %s and all its data.\n", c.Want.Name)
+			return nil
+		}
+	},
+}

@@ -1,0 +1,108 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package consuldata
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+)
+
+// Errors of reading, wrapped.
+var (
+	// ErrDamaged: the file is not as Consul wrote it, or not whole.
+	ErrDamaged = errors.New("the file is damaged")
+	// ErrForeign: the file is of another kind.
+	ErrForeign = errors.New("this is neither a Consul export nor a Consul snapshot")
+	// ErrHoldfast: it is a snapshot of Holdfast.
+	ErrHoldfast = errors.New("this is a Holdfast snapshot, not a Consul snapshot")
+	// ErrLimit: a key cannot be stored here.
+	ErrLimit = errors.New("a key exceeds a Holdfast limit")
+	// ErrNamespace: a key belongs to a namespace or admin partition of Consul Enterprise.
+	ErrNamespace = errors.New("there are no namespaces or admin partitions in Holdfast")
+)
+
+// Entry is one key.
+type Entry struct {
+	Key   string
+	Flags uint64
+	Value []byte
+}
+
+// check refuses what no cluster would take.
+func (e *Entry) check(size uint64) error {
+	switch {
+	case e.Key == "":
+		return fmt.Errorf("%w: a key has no name", ErrDamaged)
+	case len(e.Key) > kv.MaxKeyBytes:
+		return fmt.Errorf("%w: the name %.40q… has %d bytes, the limit is %d", ErrLimit, e.Key, len(e.Key), kv.MaxKeyBytes)
+	case size > kv.MaxValueBytes:
+		return fmt.Errorf("%w: the value of %q has %d bytes, the limit is %d", ErrLimit, e.Key, size, kv.MaxValueBytes)
+	}
+	return nil
+}
+
+// Read reads a file to its end and calls key for each key in it. Only when it returns without an error is the file known to
+// be whole: who must not act on half of one reads it twice. An error of key ends it and is returned as it is.
+func Read(f io.Reader, key func(Entry) error) error {
+	r := bufio.NewReaderSize(f, 64<<10)
+	head, err := r.Peek(2)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	if string(head) != gzipMagic {
+		return readExport(r, key)
+	}
+	return readSnapshot(r, func(k *migrateproto.Key, size uint64) error {
+		e := Entry{string(k.Name), k.Flags, k.Value}
+		if k.Unsupported != "" {
+			return fmt.Errorf("%w: key %.80q: %s", ErrNamespace, e.Key, k.Unsupported)
+		}
+		if err := e.check(size); err != nil {
+			return err
+		}
+		return key(e)
+	}, nil)
+}
+
+const gzipMagic = "\x1f\x8b"
+
+// IsSnapshot reports whether a file starts like a snapshot, and not like an export.
+func IsSnapshot(f io.ReaderAt) bool {
+	head := make([]byte, len(gzipMagic))
+	_, err := f.ReadAt(head, 0)
+	return err == nil && string(head) == gzipMagic
+}
+
+// ReadSnapshot is like Read for a snapshot, and returns its other tables. A key that cannot be stored is not an error:
+// its Unsupported field is set.
+func ReadSnapshot(f io.Reader, key func(*migrateproto.Key) error) (*Snapshot, error) {
+	s := &Snapshot{}
+	err := readSnapshot(bufio.NewReaderSize(f, 64<<10), func(k *migrateproto.Key, size uint64) error {
+		if k.Unsupported == "" {
+			k.Unsupported = OverLimit(len(k.Name), size)
+		}
+		return key(k)
+	}, s)
+	if err != nil {
+		return nil, err
+	}
+	s.separateAgents()
+	return s, nil
+}
+
+// OverLimit returns why a key with a name and value of these sizes cannot be stored, or "".
+func OverLimit(name int, value uint64) string {
+	switch {
+	case name == 0 || name > kv.MaxKeyBytes:
+		return fmt.Sprintf("its name has %d bytes, the limit is %d", name, kv.MaxKeyBytes)
+	case value > kv.MaxValueBytes:
+		return fmt.Sprintf("its value has %d bytes, the limit is %d", value, kv.MaxValueBytes)
+	}
+	return ""
+}

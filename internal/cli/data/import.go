@@ -1,0 +1,206 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package data
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+)
+
+var importCommand = command.Command{
+	Synopsis: "Import a snapshot or key export of Consul",
+	Usage:    "[options] FILE",
+	Help: `Imports the output of consul snapshot save or consul kv export. From a snapshot it takes the same
+data as holdfast migrate: keys, ACLs, external services and prepared queries. An empty cluster
+accepts no clients until that import is complete.
+
+The whole file is validated first. Nothing is written if it is corrupt, or if a key is too large or
+already exists. Use -force to resume an interrupted import.
+
+A snapshot does not record Consul's default policy. If it has ACLs, the cluster must therefore deny
+by default, and grant no more than Consul in other ways, unless you use -allow-wider-access.
+
+  $ holdfast import -dry-run consul.snap   (only check and count)
+  $ holdfast import consul.snap
+  $ holdfast import -force keys.json`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		o := importFile{flags: flags}
+		o.Define(env, flags)
+		o.DefinePartition(flags)
+		flags.BoolVar(&o.force, "force", false, "overwrite existing keys and objects")
+		flags.BoolVar(&o.dryRun, "dry-run", false, "check the file and the cluster, and write nothing")
+		flags.BoolVar(&o.keysOnly, "keys-only", false, "import only the keys of a snapshot")
+		flags.BoolVar(&o.skipUnsupported, "skip-unsupported", false, "leave behind what cannot be imported from a snapshot")
+		flags.BoolVar(&o.allowWiderAccess, "allow-wider-access", false, "accept a cluster that may grant more access than the snapshot's")
+		flags.BoolVar(&o.json, "json", false, "print JSON")
+		return o.run
+	},
+}
+
+type importFile struct {
+	command.Target
+	flags                                                            *flag.FlagSet
+	force, dryRun, keysOnly, skipUnsupported, allowWiderAccess, json bool
+}
+
+func (o *importFile) run(ctx context.Context, args []string) error {
+	if len(args) != 1 {
+		return command.Usage("expected one FILE, got %d", len(args))
+	}
+	f, err := os.Open(args[0])
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }() // it was only read
+	in := importSource{file: command.Interruptible(ctx, f), isSnapshot: consuldata.IsSnapshot(f)}
+	if err := in.validate(o.skipUnsupported); err != nil {
+		return unusable(args[0], err)
+	}
+	var tables *tableImport
+	if in.isSnapshot {
+		if tables, err = o.connectTables(ctx, in.file, in.contents); err != nil {
+			return err
+		}
+	}
+	if tables == nil {
+		if err := o.checkKeysProtected(ctx, &in); err != nil {
+			return err
+		}
+		return o.importKeys(ctx, &in, nil)
+	}
+	defer tables.done()
+	closes, err := tables.closes(ctx)
+	if err != nil {
+		return err
+	}
+	if !closes {
+		return o.importKeys(ctx, &in, tables)
+	}
+	report, err := tables.run(ctx, o, false)
+	if err != nil {
+		return err
+	}
+	return o.report(keysOf(report), 0, report)
+}
+
+// importKeys imports into a cluster that stays open. tables may be nil.
+func (o *importFile) importKeys(ctx context.Context, in *importSource, tables *tableImport) error {
+	c, _, done, err := o.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	there, example, growth, err := o.there(ctx, c, in.keys)
+	if err != nil {
+		return err
+	}
+	if there > 0 && !o.force {
+		return &agentapi.Error{What: "nothing was imported", Why: fmt.Sprintf("the cluster already has %d of the %d keys, such as %q", there, len(in.keys), example),
+			Next: "Use -force to overwrite them with the values in the file."}
+	}
+	// A client node reports no usage, and the status needs a permission that an import does not.
+	if status, err := c.Stores(ctx); err == nil && status.Data != nil {
+		if err := migrate.CheckQuota(*status.Data, growth); err != nil {
+			return &agentapi.Error{What: "nothing was imported", Why: err.Error(), Next: "Give the servers more memory, raise limits.data_quota, or delete data.", Err: err}
+		}
+	}
+	report := &migrate.Report{}
+	if tables != nil {
+		if report, err = tables.run(ctx, o, true); err != nil {
+			return err
+		}
+	}
+	report.Unsupported = append(in.skipped, report.Unsupported...)
+	if o.dryRun {
+		return o.report(len(in.keys), there, report)
+	}
+	i := importer{env: o.Env, c: c, partition: o.Partition, create: !o.force, total: len(in.keys)}
+	if err := i.run(ctx, in.each); err != nil {
+		return &agentapi.Error{What: fmt.Sprintf("the import is incomplete: %d of %d keys were written", i.done.Load(), len(in.keys)), Why: err.Error(),
+			Next: "Run it again with -force to write them all.", Err: err}
+	}
+	return o.report(len(in.keys), there, report)
+}
+
+// there counts the keys that the cluster has. growth is the size of the others.
+func (o *importFile) there(ctx context.Context, c *api.Client, keys map[string]int64) (n int, example string, growth int64, err error) {
+	for _, size := range keys {
+		growth += size
+	}
+	names, _, err := c.Keys(ctx, "", "", api.Read{Partition: o.Partition})
+	for _, name := range names {
+		if size := keys[name]; size > 0 {
+			growth -= size
+			if n++; n == 1 {
+				example = name
+			}
+		}
+	}
+	return n, example, growth, err
+}
+
+func (o *importFile) report(keys, there int, r *migrate.Report) error {
+	out := o.Env.Stdout
+	if o.json {
+		return command.PrintJSON(out, struct {
+			Keys        int                `json:"keys"`
+			Overwritten int                `json:"overwritten"`
+			Counts      []migrate.Count    `json:"counts,omitempty"`
+			Unsupported []migrate.Item     `json:"unsupported,omitempty"`
+			Deleted     []migrate.Item     `json:"deleted,omitempty"`
+			WiderAccess []migrate.Widening `json:"wider_access,omitempty"`
+			NotCopied   []string           `json:"not_copied,omitempty"`
+			Locks       []migrate.Lock     `json:"locks,omitempty"`
+			Warnings    []string           `json:"warnings,omitempty"`
+		}{keys, there, r.Counts, r.Unsupported, r.Deleted, r.WiderAccess, r.NotCopied, r.Locks, r.Warnings})
+	}
+	what := "imported"
+	if o.dryRun {
+		what = "can be imported"
+	}
+	fmt.Fprintf(out, "Keys %s: %d", what, keys)
+	if there > 0 {
+		fmt.Fprintf(out, ", %d of them overwritten", there)
+	}
+	fmt.Fprintln(out)
+	var others []string
+	for _, c := range r.Counts {
+		if c.Kind != migrateproto.KindKey && c.Total > 0 {
+			others = append(others, fmt.Sprintf("%s %d", c.Kind, c.Total))
+		}
+	}
+	if len(others) > 0 {
+		fmt.Fprintf(out, "Objects %s: %s\n", what, strings.Join(others, ", "))
+	}
+	printRemarks(out, r)
+	return nil
+}
+
+// unusable says what to do about a file that is refused.
+func unusable(name string, err error) error {
+	e := &agentapi.Error{What: "nothing was imported", Why: fmt.Sprintf("%s: %v", name, err), Err: err,
+		Next: "Save it again with `consul snapshot save FILE` or `consul kv export > FILE`."}
+	switch {
+	case errors.Is(err, consuldata.ErrHoldfast):
+		e.Next = "Use `holdfast snapshot restore`."
+	case errors.Is(err, migrate.ErrUnsupported):
+		e.Next = "Change the key in Consul, or use -skip-unsupported to leave it behind."
+	case errors.Is(err, consuldata.ErrNamespace):
+		e.Next = "Export each namespace separately, and give its keys a prefix."
+	case errors.Is(err, consuldata.ErrLimit):
+		e.Next = "Change the key in Consul, or remove it from the export."
+	}
+	return e
+}

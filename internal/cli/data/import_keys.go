@@ -1,0 +1,123 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package data
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"time"
+	"unicode/utf8"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+)
+
+// How keys are written: so many in a transaction, of so many bytes, and so many transactions at once, which share
+// entries of the log.
+const (
+	importBatch      = 64
+	importBatchBytes = 400 << 10 // below what a transaction may have
+	importAtOnce     = 8
+	importTold       = 3 * time.Second // between two lines of progress
+)
+
+// importer writes many keys.
+type importer struct {
+	env       *command.Env
+	c         *api.Client
+	partition string
+	// create leaves keys alone that are there already: then it is an error.
+	create bool
+	total  int
+
+	batch  []api.TxnOp
+	bytes  int
+	single atomic.Bool // the cluster has no transactions yet
+	done   atomic.Int64
+	told   time.Time
+}
+
+// run writes the keys that each gives. After an error some are written, and done says how many at least.
+func (i *importer) run(ctx context.Context, each func(key func(consuldata.Entry) error) error) error {
+	i.told = time.Now()
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(importAtOnce)
+	flush := func() {
+		batch := i.batch
+		i.batch, i.bytes = nil, 0
+		if len(batch) > 0 {
+			group.Go(func() error { return i.write(ctx, batch) })
+		}
+	}
+	err := each(func(e consuldata.Entry) error {
+		op := api.TxnOp{Verb: api.VerbSet, Key: e.Key, Flags: e.Flags, Value: e.Value}
+		if i.create {
+			op.Verb = api.VerbCAS // with index 0: only if there is none
+		}
+		size := base64.StdEncoding.EncodedLen(len(e.Value)) + 6*len(e.Key) + 100 // a letter may take six in JSON
+		if len(i.batch) == importBatch || i.bytes+size > importBatchBytes {
+			flush()
+		}
+		i.batch, i.bytes = append(i.batch, op), i.bytes+size
+		if time.Since(i.told) > importTold {
+			i.told = time.Now()
+			i.env.Progress()("%d of %d keys written", i.done.Load(), i.total)
+		}
+		return ctx.Err()
+	})
+	if err == nil {
+		flush()
+	}
+	if failed := group.Wait(); failed != nil {
+		return failed
+	}
+	return err
+}
+
+func (i *importer) write(ctx context.Context, batch []api.TxnOp) error {
+	if len(batch) > 1 && !i.single.Load() && !binary(batch) {
+		_, err := i.c.Txn(ctx, batch, i.partition)
+		if e, ok := errors.AsType[*api.Error](err); !ok || e.Status != http.StatusConflict {
+			if err == nil {
+				i.done.Add(int64(len(batch)))
+			}
+			return err
+		}
+		i.single.Store(true) // its level is below that of transactions
+	}
+	for _, op := range batch {
+		w := api.Write{Flags: op.Flags, Partition: i.partition}
+		ok, err := true, error(nil)
+		if i.create {
+			ok, err = i.c.CAS(ctx, op.Key, op.Value, 0, w)
+		} else {
+			err = i.c.Put(ctx, op.Key, op.Value, w)
+		}
+		if err == nil && !ok {
+			err = fmt.Errorf("another client has just written %q", op.Key)
+		}
+		if err != nil {
+			return err
+		}
+		i.done.Add(1)
+	}
+	return nil
+}
+
+// binary tells whether a key is none that JSON can have.
+func binary(batch []api.TxnOp) bool {
+	for _, op := range batch {
+		if !utf8.ValidString(op.Key) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,142 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package data
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+)
+
+var kvGetCommand = command.Command{
+	Synopsis: "Read a key, or all keys with a prefix",
+	Usage:    "[options] KEY",
+	Help: `Prints the value of a key, and a line feed after it unless -raw is given. On a terminal, control
+characters are escaped. A pipe, a file and -raw get the exact bytes.
+
+  $ holdfast kv get config/greeting
+  $ holdfast kv get -raw certificate > cert.pem
+  $ holdfast kv get -recurse config/        (lines of key:value)
+  $ holdfast kv get -keys -separator / ""   (names only)
+  $ holdfast kv get -json config/greeting   (with indexes and flags, value in base64)
+  $ holdfast kv get -consistent config/greeting`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var o kvGet
+		o.Define(env, flags)
+		o.DefinePartition(flags)
+		flags.BoolVar(&o.consistent, "consistent", false, "use consistent mode: the leader first confirms its leadership with a quorum")
+		flags.BoolVar(&o.stale, "stale", false, "allow a stale response from the queried node, even if it is not the leader")
+		flags.BoolVar(&o.raw, "raw", false, "print only the exact bytes of the value")
+		flags.BoolVar(&o.detailed, "detailed", false, "also print indexes and flags")
+		flags.BoolVar(&o.recurse, "recurse", false, "print every key with the prefix KEY")
+		flags.BoolVar(&o.keys, "keys", false, "print the names of the keys with the prefix KEY")
+		flags.StringVar(&o.separator, "separator", "", "with -keys: truncate names after this `text`")
+		flags.BoolVar(&o.base64, "base64", false, "print values in base64")
+		flags.BoolVar(&o.json, "json", false, "print JSON")
+		return o.run
+	},
+}
+
+type kvGet struct {
+	command.Target
+	consistent, stale, raw, detailed, recurse, keys, base64, json bool
+	separator                                                     string
+}
+
+func (o *kvGet) run(ctx context.Context, args []string) error {
+	if len(args) != 1 && (len(args) != 0 || !o.recurse && !o.keys) {
+		return command.Usage("expected one KEY, got %d", len(args))
+	}
+	key := strings.Join(args, "")
+	if o.consistent && o.stale {
+		return command.Usage("-consistent and -stale are mutually exclusive")
+	}
+	read := api.Read{Partition: o.Partition}
+	switch {
+	case o.consistent:
+		read.Consistency = api.Consistent
+	case o.stale:
+		read.Consistency = api.Stale
+	}
+	c, ctx, done, err := o.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	out := o.Env.Stdout
+	switch {
+	case o.keys:
+		names, _, err := c.Keys(ctx, key, o.separator, read)
+		if err != nil {
+			return err
+		}
+		if o.json {
+			return command.PrintJSON(out, append([]string{}, names...))
+		}
+		for _, n := range names {
+			name, _ := o.Env.Pair(n, "")
+			fmt.Fprintln(out, name)
+		}
+		return nil
+	case o.recurse:
+		pairs, _, err := c.List(ctx, key, read)
+		if err != nil {
+			return err
+		}
+		if o.json {
+			return command.PrintJSON(out, append([]api.KVPair{}, pairs...))
+		}
+		for i, p := range pairs {
+			if o.detailed && i > 0 {
+				fmt.Fprintln(out)
+			}
+			o.print(out, p)
+		}
+		return nil
+	}
+	p, _, err := c.Get(ctx, key, read)
+	if errors.Is(err, api.ErrNotFound) && slashed(key) != "" {
+		fmt.Fprintln(o.Env.Stderr, slashed(key))
+	}
+	if err != nil {
+		return err
+	}
+	switch {
+	case o.json:
+		return command.PrintJSON(out, p)
+	case o.raw:
+		_, err := out.Write(p.Value)
+		return err
+	}
+	o.print(out, p)
+	return nil
+}
+
+func (o *kvGet) print(out io.Writer, p api.KVPair) {
+	value := string(p.Value)
+	if o.base64 {
+		value = base64.StdEncoding.EncodeToString(p.Value)
+	}
+	key, value := o.Env.Pair(p.Key, value)
+	if !o.detailed {
+		if o.recurse {
+			value = key + ":" + value
+		}
+		fmt.Fprintln(out, value)
+		return
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 6, ' ', 0)
+	fmt.Fprintf(w, "CreateIndex\t%d\nFlags\t%d\nKey\t%s\nLockIndex\t%d\nModifyIndex\t%d\nSession\t%s\nValue\t%s\n",
+		p.CreateIndex, p.Flags, printable.Line(p.Key), p.LockIndex, p.ModifyIndex, command.OrDash(p.Session), value)
+	_ = w.Flush() // standard output; nobody is left to tell
+}

@@ -1,0 +1,132 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package data
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+)
+
+var kvExportCommand = command.Command{
+	Synopsis: "Export keys as JSON",
+	Usage:    "[options] [PREFIX]",
+	Help: `Prints all keys, or those with a prefix, as consul kv export does: a list with key, flags, and value in
+base64. holdfast kv import and Consul read it. To save a whole cluster, use holdfast snapshot save.
+
+  $ holdfast kv export config/ > config.json`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		t.DefinePartition(flags)
+		stale := flags.Bool("stale", false, "allow a stale response from the queried node, even if it is not the leader")
+		return func(ctx context.Context, args []string) error {
+			if len(args) > 1 {
+				return command.Usage("expected at most one PREFIX, got %d", len(args))
+			}
+			c, _, done, err := t.Client(ctx)
+			if err != nil {
+				return err
+			}
+			defer done()
+			read := api.Read{Partition: t.Partition}
+			if *stale {
+				read.Consistency = api.Stale
+			}
+			pairs, _, err := c.List(ctx, firstOf(args), read)
+			if err != nil {
+				return err
+			}
+			all := make([]consuldata.Entry, len(pairs))
+			for i, p := range pairs {
+				if err := spelled(ctx, c, p.Key, read); err != nil {
+					return err
+				}
+				all[i] = consuldata.Entry{Key: p.Key, Flags: p.Flags, Value: p.Value}
+			}
+			return consuldata.Write(env.Stdout, all)
+		}
+	},
+}
+
+// spelled refuses a key whose name JSON cannot have. There it has U+FFFD in the place of the bytes that are no text, as
+// few names have by themselves.
+func spelled(ctx context.Context, c *api.Client, key string, read api.Read) error {
+	if !strings.ContainsRune(key, utf8.RuneError) {
+		return nil
+	}
+	_, err := c.GetValue(ctx, key, read)
+	if errors.Is(err, api.ErrNotFound) {
+		return &agentapi.Error{What: "nothing was exported", Why: fmt.Sprintf("the name of the key %q is not valid UTF-8, and would be altered in JSON", key),
+			Next: "Save all keys with holdfast snapshot save, or export a prefix without it."}
+	}
+	return err
+}
+
+func firstOf(args []string) string {
+	if len(args) == 0 {
+		return ""
+	}
+	return args[0]
+}
+
+var kvImportCommand = command.Command{
+	Synopsis: "Import keys from the output of kv export",
+	Usage:    "[options] @FILE | - | JSON",
+	Help: `Imports the JSON from holdfast kv export or consul kv export. Existing keys with the same names are
+overwritten; other keys are kept. To migrate a whole Consul cluster, use holdfast import, which does
+not overwrite keys.
+
+  $ holdfast kv export config/ > config.json
+  $ holdfast kv import @config.json
+  $ holdfast kv import - < config.json
+  $ holdfast kv import '[{"key": "config/greeting", "flags": 0, "value": "aGVsbG8="}]'`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		t.DefinePartition(flags)
+		return func(ctx context.Context, args []string) error {
+			if len(args) != 1 {
+				return command.Usage("expected @FILE, - for standard input, or JSON; got %d arguments", len(args))
+			}
+			data, err := (&kvPut{Target: t}).value(args)
+			if err != nil {
+				return err
+			}
+			var all []consuldata.Entry
+			err = consuldata.Read(bytes.NewReader(data), func(e consuldata.Entry) error { all = append(all, e); return nil })
+			if err != nil {
+				return &agentapi.Error{What: "nothing was imported", Why: err.Error(), Next: "Pass the output of `holdfast kv export`, or @FILE for a file that contains it.", Err: err}
+			}
+			c, _, done, err := t.Client(ctx)
+			if err != nil {
+				return err
+			}
+			defer done()
+			i := importer{env: env, c: c, partition: t.Partition, total: len(all)}
+			err = i.run(ctx, func(key func(consuldata.Entry) error) error {
+				for _, e := range all {
+					if err := key(e); err != nil {
+						return err
+					}
+				}
+				return nil
+			})
+			if err != nil {
+				return fmt.Errorf("%d of %d keys were written: %w", i.done.Load(), len(all), err)
+			}
+			fmt.Fprintf(env.Stdout, "Keys imported: %d\n", len(all))
+			return nil
+		}
+	},
+}

@@ -1,0 +1,197 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package data
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+)
+
+var migrateCommand = command.Command{
+	Synopsis: "Copy a running Consul cluster into Holdfast, or back",
+	Usage:    "[options]",
+	Help: `Copies keys, ACLs with their secrets, external services and prepared queries, and keeps their IDs.
+Sessions and the services of agents are not copied. The source is only read. Both clusters need a
+management token.
+
+Holdfast responds to clients with 503 until a final comparison finds nothing to copy. Without -follow,
+stop all writers first. Run the command again to resume after an interruption.
+
+A target that would grant more access than the source is refused. On the way back, -prune deletes
+only what Holdfast received from Consul and no longer has. A dry run names each deletion.
+
+  $ holdfast migrate -consul-addr 10.0.0.9:8500 -dry-run
+  $ holdfast migrate -consul-addr 10.0.0.9:8500 -follow   (stop the writers, then press Enter)
+  $ holdfast migrate -consul-addr 10.0.0.9:8500 -reverse -overwrite -prune`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		o := migrateOptions{flags: flags}
+		o.Define(env, flags)
+		o.consul.define(env, flags)
+		flags.BoolVar(&o.DryRun, "dry-run", false, "list what would and would not be copied, and write nothing")
+		flags.BoolVar(&o.follow, "follow", false, "copy changes until the cutover, which Enter or -cutover-file starts")
+		flags.StringVar(&o.cutoverFile, "cutover-file", "", "start the cutover when this `file` is created; implies -follow")
+		flags.BoolVar(&o.reverse, "reverse", false, "copy from Holdfast to Consul")
+		flags.BoolVar(&o.Overwrite, "overwrite", false, "accept a target that is not empty, and replace what differs")
+		flags.BoolVar(&o.Prune, "prune", false, "delete from the target what the source lacks and could store, except the token in use")
+		flags.BoolVar(&o.PruneUncopied, "prune-uncopied", false, "with -prune, also delete what Holdfast has no record of receiving, such as newer data in Consul")
+		flags.BoolVar(&o.AllowWiderAccess, "allow-wider-access", false, "accept a target that grants more access than the source")
+		flags.BoolVar(&o.SkipUnsupported, "skip-unsupported", false, "leave behind what cannot be copied")
+		flags.BoolVar(&o.abort, "abort", false, "delete what an incomplete migration has created in Holdfast, and accept clients again")
+		flags.BoolVar(&o.json, "json", false, "print JSON")
+		return o.run
+	},
+}
+
+type migrateOptions struct {
+	command.Target
+	migrate.Options
+	flags                        *flag.FlagSet
+	consul                       consulFlags
+	cutoverFile                  string
+	follow, reverse, abort, json bool
+}
+
+const (
+	// quietTime is how long the source must be unchanged at the cutover.
+	quietTime = time.Second
+	// cutoverPoll is how often -cutover-file is checked.
+	cutoverPoll = 20 * time.Millisecond
+)
+
+func (o *migrateOptions) validate(args []string) error {
+	o.follow = o.follow || o.cutoverFile != ""
+	switch {
+	case len(args) > 0:
+		return command.Usage("no arguments are accepted: use -consul-addr and -http-addr")
+	case o.flags.Lookup("datacenter").Value.String() != "":
+		return command.Usage("-datacenter is not supported: use the address of a node in that datacenter")
+	case o.abort && (o.DryRun || o.follow || o.reverse || o.Overwrite || o.Prune):
+		return command.Usage("-abort cannot be combined with -dry-run, -follow, -reverse, -overwrite or -prune")
+	case o.PruneUncopied && !o.Prune:
+		return command.Usage("-prune-uncopied requires -prune")
+	case o.DryRun:
+	case o.follow && o.cutoverFile == "" && !o.Env.Interactive():
+		return command.Usage("-follow needs a terminal, or -cutover-file")
+	case o.cutoverFile != "":
+		if _, err := os.Lstat(o.cutoverFile); !errors.Is(err, os.ErrNotExist) {
+			return command.Usage("the cutover file %s exists or cannot be checked: remove it, and create it once the writers have stopped", o.cutoverFile)
+		}
+	}
+	return nil
+}
+
+func (o *migrateOptions) run(ctx context.Context, args []string) error {
+	if err := o.validate(args); err != nil {
+		return err
+	}
+	if !o.abort && o.consul.address == "" {
+		return command.Usage("-consul-addr or CONSUL_HTTP_ADDR is required")
+	}
+	target, to, done, err := connectHoldfast(ctx, &o.Target)
+	if err != nil {
+		return err
+	}
+	defer done()
+	if o.abort {
+		return o.runAbort(ctx, target, to)
+	}
+	cfg, err := o.consul.config(o.Env)
+	if err != nil {
+		return err
+	}
+	source, from, done, err := migrate.Connect(ctx, cfg)
+	if err != nil {
+		return unreachable("Consul", "Check -consul-addr, -consul-token-file and -consul-ca-file.", err)
+	}
+	defer done()
+	if o.reverse {
+		source, from, target, to = target, to, source, from
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	o.Quiet, o.Progress = quietTime, printableProgress(o.Env)
+	if o.follow {
+		o.Follow = func() <-chan struct{} { return o.awaitCutover(ctx) }
+	}
+	report, err := migrate.Run(ctx, source, from, target, to, o.Options)
+	switch {
+	case report == nil:
+		return err
+	case o.json:
+		return cmp.Or(command.PrintJSON(o.Env.Stdout, report), err)
+	}
+	return cmp.Or(printReport(o.Env.Stdout, report), err)
+}
+
+// connectHoldfast connects to the cluster of the -http-addr flag.
+func connectHoldfast(ctx context.Context, t *command.Target) (migrate.Target, migrate.Info, func(), error) {
+	cfg, err := t.Config()
+	if err != nil {
+		return nil, migrate.Info{}, nil, err
+	}
+	cfg.Addresses = t.Addrs()
+	target, info, done, err := migrate.ConnectHoldfast(ctx, cfg)
+	if err != nil {
+		return nil, info, nil, unreachable("Holdfast", "Check -http-addr and -ca-file, and provide a management token with -token-file.", err)
+	}
+	return target, info, done, nil
+}
+
+func unreachable(product, next string, err error) error {
+	if _, explained := errors.AsType[*agentapi.Error](err); explained {
+		return err
+	}
+	return &agentapi.Error{What: product + " cannot be read", Why: err.Error(), Next: next, Err: err}
+}
+
+// awaitCutover returns a channel that is closed when the operator requests the cutover.
+func (o *migrateOptions) awaitCutover(ctx context.Context) <-chan struct{} {
+	requested := make(chan struct{})
+	if o.cutoverFile == "" {
+		o.Progress("Following changes. To cut over, stop all writers and press Enter")
+		o.Env.DiscardInput()
+		go func() { // it ends with the process if nothing is typed
+			if _, err := bufio.NewReader(o.Env.Stdin).ReadString('\n'); err == nil {
+				close(requested)
+			}
+		}()
+		return requested
+	}
+	o.Progress("Following changes. To cut over, stop all writers and create %s", o.cutoverFile)
+	go func() {
+		for tick := time.Tick(cutoverPoll); ctx.Err() == nil; <-tick {
+			if _, err := os.Lstat(o.cutoverFile); err == nil {
+				close(requested)
+				return
+			}
+		}
+	}()
+	return requested
+}
+
+func (o *migrateOptions) runAbort(ctx context.Context, target migrate.Target, info migrate.Info) error {
+	done, err := migrate.Abort(ctx, target, info)
+	switch {
+	case err != nil:
+		return err
+	case o.json:
+		return command.PrintJSON(o.Env.Stdout, done)
+	}
+	fmt.Fprintf(o.Env.Stdout, "Deleted %d keys and %d other objects. The cluster accepts clients again.\n", done.Keys, done.Objects)
+	if len(done.KeptTokens) > 0 {
+		fmt.Fprintf(o.Env.Stdout, "Copied management tokens remain: %s\n", strings.Join(done.KeptTokens, ", "))
+	}
+	return nil
+}

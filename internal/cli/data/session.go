@@ -1,0 +1,223 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package data
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+)
+
+const sessionHelp = `Inspect, create and destroy sessions, which hold locks on keys. To run a command under a lock, use
+holdfast lock, which manages its own session.
+
+  $ holdfast session create -ttl 10m -name maintenance > id
+  $ holdfast kv put -acquire -session "$(cat id)" maintenance "by hand"
+  $ holdfast session renew "$(cat id)"
+  $ holdfast kv put -release -session "$(cat id)" maintenance
+  $ holdfast session destroy "$(cat id)"`
+
+var sessionCreateCommand = command.Command{
+	Synopsis: "Create a session and print its ID",
+	Usage:    "[options]",
+	Help: `Creates a session and prints its ID. When it is destroyed, or is not renewed within its TTL, its
+locks are released.
+
+  $ holdfast session create -ttl 10m
+  $ holdfast session create -ttl 30s -behavior delete -lock-delay 0s -name worker`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var o sessionCreate
+		o.Define(env, flags)
+		o.DefinePartition(flags)
+		flags.StringVar(&o.name, "name", "", "descriptive `name` of the session")
+		flags.StringVar(&o.node, "node", "", "`node` of the session, for -node-check (default: the queried node)")
+		flags.DurationVar(&o.ttl, "ttl", 0, "the session expires unless renewed within this time: 10s to 24h; 0 disables expiry")
+		flags.DurationVar(&o.lockDelay, "lock-delay", 15*time.Second, "how long its keys cannot be locked after it is invalidated, at most 1m")
+		flags.StringVar(&o.behavior, "behavior", "release", "what happens to its keys when it is invalidated: `release or delete`")
+		flags.BoolVar(&o.nodeCheck, "node-check", false, "invalidate the session when its node is unresponsive for 10 seconds")
+		flags.BoolVar(&o.json, "json", false, "print JSON")
+		return o.run
+	},
+}
+
+type sessionCreate struct {
+	command.Target
+	name, node, behavior string
+	ttl, lockDelay       time.Duration
+	nodeCheck, json      bool
+}
+
+func (o *sessionCreate) run(ctx context.Context, args []string) error {
+	if err := command.NoArgs(args); err != nil {
+		return err
+	}
+	if o.behavior != "release" && o.behavior != "delete" {
+		return command.Usage("-behavior %q: use release or delete", o.behavior)
+	}
+	if o.ttl != 0 && (o.ttl < 10*time.Second || o.ttl > 24*time.Hour) {
+		return command.Usage("-ttl %v: use 10s to 24h, or 0 for a session that needs no renewal", o.ttl)
+	}
+	options := api.SessionOptions{Name: o.name, Node: o.node, TTL: o.ttl, LockDelay: o.lockDelay, DeleteKeys: o.behavior == "delete", Partition: o.Partition}
+	if o.lockDelay == 0 {
+		options.LockDelay = -1 // none, where 0 is the default
+	}
+	if !o.nodeCheck {
+		options.NodeChecks = []string{}
+	}
+	c, ctx, done, err := o.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	id, err := c.SessionCreate(ctx, options)
+	if err != nil {
+		return err
+	}
+	if o.json {
+		return command.PrintJSON(o.Env.Stdout, map[string]string{"ID": id})
+	}
+	fmt.Fprintln(o.Env.Stdout, id)
+	return nil
+}
+
+var sessionListCommand = command.Command{
+	Synopsis: "List sessions",
+	Usage:    "[options]",
+	Help: `Shows all sessions. With -keys it also reads all keys of the partition, to find those that each
+session holds.
+
+  $ holdfast session list
+  $ holdfast session list -keys
+  $ holdfast session list -node a -json`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		t.DefinePartition(flags)
+		node := flags.String("node", "", "list only the sessions of this `node`")
+		keys := flags.Bool("keys", false, "show the keys that each session holds; reads all keys")
+		asJSON := flags.Bool("json", false, "print JSON")
+		return func(ctx context.Context, args []string) error {
+			if err := command.NoArgs(args); err != nil {
+				return err
+			}
+			c, ctx, done, err := t.Client(ctx)
+			if err != nil {
+				return err
+			}
+			defer done()
+			all, _, err := c.Sessions(ctx, *node, api.Read{Partition: t.Partition})
+			if err != nil {
+				return err
+			}
+			if *asJSON {
+				return command.PrintJSON(env.Stdout, append([]api.Session{}, all...))
+			}
+			return printSessions(ctx, &t, c, all, *keys)
+		}
+	},
+}
+
+// printSessions prints a table of sessions, with the keys that they hold where those are asked for.
+func printSessions(ctx context.Context, t *command.Target, c *api.Client, all []api.Session, withKeys bool) error {
+	w := command.NewTable(t.Env.Stdout)
+	heading, keys := []string{"ID", "NODE", "TTL", "BEHAVIOR", "LOCK DELAY", "NAME"}, map[string][]string{}
+	if withKeys {
+		heading = append(heading, "KEYS")
+		pairs, _, err := c.List(ctx, "", api.Read{Partition: t.Partition})
+		if err != nil {
+			return err
+		}
+		for _, p := range pairs {
+			keys[p.Session] = append(keys[p.Session], p.Key)
+		}
+	}
+	w.Row(heading...)
+	for _, s := range all {
+		w.Printf("%s\t%s\t%s\t%s\t%v\t%s", s.ID, s.Node, command.OrDash(s.TTL), s.Behavior, s.LockDelay, command.OrDash(s.Name))
+		if withKeys {
+			w.Printf("\t%s", command.OrDash(strings.Join(keys[s.ID], ", ")))
+		}
+		w.Printf("\n")
+	}
+	return w.Flush()
+}
+
+// sessionCommand is a command about the one session ID.
+func sessionCommand(synopsis, help string, do func(ctx context.Context, t *command.Target, c *api.Client, id string, asJSON bool) error) command.Command {
+	return command.Command{Synopsis: synopsis, Usage: "[options] ID", Help: help,
+		Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+			var t command.Target
+			t.Define(env, flags)
+			t.DefinePartition(flags)
+			asJSON := flags.Bool("json", false, "print JSON")
+			return func(ctx context.Context, args []string) error {
+				if len(args) != 1 || args[0] == "" {
+					return command.Usage("expected one session ID: see holdfast session list")
+				}
+				c, ctx, done, err := t.Client(ctx)
+				if err != nil {
+					return err
+				}
+				defer done()
+				if err = do(ctx, &t, c, args[0], *asJSON); errors.Is(err, api.ErrNoSession) {
+					return fmt.Errorf("%w: it has expired, was destroyed, or belongs to another partition", err)
+				}
+				return err
+			}
+		},
+	}
+}
+
+var sessionInfoCommand = sessionCommand("Show a session", `Shows a session.
+
+  $ holdfast session create > id
+  $ holdfast session info "$(cat id)"`,
+	func(ctx context.Context, t *command.Target, c *api.Client, id string, asJSON bool) error {
+		s, _, err := c.Session(ctx, id, api.Read{Partition: t.Partition})
+		if err != nil {
+			return err
+		}
+		if asJSON {
+			return command.PrintJSON(t.Env.Stdout, s)
+		}
+		return printSessions(ctx, t, c, []api.Session{s}, false)
+	})
+
+var sessionRenewCommand = sessionCommand("Renew a session", `Resets the TTL of a session.
+
+  $ holdfast session create > id
+  $ holdfast session renew "$(cat id)"`,
+	func(ctx context.Context, t *command.Target, c *api.Client, id string, asJSON bool) error {
+		s, err := c.SessionRenew(ctx, id, t.Partition)
+		if err != nil {
+			return err
+		}
+		if asJSON {
+			return command.PrintJSON(t.Env.Stdout, s)
+		}
+		fmt.Fprintf(t.Env.Stdout, "Renewed session %s for %s\n", id, command.OrDash(s.TTL))
+		return nil
+	})
+
+var sessionDestroyCommand = sessionCommand("Destroy a session", `Destroys a session and releases its keys, or deletes them if its behavior is delete. Its locks cannot
+be acquired until its lock delay expires. A session that no longer exists is not an error.
+
+  $ holdfast session create > id
+  $ holdfast session destroy "$(cat id)"`,
+	func(ctx context.Context, t *command.Target, c *api.Client, id string, asJSON bool) error {
+		if err := c.SessionDestroy(ctx, id, t.Partition); err != nil {
+			return err
+		}
+		if asJSON {
+			return command.PrintJSON(t.Env.Stdout, true)
+		}
+		fmt.Fprintf(t.Env.Stdout, "Destroyed session %s\n", id)
+		return nil
+	})

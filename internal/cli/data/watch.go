@@ -1,0 +1,131 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package data
+
+import (
+	"bytes"
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/watcher"
+)
+
+var watchCommand = command.Command{
+	Synopsis: "Watch keys, services, nodes, checks or events for changes",
+	Usage:    "[options] -key KEY | -prefix PREFIX | -type TYPE [COMMAND [ARGUMENTS]]",
+	Help: `Prints the current data, and again after each change, as one line of JSON in the format of Consul's
+HTTP API. With COMMAND, it runs that instead, one invocation at a time, with the JSON on standard
+input and the index in CONSUL_INDEX. If COMMAND fails, the watch exits with its status.
+
+  -type key -key KEY            a key; null if it does not exist
+  -type keyprefix -prefix KEY   all keys with the prefix; null if no key matches
+  -type services                the names of all services, with their tags
+  -type service -service NAME   the instances of a service, with their nodes and checks; also -tag, -passingonly
+  -type nodes                   the nodes of the catalog
+  -type checks                  all checks, or those of a -service or in a -state
+  -type event                   the events that the node has received, then each new one; also -name
+
+A slow consumer can miss intermediate values, but never the latest. A node keeps the last 256
+events. The watch continues through elections and while no node responds.
+
+  $ holdfast watch -once -key config/greeting
+  $ holdfast watch -once -prefix config/ 'cat > config.json'
+  $ holdfast watch -once -type service -service web -passingonly true
+  $ holdfast watch -once -type checks -state critical 'cat > critical.json'
+  $ timeout 1 holdfast watch -key config/greeting || true
+  $ timeout 1 holdfast watch -prefix config/ cat || true`,
+	Verbatim: 1,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var o watch
+		o.Define(env, flags)
+		o.DefinePartition(flags)
+		flags.StringVar(&o.query.Type, "type", "", "`type` of the watch: key, keyprefix, services, service, nodes, checks or event; implied by\n-key and -prefix")
+		flags.StringVar(&o.query.Key, "key", "", "the `key` to watch")
+		flags.StringVar(&o.query.Prefix, "prefix", "", "watch all keys with this `prefix`")
+		o.defineCatalog(flags)
+		flags.BoolVar(&o.query.Stale, "stale", false, "allow stale responses from the queried node, even if it is not the leader")
+		flags.BoolVar(&o.once, "once", false, "exit after the first result, as consul watch does without COMMAND")
+		flags.BoolVar(&o.shell, "shell", true, "run a single-argument COMMAND in a shell")
+		return func(ctx context.Context, args []string) error {
+			given := map[string]bool{}
+			flags.Visit(func(f *flag.Flag) { given[f.Name] = true })
+			if err := o.check(given); err != nil {
+				return err
+			}
+			o.once = o.once || env.Name == command.ConsulName && len(args) == 0
+			return o.run(ctx, args)
+		}
+	},
+}
+
+type watch struct {
+	command.Target
+	query       watcher.Query
+	once, shell bool
+}
+
+func (o *watch) run(ctx context.Context, words []string) error {
+	if len(words) > 0 {
+		if _, _, err := commandLine(words, o.shell); err != nil {
+			return err
+		}
+	}
+	c, _, done, err := o.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	signals, release := catchSignals()
+	defer release()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	changes := make(chan watcher.Change) // taken one by one, so that a slow command gets the last
+	failed := make(chan error, 1)
+	o.query.Partition = o.Partition
+	go func() {
+		failed <- o.query.Follow(ctx, c, changes, func(err error) { fmt.Fprintf(o.Env.Stderr, "Note: no response, retrying: %v\n", err) })
+	}()
+	for {
+		select {
+		case s := <-signals:
+			return signalled(s)
+		case err := <-failed:
+			return err
+		case now := <-changes:
+			if err := o.handle(now, words, signals); err != nil || o.once {
+				return err
+			}
+		}
+	}
+}
+
+// handle prints a change, or has the command know it.
+func (o *watch) handle(now watcher.Change, words []string, signals <-chan os.Signal) error {
+	if len(words) == 0 {
+		_, err := o.Env.Stdout.Write(now.JSON)
+		return err
+	}
+	child, err := startChild(o.Env, words, o.shell, io.Reader(bytes.NewReader(now.JSON)), "CONSUL_INDEX="+strconv.FormatUint(now.Index, 10))
+	if err != nil {
+		return err
+	}
+	for {
+		select {
+		case <-child.ended:
+			if code := child.code(); code != 0 {
+				return code
+			}
+			return nil
+		case s := <-signals:
+			child.signal(s)
+			<-child.ended
+			return signalled(s)
+		}
+	}
+}

@@ -1,0 +1,66 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package host
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+)
+
+var agentConnectCommand = command.Command{
+	Synopsis: "Connect standard input and output to the agent's socket",
+	Usage:    "[SOCKET]",
+	Help: `Connects standard input and output to the unix socket of an agent, ` + units.DefaultSocket + `
+by default, until the agent closes the connection. The end of the input is forwarded and later
+responses still arrive, but the agent treats it as a disconnect and cancels pending requests. This
+lets a user without access to the socket reach the agent through sudo.
+
+  $ ssh node1 sudo holdfast agent connect`,
+	Define: func(env *command.Env, _ *flag.FlagSet) func(context.Context, []string) error {
+		return func(ctx context.Context, args []string) error {
+			socket := units.DefaultSocket
+			switch len(args) {
+			case 0:
+			case 1:
+				socket = args[0]
+			default:
+				return command.Usage("expected at most one SOCKET, got %d", len(args))
+			}
+			conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: socket, Net: "unix"})
+			if err != nil {
+				return fmt.Errorf("%w: %w", agentapi.ErrUnreachable, err)
+			}
+			return join(ctx, env.Stdin, env.Stdout, conn)
+		}
+	},
+}
+
+// join copies both ways until the connection has no more to say, or nobody hears it. The
+// copy of the input is left behind then: a read of it may never come back.
+func join(ctx context.Context, in io.Reader, out io.Writer, conn *net.UnixConn) error {
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	defer stop()
+	defer func() { _ = conn.Close() }() // what was to be heard has been
+	go func() {
+		if _, err := io.Copy(conn, in); err == nil {
+			_ = conn.CloseWrite() // the agent may have gone: the other copy ends by that
+		}
+	}()
+	_, err := io.Copy(out, conn)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if err != nil && !errors.Is(err, net.ErrClosed) {
+		return fmt.Errorf("the connection to the agent was lost: %w", err)
+	}
+	return nil
+}

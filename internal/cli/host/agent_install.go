@@ -1,0 +1,183 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package host
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+)
+
+// installWait is how long an agent may take to answer, on a machine that is busy.
+const installWait = time.Minute
+
+var agentInstallCommand = command.Command{
+	Synopsis: "Install the agent as a systemd service",
+	Usage:    "-node NAME [-log-file FILE]",
+	Help: `Writes the unit of the host agent, which runs this binary from where it is, enables and
+starts it, and waits until it responds. An agent that runs from an older unit or binary is
+restarted; its engine keeps running. The command is idempotent.
+
+Requires root and systemd ` + strconv.Itoa(units.MinSystemd) + ` or newer. The agent does not change the machine until it has a
+spec: see holdfast provision.
+
+  $ sudo install holdfast /usr/local/bin && sudo holdfast agent install -node a`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		node := flags.String("node", "", "the node's `name` (required)")
+		logFile := flags.String("log-file", "", "append the agent's log to this rotated `file` instead of the journal")
+		return func(ctx context.Context, args []string) error {
+			if err := command.NoArgs(args); err != nil {
+				return err
+			}
+			if *node == "" {
+				return command.Usage("-node NAME is required")
+			}
+			i, err := newInstallation(ctx, *node)
+			if err != nil {
+				return err
+			}
+			i.host.AgentLog = *logFile
+			return i.do(ctx, func(text string) { fmt.Fprintln(env.Stdout, text) })
+		}
+	},
+}
+
+// installation is the agent's service of this machine.
+type installation struct {
+	host units.Host
+	sys  units.Local
+}
+
+// newInstallation looks at whether this machine can be a node.
+func newInstallation(ctx context.Context, node string) (*installation, error) {
+	if err := needRoot("installing the agent"); err != nil {
+		return nil, err
+	}
+	i := &installation{}
+	next := "Use a machine that runs systemd " + minSystemd + " or newer, such as Debian 12, Ubuntu 23.04, RHEL 9.2 or later. Otherwise, run an agent manually: holdfast agent -dir DIR."
+	if _, err := os.Stat("/run/systemd/system"); err != nil {
+		return nil, &agentapi.Error{What: "the agent is not installed", Why: "systemd is not running on this machine", Next: next}
+	}
+	version, err := units.Version(ctx, i.sys)
+	if err != nil {
+		return nil, &agentapi.Error{What: "the agent is not installed", Why: err.Error(), Next: next}
+	}
+	binary, err := os.Executable()
+	if err == nil {
+		binary, err = filepath.EvalSymlinks(binary)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("find the path of this binary: %w", err)
+	}
+	i.host = units.Host{Node: node, Binary: binary, Systemd: version}
+	return i, nil
+}
+
+var minSystemd = strconv.Itoa(units.MinSystemd)
+
+// needRoot refuses to do for another user what only root can.
+func needRoot(what string) error {
+	if os.Geteuid() == 0 {
+		return nil
+	}
+	return &agentapi.Error{What: what + " requires root", Why: fmt.Sprintf("running as user %d", os.Geteuid()), Next: "Run it with sudo."}
+}
+
+// do brings the service to what it should be, and waits until the agent answers.
+func (i *installation) do(ctx context.Context, say func(string)) error {
+	set, err := units.MakeAgent(i.host)
+	if err != nil {
+		return err
+	}
+	is, err := i.sys.Observe(ctx, set)
+	if err != nil {
+		return err
+	}
+	actions, err := units.MakePlan(set, is)
+	if err != nil {
+		return err
+	}
+	restart := ""
+	if err := units.Do(ctx, i.sys, actions, func(a units.Action) {
+		if a.Kind == units.NeedRestart {
+			restart = a.Why
+			return
+		}
+		say(a.String())
+	}); err != nil {
+		return err
+	}
+	if restart == "" {
+		if restart, err = i.otherBinary(ctx); err != nil {
+			return err
+		}
+	}
+	if restart != "" {
+		say("restart " + units.AgentUnit + ": " + restart)
+		if _, err := i.sys.Run(ctx, "systemctl", "restart", units.AgentUnit); err != nil {
+			return err
+		}
+	}
+	return i.answers(ctx)
+}
+
+// otherBinary says why, where the agent runs from another file than the one that is on
+// disk now.
+func (i *installation) otherBinary(ctx context.Context) (string, error) {
+	out, err := i.sys.Run(ctx, "systemctl", "show", "--property=MainPID", "--value", "--", units.AgentUnit)
+	if err != nil {
+		return "", err
+	}
+	pid := strings.TrimSpace(out)
+	if pid == "" || pid == "0" {
+		return "", nil // systemd starts it anew, from what is there
+	}
+	runs, err := os.Stat("/proc/" + pid + "/exe") // the file itself, whatever has its name now
+	if errors.Is(err, os.ErrNotExist) {
+		return "", nil // it has just ended
+	}
+	if err != nil {
+		return "", err
+	}
+	is, err := os.Stat(i.host.Binary)
+	if err != nil {
+		return "", err
+	}
+	if os.SameFile(runs, is) {
+		return "", nil
+	}
+	return "it runs a binary other than " + i.host.Binary, nil
+}
+
+// answers waits until the agent answers.
+func (i *installation) answers(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, installWait)
+	defer cancel()
+	client := agentapi.NewClient(units.DefaultSocket)
+	tick := time.NewTicker(200 * time.Millisecond)
+	defer tick.Stop()
+	for {
+		_, err := client.Status(ctx)
+		if err == nil {
+			return nil
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			log, _ := i.sys.Run(context.WithoutCancel(ctx), "journalctl", "--no-pager", "--lines=10", "--output=cat", "--unit="+units.AgentUnit)
+			return &agentapi.Error{What: fmt.Sprintf("the agent did not respond within %v", installWait), Why: fmt.Sprintf("%v; last lines of its log:\n%s", err, strings.TrimSpace(log)),
+				Next: "Fix the error in its log, and run this command again to resume."}
+		}
+	}
+}

@@ -1,0 +1,172 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package host
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os/user"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/provision"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/seal"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+)
+
+const imageHelp = `Prepare a machine for imaging: run the provisioning steps, then remove machine-specific data. The
+holdfast_image resource does both on a temporary machine. With another image builder, run:
+
+  $ sudo holdfast image prepare steps.json
+  $ sudo holdfast image seal -yes && sudo poweroff`
+
+// imageRecord is where it is on record which steps were done: the machine's next start
+// knows none of it.
+const imageRecord = "/run/holdfast-image"
+
+// recipe is what image prepare reads.
+type recipe struct {
+	Steps   []agentapi.Step  `json:"steps"`
+	Secrets agentapi.Secrets `json:"secrets,omitempty"`
+}
+
+var imagePrepareCommand = command.Command{
+	Synopsis: "Run the provisioning steps of an image",
+	Usage:    "[-json] STEPS.json",
+	Help: `Runs the steps in order as root, and stops at the first failure. A second run resumes there:
+completed steps are recorded until the next boot. With -, the steps are read from standard input;
+use that for secrets.
+
+  $ sudo holdfast image prepare steps.json
+
+Example steps.json:
+
+  {"steps": [{"name": "packages", "timeout": "10m", "retries": 2,
+              "shell": {"inline": ["apt-get update -q", "apt-get install -y -q xfsprogs"]}},
+             {"name": "motd", "file": {"path": "/etc/motd", "content": "made by holdfast\n"}}]}`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		asJSON := flags.Bool("json", false, "print each event as a line of JSON")
+		return func(ctx context.Context, args []string) error {
+			if len(args) != 1 {
+				return command.Usage("expected one STEPS.json, got %d", len(args))
+			}
+			steps, err := readSteps(env, args[0])
+			if err != nil {
+				return err
+			}
+			if err := needRoot("preparing a machine"); err != nil {
+				return err
+			}
+			tell := func(e provision.Event) { fmt.Fprintln(env.Stdout, eventLine(e)) }
+			if *asJSON {
+				out := json.NewEncoder(env.Stdout)
+				tell = func(e provision.Event) { _ = out.Encode(eventOf(e)) } // as Fprintln: the next write fails, too
+			}
+			_, err = provision.NewHost(imageRecord, "image").Run(ctx, steps, tell)
+			if errors.Is(err, provision.ErrBusy) {
+				return &agentapi.Error{What: "the machine was not prepared", Why: err.Error(), Next: "Wait for it to finish."}
+			}
+			return err
+		}
+	},
+}
+
+// readSteps reads steps and their secrets from a file, or from standard input where that is -.
+func readSteps(env *command.Env, file string) ([]provision.Step, error) {
+	var r recipe
+	said, err := command.ReadDocument(env, file, &r, "the provisioning steps cannot be read", "See holdfast image prepare -help for the format.")
+	if err != nil {
+		return nil, err
+	}
+	steps, err := provision.FromSpec(r.Steps, r.Secrets)
+	if err != nil {
+		return nil, said.Locate(ofSteps(err))
+	}
+	return steps, said.Locate(ofSteps(provision.Validate(steps)))
+}
+
+// ofSteps is an error about provision, which a spec has, with the field's name in a recipe.
+func ofSteps(err error) error {
+	e, ok := errors.AsType[*agentapi.Error](err)
+	if !ok {
+		return err
+	}
+	own := *e
+	if rest, ok := strings.CutPrefix(e.Field, "provision."); ok {
+		own.Field = "steps." + rest
+		own.Why = own.Field + strings.TrimPrefix(e.Why, e.Field)
+	}
+	return &own
+}
+
+// event is an event as JSON has it.
+type event struct {
+	Step    string `json:"step"`
+	Event   string `json:"event"`
+	Attempt int    `json:"attempt,omitempty"`
+	Error   string `json:"error,omitempty"`
+}
+
+func eventOf(e provision.Event) event {
+	out := event{Step: e.Decision.Step, Event: string(e.Kind), Attempt: e.Attempt}
+	if e.Err != nil {
+		out.Error = e.Err.Error()
+	}
+	return out
+}
+
+// eventLine is an event as a person reads it.
+func eventLine(e provision.Event) string {
+	switch e.Kind {
+	case provision.EventRetry:
+		return fmt.Sprintf("step %s: attempt %d failed, retrying in %v: %v", e.Decision.Step, e.Attempt, e.Wait, e.Err)
+	case provision.EventStart:
+		return fmt.Sprintf("step %s: %s", e.Decision.Step, e.Decision.Why)
+	}
+	return fmt.Sprintf("step %s: %s", e.Decision.Step, e.Kind)
+}
+
+var imageSealCommand = command.Command{
+	Synopsis: "Remove machine-specific data before capturing an image",
+	Usage:    "-yes [-user NAME]",
+	Help: `Removes the host keys, machine ID, random seed, journal, the record of image prepare, and the
+authorized_keys of root and of the login user. They are recreated when the image boots. Run it last:
+you cannot log in afterwards. It is refused on a cluster node.
+
+  $ sudo holdfast image seal -yes && sudo poweroff`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		sure := flags.Bool("yes", false, "confirm that logins are impossible afterwards (required)")
+		name := flags.String("user", env.Getenv("SUDO_USER"), "`user` who logged in to prepare the machine")
+		return func(_ context.Context, args []string) error {
+			if err := command.NoArgs(args); err != nil {
+				return err
+			}
+			if !*sure {
+				return command.Usage("-yes is required: logging in to the machine is impossible afterwards")
+			}
+			if err := needRoot("sealing a machine"); err != nil {
+				return err
+			}
+			homes := []string{"/root"}
+			if *name != "" {
+				u, err := user.Lookup(*name)
+				if err != nil {
+					return command.Usage("-user %s: %v", *name, err)
+				}
+				homes = append(homes, u.HomeDir)
+			}
+			removed, err := seal.Seal("/", homes)
+			for _, file := range removed {
+				fmt.Fprintln(env.Stdout, "removed", file)
+			}
+			unix.Sync()
+			return err
+		}
+	},
+}

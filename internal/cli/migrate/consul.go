@@ -1,0 +1,139 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package migrate
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"unicode/utf8"
+
+	"github.com/google/uuid"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+)
+
+// consul is a Consul cluster as Source and Target. It uses only the HTTP API.
+type consul struct {
+	*client
+	acl     migrateproto.ACLMode
+	version string
+
+	// cache has the ACL objects of the last call of Tables whose lists lack fields. last is the result of that call.
+	cache map[migrateproto.Ref]migrateproto.Object
+	last  migrateproto.Tables
+	// services are those of the external nodes, as of servicesIndex.
+	services      map[string][]migrateproto.Object
+	servicesIndex uint64
+	// agentServices are the names of services by node, as of the first call of Tables.
+	agentServices map[string][]string
+	// ids maps what Apply may refer to onto its ID in Consul. Tables resets it.
+	ids map[migrateproto.Ref]string
+}
+
+// Describe implements Source.
+func (c *consul) Describe(ctx context.Context) (Info, error) {
+	enabled, err := c.checkToken(ctx)
+	if err != nil {
+		return Info{}, err
+	}
+	var self agentSelf
+	if _, err := c.get(ctx, "/v1/agent/self", &self); err != nil {
+		return Info{}, err
+	}
+	mode, keyList, err := c.enforcement(ctx, enabled, &self)
+	if err != nil {
+		return Info{}, err
+	}
+	c.version, c.acl = self.Config.Version, mode
+	return Info{
+		Product: Consul, TokenHash: c.tokenHash(), Notes: c.notes(ctx),
+		State: migrateproto.State{Datacenter: self.Config.Datacenter, ACL: mode, Enforces: consulEnforces(keyList)},
+	}, nil
+}
+
+// notes describes the data of features that Holdfast lacks. Versions and editions without a feature return an error.
+func (c *consul) notes(ctx context.Context) (notes []string) {
+	list := func(path string) (all []struct{ Name string }) {
+		_, _ = c.get(ctx, path, &all)
+		return all
+	}
+	mesh := len(list("/v1/connect/intentions"))
+	for _, kind := range []string{"proxy-defaults", "service-defaults", "service-resolver", "service-router", "service-splitter", "ingress-gateway", "terminating-gateway", "api-gateway", "exported-services", "mesh"} {
+		mesh += len(list("/v1/config/" + kind))
+	}
+	notes = meshNote(mesh)
+	for _, scope := range [][2]string{{"Namespace", "/v1/namespaces"}, {"Admin partition", "/v1/partitions"}, {"Peering", "/v1/peerings"}} {
+		for _, s := range list(scope[1]) {
+			if s.Name != "default" {
+				notes = append(notes, fmt.Sprintf("%s %s, with all its data", scope[0], s.Name))
+			}
+		}
+	}
+	return notes
+}
+
+func meshNote(n int) []string {
+	if n == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("Intentions and configuration entries (%d): Holdfast has no service mesh", n)}
+}
+
+// KeyIndex implements Source. For a missing key, Consul returns the index of the last change of any key.
+func (c *consul) KeyIndex(ctx context.Context) (uint64, error) {
+	index, err := c.get(ctx, "/v1/kv/"+uuid.NewString(), nil)
+	switch {
+	case !hasStatus(err, http.StatusNotFound):
+		return 0, cmp.Or(err, errors.New("the source returned a key that cannot exist"))
+	case index == 0:
+		return 0, errors.New("the source sent no X-Consul-Index header")
+	}
+	return index, nil
+}
+
+type consulKey struct {
+	Key, Session                               string
+	Value                                      []byte
+	Flags, LockIndex, CreateIndex, ModifyIndex uint64
+}
+
+// Keys implements Source.
+func (c *consul) Keys(ctx context.Context, fn func(*migrateproto.Key) error) error {
+	listed := false
+	index, err := c.do(ctx, request{method: http.MethodGet, path: "/v1/kv/", query: "recurse&consistent"}, each(func(e *consulKey) error {
+		listed = true
+		k := &migrateproto.Key{Name: []byte(e.Key), Value: e.Value, Flags: e.Flags, Session: e.Session, LockIndex: e.LockIndex, CreateIndex: e.CreateIndex, ModifyIndex: e.ModifyIndex}
+		k.Unsupported = consuldata.OverLimit(len(k.Name), uint64(len(k.Value)))
+		if bytes.ContainsRune(k.Name, utf8.RuneError) { // JSON may have replaced invalid bytes
+			var exact []consulKey
+			if _, err := c.get(ctx, "/v1/kv/"+e.Key, &exact); err != nil && !hasStatus(err, http.StatusNotFound) {
+				return err
+			}
+			if len(exact) == 0 || exact[0].CreateIndex != e.CreateIndex {
+				k.Unsupported = "its name is not valid UTF-8: only holdfast import can read it, from a snapshot"
+			}
+		}
+		return fn(k)
+	}))
+	if !listed && index > 0 && hasStatus(err, http.StatusNotFound) {
+		return nil
+	}
+	return err
+}
+
+// Checksum implements Target.
+func (c *consul) Checksum(ctx context.Context) (sum migrateproto.Checksum, err error) {
+	err = c.Keys(ctx, func(k *migrateproto.Key) error {
+		if k.Unsupported == "" {
+			sum.Add(k.Digest())
+		}
+		return nil
+	})
+	return sum, err
+}

@@ -1,0 +1,253 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+)
+
+// Begin implements Target. Consul cannot be closed to clients.
+func (*consul) Begin(context.Context, migrateproto.Begin) (*migrateproto.Pending, error) {
+	return nil, nil
+} //nolint:nilnil // see Target
+
+// Complete implements Target.
+func (*consul) Complete(context.Context, migrateproto.Complete) error { return nil }
+
+// secrets returns the secrets that Consul has, by their hash.
+func (c *consul) secrets() map[string]string {
+	all := map[string]string{}
+	for i := range c.last.Objects {
+		all[c.last.Objects[i].SecretHash] = c.last.Objects[i].Secret
+	}
+	return all
+}
+
+// olderThan reports whether Consul's version is known to be below a release.
+func (c *consul) olderThan(release ...int) bool {
+	v := make([]int, 3)
+	n, _ := fmt.Sscanf(c.version, "%d.%d.%d", &v[0], &v[1], &v[2])
+	return n == 3 && slices.Compare(v, release) < 0
+}
+
+// Check implements Target.
+func (c *consul) Check(_ context.Context, objects []migrateproto.Object) ([]string, error) {
+	secrets, reasons := c.secrets(), make([]string, len(objects))
+	for i := range objects {
+		o := &objects[i]
+		_, exists := c.ids[o.Ref]
+		switch {
+		case o.SecretHash != "" && cmp.Or(o.Secret, secrets[o.SecretHash]) == "":
+			reasons[i] = "Holdfast keeps only a hash of the secret, and Consul does not have it: create the token in Consul with its secret"
+		case o.Token != nil && !exists && o.Token.AuthMethod != "":
+			reasons[i] = "it was created by a login: log in to Consul again"
+		case o.Host != nil && slices.ContainsFunc(c.last.Agents, func(a migrateproto.Agent) bool {
+			return strings.EqualFold(a.Node, o.ID) || a.ID != "" && a.ID == o.Host.ID
+		}):
+			reasons[i] = "a node of the target cluster has the same name or ID"
+		default:
+			reasons[i] = c.unstorable(o)
+		}
+	}
+	return reasons, nil
+}
+
+// Unstorable implements Source.
+func (c *consul) Unstorable(_ context.Context, objects []migrateproto.Object) ([]string, error) {
+	reasons := make([]string, len(objects))
+	for i := range objects {
+		reasons[i] = c.unstorable(&objects[i])
+	}
+	return reasons, nil
+}
+
+// unstorable returns why this version of Consul cannot hold an object, or "".
+func (c *consul) unstorable(o *migrateproto.Object) string {
+	switch {
+	case (o.Token != nil && len(o.Token.NodeIdentities) > 0 || o.Role != nil && len(o.Role.NodeIdentities) > 0) && c.olderThan(1, 8, 1):
+		return "node identities require Consul 1.8.1"
+	case slices.Contains(dependencies(o), migrateproto.Ref{Kind: migrateproto.KindPolicy, ID: migrateproto.ReadOnlyID}) && c.olderThan(1, 16, 1):
+		return "the policy builtin/global-read-only requires Consul 1.16.1"
+	case o.Method != nil && o.Method.Type == api.AuthMethodJWT && c.olderThan(1, 8, 0):
+		return "JWT auth methods require Consul 1.8"
+	case o.Service != nil && o.Service.SocketPath != "" && c.olderThan(1, 10, 0):
+		return "socket paths require Consul 1.10"
+	case (o.Service != nil && o.Service.Locality != nil || o.Host != nil && o.Host.Locality != nil) && c.olderThan(1, 17, 0):
+		return "localities require Consul 1.17"
+	case o.Service != nil && len(o.Service.Ports) > 0 && c.olderThan(1, 22, 0):
+		return "named ports require Consul 1.22"
+	case o.Query != nil && len(o.Query.Service.Failover.Targets) > 0 && c.olderThan(1, 13, 0):
+		return "failover targets require Consul 1.13"
+	}
+	return ""
+}
+
+// Apply implements Target.
+func (c *consul) Apply(ctx context.Context, changes *migrateproto.Changes) error {
+	if err := c.writeKeys(ctx, changes); err != nil {
+		return err
+	}
+	for _, ref := range changes.DeleteObjects {
+		if err := c.delete(ctx, ref); err != nil {
+			return fmt.Errorf("deleting %s %q: %w", ref.Kind, ref.ID, err)
+		}
+	}
+	if len(changes.Objects) == 0 {
+		return nil
+	}
+	secrets := c.secrets()
+	for _, o := range changes.Objects {
+		o.Secret = cmp.Or(o.Secret, secrets[o.SecretHash])
+		if err := c.put(ctx, &o); err != nil {
+			return fmt.Errorf("writing %s %q: %w", o.Kind, nameOf(&o), err)
+		}
+	}
+	return nil
+}
+
+// Consul accepts transactions of 64 operations and 512 KiB of JSON.
+const (
+	txnOps   = 64
+	txnBytes = 256 << 10
+)
+
+func (c *consul) writeKeys(ctx context.Context, changes *migrateproto.Changes) error {
+	type kvOp struct {
+		Verb, Key string
+		Value     []byte `json:",omitempty"`
+		Flags     uint64 `json:",omitempty"`
+	}
+	var ops []kvOp
+	for _, name := range changes.DeleteKeys {
+		ops = append(ops, kvOp{Verb: "delete", Key: string(name)})
+	}
+	for _, k := range changes.Keys {
+		if len(k.Value) <= txnBytes/2 {
+			ops = append(ops, kvOp{"set", string(k.Name), k.Value, k.Flags})
+			continue
+		}
+		put := request{method: http.MethodPut, path: "/v1/kv/" + string(k.Name), query: "flags=" + strconv.FormatUint(k.Flags, 10), body: k.Value}
+		if _, err := c.do(ctx, put, nil); err != nil {
+			return err
+		}
+	}
+	var txn []map[string]kvOp
+	size := 0
+	for i, op := range ops {
+		txn, size = append(txn, map[string]kvOp{"KV": op}), size+6*len(op.Key)+len(op.Value)*4/3
+		if len(txn) == txnOps || size >= txnBytes || i == len(ops)-1 {
+			if err := c.send(ctx, http.MethodPut, "/v1/txn", txn, nil); err != nil {
+				return err
+			}
+			txn, size = nil, 0
+		}
+	}
+	return nil
+}
+
+func (c *consul) delete(ctx context.Context, r migrateproto.Ref) error {
+	d := api.CatalogDeregistration{Node: r.Node}
+	switch {
+	case r.Kind == migrateproto.KindNode:
+		d.Node = r.ID
+	case r.Kind == migrateproto.KindService:
+		d.ServiceID = r.ID
+	case r.Kind == migrateproto.KindCheck:
+		d.CheckID = r.ID
+	case r.Kind == migrateproto.KindToken && r.ID == migrateproto.AnonymousID: // it can only lose its policies
+		return c.send(ctx, http.MethodPut, consulPaths[r.Kind].one+"/"+r.ID, struct{ Description string }{"Anonymous Token"}, nil)
+	default:
+		delete(c.ids, r)
+		_, err := c.do(ctx, request{method: http.MethodDelete, path: consulPaths[r.Kind].one + "/" + r.ID}, nil)
+		return err
+	}
+	return c.send(ctx, http.MethodPut, "/v1/catalog/deregister", d, nil)
+}
+
+func (c *consul) put(ctx context.Context, o *migrateproto.Object) error {
+	if o.Replaces != "" {
+		if err := c.delete(ctx, migrateproto.Ref{Kind: o.Kind, ID: o.Replaces}); err != nil {
+			return err
+		}
+	}
+	register := func(r api.CatalogRegistration) error {
+		return c.send(ctx, http.MethodPut, "/v1/catalog/register", r, nil)
+	}
+	id, exists := c.ids[o.Ref] // Consul chooses the ID of a new policy, role, binding rule or query
+	var body any
+	switch o.Kind {
+	case migrateproto.KindNode:
+		n := o.Host
+		return register(api.CatalogRegistration{ID: n.ID, Node: n.Node, Address: n.Address, TaggedAddresses: n.TaggedAddresses, NodeMeta: n.Meta, Locality: n.Locality})
+	case migrateproto.KindService:
+		return register(api.CatalogRegistration{Node: o.Node, SkipNodeUpdate: true, Service: o.Service})
+	case migrateproto.KindCheck:
+		return c.registerCheck(ctx, o.Check)
+	case migrateproto.KindPolicy:
+		p := *o.Policy
+		p.ID, body = id, &p
+	case migrateproto.KindRole:
+		r := *o.Role
+		r.ID, r.Policies, body = id, c.links(migrateproto.KindPolicy, r.Policies), &r
+	case migrateproto.KindRule:
+		r := *o.Rule
+		r.ID, body = id, &r
+	case migrateproto.KindToken:
+		t := *o.Token
+		t.SecretID, t.CreateTime = o.Secret, time.Time{}
+		t.Policies, t.Roles, body = c.links(migrateproto.KindPolicy, t.Policies), c.links(migrateproto.KindRole, t.Roles), &t
+	case migrateproto.KindQuery:
+		q := *o.Query
+		q.ID, q.Token, body = id, o.Secret, &q
+	default:
+		body = o.Method
+	}
+	body = migrateproto.Compact(body) // older versions refuse newer fields, even if they are null
+	method, path := http.MethodPut, consulPaths[o.Kind].one
+	if exists {
+		return c.send(ctx, method, path+"/"+id, body, nil)
+	}
+	if o.Kind == migrateproto.KindQuery {
+		method = http.MethodPost
+	}
+	var created struct{ ID string }
+	if err := c.send(ctx, method, path, body, &created); err != nil {
+		return err
+	}
+	c.ids[o.Ref] = cmp.Or(created.ID, o.ID)
+	return nil
+}
+
+// registerCheck sends only the fields that all versions of Consul have: it refuses unknown ones.
+func (c *consul) registerCheck(ctx context.Context, h *api.HealthCheck) error {
+	type check struct {
+		Node, CheckID, Name, Status, Notes, Output, ServiceID string
+		Type                                                  string          `json:",omitempty"`
+		Definition                                            json.RawMessage `json:",omitempty"`
+	}
+	return c.send(ctx, http.MethodPut, "/v1/catalog/register", struct {
+		Node           string
+		SkipNodeUpdate bool
+		Check          check
+	}{h.Node, true, check{h.Node, h.CheckID, h.Name, h.Status, h.Notes, h.Output, h.ServiceID, h.Type, h.Definition}}, nil)
+}
+
+// links returns links with the IDs that their objects have in Consul.
+func (c *consul) links(kind migrateproto.Kind, links []api.ACLLink) (mapped []api.ACLLink) {
+	for _, l := range links {
+		mapped = append(mapped, api.ACLLink{ID: cmp.Or(c.ids[migrateproto.Ref{Kind: kind, ID: l.ID}], l.ID)})
+	}
+	return mapped
+}

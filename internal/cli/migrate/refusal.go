@@ -1,0 +1,120 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package migrate
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+)
+
+// The reasons for which a migration needs more consent.
+var (
+	ErrNotEmpty    = errors.New("the target is not empty")
+	ErrConflict    = errors.New("data of the target would be overwritten")
+	ErrUnsupported = errors.New("some data cannot be copied")
+	ErrWiderAccess = errors.New("the target would grant more access than the source")
+	ErrNoReceipt   = errors.New("the source has no record of what it received from the target")
+)
+
+const refused = "the migration was refused"
+
+// compatible returns an error if one cluster must not be copied into the other.
+func compatible(from, to *Info) error {
+	refuse := func(why, next string) error { return &agentapi.Error{What: refused, Why: why, Next: next} }
+	switch {
+	case from.ClusterID != "" && from.ClusterID == to.ClusterID:
+		return refuse("source and target are the same cluster", "Check the addresses.")
+	case from.Pending != nil:
+		return refuse("a migration into the source is not complete", "Complete it, or run holdfast migrate -abort.")
+	case to.Product == Holdfast && to.Level < kv.Level7:
+		return refuse(fmt.Sprintf("the target has format level %d, and needs level %d", to.Level, kv.Level7), "Upgrade all servers, and run holdfast operator level -raise.")
+	case to.Pending != nil && to.Pending.Source != from.Name():
+		return refuse("a migration from "+to.Pending.Source+" is in progress", "Resume that one, or run holdfast migrate -abort.")
+	}
+	return nil
+}
+
+func warnings(from, to *Info) []string {
+	all := []string{}
+	if from.Datacenter != "" && from.Datacenter != to.Datacenter {
+		all = append(all, fmt.Sprintf("The datacenter changes from %s to %s. Policies, identities and DNS names that contain it are not adjusted.", from.Datacenter, to.Datacenter))
+	}
+	if from.ACL != migrateproto.ACLOff && to.ACL == migrateproto.ACLOff && to.Product == Holdfast {
+		all = append(all, "The target does not enforce the imported ACLs. Enable them with holdfast acl enable.")
+	}
+	if from.Product == File && from.ACL != migrateproto.ACLOff && !from.Enforces.KeyListPolicy && !to.Enforces.KeyListPolicy {
+		all = append(all, fmt.Sprintf("A snapshot does not record %s, and no policy uses list. If Consul had it enabled, run holdfast settings set %[1]s true.", kv.SettingKeyListPolicy))
+	}
+	if to.Product == Consul {
+		all = append(all, "Consul keeps its own indexes, and assigns new IDs to the policies, roles and queries that it creates. It serves clients during the copy.")
+	}
+	return all
+}
+
+// refusal returns an error if the last comparison found something that the options do not permit.
+func (r *runner) refusal() error {
+	refuse := func(err error, items []Item, next string) error {
+		why := err.Error()
+		if len(items) > 0 {
+			why += fmt.Sprintf(" (%d), such as %s %.80q: %s", len(items), items[0].Kind, items[0].Name, items[0].Reason)
+		}
+		return &agentapi.Error{What: refused, Why: why, Next: next, Err: err}
+	}
+	withheld := slices.DeleteFunc(slices.Clone(r.report.Kept), func(i Item) bool { return i.Reason != unrecorded.reason() })
+	switch {
+	case len(r.report.WiderAccess) > 0 && !r.AllowWiderAccess:
+		return refuseWider(r.report.WiderAccess)
+	case len(r.report.Conflicts) > 0 && r.Overwrite:
+		return refuse(ErrConflict, r.report.Conflicts, "Rename or delete one of the two objects.")
+	case len(r.report.Conflicts) > 0:
+		return refuse(ErrConflict, r.report.Conflicts, "Use -overwrite to replace it with the source's.")
+	case r.occupied && !r.started && r.pending == nil && !r.Merge && !r.Overwrite && !r.Prune:
+		return refuse(ErrNotEmpty, nil, "Check the direction. Use -overwrite to copy into it, and -prune to also delete what the source lacks.")
+	case len(r.report.Unsupported) > 0 && !r.SkipUnsupported:
+		return refuse(ErrUnsupported, r.report.Unsupported, "Change it in the source, or use -skip-unsupported to leave it behind.")
+	case len(withheld) > 0:
+		return refuse(ErrNoReceipt, withheld, "Check both addresses. Releases before 0.3.0 kept no such record. Omit -prune, or review a dry run with -prune-uncopied.")
+	}
+	return nil
+}
+
+// maxExplained is how many widenings a refusal describes. The report has all.
+const maxExplained = 5
+
+func refuseWider(all []Widening) error {
+	var causes, fixes []string
+	for _, w := range all[:min(len(all), maxExplained)] {
+		if causes = append(causes, w.Cause+": "+w.Effect); !slices.Contains(fixes, w.Fix) {
+			fixes = append(fixes, w.Fix)
+		}
+	}
+	if len(all) > maxExplained {
+		causes = append(causes, fmt.Sprintf("and %d more", len(all)-maxExplained))
+	}
+	return &agentapi.Error{
+		What: refused, Why: fmt.Sprintf("%v: %s", ErrWiderAccess, strings.Join(causes, "; ")),
+		Next: strings.Join(fixes, " ") + " To accept wider access instead, use -allow-wider-access.", Err: ErrWiderAccess,
+	}
+}
+
+// explain adds to an error what state the target is in.
+func (r *runner) explain(err error) error {
+	if err == nil || !r.started {
+		return err
+	}
+	e := agentapi.Error{Why: err.Error(), Next: "Run the command again to resume.", Err: err}
+	if known, ok := errors.AsType[*agentapi.Error](err); ok {
+		e = *known
+	}
+	if e.What = "the migration is not complete"; r.pending != nil {
+		e.Next += " The target accepts no clients until then, or until holdfast migrate -abort."
+	}
+	return &e
+}

@@ -1,0 +1,305 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+)
+
+// Options configure a migration.
+type Options struct {
+	DryRun bool
+	// Overwrite permits changes of what the target held before, and Prune the deletion of what the source lacks. Either permits a
+	// target that is not empty.
+	Overwrite, Prune bool
+	// PruneUncopied extends Prune to what the source could store, but has no record of having received from the target.
+	PruneUncopied bool
+	// AllowWiderAccess permits a target that grants more than the source.
+	AllowWiderAccess bool
+	// Merge permits a target that is not empty, as long as nothing in it changes.
+	Merge bool
+	// SkipUnsupported permits a migration that leaves keys or objects behind.
+	SkipUnsupported bool
+	// Online copies only objects, into a target that may be in use and stays open.
+	Online bool
+	// Follow, if set, is called once after the first copy. Changes are copied until the channel that it returns is closed.
+	Follow func() <-chan struct{}
+	// Quiet is how long the source must not change before the migration completes, and the least time between two passes.
+	Quiet time.Duration
+	// Progress receives a line for each step. It may be nil.
+	Progress func(format string, args ...any)
+}
+
+const (
+	// cutoverAttempts is how often the final comparison is tried while the source changes.
+	cutoverAttempts = 10
+	// maxFailures is how many consecutive transient errors end a migration, with retryDelay between them.
+	maxFailures = 60
+	retryDelay  = time.Second
+)
+
+// runner is one migration. One goroutine uses it.
+type runner struct {
+	Options
+	source   Source
+	target   Target
+	from, to Info
+	pending  *migrateproto.Pending // nil unless the target is closed
+
+	keys       map[string]keyState // of the target
+	unstorable map[string]string   // the keys of the target that Holdfast cannot store, with the reasons; they are not in keys
+	keyIndex   uint64              // the source's KeyIndex that keys reflects, or 0
+	passes     uint64
+	lastKeys   *keyPass
+	copied     map[migrateproto.Ref]bool
+	history    history
+	receipt    *migrateproto.Receipt // of the last comparison that found nothing to copy
+	occupied   bool                  // the target has data of its own
+
+	started, completing bool
+	failures            int
+	cutover             <-chan struct{}
+	writes              findings
+	report              *Report
+}
+
+// Run migrates. from and to are the descriptions of source and target. The report is nil if the clusters were not compared; it may
+// accompany an error.
+func Run(ctx context.Context, source Source, from Info, target Target, to Info, o Options) (*Report, error) {
+	r := &runner{
+		Options: o, source: source, target: target, from: from, to: to, pending: to.Pending, lastKeys: &keyPass{}, copied: map[migrateproto.Ref]bool{}, history: historyOf(&from, &to, &o),
+		report: &Report{Source: from.Name(), Target: to.Name(), DryRun: o.DryRun, Warnings: warnings(&from, &to)},
+	}
+	err := compatible(&from, &to)
+	if err == nil {
+		err = r.plan(ctx)
+	}
+	if err == nil && !o.DryRun {
+		err = r.persist(ctx)
+	}
+	if r.report.Counts == nil {
+		return nil, r.explain(err)
+	}
+	notCopied, onlyInTarget := r.report.Differences()
+	r.report.Started, r.report.Equal = r.started, r.report.Complete && notCopied+onlyInTarget == 0
+	return r.report, r.explain(err)
+}
+
+func (r *runner) progress(format string, args ...any) {
+	if r.Progress != nil {
+		r.Progress(format, args...)
+	}
+}
+
+func (r *runner) run() uint64 {
+	if r.pending == nil {
+		return 0
+	}
+	return r.pending.Run
+}
+
+// plan compares the clusters, and returns an error if the migration needs more consent.
+func (r *runner) plan(ctx context.Context) error {
+	r.progress("Comparing %s with %s", r.from.Name(), r.to.Name())
+	if !r.Online {
+		if err := r.loadKeys(ctx); err != nil {
+			return err
+		}
+	}
+	r.occupied = len(r.keys) > 0
+	_, err := r.pass(ctx, false, nil)
+	return err
+}
+
+// persist migrates, and starts over after a transient error.
+func (r *runner) persist(ctx context.Context) error {
+	for {
+		err := r.migrate(ctx)
+		if r.failures++; !errors.As(err, new(transientError)) || r.failures > maxFailures {
+			return err
+		}
+		r.progress("Retrying: %v", err)
+		if err := sleep(ctx, retryDelay, nil); err != nil {
+			return err
+		}
+	}
+}
+
+func (r *runner) migrate(ctx context.Context) error {
+	if r.completing { // the response may have been lost
+		now, err := r.target.Describe(ctx)
+		if r.report.Complete = err == nil && now.Pending == nil; err != nil || r.report.Complete {
+			return err
+		}
+		r.completing = false
+	}
+	if err := r.begin(ctx); err != nil {
+		return err
+	}
+	changes, err := r.pass(ctx, true, nil)
+	if err != nil {
+		return err
+	}
+	r.failures = 0
+	r.progress("Copied %d changes", changes)
+	if r.Follow != nil {
+		if err := r.follow(ctx); err != nil {
+			return err
+		}
+	}
+	requested := time.Now()
+	if err := r.finish(ctx); err != nil {
+		return err
+	}
+	r.report.Complete, r.report.CutoverSeconds = true, time.Since(requested).Round(time.Millisecond).Seconds()
+	return nil
+}
+
+// begin closes the target, which fences all earlier requests, and reads its keys.
+func (r *runner) begin(ctx context.Context) error {
+	if r.started = true; r.Online {
+		return nil
+	}
+	pending, err := r.target.Begin(ctx, migrateproto.Begin{Source: r.from.Name(), Run: r.run()})
+	if err != nil {
+		return err
+	}
+	switch {
+	case pending != nil && r.pending == nil:
+		r.progress("Closed %s to clients until the migration is complete", r.to.Name())
+	case pending != nil:
+		r.progress("Resuming the migration that started at %s", pending.Started.Format(time.RFC3339))
+	}
+	r.pending = pending
+	return r.loadKeys(ctx)
+}
+
+// follow copies changes until the cutover is requested. It rests as long as a pass took, to limit the load on the source.
+func (r *runner) follow(ctx context.Context) error {
+	if r.cutover == nil {
+		r.cutover = r.Follow()
+	}
+	for rest := r.Quiet; ; {
+		if err := sleep(ctx, rest, r.cutover); err != nil {
+			return err
+		}
+		select {
+		case <-r.cutover:
+			return nil
+		default:
+		}
+		start := time.Now()
+		changes, err := r.pass(ctx, true, r.cutover)
+		if err != nil && !errors.Is(err, errOutdated) {
+			return err
+		}
+		took := time.Since(start)
+		if r.failures, rest = 0, max(r.Quiet, took); changes > 0 {
+			r.progress("Copied %d changes in %v", changes, took.Round(time.Millisecond))
+		}
+	}
+}
+
+// finish copies the last changes and opens the target, once the clusters are equal.
+func (r *runner) finish(ctx context.Context) error {
+	r.progress("Starting the final comparison")
+	if err := r.refreshAccess(ctx); err != nil {
+		return err
+	}
+	var difference string
+	for range cutoverAttempts {
+		var err error
+		if difference, err = r.converge(ctx); err != nil {
+			return err
+		}
+		if difference == "" {
+			if r.completing = true; r.Online {
+				return nil
+			}
+			return r.target.Complete(ctx, migrateproto.Complete{Run: r.run(), Index: r.report.SourceIndex, Receipt: r.receipt})
+		}
+		r.progress("Comparing again: %s", difference)
+	}
+	return &agentapi.Error{What: "the migration is not complete", Why: difference, Next: "Stop every client that writes to either cluster, and run the command again."}
+}
+
+// refreshAccess reads the ACL settings of both clusters again, because they may have changed while the migration was following.
+func (r *runner) refreshAccess(ctx context.Context) error {
+	if r.Follow == nil {
+		return nil
+	}
+	from, err := r.source.Describe(ctx)
+	if err != nil {
+		return err
+	}
+	to, err := r.target.Describe(ctx)
+	if err != nil {
+		return err
+	}
+	r.from.ACL, r.from.Enforces, r.to.ACL, r.to.Enforces = from.ACL, from.Enforces, to.ACL, to.Enforces
+	return nil
+}
+
+// converge makes one pass and verifies it. It returns the difference that remains, or "".
+func (r *runner) converge(ctx context.Context) (difference string, err error) {
+	start := time.Now()
+	if _, err := r.pass(ctx, true, nil); err != nil {
+		return "", err
+	}
+	if !r.Online {
+		sum, err := r.target.Checksum(ctx)
+		if err != nil {
+			return "", err
+		}
+		if sum != r.checksum() {
+			return "the keys of the target differ from those that were written", r.loadKeys(ctx)
+		}
+	}
+	if err := sleep(ctx, r.Quiet-time.Since(start), nil); err != nil {
+		return "", err
+	}
+	seen := r.source.Index() // the next read shows everything up to it
+	tables, err := r.source.Tables(ctx)
+	if err != nil {
+		return "", err
+	}
+	plan, err := r.planObjects(ctx, &tables)
+	switch {
+	case err != nil:
+		return "", err
+	case len(plan.put) > 0:
+		return fmt.Sprintf("%s %s differs", plan.put[0].Kind, nameOf(&plan.put[0])), nil
+	case len(plan.delete) > 0:
+		return fmt.Sprintf("%s %s was deleted", plan.delete[0].Kind, plan.delete[0].ID), nil
+	}
+	r.describe(&r.writes, plan, &tables)
+	if err := r.refusal(); err != nil {
+		return "", err
+	}
+	r.receipt = migrateproto.NewReceipt(r.from.origin(), seen, r.withACLs(), slices.Concat(r.lastKeys.skipped, plan.skipped))
+	index, err := r.source.KeyIndex(ctx)
+	if r.report.SourceIndex = r.source.Index(); err == nil && !r.Online && index != r.keyIndex {
+		return "keys of the source are still being written", nil
+	}
+	return "", err
+}
+
+// sleep waits for a duration, or until wake is closed.
+func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) error {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-wake:
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}

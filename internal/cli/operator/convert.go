@@ -1,0 +1,130 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package operator
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+)
+
+var convertLogCommand = command.Command{
+	Synopsis: "Convert this node's raft log to the configured backend",
+	Usage:    "[options]",
+	Help: `Restarts the local engine through its agent. Before serving, the engine copies its log to the
+backend in the node's spec, verifies the copy, and switches to it, in about a second. Terraform and
+holdfast cluster do this for all nodes, one at a time.
+
+It is refused while another voter is not live or lags far behind. If a log is on its side disk and
+its data disk responds again, it waits up to 3 minutes for the failback. Nodes are queried as by
+holdfast node status.
+
+  $ sudo holdfast operator convert-log
+  $ sudo holdfast operator convert-log -http-addr https://10.0.0.1:8501 -ca-file ca.crt`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		socket := flags.String("agent-socket", units.DefaultSocket, "`path` of the agent's socket")
+		force := flags.Bool("force", false, "skip the check of the other servers; writes may stop during the conversion")
+		asJSON := flags.Bool("json", false, "print JSON")
+		return func(ctx context.Context, args []string) error {
+			if err := command.NoArgs(args); err != nil {
+				return err
+			}
+			agent := agentapi.NewClient(*socket)
+			st, err := agent.Status(ctx)
+			if err != nil {
+				return err
+			}
+			if st.Spec == nil {
+				return &agentapi.Error{What: "there is no log to convert", Why: "the agent has no spec", Next: "Provide one: see holdfast provision -help."}
+			}
+			from, to := plan.BackendOnDisk(st), st.Spec.RaftLogStore.Backend
+			if from != to && !*force {
+				if err := othersServe(ctx, env.Stderr, &t, st.Node); err != nil {
+					return err
+				}
+			}
+			if from != to {
+				if st, err = agent.ConvertLog(ctx); err != nil {
+					return err
+				}
+			}
+			if is := plan.BackendOnDisk(st); is != to {
+				return &agentapi.Error{What: "the log was not converted", Why: fmt.Sprintf("it is still stored in %s", is), Next: "The engine's log has the cause; `holdfast status` shows its problems."}
+			}
+			if *asJSON {
+				return command.PrintJSON(env.Stdout, map[string]string{"node": st.Node, "from": from, "to": to})
+			}
+			if from == to {
+				fmt.Fprintf(env.Stdout, "Nothing to do: the log of %s is already stored in %s.\n", st.Node, to)
+				return nil
+			}
+			fmt.Fprintf(env.Stdout, "Success! The log of %s was converted from %s to %s\n", st.Node, from, to)
+			return nil
+		}
+	},
+}
+
+// othersServe refuses to stop a node while another voter is not live, or far behind.
+func othersServe(ctx context.Context, progress io.Writer, t *command.Target, node string) error {
+	cfg, err := t.Config()
+	if err != nil {
+		return err
+	}
+	why := awaitFailback(ctx, progress, func() (why string, failsBack bool) {
+		nodes := lookAround(ctx, t.Addrs(), cfg)
+		if !slices.ContainsFunc(nodes, func(n nodeStatus) bool { return n.Name == node }) {
+			return "cannot determine whether the other servers are available: no node of the cluster responds at " + fmt.Sprint(t.Addrs()), false
+		}
+		return obstacle(verdictOf(t.Addrs(), nodes).Findings, node)
+	})
+	if why == "" {
+		return nil
+	}
+	return &agentapi.Error{What: "nothing was changed", Why: why, Next: "Wait until `holdfast node status` shows all other servers live and 0 behind. With TLS, specify their https addresses and a client certificate. Use -force to skip this check."}
+}
+
+// obstacle returns why a node must not stop, or the empty string. failsBack is true if the only reasons are logs that are about to
+// return to their data disks.
+func obstacle(findings []health.Finding, node string) (why string, failsBack bool) {
+	for _, f := range findings {
+		switch {
+		case !f.BlocksStop(node):
+		case f.Kind == health.FailedOver && f.Transient:
+			why, failsBack = f.Problem(), true
+		default:
+			return f.Problem(), false
+		}
+	}
+	return why, failsBack
+}
+
+// awaitFailback repeats check while it reports a failback, and returns its last reason.
+func awaitFailback(ctx context.Context, progress io.Writer, check func() (why string, failsBack bool)) string {
+	ctx, cancel := context.WithTimeout(ctx, plan.FailbackTime)
+	defer cancel()
+	why, failsBack := check()
+	if failsBack {
+		fmt.Fprintf(progress, "Waiting up to %v for a failback: %s\n", plan.FailbackTime, why)
+	}
+	for failsBack {
+		select {
+		case <-time.After(time.Second):
+			why, failsBack = check()
+		case <-ctx.Done():
+			return why
+		}
+	}
+	return why
+}

@@ -1,0 +1,44 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package operator
+
+import (
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+)
+
+func TestConversionWaitsForFailback(t *testing.T) {
+	hung := health.Finding{Kind: health.FailedOver, Node: "b", Role: health.Voter, Summary: "the log writes to the side disk"}
+	brief := hung
+	brief.Transient = true
+	for name, tc := range map[string]struct {
+		findings    []health.Finding
+		lasts, took time.Duration
+		refused     bool
+	}{
+		"a brief pause":  {findings: []health.Finding{brief}, lasts: 20 * time.Second, took: 20 * time.Second},
+		"it never ends":  {findings: []health.Finding{brief}, lasts: time.Hour, took: plan.FailbackTime, refused: true},
+		"the disk hangs": {findings: []health.Finding{brief, hung}, lasts: time.Hour, refused: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				start := time.Now()
+				why := awaitFailback(t.Context(), io.Discard, func() (string, bool) {
+					if time.Since(start) >= tc.lasts {
+						return obstacle(nil, "a")
+					}
+					return obstacle(tc.findings, "a")
+				})
+				if (why != "") != tc.refused || time.Since(start) != tc.took {
+					t.Errorf("%q after %v", why, time.Since(start))
+				}
+			})
+		})
+	}
+}

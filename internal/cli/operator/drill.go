@@ -1,0 +1,128 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package operator
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/stall"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+)
+
+// ThawerArgs is the command line of the process that freezes and thaws for a
+// drill. It is no command: nobody types it.
+var ThawerArgs = []string{"drill", "-thawer-of-a-drill"}
+
+// RunThawer runs that process and returns its exit code.
+func RunThawer(stderr io.Writer) int {
+	if err := stall.Serve(); err != nil {
+		fmt.Fprintf(stderr, "Error: %v\n", err)
+		return command.ExitFailed
+	}
+	return command.ExitOK
+}
+
+const drillHelp = `Inject faults to observe their effect on clients. Only clusters on the local platform are supported.`
+
+// localDirectories are where a drill looks for a cluster that nobody named:
+// beside the configuration, and where make run has its own.
+var localDirectories = []string{".holdfast", "examples/local/.holdfast"}
+
+var drillStallCommand = command.Command{
+	Synopsis: "Stall a disk of a local cluster under load",
+	Usage:    "[options]",
+	Help: `Freezes the file system of one disk of one node while clients write at a constant rate. Every
+second, it shows writes, errors, the median and maximum latency, the age of the oldest pending
+write, and whether each node's log writes to the data disk (primary) or the side disk (secondary).
+Finally, it reads every acknowledged key from every node.
+
+A separate process always thaws the disk, even after kill -9 of this command. It freezes only a loop
+device that is backed by one of the cluster's images, mounted in its directory and used by that node
+alone. Requires root.
+
+  $ holdfast drill stall                                 the leader's data disk, 5 s
+  $ holdfast drill stall -node follower -duration 30s
+  $ holdfast drill stall -disk both -rate 1000 -clients 64
+  $ holdfast drill stall -directory /srv/orders -json > drill.json
+
+The keys have the prefix holdfast-drill/ and are deleted afterwards. The exit status is 1 if a node
+lacks an acknowledged key; latency does not affect it.`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var o drill.Options
+		flags.StringVar(&o.Directory, "directory", "", "`directory` of the local cluster. HOLDFAST_DIRECTORY, or the first of\n.holdfast and examples/local/.holdfast that exists")
+		flags.StringVar(&o.Node, "node", "leader", "`node` whose disk to stall: a name, leader or follower")
+		flags.StringVar(&o.Disk, "disk", "data", "`disk` to stall: data (or data2 … with several stores), side, or both")
+		flags.DurationVar(&o.Duration, "duration", 5*time.Second, fmt.Sprintf("`duration` of the stall, at most %v", stall.Most))
+		flags.IntVar(&o.Clients, "clients", 16, "`number` of clients, each with one write in flight")
+		flags.Float64Var(&o.Rate, "rate", 200, "total `writes` per second")
+		flags.DurationVar(&o.Warmup, "warmup", 3*time.Second, "`duration` of the load before the stall")
+		flags.DurationVar(&o.After, "after", 5*time.Second, "`duration` of the load after the stall")
+		flags.BoolVar(&o.Keep, "keep", false, "keep the keys afterwards")
+		asJSON := flags.Bool("json", false, "print the result as JSON; progress goes to standard error")
+		return func(ctx context.Context, args []string) error {
+			if err := command.NoArgs(args); err != nil {
+				return err
+			}
+			if o.Directory == "" {
+				o.Directory = localDirectory(env)
+			}
+			if err := o.Validate(); err != nil {
+				return command.Usage("%w", err)
+			}
+			return drillStall(ctx, env, o, *asJSON)
+		}
+	},
+}
+
+// localDirectory is the cluster that is meant where none is named.
+func localDirectory(env *command.Env) string {
+	if d := env.Getenv("HOLDFAST_DIRECTORY"); d != "" {
+		return d
+	}
+	for _, d := range localDirectories {
+		if _, err := os.Stat(filepath.Join(d, "cluster.json")); err == nil {
+			return d
+		}
+	}
+	return localDirectories[0]
+}
+
+func drillStall(ctx context.Context, env *command.Env, o drill.Options, asJSON bool) error {
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	self, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("find the path of this binary: %w", err)
+	}
+	o.Thawer = append([]string{self}, ThawerArgs...)
+	text := &drill.Text{W: env.Stdout}
+	if asJSON {
+		text.W = env.Stderr
+	}
+	r, err := drill.Run(ctx, o, text)
+	switch {
+	case err == nil || errors.Is(err, drill.ErrLost):
+		perr := text.Summary(r)
+		if asJSON {
+			perr = command.PrintJSON(env.Stdout, r)
+		}
+		return errors.Join(err, perr)
+	case ctx.Err() != nil && errors.Is(err, ctx.Err()):
+		return &agentapi.Error{What: "the drill was interrupted", Why: "a signal was received", Next: "The disk is thawed and the keys are deleted; you can run the drill again."}
+	case errors.Is(err, stall.ErrFrozen):
+		return &agentapi.Error{What: "the drill cannot start", Why: err.Error(), Next: "Wait for the drill that froze it; if no drill is running, thaw it with `fsfreeze -u` and its mount point."}
+	}
+	return err
+}

@@ -1,0 +1,67 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package operator
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+)
+
+var infoCommand = command.Command{
+	Synopsis: "Show runtime statistics of a node",
+	Usage:    "[options]",
+	Help: `Shows runtime statistics of the queried node, with Consul's names, one per line. For the state of
+the whole cluster, see holdfast status.
+
+  $ holdfast info
+  $ holdfast info | grep leader`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		return command.Show(&t, flags, func(ctx context.Context, c *api.Client) (map[string]map[string]string, error) { return c.Stats(ctx) }, func(stats map[string]map[string]string) error {
+			for _, group := range slices.Sorted(maps.Keys(stats)) {
+				printable.Fprintf(env.Stdout, "%s:\n", group)
+				for _, name := range slices.Sorted(maps.Keys(stats[group])) {
+					printable.Fprintf(env.Stdout, "\t%s = %s\n", name, stats[group][name])
+				}
+			}
+			return nil
+		})
+	},
+}
+
+var reloadCommand = command.Command{
+	Synopsis: "Reload the configuration of a node",
+	Usage:    "[options]",
+	Help: `Reloads the configuration files of the queried node, like SIGHUP, and reports the changes that could
+not be applied. Run it for each node. A host agent reloads its engine automatically.
+
+  $ holdfast reload -http-addr 127.0.0.1:8500`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		return func(ctx context.Context, args []string) error {
+			if err := command.NoArgs(args); err != nil {
+				return err
+			}
+			c, ctx, done, err := t.Client(ctx)
+			if err != nil {
+				return err
+			}
+			defer done()
+			if err := c.Reload(ctx); err != nil {
+				return err
+			}
+			fmt.Fprintln(env.Stdout, "Configuration reload triggered")
+			return nil
+		}
+	},
+}

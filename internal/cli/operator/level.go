@@ -1,0 +1,84 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package operator
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+)
+
+var levelCommand = command.Command{
+	Synopsis: "Show or raise the version level of a cluster",
+	Usage:    "[options]",
+	Help: `Shows the format version that the cluster writes (its level), and those that its servers support.
+During an upgrade, the cluster writes only formats that the previous version can read, so that you
+can roll back. After all servers are upgraded, -raise enables the new formats, and older versions
+can no longer open the data. terraform apply raises the level as its last step, and a new cluster
+starts at the newest level.
+
+  $ holdfast operator level
+  $ holdfast operator level -raise`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		raise := flags.Bool("raise", false, "raise the level to the newest that all servers support")
+		asJSON := flags.Bool("json", false, "print JSON")
+		return func(ctx context.Context, args []string) error {
+			if err := command.NoArgs(args); err != nil {
+				return err
+			}
+			return level(ctx, &t, *raise, *asJSON)
+		}
+	},
+}
+
+func level(ctx context.Context, t *command.Target, raise, asJSON bool) error {
+	c, ctx, done, err := t.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	stores, err := c.Stores(ctx)
+	if err != nil {
+		return err
+	}
+	all := map[string]api.Level{}
+	for _, s := range stores.Stores {
+		for _, p := range s.Partitions {
+			if raise {
+				if err := c.RaiseLevel(ctx, p.Name); err != nil {
+					return fmt.Errorf("raising the level of the partition %s: %w", p.Name, err)
+				}
+			}
+			if all[p.Name], err = c.Level(ctx, p.Name); err != nil {
+				return err
+			}
+		}
+	}
+	if asJSON {
+		return command.PrintJSON(t.Env.Stdout, all)
+	}
+	w := command.NewTable(t.Env.Stdout)
+	w.Row("PARTITION", "LEVEL", "SERVER", "KNOWS")
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		level := "unknown"
+		if l := all[name].Level; l > 0 {
+			level = fmt.Sprint(l)
+		}
+		for _, id := range slices.Sorted(maps.Keys(all[name].Servers)) {
+			knows := "does not respond"
+			if k := all[name].Servers[id]; k > 0 {
+				knows = fmt.Sprint(k)
+			}
+			w.Printf("%s\t%s\t%s\t%s\n", name, level, id, knows)
+		}
+	}
+	return w.Flush()
+}

@@ -1,0 +1,219 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package operator
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+)
+
+var nodeStatusCommand = command.Command{
+	Synopsis: "Show the liveness of each node",
+	Usage:    "[options] [NODE …]",
+	Help: `Queries the nodes in -http-addr and the servers in their raft configurations, which are expected on
+the same HTTP port. A node is live if its engine responds within 2s, has not failed, and belongs to
+the same cluster as the first address that responds. Engines respond from memory, so a node with
+stalled disks is live.
+
+For a node that is not live, it shows the reason and, as reported by the leader, whether it votes
+and by how many log entries it lags.
+
+  $ holdfast node status
+  $ holdfast node status -http-addr 127.0.0.2:8500 -json
+  $ holdfast node status -check a b     # exit status 0 only if both are live
+
+Exit status: 0 if any node responds, 1 if none does. With -check also 1 if one of the nodes
+that are shown is not live.`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		asJSON := flags.Bool("json", false, "print JSON")
+		check := flags.Bool("check", false, "fail if a listed node is not live")
+		return func(ctx context.Context, args []string) error {
+			cfg, err := t.Config()
+			if err != nil {
+				return err
+			}
+			found := lookAround(ctx, t.Addrs(), cfg)
+			tellDenied(env.Stderr, found, true)
+			nodes := judge(t.Addrs(), found)
+			answered := slices.ContainsFunc(nodes, func(n nodeLive) bool { return n.NodeStores != nil })
+			shown, err := choose(nodes, args)
+			if err != nil {
+				return err
+			}
+			if *asJSON {
+				err = command.PrintJSON(env.Stdout, map[string][]nodeLive{"nodes": shown})
+			} else {
+				err = printNodes(env.Stdout, shown, time.Now())
+			}
+			switch {
+			case err != nil:
+				return err
+			case !answered:
+				return fmt.Errorf("%w: no node's state is known", api.ErrNotReached)
+			case *check:
+				return allLive(shown)
+			}
+			return nil
+		}
+	},
+}
+
+// choose keeps the nodes of these names, all of them where there are none.
+func choose(nodes []nodeLive, names []string) ([]nodeLive, error) {
+	if len(names) == 0 {
+		return nodes, nil
+	}
+	var out []nodeLive
+	for _, name := range names {
+		i := slices.IndexFunc(nodes, func(n nodeLive) bool { return n.Name == name })
+		switch {
+		case i >= 0:
+			out = append(out, nodes[i])
+		default:
+			return nil, fmt.Errorf("node %q not found: `holdfast node status` lists the known nodes", name)
+		}
+	}
+	return out, nil
+}
+
+func allLive(nodes []nodeLive) error {
+	var dead []string
+	for _, n := range nodes {
+		if !n.Live {
+			dead = append(dead, fmt.Sprintf("%s (%s)", n.called(), n.Reason))
+		}
+	}
+	if len(dead) == 0 {
+		return nil
+	}
+	return fmt.Errorf("not live: %s", strings.Join(dead, ", "))
+}
+
+func printNodes(out io.Writer, nodes []nodeLive, now time.Time) error {
+	w := command.NewTable(out)
+	w.Row("NODE", "ADDRESS", "HTTP", "LIVE", "STARTED", "UP", "VERSION", "ROLE", "LEADER", "VOTER", "BEHIND", "LOG ON", "SWITCHES", "LAST CONTACT")
+	for _, n := range nodes {
+		live := "yes"
+		if !n.Live {
+			live = "no: " + n.Reason
+		}
+		row := []string{command.OrDash(n.Name), command.OrDash(n.Server), command.OrDash(n.Address), live}
+		if n.NodeStores == nil {
+			row = append(row, "-", "-", "-", "-", "-", n.Raft.voter(), n.Raft.behind(), "-", "-", "-")
+		} else {
+			up := max(now.Sub(n.StartedAt), 0) // clocks differ
+			row = append(row, n.StartedAt.UTC().Format(time.RFC3339), up.Round(time.Second).String(), command.OrDash(n.Version),
+				command.OrDash(n.roles()), command.OrDash(n.leaders()), n.Raft.voter(), n.Raft.behind(),
+				command.OrDash(n.logs()), fmt.Sprint(n.switches()), n.lastContact())
+		}
+		w.Row(row...)
+	}
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	var ours []nodeStatus
+	for _, n := range nodes {
+		if n.Raft != nil || n.Live && slices.ContainsFunc(n.Partitions(), func(p api.Partition) bool { return p.Waiting != "" }) { // of this cluster
+			ours = append(ours, n.nodeStatus)
+		}
+	}
+	if err := printFindings(out, verdictOf(nil, ours), health.NoLeader, health.Joining); err != nil {
+		return err
+	}
+	for _, n := range nodes {
+		if n.Live {
+			continue
+		}
+		if _, err := fmt.Fprintf(out, "\n%s is not live: %s\n", n.called(), n.Detail); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// called is the node's name, or where it was looked for.
+func (n *nodeLive) called() string {
+	if n.Name != "" {
+		return n.Name
+	}
+	return n.Address
+}
+
+// perPartition joins what is said of each partition: the word alone where it
+// is the same for all.
+func (n *nodeLive) perPartition(word func(api.Partition) string) string {
+	var names, words []string
+	for _, p := range n.Partitions() {
+		names, words = append(names, p.Name), append(words, word(p))
+	}
+	if len(slices.Compact(slices.Clone(words))) == 1 {
+		return words[0]
+	}
+	for i := range words {
+		words[i] = names[i] + "=" + words[i]
+	}
+	return strings.Join(words, " ")
+}
+
+func (n *nodeLive) roles() string {
+	return n.perPartition(role)
+}
+
+func (n *nodeLive) leaders() string {
+	return n.perPartition(func(p api.Partition) string { return command.OrDash(p.Leader) })
+}
+
+// logs says which directory each store's log writes to, and for how long one hangs.
+func (n *nodeLive) logs() string {
+	var words []string
+	for _, s := range n.Stores {
+		word := s.Failover.Active
+		if v := s.Failover.Verdict(); v.Hung > 0 {
+			word += fmt.Sprintf(" (hung %v)", v.Hung.Truncate(time.Second))
+		}
+		words = append(words, word)
+	}
+	if len(slices.Compact(slices.Clone(words))) == 1 {
+		return words[0]
+	}
+	for i := range words {
+		words[i] = n.Stores[i].Path + "=" + words[i]
+	}
+	return strings.Join(words, " ")
+}
+
+func (n *nodeLive) switches() (sum uint64) {
+	for _, s := range n.Stores {
+		sum += s.Failover.SwitchCount
+	}
+	return sum
+}
+
+// lastContact is the longest time since a leader was heard.
+func (n *nodeLive) lastContact() string {
+	longest, leads := int64(0), true
+	for _, p := range n.Partitions() {
+		switch {
+		case p.LastContactMS < 0:
+			return "never"
+		case p.Leader != n.Name || p.LastContactMS > 0:
+			leads, longest = false, max(longest, p.LastContactMS)
+		}
+	}
+	if leads {
+		return "-"
+	}
+	return (time.Duration(longest) * time.Millisecond).String()
+}

@@ -1,0 +1,297 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package operator
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
+)
+
+var removePeerCommand = command.Command{
+	Synopsis: "Remove a server from the raft configuration",
+	Usage:    "[options] -id ID",
+	Help: `Removes a permanently lost server from every partition, or only from the one that -partition names.
+It is refused if the remaining servers have no quorum, and for a leader: run transfer-leader first.
+
+The engine of a removed server exits, and its store cannot rejoin. If Terraform or
+holdfast cluster manages the server, remove it there, which also removes its machine and disks.
+
+  $ holdfast operator raft list-peers
+  $ holdfast operator raft remove-peer -id c`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		s := newServerCall(env, flags, "`ID` of the server, or the name of its node (required)")
+		flags.Lookup("partition").Usage = "`name` of the partition (default: all partitions)"
+		return func(ctx context.Context, args []string) error {
+			if *s.id == "" {
+				return command.Usage("-id ID is required")
+			}
+			if err := command.NoArgs(args); err != nil {
+				return err
+			}
+			return s.remove(ctx)
+		}
+	},
+}
+
+var transferLeaderCommand = command.Command{
+	Synopsis: "Transfer leadership of a partition",
+	Usage:    "[options] [-id ID]",
+	Help: `Transfers leadership, for example before maintenance. Without -id, the most up-to-date voter is
+chosen. It is refused if the target does not respond, or lags by more than 1s. Writes wait for a
+few round trips.
+
+Leader placement keeps the chosen leader for an hour, unless its network becomes slow or
+leader_placement is changed.
+
+  $ holdfast operator raft transfer-leader
+  $ holdfast operator raft transfer-leader -id b -partition default`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		s := newServerCall(env, flags, "`ID` of the new leader, or the name of its node")
+		return func(ctx context.Context, args []string) error {
+			if err := command.NoArgs(args); err != nil {
+				return err
+			}
+			return s.transfer(ctx)
+		}
+	},
+}
+
+// serverCall is a request about one server that only the leader takes.
+type serverCall struct {
+	command.Target
+
+	id     *string
+	asJSON *bool
+}
+
+func newServerCall(env *command.Env, flags *flag.FlagSet, id string) *serverCall {
+	s := &serverCall{}
+	s.Define(env, flags)
+	s.DefinePartition(flags)
+	s.id = flags.String("id", "", id)
+	s.asJSON = flags.Bool("json", false, "print JSON")
+	return s
+}
+
+// A raftGroup is a partition as its leader reports it.
+type raftGroup struct {
+	partition string
+	leader    string // HTTP address
+	servers   []api.RaftServer
+}
+
+// find returns the server with an ID or node name.
+func (g *raftGroup) find(id string) (api.RaftServer, bool) {
+	i := slices.IndexFunc(g.servers, func(r api.RaftServer) bool { return r.ID == id || r.Node == id })
+	if i < 0 {
+		return api.RaftServer{}, false
+	}
+	return g.servers[i], true
+}
+
+// serverResult is the JSON output. Server and Partition describe the first of Partitions.
+type serverResult struct {
+	Server     string   `json:"server"`
+	Partition  string   `json:"partition"`
+	Partitions []string `json:"partitions,omitempty"`
+}
+
+func (s *serverCall) unknownServer() error {
+	return &agentapi.Error{What: "nothing was changed", Why: fmt.Sprintf("server %q not found", *s.id), Next: "`holdfast operator raft list-peers` lists the servers."}
+}
+
+func (s *serverCall) transfer(ctx context.Context) error {
+	groups, err := s.groups(ctx, cmp.Or(s.Partition, "default"))
+	if err != nil {
+		return err
+	}
+	g := groups[0]
+	to, ok := g.find(*s.id)
+	if !ok && *s.id != "" {
+		return s.unknownServer()
+	}
+	if !to.Leader {
+		if err := s.at(ctx, g.leader, func(ctx context.Context, c *api.Client) error { return c.TransferLeader(ctx, g.partition, to.ID) }); err != nil {
+			return err
+		}
+	}
+	if *s.asJSON {
+		return command.PrintJSON(s.Env.Stdout, serverResult{Server: to.ID, Partition: g.partition})
+	}
+	fmt.Fprintf(s.Env.Stdout, "Success! %s leads the partition %s\n", cmp.Or(to.ID, "another server"), g.partition)
+	return nil
+}
+
+// remove removes a node's server from each partition that has one. After a failure it can be run again.
+func (s *serverCall) remove(ctx context.Context) error {
+	groups, err := s.groups(ctx, s.Partition)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(groups, func(g raftGroup) bool { _, ok := g.find(*s.id); return ok }) {
+		return s.alreadyRemoved(ctx, groups[0].leader)
+	}
+	node := nodename.OfServer(*s.id) // a node that joined later has a different ID in each partition
+	for i := range groups {
+		if server, _ := groups[i].find(node); server.Leader { // refused, so it goes first and nothing is changed
+			groups[0], groups[i] = groups[i], groups[0]
+		}
+	}
+	var result serverResult
+	for _, g := range groups {
+		server, ok := g.find(node)
+		if !ok {
+			continue
+		}
+		if err := s.at(ctx, g.leader, func(ctx context.Context, c *api.Client) error { return c.RemoveServer(ctx, g.partition, server.ID) }); err != nil {
+			return fmt.Errorf("partition %s: %w", g.partition, err)
+		}
+		result = serverResult{cmp.Or(result.Server, server.ID), cmp.Or(result.Partition, g.partition), append(result.Partitions, g.partition)}
+		if !*s.asJSON {
+			fmt.Fprintf(s.Env.Stdout, "Success! %s was removed from the partition %s\n", server.ID, g.partition)
+		}
+	}
+	if *s.asJSON {
+		return command.PrintJSON(s.Env.Stdout, result)
+	}
+	return nil
+}
+
+// alreadyRemoved succeeds for a known node and an explicit partition. Scripts for versions that removed a server from
+// one partition at a time name the others after the default one.
+func (s *serverCall) alreadyRemoved(ctx context.Context, address string) error {
+	return s.at(ctx, address, func(ctx context.Context, c *api.Client) error {
+		node := nodename.OfServer(*s.id)
+		members, err := c.Members(ctx, false)
+		switch {
+		case err != nil || cmp.Or(s.Partition, "default") == "default" || !slices.ContainsFunc(members, func(m api.Member) bool { return m.Name == node }):
+			return s.unknownServer()
+		case *s.asJSON:
+			return command.PrintJSON(s.Env.Stdout, serverResult{Server: *s.id, Partition: s.Partition})
+		}
+		fmt.Fprintf(s.Env.Stdout, "Nothing to do: %s is not a server of the partition %s\n", *s.id, s.Partition)
+		return nil
+	})
+}
+
+// at sends a request to the node at an address.
+func (s *serverCall) at(ctx context.Context, address string, request func(context.Context, *api.Client) error) error {
+	to := s.Target
+	to.AddrFlags = command.Strings{address}
+	c, ctx, done, err := to.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	return request(ctx, c)
+}
+
+// groups queries the leader of a partition, or of every partition if it is empty.
+func (s *serverCall) groups(ctx context.Context, partition string) ([]raftGroup, error) {
+	cfg, err := s.Config()
+	if err != nil {
+		return nil, err
+	}
+	nodes := lookAround(ctx, s.Addrs(), cfg)
+	groups := []raftGroup{{partition: cmp.Or(partition, "default")}}
+	addresses := map[string]string{} // of the nodes that responded
+	for _, n := range nodes {
+		if n.NodeStores == nil {
+			continue
+		}
+		addresses[n.Name] = n.Address
+		for partition == "" && len(groups) < len(n.Stores) {
+			groups = append(groups, raftGroup{partition: store.PartitionName(len(groups))})
+		}
+	}
+	if len(addresses) == 0 {
+		return nil, fmt.Errorf("%w: %s", api.ErrNotReached, firstError(nodes))
+	}
+	for i := range groups {
+		g := &groups[i]
+		if g.leader = addresses[leaders(nodes)[g.partition]]; g.leader == "" {
+			return nil, &agentapi.Error{
+				What: "nothing was changed", Why: "the leader of the partition " + g.partition + " was not found among the nodes that respond",
+				Next: "Specify its address with -http-addr, or select a partition with -partition; `holdfast node status` shows the leaders.",
+			}
+		}
+		err := s.at(ctx, g.leader, func(ctx context.Context, c *api.Client) error {
+			conf, err := c.RaftConfiguration(ctx, g.partition)
+			g.servers = conf.Servers
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return groups, nil
+}
+
+var listPeersCommand = command.Command{
+	Synopsis: "List the raft peers of a partition",
+	Usage:    "[options]",
+	Help: `Lists the raft peers as known to the queried node, even if it is not the leader.
+
+  $ holdfast operator raft list-peers
+  $ holdfast operator raft list-peers -partition p2 -json`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		t.DefinePartition(flags)
+		flags.Bool("stale", false, "ignored, for compatibility with Consul: any node responds, even without a leader")
+		asJSON := flags.Bool("json", false, "print JSON")
+		return func(ctx context.Context, args []string) error {
+			if err := command.NoArgs(args); err != nil {
+				return err
+			}
+			return listPeers(ctx, &t, *asJSON)
+		}
+	},
+}
+
+func listPeers(ctx context.Context, t *command.Target, asJSON bool) error {
+	c, ctx, done, err := t.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	conf, err := c.RaftConfiguration(ctx, t.Partition)
+	if err != nil {
+		return err
+	}
+	if asJSON {
+		return command.PrintJSON(t.Env.Stdout, conf)
+	}
+	var leaderIndex uint64
+	for _, s := range conf.Servers {
+		if s.Leader {
+			leaderIndex = s.LastIndex
+		}
+	}
+	w := command.NewTable(t.Env.Stdout)
+	w.Row("Node", "ID", "Address", "State", "Voter", "RaftProtocol", "Commit Index", "Trails Leader By")
+	for _, s := range conf.Servers {
+		state, trails, index := "follower", "-", "-"
+		if s.Leader {
+			state = "leader"
+		}
+		if s.LastIndex > 0 {
+			index = fmt.Sprint(s.LastIndex)
+			if !s.Leader && leaderIndex >= s.LastIndex {
+				trails = fmt.Sprintf("%d commits", leaderIndex-s.LastIndex)
+			}
+		}
+		w.Printf("%s\t%s\t%s\t%s\t%t\t%s\t%s\t%s\n", s.Node, s.ID, s.Address, state, s.Voter, s.ProtocolVersion, index, trails)
+	}
+	return w.Flush()
+}

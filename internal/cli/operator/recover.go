@@ -1,0 +1,230 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package operator
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+)
+
+var operatorRecoverCommand = command.Command{
+	Synopsis: "Recover from the permanent loss of a majority of the servers",
+	Usage:    "[options]",
+	Help: `Restores a quorum from the surviving servers. Start all of them, then run this command once, as root,
+on one of them. It lists the servers that respond, asks for confirmation, and restarts the local
+engine. The survivors continue from the most complete log among them. All partitions are recovered,
+unless -partition names one. Without a token, requests to a loopback address use the agent's owner token.
+
+  $ sudo holdfast operator recover
+
+WRITES THAT ONLY THE LOST SERVERS HAD ARE LOST. If you can restore a majority with its disks, do that
+instead: it loses nothing. A lost server that returns later exits when it reaches a survivor. Add
+replacements as usual, for example with terraform apply.`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		r := recovery{}
+		r.Define(env, flags)
+		r.DefinePartition(flags)
+		flags.Lookup("partition").Usage = "`name` of the partition (default: all partitions)"
+		flags.StringVar(&r.socket, "agent-socket", units.DefaultSocket, "`path` of the agent's socket, used to restart the engine")
+		flags.BoolVar(&r.approved, "auto-approve", false, "skip the confirmation")
+		return func(ctx context.Context, args []string) error {
+			if err := command.NoArgs(args); err != nil {
+				return err
+			}
+			return r.run(ctx)
+		}
+	},
+}
+
+type recovery struct {
+	command.Target
+	socket   string
+	approved bool
+}
+
+// left are the servers that answer, in peers.json's form.
+type left struct {
+	ID       string `json:"id"`
+	Address  string `json:"address"`
+	NonVoter bool   `json:"non_voter"`
+}
+
+func (r *recovery) run(ctx context.Context) error {
+	owner := r.DefaultToOwnerToken(ctx, r.socket)
+	c, asking, done, err := r.Client(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	if owner {
+		command.AwaitOwnerToken(asking, c, r.Partition)
+	}
+	node, err := c.Stores(asking)
+	if err != nil {
+		return err
+	}
+	found := false
+	for _, s := range node.Stores {
+		for _, p := range s.Partitions {
+			if r.Partition != "" && p.Name != r.Partition {
+				continue
+			}
+			if found = true; p.Leader != "" {
+				fmt.Fprintf(r.Env.Stdout, "Nothing to do: %s leads the partition %s.\n", p.Leader, p.Name)
+				continue
+			}
+			if err := r.partitionOf(ctx, c, &node, s.Path, &p); err != nil {
+				return err
+			}
+		}
+	}
+	if !found {
+		return fmt.Errorf("node %s has no partition %q", node.Node, r.Partition)
+	}
+	return nil
+}
+
+// partitionOf brings one partition back.
+func (r *recovery) partitionOf(ctx context.Context, c *api.Client, node *api.NodeStores, path string, p *api.Partition) error {
+	asking, cancel := context.WithTimeout(ctx, command.CallTimeout)
+	defer cancel()
+	conf, err := c.RaftConfiguration(asking, p.Name)
+	if err != nil {
+		return err
+	}
+	known, err := c.Level(asking, p.Name) // which has the server ask all others
+	if err != nil {
+		return err
+	}
+	peers, lost, voters := r.survivors(node, p, conf.Servers, known.Servers)
+	votes := 0
+	for _, s := range peers {
+		if !s.NonVoter {
+			votes++
+		}
+	}
+	switch {
+	case len(lost) == 0 || 2*votes > voters:
+		return &agentapi.Error{What: "nothing was changed", Why: fmt.Sprintf("%d of %d voters respond, which is a majority: they will elect a leader automatically", votes, voters),
+			Next: "Wait a few seconds. If there is still no leader, check `holdfast status` on each server."}
+	case votes == 0:
+		fmt.Fprintln(r.Env.Stdout, "No survivor is a voter, so their logs may be far behind. The recovery makes them voters.")
+		for i := range peers {
+			peers[i].NonVoter = false
+		}
+	}
+	if err := r.here(asking, node, path); err != nil {
+		return err
+	}
+	if !r.approved {
+		question := fmt.Sprintf("Permanently abandon %s? Type the cluster's name.", strings.Join(lost, ", "))
+		if err := r.Env.Confirm(question, node.Cluster); err != nil {
+			return err
+		}
+	}
+	list, err := json.MarshalIndent(peers, "", "  ")
+	if err != nil {
+		return err
+	}
+	path = filepath.Join(path, "raft", p.Name, "peers.json")
+	if err := atomicfile.Write(path, append(list, '\n'), atomicfile.Mine(0o644)); err != nil { // the engine's user reads it, and it is no secret
+		return &agentapi.Error{What: "nothing was changed", Why: err.Error(), Next: "Run it as root."}
+	}
+	return r.restart(ctx, c, node, p.Name)
+}
+
+// here makes sure that the node that answers is this machine's: others may have their stores in the same place, and HOLDFAST_HTTP_ADDR
+// may name them all.
+func (r *recovery) here(ctx context.Context, node *api.NodeStores, path string) error {
+	refuse := func(why, next string) error {
+		return &agentapi.Error{What: "nothing was changed", Why: why, Next: next}
+	}
+	id, err := store.Read(path)
+	if err != nil {
+		return refuse(err.Error(), "Run it as root on the machine of node "+node.Node+", or specify this machine's node with -http-addr.")
+	}
+	if id.NodeID != node.NodeID {
+		return refuse(fmt.Sprintf("node %s responded, but %s on this machine is the store of node %s", node.Node, path, id.Node), "Specify this machine's node with -http-addr.")
+	}
+	if agent, err := agentapi.NewClient(r.socket).Status(ctx); err == nil && (agent.Node != node.Node || agent.Spec != nil && agent.Spec.Cluster.ID != node.ClusterID) {
+		return refuse(fmt.Sprintf("node %s responded, but the agent at %s belongs to another node, %s", node.Node, r.socket, agent.Node), "Specify the agent's socket with -agent-socket.")
+	}
+	return nil
+}
+
+// survivors shows the servers, and tells them apart.
+func (r *recovery) survivors(node *api.NodeStores, p *api.Partition, servers []api.RaftServer, answers map[string]uint64) (peers []left, lost []string, voters int) {
+	fmt.Fprintf(r.Env.Stdout, "The partition %s of the cluster %s has no leader. %s has its log up to entry %d, %d of them applied, and %d keys.\n\n",
+		p.Name, node.Cluster, node.Node, p.LastIndex, p.AppliedIndex, p.Keys)
+	w := command.NewTable(r.Env.Stdout)
+	w.Row("SERVER", "ADDRESS", "VOTES", "ANSWERS")
+	word := map[bool]string{true: "yes", false: "no"}
+	for _, s := range servers {
+		there := answers[s.ID] > 0
+		w.Printf("%s\t%s\t%s\t%s\n", s.ID, s.Address, word[s.Voter], word[there])
+		if s.Voter {
+			voters++
+		}
+		if there {
+			peers = append(peers, left{s.ID, s.Address, !s.Voter})
+		} else {
+			lost = append(lost, s.ID)
+		}
+	}
+	_ = w.Flush() // whoever asks sees no table and no question
+	slices.SortFunc(peers, func(a, b left) int { return strings.Compare(a.ID, b.ID) })
+	return peers, lost, voters
+}
+
+// recoverTime is how long a leader may take.
+const recoverTime = time.Minute
+
+var errNoLeaderYet = errors.New("the engine is running, but reports no leader")
+
+// restart has the engine read the file, and waits for a leader.
+func (r *recovery) restart(ctx context.Context, c *api.Client, node *api.NodeStores, partition string) error {
+	if _, err := agentapi.NewClient(r.socket).Restart(ctx); err != nil {
+		fmt.Fprintf(r.Env.Stdout, "Restart the engine of %s now: no agent is available to restart it (%v).\n", node.Node, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, recoverTime)
+	defer cancel()
+	tick := time.NewTicker(500 * time.Millisecond)
+	defer tick.Stop()
+	for last := errNoLeaderYet; ; {
+		now, err := c.Stores(ctx)
+		for _, s := range now.Stores {
+			for _, p := range s.Partitions {
+				if p.Name == partition && p.Leader != "" && p.AppliedIndex == p.CommitIndex && p.CommitIndex > 0 && !now.StartedAt.Equal(node.StartedAt) {
+					fmt.Fprintf(r.Env.Stdout, "Success! %s leads the partition %s, with %d keys.\n", p.Leader, partition, p.Keys)
+					return nil
+				}
+				if p.Name == partition && p.Waiting != "" {
+					last = errors.New(p.Waiting)
+				}
+			}
+		}
+		if err != nil && ctx.Err() == nil {
+			last = err
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return &agentapi.Error{What: "there is no leader yet", Why: last.Error(), Next: "Check that all survivors are running. `holdfast status` and the engine's log show what the recovery is waiting for."}
+		}
+	}
+}

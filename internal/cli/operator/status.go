@@ -1,0 +1,377 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+)
+
+// nodeBound is how long one node may take to answer for the status.
+const nodeBound = 2 * time.Second
+
+var statusCommand = command.Command{
+	Synopsis: "Show nodes, stores, leaders and indexes of a cluster",
+	Usage:    "[options]",
+	Help: `Queries the named nodes and the other servers in their raft configurations, which are expected
+on the same HTTP port. Below the table, it shows the cluster's health (healthy, degraded,
+unavailable or not_observed), its failure tolerance, and each problem with its remedy.
+
+It also shows the leader placement, the newest scheduled backup and, as root on a node with a
+side disk, the measured speed of that node's disks.
+
+The command fails if no node responds, or if any node reports that the servers' data differs.
+
+  $ holdfast status
+  $ holdfast status -http-addr 127.0.0.2:8500 -json
+  $ HOLDFAST_HTTP_ADDR=127.0.0.1:8500,127.0.0.2:8500 holdfast status`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		var t command.Target
+		t.Define(env, flags)
+		asJSON := flags.Bool("json", false, "print JSON")
+		socket := flags.String("agent-socket", units.DefaultSocket, "`path` of the socket of this machine's agent")
+		return func(ctx context.Context, args []string) error {
+			if err := command.NoArgs(args); err != nil {
+				return err
+			}
+			cfg, err := t.Config()
+			if err != nil {
+				return err
+			}
+			nodes := lookAround(ctx, t.Addrs(), cfg)
+			up := slices.ContainsFunc(nodes, func(n nodeStatus) bool { return n.Error == "" })
+			if !up {
+				return fmt.Errorf("%w: %s", api.ErrNotReached, firstError(nodes))
+			}
+			tellDenied(env.Stderr, nodes, false)
+			rates, err := askRates(ctx, *socket, nodes)
+			if err != nil && *socket != units.DefaultSocket { // without one there, there is nothing to say
+				fmt.Fprintf(env.Stderr, "the agent at %s does not respond: %v\n", *socket, err)
+			}
+			verdict := verdictOf(t.Addrs(), nodes)
+			if *asJSON {
+				return cmp.Or(command.PrintJSON(env.Stdout, clusterStatus{Leaders: leaders(nodes), Nodes: nodes, Backup: lastBackup(nodes), Rates: rates, Health: verdict}), checkReplicas(nodes))
+			}
+			if err := printStatus(env.Stdout, nodes); err != nil {
+				return err
+			}
+			if err := command.PrintHealth(env.Stdout, verdict); err != nil {
+				return err
+			}
+			if err := printPlacement(env.Stdout, nodes, time.Now()); err != nil {
+				return err
+			}
+			if err := printBackup(env.Stdout, lastBackup(nodes), time.Now()); err != nil {
+				return err
+			}
+			return cmp.Or(rates.print(env.Stdout), checkReplicas(nodes))
+		}
+	},
+}
+
+// checkReplicas returns an error if any node reports that the servers' data differs.
+func checkReplicas(nodes []nodeStatus) error {
+	for _, n := range nodes {
+		for _, p := range n.Partitions() {
+			if p.StateHash.Mismatch() {
+				return fmt.Errorf("the servers have different data in partition %s: see the problems that node %s reports", p.Name, n.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// clusterStatus is what -json prints.
+type clusterStatus struct {
+	// Leaders maps each partition to its leader's node name, empty where none
+	// of the nodes knows one.
+	Leaders map[string]string `json:"leaders"`
+	Nodes   []nodeStatus      `json:"nodes"`
+	Health  health.Verdict    `json:"health"`
+	// Backup is that of the node that knows the newest one.
+	Backup *api.Backup `json:"backup,omitempty"`
+	// Rates are those of this machine's node, where its agent tells them.
+	Rates *nodeRates `json:"rates,omitempty"`
+}
+
+// nodeRates is what the disks of one node take.
+type nodeRates struct {
+	Node string `json:"node"`
+	agentapi.Rates
+}
+
+type nodeStatus struct {
+	Name    string `json:"name"`
+	Address string `json:"address"` // of the HTTP API
+	// Error says why the node is not known better.
+	Error string `json:"error,omitempty"`
+	*api.NodeStores
+
+	cluster string                // its id, or that of whoever named the node
+	err     error                 // what Error is the text of
+	unasked error                 // why it did not say which servers there are
+	conf    api.RaftConfiguration // of the default partition as the node knows it
+	servers []api.RaftServer      // those of conf, or without permission to read it, those of the public status
+}
+
+func (n *nodeStatus) fail(err error) { n.err, n.Error = err, err.Error() }
+
+// tellDenied reports what is missing from the output without permission to read the raft configuration.
+func tellDenied(w io.Writer, nodes []nodeStatus, showsLag bool) {
+	for _, n := range nodes {
+		missing := "Nodes other than those in -http-addr are not shown"
+		if len(n.servers) > 0 {
+			missing = "Roles and lag are not shown"
+		}
+		if denied(n.unasked) && (showsLag || len(n.servers) == 0) {
+			fmt.Fprintf(w, "%s: %v\nSet HOLDFAST_HTTP_TOKEN to a token with operator = \"read\".\n", missing, n.unasked)
+			return
+		}
+	}
+}
+
+func denied(err error) bool {
+	e, ok := errors.AsType[*api.Error](err)
+	return ok && e.Status == http.StatusForbidden
+}
+
+func firstError(nodes []nodeStatus) string {
+	var errs []string
+	for _, n := range nodes {
+		errs = append(errs, strings.TrimPrefix(n.Error, api.ErrNotReached.Error()+": "))
+	}
+	return strings.Join(errs, "; ")
+}
+
+// lookAround asks the given nodes, and then the others that their raft
+// configurations name.
+func lookAround(ctx context.Context, addresses []string, cfg api.Config) []nodeStatus {
+	var given []nodeStatus
+	for _, a := range addresses {
+		given = append(given, nodeStatus{Address: a})
+	}
+	nodes, peers := askAll(ctx, given, cfg)
+	var more []nodeStatus
+	for _, p := range peers {
+		known := func(n nodeStatus) bool {
+			return n.Name == p.Name && n.cluster == p.cluster || sameAddress(n.Address, p.Address)
+		}
+		if i := slices.IndexFunc(nodes, known); i >= 0 {
+			nodes[i].Name, nodes[i].cluster = cmp.Or(nodes[i].Name, p.Name), cmp.Or(nodes[i].cluster, p.cluster)
+		} else if !slices.ContainsFunc(more, known) {
+			more = append(more, p)
+		}
+	}
+	others, _ := askAll(ctx, more, cfg)
+	nodes = append(nodes, others...)
+	slices.SortFunc(nodes, func(a, b nodeStatus) int { // of one node, what answered first
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.cluster, b.cluster), cmp.Compare(a.Error, b.Error), cmp.Compare(a.Address, b.Address))
+	})
+	return slices.CompactFunc(nodes, func(a, b nodeStatus) bool { return a.Name != "" && a.Name == b.Name && a.cluster == b.cluster })
+}
+
+// askAll asks the nodes at once and returns what they say, and the servers
+// that they know with the address that their HTTP API is expected at.
+func askAll(ctx context.Context, nodes []nodeStatus, cfg api.Config) (answers, peers []nodeStatus) {
+	answers = slices.Clone(nodes)
+	found := make([][]nodeStatus, len(nodes))
+	var wg sync.WaitGroup
+	for i := range answers {
+		wg.Go(func() { found[i] = ask(ctx, &answers[i], cfg) })
+	}
+	wg.Wait()
+	return answers, slices.Concat(found...)
+}
+
+func ask(ctx context.Context, n *nodeStatus, cfg api.Config) (peers []nodeStatus) {
+	listing, cancelListing := context.WithTimeout(ctx, 3*nodeBound) // the node may wait for a server that does not respond
+	defer cancelListing()
+	ctx, cancel := context.WithTimeout(ctx, nodeBound)
+	defer cancel()
+	cfg.Addresses = []string{n.Address}
+	c, err := api.New(cfg)
+	if err != nil {
+		n.fail(err)
+		return nil
+	}
+	defer c.Close()
+	stores, err := c.Stores(ctx)
+	if err != nil {
+		n.fail(err)
+		return nil
+	}
+	n.Name, n.cluster, n.NodeStores = stores.Node, stores.ClusterID, &stores
+	conf, err := c.RaftConfiguration(ctx, "")
+	n.conf, n.servers, n.unasked = conf, conf.Servers, err
+	if denied(err) {
+		n.servers, _ = c.ClusterServers(listing) // older versions lack the route; tellDenied reports that
+	}
+	for _, s := range n.servers {
+		if host, _, err := net.SplitHostPort(s.Address); err == nil {
+			peers = append(peers, nodeStatus{Name: s.Node, Address: withHost(n.Address, host), cluster: n.cluster})
+		}
+	}
+	return peers
+}
+
+// withHost is the address with another host, its scheme and port kept.
+func withHost(address, host string) string {
+	scheme, hostPort := "", address
+	if u, err := url.Parse(address); err == nil && u.Host != "" {
+		scheme, hostPort = u.Scheme+"://", u.Host
+	}
+	_, port, err := net.SplitHostPort(hostPort)
+	if err != nil {
+		return scheme + host
+	}
+	return scheme + net.JoinHostPort(host, port)
+}
+
+func sameAddress(a, b string) bool {
+	cut := func(s string) string { return strings.TrimPrefix(strings.TrimSuffix(s, "/"), "http://") }
+	return cut(a) == cut(b)
+}
+
+// leaders are the leaders of the partitions by the latest term that any node knows.
+func leaders(nodes []nodeStatus) map[string]string { return api.Leaders(told(nodes)...) }
+
+func lastBackup(nodes []nodeStatus) *api.Backup { return api.LastBackup(told(nodes)...) }
+
+// told is what the nodes say, nil of those that do not answer.
+func told(nodes []nodeStatus) (all []*api.NodeStores) {
+	for _, n := range nodes {
+		all = append(all, n.NodeStores)
+	}
+	return all
+}
+
+func printStatus(out io.Writer, nodes []nodeStatus) error {
+	w := command.NewTable(out)
+	w.Row("NODE", "HTTP", "STORE", "DEVICE", "BACKEND", "FAILOVER", "PARTITION", "STATE", "LEADER", "TERM", "INDEX", "KEYS")
+	for _, n := range nodes {
+		if n.NodeStores == nil {
+			w.Printf("%s\t%s\t-\t-\t-\t-\t-\tunreachable\t-\t-\t-\t-\n", command.OrDash(n.Name), n.Address)
+			continue
+		}
+		if len(n.Stores) == 0 {
+			w.Printf("%s\t%s\t-\t-\t-\t-\t-\tclient\t-\t-\t-\t-\n", n.Name, n.Address)
+		}
+		for _, s := range n.Stores {
+			backend := s.EffectiveBackend
+			if s.ConfiguredBackend != s.EffectiveBackend {
+				backend += " (configured " + s.ConfiguredBackend + ")"
+			}
+			for _, p := range s.Partitions {
+				state := role(p)
+				if p.Error != "" {
+					state += " (" + p.Error + ")"
+				}
+				w.Printf("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%d\n", n.Name, n.Address, s.Path, command.OrDash(s.Device),
+					command.OrDash(backend), command.OrDash(failoverCell(s.Failover)), p.Name, state, command.OrDash(p.Leader), p.Term, p.Index, p.Keys)
+			}
+		}
+	}
+	return w.Flush()
+}
+
+// role is what a server is in a partition.
+func role(p api.Partition) string {
+	if state, _ := p.Verdict(); state == api.PartitionJoining && p.State != "Waiting" {
+		return string(state)
+	}
+	return strings.ToLower(p.State)
+}
+
+// printBackup writes a line on the newest backup, where the cluster is backed up by itself.
+func printBackup(out io.Writer, b *api.Backup, now time.Time) error {
+	if b == nil {
+		return nil
+	}
+	last := "none yet"
+	if b.Last != nil {
+		last = fmt.Sprintf("%s (%v ago), %s, %d kept", b.Last.At.UTC().Format(time.RFC3339), max(now.Sub(b.Last.At), 0).Truncate(time.Second), command.FormatBytes(b.Last.SizeBytes), b.Count)
+	}
+	encryption := ""
+	if b.Encrypted {
+		encryption = " (encryption enabled)"
+	}
+	_, err := fmt.Fprintf(out, "\nlast backup: %s at %s%s\n", last, b.Destination, encryption)
+	return err
+}
+
+// askRates asks an agent for the rates of its disks. They are nil where its node is
+// none of these, or its disks were not measured.
+func askRates(ctx context.Context, socket string, nodes []nodeStatus) (*nodeRates, error) {
+	ctx, cancel := context.WithTimeout(ctx, nodeBound)
+	defer cancel()
+	st, err := agentapi.NewClient(socket).Status(ctx)
+	if err != nil || st.Rates == nil || st.Spec == nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(nodes, func(n nodeStatus) bool { return n.Name == st.Node && n.cluster == st.Spec.Cluster.ID }) {
+		return nil, nil
+	}
+	return &nodeRates{Node: st.Node, Rates: *st.Rates}, nil
+}
+
+// print writes a line.
+func (r *nodeRates) print(out io.Writer) error {
+	if r == nil {
+		return nil
+	}
+	slow := ""
+	if !r.Enough {
+		slow = "too slow: "
+	}
+	_, err := fmt.Fprintf(out, "\nthe disks of %s: %s%s (measured %s)\n", r.Node, slow, r.Verdict, r.At.UTC().Format(time.RFC3339))
+	return err
+}
+
+// failoverCell is a log's mode and where it writes, or what keeps it from failing
+// over where something does.
+func failoverCell(f api.Failover) string {
+	if f.Mode == "" {
+		return ""
+	}
+	switch v := f.Verdict(); v.State {
+	case api.LogFixed:
+		return f.Mode
+	case api.LogFailedOver:
+		return f.Mode + ": writes to " + cmp.Or(v.Side, "its side disk")
+	case api.LogDiskFails:
+		return f.Mode + ": the disk is failing (" + v.Why + ")"
+	case api.LogDiskHangs:
+		cell := fmt.Sprintf("%s: the disk is stalled (%v)", f.Mode, v.Hung.Truncate(time.Second))
+		if v.Why != "" {
+			cell += ", and " + v.Why
+		}
+		return cell
+	case api.LogUnprotected:
+		if v.Why != "" {
+			return f.Mode + ": off (" + v.Why + ")"
+		}
+		return f.Mode + ": not armed"
+	case api.LogSideSick:
+		return f.Mode + ": the side disk is unresponsive"
+	default:
+		return f.Mode + ": on primary"
+	}
+}

@@ -1,0 +1,21 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package snapshot implements `holdfast snapshot`: saving, inspecting, verifying and restoring snapshots, and
+// retrieving scheduled backups.
+package snapshot
+
+import "github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+
+// Commands returns the commands of this package.
+func Commands() command.Set {
+	return command.Set{
+		"snapshot":         {Synopsis: "Save, inspect and restore snapshots", Help: snapshotHelp},
+		"snapshot fetch":   snapshotFetchCommand,
+		"snapshot inspect": snapshotInspectCommand,
+		"snapshot list":    snapshotListCommand,
+		"snapshot restore": snapshotRestoreCommand,
+		"snapshot save":    snapshotSaveCommand,
+		"snapshot verify":  snapshotVerifyCommand,
+	}
+}

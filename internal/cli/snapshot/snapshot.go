@@ -1,0 +1,105 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
+)
+
+const snapshotHelp = `Save, inspect and restore snapshots of a cluster's data.
+
+  $ holdfast snapshot save backup.snap
+  $ holdfast snapshot inspect backup.snap
+  $ holdfast snapshot verify backup.snap
+  $ holdfast snapshot restore backup.snap
+  $ holdfast snapshot list                  (scheduled backups)
+  $ holdfast snapshot fetch backup.snap     (the newest of them)`
+
+var snapshotVerifyCommand = command.Command{
+	Synopsis: "Verify a snapshot file",
+	Usage:    "[options] FILE",
+	Help: `Verifies all checksums of the file, without contacting a node. The exit status is 1 if the file is
+corrupt or incomplete.
+
+  $ holdfast snapshot verify backup.snap`,
+	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		asJSON := flags.Bool("json", false, "print JSON")
+		var identity identityFile
+		identity.define(flags)
+		return func(ctx context.Context, args []string) error {
+			m, err := readSnapshot(ctx, args, identity, nil)
+			if err != nil {
+				return err
+			}
+			if *asJSON {
+				return command.PrintJSON(env.Stdout, m)
+			}
+			keys := int64(0)
+			for _, p := range m.Partitions {
+				keys += p.Keys
+			}
+			fmt.Fprintf(env.Stdout, "Verified snapshot to index %d: %d keys of cluster %s, saved %s\n",
+				m.Index, keys, m.Cluster, m.Created.Format("2006-01-02 15:04:05 MST"))
+			return nil
+		}
+	},
+}
+
+// readSnapshot reads the one FILE of a command to its end and checks it. key, where
+// it is not nil, gets each key and its size.
+func readSnapshot(ctx context.Context, args []string, identity identityFile, key func(name string, size int)) (*node.ArchiveMeta, error) {
+	if len(args) != 1 {
+		return nil, command.Usage("expected one FILE, got %d", len(args))
+	}
+	f, err := os.Open(args[0])
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }() // it was only read
+	m, _, err := checkSnapshot(ctx, f, identity, key)
+	return m, err
+}
+
+// checkSnapshot verifies a file, and returns its plaintext.
+func checkSnapshot(ctx context.Context, f *os.File, identity identityFile, key func(name string, size int)) (*node.ArchiveMeta, *io.SectionReader, error) {
+	id, err := identity.read()
+	if err != nil {
+		return nil, nil, err
+	}
+	plain, err := backupcrypt.DecryptFile(f, id)
+	if errors.Is(err, backupcrypt.ErrNoIdentity) {
+		return nil, nil, &agentapi.Error{What: f.Name() + " cannot be read", Why: err.Error(), Next: "Specify its age identity with -identity-file.", Err: err}
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", f.Name(), err)
+	}
+	file := command.Interruptible(ctx, plain)
+	m, err := node.ReadArchive(file, key)
+	if err != nil && ofConsul(file) {
+		return nil, nil, &agentapi.Error{What: f.Name() + " cannot be read", Why: "it is a Consul snapshot", Next: "Load it with `holdfast import`.", Err: err}
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", f.Name(), err)
+	}
+	return m, plain, nil
+}
+
+// ofConsul tells whether a file is a snapshot of Consul.
+func ofConsul(f io.ReadSeeker) bool {
+	if _, err := f.Seek(0, io.SeekStart); err != nil {
+		return false
+	}
+	return consuldata.Read(f, func(consuldata.Entry) error { return nil }) == nil
+}

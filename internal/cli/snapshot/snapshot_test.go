@@ -1,0 +1,49 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package snapshot
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+)
+
+// A save that is cut off at any byte, whether somebody notices or not, leaves the file that was
+// there, and nothing else.
+func TestSaveCutOff(t *testing.T) {
+	whole, err := os.ReadFile("../../../engine/internal/backup/testdata/archive.v1.snap")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	name := filepath.Join(dir, "backup.snap")
+	save := func(b []byte, end error) (*node.ArchiveMeta, error) {
+		return node.SaveArchive(t.Context(), name, func(w io.Writer) error {
+			_, err := w.Write(b)
+			return errors.Join(err, end)
+		})
+	}
+	if m, err := save(whole, nil); err != nil || m.Cluster != "orders" {
+		t.Fatalf("%+v, %v", m, err)
+	}
+	for n := 0; n < len(whole); n += 7 {
+		for _, end := range []error{nil, io.ErrUnexpectedEOF} {
+			if _, err := save(whole[:n], end); err == nil {
+				t.Errorf("%d bytes of %d are taken for all", n, len(whole))
+			}
+		}
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil || len(entries) != 1 {
+		t.Errorf("there are %v, %v", entries, err)
+	}
+	if b, err := os.ReadFile(name); err != nil || !bytes.Equal(b, whole) {
+		t.Errorf("the file that was there has %d bytes now, %v", len(b), err)
+	}
+}

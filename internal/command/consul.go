@@ -1,0 +1,130 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package command
+
+import (
+	"cmp"
+	"encoding/base64"
+	"errors"
+	"flag"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
+)
+
+// ConsulName is the name under which the program reads the environment variables of Consul's client: scripts that call
+// consul go on with a link of that name.
+const ConsulName = "consul"
+
+// consulVariables are our variables, and those of Consul's client that mean the same.
+var consulVariables = map[string]string{
+	"HOLDFAST_CACERT":          "CONSUL_CACERT",
+	"HOLDFAST_CLIENT_CERT":     "CONSUL_CLIENT_CERT",
+	"HOLDFAST_CLIENT_KEY":      "CONSUL_CLIENT_KEY",
+	"HOLDFAST_TLS_SERVER_NAME": "CONSUL_TLS_SERVER_NAME",
+}
+
+// likeConsul has the variables of Consul's client count, before ours.
+func (env *Env) likeConsul() {
+	own := env.Getenv
+	env.Getenv = func(name string) string {
+		if theirs := consulVariables[name]; theirs != "" {
+			return cmp.Or(own(theirs), own(name))
+		}
+		if name != "HOLDFAST_HTTP_ADDR" {
+			return own(name)
+		}
+		address := own("CONSUL_HTTP_ADDR")
+		if secure, _ := strconv.ParseBool(own("CONSUL_HTTP_SSL")); secure && !strings.Contains(address, "://") {
+			if address == "" {
+				return defaultHTTPSAddr
+			}
+			return "https://" + address
+		}
+		return cmp.Or(address, own(name))
+	}
+}
+
+// consulToken is the token that requests have. A word of a command line can be read by everybody on the machine: only Consul's client takes the
+// secret itself there.
+type consulToken struct{ token, tokenFile string }
+
+func (c *consulToken) define(env *Env, flags *flag.FlagSet) {
+	if env.Name != ConsulName {
+		flags.StringVar(&c.tokenFile, "token-file", "", "`file` with the ACL token. HOLDFAST_HTTP_TOKEN_FILE, or the token\nitself in HOLDFAST_HTTP_TOKEN")
+		return
+	}
+	flags.StringVar(&c.token, "token", "", "`token` to send to the node, or to a proxy in front of it. CONSUL_HTTP_TOKEN")
+	flags.StringVar(&c.tokenFile, "token-file", "", "`file` with the token. CONSUL_HTTP_TOKEN_FILE")
+}
+
+// header is what Consul's client sends with every request, nil for our own.
+func (c *consulToken) header(env *Env) (http.Header, error) {
+	if env.Name != ConsulName {
+		token, err := readToken("", cmp.Or(c.tokenFile, env.Getenv("HOLDFAST_HTTP_TOKEN_FILE")), env.Getenv("HOLDFAST_HTTP_TOKEN"))
+		if token == "" || err != nil {
+			return nil, err
+		}
+		return http.Header{"X-Consul-Token": {token}}, nil
+	}
+	if v := env.Getenv("CONSUL_HTTP_SSL_VERIFY"); v != "" {
+		if verify, err := strconv.ParseBool(v); err != nil || !verify {
+			return nil, Usage("CONSUL_HTTP_SSL_VERIFY=%s: certificates are always verified: set CONSUL_CACERT to the cluster's ca.crt", v)
+		}
+	}
+	if env.Getenv("CONSUL_CAPATH") != "" {
+		return nil, Usage("CONSUL_CAPATH is not supported: set CONSUL_CACERT to the cluster's ca.crt")
+	}
+	file, variable := env.Getenv("CONSUL_HTTP_TOKEN_FILE"), env.Getenv("CONSUL_HTTP_TOKEN")
+	if file == "" && variable == "" {
+		file, variable = env.Getenv("HOLDFAST_HTTP_TOKEN_FILE"), env.Getenv("HOLDFAST_HTTP_TOKEN")
+	}
+	token, err := readToken(c.token, cmp.Or(c.tokenFile, file), variable)
+	if err != nil {
+		return nil, err
+	}
+	h := http.Header{}
+	if token != "" {
+		h.Set("X-Consul-Token", token)
+	}
+	if auth := env.Getenv("CONSUL_HTTP_AUTH"); auth != "" {
+		h.Set("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(auth)))
+	}
+	return h, nil
+}
+
+// consulFormat has a command that prints JSON take -format, too.
+func consulFormat(env *Env, flags *flag.FlagSet) {
+	if env.Name != ConsulName || flags.Lookup("json") == nil || flags.Lookup("format") != nil {
+		return
+	}
+	formatFlag(flags)
+}
+
+// formatFlag is Consul's way to ask for JSON.
+func formatFlag(flags *flag.FlagSet) {
+	flags.Func("format", "output `format`: pretty or json", func(form string) error {
+		if form != "pretty" && form != "json" {
+			return errors.New("use pretty or json")
+		}
+		return flags.Set("json", strconv.FormatBool(form == "json"))
+	})
+}
+
+// readToken is the token that is given, or else that of a file, or else that of the environment.
+func readToken(given, file, variable string) (string, error) {
+	if given != "" || file == "" {
+		return cmp.Or(given, variable), nil
+	}
+	b, err := textfile.Read(file, MaxTokenSize)
+	if err != nil {
+		return "", fmt.Errorf("read the token: %w", err)
+	}
+	return strings.TrimSpace(string(b)), nil
+}
+
+const MaxTokenSize = 4 << 10

@@ -1,0 +1,57 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package command
+
+import (
+	"errors"
+	"os"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
+)
+
+// Document is a file of JSON that a person wrote.
+type Document struct {
+	Name string
+	tree textfile.Value
+}
+
+// ReadDocument reads into v what a file says, or standard input where its name is -. What does not fit is told as
+// what, and with next to do.
+func ReadDocument(env *Env, file string, v any, what, next string) (d Document, err error) {
+	d.Name = file
+	var text []byte
+	if file == "-" {
+		d.Name = "standard input"
+		text, err = textfile.ReadFrom(env.Stdin, d.Name, agentapi.MaxBody)
+	} else {
+		text, err = textfile.Read(file, agentapi.MaxBody)
+	}
+	if _, unreadable := errors.AsType[*os.PathError](err); unreadable {
+		return d, err
+	}
+	if err == nil {
+		d.tree, err = textfile.Decode(text, v)
+	}
+	if err == nil {
+		return d, nil
+	}
+	refused := &agentapi.Error{What: what, Why: textfile.In(d.Name, err).Error(), Next: next}
+	if e, ok := errors.AsType[*textfile.Error](err); ok {
+		refused.Field = e.Field
+	}
+	return d, refused
+}
+
+// Locate is an error about one of the document's fields, with its place.
+func (d Document) Locate(err error) error {
+	e, ok := errors.AsType[*agentapi.Error](err)
+	if !ok || e.Field == "" {
+		return err
+	}
+	at, _ := d.tree.Find(e.Field)
+	placed := *e
+	placed.Why = (&textfile.Error{File: d.Name, Line: at.Line, Column: at.Column, What: e.Why}).Error()
+	return &placed
+}

@@ -1,0 +1,102 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package command
+
+import (
+	"errors"
+	"fmt"
+	"net"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+)
+
+// Exit codes.
+const (
+	ExitOK     = 0
+	ExitFailed = 1
+	exitUsage  = 2
+	// exitConfig is sysexits' EX_CONFIG: an engine whose configuration is refused. The next
+	// start would refuse it too, so systemd makes none.
+	exitConfig = 78
+)
+
+// ConfigError is why a configuration is refused.
+type ConfigError struct{ Err error }
+
+func (e ConfigError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the error itself, which has what to do.
+func (e ConfigError) Unwrap() error { return e.Err }
+
+// usageError is an invalid command line.
+type usageError struct{ error }
+
+func (e usageError) Unwrap() error { return e.error }
+
+// Usage returns an error about the command line. It is reported with a pointer to the help, and exit code 2.
+func Usage(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
+
+func isUsage(err error) bool {
+	_, ok := errors.AsType[usageError](err)
+	return ok
+}
+
+// report prints the error of a command and returns the exit code for it.
+func (env *Env) report(name string, err error) int {
+	if err == nil {
+		return ExitOK
+	}
+	if isUsage(err) {
+		env.PrintError(problem.Error{Why: fmt.Sprintf("holdfast %s: %v", name, err), Next: "See `holdfast " + name + " -help`."})
+		return exitUsage
+	}
+	if code, ok := errors.AsType[ExitCode](err); ok {
+		return int(code)
+	}
+	p := problem.Of(err)
+	if p.What == "" && p.Next == "" {
+		p.Next = advice(err)
+	}
+	env.PrintError(p)
+	if _, ok := errors.AsType[ConfigError](err); ok {
+		return exitConfig
+	}
+	return ExitFailed
+}
+
+// PrintError writes p to standard error.
+func (env *Env) PrintError(p problem.Error) {
+	fmt.Fprint(env.Stderr, printable.Text(problem.Text("Error", p)))
+}
+
+// advice returns the remedy for an error of an API client, in terms of flags and commands.
+func advice(err error) string {
+	switch {
+	case errors.Is(err, api.ErrNotReached):
+		next := "Specify a running node with -http-addr or HOLDFAST_HTTP_ADDR."
+		if op, ok := errors.AsType[*net.OpError](err); ok && op.Addr != nil {
+			if _, port, _ := net.SplitHostPort(op.Addr.String()); port == "80" || port == "443" {
+				next += " A URL without a port means " + port + "; nodes listen on 8500, and on 8501 with TLS."
+			}
+		}
+		return next
+	case errors.Is(err, api.ErrOutcomeUnknown):
+		return "Read the key before you write it again."
+	case errors.Is(err, agentapi.ErrUnreachable):
+		return "Start one with `holdfast agent -dir DIR`, or specify the socket of a running agent; `-help` shows the flag."
+	case errors.Is(err, api.ErrACLDisabled):
+		return "Enable ACLs with `holdfast acl enable`."
+	case errors.Is(err, api.ErrTokenRequired):
+		return "Specify a token file with -token-file, or set HOLDFAST_HTTP_TOKEN."
+	}
+	return ""
+}
+
+// ExitCode is returned by a command that has already reported its result.
+type ExitCode int
+
+func (c ExitCode) Error() string { return fmt.Sprintf("exit status %d", int(c)) }

@@ -1,0 +1,114 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package command
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+	"unicode/utf8"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+)
+
+// gap is between columns.
+const gap = 2
+
+// A table's first row has the headings. If it is wider than the terminal, it is split into several tables that each start
+// with the first column. Output that is not a terminal is never split.
+//
+// It is not an io.Writer, so that no value reaches it with its control characters unescaped.
+type table struct {
+	text  bytes.Buffer // cells are separated by tabs, and rows by line feeds
+	out   io.Writer
+	width int // 0 for none
+}
+
+func NewTable(out io.Writer) *table { return &table{out: out, width: TerminalWidth(out)} }
+
+// Row adds a row.
+func (t *table) Row(cells ...string) {
+	escaped := make([]string, len(cells))
+	for i, cell := range cells {
+		escaped[i] = printable.Line(cell)
+	}
+	t.text.WriteString(strings.Join(escaped, "\t") + "\n")
+}
+
+// Printf adds cells. In the format, a tab ends a cell and a line feed ends a row. In the arguments they are escaped.
+func (t *table) Printf(format string, args ...any) { printable.Fprintf(&t.text, format, args...) }
+
+// Flush prints the table.
+func (t *table) Flush() error {
+	var rows [][]string
+	for line := range strings.Lines(t.text.String()) {
+		rows = append(rows, strings.Split(strings.TrimSuffix(line, "\n"), "\t"))
+	}
+	for i, columns := range broken(rows, t.width) {
+		w := tabwriter.NewWriter(t.out, 0, 0, gap, ' ', 0)
+		if i > 0 {
+			_, _ = io.WriteString(w, "\n") // Flush has the error
+		}
+		for _, row := range rows {
+			var cells []string
+			for _, c := range columns {
+				if c < len(row) {
+					cells = append(cells, row[c])
+				}
+			}
+			_, _ = io.WriteString(w, strings.Join(cells, "\t")+"\n") // likewise
+		}
+		if err := w.Flush(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// broken are the columns of each table that fits the width; all in one where it is 0.
+func broken(rows [][]string, width int) (tables [][]int) {
+	var widths []int
+	for _, row := range rows {
+		for i, cell := range row {
+			if i == len(widths) {
+				widths = append(widths, 0)
+			}
+			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
+		}
+	}
+	var now []int
+	used := 0
+	for i, w := range widths {
+		if width > 0 && len(now) > 1 && used+gap+w > width {
+			tables = append(tables, now)
+			now, used = []int{0}, widths[0]
+		}
+		if len(now) > 0 {
+			used += gap
+		}
+		now, used = append(now, i), used+w
+	}
+	return append(tables, now)
+}
+
+func OrDash(s string) string {
+	if s == "" {
+		return "-"
+	}
+	return s
+}
+
+// FormatBytes writes bytes as Consul does: 1024 to the next unit, one decimal, 0 for nothing.
+func FormatBytes(n int64) string {
+	if n == 0 {
+		return "0"
+	}
+	v, unit := float64(n), 0
+	for ; v >= 1024 && unit < 4; unit++ {
+		v /= 1024
+	}
+	return strings.TrimSuffix(fmt.Sprintf("%.1f", v), ".0") + []string{"B", "KB", "MB", "GB", "TB"}[unit]
+}

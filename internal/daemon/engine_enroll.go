@@ -1,0 +1,68 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package daemon
+
+import (
+	"context"
+	"net"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/enroll"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
+)
+
+func issuerOf(c *config.Config, certs *pki.Certs) *enroll.Issuer {
+	return &enroll.Issuer{Certs: certs, Dir: pki.Dir(filepath.Dir(c.TLS.CA)), TTL: c.TLS.Enrollment.TTL}
+}
+
+// allowEnrollment makes a server with auto_encrypt.allow_tls issue certificates.
+func allowEnrollment(c *config.Config, cfg *node.Config, certs *pki.Certs) {
+	if c.TLS.Enrollment.TTL == 0 {
+		return
+	}
+	issuer := issuerOf(c, certs)
+	if err := issuer.Check(); err != nil { // not fatal: the key may arrive later, and Consul's configurations have none
+		cfg.Logger.Warn("auto_encrypt.allow_tls is set, but this server cannot issue certificates", "error", err)
+	}
+	cfg.Issuer = issuer
+}
+
+// maxTokenFile limits what is read of auto_encrypt.token_file.
+const maxTokenFile = 4 << 10
+
+// enrollNode waits until a client node with auto_encrypt.tls has a certificate, and then renews it until ctx is done. It
+// returns errStopped after SIGINT or SIGTERM.
+func enrollNode(ctx context.Context, c *config.Config, cfg *node.Config) error {
+	e, log := c.TLS.Enrollment, cfg.Logger.Named("tls")
+	address, _, _ := net.SplitHostPort(c.Client.Advertise) // validated
+	cfg.Gossip.Lookup = lookup(c.Client.Join, defaultServerPort, cfg.Logger)
+	waiting, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
+	defer stop()
+	keeper, err := enroll.Start(waiting, enroll.Options{
+		Node: c.Node, Address: address, CAFile: c.TLS.CA, Dir: pki.Dir(e.Dir), Servers: cfg.Gossip.Lookup, Dial: node.TCP{}.Dial, Logger: log,
+		TLS: pki.Options{AnyClient: c.TLS.AnyClient, Scope: pki.Scope{Datacenter: c.Datacenter, Domain: c.TLS.Domain}, Logger: log},
+		Token: func() (string, error) {
+			if e.TokenFile == "" {
+				return e.Token, nil
+			}
+			secret, err := textfile.ReadKeys(e.TokenFile, maxTokenFile)
+			return strings.TrimSpace(string(secret)), err
+		},
+	})
+	if waiting.Err() != nil {
+		return errStopped
+	}
+	if err != nil {
+		return err
+	}
+	go keeper.Run(ctx) // not waited for: a disk may hold it
+	cfg.Security, cfg.Gossip.KeyID = keeper, keeper.KeyID()
+	return nil
+}

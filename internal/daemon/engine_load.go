@@ -1,0 +1,118 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"os"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+)
+
+// A loader builds an engine's configuration from files, flags and the environment.
+type loader struct {
+	env          *command.Env
+	input        config.Input
+	logFile      string
+	convert, dev bool
+	// devDir is the data directory of -dev, unless one is configured.
+	devDir string
+}
+
+func newLoader(env *command.Env, flags *flag.FlagSet, defaults config.Defaults) *loader {
+	l := &loader{env: env, input: config.Input{Defaults: defaults}}
+	flags.Var((*command.Strings)(&l.input.Files), "config-file", "configuration `file`; may be repeated")
+	flags.Var((*command.Strings)(&l.input.Dirs), "config-dir", "`directory` from which to read every *.hcl and *.json; may be repeated")
+	flags.Var((*command.Strings)(&l.input.Fragments), "hcl", "configuration `text`, which overrides files; may be repeated")
+	flags.Func("config-format", "read all files of -config-dir, whatever their extension; `format` is hcl or json", func(format string) error {
+		if format != "hcl" && format != "json" {
+			return errors.New("write hcl or json")
+		}
+		l.input.AnyExtension = true // the content tells the format
+		return nil
+	})
+	flags.StringVar(&l.logFile, "log-config-file", "", "logging configuration `file` (logs.yaml); overrides log_config_file")
+	flags.BoolVar(&l.convert, "convert-log", false, "convert existing raft logs to the configured backend before serving")
+	flags.BoolVar(&l.dev, "dev", false, "run a single server for development, with Consul's defaults; without -data-dir, its data is\ndeleted when it exits")
+	l.input.Flags = []map[string]any{defineConsulFlags(flags)}
+	return l
+}
+
+func defineEngine(defaults config.Defaults) func(*command.Env, *flag.FlagSet) func(context.Context, []string) error {
+	return func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
+		l := newLoader(env, flags, defaults)
+		return func(ctx context.Context, args []string) (err error) {
+			if err := command.NoArgs(args); err != nil {
+				return err
+			}
+			if l.dev {
+				if l.devDir, err = os.MkdirTemp("", "holdfast-dev-"); err != nil {
+					return err
+				}
+				defer func() { err = errors.Join(err, os.RemoveAll(l.devDir)) }()
+			}
+			return runEngine(ctx, env, ownerTokenBeside(l.input.Files), l.load)
+		}
+	}
+}
+
+// source returns the input, once the flags are parsed.
+func (l *loader) source() config.Input {
+	in := l.input
+	if l.dev {
+		in.Defaults = config.DevDefaults
+	}
+	return in
+}
+
+func (l *loader) load() (*config.Config, error) {
+	said, err := l.source().Load()
+	if err != nil {
+		return nil, err
+	}
+	c, err := l.complete(said)
+	if err != nil {
+		return nil, said.Placed(err)
+	}
+	for i, err := range c.Invalid {
+		// Earlier releases of holdfast engine started with any definitions, so there they are skipped.
+		if c.Invalid[i] = said.Placed(err); c.Defaults != config.HoldfastDefaults {
+			return nil, c.Invalid[i]
+		}
+	}
+	c.Warnings = append(c.Warnings, said.IgnoredWarnings(c)...)
+	return c, nil
+}
+
+// joinsAsServer is the alert about a file that was probably written for a client of Consul.
+const joinsAsServer = "THIS NODE JOINS AS A VOTING SERVER and receives all data, because server is not set. In Consul, this configuration " +
+	"is that of a client. Set server = false for a client node, or server = true to confirm"
+
+// complete builds and validates the configuration. Its errors have no place yet.
+func (l *loader) complete(said *config.Source) (*config.Config, error) {
+	file := said.File
+	file.WALFailover = cmp.Or(file.WALFailover, l.env.Getenv("HOLDFAST_WAL_FAILOVER"))
+	file.ConvertLog = file.ConvertLog || l.convert
+	file.LogConfigFile = cmp.Or(l.logFile, file.LogConfigFile)
+	file.DataDir = cmp.Or(file.DataDir, l.devDir)
+	report := said.Running()
+	c, err := complete(file)
+	if err != nil {
+		return nil, err
+	}
+	c.Invalid = dropInvalid(c)
+	c.Running = report
+	c.Warnings = append(c.Warnings, said.Warnings...)
+	if file.Server == nil && c.Finds != nil && c.Finds.Expect == 0 {
+		c.Alerts = append(c.Alerts, joinsAsServer)
+	}
+	if l.dev && file.DataDir == l.devDir {
+		c.Warnings = append(c.Warnings, "development mode: all data is deleted when the engine exits")
+	}
+	return c, nil
+}

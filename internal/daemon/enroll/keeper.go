@@ -1,0 +1,230 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package enroll
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+)
+
+// Options configure a Keeper. All but TLS are required.
+type Options struct {
+	// Node is the node's name, and Address its IP address.
+	Node, Address string
+	// CAFile authenticates the servers at the first start. It is read again for each attempt.
+	CAFile string
+	Dir    pki.Dir
+	// Token returns the secret for one request.
+	Token func() (string, error)
+	// Servers returns host:port of the server ports to try.
+	Servers func(context.Context) []string
+	Dial    func(ctx context.Context, address string) (net.Conn, error)
+	TLS     pki.Options
+	Logger  hclog.Logger
+}
+
+const (
+	// checkInterval is how often a node compares its CAs with a server's, and the longest delay between two attempts.
+	checkInterval = time.Minute
+	// minDelay is the shortest delay between two attempts.
+	minDelay = time.Second
+)
+
+// A Keeper is the certificate of a client node. It implements node.Security.
+type Keeper struct {
+	*pki.Certs // constant once Start has returned
+
+	opts     Options
+	identity pki.Identity
+	csr      []byte
+	keyID    string
+	renew    bool   // the certificate is from an earlier run, so the address or the token may have changed
+	last     string // address of the server that responded last
+
+	wake    chan struct{} // HandshakeFailed → Run; depth 1; never closed
+	problem atomic.Pointer[api.Problem]
+}
+
+// Start returns once the node has a valid certificate. It retries while no server is available, and fails if the servers refuse.
+// With a valid certificate on disk it contacts no server.
+func Start(ctx context.Context, o Options) (*Keeper, error) {
+	cas, err := pki.LoadCAs(o.CAFile, "", time.Now())
+	if err != nil {
+		return nil, err
+	}
+	authority, err := pki.IdentityOf(cas[0])
+	if err != nil {
+		return nil, err
+	}
+	k := &Keeper{opts: o, identity: pki.Identity{Cluster: authority.Cluster, Role: pki.Node, Name: o.Node}, wake: make(chan struct{}, 1)}
+	if err := k.openKey(); err != nil {
+		return nil, err
+	}
+	if k.renew = k.load(nil, nil) == nil; k.renew {
+		return k, nil
+	}
+	for delay := minDelay; ; delay = min(2*delay, checkInterval/4) {
+		failure, permanent := k.check(ctx)
+		switch {
+		case failure == nil:
+			return k, nil
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case permanent:
+			return nil, &agentapi.Error{What: "the node cannot obtain a certificate", Why: failure.Why, Next: failure.Next}
+		}
+		o.Logger.Warn("waiting for a certificate", "why", failure.Why, "next", failure.Next)
+		if !sleep(ctx, jitter(delay), nil) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// openKey reads the node's key. It creates one if there is none, or if the files are another node's, as on a cloned disk.
+func (k *Keeper) openKey() error {
+	if err := k.opts.Dir.Make(); err != nil {
+		return err
+	}
+	files := k.opts.Dir.Node()
+	key, err := pki.ReadKey(files.Key)
+	cloned := false
+	if certs, err := pki.ReadCerts(files.Cert); err == nil {
+		id, _ := pki.IdentityOf(certs[0]) // the zero identity differs too
+		cloned = id != k.identity
+	}
+	if cloned || errors.Is(err, fs.ErrNotExist) {
+		if key, err = pki.NewKey(); err == nil {
+			err = pki.WriteKey(files.Key, key)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	public, err := x509.MarshalPKIXPublicKey(key.Public())
+	if err != nil {
+		return err
+	}
+	k.keyID = enrollproto.KeyID(public)
+	k.csr, err = pki.NewRequest(key)
+	return err
+}
+
+// KeyID returns the value for node.Gossip.KeyID.
+func (k *Keeper) KeyID() string { return k.keyID }
+
+// HandshakeFailed makes Run check the CAs now. It does not block.
+func (k *Keeper) HandshakeFailed() {
+	select {
+	case k.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Problem returns why the certificate is not being renewed, or nil.
+func (k *Keeper) Problem() *api.Problem { return k.problem.Load() }
+
+// Run renews the certificate in the last third of its lifetime and after a CA rotation, until ctx is done.
+func (k *Keeper) Run(ctx context.Context) {
+	for delay := minDelay; ; {
+		failure, _ := k.check(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		k.report(failure)
+		idle := jitter(checkInterval)
+		if failure == nil {
+			delay = minDelay
+		} else {
+			delay, idle = min(2*delay, checkInterval), 0
+		}
+		if !sleep(ctx, jitter(delay), nil) || !sleep(ctx, idle, k.wake) {
+			return
+		}
+	}
+}
+
+func (k *Keeper) report(failure *enrollproto.Refusal) {
+	if failure == nil {
+		k.problem.Store(nil)
+		return
+	}
+	p := &api.Problem{Kind: string(health.Certificate), What: "the node cannot renew its certificate", Why: failure.Why, Next: failure.Next}
+	if old := k.problem.Swap(p); old == nil || old.Next != p.Next {
+		k.opts.Logger.Warn(p.What, "why", p.Why, "next", p.Next, "valid_until", k.Current().Leaf.NotAfter.UTC().Format(time.RFC3339))
+	}
+}
+
+// check tries the servers until one succeeds. Otherwise it returns the most informative failure, which is permanent if every
+// server that responded has refused for good.
+func (k *Keeper) check(ctx context.Context) (failure *enrollproto.Refusal, permanent bool) {
+	now := time.Now()
+	var t trust
+	t.configured, _ = pki.LoadCAs(k.opts.CAFile, k.identity.Cluster, now) // either file is enough
+	t.stored, _ = pki.LoadCAs(k.opts.Dir.CA(), k.identity.Cluster, now)
+	const unreachable = "Check retry_join, and that the firewall allows the server port."
+	failure = &enrollproto.Refusal{Why: "no server was found", Next: unreachable, Temporary: true}
+	responded := false
+	for address := range k.servers(ctx) {
+		err := k.exchange(ctx, address, t, k.renew)
+		if err == nil {
+			k.last, k.renew = address, false
+			return nil, false
+		}
+		if stored, err := pki.LoadCAs(k.opts.Dir.CA(), k.identity.Cluster, now); err == nil {
+			t.stored = stored // the server may have retired a CA before it refused
+		}
+		switch r, refused := errors.AsType[*enrollproto.Refusal](err); {
+		case refused && (!responded || r.Temporary):
+			failure, responded = &enrollproto.Refusal{Why: fmt.Sprintf("server %s: %s", address, r.Why), Next: r.Next, Temporary: r.Temporary}, true
+		case !responded:
+			failure.Why = fmt.Sprintf("server %s: %v", address, err)
+		}
+	}
+	return failure, !failure.Temporary
+}
+
+// servers yields the last server first, so that a routine check needs no discovery, and then the others in random order.
+func (k *Keeper) servers(ctx context.Context) func(yield func(string) bool) {
+	return func(yield func(string) bool) {
+		if k.last != "" && !yield(k.last) {
+			return
+		}
+		all := slices.Clone(k.opts.Servers(ctx))
+		rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+		for _, address := range all {
+			if address != k.last && (ctx.Err() != nil || !yield(address)) {
+				return
+			}
+		}
+	}
+}
+
+// jitter spreads the requests of machines that started together.
+func jitter(d time.Duration) time.Duration { return d - rand.N(d/4) }
+
+// sleep waits for d or a value from wake, and reports whether ctx is still active.
+func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	select {
+	case <-time.After(d):
+	case <-wake:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}

@@ -1,0 +1,124 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+)
+
+const logMaxSyncVariable = "HOLDFAST_LOG_MAX_SYNC_DURATION"
+
+// logsBound is how long an engine that ends waits for its log. A disk that hangs is
+// left alone after that, and so is standard error.
+const logsBound = time.Second
+
+// logsHelp is for commands that run an engine.
+const logsHelp = `Logs go to standard error, or to the sinks in logs.yaml, which uses CockroachDB's keys:
+
+  file-defaults:
+    dir: /var/log/holdfast        # default: "logs" next to this file
+    max-file-size: 10MiB          # holdfast.log is rotated at this size
+    max-group-size: 100MiB        # total of all files; 0 keeps everything
+    file-permissions: 600
+    filter: INFO                  # TRACE | DEBUG | INFO | WARNING | ERROR | NONE
+    format: text                  # or json
+    channels: all                 # or audit: denied requests and ACL changes only
+    buffered-writes: false
+    buffering:                    # or NONE: write each line immediately
+      max-staleness: 1s
+      flush-trigger-size: 256KiB
+      max-buffer-size: 50MiB
+  sinks:
+    file-groups: {default: {}, errors: {filter: ERROR}}
+    stderr: {filter: WARNING}
+    syslog-servers: {machine: {net: unix}, far: {net: tcp, address: "host:514"}}
+    http-servers: {lake: {address: "https://host/path", timeout: 2s, headers: {}}}
+    fluent-servers: {fluentd: {address: "host:5170"}}
+
+syslog-defaults, http-defaults and fluent-defaults set the defaults of those sinks. Logging never
+blocks on a disk or a server, in any configuration. When a sink's buffer is full, the oldest
+messages are dropped, counted (log.messages.dropped) and reported in the log. SIGHUP reloads
+logs.yaml and reopens the files.
+
+If one write to a log file takes longer than 20s, or 40s with wal_failover, the engine logs an error
+to the other sinks and keeps serving. A server exits instead if the cluster setting
+storage.max_sync_exit is "always". Standard error is exempt.
+
+Environment: if HOLDFAST_LOG_MAX_SYNC_DURATION is set, it replaces that limit, and the engine always
+exits when a write exceeds it. 0 disables the limit.`
+
+// openLogs starts the log of an engine. From here on standard error is written
+// without waiting for it, also what is said when the command ends. The channel gets
+// one error, when a log file is stalled and the policy demands an exit. The receiver shuts the
+// engine down gracefully; if that does not happen in time, the process exits.
+func openLogs(env *command.Env, c *config.Config, policy *logStallPolicy) (*logs.Logs, <-chan error, error) {
+	sinks, err := readLogs(c)
+	if err != nil {
+		return nil, nil, err
+	}
+	limit, err := logMaxSync(env, c)
+	if err != nil {
+		return nil, nil, err
+	}
+	stalled := make(chan error, 1) // from the log's Fatal, once
+	l, err := logs.Open(sinks, logs.Options{
+		Name: "holdfast", Level: hclog.LevelFromString(c.Log.Level), Stderr: env.Stderr, Metrics: telemetry.Process(),
+		MaxSync: limit, Tolerate: policy.tolerate, Fatal: func(err error) {
+			stalled <- err
+			time.AfterFunc(shutdownBound+2*time.Second, func() { os.Exit(command.ExitFailed) })
+		},
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	l.Capture()
+	env.Stderr = l.Stderr()
+	env.FlushLogs = func() {
+		ctx, cancel := context.WithTimeout(context.Background(), logsBound)
+		defer cancel()
+		_ = l.Close(ctx) // there is nowhere left to say it
+	}
+	return l, stalled, nil
+}
+
+// readLogs reads the logs.yaml of a configuration, if there is one, and adds its sinks to c.Running.
+func readLogs(c *config.Config) (*logs.Config, error) {
+	if c.LogConfigFile == "" {
+		return logs.Default(), nil
+	}
+	sinks, err := logs.Read(c.LogConfigFile)
+	if err == nil && c.Running != nil {
+		maps.Copy(c.Running.Values, sinks.Values())
+	}
+	return sinks, err
+}
+
+// logMaxSync is how long a log file may take to take one write.
+func logMaxSync(env *command.Env, c *config.Config) (time.Duration, error) {
+	v := env.Getenv(logMaxSyncVariable)
+	switch {
+	case v == "" && c.WALFailover.Mode == "disabled":
+		return 20 * time.Second, nil
+	case v == "":
+		return 40 * time.Second, nil
+	}
+	d, err := time.ParseDuration(v)
+	if err != nil || d < 0 {
+		return 0, &agentapi.Error{What: "an environment variable is invalid", Why: fmt.Sprintf("%s = %q: not a duration", logMaxSyncVariable, v),
+			Next: "Use a number and a unit, such as 20s or 40s; 0s disables the limit.", Field: logMaxSyncVariable}
+	}
+	return d, nil
+}

@@ -1,0 +1,110 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package env
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/google/uuid"
+	"github.com/hashicorp/terraform-plugin-framework-validators/objectvalidator"
+	"github.com/hashicorp/terraform-plugin-framework/datasource/schema"
+	"github.com/hashicorp/terraform-plugin-framework/path"
+	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+)
+
+// LocalObject is the attribute local: {directory}.
+type LocalObject struct {
+	Directory string `tfsdk:"directory"`
+}
+
+// What the attributes say by which a cluster is found.
+const (
+	LocalText     = "The cluster on this machine: `holdfast_cluster.NAME.local`."
+	DirectoryText = "Absolute path of the cluster's directory."
+	LocationText  = "Location of the cluster, local or over SSH: `holdfast_cluster.NAME.location`. An alternative to `local`."
+	IDText        = "UUID that the cluster must have: `holdfast_cluster.NAME.id`. The reference makes Terraform create the cluster first, and any other cluster is rejected."
+	EndpointsText = "URLs of the nodes' HTTP APIs, keyed by any name: `holdfast_cluster.NAME.endpoints`. Requests use the certificate and token of the provider's `api`, " +
+		"and need no SSH. If a node does not respond, the next one is tried. Without `endpoints` and `location`, the provider's `api.endpoints` are used."
+)
+
+// LocalAttribute is the attribute local of a data source.
+func LocalAttribute() schema.Attribute {
+	return schema.SingleNestedAttribute{
+		Optional: true, MarkdownDescription: LocalText + " Exactly one of `local` and `location`.",
+		Attributes: map[string]schema.Attribute{
+			"directory": schema.StringAttribute{Required: true, MarkdownDescription: DirectoryText},
+		},
+		Validators: []validator.Object{objectvalidator.ExactlyOneOf(path.MatchRoot("local"), path.MatchRoot("location"))},
+	}
+}
+
+// LocationAttribute is the attribute location of a data source.
+func LocationAttribute() schema.Attribute {
+	return schema.StringAttribute{Optional: true, MarkdownDescription: LocationText, Validators: []validator.String{LocationValidator()}}
+}
+
+// ClusterIDAttribute is the attribute cluster_id of a data source.
+func ClusterIDAttribute() schema.Attribute {
+	return schema.StringAttribute{Optional: true, MarkdownDescription: IDText, Validators: []validator.String{IDValidator()}}
+}
+
+// Where is the place that a configuration names: by local, or by location.
+func Where(local *LocalObject, location types.String) (spec.Location, error) {
+	if local != nil {
+		return spec.Location{Directory: local.Directory}, nil
+	}
+	l, err := spec.ParseLocation(location.ValueString())
+	if err != nil {
+		return spec.Location{}, &problem.Error{Field: "location", What: "Invalid location", Why: err.Error()}
+	}
+	return l, nil
+}
+
+// ReachWhere is Reach of the place that a configuration names.
+func (e *Env) ReachWhere(ctx context.Context, local *LocalObject, location types.String, id string) (*Cluster, error) {
+	l, err := Where(local, location)
+	if err != nil {
+		return nil, err
+	}
+	if local != nil {
+		return e.reach(ctx, l, id, "local.directory")
+	}
+	return e.Reach(ctx, l, id)
+}
+
+// LocationValidator refuses what ParseLocation does.
+func LocationValidator() validator.String { return locationValidator{} }
+
+type locationValidator struct{}
+
+func (locationValidator) Description(context.Context) string         { return spec.LocationForm }
+func (locationValidator) MarkdownDescription(context.Context) string { return spec.LocationForm }
+
+func (locationValidator) ValidateString(_ context.Context, req validator.StringRequest, resp *validator.StringResponse) {
+	if req.ConfigValue.IsNull() || req.ConfigValue.IsUnknown() {
+		return
+	}
+	if _, err := spec.ParseLocation(req.ConfigValue.ValueString()); err != nil {
+		resp.Diagnostics.AddAttributeError(req.Path, "Invalid location", err.Error())
+	}
+}
+
+// IDValidator refuses what is no cluster's id. An empty one says nothing.
+func IDValidator() validator.String { return idValidator{} }
+
+type idValidator struct{}
+
+func (idValidator) Description(context.Context) string         { return "UUID of a cluster" }
+func (idValidator) MarkdownDescription(context.Context) string { return "UUID of a cluster" }
+
+func (idValidator) ValidateString(_ context.Context, req validator.StringRequest, resp *validator.StringResponse) {
+	if id := req.ConfigValue.ValueString(); id != "" && uuid.Validate(id) != nil {
+		resp.Diagnostics.AddAttributeError(req.Path, "Invalid cluster ID", fmt.Sprintf("%s = %q: this is not a UUID.\n\nWrite holdfast_cluster.NAME.id, or omit it.", req.Path, id))
+	}
+}

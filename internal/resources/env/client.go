@@ -1,0 +1,105 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package env
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env/apiclient"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+)
+
+// Target is the attributes that select a cluster. With local or location, requests go through the host agents. Otherwise
+// they go directly to endpoints, or to the provider's api.endpoints.
+type Target struct {
+	Local     *LocalObject
+	Location  types.String
+	ClusterID types.String
+	Endpoints types.Map
+}
+
+// Direct reports whether requests go to the API with the provider's credentials.
+func (t Target) Direct() bool { return t.Local == nil && t.Location.IsNull() }
+
+// Gone reports whether err means that the target's data no longer exists. Only a platform can tell that: an API that
+// refuses requests proves nothing.
+func (t Target) Gone(err error) bool {
+	return !t.Direct() && (errors.Is(err, ErrNotThere) || errors.Is(err, api.ErrSetupPending))
+}
+
+// Refused reports whether a working cluster refused a request, as opposed to being unavailable.
+func Refused(err error) bool {
+	e, ok := errors.AsType[*api.Error](err)
+	return ok && e.Status < http.StatusInternalServerError
+}
+
+// Client returns a client of the target's API.
+func (e *Env) Client(ctx context.Context, t Target) (*api.Client, error) {
+	if t.Direct() {
+		return e.directClient(Addresses(t.Endpoints))
+	}
+	c, err := e.ReachWhere(ctx, t.Local, t.Location, t.ClusterID.ValueString())
+	if err != nil {
+		return nil, err
+	}
+	return c.Client(ctx)
+}
+
+func (e *Env) directClient(addresses []string) (*api.Client, error) {
+	if e.APIUnknown != "" {
+		return nil, &problem.Cause{What: fmt.Sprintf("the provider's %s is not known until the apply", e.APIUnknown), Why: "no request was sent", Err: ErrUnknown,
+			Next: "Give data sources a depends_on for the resource that it comes from."}
+	}
+	return e.API.Client(addresses)
+}
+
+// Explain is apiclient.Config.Explain for a direct target.
+func (e *Env) Explain(t Target, err error) error {
+	if !t.Direct() {
+		return err
+	}
+	return e.API.Explain(err)
+}
+
+// RequireEndpoints checks the plan of a resource that selects no cluster itself. e is nil while Terraform validates.
+func (e *Env) RequireEndpoints(ds *diag.Diagnostics) {
+	if e == nil || e.APIUnknown != "" {
+		return
+	}
+	if err := e.API.CheckEndpoints(); err != nil {
+		ds.Append(diags.Error(problem.Of(err)))
+	}
+}
+
+// RefusedRefresh returns the error of a refresh whose credentials were refused, or nil for any other err. A warning would
+// let a check for drift pass although it saw nothing.
+func RefusedRefresh(err error) diag.Diagnostic {
+	if !errors.Is(err, apiclient.ErrCredentials) {
+		return nil
+	}
+	p := problem.Of(err)
+	p.Next += " The state is unchanged. To plan without a refresh, add -refresh=false."
+	return diags.Error(p)
+}
+
+// Addresses returns the values of an attribute endpoints, in the order of their names.
+func Addresses(endpoints types.Map) (addresses []string) {
+	all := endpoints.Elements()
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if s, ok := all[name].(types.String); ok {
+			addresses = append(addresses, s.ValueString())
+		}
+	}
+	return addresses
+}

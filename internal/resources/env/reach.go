@@ -1,0 +1,98 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package env
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+)
+
+// Cluster is a cluster that is there, found by the place where it lives.
+type Cluster struct {
+	Name, ID string
+	Platform platform.Platform
+	Machines map[string]platform.Machine
+}
+
+// ErrNotThere is returned, wrapped, by Reach where it is certain that the place does not hold the cluster.
+var ErrNotThere = errors.New("the cluster does not exist")
+
+// Reach finds the cluster in a place. id, where it is not empty, has to be the cluster's.
+func (e *Env) Reach(ctx context.Context, l spec.Location, id string) (*Cluster, error) {
+	return e.reach(ctx, l, id, "location")
+}
+
+// reach is Reach for a configuration whose attribute names the place.
+func (e *Env) reach(ctx context.Context, l spec.Location, id, attribute string) (*Cluster, error) {
+	p, err := e.Open(l)
+	if err != nil {
+		return nil, err
+	}
+	name, found, ok, err := p.Adopt(ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case !ok:
+		return nil, &problem.Error{Field: attribute, What: "The cluster does not exist", Why: l.String() + " holds no cluster", Err: ErrNotThere,
+			Next: "Specify the location of a holdfast_cluster. If it is created in the same apply, set cluster_id = holdfast_cluster.NAME.id, so that it is created first."}
+	case id != "" && id != found:
+		return nil, &problem.Error{Field: "cluster_id", What: "Another cluster exists at this location", Err: ErrNotThere,
+			Why:  fmt.Sprintf("%s holds the cluster %q with the id %s, but cluster_id is %s", l, name, found, id),
+			Next: "Specify the location of the intended cluster."}
+	}
+	machines, err := p.Observe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if lostData(ctx, p, l, found, machines) {
+		return nil, &problem.Error{Field: attribute, What: "All data of the cluster is lost", Why: "no server in " + l.String() + " has a data disk", Err: ErrNotThere,
+			Next: "Set restore_from of the holdfast_cluster and apply."}
+	}
+	return &Cluster{Name: name, ID: found, Platform: p, Machines: machines}, nil
+}
+
+// lostData reports whether the cluster has lost all of its data. It spares remote platforms the query while a machine shows a store.
+func lostData(ctx context.Context, p platform.Platform, l spec.Location, id string, machines map[string]platform.Machine) bool {
+	for _, m := range machines {
+		if l.Remote() && len(m.Stores) > 0 {
+			return false
+		}
+	}
+	loss, _ := platform.LossOf(ctx, p, id) // after an error the data may exist
+	return loss != nil
+}
+
+// Unread is the error of a data source of a cluster. Terraform reads it for every plan, also for one that destroys.
+func Unread(what string, err error) problem.Error {
+	p := problem.From(what, err, "")
+	p.Next = strings.TrimSpace(p.Next + " To apply or destroy a damaged cluster without this data source, add -target=holdfast_cluster.NAME.")
+	return p
+}
+
+// Client returns a client of the cluster's API. While no engine of an interrupted rebuild runs, the error is
+// api.ErrSetupPending, as it is once they do: what the state records of the lost cluster is not in this one yet.
+func (c *Cluster) Client(ctx context.Context) (*api.Client, error) {
+	client, err := c.Nodes(ctx).Client(c.Platform)
+	if errors.Is(err, observe.ErrNoEngine) {
+		if hold, _ := c.Platform.Hold(ctx, c.ID); hold.IsRebuild() { // after an error the data may exist
+			err = fmt.Errorf("%w: %w", api.ErrSetupPending, err)
+		}
+	}
+	return client, err
+}
+
+// Nodes asks every node what it is.
+func (c *Cluster) Nodes(ctx context.Context) observe.Nodes {
+	return observe.Agents(ctx, c.Platform, slices.Sorted(maps.Keys(c.Machines)))
+}

@@ -1,0 +1,34 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package env_test
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+)
+
+// Only a cluster that is being created again counts as empty while no engine runs.
+func TestClientWithoutEngines(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		hold    *platform.Hold
+		pending bool
+	}{
+		"no hold":    {nil, false},
+		"stopped":    {&platform.Hold{Word: "w"}, false},
+		"unfinished": {&platform.Hold{Word: "w", Unfinished: true}, false},
+		"rebuilding": {new(platform.RebuildHold("w", nil)), true},
+	} {
+		_, err := (&env.Cluster{Platform: &clustertest.Platform{Held: tc.hold}}).Client(t.Context())
+		if !errors.Is(err, observe.ErrNoEngine) || errors.Is(err, api.ErrSetupPending) != tc.pending {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

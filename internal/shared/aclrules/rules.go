@@ -1,0 +1,268 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package aclrules
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile/hcltext"
+)
+
+// Access is what a rule gives. A greater one has all that a smaller one has.
+type Access byte
+
+// What rules give.
+const (
+	Unsaid Access = iota // no rule says anything
+	Deny
+	Read
+	List // Read, and listing keys if the key list policy is enabled
+	Write
+)
+
+var accesses = [...]string{Unsaid: "", Deny: "deny", Read: "read", List: "list", Write: "write"}
+
+func (a Access) String() string { return accesses[a] }
+
+// Resource is what a rule is about.
+type Resource byte
+
+// Resources. Those from ACL on are one thing each; of the others there are many, by name.
+const (
+	Key Resource = iota
+	Node
+	Service
+	Session // by the name of its node
+	Event
+	Query
+	Agent  // by the name of its node
+	Enroll // by the name of the client node that may obtain a certificate
+	ACL
+	Operator
+	Keyring
+	Mesh
+	Peering
+
+	Resources // how many there are
+)
+
+var resourceNames = [Resources]string{"key", "node", "service", "session", "event", "query", "agent", "enroll", "acl", "operator", "keyring", "mesh", "peering"}
+
+func (r Resource) String() string { return resourceNames[r] }
+
+// Named tells whether there are many of the resource, by name.
+func (r Resource) Named() bool { return r < ACL }
+
+// Fold returns the form that all spellings of a name share. Only the names of keys and events are case-sensitive.
+func (r Resource) Fold(name string) string {
+	if r == Key || r == Event {
+		return name
+	}
+	return strings.ToLower(name)
+}
+
+// Rule is one rule of a policy.
+type Rule struct {
+	Resource Resource
+	Name     string // the exact name, or with Prefix what names begin with; empty where there is one alone
+	Prefix   bool
+	Access   Access
+}
+
+// ErrRules: the text is no rules.
+var ErrRules = errors.New("Failed to parse ACL rules") //nolint:staticcheck // Consul's text, capital and all
+
+// MaxRules bounds the text of a policy.
+const MaxRules = 128 << 10
+
+func wrong(format string, args ...any) error {
+	return fmt.Errorf("%w: %w", ErrRules, fmt.Errorf(format, args...))
+}
+
+// Parse reads rules in HCL or JSON:
+//
+//	key_prefix "app/" { policy = "write" }
+//	key "app/secret"  { policy = "deny" }
+//	operator = "read"
+//
+// What it does not know is an error. Several rules for one name combine like those of several policies.
+func Parse(text string) ([]Rule, error) {
+	if len(text) > MaxRules {
+		return nil, wrong("%d bytes of rules, the limit is %d: split them over several policies", len(text), MaxRules)
+	}
+	tree, err := decode([]byte(text))
+	if err != nil {
+		return nil, wrong("%w", err)
+	}
+	var rules []Rule
+	for _, key := range slices.Sorted(maps.Keys(tree)) {
+		more, err := rulesOf(key, tree[key])
+		if err != nil {
+			return nil, err
+		}
+		rules = append(rules, more...)
+	}
+	return rules, nil
+}
+
+// Validate checks rules before they are stored. Unlike Parse, which must accept what earlier versions stored, it refuses
+// text that is costly to parse.
+func Validate(text string) error {
+	if len(text) <= MaxRules { // Parse reports the length, and an invalid encoding
+		if decoded, err := textfile.Text([]byte(text)); err == nil {
+			if err := hcltext.CheckShape(decoded); err != nil {
+				return wrong("%w: write each rule as TYPE \"NAME\" { policy = \"read\" }", err)
+			}
+		}
+	}
+	_, err := Parse(text)
+	return err
+}
+
+// Mentions reports whether a valid policy has a rule for the resource.
+func Mentions(text string, r Resource) bool {
+	rules, _ := Parse(text) // an invalid one has none
+	return slices.ContainsFunc(rules, func(rule Rule) bool { return rule.Resource == r })
+}
+
+// Repeats reports whether a valid policy has two rules for one name. Versions before level 7 cannot parse such a policy.
+func Repeats(text string) bool {
+	rules, _ := Parse(text) // an invalid policy has no rules
+	seen := map[Rule]bool{}
+	for _, r := range rules {
+		r.Name, r.Access = r.Resource.Fold(r.Name), Unsaid
+		if seen[r] {
+			return true
+		}
+		seen[r] = true
+	}
+	return false
+}
+
+// decode reads a policy. It rejects repeated attributes, because the ignored one may be the one that was meant.
+func decode(text []byte) (map[string]any, error) {
+	text, err := textfile.Text(text)
+	if err != nil {
+		return nil, err
+	}
+	once := attributesOnce
+	if textfile.IsJSON(text) {
+		once = textfile.Value.Once
+	}
+	tree, err := hcltext.Parse(text)
+	if err == nil {
+		err = once(tree)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return hcltext.Map(text)
+}
+
+// attributesOnce is Value.Once for HCL, where blocks may repeat. It must not become stricter: a stored policy that
+// no longer parses denies everything.
+func attributesOnce(block textfile.Value) error {
+	seen := map[string]bool{}
+	members, _ := block.Is.(textfile.Object)
+	for _, m := range members {
+		if _, ok := m.Value.Is.(textfile.Object); ok {
+			if err := attributesOnce(m.Value); err != nil {
+				return err
+			}
+			continue
+		}
+		if seen[m.Written] {
+			return &textfile.Error{Line: m.Line, Column: m.Column, Field: m.Written, What: "specified twice"}
+		}
+		seen[m.Written] = true
+	}
+	return nil
+}
+
+// rulesOf are the rules of one key of the text.
+func rulesOf(key string, value any) ([]Rule, error) {
+	name, prefix := strings.CutSuffix(key, "_prefix")
+	resource := Resource(slices.Index(resourceNames[:], name)) //nolint:gosec // -1 is no resource either
+	if resource >= Resources || prefix && !resource.Named() {
+		return nil, wrong("unknown rule type %q: the types are %s, and the first %d also have a _prefix form", key, strings.Join(resourceNames[:], ", "), ACL)
+	}
+	if !resource.Named() {
+		text, ok := value.(string)
+		if !ok {
+			return nil, wrong("%s takes no name: write %s = \"read\"", key, key)
+		}
+		access, err := accessOf(resource, key, text)
+		return []Rule{{Resource: resource, Access: access}}, err
+	}
+	var rules []Rule
+	for _, block := range blocks(value) {
+		of, ok := block.(map[string]any)
+		if !ok {
+			return nil, wrong("%s needs a name: write %s \"NAME\" { policy = \"read\" }", key, key)
+		}
+		for _, name := range slices.Sorted(maps.Keys(of)) {
+			bodies := blocks(of[name])
+			if _, ok := of[name].(string); ok || len(bodies) == 0 {
+				return nil, wrong("%s needs a name: write %s \"NAME\" { policy = \"read\" }", key, key)
+			}
+			for _, body := range bodies {
+				access, err := bodyOf(resource, key, name, body)
+				if err != nil {
+					return nil, err
+				}
+				rules = append(rules, Rule{resource, name, prefix, access})
+			}
+		}
+	}
+	return rules, nil
+}
+
+// blocks are the elements of a list: HCL has one for each block, and JSON where people wrote one.
+func blocks(v any) []any {
+	switch v := v.(type) {
+	case []map[string]any:
+		all := make([]any, len(v))
+		for i := range v {
+			all[i] = v[i]
+		}
+		return all
+	case []any:
+		return v
+	}
+	return []any{v}
+}
+
+func bodyOf(resource Resource, key, name string, body any) (Access, error) {
+	of, ok := body.(map[string]any)
+	if !ok {
+		return 0, wrong("%s %q is not { policy = \"read\" }", key, name)
+	}
+	for _, field := range slices.Sorted(maps.Keys(of)) {
+		if field != "policy" && (field != "intentions" || resource != Service) {
+			return 0, wrong("%s %q: unknown attribute %q: write policy", key, name, field)
+		}
+	}
+	text, ok := of["policy"].(string)
+	if !ok {
+		return 0, wrong("%s %q has no policy: write policy = \"read\"", key, name)
+	}
+	return accessOf(resource, fmt.Sprintf("%s %q", key, name), text)
+}
+
+func accessOf(resource Resource, what, text string) (Access, error) {
+	a := Access(slices.Index(accesses[1:], strings.ToLower(text)) + 1) //nolint:gosec // few
+	if a == Unsaid || a == List && resource != Key {
+		choice := "read, write or deny"
+		if resource == Key {
+			choice = "read, list, write or deny"
+		}
+		return 0, wrong("%s = %q: write %s", what, text, choice)
+	}
+	return a, nil
+}

@@ -1,0 +1,48 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package autojoin turns what a configuration says of other servers into addresses: IP addresses as they are, names by DNS, and
+// labels or tags by asking Compute Engine for the machines that have them.
+//
+// hashicorp/go-discover does the same for a dozen clouds, and links the libraries of each; this is two requests.
+package autojoin
+
+import (
+	"context"
+	"net"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
+)
+
+// Check is what is wrong with an entry, nil for nothing. It asks nobody.
+func Check(entry string) error {
+	if !strings.Contains(entry, "provider=") {
+		return nil
+	}
+	_, err := parseQuery(entry)
+	return err
+}
+
+// addressesOf resolves an address or a DNS name.
+func addressesOf(ctx context.Context, entry, port string) ([]string, error) {
+	if _, address, named := strings.Cut(entry, "="); named {
+		entry = address
+	}
+	host, own, err := net.SplitHostPort(entry)
+	if err != nil {
+		host, own = strings.Trim(entry, "[]"), port
+	}
+	if net.ParseIP(host) != nil {
+		return joined([]string{host}, own), nil
+	}
+	hosts, err := resident.LookupHost(ctx, host)
+	return joined(hosts, own), err
+}
+
+func joined(hosts []string, port string) (all []string) {
+	for _, h := range hosts {
+		all = append(all, net.JoinHostPort(h, port))
+	}
+	return all
+}

@@ -1,0 +1,33 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package autojoin
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestAddresses(t *testing.T) {
+	got, err := NewFinder([]string{"10.0.0.1", "10.0.0.2:9300", "b=10.0.0.3:8300", "fd00::1", "[fd00::2]:9300"}, 8300).Addresses(t.Context())
+	want := []string{"10.0.0.1:8300", "10.0.0.2:9300", "10.0.0.3:8300", "[fd00::1]:8300", "[fd00::2]:9300"}
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("%v %v", got, err)
+	}
+	if got, err := NewFinder([]string{"localhost", "not..valid"}, 8300).Addresses(t.Context()); err == nil || !slices.Contains(got, "127.0.0.1:8300") {
+		t.Errorf("a name that is there, and one that is not: %v %v", got, err)
+	}
+}
+
+func TestCheck(t *testing.T) {
+	for entry, wrong := range map[string]string{
+		"10.0.0.1": "", "provider=gce tag_value=holdfast": "", "provider=gce label=role:holdfast zone_pattern=us-.*": "",
+		"provider=aws tag_key=a": "provider=aws is not supported", "provider=gce": "every machine", "provider=gce tag=a": "tag is unknown",
+		"provider=gce label=role": "not KEY:VALUE", "provider=gce tag_value=": "not KEY=VALUE",
+	} {
+		if err := Check(entry); (err == nil) != (wrong == "") || err != nil && !strings.Contains(err.Error(), wrong) {
+			t.Errorf("%s: %v", entry, err)
+		}
+	}
+}

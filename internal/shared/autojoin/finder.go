@@ -1,0 +1,96 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package autojoin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// The time for which a result of Compute Engine is reused doubles between these limits while it stays the same, or fails.
+const (
+	minReuse = time.Second
+	maxReuse = time.Minute
+)
+
+// A Finder resolves the entries of retry_join repeatedly. It is safe for concurrent use.
+type Finder struct {
+	entries []string
+	port    string
+	turn    chan struct{}       // held while clouds is used; depth 1; never closed
+	clouds  map[string]*listing // by entry
+}
+
+// NewFinder returns a Finder. port is that of an entry without one.
+func NewFinder(entries []string, port int) *Finder {
+	return &Finder{entries: entries, port: strconv.Itoa(port), turn: make(chan struct{}, 1), clouds: map[string]*listing{}}
+}
+
+// Addresses returns host:port of everything that the entries stand for. The result may be partial if there is an error. A
+// failure of Compute Engine is returned once per request to it.
+func (f *Finder) Addresses(ctx context.Context) ([]string, error) {
+	var all []string
+	var errs []error
+	for _, entry := range f.entries {
+		resolve := addressesOf
+		if strings.Contains(entry, "provider=") {
+			resolve = f.instances
+		}
+		found, err := resolve(ctx, entry, f.port)
+		if err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", entry, err))
+		}
+		all = append(all, found...)
+	}
+	return all, errors.Join(errs...)
+}
+
+func (f *Finder) instances(ctx context.Context, entry, port string) ([]string, error) {
+	select {
+	case f.turn <- struct{}{}:
+		defer func() { <-f.turn }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if f.clouds[entry] == nil {
+		q, err := parseQuery(entry)
+		if err != nil {
+			return nil, err
+		}
+		f.clouds[entry] = &listing{fetch: q.hosts}
+	}
+	hosts, err := f.clouds[entry].get(ctx)
+	return joined(hosts, port), err
+}
+
+// A listing caches the result of a query.
+type listing struct {
+	fetch func(context.Context) ([]string, error)
+	hosts []string
+	reuse time.Duration
+	until time.Time
+}
+
+func (l *listing) get(ctx context.Context) ([]string, error) {
+	if time.Now().Before(l.until) {
+		return l.hosts, nil
+	}
+	hosts, err := l.fetch(ctx)
+	if err != nil {
+		hosts = append(hosts, l.hosts...) // the machines that were not listed may still run
+	}
+	slices.Sort(hosts)
+	if hosts = slices.Compact(hosts); !slices.Equal(hosts, l.hosts) {
+		l.reuse = 0
+	}
+	l.hosts, l.reuse = hosts, min(max(2*l.reuse, minReuse), maxReuse)
+	l.until = time.Now().Add(l.reuse - rand.N(l.reuse/4))
+	return l.hosts, err
+}

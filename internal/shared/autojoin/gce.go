@@ -1,0 +1,185 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package autojoin
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/oauth2"
+)
+
+// query asks Compute Engine for machines: "provider=gce label=role:holdfast", with Consul's words for the rest.
+type query struct {
+	project string // project_name; that of this machine
+	zones   string // zone_pattern, a regular expression of whole names; all zones
+	tag     string // tag_value
+	label   string // KEY:VALUE
+	// endpoint is of the API; Google's by default.
+	endpoint string
+	// credentials is credentials_file; the service account of this machine by default.
+	credentials string
+
+	token *oauth2.Token // nil until it is needed
+}
+
+func parseQuery(entry string) (query, error) {
+	var q query
+	for word := range strings.FieldsSeq(entry) {
+		key, value, ok := strings.Cut(word, "=")
+		if !ok || value == "" {
+			return q, fmt.Errorf("%q is not KEY=VALUE", word)
+		}
+		switch key {
+		case "provider":
+			if value != "gce" {
+				return q, fmt.Errorf("provider=%s is not supported: use provider=gce, or a DNS name", value)
+			}
+		case "project_name":
+			q.project = value
+		case "zone_pattern":
+			q.zones = value
+		case "tag_value":
+			q.tag = value
+		case "label":
+			q.label = value
+		case "credentials_file":
+			q.credentials = value
+		case "endpoint":
+			q.endpoint = strings.TrimSuffix(value, "/")
+		default:
+			return q, fmt.Errorf("%s is unknown: use project_name, zone_pattern, tag_value, label and credentials_file", key)
+		}
+	}
+	if key, value, ok := strings.Cut(q.label, ":"); q.label != "" && (!ok || key == "" || value == "") {
+		return q, fmt.Errorf("label=%s is not KEY:VALUE", q.label)
+	}
+	if q.tag == "" && q.label == "" {
+		return q, errors.New("it would match every machine in the project: specify a label or a tag_value")
+	}
+	return q, nil
+}
+
+// filter is the query in the words of the API.
+func (q *query) filter() string {
+	terms := []string{`(status = "RUNNING")`}
+	if q.label != "" {
+		key, value, _ := strings.Cut(q.label, ":")
+		terms = append(terms, fmt.Sprintf("(labels.%s = %q)", key, value))
+	}
+	return strings.Join(terms, " ")
+}
+
+const (
+	answerTime = 10 * time.Second
+	maxAnswer  = 16 << 20
+	maxPages   = 100
+)
+
+// hosts are the internal addresses of the machines.
+func (q *query) hosts(ctx context.Context) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	if err := q.authenticate(ctx); err != nil {
+		return nil, err
+	}
+	var hosts, unreachable []string
+	page := ""
+	for range maxPages {
+		address := cmp.Or(q.endpoint, "https://compute.googleapis.com/compute/v1") + "/projects/" + url.PathEscape(q.project) + "/aggregated/instances?" +
+			url.Values{"filter": {q.filter()}, "pageToken": {page}, "returnPartialSuccess": {"true"}}.Encode()
+		text, err := get(ctx, address, http.Header{"Authorization": {"Bearer " + q.token.AccessToken}})
+		if err != nil {
+			return hosts, q.advise(err)
+		}
+		var list instances
+		if err := json.Unmarshal(text, &list); err != nil {
+			return hosts, err
+		}
+		more, err := q.choose(&list)
+		if err != nil {
+			return hosts, err
+		}
+		hosts, unreachable = append(hosts, more...), append(unreachable, list.unreachable()...)
+		if page = list.NextPageToken; page != "" {
+			continue
+		}
+		if slices.Sort(unreachable); len(unreachable) > 0 {
+			return hosts, fmt.Errorf("the list lacks the machines in %s, which Compute Engine cannot reach", strings.Join(slices.Compact(unreachable), ", "))
+		}
+		return hosts, nil
+	}
+	return hosts, fmt.Errorf("the list of machines has more than %d pages", maxPages)
+}
+
+// advise adds the remedy to an error of the API, and discards a token that was rejected.
+func (q *query) advise(err error) error {
+	e, ok := errors.AsType[*statusError](err)
+	switch {
+	case ok && e.code == http.StatusUnauthorized:
+		q.token = nil
+	case ok && e.code == http.StatusForbidden && !strings.HasSuffix(e.reason, "Exceeded"): // a rate limit is a 403 too
+		q.token = nil // a new one may have more scopes
+		return fmt.Errorf("%w. The service account needs compute.instances.list in project %s, and the scope compute.readonly or cloud-platform", err, q.project)
+	}
+	return err
+}
+
+// A statusError is a response other than 200, with Google's reason and message if it has them.
+type statusError struct {
+	code                  int
+	host, reason, message string
+}
+
+func (e *statusError) Error() string {
+	text := fmt.Sprintf("%s returned %d %s", e.host, e.code, http.StatusText(e.code))
+	if e.reason != "" {
+		text += fmt.Sprintf(" (%.64s)", e.reason)
+	}
+	if e.message != "" {
+		text += fmt.Sprintf(": %.500s", strings.TrimSuffix(e.message, "."))
+	}
+	return text
+}
+
+func newStatusError(resp *http.Response) *statusError {
+	var body struct {
+		Error struct {
+			Message string
+			Errors  []struct{ Reason string }
+		}
+	}
+	_ = json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&body) // the metadata server and proxies send text
+	e := &statusError{code: resp.StatusCode, host: resp.Request.URL.Host, message: body.Error.Message}
+	if len(body.Error.Errors) > 0 {
+		e.reason = body.Error.Errors[0].Reason
+	}
+	return e
+}
+
+func get(ctx context.Context, address string, header http.Header) ([]byte, error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, address, http.NoBody)
+	if err != nil {
+		return nil, err
+	}
+	r.Header = header
+	resp, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = resp.Body.Close() }() // it was only read
+	if resp.StatusCode != http.StatusOK {
+		return nil, newStatusError(resp)
+	}
+	return io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+}

@@ -1,0 +1,66 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package enrollproto defines how a client node requests a certificate from a server.
+//
+// The node connects to the server port with TLS, the application protocol ALPN and no certificate. The server presents its
+// own certificate, followed by the CAs that it trusts, the newest first. A node that only checks the CAs closes the
+// connection. Otherwise it sends one Request and receives one Response, each as JSON.
+package enrollproto
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"io"
+)
+
+// ALPN selects this protocol in the TLS handshake.
+const ALPN = "holdfast-enroll"
+
+// A Request asks for the certificate of a client node.
+type Request struct {
+	Token string `json:"token"`
+	Node  string `json:"node"`
+	// Address is the node's IP address. The certificate is valid for it only if the request comes from it.
+	Address string `json:"address"`
+	// CSR is a certificate request in DER. Only its public key is used.
+	CSR []byte `json:"csr"`
+}
+
+// A Response has a certificate in DER, or a refusal.
+type Response struct {
+	Certificate []byte   `json:"certificate,omitempty"`
+	Refusal     *Refusal `json:"refusal,omitempty"`
+}
+
+// A Refusal is the cause and the remedy of a failed request.
+type Refusal struct {
+	Why  string `json:"why"`
+	Next string `json:"next"`
+	// Temporary means that the same request may succeed later.
+	Temporary bool `json:"temporary,omitempty"`
+}
+
+// Error implements error.
+func (r *Refusal) Error() string { return r.Why + ". " + r.Next }
+
+// maxMessage limits what an unauthenticated caller can make a server read.
+const maxMessage = 16 << 10
+
+// Write sends a message.
+func Write[T Request | Response](w io.Writer, message T) error {
+	return json.NewEncoder(w).Encode(message)
+}
+
+// Read receives a message.
+func Read[T Request | Response](r io.Reader) (message T, err error) {
+	err = json.NewDecoder(io.LimitReader(r, maxMessage)).Decode(&message)
+	return message, err
+}
+
+// KeyID identifies a public key, given as a SubjectPublicKeyInfo in DER.
+func KeyID(publicKey []byte) string {
+	sum := sha256.Sum256(publicKey)
+	return hex.EncodeToString(sum[:16])
+}
