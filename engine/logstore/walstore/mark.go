@@ -23,7 +23,7 @@ import (
 //
 //	"HFWALEND" | version (4) | segment ID (8) | last index (8) | file length (8) | CRC-32C of all this (4)
 //
-// It is written after the sync that it reports. Only the first mark of each tail is synced itself, so a power failure can
+// It is written after the sync that it reports. Only a mark with a new tail or length is synced itself, so a power failure can
 // make the index lag, but not the length. The synced part of a segment only grows, and so does its file until it is sealed.
 // An old mark therefore remains true, also after a release that ignores the file has used the log. An invalid mark is ignored.
 const (
@@ -39,7 +39,7 @@ const (
 type mark struct {
 	segment uint64
 	last    uint64 // 0 if the segment is empty
-	length  int64  // of the file when it became the tail, or when the log was opened
+	length  int64  // of the file when it became the tail or the log was opened, unless shorten lowered it
 	end     int64  // the offset after that entry's batch; not stored
 }
 
@@ -86,8 +86,8 @@ type marker struct {
 	path string
 	log  hclog.Logger
 
-	wake chan struct{} // set sends without blocking; one deep; never closed
-	now  chan struct{} // begin sends without blocking, to cut markDelay short; one deep; never closed
+	wake chan struct{} // sent to without blocking; one deep; never closed
+	now  chan struct{} // the same; it cuts markDelay short
 	stop chan struct{} // closed by close
 	done chan struct{} // closed by run
 
@@ -95,7 +95,7 @@ type marker struct {
 		sync.Mutex
 		mark     mark
 		dirty    bool // mark is not written yet
-		unsynced bool // no mark of this segment is durable yet
+		unsynced bool // no mark with this segment and length is durable yet
 	}
 }
 
@@ -123,6 +123,17 @@ func (k *marker) advance(last uint64, end int64) {
 	if !k.mu.dirty {
 		k.mu.dirty = true
 		notify(k.wake)
+	}
+}
+
+// shorten lowers the length of a tail to the end of m's entries, which is durable. It does no I/O.
+func (k *marker) shorten(m mark) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.mu.mark.segment == m.segment {
+		k.mu.mark.length, k.mu.dirty, k.mu.unsynced = m.end, true, true
+		notify(k.wake)
+		notify(k.now)
 	}
 }
 
@@ -175,7 +186,7 @@ func (k *marker) flush() error {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.mu.mark.segment == m.segment {
+	if k.mu.mark.segment == m.segment && k.mu.mark.length == m.length {
 		k.mu.unsynced = false
 	}
 	return nil

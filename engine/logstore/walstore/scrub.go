@@ -60,7 +60,24 @@ func (s *Store) scrubSegment(id uint64, step stepper) error {
 	case !now.SealTime.IsZero():
 		durable.last = min(durable.last, now.MaxIndex)
 	}
-	return found.require(path, now.MinIndex, durable.last)
+	if err := found.require(path, now.MinIndex, durable.last); err != nil {
+		return err
+	}
+	s.acceptLength(path, durable)
+	return nil
+}
+
+// acceptLength updates the mark if the tail was truncated while the log was open, and has lost nothing that the log still needs.
+// The file now ends with its last batch, so the next Open would otherwise report missing entries. The next scrub retries a failure.
+func (s *Store) acceptLength(path string, verified mark) {
+	file, err := s.meta.files.fs.Open(path)
+	if err != nil {
+		return
+	}
+	defer file.Close() //nolint:errcheck // read only
+	if size, err := file.Size(); err == nil && verified.end <= size && size < verified.length {
+		s.meta.files.marker.shorten(verified)
+	}
 }
 
 var errGone = errors.New("the segment does not exist")

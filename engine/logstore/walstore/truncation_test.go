@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
@@ -118,4 +120,28 @@ func TestShortTailOfUnknownLength(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestTailTruncatedWhileOpen checks that a log opens again once a scrub has found that it needs nothing that its tail lost.
+func TestTailTruncatedWhileOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem(memDir)
+		s := memOpen(t, mem)
+		_, tail, ends := cutPower(t, mem, s, 0)
+		check(t, mem.Damage(tail, func(b []byte) []byte { return b[:ends[0]] }))
+		check(t, s.StoreLogs(logs(10, 12)))
+		scrub := func() error {
+			return s.scrubSegment(0, func(read func() (int, error)) error { _, err := read(); return err })
+		}
+		if err := scrub(); !errors.Is(err, vfs.ErrCorrupt) {
+			t.Fatalf("a scrub of the truncated tail: %v", err)
+		}
+		check(t, s.DeleteRange(1, 9), scrub(), s.StoreLogs(logs(13, 13)))
+		synctest.Wait()
+
+		s = memOpen(t, mem.CrashClone(vfstest.LoseAll()))
+		for index := uint64(10); index <= 13; index++ {
+			check(t, s.GetLog(index, new(raft.Log)))
+		}
+	})
 }
