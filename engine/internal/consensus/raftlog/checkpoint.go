@@ -43,7 +43,7 @@ type Checkpoints struct {
 var checkpointData = kv.AppendBatchHeader(nil)
 
 // NewCheckpoints adds verification to a log store. It returns nil if verification is off. corrupt receives the errors that
-// name a corrupt file.
+// name a corrupt file, and may be nil.
 func NewCheckpoints(partition string, o options.Verification, log hclog.Logger, logs raft.LogStore, snaps raft.SnapshotStore, corrupt func(error)) *Checkpoints {
 	if !o.Enabled {
 		return nil
@@ -64,7 +64,7 @@ const (
 
 // Unreadable implements verify.Watcher. It has a corrupt file repaired.
 func (c *Checkpoints) Unreadable(err error) {
-	if file, ok := errors.AsType[*vfs.CorruptError](err); ok {
+	if file, ok := errors.AsType[*vfs.CorruptError](err); ok && c.corrupt != nil {
 		c.mu.Lock()
 		c.mu.unrepaired[file.Path]++
 		c.mu.Unlock()
