@@ -340,7 +340,7 @@ groups:
             file. Check the kernel's messages, and replace the disk if this happens again.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastcorruptionfound
 
-      # These two fire until the engine is restarted.
+      # These two fire until the engine is restarted, except that a repair ends the first.
       - alert: HoldfastLogCorrupt
         expr: |
           raft_logstore_verifier_read_checksum_failures{job="holdfast"} > 0
