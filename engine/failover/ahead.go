@@ -11,24 +11,22 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft's leader stores its entries and then sends them: two syncs, one after the
-// other. With StoreAhead it sends them while its own disk works. What it may
-// tell raft of a follower's answer then is in the README, "Ahead of the disk".
+// Raft's leader normally syncs its entries before it sends them, so a write waits for two sequential syncs. With
+// StoreAhead, it sends them while its own sync is in progress. "Ahead of the disk" in README.md has the rules for
+// passing a follower's response to raft in that case.
 
-// ErrNotAwaited is returned by AwaitDurable when its caller wants no answer any more.
+// ErrNotAwaited is returned by AwaitDurable when the caller cancels the wait.
 var ErrNotAwaited = errors.New("the request for the entry was canceled")
 
-// aheadShare is the part of the journal's budget that entries may take which no
-// disk has. Beyond it StoreAhead waits, as StoreLogs does.
+// aheadShare limits the entries that are not yet durable to 1/aheadShare of the journal's budget. Above that,
+// StoreAhead blocks like StoreLogs.
 const aheadShare = 4
 
-// StoreAhead appends entries as StoreLogs does, and returns before they are durable:
-// they can be read, and LastIndex counts them. They become durable in order, and
-// before anything that is asked of the log later, a vote or a term included; a restart
-// may find the log without the last of them. Only a disk that hangs or fails for
-// MaxSync keeps them from it, and that ends in Fatal.
+// StoreAhead appends entries like StoreLogs, but returns before they are durable. They can be read immediately, and
+// LastIndex includes them. They become durable in order, and before any later operation, including a vote or a term. A
+// crash may lose the newest of them. If the disk stalls or fails for MaxSync, Fatal is called.
 //
-// AwaitDurable says when an entry is durable. Nobody may be told before that this log has it.
+// The caller must not report an entry as stored until AwaitDurable has returned nil for it.
 func (l *Log) StoreAhead(entries []*raft.Log) error {
 	last, err := l.appendOps(entries, true)
 	if err != nil || last == nil {
@@ -47,9 +45,9 @@ func (l *Log) StoreAhead(entries []*raft.Log) error {
 	return nil
 }
 
-// AwaitDurable returns nil once every entry up to index is durable, on either
-// disk. On the way they are hedged when they are late. ErrNotAwaited when over is
-// closed before; ErrClosed when the log is, and nobody knows what became of them.
+// AwaitDurable blocks until all entries up to index are durable on either disk, and hedges those that are late. It
+// returns ErrNotAwaited if over is closed first. It returns ErrClosed if the log is closed, in which case the entries
+// may or may not be durable.
 func (l *Log) AwaitDurable(index uint64, over <-chan struct{}) error {
 	o, err := l.pending(index)
 	if o == nil {
@@ -58,14 +56,14 @@ func (l *Log) AwaitDurable(index uint64, over <-chan struct{}) error {
 	return l.await(o, over)
 }
 
-// Durable reports whether AwaitDurable would return nil at once.
+// Durable reports whether AwaitDurable would return nil without blocking.
 func (l *Log) Durable(index uint64) bool {
 	o, err := l.pending(index)
 	return o == nil && err == nil
 }
 
-// pending returns the newest operation that has to be acknowledged before the entry
-// at index counts as durable, nil where it does or, with an error, never will.
+// pending returns the newest operation that must be acknowledged before the entry at index is durable. It returns nil
+// if the entry is durable, and an error if it never will be.
 func (l *Log) pending(index uint64) (*op, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -78,13 +76,13 @@ func (l *Log) pending(index uint64) (*op, error) {
 	case index > l.mu.view.last:
 		return nil, fmt.Errorf("entry %d is not in the log, which ends at %d: %w", index, l.mu.view.last, raft.ErrLogNotFound)
 	case l.mu.closed:
-		return nil, ErrClosed // it may have been given up
+		return nil, ErrClosed // the operation may have been abandoned
 	}
 	return nil, nil
 }
 
-// await is wait for an operation that any number of callers wait for: whoever
-// gets the answer puts it back for the next one.
+// await is like wait, but allows any number of concurrent callers: each one that receives the result puts it back into
+// the channel.
 func (l *Log) await(o *op, over <-chan struct{}) error {
 	t := l.timer()
 	defer func() { t.Stop(); l.timers.Put(t) }()
@@ -95,7 +93,7 @@ func (l *Log) await(o *op, over <-chan struct{}) error {
 			o.done <- err
 			return err
 		case <-over:
-			l.watchSoon() // it may be late, and nobody looks at it any more
+			l.watchSoon() // the operation may become late without a waiter to hedge it
 			return ErrNotAwaited
 		case <-t.C:
 		}
@@ -103,7 +101,8 @@ func (l *Log) await(o *op, over <-chan struct{}) error {
 	}
 }
 
-// report tells the metrics how long operations took that nobody waits for by themselves.
+// report passes the latencies of StoreAhead's operations to the metrics. They have no dedicated waiter that could do
+// so.
 func (l *Log) report() {
 	var few [4]time.Duration
 	l.mu.Lock()

@@ -13,31 +13,26 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// The applier is the one goroutine that writes to the primary. It runs the
-// operations in order, merging consecutive appends; a hung call is the head of
-// its queue and nothing runs beside it. A write that lands late therefore
-// lands in its place. What is not an operation, a chore, runs when the queue is
-// empty: compaction, and the record of armed sides.
+// The applier is the only goroutine that writes to the primary. It executes operations in order, and merges consecutive
+// appends. No call overtakes a stalled one, so a write that completes late keeps its position (rule 10). Chores run
+// when the queue is empty: compaction, and writing the record of armed side disks.
 
 const (
-	// probeEvery is how often the fence is written while an epoch is open: it
-	// shows how the primary is when there is nothing to apply, and lets journal
-	// files be used again when there is.
+	// probeEvery is the interval of fence writes while an epoch is open. They measure the health of an idle primary,
+	// and release journal files for reuse on a busy one.
 	probeEvery = 100 * time.Millisecond
-	// reopenAfter is how long the applier waits after an error of the primary,
-	// doubling up to a maximum.
+	// reopenAfter is the initial delay after an error of the primary. It doubles up to reopenAfterMax.
 	reopenAfter    = 100 * time.Millisecond
 	reopenAfterMax = 5 * time.Second
 )
 
-// A call is what the primary is busy with, from the first attempt on until one
-// succeeds.
+// A call is the primary's current work, from the first attempt until one succeeds.
 type call struct {
-	since        time.Time // of the first attempt; zero while the primary is idle
-	attempt      inFlight  // in progress; none between two attempts
+	since        time.Time // start of the first attempt; zero while the primary is idle
+	attempt      inFlight  // the attempt in progress; zero between attempts
 	chore        bool
 	readsJournal bool  // the applier waits for spilled entries
-	err          error // of the newest attempt
+	err          error // error of the latest attempt
 }
 
 func (c call) age(now time.Time) time.Duration { return inFlight{since: c.since}.age(now) }
@@ -81,7 +76,7 @@ func (l *Log) runApplier() {
 	}
 }
 
-// choreIn is when a chore that failed is to be tried again; 0: none is waiting.
+// choreIn returns the time until a failed chore is retried, or 0 if no retry is scheduled.
 func (l *Log) choreIn(now time.Time) time.Duration {
 	var next time.Duration
 	for _, at := range []time.Time{l.compactAfter, l.armAfter} {
@@ -101,8 +96,7 @@ const (
 	finished
 )
 
-// step does one piece of work: a fence that is owed, then operations, then a
-// chore.
+// step performs one unit of work. A due fence takes precedence over operations, and operations over chores.
 func (l *Log) step() stepResult {
 	l.mu.Lock()
 	if l.fenceDueLocked(l.clock.now()) {
@@ -150,10 +144,9 @@ func (l *Log) fenceDueLocked(now time.Time) bool {
 		led.applied > led.fenced && now.Sub(l.mu.fenced) > max(probeEvery, lateFactor*min(l.mu.calls.sustained(), maxSlow))
 }
 
-// batchLocked takes the head of the queue: one operation, those of one SetAll, or consecutive
-// appends. While the epoch is closing it ends with
-// what was journaled, so that the fence comes next and, should the closing be
-// called off, the journal goes on without a gap.
+// batchLocked returns the next batch from the head of the queue: one operation, the operations of one SetAll, or
+// consecutive appends. While the epoch is closing, the batch stops at the last journaled operation. The fence is
+// therefore written next, and the journal can continue without a gap if the closing is canceled.
 func (l *Log) batchLocked() []*op {
 	if len(l.mu.queue) == 0 {
 		return nil
@@ -170,7 +163,7 @@ func (l *Log) batchLocked() []*op {
 	return l.mu.queue[:n:n]
 }
 
-// begin starts the clock of a call on the primary.
+// begin records the start of an attempt on the primary, and returns that time.
 func (l *Log) begin(chore bool) time.Time {
 	now := l.clock.now()
 	l.mu.Lock()
@@ -182,7 +175,7 @@ func (l *Log) begin(chore bool) time.Time {
 	return now
 }
 
-// endLocked notes that the primary did what it was told.
+// endLocked records that the primary's call succeeded.
 func (l *Log) endLocked(now time.Time) {
 	if l.mu.call.chore {
 		l.mu.choreEnd = now
@@ -191,8 +184,7 @@ func (l *Log) endLocked(now time.Time) {
 	l.backoff = 0
 }
 
-// callOver stops the clock of MaxSync: what the primary was told is given up. Its
-// error stays in the status.
+// callOver abandons the primary's call, so that it no longer counts toward MaxSync. Its error remains in the status.
 func (l *Log) callOver() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -200,7 +192,7 @@ func (l *Log) callOver() {
 	l.backoff = 0
 }
 
-// failed notes an error of the primary. The clock of MaxSync goes on.
+// failed records an error of the primary. The call continues to count toward MaxSync.
 func (l *Log) failed(err error) {
 	err = diskAdvice(err)
 	l.cfg.Logger.Error("the primary log failed; retrying", "dir", l.cfg.Dir, "error", err)
@@ -215,8 +207,7 @@ func (l *Log) failed(err error) {
 	l.watchSoon()
 }
 
-// pause waits before the primary is tried again. False when the log is being
-// stopped.
+// pause waits before the next attempt on the primary. It returns false if the log is stopping.
 func (l *Log) pause() bool {
 	if l.backoff == 0 {
 		l.backoff = reopenAfter
@@ -232,8 +223,8 @@ func (l *Log) pause() bool {
 	}
 }
 
-// applyBatch brings a batch onto the primary, however long that takes and
-// however often the primary has to be opened again for it.
+// applyBatch writes a batch to the primary. After an error it reopens the primary and retries, until the log stops or a
+// file is found to be corrupt.
 func (l *Log) applyBatch(batch []*op) {
 	entries, ok := l.load(batch)
 	if !ok {
@@ -260,8 +251,7 @@ func (l *Log) applyBatch(batch []*op) {
 	}
 }
 
-// apply runs one operation on the primary. It may run again after an error:
-// each makes the log what it says, whatever was there.
+// apply executes one operation on the primary. Operations are idempotent, so it may be repeated after an error.
 func (l *Log) apply(o *op, entries []*raft.Log) error {
 	if l.primary == nil {
 		return errors.New("the primary is not open")
@@ -271,7 +261,7 @@ func (l *Log) apply(o *op, entries []*raft.Log) error {
 		if err := l.removeFrom(entries[0].Index); err != nil {
 			return err
 		}
-		// boltdb would leave a hole without a word.
+		// boltdb would silently accept an append that leaves a gap.
 		if l.pLast != 0 && entries[0].Index != l.pLast+1 {
 			return inFile(l.cfg.Dir, damaged("cannot append at %d to a log that ends at %d", entries[0].Index, l.pLast))
 		}
@@ -295,7 +285,7 @@ func (l *Log) apply(o *op, entries []*raft.Log) error {
 	return fmt.Errorf("operation %d has the unknown kind %d", o.seq, o.kind)
 }
 
-// keeps is the last index that the primary still has after o failed half way.
+// keeps returns the last index that the primary must still have if o fails partway.
 func (l *Log) keeps(o *op) uint64 {
 	switch o.kind {
 	case opAppend:
@@ -326,8 +316,8 @@ func (l *Log) removeFrom(index uint64) error {
 	return nil
 }
 
-// onApplied takes a batch from the queue, acknowledges what may be, and decides
-// whether the epoch is over.
+// onApplied removes a batch from the queue, decides whether the epoch can close, and acknowledges the operations that
+// are now safe.
 func (l *Log) onApplied(batch []*op, start time.Time) {
 	now := l.clock.now()
 	defer l.report()
@@ -356,14 +346,15 @@ func (l *Log) onApplied(batch []*op, start time.Time) {
 	l.ackLocked()
 }
 
-// writeFence makes what is applied the fence, which counts with the second call. It is
-// written while an epoch is open only. If it fails the epoch stays open.
+// writeFence records the last applied operation in one slot of the fence. The value takes effect once the next call has
+// written the other slot. The fence is written only while an epoch is open, and the epoch stays open if the write
+// fails.
 func (l *Log) writeFence() {
 	l.mu.Lock()
 	open, v := l.mu.led.open, fence{epoch: l.mu.led.epoch, seq: l.mu.led.applied}
 	l.mu.Unlock()
 	if !open {
-		l.callOver() // a fence that failed is not owed any more
+		l.callOver() // a failed fence write needs no retry
 		return
 	}
 	start := l.begin(false)
@@ -388,19 +379,18 @@ func (l *Log) writeFence() {
 }
 
 const (
-	// A piece of compaction takes a few milliseconds: below quickPiece the next
-	// one is larger, above slowPiece smaller.
+	// Compaction removes entries in pieces that take a few milliseconds each. The size doubles after a piece that was
+	// faster than quickPiece, and halves after one that was slower than slowPiece.
 	quickPiece = 3 * time.Millisecond
 	slowPiece  = 6 * time.Millisecond
 	minPiece   = 16
 	maxPiece   = 1 << 20
-	// compactRetry keeps a compaction that fails from closing and opening the
-	// primary again and again.
+	// compactRetry is the delay after a failed compaction, which keeps it from reopening the primary repeatedly.
 	compactRetry = 10 * time.Second
 )
 
-// compact removes one piece of what left the front of the log. It hurries
-// nobody: there is no deadline, and operations go first.
+// compact removes one piece of the entries below to from the primary. It has no deadline, and runs only when no
+// operation is waiting.
 func (l *Log) compact(to uint64) {
 	high := min(l.pFirst+l.piece-1, to-1, l.pLast)
 	start := l.begin(true)
@@ -410,8 +400,8 @@ func (l *Log) compact(to uint64) {
 	if err != nil {
 		l.compactAfter = start.Add(compactRetry)
 		l.failed(fmt.Errorf("compacting: %w", err))
-		if errors.Is(err, vfs.ErrCorrupt) || l.reopen(l.pLast) { // reopening repairs no file
-			l.callOver() // the piece is tried again later, and nobody waits for it
+		if errors.Is(err, vfs.ErrCorrupt) || l.reopen(l.pLast) { // reopening does not repair a file
+			l.callOver() // no caller waits for the piece, which is retried later
 		}
 		return
 	}

@@ -14,48 +14,45 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// A side is armed while the record on the primary names it: it may hold what is
-// nowhere else, and no start goes past it. So a side that is not well is disarmed
-// as soon as no epoch is open, and armed again when it is well (rule 8).
+// A side disk is armed while the record on the primary names it. An armed disk may hold the only copy of an operation,
+// so the log cannot start without it. An unhealthy side disk is therefore disarmed as soon as no epoch is open, and
+// armed again once it is healthy (rule 8).
 //
-//	        well, journal open              recorded
+//	       healthy, journal open            recorded
 //	idle ─────────────────────▶ wanted ─────────────────▶ armed
-//	 ▲                                                      │ not well, or its journal
+//	 ▲                                                      │ unhealthy, or its journal
 //	 └────────── recorded ◀──────────── disarmed ◀──────────┘ failed; no epoch open
 //
-// A side that fails may be a disk that was unplugged: nothing of it is kept open, so that
-// it can be unmounted, and what is mounted in its place later is opened by its path. So is the
-// journal of a side whose path leads to another file system than before (probe.go).
+// A failing side disk may have been detached. All its files are closed so that it can be unmounted, and the journal is
+// later reopened by path. The same happens when the path leads to a different file system than before (probe.go).
 //
-// The armer decides and makes journals, which the side may hold for as long as
-// it hangs. The applier writes the record, since nothing else touches the
-// primary, between two operations.
+// The armer makes these decisions and opens journals, so a stalled side disk may block it. The applier writes the
+// record between two operations, because only it writes to the primary's disk.
 
-// An armament is how far a log's side is armed. The log's mutex guards it.
+// An armament is the arming state of a log's side disk. The log's mutex guards it.
 type armament struct {
-	journal *journal // nil: not opened
-	stale   bool     // a write to journal failed, or its path leads elsewhere: it is closed and opened again
+	journal *journal // nil if it is not open
+	stale   bool     // journal must be reopened: a write failed, or its file system was replaced
 	mounts  uint64   // Side.mounts when journal was opened
-	epoch   uint64   // the newest that the journal's files hold; 0: unknown to be above the log's
-	armed   bool     // it may be written
-	want    bool     // what the applier is to bring about
-	err     error    // why it is not armed; nil while it is
+	epoch   uint64   // the highest in the journal's files, or 0
+	armed   bool     // the journal may be written
+	want    bool     // the state that the applier should record
+	err     error    // why the disk is not armed; nil while it is
 
-	unrecorded error // why the record does not say what want does; nil since it was written
+	unrecorded error // why the record could not be updated; nil after a successful write
 }
 
 const (
-	// tendEvery is how often the armer looks at the side.
+	// tendEvery is the interval at which the armer checks the side disk.
 	tendEvery = time.Second
-	// remakeAfter is how long it waits to open a journal that it could not open.
+	// remakeAfter is the delay before a failed attempt to open the journal is repeated.
 	remakeAfter = 10 * time.Second
-	// armPatience is how long Open waits for the side to be armed, and Close for
-	// a side that hangs.
+	// armPatience bounds how long Open waits for the side disk to be armed, and how long Close waits for a stalled one.
 	armPatience = 2 * time.Second
 )
 
-// runArmer looks after the side of a log. It ends when stop is closed, or later
-// when the side hangs.
+// runArmer arms and disarms the side disk according to its health. It returns when stop is closed, unless a call on
+// that disk is stalled.
 func (l *Log) runArmer() {
 	t := time.NewTimer(probePatience)
 	defer t.Stop()
@@ -63,7 +60,7 @@ func (l *Log) runArmer() {
 	for {
 		select {
 		case <-probed:
-			probed = nil // once
+			probed = nil // only the first probe wakes the armer
 		case <-t.C:
 		case <-l.stop:
 			return
@@ -72,7 +69,7 @@ func (l *Log) runArmer() {
 	}
 }
 
-// tend looks once, and returns when to look again.
+// tend checks the side disk once, and returns the delay until the next check.
 func (l *Log) tend() time.Duration {
 	l.mu.Lock()
 	now := l.clock.now()
@@ -116,8 +113,8 @@ func (l *Log) tend() time.Duration {
 	return tendEvery
 }
 
-// elsewhereLocked is why the open journal is not the one that a start would find; nil where it is.
-// mounts is what Side.mounts says.
+// elsewhereLocked returns an error if a restart would not find the open journal, because another file system is now at
+// its path. mounts is the current value of Side.mounts.
 func (l *Log) elsewhereLocked(mounts uint64) error {
 	if a := &l.mu.side; a.journal == nil || a.mounts == mounts {
 		return nil
@@ -126,8 +123,8 @@ func (l *Log) elsewhereLocked(mounts uint64) error {
 		"a restart requires the previous file system to be mounted there", ErrSideUnusable, l.side.Dir())
 }
 
-// letGoOf closes the journal of a side that is not armed, and reports whether the side
-// let it. Nothing in it is needed.
+// letGoOf closes the journal of a disarmed side disk, whose records are not needed. It returns false if the disk is
+// stalled.
 func (l *Log) letGoOf(old *journal) bool {
 	if old == nil {
 		return true
@@ -138,14 +135,14 @@ func (l *Log) letGoOf(old *journal) bool {
 	if errors.Is(err, ErrHung) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.mu.side.journal, l.mu.side.stale = old, true // its lock is held still
+		l.mu.side.journal, l.mu.side.stale = old, true // its lock is still held
 		return false
 	}
-	return true // any other error is of files that nobody reads again
+	return true // other errors concern files that are never read again
 }
 
-// remake opens the journal of a side that is not armed, in place of one that failed. mounts
-// is Side.mounts of before.
+// remake closes old and opens the journal of a disarmed side disk again. mounts is the value of Side.mounts before the
+// call. It returns the delay until the next check.
 func (l *Log) remake(old *journal, mounts uint64) time.Duration {
 	if !l.letGoOf(old) {
 		return tendEvery
@@ -161,14 +158,14 @@ func (l *Log) remake(old *journal, mounts uint64) time.Duration {
 		return remakeAfter
 	}
 	if l.mu.closed {
-		_ = j.Close() // nothing is in it; Close does not know of it
+		_ = j.Close() // it has no needed records, and Close does not know it
 		return tendEvery
 	}
 	a := &l.mu.side
 	*a = armament{journal: j, mounts: mounts, want: true}
 	for _, r := range runs {
 		a.epoch = max(a.epoch, r.epoch)
-		r.file.newest = 0 // not armed: the fence has passed all that was ever needed
+		r.file.newest = 0 // the disk is disarmed, so the fence has passed all its records
 	}
 	j.prepare(l.side, l.mu.led.fenced)
 	l.poke()
@@ -188,7 +185,7 @@ func (l *Log) setAside(corrupt *vfs.CorruptError) bool {
 	return true // opening the journal syncs the directory
 }
 
-// disarmLocked takes the side out of use, for a reason. No epoch is open.
+// disarmLocked stops using the side disk and records why. No epoch may be open.
 func (l *Log) disarmLocked(why error) {
 	a := &l.mu.side
 	if a.err == nil || a.err.Error() != why.Error() {
@@ -199,10 +196,10 @@ func (l *Log) disarmLocked(why error) {
 	l.poke()
 }
 
-// sideBrokenLocked is called at the end of an epoch whose journal failed.
+// sideBrokenLocked is called at the end of an epoch in which the journal failed.
 func (l *Log) sideBrokenLocked(err error) {
 	if errors.Is(err, ErrJournalFull) {
-		return // it is empty now
+		return // the journal has free space again
 	}
 	l.mu.side.stale = true
 	l.disarmLocked(err)
@@ -214,9 +211,9 @@ func (l *Log) armingLocked() bool {
 	return l.side != nil && (a.want != a.armed || a.want != (len(l.record.Armed) > 0)) && !l.mu.led.open
 }
 
-// writeArmed makes the record say what the armer wants. The applier calls it. Nobody waits for
-// it: what fails is tried again later, and is no reason to end a process whose log takes writes.
-// So is a data disk that has no room for a new file.
+// writeArmed updates the record on the primary to the state that the armer wants. It runs on the applier. A failure,
+// such as a data disk without space for a new file, is retried later and is never fatal, because the log still accepts
+// writes.
 func (l *Log) writeArmed() {
 	l.mu.Lock()
 	a := &l.mu.side
@@ -241,7 +238,7 @@ func (l *Log) writeArmed() {
 	l.record = rec
 	l.endLocked(l.clock.now())
 	if a.unrecorded = nil; a.want != want || a.journal != journal {
-		return // the armer changed its mind meanwhile
+		return // the armer's decision has changed during the write
 	}
 	a.armed = want
 	if want {
@@ -250,8 +247,8 @@ func (l *Log) writeArmed() {
 	}
 }
 
-// raise brings the log's epochs above those of a journal that is to be armed: its files are of
-// an older fence, and what is in them must stay below every epoch to come.
+// raise moves the log's epoch above all epochs in the journal that is about to be armed. That journal was written under
+// an older fence, and its records must sort before all future ones.
 func (l *Log) raise(want bool) error {
 	l.mu.Lock()
 	held := l.mu.side.epoch
@@ -266,12 +263,12 @@ func (l *Log) raise(want bool) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.led.epoch = at.epoch // none is open: the side is not armed
+	l.mu.led.epoch = at.epoch // no epoch is open while the side disk is disarmed
 	l.mu.led.onFenced(at.seq)
 	return nil
 }
 
-// unrecordedLocked notes that the record could not be written, and when to try again.
+// unrecordedLocked records that the record of armed side disks could not be written, and schedules a retry.
 func (l *Log) unrecordedLocked(err error) {
 	a := &l.mu.side
 	if a.unrecorded == nil || a.unrecorded.Error() != err.Error() {

@@ -17,31 +17,30 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// The record beside the primary says which log it is and which sides may hold
-// what the primary does not. A side is written only once it is recorded
-// (rule 8), and the record changes only while the primary answers.
+// The record in the primary's directory identifies the log, and lists the side disks that may hold operations which the
+// primary lacks. A side disk is written only after it has been recorded (rule 8). The record can change only while the
+// primary's disk responds.
 //
 //	failover.json: {"format":"holdfast-failover","version":1,"crc32c":…,"record":{"log":"…","armed":["/side"],"journals":{"/side":"…"}}}
 const (
 	recordName = "failover.json"
-	// lockName is the log's lock. The primary, which may be opened anew while it
-	// is held, has one of its own.
+	// lockName is the log's lock file. It is held while the primary, which has its own lock, is closed and reopened.
 	lockName      = "failover.lock"
 	recordFormat  = "holdfast-failover"
 	recordVersion = 1
 )
 
 type logRecord struct {
-	// Log is the log's random id.
+	// Log is the log's random ID.
 	Log string `json:"log"`
 	// Armed are the side directories that may hold records above the fence.
 	Armed []string `json:"armed"`
-	// Journals are the ids of the journals there, by the directory in Armed: a disk that is
-	// mounted there and has another one does not hold those records. None for a journal that has no id.
+	// Journals maps each directory in Armed to the ID of its journal, so that a different disk at the same path is
+	// detected. Journals without an ID have no entry.
 	Journals map[string]string `json:"journals,omitempty"`
 }
 
-// arm adds a side, with the journal that the log has there.
+// arm adds a side directory and the ID of the log's journal in it.
 func (r *logRecord) arm(side string, j *journal) {
 	r.Armed = append(r.Armed, side)
 	if name := j.header.Journal; name != "" {
@@ -63,7 +62,7 @@ func (r *logRecord) equal(other logRecord) bool {
 	return r.Log == other.Log && slices.Equal(r.Armed, other.Armed) && maps.Equal(r.Journals, other.Journals)
 }
 
-// readRecord reads the record of the log in dir, or makes one with a new id.
+// readRecord reads the record of the log in dir, or creates one with a new ID.
 func readRecord(fsys vfs.FS, dir string) (logRecord, error) {
 	var rec logRecord
 	path := filepath.Join(dir, recordName)
@@ -102,7 +101,7 @@ func decodeLogRecord(path string, b []byte) (logRecord, error) {
 	return rec, nil
 }
 
-// writeRecord replaces the record; durable when it returns.
+// writeRecord replaces the record atomically and durably.
 func writeRecord(fsys vfs.FS, dir string, rec logRecord) error {
 	body, err := json.Marshal(rec)
 	if err != nil {

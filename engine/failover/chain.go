@@ -12,47 +12,46 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// ErrJournalFull is returned to a log whose journal has no free file left, or
-// has exceeded its budget: the primary has been hanging for longer than
-// the side's share lasts. The log then does as if the side hung.
+// ErrJournalFull means that a journal has no free file or has exceeded its budget, because the primary has been stalled
+// for too long. The log then treats the side disk as stalled.
 var ErrJournalFull = errors.New("the side journal is full")
 
-// A journal is the chain of one log on one side, as it is being written.
+// A journal holds the state for writing one log's chain of records to one side disk.
 type journal struct {
 	fs       vfs.FS
 	dir      string
 	header   journalHeader
 	sum      uint32
 	fileSize int64
-	maxFiles int       // within the budget
+	maxFiles int       // the number of files that the budget allows
 	grows    bool      // it may exceed maxFiles by the side disk's headroom
-	lock     io.Closer // of the journal's directory; nil where the caller holds none
+	lock     io.Closer // lock of the journal's directory; may be nil
 
-	// Guarded by the side's mutex; a file's contents belong to the writer.
+	// The Side's mutex guards these fields. Only the writer accesses the contents of the files.
 	files     []*journalFile
 	current   *journalFile    // changed only by the writer
-	waiting   []*journalWrite // in the order of their arrival
+	waiting   []*journalWrite // in order of arrival
 	writing   inFlight        // the writer's call
 	hasWriter bool
 	fenced    seq     // the newest fence that the log has reported
 	growth    float64 // bytes per second
 	removals  int     // how many surplus files may be removed before the log reports again
-	making    bool    // the maker has been asked to create or remove a file
-	makeErr   error   // why it last failed; nil since it succeeded
-	closed    bool    // no file is to be made any more
+	making    bool    // the allocator has a request to create or remove a file
+	makeErr   error   // the allocator's latest error; nil after a success
+	closed    bool    // no more files may be created
 
-	// The writer's own.
+	// Only the writer accesses these fields.
 	off    int64
 	prev   uint32
 	epoch  uint64
-	broken error                 // sticky within an epoch: the chain is cut, and nothing is written behind the cut
-	wrote  map[*journalFile]bool // by the batch in progress
+	broken error                 // sticky within an epoch, because the chain cannot continue after a gap
+	wrote  map[*journalFile]bool // the files that the current batch has written
 	buf    []byte
-	newest seq // in buf
+	newest seq // the newest operation in buf
 }
 
-// openJournal opens the journal of a log on a side and returns what recovery
-// has to look at. The files that a chain begins with exist when it returns.
+// openJournal opens a log's journal in dir, and returns the run of records in each file for recovery. It creates the
+// initial files if they are missing.
 func openJournal(fsys vfs.FS, dir string, id Identity, fileSize int64, maxFiles int, progress func()) (*journal, []run, error) {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return nil, nil, err
@@ -69,7 +68,7 @@ func openJournal(fsys vfs.FS, dir string, id Identity, fileSize int64, maxFiles 
 		name = rand.Text()
 	}
 	j.files, j.header = files, journalHeader{id, name}
-	if err := fsys.SyncDir(dir); err != nil { // the making of one may have failed there
+	if err := fsys.SyncDir(dir); err != nil { // the creation of a file may have failed at this step
 		return nil, nil, errors.Join(err, j.Close())
 	}
 	runs := make([]run, 0, len(j.files))
@@ -100,8 +99,8 @@ func (j *journal) nextNumber() int {
 	return n + 1
 }
 
-// append writes w's records behind the chain, without syncing, and notes in
-// wrote which files need a sync. The writer calls it.
+// append writes w's records to the end of the chain without syncing, and adds the files that need a sync to wrote. It
+// runs on the writer.
 func (j *journal) append(s *Side, w *journalWrite) error {
 	if len(w.ops) == 0 {
 		return nil
@@ -134,7 +133,7 @@ func (j *journal) append(s *Side, w *journalWrite) error {
 	return nil
 }
 
-// flush hands buf to the current file, which is not free from here on.
+// flush writes buf to the current file, which is in use from then on.
 func (j *journal) flush(s *Side) error {
 	if len(j.buf) == 0 {
 		return nil
@@ -149,14 +148,14 @@ func (j *journal) flush(s *Side) error {
 	return err
 }
 
-// cut ends the chain: nothing is written behind a hole.
+// cut marks the chain as broken, so that no record is written after a gap.
 func (j *journal) cut(err error) error {
 	j.broken = fmt.Errorf("writing the journal %s: %w", j.dir, err)
 	return j.broken
 }
 
-// nextFile makes a free file the current one, and has another made when few
-// are left. Only when the maker is behind does the writer wait for it.
+// nextFile switches to a free file, and requests a new one if few are left. It blocks only if no file is free and the
+// allocator is still creating one.
 func (j *journal) nextFile(s *Side, fenced seq, need int64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -189,7 +188,7 @@ func (j *journal) nextFile(s *Side, fenced seq, need int64) error {
 	}
 }
 
-// bytesUsed is how much of the files recovery would need.
+// bytesUsed returns the number of bytes that recovery would need, and the allocator's latest error.
 func (j *journal) bytesUsed(s *Side, fenced seq) (n int64, makeErr error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -201,7 +200,7 @@ func (j *journal) bytesUsed(s *Side, fenced seq) (n int64, makeErr error) {
 	return n, j.makeErr
 }
 
-// Close closes the journal's files and lets go of its lock.
+// Close closes the journal's files and releases its lock.
 func (j *journal) Close() error {
 	var errs []error
 	for _, f := range j.files {

@@ -11,21 +11,20 @@ import (
 	"time"
 )
 
-// An ending is the one release of what a log holds.
+// An ending ensures that the log's resources are released once, however often Close is called.
 type ending struct {
 	begin sync.Once
-	done  chan struct{} // closed when err is there
+	done  chan struct{} // closed after err is set
 	err   error
 }
 
-// Close stops the log. What is acknowledged is durable already; a clean stop
-// also drains, fences and disarms the side, so that the node starts without it.
-// Where the primary hangs it returns ErrHung once ctx is done, and the side
-// stays armed; the process should end then. A later Close tries again. Callers
-// that still wait get ErrClosed, and cannot know what became of their operation.
+// Close stops the log. A clean stop drains the journal, writes the fence and disarms the side disk, so that the next
+// start does not need that disk. If the primary is stalled, Close returns ErrHung once ctx is done and the side disk
+// stays armed; the process should then exit. Close may be called again. Waiting operations fail with ErrClosed, and
+// their outcome is unknown.
 //
-// Order: the applier drains and ends, then watcher and armer, then the files of
-// fence, side and primary are closed, and last the lock.
+// The applier drains its queue and stops first, then the watcher and the armer. The files are closed next, and the lock
+// is released last.
 func (l *Log) Close(ctx context.Context) error {
 	l.mu.Lock()
 	if !l.mu.closed {
@@ -50,7 +49,7 @@ func (l *Log) Close(ctx context.Context) error {
 		l.clock.stop()
 	})
 	if late != nil {
-		// A primary that fails and does not hang lets go at once.
+		// The applier stops promptly if the primary is failing rather than stalled.
 		select {
 		case <-l.drained:
 		case <-time.After(100 * time.Millisecond):
@@ -82,7 +81,7 @@ func (l *Log) primaryErr() error {
 	return l.mu.primaryErr
 }
 
-// letGo closes everything. The applier has ended.
+// letGo releases all resources of the log. The applier must have stopped.
 func (l *Log) letGo() error {
 	l.owned.Wait()
 	l.mu.Lock()
@@ -107,7 +106,7 @@ func (l *Log) letGo() error {
 	l.primaryM.Unlock()
 	errs = append(errs, l.fence.Close())
 	if journal != nil {
-		// A side that hangs does not keep the primary's lock.
+		// A stalled side disk must not delay the release of the log's lock.
 		ctx, cancel := context.WithTimeout(context.Background(), armPatience)
 		defer cancel()
 		errs = append(errs, l.side.forget(ctx, journal))
@@ -115,7 +114,7 @@ func (l *Log) letGo() error {
 	return errors.Join(append(errs, l.release())...)
 }
 
-// disarm fences what is applied and records that no side is needed.
+// disarm fences all applied operations and records that no side disk is needed.
 func (l *Log) disarm(led ledger) error {
 	if led.open {
 		if err := l.fence.settle(fence{epoch: led.epoch, seq: led.applied}); err != nil {

@@ -16,47 +16,46 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// Store is a primary: a log store and a stable store in one place, such as
-// raft-wal or raft-boltdb.
+// Store is a combined log store and stable store that can serve as a primary, such as raft-wal or raft-boltdb.
 type Store interface {
 	raft.LogStore
 	raft.StableStore
 	io.Closer
 }
 
-// Config is what a failover log is opened with.
+// Config configures Open.
 type Config struct {
-	// FS holds Dir. The OS's where nil.
+	// FS is the file system of Dir. The default is the operating system's.
 	FS vfs.FS
-	// Dir is the log's directory on the primary's disk: the log's id, the
-	// fence and the record of armed sides live here, beside the primary's own files.
+	// Dir is the log's directory on the primary's disk. It holds the log's ID, the fence and the record of armed side
+	// disks, next to the primary's own files.
 	Dir string
-	// Open opens the primary. It is called again after an error of the
-	// primary, once the failed handle is closed.
+	// Open opens the primary. After an error of the primary, the failed handle is closed and Open is called again.
 	Open func() (Store, error)
 
-	// Cluster, Node, Store and Partition go into the identity that journals carry.
+	// Cluster, Node, Store and Partition form the identity in the header of each journal file.
 	Cluster, Node, Store, Partition string
 
-	// Side is where writes go while the primary hangs; nil: no failover. It
-	// has to outlive the log; any number of logs may share it.
+	// Side receives the writes while the primary is stalled; nil disables failover. It must outlive the log, and any
+	// number of logs may share it.
 	Side *Side
-	// Previous are side directories that were armed earlier and are not any
-	// more: what they hold is drained at start (prev_path).
+	// Previous lists side directories that the log used before (prev_path). Open replays any records that they still
+	// hold.
 	Previous []string
 
-	// Threshold is when an overdue operation makes it a failover; default
-	// 100 ms. Above MaxSync it turns failover off.
+	// Threshold is the latency at which the log fails over. The default is 100 ms. A value above MaxSync disables
+	// failover.
 	Threshold time.Duration
-	// MaxSync is how long the primary may hang before Fatal is called; default 40 s.
+	// MaxSync is how long the primary may stall before Fatal is called. The default is 40 s.
 	MaxSync time.Duration
-	// Hedge is when an operation that the primary has not taken goes to the side as well: HedgeAuto, HedgeAtOnce or
-	// a time.
+	// Hedge is the delay after which an operation that the primary has not completed is also written to the side disk:
+	// HedgeAuto, HedgeAtOnce or a duration.
 	Hedge time.Duration
-	// Fatal is called once, without locks, when the primary has been hanging (ErrHung) or
-	// failing (ErrFailing) for MaxSync, unless Outlast prevents it, and when a configuration of raft's
-	// was refused, before the caller is told. It is also called when a corrupt file (vfs.ErrCorrupt) prevents
-	// writes to the primary. It should end the process.
+	// Fatal should terminate the process. It is called at most once, without locks held, in these cases:
+	//
+	//   - The primary has stalled (ErrHung) or failed (ErrFailing) for MaxSync, and Outlast does not prevent it.
+	//   - A raft configuration could not be stored. Fatal is called before StoreLogs returns.
+	//   - A corrupt file (vfs.ErrCorrupt) prevents writes to the primary.
 	Fatal func(error)
 	// Outlast, if set, decides whether the log continues on a working side disk after MaxSync. It is called without locks,
 	// once per second for as long as the primary stalls or fails, and may block until ctx is done. Fatal is called as soon as
@@ -65,37 +64,34 @@ type Config struct {
 	// Progress is called during Open whenever a part of the journal has been read or replayed, so that the caller can
 	// extend its deadline. It must not block.
 	Progress func()
-	// Leader reports whether this node leads the log's raft group. Only a
-	// leader's append ends with ErrStalled, and none that holds a configuration. Never where nil. Called without locks.
+	// Leader reports whether this node leads the log's raft group, and is called without locks held. Only a leader's
+	// append can fail with ErrStalled, and only if it contains no configuration. The default always returns false.
 	Leader func() bool
-	// Metrics is told how long things took; nil: nobody.
+	// Metrics receives latencies. It may be nil.
 	Metrics Metrics
 
-	// Journal bounds, in bytes: of one file, and of all of this log's.
+	// JournalFileSize is the size of one journal file, and JournalBudget the total size of this log's files, in bytes.
 	JournalFileSize int64
 	JournalBudget   int64
 	// MemoryBudget, if positive, is how many bytes of entries that the primary lacks are held in memory. Older ones are
 	// read back from the journal, which may then exceed JournalBudget by the headroom of its Side.
 	MemoryBudget int64
-	// CompactionPiece is how many entries the first call removes from the front
-	// of the primary; default 512. Later ones are as large as takes a few
-	// milliseconds, since a piece delays the operation behind it.
+	// CompactionPiece is how many entries the first compaction call removes from the primary. The default is 512. Later
+	// calls adapt it to take a few milliseconds, because each call delays the next operation.
 	CompactionPiece uint64
 
 	Logger hclog.Logger
 }
 
-// Metrics gets durations as they are measured. It is called from the goroutines
-// that wait for them, without a lock of the log held: it must not block, and
-// should not allocate.
+// Metrics receives latencies as they are measured. Its methods are called on the write path, without the log's locks
+// held. They must not block, and should not allocate.
 type Metrics interface {
-	// WriteAndSync is an operation that somebody waited for, from its submission
-	// to its acknowledgement by either disk.
+	// WriteAndSync receives the time from the submission of an operation to its acknowledgement by either disk.
 	WriteAndSync(d time.Duration)
-	// PrimarySync is one call on the primary: an append, a truncation, a vote, a
-	// fence or a piece of compaction, successful or not.
+	// PrimarySync receives the duration of one call on the primary, successful or not: an append, a truncation, a vote,
+	// a fence or a piece of compaction.
 	PrimarySync(d time.Duration)
-	// SideSync is one write and sync of the side that had operations of this log in it.
+	// SideSync receives the duration of one write and sync of this log's journal.
 	SideSync(d time.Duration)
 }
 
@@ -105,11 +101,11 @@ func (noMetrics) WriteAndSync(time.Duration) {}
 func (noMetrics) PrimarySync(time.Duration)  {}
 func (noMetrics) SideSync(time.Duration)     {}
 
-// Values of Config.Hedge beside a time.
+// Special values of Config.Hedge.
 const (
-	// HedgeAuto waits for as long as the primary needs when it is well.
+	// HedgeAuto derives the delay from the primary's normal latency.
 	HedgeAuto time.Duration = 0
-	// HedgeAtOnce writes everything to both disks, and the first one that has it answers.
+	// HedgeAtOnce writes to both disks concurrently, and the faster one acknowledges.
 	HedgeAtOnce time.Duration = -1
 )
 
@@ -154,7 +150,7 @@ func def[T comparable](p *T, v T) {
 	}
 }
 
-// Validate names the field and the value that will not do.
+// Validate returns an error that names the first invalid field and its value.
 func (c *Config) Validate() error {
 	switch {
 	case c.Dir == "":

@@ -1,31 +1,28 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package failover keeps a raft log writable while the disk that it lives on
-// hangs. It is a layer over any log store of hashicorp/raft: a redo journal on
-// a second, small disk (the side) takes over the writes, terms and votes
-// included, and the primary catches up when it comes back.
+// Package failover keeps a raft log writable while its disk is stalled. It wraps any log store of hashicorp/raft,
+// called the primary. When the primary is late, a redo journal on a small second disk, the side disk, accepts all
+// writes, including terms and votes. The primary catches up when it responds again.
 //
 //	raft ── StoreLogs, DeleteRange, Set ──▶ Log ──▶ applier ──▶ primary (raft-wal, raft-boltdb …)
 //	                                         │                     └ fence: what is durable there
 //	                                         └─ late? ─▶ Side ──▶ journal on the side disk
 //
-// On disk: beside the primary failover.lock, failover.json (the log's random id and the
-// armed sides) and fence; on the side, side/<store>/<partition>/ with LOCK and
-// journal files, and side/.probe. Each format is drawn next to its encoder.
+// The primary's directory holds failover.lock, failover.json (the log's random ID and its armed side disks) and the
+// fence. The side disk holds side/.probe, and side/<store>/<partition>/ with LOCK and the journal files. Each format is
+// drawn next to its encoder.
 //
-// Guarantees: an operation is acknowledged only when a restart after a power
-// cut at any later moment finds it. What a restart finds is what some prefix of
-// the operations made, with every acknowledged one in it. ledger.go has the
-// rules and model_test.go attacks them. While one of the two disks is well, no
-// operation waits much longer than the hedge (hedge.go). README.md has the
-// crash cases, the limits and which test is about what.
+// An acknowledged operation survives any later power failure. A restart recovers a prefix of the operations that
+// includes all acknowledged ones. While one of the two disks is healthy, no operation waits much longer than the hedge
+// delay (hedge.go). ledger.go implements the rules behind these guarantees, and model_test.go checks them exhaustively.
+// README.md lists the rules, the crash cases and the limits.
 //
-// Goroutines: a log owns its applier (the primary, applier.go), watcher
-// (switch.go), the caller of Outlast (outlast.go) and armer (arm.go), which Close
-// ends in that order; a side owns a writer per busy journal (side.go), its maker
-// (space.go) and prober (probe.go), which Side.Close ends together, after every log on it.
+// A Log owns four goroutines, which Close stops in this order: the applier (applier.go), the watcher (switch.go), the
+// caller of Outlast (outlast.go) and the armer (arm.go). A Side owns a writer for each busy journal (side.go), the
+// allocator of journal files (space.go) and the prober (probe.go). Side.Close stops them, and must be called after all
+// logs on that disk are closed.
 //
-// Not its business: reads of entries that only the primary has wait for the
-// primary, be it that it hangs or that it failed and is opened again; elections and leadership are the caller's.
+// Reads of entries that only the primary has wait while it is stalled or being reopened. Elections and leadership are
+// left to the caller.
 package failover

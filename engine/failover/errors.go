@@ -13,39 +13,36 @@ import (
 )
 
 var (
-	// ErrStalled is returned by a leader's StoreLogs alone: neither the primary
-	// nor the side took the append in time. The append is undone; raft steps
-	// down, and a node whose disks are well takes over. Never for a configuration.
+	// ErrStalled is returned by a leader's StoreLogs when neither disk completed the append in time. The append is
+	// undone, and raft steps down so that a server with healthy disks can lead. It is never returned for a
+	// configuration entry.
 	ErrStalled = errors.New("all disks of the log are stalled")
-	// ErrOlderTerm is returned by SetUint64 for a term of raft's, its own or that of its vote, that is older than
-	// the one that is there. Raft gives no vote then, and ends the process rather than go back.
+	// ErrOlderTerm is returned by SetUint64 if raft's current term, or the term of its vote, would decrease. Raft then
+	// refuses the vote, or exits rather than return to an earlier term.
 	ErrOlderTerm = errors.New("the raft term must not decrease")
 	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("the log is closed")
-	// ErrHung is returned by Open when a disk did not answer in time. The text
+	// ErrHung is returned by Open and Close, and passed to Fatal, when a disk does not respond in time. The message
 	// names the directory.
 	ErrHung = errors.New("the disk is stalled")
-	// ErrFailing is what Fatal gets when every write of the primary has been failing for MaxSync.
-	// ErrFull or ErrReadOnly is wrapped with it where that is why.
+	// ErrFailing is passed to Fatal when all writes to the primary have failed for MaxSync. The error also matches
+	// ErrFull or ErrReadOnly if that is the cause.
 	ErrFailing = errors.New("the disk is failing")
-	// ErrFull and ErrReadOnly say why a disk fails.
+	// ErrFull and ErrReadOnly are causes of ErrFailing.
 	ErrFull     = errors.New("the disk is full")
 	ErrReadOnly = errors.New("the disk is read-only")
-	// ErrSideMissing is returned by Open when a side that may hold acknowledged
-	// writes is not there.
+	// ErrSideMissing is returned by Open when a side disk that may hold acknowledged writes is missing.
 	ErrSideMissing = errors.New("an armed side disk is missing")
-	// ErrSideUnknown is returned by Open when a side was armed that the
-	// configuration does not name any more.
+	// ErrSideUnknown is returned by Open when an armed side disk is no longer in the configuration.
 	ErrSideUnknown = errors.New("an armed side disk is not configured")
-	// ErrSidePath is returned by ValidateSide, and by Open, for a side that would
-	// hang together with the store.
+	// ErrSidePath is returned by ValidateSide and Open when the side directory overlaps the store, so that both would
+	// stall together.
 	ErrSidePath = errors.New("the side directory and the store overlap")
-	// ErrSideUnusable is returned by OpenSide for a directory that is not there
-	// or cannot be written.
+	// ErrSideUnusable is returned by OpenSide for a directory that is missing or not writable.
 	ErrSideUnusable = errors.New("the side disk is unavailable")
 )
 
-// diskAdvice names an error of the primary for what it is, where that is known, and says what to do.
+// diskAdvice classifies an error of the primary as ErrFull or ErrReadOnly if possible, and adds the remedy.
 func diskAdvice(err error) error {
 	switch {
 	case errors.Is(err, ErrFull), errors.Is(err, ErrReadOnly):

@@ -15,19 +15,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// The fence is a number on the primary: the newest operation known to be
-// durable there. Recovery replays what the journals hold above it (rule 2).
-// Two slots are written in turn, each in a sector of its own, so that a torn
-// write leaves the other. Either may be lost at any time, and so a number counts once
-// both slots have it, or a newer one:
+// The fence is a file on the primary's disk that names the newest operation known to be durable there. Recovery replays
+// the journal records above it (rule 2). Its two slots are in separate sectors and are written alternately, so that a
+// torn write leaves one intact. Either slot may be lost at any time, so a value takes effect only when both slots have
+// it or a newer one.
 //
 //	0                         4096                      8192
 //	┌───────┬─────┬──────────┬───────┬─────┬───────────┐
 //	│ slot  │  0… │          │ slot  │ 0…  │           │
 //	└───────┴─────┴──────────┴───────┴─────┴───────────┘
 //
-//	slot: magic "HFFENCE\0", version u32, crc-32c u32 of what follows begun
-//	with the log's id, counter u64, epoch u64, seq u64; little endian
+//	slot: magic "HFFENCE\0", version u32, crc-32c u32 of the following fields (seeded
+//	with the log's ID), counter u64, epoch u64, seq u64; little endian
 const (
 	fenceName    = "fence"
 	fenceMagic   = "HFFENCE\x00"
@@ -42,23 +41,22 @@ type fence struct {
 	seq   seq
 }
 
-// A fenceFile holds the fence. One goroutine at a time writes it: the applier.
+// A fenceFile stores the fence. Only the applier writes it while the log is running.
 type fenceFile struct {
 	fs      vfs.FS
 	path    string
-	file    vfs.File // nil after an error, until it is opened again
+	file    vfs.File // nil after an error, until it is reopened
 	sum     uint32
 	counter uint64
-	newest  fence // in one slot
-	counts  fence // what the other slot has at least
+	newest  fence // the value in the newer slot
+	counts  fence // the value in effect: both slots have at least this
 	unnamed bool  // a replacement failed, so it is unknown which file has the name after a crash
 	// writes is odd from the start of a write until one succeeds. A slot may be incomplete meanwhile.
 	writes atomic.Uint64
 }
 
-// openFence opens the fence of the log in dir, or makes one that names nothing
-// where that is harmless: an armed side without a fence would be replayed from
-// its first record, over everything since.
+// openFence opens the fence of the log in dir. If the file is missing and may is true, it creates an empty fence. That
+// is unsafe while a side disk is armed, because its whole journal would be replayed over newer data.
 func openFence(fsys vfs.FS, dir string, sum uint32, may bool) (*fenceFile, fence, error) {
 	path := filepath.Join(dir, fenceName)
 	f, err := fsys.OpenReadWrite(path)
@@ -82,7 +80,8 @@ func openFence(fsys vfs.FS, dir string, sum uint32, may bool) (*fenceFile, fence
 	for slot := range 2 {
 		counter, v, err := decodeFence(b[slot*fenceSlot:], sum)
 		if err != nil && !errors.Is(err, ErrDamaged) {
-			// Of a newer version: the other slot may be older than what was acknowledged.
+			// A newer version wrote this slot. The other slot may be older than acknowledged operations, so it cannot
+			// be used.
 			return nil, fence{}, errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
 		}
 		if err != nil {
@@ -99,7 +98,7 @@ func openFence(fsys vfs.FS, dir string, sum uint32, may bool) (*fenceFile, fence
 	return ff, at, nil
 }
 
-// createFence makes both slots readable before the file has its name.
+// createFence creates an empty fence. Both slots are valid before the file gets its final name.
 func createFence(fsys vfs.FS, path string, sum uint32) (*fenceFile, fence, error) {
 	temp := path + ".new"
 	if err := fsys.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -124,7 +123,7 @@ func createFence(fsys vfs.FS, path string, sum uint32) (*fenceFile, fence, error
 	return ff, fence{}, nil
 }
 
-// settle makes v the fence that counts.
+// settle writes v to both slots, so that it takes effect.
 func (f *fenceFile) settle(v fence) error {
 	if err := f.write(v); err != nil {
 		return err
@@ -132,9 +131,9 @@ func (f *fenceFile) settle(v fence) error {
 	return f.write(v)
 }
 
-// write puts v into the slot that has the older fence; durable when it returns. It
-// counts with the next write. After an error the slot may have the old one, the new one or none, and
-// the next write goes to the same slot: the other has the newest that is certain.
+// write durably stores v in the older slot. The value takes effect with the next write. After an error, that slot may
+// hold the old value, the new one or neither. The next write therefore goes to the same slot, which protects the intact
+// one.
 func (f *fenceFile) write(v fence) error {
 	if f.unnamed {
 		if err := f.replace(); err != nil {
@@ -156,7 +155,7 @@ func (f *fenceFile) write(v fence) error {
 		err = f.file.SyncData()
 	}
 	if err != nil {
-		_ = f.Close() // err says more
+		_ = f.Close() // err is the more useful error
 		return fmt.Errorf("writing the fence %s: %w", f.path, err)
 	}
 	f.counter, f.counts, f.newest = counter, f.newest, v

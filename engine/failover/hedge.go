@@ -9,41 +9,39 @@ import (
 )
 
 const (
-	// minHedge is the shortest time before an operation is written to the side as well.
+	// minHedge is the shortest automatic delay before an operation is also written to the side disk.
 	minHedge = 10 * time.Millisecond
-	// window is how far back the latencies that the hedge is computed from go;
-	// it moves by a half at a time.
+	// window is the period of latencies from which the delay is computed. It advances in steps of half its length.
 	window = 10 * time.Second
-	// assumedThroughput in bytes per second, until large writes were measured.
+	// assumedThroughput, in bytes per second, applies until a large write has been measured.
 	assumedThroughput = 100 << 20
-	// largeWrite is where a write's duration says something of the throughput.
+	// largeWrite is the size from which a write is used to measure throughput.
 	largeWrite = 256 << 10
 )
 
-// A hedge computes how long an operation may take before it is late:
+// A hedge computes the delay H after which an operation is late:
 //
 //	H = clamp(4 × p99.9 of the last 10 s, 10 ms, threshold ÷ 2) + bytes ÷ throughput
 //
-// It is pure but for the times handed to it; the log's mutex guards it.
+// It reads no clock and does no I/O. The log's mutex guards it.
 type hedge struct {
 	now, before histogram
 	turned      time.Time
-	base        time.Duration // the clamped part, computed when the window moves and every recompute
+	base        time.Duration // the clamped term, cached for the recompute interval
 	computed    time.Time
 	throughput  float64 // bytes per second
-	// fixed takes the place of the clamped part where it is not HedgeAuto.
+	// fixed is Config.Hedge. It replaces the percentile unless it is HedgeAuto.
 	fixed time.Duration
 }
 
-// atOnce is whether operations go to the side without waiting for the primary.
+// atOnce reports whether operations are written to both disks concurrently.
 func (h *hedge) atOnce() bool { return h.fixed < 0 }
 
 // recompute bounds how often the percentile is computed.
 const recompute = 100 * time.Millisecond
 
-// observe notes that an operation of size bytes was durable on the primary
-// after took. Operations later than threshold were hangs, not the disk's
-// speed, and are left out: a hang must not make the next one wait longer.
+// observe records the latency of an operation of size bytes on the primary. Latencies above the threshold are stalls
+// and are ignored, so that one stall does not delay the reaction to the next.
 func (h *hedge) observe(now time.Time, took time.Duration, size int, threshold time.Duration) {
 	if now.Sub(h.turned) >= window/2 {
 		h.before, h.now, h.turned = h.now, histogram{}, now
@@ -79,8 +77,7 @@ func (h *hedge) after(now time.Time, size int, threshold time.Duration) time.Dur
 	return min(h.base, threshold/2) + time.Duration(float64(size)/rate*float64(time.Second))
 }
 
-// A histogram counts durations in buckets of an eighth of a power of two,
-// from a microsecond up.
+// A histogram counts durations from one microsecond upward, with eight buckets per power of two.
 type histogram struct {
 	count [8 * 32]uint32
 	total uint64
@@ -98,7 +95,7 @@ func bucket(d time.Duration) int {
 	return min(exp*8+sub, 8*32-1)
 }
 
-// upper is the longest duration of a bucket.
+// upper returns the upper bound of a bucket.
 func upper(b int) time.Duration {
 	exp, sub := b/8, b%8
 	return time.Duration(float64(uint64(1)<<exp) * (1 + float64(sub+1)/8) * float64(time.Microsecond))
@@ -118,8 +115,7 @@ func (h *histogram) merge(o *histogram) *histogram {
 	return &m
 }
 
-// percentile returns the smallest duration that at least p of all are not
-// above, 0 where there are none.
+// percentile returns the upper bound of the bucket that contains the p-quantile, or 0 if the histogram is empty.
 func (h *histogram) percentile(p float64) time.Duration {
 	if h.total == 0 {
 		return 0

@@ -15,10 +15,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// Settled tells whether a read of the entry is answered by the primary: false
-// while it is in memory, because the primary does not have it yet, and while the
-// primary is not open. It is for whoever wants to know what the primary's disk
-// says. It waits for no disk.
+// Settled reports whether a read of the entry would be served by the primary. It returns false while the entry is only
+// in memory or in the journal, and while the primary is closed. Callers use it to verify what is on the primary's disk.
+// It does no I/O.
 func (l *Log) Settled(index uint64) bool {
 	l.mu.Lock()
 	below := l.mu.view.empty() || index < l.mu.view.base
@@ -30,10 +29,9 @@ func (l *Log) Settled(index uint64) bool {
 	return l.primary != nil
 }
 
-// Armed returns the side directories that may hold operations which the log in
-// dir does not have, as recorded beside it: none after a clean stop, and none
-// where no failover log ever ran. It changes nothing, and is for tools that look
-// at the log of a stopped engine: while one has it, the error is vfs.ErrLocked.
+// Armed returns the side directories that may hold operations which the log in dir lacks. The list is empty after a
+// clean stop, and if the log never used failover. Armed changes nothing. It is meant for tools that inspect a stopped
+// log, and returns vfs.ErrLocked while the log is open.
 func Armed(dir string) ([]string, error) {
 	if err := quiet(filepath.Join(dir, lockName)); err != nil {
 		return nil, err
@@ -48,7 +46,7 @@ func Armed(dir string) ([]string, error) {
 	return rec.Armed, err
 }
 
-// quiet says whether somebody holds a lock, and makes no file.
+// quiet returns vfs.ErrLocked if the lock file at path is held. It does not create the file.
 func quiet(path string) error {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -57,7 +55,7 @@ func quiet(path string) error {
 	if err != nil {
 		return err
 	}
-	err = unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) // until the file is closed
+	err = unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) // released when the file is closed
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		err = fmt.Errorf("%s: %w", path, vfs.ErrLocked)
 	}

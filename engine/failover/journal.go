@@ -17,9 +17,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// A journal is a set of files of one size in <side>/side/<store>/<partition>/,
-// made, filled with zeros and synced before they are needed: writing a record
-// never creates a file, grows one or syncs a directory.
+// A journal is a set of equally sized files in <side>/side/<store>/<partition>/. They are created, filled with zeros
+// and synced in advance, so that writing a record never creates or extends a file, or syncs a directory.
 //
 //	000001.jnl
 //	┌─────────────────┬──────────┬──────────┬───┬──────────┬─────────
@@ -28,20 +27,18 @@ import (
 //
 // Header: magic, version u32, length u32, crc-32c u32 of the JSON, JSON of a journalHeader.
 //
-// A chain starts at the front of a file that recovery no longer needs, and
-// goes on in another such file when it is full. Older records behind the newest
-// one are told apart by their epoch, sequence and prev (rule 6).
+// A chain starts at the beginning of a file that recovery no longer needs, and continues in another such file when that
+// is full. Stale records after the newest one are recognized by their epoch, sequence number and prev field (rule 6).
 const (
 	journalMagic   = "HFJOURN\x00"
 	journalVersion = 1
 	journalStart   = 4096
 	journalSuffix  = ".jnl"
 
-	// DefaultJournalFileSize is the size of one journal file in bytes. It is
-	// also the largest record.
+	// DefaultJournalFileSize is the size of one journal file in bytes. It also limits the size of a record.
 	DefaultJournalFileSize = 16 << 20
-	// initialFiles exist before a side is armed; preparedFiles soon after, made
-	// beside the writer, and more when these run out, up to the budget.
+	// A journal has initialFiles before its disk is armed. More are created in the background: up to preparedFiles
+	// immediately, and up to the budget on demand.
 	initialFiles  = 2
 	preparedFiles = 4
 	// spareFiles are kept ready ahead of the writer.
@@ -51,47 +48,45 @@ const (
 	fillStep = 1 << 20
 )
 
-// Identity says whose journal it is. All of it must match before a record is
-// replayed (rule 5).
+// Identity identifies the log that a journal belongs to. All fields must match before a record is replayed (rule 5).
 type Identity struct {
 	Cluster   string `json:"cluster"`
 	Node      string `json:"node"`
 	Store     string `json:"store"`
 	Partition string `json:"partition"`
-	// Log is random, made with the log's directory: the journal of a log that
-	// was moved away never replays into its successor.
+	// Log is a random ID that is generated with the log's directory. It keeps the journal of a removed log from being
+	// replayed into its successor.
 	Log string `json:"log"`
 }
 
-// A journalHeader says whose journal a file is of, and of which one: a log that has been
-// armed on several disks has a journal on each.
+// A journalHeader identifies the log and the journal that a file belongs to. A log that has armed several disks has a
+// separate journal on each.
 type journalHeader struct {
 	Identity
-	// Journal is random, made with the journal: the record names it, so that a disk that
-	// was this log's side before is not taken for the one that is. "" in files that were made before there was one.
+	// Journal is a random ID that is generated with the journal and stored in the log's record. It distinguishes the
+	// current side disk from one that the log used earlier. It is empty in files of versions without this field.
 	Journal string `json:"journal,omitempty"`
 }
 
-// ErrForeignJournal is returned for a journal of another log: it is not
-// replayed, not reused and not removed.
+// ErrForeignJournal is returned for a journal of another log, which is never replayed, reused or removed.
 var ErrForeignJournal = errors.New("the journal belongs to another log")
 
-// ErrDamaged is returned when records that were durable cannot be read any
-// more. Starting without them could lose acknowledged writes and votes. The error is also a vfs.CorruptError.
+// ErrDamaged is returned when durable records can no longer be read. Starting without them could lose acknowledged
+// writes and votes. The error is also a vfs.CorruptError.
 var ErrDamaged = errors.New("the side journal is corrupt")
 
-// A journalFile is one file. The side's mutex guards what changes.
+// A journalFile is one file of a journal. The Side's mutex guards its mutable fields.
 type journalFile struct {
 	num  int
 	path string
 	file vfs.File
 	size int64
 	used int64 // bytes up to the end of the newest record
-	// synced is the end of the records that this process has made durable, and uses how often it has started at the front.
+	// synced is the end of the records that this process has made durable. uses counts how often the file was reused.
 	synced int64
 	uses   int
-	// newest is the newest record handed to it. The file is free once the fence
-	// has passed that and no call on it is outstanding.
+	// newest is the newest record written to the file. The file is free once the fence has passed that record and no
+	// call on the file is outstanding.
 	newest      seq
 	outstanding bool
 	removed     bool
@@ -103,8 +98,8 @@ func journalPath(dir string, num int) string {
 	return filepath.Join(dir, fmt.Sprintf("%06d%s", num, journalSuffix))
 }
 
-// createJournalFile makes one file, durable with its directory entry when it returns. It syncs in steps for as long
-// as paced returns true.
+// createJournalFile creates one file and makes it durable, including its directory entry. It syncs in steps while paced
+// returns true.
 func createJournalFile(fsys vfs.FS, dir string, num int, size int64, of journalHeader, paced func() bool) (*journalFile, error) {
 	header, err := encodeHeader(of)
 	if err != nil {
@@ -127,7 +122,7 @@ func createJournalFile(fsys vfs.FS, dir string, num int, size int64, of journalH
 		func() error { return fsys.SyncDir(dir) },
 	} {
 		if err := step(); err != nil {
-			// A half-made file on a full disk is room for nobody.
+			// Remove the partial file, which would only waste space on a full disk.
 			return nil, errors.Join(fmt.Errorf("creating the journal file %s: %w", path, err), f.Close(), fsys.Remove(temp))
 		}
 	}
@@ -168,8 +163,8 @@ func encodeHeader(h journalHeader) ([]byte, error) {
 	return b, nil
 }
 
-// decodeHeader reads a file's first bytes. Magic and version are checked
-// apart, so that a newer version is not called damage.
+// decodeHeader decodes the start of a file. It checks the magic number and the version separately, so that a newer
+// version is not reported as corruption.
 func decodeHeader(b []byte) (journalHeader, error) {
 	var h journalHeader
 	const fixed = len(journalMagic) + 12
@@ -191,9 +186,8 @@ func decodeHeader(b []byte) (journalHeader, error) {
 	return h, nil
 }
 
-// openJournalFiles opens the files of dir, in order of their numbers, and
-// checks that they are this log's and of one journal, whose id it returns. Half-made files
-// are removed.
+// openJournalFiles opens the files in dir in numerical order, and removes partially created ones. It checks that all
+// belong to this log and to the same journal, and returns that journal's ID.
 func openJournalFiles(fsys vfs.FS, dir string, id Identity, progress func()) (files []*journalFile, journal string, err error) {
 	names, err := fsys.List(dir)
 	if err != nil {

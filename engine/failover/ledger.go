@@ -3,49 +3,46 @@
 
 package failover
 
-// A seq numbers the operations of one log, from 1, without gaps while the
-// process lives. After a restart numbering goes on above everything that was
-// ever fenced or replayed.
+// A seq is the sequence number of an operation. Numbers start at 1 and have no gaps within a process. After a restart,
+// they continue above every number that was fenced or replayed.
 type seq uint64
 
-// A ledger is what the log knows of where each operation is durable, and the
-// rules that follow. It is pure: no clock, no I/O, no lock. The log calls it
-// under its mutex; the model in model_test.go calls it with every order of
-// completions and crashes that a small history can have.
+// A ledger tracks where each operation is durable, and decides what may be journaled, applied and acknowledged. It has
+// no clock, I/O or lock. The log calls it with its mutex held, and model_test.go calls it with every order of
+// completions and crashes that a short history allows.
 //
 //	            fenced            applied         last
 //	              │                  │              │
 //	primary  ─────┴──────────────────┴······hung····┤
 //	journal       ├ first ───── durable ── issued ──┤   (while an epoch is open)
 //
-// Operations up to applied are durable on the primary. Operations from first
-// to durable are durable in the journal. What recovery replays is every
-// durable journal record above fenced, in order; the rules below exist so
-// that this replay never erases an acknowledged operation.
+// Operations up to applied are durable on the primary, and operations from first to durable are durable in the journal.
+// Recovery replays all durable journal records above fenced, in order. The rules below ensure that this replay never
+// erases an acknowledged operation.
 type ledger struct {
 	last    seq // the newest operation
 	applied seq // the newest operation durable on the primary
-	fenced  seq // the newest operation that a durable fence names
+	fenced  seq // the operation that the durable fence names
 
 	epoch uint64 // the open epoch, or the newest one
 	open  bool
 
 	// Invariant: while open, first ≤ issued+1 and durable ≤ issued ≤ last.
 	first   seq // first operation journaled in this epoch
-	issued  seq // newest operation handed to the side's writer
-	durable seq // newest operation durable on the side
+	issued  seq // newest operation passed to the journal's writer
+	durable seq // newest operation durable on the side disk
 
-	// closing: operations above closeAt go to the primary alone; the epoch
-	// ends when the fence reaches closeAt. Rule 2.
+	// While closing, operations above closeAt go only to the primary. The epoch closes when the fence reaches closeAt
+	// (rule 2).
 	closing bool
 	closeAt seq
 
-	other seq // the newest operation that is no append
-	// either: the primary acknowledges appends while records below can be replayed.
+	other seq // the newest operation that is not an append
+	// either allows the primary to acknowledge appends while earlier records can still be replayed (rule 19).
 	either bool
 }
 
-// submit numbers a new operation.
+// submit returns the sequence number of a new operation.
 func (l *ledger) submit(isAppend bool) seq {
 	l.last++
 	if !isAppend {
@@ -54,10 +51,8 @@ func (l *ledger) submit(isAppend bool) seq {
 	return l.last
 }
 
-// openEpoch begins journaling. Every operation that the primary has not
-// applied is to be journaled, in order, before any later one: rule 1. When
-// the epoch was closing, closing is called off and the same epoch goes on, so
-// that its chain has no gap.
+// openEpoch starts journaling. All operations that the primary has not applied are journaled, in order, before any
+// later one (rule 1). If the epoch was closing, it stays open instead, so that its chain has no gap.
 func (l *ledger) openEpoch() {
 	if l.open {
 		l.closing = false
@@ -76,15 +71,12 @@ func (l *ledger) startChain() {
 	l.durable = l.applied
 }
 
-// toIssue returns the operations that the journal lacks, [from, to], to < from
-// when there are none. The caller hands them to the side's writer and says so
-// by onIssued, without letting go of its mutex in between.
+// toIssue returns the range [from, to] of operations that the journal lacks; to < from if it is empty. The caller
+// passes them to the journal's writer and calls onIssued, without releasing its mutex in between.
 //
-// While recovery could replay nothing, what the primary has applied is left
-// out: it may have been acknowledged already, and a torn write that kept only
-// the records before it would erase it. If records of this epoch are in the
-// journal, all of them behind the fence, a new epoch begins, since a chain has
-// no gaps.
+// While recovery has nothing to replay, operations that the primary has applied are omitted. They may already be
+// acknowledged, and replaying a torn write that kept only earlier records would erase them. If the journal has records
+// of this epoch, all of them fenced, omitting operations starts a new epoch, because a chain cannot have gaps.
 func (l *ledger) toIssue() (from, to seq) {
 	if !l.open {
 		return 1, 0
@@ -102,34 +94,34 @@ func (l *ledger) toIssue() (from, to seq) {
 	return l.issued + 1, to
 }
 
-// onIssued notes that every operation up to s was handed to the side's writer.
+// onIssued records that all operations up to s were passed to the journal's writer.
 func (l *ledger) onIssued(s seq) { l.issued = max(l.issued, s) }
 
-// onDurable notes that every journal record up to s is durable on the side.
-// A write that ends after its epoch was closed says nothing any more.
+// onDurable records that all journal records up to s are durable. It ignores a write that completes after its epoch has
+// closed.
 func (l *ledger) onDurable(epoch uint64, s seq) {
 	if l.open && epoch == l.epoch {
 		l.durable = max(l.durable, s)
 	}
 }
 
-// onApplied notes that the primary holds every operation up to s.
+// onApplied records that the primary has all operations up to s.
 func (l *ledger) onApplied(s seq) { l.applied = max(l.applied, s) }
 
-// onFenced notes that a fence naming s is durable.
+// onFenced records that a fence at s is durable.
 func (l *ledger) onFenced(s seq) {
 	l.fenced = max(l.fenced, s)
 	l.endIfFenced()
 }
 
-// endIfFenced ends a closing epoch once the fence has passed its records.
+// endIfFenced completes the closing of an epoch once the fence has passed its records.
 func (l *ledger) endIfFenced() {
 	if l.open && l.closing && l.fenced >= l.closeAt {
 		l.open, l.closing = false, false
 	}
 }
 
-// startClosing stops journaling: operations from here on wait for the fence.
+// startClosing stops journaling. Later operations are acknowledged only after the fence is written.
 func (l *ledger) startClosing() {
 	if l.open && !l.closing {
 		l.closing = true
@@ -138,20 +130,18 @@ func (l *ledger) startClosing() {
 	}
 }
 
-// wantsFence reports whether the applier owes a fence now: the epoch is
-// closing and everything journaled in it is on the primary.
+// wantsFence reports whether the applier must write the fence now, because the epoch is closing and the primary has all
+// journaled operations.
 func (l *ledger) wantsFence() bool {
 	return l.open && l.closing && l.applied >= l.closeAt
 }
 
 // ackable reports whether operation s may be acknowledged.
 //
-// From the side: its record is durable, and with it all before it.
-// From the primary: it is applied, and no record before it can be replayed
-// over it. Records of this epoch start at first, so the operation at first
-// itself may still be acknowledged by the primary when that wins the race,
-// and a later one only once the fence has passed all records before it. But
-// appends alone take nothing from a log that has them (rule 19).
+// The side disk acknowledges s when its record, and therefore every earlier one, is durable. The primary acknowledges s
+// when it is applied and no earlier record can be replayed over it. It may thus acknowledge the first operation of an
+// epoch if it wins the race, but a later one only after the fence has passed all earlier records. As an exception,
+// replaying only appends removes nothing from a log that has them (rule 19).
 func (l *ledger) ackable(s seq) bool {
 	if l.open && s >= l.first && s <= l.durable {
 		return true
@@ -162,21 +152,18 @@ func (l *ledger) ackable(s seq) bool {
 // replayableBelow reports whether recovery could replay a record older than s.
 func (l *ledger) replayableBelow(s seq) bool {
 	if !l.open {
-		return false // closed: the fence passed the newest record
+		return false // the fence has passed all records of a closed epoch
 	}
 	return l.oldestReplayable() <= min(l.issued, s-1)
 }
 
-// mayShorten reports whether the primary may be handed operation s, which is
-// not an append. One that removes entries may be handed over only once no
-// record before it can be replayed: an append replayed onto a log that is
-// shorter than the one it was made for would leave a hole, and what the
-// operation removed is nowhere else. The applier fences first.
+// mayShorten reports whether operation s, which is not an append, may be applied to the primary. Entries may be removed
+// only when no earlier record can be replayed. Otherwise an append could be replayed onto a log that is too short,
+// which would leave a gap that nothing can fill (rule 11). The applier writes the fence first.
 func (l *ledger) mayShorten(s seq) bool { return !l.replayableBelow(s) }
 
-// oldestReplayable is the first operation whose record recovery would replay,
-// if there is one.
+// oldestReplayable returns the first operation whose record recovery would replay, if that record exists.
 func (l *ledger) oldestReplayable() seq { return max(l.first, l.fenced+1) }
 
-// pending reports how many operations the primary has not applied.
+// pending returns the number of operations that the primary has not applied.
 func (l *ledger) pending() int { return int(l.last - l.applied) }

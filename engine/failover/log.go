@@ -15,70 +15,68 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// A Log is a raft log and stable store whose writes move to a side disk while
-// the primary's disk hangs. It implements raft.LogStore, raft.StableStore and
-// raft.MonotonicLogStore.
+// A Log is a raft log and stable store whose writes move to a side disk while the primary is stalled. It implements
+// raft.LogStore, raft.StableStore and raft.MonotonicLogStore, and is safe for concurrent use.
 //
-// Every method is safe for concurrent use. StoreLogs, Set, SetUint64 and a
-// DeleteRange that removes the end of the log return once the change is
-// durable, on the primary or on the side. GetLog reads the primary's disk for
-// entries that it has (and the side disk for spilled ones), and Get and GetUint64 for keys that are not raft's and were not
-// written here; no other method waits for it.
+// StoreLogs, Set, SetUint64 and a DeleteRange that removes a suffix return once the change is durable on either disk.
+// GetLog reads applied entries from the primary, and spilled entries from the side disk. Get and GetUint64 read from
+// the primary only for keys that are not raft's and that this process has not written. No other method waits for the
+// primary.
 type Log struct {
 	cfg   Config
 	fs    vfs.FS
 	id    Identity
-	side  *Side // nil: no failover
+	side  *Side // nil without failover
 	clock clock
 
 	mu struct {
 		sync.Mutex
 		led     ledger
 		view    overlay
-		stable  map[string]stableValue // what raft reads, and every value that was written here
-		queue   []*op                  // not applied yet, in sequence order
-		bytes   int64                  // of the records of queue
+		stable  map[string]stableValue // raft's keys, and all values that this process wrote
+		queue   []*op                  // not yet applied, in sequence order
+		bytes   int64                  // total record size of queue
 		held    int64                  // bytes of memory that queue occupies
-		pinned  seq                    // operations up to here stay as they are in queue: they are spilled, being applied, or no appends
+		pinned  seq                    // operations up to here are not spilled again: they are spilled, being applied, or not appends
 		extents extentCache
 		growth  growth
-		unacked []*op // waited for, in sequence order
+		unacked []*op // operations with a waiter, in sequence order
 		hedge   hedge
-		calls   recent // of operations and fences on the primary
-		writes  recent // from submission to acknowledgement
+		calls   recent // latencies of operations and fences on the primary
+		writes  recent // latencies from submission to acknowledgement
 
 		threshold, maxSync time.Duration
-		call               call      // what the primary is busy with
-		choreEnd           time.Time // when the newest chore on the primary ended
-		submitted          time.Time // of the newest operation
-		fenced             time.Time // when the newest fence ended
-		wantsFence         bool      // somebody waits for a fence, though the epoch goes on
-		compactTo          uint64    // entries below it may leave the primary
+		call               call      // the primary's current work
+		choreEnd           time.Time // when the latest chore finished
+		submitted          time.Time // when the newest operation was submitted
+		fenced             time.Time // when the latest fence write finished
+		wantsFence         bool      // a fence is needed although the epoch stays open
+		compactTo          uint64    // entries below this index may be removed from the primary
 		side               armament
 		sideErr            error           // the open epoch's journal failed; sticky until the epoch ends
-		primaryErr         error           // the primary's newest error, nil since it answered again
-		replayed           int             // operations that Open found in journals
-		hedging            bool            // the epoch is a hedge so far
-		took               []time.Duration // of operations ahead of the disk, for report
+		primaryErr         error           // the primary's latest error; nil after a success
+		replayed           int             // the number of operations that Open replayed
+		hedging            bool            // the epoch has not become a failover
+		took               []time.Duration // latencies of StoreAhead's operations, for report
 		mode               mode
 		switched           time.Time // when the mode last changed, by the system's clock
 		outlasting         bool      // the primary is beyond MaxSync, and Outlast has returned true
 		closed             bool
 	}
 
-	// The applier's own: the primary and what is in it.
+	// The primary and its state. Only the applier changes these fields.
 	primary      Store
-	primaryM     sync.RWMutex  // readers hold it shared; who takes the primary away or puts it there holds it alone
-	back         chan struct{} // while there is no primary: closed when there is one again
+	primaryM     sync.RWMutex  // held shared to read from primary, and exclusively to replace it
+	back         chan struct{} // set while primary is nil; closed when it is reopened
 	fence        *fenceFile
 	record       logRecord
 	pFirst       uint64
 	pLast        uint64
-	piece        uint64    // entries that the next piece of compaction removes
-	compactAfter time.Time // no compaction before that: one failed
-	armAfter     time.Time // no record of armed sides before that: one could not be written
+	piece        uint64    // the number of entries that the next compaction call removes
+	compactAfter time.Time // earliest retry of a failed compaction
+	armAfter     time.Time // earliest retry of a failed write of the record
 	backoff      time.Duration
-	release      func() error // the log's lock
+	release      func() error // releases the log's lock
 
 	corruption error           // why the applier has stopped; set before broken is closed
 	broken     chan struct{}   // closed by the applier
@@ -86,17 +84,17 @@ type Log struct {
 
 	setting  chan struct{} // depth 1: full while a stable value is being written
 	wake     chan struct{} // depth 1, to the applier
-	watching chan struct{} // depth 1, to the watcher: something is late
+	watching chan struct{} // depth 1, to the watcher: an operation is late
 	overdue  chan struct{} // depth 1, watcher → runOutlast: the primary is beyond MaxSync
-	settled  chan struct{} // closed when the side is armed, or known not to be
+	settled  chan struct{} // closed when the first attempt to arm has succeeded or failed
 	settle   sync.Once
 	stop     chan struct{} // closed by Close
 	halt     sync.Once
-	ended    sync.Once      // Fatal was called
-	drained  chan struct{}  // closed by the applier at its end
-	owned    sync.WaitGroup // the watcher; the armer may be held by a side that hangs
+	ended    sync.Once      // guards the call of Fatal
+	drained  chan struct{}  // closed when the applier returns
+	owned    sync.WaitGroup // the watcher, but not the armer, which a stalled side disk may block
 	ending   ending
-	timers   sync.Pool // of waits
+	timers   sync.Pool // for wait and await
 }
 
 var (
@@ -105,24 +103,24 @@ var (
 	_ raft.MonotonicLogStore = (*Log)(nil)
 )
 
-// IsMonotonic tells raft that entries are only ever appended behind the last.
+// IsMonotonic returns true, because the log cannot have gaps.
 func (l *Log) IsMonotonic() bool { return true }
 
-// FirstIndex is the first index, 0 for an empty log. It does not read the disk.
+// FirstIndex returns the first index, or 0 for an empty log. It does no I/O.
 func (l *Log) FirstIndex() (uint64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.view.first, nil
 }
 
-// LastIndex is the last index, 0 for an empty log. It does not read the disk.
+// LastIndex returns the last index, or 0 for an empty log. It does no I/O.
 func (l *Log) LastIndex() (uint64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.view.last, nil
 }
 
-// GetLog fills in the entry at index; raft.ErrLogNotFound outside the log.
+// GetLog reads the entry at index into out. It returns raft.ErrLogNotFound for an index outside the log.
 func (l *Log) GetLog(index uint64, out *raft.Log) error {
 	for {
 		l.mu.Lock()
@@ -153,16 +151,16 @@ func (l *Log) GetLog(index uint64, out *raft.Log) error {
 // StoreLog stores one entry.
 func (l *Log) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
 
-// maxOp bounds what one operation carries, so that a large append becomes
-// several journal records. One entry may be larger.
+// maxOp limits the size of one operation, so that a large append becomes several journal records. A single entry may
+// exceed it.
 const maxOp = 4 << 20
 
-// StoreLogs appends entries, which have to follow the log's end or replace
-// its suffix. Durable when it returns. The entries must not be changed afterwards.
+// StoreLogs appends entries, which must follow the last entry or replace a suffix. They are durable when it returns.
+// The caller must not modify them afterwards.
 //
-// ErrStalled, on a leader only: nothing was appended. Not so with a configuration among the entries:
-// raft puts that in force whatever the answer is, and would go on with servers that no other one
-// knows. Such an append waits, as votes do, and any other error of it is one for Fatal.
+// On a leader, ErrStalled means that nothing was appended. An append that contains a configuration never fails that
+// way: raft activates a configuration regardless of the result, and would continue with a membership that no other
+// server knows. Such an append waits, as votes do, and any other error is fatal.
 func (l *Log) StoreLogs(entries []*raft.Log) error {
 	configures := slices.ContainsFunc(entries, func(e *raft.Log) bool { return e.Type == raft.LogConfiguration })
 	err := l.storeLogs(entries, !configures)
@@ -172,7 +170,7 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	return err
 }
 
-// storeLogs appends entries. mayGiveUp is whether a leader takes them back when no disk takes them.
+// storeLogs appends entries. If mayGiveUp is true, a leader undoes the append when both disks are stalled.
 func (l *Log) storeLogs(entries []*raft.Log, mayGiveUp bool) error {
 	last, err := l.appendOps(entries, false)
 	if err != nil || last == nil {
@@ -184,25 +182,24 @@ func (l *Log) storeLogs(entries []*raft.Log, mayGiveUp bool) error {
 	return l.wait(last, entries[0].Index)
 }
 
-// appendOps hands over an append, in as many operations as it takes, and returns
-// the last one, nil for no entries. Who is to wait for the append waits for that
-// one, or, for an append ahead of the disk, anybody for any of them.
+// appendOps submits an append as one or more operations, and returns the last one, or nil for no entries. A synchronous
+// caller waits for that operation. If ahead is true, any number of callers may wait for any of them.
 func (l *Log) appendOps(entries []*raft.Log, ahead bool) (last *op, err error) {
 	if len(entries) == 0 {
 		return nil, nil
 	}
 	first := entries[0].Index
 	if err := contiguous(entries); err != nil {
-		return nil, err // before anything of it is appended
+		return nil, err // nothing has been appended yet
 	}
 	if last, _ := l.LastIndex(); first <= last {
-		// What is replaced goes by an operation of its own, so that the primary
-		// never has the old suffix gone and the new one not there yet under one number.
+		// The replaced suffix is removed by a separate operation. Otherwise one sequence number would stand for two
+		// states of the primary: with the new suffix, and with neither suffix.
 		if err := l.DeleteRange(first, last); err != nil {
 			return nil, err
 		}
 	}
-	limit := min(maxOp, int(l.cfg.JournalFileSize)-journalStart-recordSize(&op{kind: opAppend})) // a record fits into one file
+	limit := min(maxOp, int(l.cfg.JournalFileSize)-journalStart-recordSize(&op{kind: opAppend})) // a record must fit into one file
 	for len(entries) > 0 {
 		n, size := 1, entryBytes(entries[0])
 		for n < len(entries) && size+entryBytes(entries[n]) <= limit {
@@ -220,9 +217,8 @@ func (l *Log) appendOps(entries []*raft.Log, ahead bool) (last *op, err error) {
 	return last, nil
 }
 
-// DeleteRange removes entries at the front or at the end of the log. From the
-// front it moves the first index at once and the primary follows when it is
-// idle, which is not durable: after a crash old entries may be there again.
+// DeleteRange removes a prefix or a suffix of the log. Removing a prefix changes the first index immediately, and the
+// primary is compacted when it is idle. That is not durable: the entries may reappear after a crash.
 func (l *Log) DeleteRange(low, high uint64) error {
 	l.mu.Lock()
 	v := &l.mu.view
@@ -257,8 +253,8 @@ func (l *Log) DeleteRange(low, high uint64) error {
 
 func newOp(kind opKind) *op { return &op{kind: kind, done: make(chan error, 1)} }
 
-// submit numbers an operation, makes it visible, and hands it to the applier
-// and, while an epoch is open, to the side.
+// submit assigns an operation its sequence number and makes it visible to readers. It passes the operation to the
+// applier, and to the side disk if an epoch is open.
 func (l *Log) submit(o *op, waited bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -273,7 +269,7 @@ func (l *Log) submitLocked(o *op, waited bool) error {
 	return nil
 }
 
-// enqueueLocked numbers an operation and makes it visible.
+// enqueueLocked assigns an operation its sequence number and makes it visible to readers.
 func (l *Log) enqueueLocked(o *op, waited bool) error {
 	if l.mu.closed {
 		return ErrClosed
@@ -307,10 +303,10 @@ func (l *Log) enqueueLocked(o *op, waited bool) error {
 
 // dispatchLocked passes new operations to the disks.
 func (l *Log) dispatchLocked(now time.Time) {
-	// What arrives while the head is late does not wait for a hedge of its own.
+	// If the head of the queue is already late, a new operation is hedged immediately.
 	l.hedgeLocked(l.mu.queue[0], now)
 	if l.mu.led.closing {
-		l.hedgeLocked(l.mu.queue[len(l.mu.queue)-1], now) // the head may be acknowledged already
+		l.hedgeLocked(l.mu.queue[len(l.mu.queue)-1], now) // the head may already be acknowledged
 	}
 	l.issueLocked()
 	l.poke()
@@ -324,8 +320,8 @@ func (l *Log) poke() {
 	}
 }
 
-// issueLocked hands the side what the open epoch's journal lacks. At the
-// budget's end it hands over nothing any more, as if the side hung.
+// issueLocked passes the operations that the open epoch's journal lacks to the side disk. Once the budget is exhausted,
+// it treats that disk as failed.
 func (l *Log) issueLocked() {
 	led := &l.mu.led
 	from, to := led.toIssue()
@@ -336,8 +332,8 @@ func (l *Log) issueLocked() {
 		l.sideFailedLocked(fmt.Errorf("%w: %d bytes are waiting for the primary, and the budget is %d", ErrJournalFull, l.mu.bytes, l.budgetLocked()))
 		return
 	}
-	// The queue holds every operation above applied, and toIssue names none
-	// below: while the epoch is closing the applier does not go past closeAt.
+	// The range is within the queue: the queue holds all operations above applied, and the applier does not pass
+	// closeAt while the epoch is closing.
 	ops := l.mu.queue[l.positionLocked(from) : l.positionLocked(to)+1]
 	led.onIssued(to)
 	w := &journalWrite{journal: l.mu.side.journal, epoch: led.epoch, ops: slices.Clone(ops), fenced: led.fenced, result: l.onJournaled}
@@ -347,8 +343,8 @@ func (l *Log) issueLocked() {
 	l.side.write(w)
 }
 
-// onJournaled is the side's answer. Behind a write that failed nothing counts
-// any more: the chain has a hole.
+// onJournaled handles the result of a journal write. Results after a failed write are ignored, because the chain has a
+// gap.
 func (l *Log) onJournaled(epoch uint64, upTo seq, took time.Duration, err error) {
 	l.cfg.Metrics.SideSync(took)
 	defer l.report()
@@ -366,7 +362,7 @@ func (l *Log) onJournaled(epoch uint64, upTo seq, took time.Duration, err error)
 	l.spillLocked()
 }
 
-// sideFailedLocked gives the open epoch's journal up.
+// sideFailedLocked stops using the journal for the rest of the epoch.
 func (l *Log) sideFailedLocked(err error) {
 	l.mu.sideErr = err
 	l.cfg.Logger.Error("cannot write to the side disk: writes wait for the primary", "side", l.side.Dir(), "error", err)
@@ -379,7 +375,7 @@ func (l *Log) ackableLocked(o *op) bool {
 	return led.ackable(o.seq) || o.lead != 0 && led.applied >= o.seq && !led.replayableBelow(o.lead)
 }
 
-// ackLocked answers every waiting operation that may be acknowledged.
+// ackLocked acknowledges all waiting operations that are safe to acknowledge.
 func (l *Log) ackLocked() {
 	n := 0
 	for n < len(l.mu.unacked) && l.ackableLocked(l.mu.unacked[n]) {

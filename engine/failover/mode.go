@@ -5,46 +5,43 @@ package failover
 
 import "time"
 
-// How an epoch goes. A late operation opens one, a hedge: operations go to
-// both disks, and it ends as soon as the primary has caught up. An operation
-// that is overdue makes it a failover, which ends only when the primary has
-// been well for a while.
+// A late operation opens an epoch as a hedge: operations go to both disks, and the epoch closes as soon as the primary
+// has caught up. An overdue operation turns the epoch into a failover, which closes only after the primary has been
+// healthy for the hold time.
 //
 //	          late                    overdue
 //	primary ───────▶ hedged ────────────────────────▶ failed over
 //	   ▲               │ drained and fenced                │
-//	   └───────────────┴──────────────────── drained, fenced, well for hold
+//	   └───────────────┴──────────────────── drained, fenced, healthy for hold
 
 const (
-	// minHold is how long a primary has to be well before a failover ends. It
-	// doubles, up to maxHold, when the primary relapses within relapseAfter.
+	// minHold is how long the primary must be healthy before a failback. The hold time doubles, up to maxHold, if the
+	// log fails over again within relapseAfter.
 	minHold      = 2 * time.Second
 	maxHold      = time.Minute
 	relapseAfter = time.Minute
 )
 
-// A mode is where a log writes, and since when. It is pure; the log's mutex
-// guards it.
+// A mode records which disk is active and for how long each has been. It reads no clock. The log's mutex guards it.
 type mode struct {
 	failedOver bool
-	since      time.Time // of the current active directory
-	wellSince  time.Time // the primary has answered in time since then; zero: it has not
+	since      time.Time // when the active disk last changed
+	wellSince  time.Time // since when the primary has responded in time; zero if it has not
 	hold       time.Duration
-	back       time.Time // when the newest failover ended
-	why        string    // why the epoch is closing, for the next reason
+	back       time.Time // time of the latest failback
+	why        string    // why the epoch is closing; becomes lastReason at the failback
 
-	switches  uint64 // both ways, as CockroachDB counts
+	switches  uint64 // failovers plus failbacks, as CockroachDB counts them
 	hedges    uint64
-	primary   time.Duration // spent there, without the current stretch
+	primary   time.Duration // time on the primary, excluding the current period
 	secondary time.Duration
-	// shown is the latest moment that spent was asked for. A switch is not
-	// before it, so that what is cumulative never falls: whoever computes a rate
-	// would take that for a restart.
+	// shown is the latest time that was passed to spent. A switch is never dated earlier, so that the cumulative
+	// durations never decrease. A monitoring system would take a decrease for a restart.
 	shown      time.Time
 	lastReason string
 }
 
-// failOver notes that an operation was overdue. It reports whether that changed anything.
+// failOver records that an operation is overdue, and reports whether the mode changed.
 func (m *mode) failOver(now time.Time, reason string) bool {
 	m.wellSince = time.Time{}
 	if m.failedOver {
@@ -60,7 +57,7 @@ func (m *mode) failOver(now time.Time, reason string) bool {
 	return true
 }
 
-// failBack notes that the log writes to the primary again.
+// failBack records that the log writes to the primary again.
 func (m *mode) failBack(now time.Time) {
 	if !m.failedOver {
 		return
@@ -70,7 +67,7 @@ func (m *mode) failBack(now time.Time) {
 	m.turn(false, m.why)
 }
 
-// spent is how long writes went to each disk. It never falls.
+// spent returns the total time for which each disk was active. The values never decrease.
 func (m *mode) spent(now time.Time) (primary, secondary time.Duration) {
 	if now.After(m.shown) {
 		m.shown = now
@@ -90,7 +87,7 @@ func (m *mode) turn(over bool, reason string) {
 	m.lastReason = reason
 }
 
-// primaryAnswered notes a completed call on the primary.
+// primaryAnswered records a completed call on the primary.
 func (m *mode) primaryAnswered(now time.Time, took, threshold time.Duration) {
 	switch {
 	case took > threshold/2:
@@ -100,7 +97,7 @@ func (m *mode) primaryAnswered(now time.Time, took, threshold time.Duration) {
 	}
 }
 
-// primaryFailed notes an error of the primary.
+// primaryFailed records an error of the primary.
 func (m *mode) primaryFailed(time.Time) { m.wellSince = time.Time{} }
 
 // healthyFor reports whether the primary has responded in time for at least hold.

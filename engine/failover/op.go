@@ -9,12 +9,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// opKind is what an operation does to the log. The values are on disk.
+// opKind is the type of an operation. Its values are stored in journals.
 type opKind uint8
 
 const (
-	// opAppend makes the suffix from the first entry's index its entries:
-	// what the log had from there on is replaced. So replay is idempotent (rule 4).
+	// opAppend replaces the log from the index of its first entry onward, which makes replay idempotent (rule 4).
 	opAppend opKind = 1
 	// opTruncate removes the suffix from an index on.
 	opTruncate opKind = 2
@@ -25,18 +24,17 @@ const (
 	opSetUint64 opKind = 5
 )
 
-// An op is one mutation of a log. Nothing in it changes after it was
-// submitted, but for the fields of the log's bookkeeping below.
+// An op is one mutation of a log. After its submission, only the bookkeeping fields change.
 type op struct {
 	seq   seq
 	kind  opKind
 	logs  []*raft.Log // opAppend: contiguous, at least one
-	index uint64      // opTruncate: the first index to go
+	index uint64      // opTruncate: the first index to remove
 	key   []byte      // opSet, opSetUint64
 	value []byte      // opSet; opSetUint64: 8 bytes, big endian
 	size  int         // bytes of its journal record, header included
 	lead  seq         // opSet, opSetUint64: the first operation of the same call
-	ahead bool        // any number of callers wait for it, or none
+	ahead bool        // submitted by StoreAhead, so it has any number of waiters
 
 	// file and off locate its record. The side disk's writer sets them before it reports the record as durable.
 	file *journalFile
@@ -45,14 +43,14 @@ type op struct {
 	// the last one, and their total size.
 	spilled *extent
 
-	// done gets one value when the operation is acknowledged or given up;
-	// depth 1, sent by whoever acknowledges, never closed. One that is ahead keeps it.
+	// done receives one value when the operation is acknowledged or abandoned. It has depth 1 and is never closed.
+	// Waiters for an operation that is ahead put the value back.
 	done  chan error
 	since time.Time     // when it was submitted
-	hedge time.Duration // H: when it is late
+	hedge time.Duration // H, the delay after which it is late
 }
 
-// firstIndex and lastIndex are the bounds of an append.
+// firstIndex and lastIndex return the bounds of an append.
 func (o *op) firstIndex() uint64 {
 	if o.spilled != nil {
 		return o.spilled.first
@@ -70,7 +68,7 @@ func (o *op) lastIndex() uint64 {
 // opOverhead is about how many bytes of memory an operation needs besides its record.
 const opOverhead = 512
 
-// memory is about how many bytes o occupies.
+// memory estimates how many bytes o occupies.
 func (o *op) memory() int64 {
 	if o.spilled != nil {
 		return opOverhead

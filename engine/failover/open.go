@@ -18,14 +18,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// Open opens the log in cfg.Dir: it takes the log's lock, reads its record,
-// opens every armed side and the primary, replays what the sides hold above
-// the fence and fences. The configured side is armed beside that: Open waits for
-// it a moment, and starts without failover where it is not well (Status says so).
+// Open opens the log in cfg.Dir. It takes the log's lock, opens the primary and every armed side disk, replays the
+// journal records above the fence, and advances the fence. The configured side disk is armed in the background. Open
+// waits briefly for that, and returns a log without failover if the disk is unhealthy; Status reports why.
 //
-// It starts neither from the side alone nor past a lock. Where a disk does not
-// answer before ctx is done it returns ErrHung naming the step; the caller
-// should end the process then, since the hung call keeps what it holds.
+// The log never starts without its primary or its lock. If a disk does not respond before ctx is done, Open returns
+// ErrHung with the step that stalled. The process should then exit, because the stalled call keeps its files and locks.
 func Open(ctx context.Context, cfg Config) (*Log, error) {
 	cfg.setDefaults()
 	if err := cfg.Validate(); err != nil {
@@ -49,15 +47,15 @@ func Open(ctx context.Context, cfg Config) (*Log, error) {
 			if r.log != nil && r.log.side != nil {
 				select {
 				case <-r.log.settled:
-				case <-time.After(armPatience): // it goes on beside the log
+				case <-time.After(armPatience): // arming continues in the background
 				case <-ctx.Done():
 				}
 			}
 			return r.log, r.err
 		case <-ctx.Done():
-			go func() { // should the disk come back after all
+			go func() { // clean up in case the disk responds later
 				if r := <-done; r.log != nil {
-					_ = r.log.Close(context.Background()) // nobody knows of it
+					_ = r.log.Close(context.Background()) // no caller has this log
 				}
 			}()
 			return nil, fmt.Errorf("%w: %s timed out: %w", ErrHung, at, ctx.Err())
@@ -65,12 +63,12 @@ func Open(ctx context.Context, cfg Config) (*Log, error) {
 	}
 }
 
-// An opening is one Open on its way.
+// An opening is the state of one call of Open.
 type opening struct {
 	cfg  Config
-	step chan string // what is being done, for the error of a hung disk; depth 16, dropped when full
+	step chan string // the current step, for ErrHung; depth 16, dropped when full
 
-	mounts  uint64 // of the side before its journal was opened
+	mounts  uint64 // Side.mounts before the journal was opened
 	closers []io.Closer
 }
 
@@ -104,7 +102,7 @@ func (o *opening) run() (l *Log, err error) {
 	o.closers = append(o.closers, lock)
 
 	o.doing("reading the record of %s", cfg.Dir)
-	// What is read need not be durable: the process before may have failed to sync the names.
+	// The previous process may have failed to sync the directory, so make its entries durable before relying on them.
 	if err := cfg.FS.SyncDir(cfg.Dir); err != nil {
 		return nil, err
 	}
@@ -151,7 +149,7 @@ func (o *opening) run() (l *Log, err error) {
 		o.doing("arming the side disk %s", l.side.Dir())
 		select {
 		case <-l.settled:
-		case <-time.After(armPatience): // it goes on beside the log
+		case <-time.After(armPatience): // arming continues in the background
 		}
 	}
 	return l, nil
@@ -184,16 +182,15 @@ func (l *Log) start() {
 	}
 }
 
-// An armedJournal is the journal of one side, with what it held at the start.
+// An armedJournal is the journal on one armed side disk, with the runs that it held at startup.
 type armedJournal struct {
 	side    string
 	journal *journal
 	runs    []run
 }
 
-// openArmed opens the journal on every side that the record names. One that
-// is missing, foreign or unknown refuses the start: it may hold acknowledged
-// writes and votes.
+// openArmed opens the journal on each side disk in the record. It fails if one is missing, foreign or not configured,
+// because that disk may hold acknowledged writes and votes.
 func (o *opening) openArmed(rec logRecord, id Identity) ([]armedJournal, error) {
 	var out []armedJournal
 	for _, side := range rec.Armed {
@@ -216,14 +213,14 @@ func (o *opening) openArmed(rec logRecord, id Identity) ([]armedJournal, error) 
 	return out, nil
 }
 
-// lostSide is what to do where the journal of an armed side is not to be had.
+// lostSide is the remedy for a missing journal of an armed side disk.
 const lostSide = "Mount the side disk and restart. " + startEmpty
 
-// startEmpty is what to do with a log that may lack votes and acknowledged writes.
+// startEmpty is the remedy for a log that may lack votes and acknowledged writes.
 const startEmpty = "If it is lost, votes and acknowledged writes may be lost too, and this log must not be used again. " +
 	"Move the whole store away and start with an empty one, one server at a time. The server joins the cluster as a new server"
 
-// openJournal opens a journal that has to be there.
+// openJournal opens a journal that must already exist.
 func (o *opening) openJournal(dir string, id Identity) (*journal, []run, error) {
 	names, err := o.cfg.FS.List(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -246,7 +243,7 @@ func (o *opening) openJournal(dir string, id Identity) (*journal, []run, error) 
 	return j, runs, err
 }
 
-// lockJournal opens a journal, or makes it, and holds its lock.
+// lockJournal locks a journal's directory, and opens or creates the journal.
 func lockJournal(fsys vfs.FS, dir string, id Identity, cfg *Config, progress func()) (*journal, []run, error) {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return nil, nil, sideAdvice(dir, err)
@@ -269,14 +266,14 @@ func lockJournal(fsys vfs.FS, dir string, id Identity, cfg *Config, progress fun
 	return nil, nil, err
 }
 
-// keep keeps the configured side armed if it was, and forgets the ones that
-// were drained.
+// keep leaves the configured side disk armed if it was armed before. It removes the other, now drained, disks from the
+// record and closes their journals.
 func (o *opening) keep(l *Log, journals []armedJournal) error {
 	rec := logRecord{Log: l.record.Log}
 	for _, j := range journals {
 		if l.side != nil && j.side == l.side.Dir() {
 			l.mu.side = armament{journal: j.journal, mounts: o.mounts, armed: true, want: true}
-			l.settle.Do(func() { close(l.settled) }) // there is nothing to wait for
+			l.settle.Do(func() { close(l.settled) }) // already armed
 			rec.arm(j.side, j.journal)
 		}
 	}

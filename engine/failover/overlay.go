@@ -11,18 +11,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// An overlay is the log as its callers see it: the primary, with what the
-// primary does not have yet on top.
+// An overlay is the log as its callers see it: the primary's entries, followed by those of operations that the primary
+// has not applied.
 //
 //	first            base                 last
 //	  ├───── primary ──┼──── operations ────┤
 //
-// Below first and above last there is nothing; from base on, entries come from
-// operations that the primary lacks; below base, from the primary. It is pure; the log's mutex guards it.
+// Entries from first to base-1 are read from the primary, and entries from base to last from the operations. The
+// overlay does no I/O. The log's mutex guards it.
 //
 // Invariant: the spans cover base to last without gaps, in the order of their operations.
 type overlay struct {
-	first, last uint64 // 0, 0: empty
+	first, last uint64 // both 0 for an empty log
 	base        uint64
 	spans       []span
 }
@@ -35,7 +35,7 @@ type span struct {
 
 func (o *overlay) empty() bool { return o.last == 0 }
 
-// append makes the suffix from the first entry's index on the entries of by.
+// append replaces the log from by's first index onward with its entries.
 func (o *overlay) append(by *op) error {
 	from := by.firstIndex()
 	if err := contiguous(by.logs); err != nil {
@@ -55,7 +55,7 @@ func (o *overlay) append(by *op) error {
 	return nil
 }
 
-// contiguous refuses an append with a hole in it.
+// contiguous returns an error if the indexes of logs have a gap.
 func contiguous(logs []*raft.Log) error {
 	from := logs[0].Index
 	for i, l := range logs {
@@ -96,10 +96,10 @@ func (o *overlay) truncatePrefix(first uint64) {
 // reset removes everything.
 func (o *overlay) reset() { *o = overlay{} }
 
-// applied lets go of what the primary has.
+// applied drops the spans of operations up to by, which the primary now has.
 func (o *overlay) applied(by seq) { o.drop(o.after(by)) }
 
-// spill replaces the operations that a spilled one stands for.
+// spill replaces the spans of the operations that spilled represents with a single span.
 func (o *overlay) spill(spilled *op) {
 	if from, to := o.after(spilled.spilled.from-1), o.after(spilled.seq); from < to {
 		o.spans = slices.Replace(o.spans, from, to, span{spilled, o.spans[to-1].last})

@@ -9,10 +9,8 @@ import (
 	"strings"
 )
 
-// ValidateSide reports whether a log in dir can fail over to side: ErrSidePath,
-// with both paths, where one is the other or lies in it. It looks at the paths
-// alone, so it can be asked before anything is mounted; that two directories
-// are on one disk it does not see.
+// ValidateSide returns ErrSidePath if side and dir are equal or one contains the other. It compares only the paths, so
+// it can be called before anything is mounted. It does not detect two directories on the same disk.
 func ValidateSide(dir, side string) error {
 	dir, side = filepath.Clean(dir), filepath.Clean(side)
 	how := ""

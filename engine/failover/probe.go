@@ -18,56 +18,51 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// The prober writes and syncs a few bytes of a file of its own, <side>/side/.probe,
-// made and filled beforehand: when the side is opened, every probeRetry while
-// the disk is not well, and after it was idle for probeIdle. Writes of logs
-// say the same for nothing, so a side that is used is not probed.
+// The prober measures a side disk's health by writing and syncing a few bytes of the preallocated file
+// <side>/side/.probe. It does so when the disk is opened, every probeRetry while it is unhealthy, and after it has been
+// idle for probeIdle. A disk that is in use is not probed, because journal writes give the same information.
 //
-// The file has a random id. Between probes it is opened by its path, too: where another id or none
-// is there, the directory names another file system than the one that the journals are open on, and a start
-// would look for their records where they are not. So the side is not used until they are
-// opened by their paths again.
+// The file contains a random ID. Between probes, the prober opens the file by path and compares the IDs. A different or
+// missing ID means that another file system is now at that path, where a restart would not find the records of the open
+// journals. The disk is then unused until the journals have been reopened by path.
 
 const (
 	probeRetry = time.Second
 	probeIdle  = 30 * time.Second
-	// probePatience is how long a probe may take before the disk hangs; a busy
-	// small disk takes its time to make the file.
+	// probePatience is how long a probe may take before the disk counts as stalled. It is generous, because the first
+	// probe creates the file.
 	probePatience = time.Second
-	// sideFloor in bytes per second is as slow as a side may be without being
-	// said to hang.
+	// sideFloor is the lowest throughput, in bytes per second, at which a side disk does not count as stalled.
 	sideFloor = 8 << 20
 )
 
 const (
 	probeName = ".probe"
 	probeSize = 4096
-	probeID   = 512 // where the id begins, probeIDLen bytes; what is written at each probe is before it
+	probeID   = 512 // offset of the ID; probes write only before it
 
-	probeIDLen = 26 // of rand.Text
+	probeIDLen = 26 // the length of rand.Text
 )
 
-// A health is what is known of a side disk. The side's mutex guards it.
+// A health is the known state of a side disk. The Side's mutex guards it.
 type health struct {
 	probing inFlight
-	known   bool      // a probe has ended
-	err     error     // of the newest probe, or of a write since
-	used    time.Time // when the disk last did what it was told
-	syncs   recent    // of probes and journal writes
+	known   bool      // at least one probe has completed
+	err     error     // error of the latest probe, or of a later write
+	used    time.Time // time of the latest successful write
+	syncs   recent    // latencies of probes and journal writes
 	wanted  bool      // a log depends on a current latency
-	mounts  uint64    // how often the path did not lead to what was open
+	mounts  uint64    // how often the path has led to another file system
 }
 
-// Err is why the side cannot be written, nil where it can as far as is known. A
-// side that hangs has no error.
+// Err returns the error of the latest probe or write. It is nil for a disk that is healthy or stalled.
 func (s *Side) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mu.health.err
 }
 
-// hangs reports whether a call on the side has been going on for longer than
-// patience, and the time that its bytes may take.
+// hangs reports whether a call on the side disk has taken longer than patience, plus an allowance for its size.
 func (s *Side) hangs(patience time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,7 +75,7 @@ func (s *Side) hangs(patience time.Duration) bool {
 	return s.mu.health.probing.age(now) > max(patience, probePatience)
 }
 
-// latency is how long a sync has recently taken.
+// latency returns the recent duration of a sync.
 func (s *Side) latency() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +91,7 @@ func (s *Side) remeasure() {
 
 func perByte(n int) time.Duration { return time.Duration(n) * time.Second / sideFloor }
 
-// trouble is why no log should count on the side; nil where it is well.
+// trouble returns why logs must not rely on the side disk, or nil if it is healthy.
 func (s *Side) trouble(patience time.Duration) error {
 	if s.hangs(patience) {
 		return fmt.Errorf("%w: the side disk %s has not responded for %s", ErrHung, s.dir, s.Overdue().Round(time.Millisecond))
@@ -109,8 +104,8 @@ func (s *Side) trouble(patience time.Duration) error {
 	return s.mu.health.err
 }
 
-// mounts is how often the side's path turned out to lead to another file system than the
-// one that was open: a journal that was opened at another count is to be opened again.
+// mounts returns how often the prober has found another file system at the disk's path. A journal that was opened at a
+// different count must be reopened.
 func (s *Side) mounts() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -126,7 +121,7 @@ func (s *Side) runProber() {
 		case <-t.C:
 		case <-s.stop:
 			if file != nil {
-				_ = file.Close() // nothing in it matters
+				_ = file.Close() // the file holds no needed data
 			}
 			return
 		}
@@ -142,7 +137,7 @@ func (s *Side) runProber() {
 	}
 }
 
-// probeDue starts the clock of a probe when it is time for one.
+// probeDue reports whether a probe is due, and if so records its start.
 func (s *Side) probeDue(now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -158,8 +153,8 @@ func (s *Side) probeDue(now time.Time) bool {
 	return true
 }
 
-// probe writes and syncs the probe file, opening it first where file is nil, and
-// returns it, nil after an error.
+// probe writes and syncs the probe file, and opens it first if file is nil. It returns the open file, or nil after an
+// error.
 func (s *Side) probe(file vfs.File) vfs.File {
 	var start time.Time
 	err := func() (err error) {
@@ -179,7 +174,7 @@ func (s *Side) probe(file vfs.File) vfs.File {
 		return file.SyncData()
 	}()
 	if err != nil && file != nil {
-		_ = file.Close() // err says more
+		_ = file.Close() // err is the more useful error
 		file = nil
 	}
 	s.mu.Lock()
@@ -193,7 +188,7 @@ func (s *Side) probe(file vfs.File) vfs.File {
 	return file
 }
 
-// nameProbe gives the file an id, unless it has one. One that a crash left half made is filled first.
+// nameProbe writes a random ID to the file unless it has one. A file that a crash left incomplete is filled first.
 func nameProbe(f vfs.File) error {
 	id := make([]byte, probeIDLen)
 	_, err := f.ReadAt(id, probeID)
@@ -210,8 +205,8 @@ func nameProbe(f vfs.File) error {
 	return err
 }
 
-// look looks for the probe file where its path leads, and returns it, nil where another one or
-// none is there.
+// look checks that the path of the probe file still leads to the open file. It returns the file if so, and otherwise
+// closes it and returns nil.
 func (s *Side) look(file vfs.File) vfs.File {
 	s.mu.Lock()
 	s.mu.health.probing = inFlight{since: s.clock.now()}
@@ -225,7 +220,7 @@ func (s *Side) look(file vfs.File) vfs.File {
 		err = errors.New("the open file system was unmounted or replaced by another one. The path is used again once it is healthy")
 	}
 	if err != nil {
-		_ = file.Close() // nothing in it matters
+		_ = file.Close() // the file holds no needed data
 		file = nil
 	}
 	s.mu.Lock()
@@ -239,7 +234,7 @@ func (s *Side) look(file vfs.File) vfs.File {
 	return file
 }
 
-// readProbe reads the id of the file that the path leads to.
+// readProbe opens the probe file by path and reads its ID.
 func (s *Side) readProbe(id []byte) error {
 	f, err := s.fs.Open(filepath.Join(s.dir, "side", probeName))
 	if err != nil {
@@ -249,8 +244,8 @@ func (s *Side) readProbe(id []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// openProbe opens the probe file or makes it. The side's directory itself is
-// never made: a missing one is a disk that is not mounted.
+// openProbe opens or creates the probe file. It never creates the side directory itself, whose absence means that the
+// disk is not mounted.
 func (s *Side) openProbe() (vfs.File, error) {
 	if _, err := s.fs.List(s.dir); err != nil {
 		return nil, err
@@ -276,7 +271,7 @@ func (s *Side) openProbe() (vfs.File, error) {
 	return f, nil
 }
 
-// sideAdvice says what to do about an error of a side directory.
+// sideAdvice wraps an error of a side directory in ErrSideUnusable, and adds the remedy.
 func sideAdvice(dir string, err error) error {
 	switch {
 	case err == nil:

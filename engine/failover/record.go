@@ -20,12 +20,10 @@ import (
 //	│ crc    │ prev   │ epoch  │ seq    │ durable │ kind │ zero │ length │ payload │
 //	└────────┴────────┴────────┴────────┴─────────┴──────┴──────┴────────┴─────────┘
 //
-// crc is CRC-32C of everything behind it, payload included, begun with the
-// log's id, so that a record of another log never checks. prev is the crc of
-// the record before it in the chain; the first of a chain has the id's own
-// sum there. durable is the newest operation known to be durable in this
-// journal when the record was written: recovery that cannot read that far has
-// met damage, not a torn tail.
+// crc is the CRC-32C of all following bytes, including the payload. It is seeded with the log's ID, so that a record of
+// another log is never valid. prev is the crc of the previous record in the chain, or the seed for the first record.
+// durable is the newest operation that was known to be durable in this journal when the record was written. If recovery
+// cannot read that far, the journal is corrupt rather than torn.
 //
 // Payloads:
 //
@@ -38,16 +36,16 @@ const recordHeader = 40
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// logSum is what the checksums of a log's records begin with.
+// logSum returns the seed of the checksums in a log's files.
 func logSum(logID string) uint32 { return crc32.Checksum([]byte(logID), castagnoli) }
 
-// errTorn is returned for bytes that are no record: the end of a chain, a
-// write that never completed, or zeros.
+// errTorn is returned for bytes that are not a record: zeros, stale data after the end of a chain, or an incomplete
+// write.
 var errTorn = errors.New("no record")
 
 const entryOverhead = 8 + 8 + 1 + 8 + 4 + 4
 
-// recordSize is the size of o's record in bytes.
+// recordSize returns the size of o's record in bytes.
 func recordSize(o *op) int {
 	n := recordHeader
 	switch o.kind {
@@ -121,8 +119,8 @@ type record struct {
 	durable seq
 }
 
-// decodeRecord reads the record at the start of b. errTorn (wrapped) where
-// there is none; the op shares no memory with b.
+// decodeRecord decodes the record at the start of b, or returns errTorn if there is no valid one. The result shares no
+// memory with b.
 func decodeRecord(b []byte, sum uint32) (record, error) {
 	var r record
 	if len(b) < recordHeader {
@@ -150,8 +148,8 @@ func decodeRecord(b []byte, sum uint32) (record, error) {
 	return r, nil
 }
 
-// errPayload is returned for a record whose checksum is right and whose
-// contents are not: written by another version, or a defect. Never a torn write.
+// errPayload is returned for a record with a valid checksum and an invalid payload. The cause is another version or a
+// bug, never a torn write.
 var errPayload = errors.New("cannot decode the record")
 
 func decodePayload(o *op, b []byte) error {
@@ -187,7 +185,7 @@ func decodePayload(o *op, b []byte) error {
 	return nil
 }
 
-// A decoder reads from the front of b; short is set once b was too short.
+// A decoder consumes b from the front, and sets short if it runs out of bytes.
 type decoder struct {
 	b     []byte
 	short bool
@@ -206,7 +204,7 @@ func (d *decoder) take(n int) []byte {
 func (d *decoder) u32() uint32 { return binary.LittleEndian.Uint32(d.take(4)) }
 func (d *decoder) u64() uint64 { return binary.LittleEndian.Uint64(d.take(8)) }
 
-// bytes returns a copy of the next n bytes, nil where n is 0.
+// bytes returns a copy of the next n bytes, or nil if n is 0.
 func (d *decoder) bytes(n int) []byte {
 	if n < 0 || n > len(d.b) {
 		d.short, d.b = true, nil

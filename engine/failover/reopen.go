@@ -12,12 +12,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// A primary that failed is closed and opened again: a failed handle is not safe to use. Who
-// reads it waits meanwhile, as for a disk that hangs, and is never told that it failed: raft ends the process when
-// it cannot read an entry that it has to apply, and the side keeps it alive.
+// After an error, the primary is closed and reopened, because a failed handle is not safe to use. Readers wait
+// meanwhile, as they do for a stalled disk, and do not receive the error. Raft exits if it cannot read an entry that it
+// must apply, which would defeat the failover.
 
-// reading returns the primary to read from, once there is one; the caller gives it back with
-// primaryM.RUnlock. ErrClosed when the log is being stopped.
+// reading waits until the primary is open, and returns it with primaryM held shared. The caller must call
+// primaryM.RUnlock. It fails if the log is stopping or corrupt.
 func (l *Log) reading() (Store, error) {
 	for {
 		l.primaryM.RLock()
@@ -36,8 +36,8 @@ func (l *Log) reading() (Store, error) {
 	}
 }
 
-// reopen closes the primary and opens it again. keep is the last index that has to be there
-// still. It goes on until it succeeds, and returns false when the log is being stopped or is corrupt.
+// reopen closes and reopens the primary, which must still have all entries up to keep. It retries until it succeeds,
+// and returns false if the log is stopping or corrupt.
 func (l *Log) reopen(keep uint64) bool {
 	for l.pause() {
 		l.begin(false)
@@ -84,7 +84,7 @@ func (l *Log) reopenOnce(keep uint64) error {
 	return nil
 }
 
-// closeFailed closes the primary, if it is open, when all who read it have done so.
+// closeFailed waits for all readers of the primary, and closes it if it is open.
 func (l *Log) closeFailed() {
 	l.primaryM.Lock()
 	failed := l.primary
@@ -100,7 +100,7 @@ func (l *Log) closeFailed() {
 	}
 }
 
-// bounds are a store's first and last index.
+// bounds returns a store's first and last index.
 func bounds(s raft.LogStore) (first, last uint64, err error) {
 	if first, err = s.FirstIndex(); err != nil {
 		return 0, 0, err

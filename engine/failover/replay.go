@@ -21,16 +21,15 @@ const replayLogEvery = 10 * time.Second
 // A replay applies the runs of a chain to the primary, one file at a time.
 type replay struct {
 	log      *Log
-	fenced   fence // durable
+	fenced   fence // the fence on the disk
 	at       fence // the last operation that was replayed
 	appends  bool  // the chain has no other operation above the fence
 	replayed int
 }
 
-// replay brings the primary up to what the journals hold above the fence, and
-// fences it, so that nothing is ever replayed twice over later operations. The
-// fence also begins a life: no epoch number is ever used again, whatever a torn
-// journal still shows of it.
+// replay applies the journal records above the fence to the primary, and advances the fence so that they are never
+// replayed over later operations. The new fence also starts this process's range of epoch numbers (rule 13), so that no
+// number is reused, whatever a torn journal still contains.
 func (o *opening) replay(l *Log, journals []armedJournal, sum uint32, fenced fence) error {
 	var runs []run
 	epoch := fenced.epoch
@@ -46,7 +45,8 @@ func (o *opening) replay(l *Log, journals []armedJournal, sum uint32, fenced fen
 	p := replay{log: l, fenced: fenced, at: fenced, appends: !slices.ContainsFunc(runs, func(r run) bool { return r.other > fenced.seq })}
 	logged := time.Now()
 	for i := range runs {
-		// The fence that was read need not be on the disk: its sync may have failed. Later ones let an interrupted replay resume.
+		// Rewrite the fence before each file. The value that was read may not be durable if its sync failed, and later
+		// values let an interrupted replay resume.
 		if err := p.fence(); err != nil {
 			return err
 		}
@@ -85,8 +85,7 @@ func (p *replay) run(r *run, sum uint32) error {
 	for len(ops) > 0 {
 		head, n := ops[0], 1
 		if p.at.seq > p.fenced.seq && head.shortens() {
-			// A crash behind this operation must not replay those before it onto
-			// the log that it makes: mayShorten.
+			// After a crash, earlier operations must not be replayed onto the shortened log. See ledger.mayShorten.
 			if err := p.fence(); err != nil {
 				return err
 			}
@@ -117,8 +116,9 @@ func (p *replay) apply(batch []*op) (err error) {
 	return p.log.apply(batch[0], entries)
 }
 
-// missing leaves out the first entries that the primary has as they are. What follows them
-// there may have been acknowledged, and stays (rule 19). So a corrupt entry is not overwritten.
+// missing drops the leading entries that the primary already has unchanged. Rewriting them would truncate later
+// entries, which may have been acknowledged (rule 19). For the same reason, a corrupt entry is an error and is not
+// overwritten.
 func (l *Log) missing(entries []*raft.Log) ([]*raft.Log, error) {
 	for len(entries) > 0 && l.pLast != 0 && entries[0].Index >= l.pFirst && entries[0].Index <= l.pLast {
 		var has raft.Log
@@ -135,6 +135,6 @@ func (l *Log) missing(entries []*raft.Log) ([]*raft.Log, error) {
 	return entries, nil //nolint:nilerr // any other unreadable entry is written again
 }
 
-// nextLife is the epoch that a process begins above epoch: its own ones are
-// above that, and below the next life's.
+// nextLife returns the first epoch number of a process that starts after epoch. Each process has its own range of 2^32
+// numbers.
 func nextLife(epoch uint64) uint64 { return (epoch>>32 + 1) << 32 }

@@ -12,18 +12,18 @@ import (
 	"slices"
 )
 
-// A run summarizes the records at the front of one file that follow one another. Recovery holds no more than this of each
-// file, and reads the records again when it replays them.
+// A run summarizes the consecutive records at the start of one file. Recovery keeps only this summary in memory, and
+// reads the records again to replay them.
 type run struct {
 	file        *journalFile
-	bytes       int64 // 0: it has no record
+	bytes       int64 // 0 if the file has no record
 	epoch       uint64
 	first, last seq
-	prev, crc   uint32 // of the first and of the last record
-	other       seq    // the newest operation that is no append
-	// durable is the newest operation of each epoch that any record in the file knows to be durable. That includes the
-	// records after the run: what an older chain left, or the rest of a chain with a hole in it. They are not replayed,
-	// but what they say was durable has to be found.
+	prev, crc   uint32 // prev of the first record, and crc of the last
+	other       seq    // the newest operation that is not an append
+	// durable is, for each epoch, the highest durable field of any record in the file. That includes records after the
+	// run, which are remains of an older chain or follow a gap. They are not replayed, but recovery must find every
+	// operation that they report as durable.
 	durable map[uint64]seq
 }
 
@@ -49,8 +49,8 @@ func (r *run) noteDurable(rec *record) {
 	r.durable[rec.epoch] = max(r.durable[rec.epoch], rec.durable)
 }
 
-// readRun reads the run of one file: records of one epoch, consecutive, each
-// naming the one before it. It ends at the first that does not.
+// readRun reads the run of one file. The run stops at the first record that is invalid or does not follow its
+// predecessor in epoch, sequence number and checksum.
 func readRun(f *journalFile, sum uint32) (run, error) {
 	r := run{file: f}
 	size, err := f.file.Size()
@@ -83,11 +83,11 @@ func readRun(f *journalFile, sum uint32) (run, error) {
 	return r, nil
 }
 
-// findStrays looks for records at any place of b.
+// findStrays searches b for valid records at any offset, and notes what they report as durable.
 func (r *run) findStrays(b []byte, sum uint32) {
 	le := binary.LittleEndian
 	for len(b) >= recordHeader {
-		// Most places are told by a byte or two: kind, zeros, an epoch of some life.
+		// Most offsets are ruled out cheaply by the kind, the zero padding or the epoch.
 		if k := b[32]; k == 0 || k > byte(opSetUint64) || b[33] != 0 || b[34] != 0 || b[35] != 0 || le.Uint64(b[8:])>>32 == 0 {
 			b = b[1:]
 			continue
@@ -138,17 +138,17 @@ func (r *run) above(fenced seq, sum uint32) ([]*op, error) {
 	return ops, nil
 }
 
-// A segment is runs of one epoch that follow one another, over several files.
+// A segment is a sequence of consecutive runs of one epoch, across files.
 type segment struct {
 	epoch uint64
-	head  bool // it begins the epoch's chain
+	head  bool // it starts the epoch's chain
 	runs  []run
 }
 
 func (s *segment) first() seq { return s.runs[0].first }
 func (s *segment) last() seq  { return s.runs[len(s.runs)-1].last }
 
-// segments joins runs to segments.
+// segments joins runs into segments, ordered by epoch and sequence number.
 func segments(runs []run, sum uint32) ([]segment, error) {
 	type link struct {
 		epoch uint64
@@ -156,7 +156,7 @@ func segments(runs []run, sum uint32) ([]segment, error) {
 		prev  uint32
 	}
 	next := map[link]run{}
-	followed := map[link]bool{} // there is a run before it
+	followed := map[link]bool{} // links that have a preceding run
 	heads := map[uint64]bool{}
 	var starts []run
 	for _, r := range runs {
@@ -194,22 +194,21 @@ func segments(runs []run, sum uint32) ([]segment, error) {
 	return out, nil
 }
 
-// chain joins the runs of all files and returns those with records above the fence in
-// the order of their epoch and sequence: what recovery replays. It is pure.
+// chain joins the runs of all files, and returns those that recovery must replay: the runs with records above the
+// fence, ordered by epoch and sequence number. It does no I/O.
 //
-// The start of an epoch's chain may be gone: in an epoch that goes on for long the
-// files whose records the fence has passed are used again (rule 6). Whatever
-// is left then begins at or below the first record that is needed.
+// The start of an epoch's chain may be missing, because a long epoch reuses the files that the fence has passed (rule
+// 6). The remainder then starts at or before the first needed record.
 //
-// ErrDamaged where a record says that a later one was durable than the chain
-// reaches: the end is not a torn tail then.
+// chain returns ErrDamaged if a record reports an operation as durable that the chain does not reach. Such an end is
+// corruption, not a torn write.
 func chain(runs []run, sum uint32, fenced fence) ([]run, error) {
 	segs, err := segments(runs, sum)
 	if err != nil {
 		return nil, err
 	}
 
-	// Durable is the newest operation that any record of an epoch knows to be durable.
+	// durable is, for each epoch, the newest operation that any record reports as durable.
 	durable := map[uint64]seq{}
 	for _, r := range runs {
 		for epoch, d := range r.durable {
@@ -222,11 +221,11 @@ func chain(runs []run, sum uint32, fenced fence) ([]run, error) {
 	reached := map[uint64]seq{}
 	for i, s := range segs {
 		if !s.head && (s.epoch < fenced.epoch || s.first() > fenced.seq+1) {
-			continue // of the past, or with a hole before it that was never fenced
+			continue // from an older epoch, or after a gap that the fence has not passed
 		}
 		reached[s.epoch] = s.last()
 		if i+1 < len(segs) && segs[i+1].epoch == s.epoch && segs[i+1].first() <= fenced.seq+1 {
-			continue // what is needed begins in a later one
+			continue // the needed records start in a later segment
 		}
 		for _, r := range s.runs {
 			if s.epoch < fenced.epoch || r.last <= fenced.seq {
@@ -253,7 +252,7 @@ func chain(runs []run, sum uint32, fenced fence) ([]run, error) {
 	return out, nil
 }
 
-// endOf names the place at which a chain ends.
+// endOf describes the file and offset at which a chain stops, for an error message.
 func endOf(runs []run, epoch uint64, last seq) string {
 	for _, r := range runs {
 		if r.file != nil && r.epoch == epoch && r.last == last {

@@ -14,13 +14,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// A Side is one side disk: a directory that any number of logs fail over to.
-// Each journal has a writer while it is written: it takes everything that waits,
-// writes it, syncs once, and responds. So a log whose primary is healthy costs
-// the side disk nothing, and no log waits for the sync of another. A prober
-// (probe.go) knows how the disk is while nothing is written to it.
+// A Side is one side disk: a directory to which any number of logs fail over. Each journal has its own writer while it
+// has pending writes. The writer takes all waiting records, writes them, syncs once and reports the result. A log with
+// a healthy primary therefore causes no I/O on the side disk, and no log waits for another log's sync. A prober
+// (probe.go) monitors the disk while it is idle.
 //
-// Safe for concurrent use. No method but OpenSide and Close waits for the disk.
+// A Side is safe for concurrent use. Only OpenSide and Close wait for the disk.
 type Side struct {
 	dir   string
 	fs    vfs.FS
@@ -33,19 +32,19 @@ type Side struct {
 		health   health
 		closed   bool
 	}
-	made *sync.Cond // with mu: a journal's making has ended
-	// makers are journals that need a file created or removed; depth 64, sent by the writer,
-	// by logs that open a journal and by the maker itself; never closed.
+	made *sync.Cond // uses mu; signals that the allocator has finished a request
+	// makers carries the journals that need a file created or removed to the allocator. It has depth 64 and is never
+	// closed. Writers, logs and the allocator itself send on it.
 	makers chan *journal
 	probed chan struct{} // closed by the prober after its first probe
 	done   sync.WaitGroup
 	stop   chan struct{} // closed by Close
 }
 
-// An inFlight is a call on the disk that has not come back.
+// An inFlight is a call on a disk that has not returned yet.
 type inFlight struct {
-	since time.Time // zero: there is none
-	bytes int       // that it has to bring to the disk
+	since time.Time // zero if no call is in flight
+	bytes int       // the number of bytes that it writes
 }
 
 func (f inFlight) age(now time.Time) time.Duration {
@@ -55,10 +54,9 @@ func (f inFlight) age(now time.Time) time.Duration {
 	return now.Sub(f.since)
 }
 
-// OpenSide opens a side disk's directory, which must exist and be writable: it
-// writes and syncs a few bytes there. ErrHung where the disk does not answer
-// before ctx is done, ErrSideUnusable where it says no; both name the
-// directory. A caller that is to run all the same goes on with AwaitSide.
+// OpenSide opens the directory of a side disk, and writes and syncs a few bytes to check it. It returns ErrSideUnusable
+// if the directory is missing or not writable, and ErrHung if the disk does not respond before ctx is done. To run
+// despite such an error, use AwaitSide.
 func OpenSide(ctx context.Context, fsys vfs.FS, dir string) (*Side, error) {
 	s := AwaitSide(fsys, dir)
 	select {
@@ -68,14 +66,13 @@ func OpenSide(ctx context.Context, fsys vfs.FS, dir string) (*Side, error) {
 		}
 		return s, nil
 	case <-ctx.Done():
-		s.halt() // its goroutines end when the disk lets them
+		s.halt() // its goroutines exit when their calls return
 		return nil, fmt.Errorf("%w: the side directory %s did not respond in time: %w", ErrHung, dir, ctx.Err())
 	}
 }
 
-// AwaitSide opens a side disk that may be missing, failing or hanging. Logs on
-// it run without failover until it is well, and say so in their status. It
-// never waits.
+// AwaitSide opens a side disk that may be missing, failing or stalled, without waiting for it. Its logs run without
+// failover until it is healthy, and report that in their status.
 func AwaitSide(fsys vfs.FS, dir string) *Side {
 	if fsys == nil {
 		fsys = vfs.OS{}
@@ -92,12 +89,11 @@ func AwaitSide(fsys vfs.FS, dir string) *Side {
 	return s
 }
 
-// Dir is the side's directory.
+// Dir returns the directory on the side disk.
 func (s *Side) Dir() string { return s.dir }
 
-// Close waits for the calls in progress and stops the side's goroutines. Every
-// log that uses the side must be closed before. ErrHung when the disk does not
-// let go before ctx is done; the process should end then.
+// Close waits for calls in flight and stops the Side's goroutines. All logs that use it must be closed first. It
+// returns ErrHung if a call does not return before ctx is done; the process should then exit.
 func (s *Side) Close(ctx context.Context) error {
 	s.halt()
 	ended := make(chan struct{})
@@ -123,7 +119,7 @@ func (s *Side) halt() {
 	}
 }
 
-// Overdue is how long the call in progress has been going on; 0 while idle.
+// Overdue returns the age of the oldest call in flight, or 0 if the disk is idle.
 func (s *Side) Overdue() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -131,7 +127,7 @@ func (s *Side) Overdue() time.Duration {
 	return max(s.writingLocked(now), s.mu.health.probing.age(now))
 }
 
-// writingLocked is the age of the oldest journal write in progress.
+// writingLocked returns the age of the oldest journal write in flight.
 func (s *Side) writingLocked(now time.Time) (oldest time.Duration) {
 	for j := range s.mu.journals {
 		oldest = max(oldest, j.writing.age(now))
@@ -139,19 +135,19 @@ func (s *Side) writingLocked(now time.Time) (oldest time.Duration) {
 	return oldest
 }
 
-// A journalWrite is a piece of a chain on its way to the side.
+// A journalWrite is a request to append operations to a journal.
 type journalWrite struct {
 	journal *journal
 	epoch   uint64
 	ops     []*op
-	durable seq // newest operation known to be durable in this epoch's chain; 0: none
-	fenced  seq // files whose newest record it covers may be used again
-	// result is called by the writer, without locks, when all of ops are
-	// durable or when err says why they are not. took is the time on the disk.
+	durable seq // the newest operation known to be durable in this epoch's chain, or 0
+	fenced  seq // files without records above this may be reused
+	// result is called by the writer, without locks held, when all ops are durable or the write has failed. took is the
+	// duration of the write and the sync.
 	result func(epoch uint64, upTo seq, took time.Duration, err error)
 }
 
-// write queues w. It never waits.
+// write queues w without blocking, and starts the journal's writer if necessary.
 func (s *Side) write(w *journalWrite) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -167,11 +163,11 @@ func (s *Side) write(w *journalWrite) {
 	}
 }
 
-// groupBytes bounds what one sync carries, so that the first to wait does not
-// wait for megabytes of others.
+// groupBytes limits the size of one sync, so that the oldest waiter is not delayed by megabytes of later writes.
 const groupBytes = 4 << 20
 
-// take removes what waits from the queue, up to groupBytes, and starts the clock. The writer exits if it gets nothing.
+// take dequeues about groupBytes of waiting writes, and records the start of the call. The writer exits if the result
+// is empty.
 func (s *Side) take(j *journal) []*journalWrite {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -192,9 +188,8 @@ func (s *Side) take(j *journal) []*journalWrite {
 	return batch
 }
 
-// writeBatch writes and syncs a batch, and answers each of it. What a journal's
-// sync did not bring to the disk may be lost though a later sync succeeds: the
-// chain is cut there.
+// writeBatch writes and syncs a batch, and reports the result of each write. A failed sync breaks the chain, because
+// its data may be lost even if a later sync succeeds.
 func (s *Side) writeBatch(j *journal, batch []*journalWrite) {
 	start := s.clock.now()
 	errs := make([]error, len(batch))
@@ -221,7 +216,7 @@ func (s *Side) writeBatch(j *journal, batch []*journalWrite) {
 	clear(j.wrote)
 }
 
-// wrote notes that the call in progress has come back.
+// wrote records the completion of the writer's call.
 func (s *Side) wrote(j *journal, took time.Duration, errs []error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -244,7 +239,8 @@ func (s *Side) wrote(j *journal, took time.Duration, errs []error) {
 	}
 }
 
-// runMaker creates journal files before they are needed, and removes them afterwards, concurrently with the writers.
+// runMaker is the allocator. It creates journal files before they are needed and removes surplus ones, concurrently
+// with the writers.
 func (s *Side) runMaker() {
 	for {
 		select {
@@ -256,11 +252,10 @@ func (s *Side) runMaker() {
 	}
 }
 
-// forget waits until no call on j is outstanding and closes it. The log that
-// owns j must have stopped writing. ErrHung, with j left as it is, when the side
-// does not come back before ctx is done.
+// forget waits for all calls on j and closes it. The log that owns j must have stopped writing. It returns ErrHung if
+// the disk does not respond before ctx is done.
 func (s *Side) forget(ctx context.Context, j *journal) error {
-	done := make(chan error, 1) // sent by the goroutine below, once
+	done := make(chan error, 1) // the goroutine below sends at most once
 	go func() {
 		written := make(chan struct{}) // closed by the writer
 		s.write(&journalWrite{journal: j, result: func(uint64, seq, time.Duration, error) { close(written) }})
@@ -274,7 +269,7 @@ func (s *Side) forget(ctx context.Context, j *journal) error {
 		for j.making {
 			s.made.Wait()
 		}
-		held := journal{files: j.files, lock: j.lock} // of two that waited for it, one closes it
+		held := journal{files: j.files, lock: j.lock} // only one of several callers gets the files
 		j.files, j.lock = nil, nil
 		delete(s.mu.journals, j)
 		s.mu.Unlock()
@@ -288,7 +283,7 @@ func (s *Side) forget(ctx context.Context, j *journal) error {
 	}
 }
 
-// sideDir is where the journal of a log lives on a side disk.
+// sideDir returns the directory of a log's journal on a side disk.
 func sideDir(side, store, partition string) string {
 	return filepath.Join(side, "side", store, partition)
 }

@@ -30,7 +30,7 @@ func (s *Side) SetHeadroom(bytes int64) {
 	s.mu.headroom = bytes
 }
 
-// limitLocked is how many files the journal may have.
+// limitLocked returns how many files the journal may have.
 func (j *journal) limitLocked(s *Side) int {
 	if !j.grows {
 		return j.maxFiles
@@ -49,7 +49,7 @@ func (j *journal) spareLocked() []*journalFile {
 	return spare
 }
 
-// askLocked has another file made, if the journal may have one.
+// askLocked requests another file unless the journal is at its limit, and reports whether it did.
 func (j *journal) askLocked(s *Side) bool {
 	return len(j.files) < j.limitLocked(s) && j.callMakerLocked(s)
 }
@@ -61,7 +61,7 @@ func (j *journal) callMakerLocked(s *Side) bool {
 	select {
 	case s.makers <- j:
 		j.making = true
-	default: // many journals are waiting for files; the next need asks again
+	default: // the allocator's queue is full; a later call retries
 	}
 	return j.making
 }
@@ -74,7 +74,7 @@ func (j *journal) prepare(s *Side, fenced seq) {
 	j.planLocked(s)
 }
 
-// planLocked calls the maker if the journal has too few or too many files.
+// planLocked calls the allocator if the journal has too few or too many files.
 func (j *journal) planLocked(s *Side) {
 	switch spare := len(j.spareLocked()); {
 	case len(j.files) < preparedFiles || spare < spareFiles:
@@ -84,7 +84,8 @@ func (j *journal) planLocked(s *Side) {
 	}
 }
 
-// resize creates or removes one file. A failure shows in the status until a later call succeeds. The maker calls it.
+// resize creates or removes one file. It runs on the allocator. A failure shows in the status until a later call
+// succeeds.
 func (j *journal) resize(s *Side) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,16 +11,15 @@ import (
 	"slices"
 )
 
-// Raft keeps its term and its vote here, and asks for more than raft.StableStore says.
+// Raft keeps its term and its vote in the stable store, and needs stronger guarantees than raft.StableStore documents.
 //
-// It stores a term and then notes it in memory, from two goroutines: its main loop and the
-// one that hears heartbeats. So two terms must not be answered together, as one write of the
-// journal would have it: whoever wakes last decides, and a server that is back in an older term votes twice.
-// Writes are taken one at a time here, the next when the one before has returned, and
-// none replaces a term by an older one.
+// Raft first stores a term and then sets it in memory, both on its main loop and on the goroutine that handles
+// heartbeats. If one journal write acknowledged two terms together, the goroutine that woke last would win. The server
+// could then return to an older term and vote twice. Writes are therefore serialized here, and a term is never replaced
+// by an older one.
 //
-// It reads its vote before it gives one, on the main loop. So what raft reads is in
-// memory from Open on, and an election does not wait for a primary that hangs.
+// Raft also reads its previous vote on the main loop before it grants one. Its keys are cached from Open on, so that an
+// election does not wait for a stalled primary.
 
 // Raft's own keys.
 const (
@@ -29,13 +28,13 @@ const (
 	keyLastVoteCand = "LastVoteCand"
 )
 
-// A stableValue is what the stable store answers for a key.
+// A stableValue is the cached result of reading a key.
 type stableValue struct {
-	value []byte // a number: 8 bytes, big endian
-	err   error  // the primary's own, for a key that is not there
+	value []byte // numbers are 8 bytes, big endian
+	err   error  // the primary's error for a missing key
 }
 
-// readStable reads what raft will ask for.
+// readStable loads raft's keys into the cache.
 func (l *Log) readStable() error {
 	for _, key := range []string{keyCurrentTerm, keyLastVoteTerm, keyLastVoteCand} {
 		var v stableValue
@@ -46,7 +45,7 @@ func (l *Log) readStable() error {
 			n, v.err = l.primary.GetUint64([]byte(key))
 			v.value = binary.BigEndian.AppendUint64(nil, n)
 		}
-		// Raft, too, knows this error by its text alone.
+		// This error has no sentinel. Raft also recognizes it by its text.
 		if v.err != nil && v.err.Error() != "not found" {
 			return fmt.Errorf("reading %s from %s: %w", key, l.cfg.Dir, v.err)
 		}
@@ -55,13 +54,12 @@ func (l *Log) readStable() error {
 	return nil
 }
 
-// Set stores a value. Durable when it returns.
+// Set durably stores a value.
 func (l *Log) Set(key, value []byte) error {
 	return l.SetAll(map[string][]byte{string(key): value}, nil)
 }
 
-// SetUint64 stores a number. Durable when it returns. ErrOlderTerm for a term of raft's that
-// is older than the one that is there.
+// SetUint64 durably stores a number. It returns ErrOlderTerm if one of raft's terms would decrease.
 func (l *Log) SetUint64(key []byte, n uint64) error {
 	return l.SetAll(nil, map[string]uint64{string(key): n})
 }
@@ -158,7 +156,7 @@ func (l *Log) applySets(ops []*op) error {
 	return primary.SetAll(values, numbers)
 }
 
-// Get returns a value, or the primary's own error for a key that is not there.
+// Get returns a value, or the primary's error for a missing key.
 func (l *Log) Get(key []byte) ([]byte, error) {
 	if v, ok := l.cached(key); ok {
 		return slices.Clone(v.value), v.err

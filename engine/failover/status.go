@@ -8,61 +8,60 @@ import (
 	"time"
 )
 
-// Status is what a log shows of itself: a plain value. Counts and cumulative
-// durations are since the log was opened.
+// Status is a snapshot of a log's state. Counts and cumulative durations start when the log is opened.
 type Status struct {
-	Active string       // "primary" or "secondary": where writes go first
-	Off    string       // why a hang of the primary would not be failed over now; "": it would be
-	Sides  []SideStatus // none without a side
+	Active string       // the disk that is written first: "primary" or "secondary"
+	Off    string       // why the log cannot fail over now; empty if it can
+	Sides  []SideStatus // empty without a side disk
 
 	Threshold time.Duration
 	MaxSync   time.Duration // storage.max_sync_duration
-	Hedge     time.Duration // H for a small operation, 0 where both disks are written at once
+	Hedge     time.Duration // H for a small operation; 0 if both disks are written concurrently
 
-	Hung    time.Duration // how long the primary has been busy with one thing, repeated attempts included
+	Hung    time.Duration // the age of the primary's current call, including retries
 	Stalled time.Duration // Log.Stalled
 
 	// Outlasting means that the primary is beyond MaxSync, and that Config.Outlast keeps the log running.
 	Outlasting bool
 
-	Switches   uint64 // both ways
-	Hedges     uint64 // epochs that ended without having become a failover
-	EpochOpen  bool   // operations go to the side, by a hedge or a failover
+	Switches   uint64 // failovers plus failbacks
+	Hedges     uint64 // epochs that closed without becoming a failover
+	EpochOpen  bool   // the journal is being written, in a hedge or a failover
 	Primary    time.Duration
 	Secondary  time.Duration
 	LastSwitch time.Time
 	LastReason string
 
-	Replayed int   // operations that were on the side alone when the log was opened
+	Replayed int   // operations that Open replayed from the journal
 	Pending  int   // operations that the primary has not applied
-	Bytes    int   // of those operations
+	Bytes    int   // the total size of those operations
 	Memory   int64 // bytes that they occupy in memory
 	Budget   Budget
 
-	PrimaryErr string // the primary's newest error, "" once it answered again
-	SideErr    string // why the open epoch's journal is of no use
+	PrimaryErr string // the primary's latest error; empty after a success
+	SideErr    string // the error of the journal in the open epoch
 }
 
-// Budget is what a log may hold back from the primary, in memory or on the side.
+// Budget limits the data that the primary has not applied, in memory or on the side disk.
 type Budget struct {
 	Bytes int64
 	Used  int64
-	Alarm bool // 80 % are used; at 100 % the side counts as stalled
+	Alarm bool // at least 80 % is used; at 100 % the side disk counts as stalled
 	// TimeLeft estimates when all of it is used. It is 0 unless the log has failed over and Used grows.
 	TimeLeft time.Duration
 }
 
-// SideStatus is one side directory as its log sees it.
+// SideStatus is the state of one side directory, as seen by one log.
 type SideStatus struct {
 	Path    string
 	Healthy bool
-	Armed   bool          // recorded on the primary: it may be written, and a start wants it back
-	Free    int64         // bytes of the log's budget that are not used
-	Err     string        // why it is not healthy or not armed, or what its journal met
-	Hung    time.Duration // how long the disk's current call has been going on
+	Armed   bool          // it is recorded on the primary, may be written, and is required at startup
+	Free    int64         // unused bytes of the log's budget
+	Err     string        // why it is unhealthy or disarmed, or the error of its journal
+	Hung    time.Duration // the age of the disk's oldest call in flight
 }
 
-// Status returns what the log knows; it never waits for a disk.
+// Status returns the log's state. It never waits for a disk.
 func (l *Log) Status() Status {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -118,7 +117,7 @@ func (l *Log) sideStatusLocked(b *Budget) SideStatus {
 	return s
 }
 
-// whyOffLocked is why a hang of the primary would not be failed over.
+// whyOffLocked returns why the log cannot fail over, or "" if it can.
 func (l *Log) whyOffLocked() string {
 	a := &l.mu.side
 	switch {

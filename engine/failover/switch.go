@@ -8,32 +8,30 @@ import (
 	"time"
 )
 
-// offLocked reports whether failover is turned off by its limits.
+// offLocked reports whether failover is disabled, by a threshold above MaxSync.
 func (l *Log) offLocked() bool { return l.mu.threshold > l.mu.maxSync }
 
-// canFailOverLocked reports whether the side may be written: it is recorded on
-// the primary, failover is not turned off, and the side does not hang itself.
+// canFailOverLocked reports whether the side disk may be written: it is armed and usable, and failover is enabled.
 func (l *Log) canFailOverLocked() bool {
 	return l.side != nil && l.mu.side.armed && !l.offLocked() && !l.sideDownLocked()
 }
 
-// sideDownLocked reports whether the open epoch's journal is of no use: it
-// failed, or the side has been hanging for longer than the threshold.
+// sideDownLocked reports whether the journal is unusable, because a write failed, the budget is exhausted or the side
+// disk is stalled.
 func (l *Log) sideDownLocked() bool {
 	return l.mu.sideErr != nil || l.overBudgetLocked() || l.side.hangs(l.sideLimitLocked())
 }
 
-// failbackLocked ends the epoch when its time has come. The applier calls it
-// after each call on the primary; start is when that began, and size how many bytes it wrote.
+// failbackLocked starts closing the epoch if the conditions for a failback are met. The applier calls it after each
+// call on the primary, with that call's start time and size in bytes.
 func (l *Log) failbackLocked(now, start time.Time, size int) {
 	led := &l.mu.led
 	if !led.open {
 		l.epochEndedLocked(now)
 		return
 	}
-	// Drained: at most what arrived during the last call is left. With a side
-	// that is of no use there is nothing to stay for: operations whose records
-	// never became durable wait for the fence.
+	// The primary is drained if the queue holds only what arrived during the last call. An unusable side disk closes
+	// the epoch regardless, because operations without a durable record can be acknowledged only after the fence.
 	drained := len(l.mu.queue) == 0 || !l.mu.queue[0].since.Before(start)
 	switch {
 	case l.offLocked():
@@ -55,14 +53,14 @@ func (l *Log) failbackLocked(now, start time.Time, size int) {
 	}
 }
 
-// restsLocked reports whether an epoch that goes on without end has nothing to do: the fence
-// has passed all of it.
+// restsLocked reports whether an epoch of HedgeAtOnce, which stays open indefinitely, is idle because the fence has
+// passed all its operations.
 func (l *Log) restsLocked() bool {
 	led := &l.mu.led
 	return l.mu.hedge.atOnce() && !l.mu.mode.failedOver && !led.closing && led.fenced == led.last && l.mu.sideErr == nil
 }
 
-// epochEndedLocked notes that nothing on the side is needed any more.
+// epochEndedLocked updates the state after an epoch has closed. No journal record is needed from then on.
 func (l *Log) epochEndedLocked(now time.Time) {
 	l.mu.wantsFence, l.mu.extents = false, extentCache{}
 	if l.mu.hedging {
@@ -80,11 +78,11 @@ func (l *Log) epochEndedLocked(now time.Time) {
 	}
 }
 
-// SetLimits changes Threshold and MaxSync of a running log; what is not
-// positive stays as it is. A threshold above maxSync turns failover off: no
-// operation is written to the side any more, and an open epoch ends when the
-// primary has caught up; a threshold of maxSync or less turns it on again, for operations
-// that wait already too. MaxSync holds either way.
+// SetLimits changes Threshold and MaxSync of a running log, and ignores a value that is not positive.
+//
+// A threshold above maxSync disables failover: no further operation is written to the side disk, and an open epoch
+// closes when the primary has caught up. A lower threshold enables it again, also for operations that are already
+// waiting. MaxSync applies in both cases.
 func (l *Log) SetLimits(threshold, maxSync time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -117,7 +115,7 @@ func (l *Log) SetHedge(d time.Duration) {
 	l.poke()
 }
 
-// watchSoon has the watcher look often while something is late.
+// watchSoon wakes the watcher, which then polls frequently while any operation is pending.
 func (l *Log) watchSoon() {
 	select {
 	case l.watching <- struct{}{}:
@@ -126,15 +124,14 @@ func (l *Log) watchSoon() {
 }
 
 const (
-	// watchEvery is how often the watcher looks while something is late, and
-	// watchIdle while nothing is known to be: often enough for MaxSync.
+	// The watcher polls every watchEvery while operations are pending. Otherwise it polls every watchIdle, which is
+	// often enough to enforce MaxSync.
 	watchEvery = 5 * time.Millisecond
 	watchIdle  = 250 * time.Millisecond
 )
 
-// runWatcher makes it a failover when the primary is overdue, whoever waits for
-// it or no longer does, hedges what could not be hedged at its time, and calls
-// Fatal when the primary has been hanging or failing for MaxSync.
+// runWatcher handles the deadlines that must be enforced even if no caller is waiting. It hedges late operations, fails
+// over when one is overdue, and calls Fatal when the primary has stalled or failed for MaxSync.
 func (l *Log) runWatcher() {
 	t := time.NewTimer(watchIdle)
 	defer t.Stop()
@@ -161,10 +158,10 @@ func (l *Log) runWatcher() {
 	}
 }
 
-// fatal says that the process has to end.
+// fatal calls Config.Fatal, at most once.
 func (l *Log) fatal(err error) { l.ended.Do(func() { l.cfg.Fatal(err) }) }
 
-// watch looks once. again is whether to look again soon.
+// watch checks the deadlines once. again reports whether the next check should follow soon. An error is fatal.
 func (l *Log) watch(now time.Time) (again bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -172,7 +169,7 @@ func (l *Log) watch(now time.Time) (again bool, err error) {
 		l.hedgeLocked(o, now)
 	}
 	if len(l.mu.unacked) > 0 && l.mu.led.open {
-		// On the primary already, and the side does not answer: a fence answers it.
+		// The primary has the operation, but the side disk is slow. A fence lets the primary acknowledge it.
 		o := l.mu.unacked[0]
 		if o.seq <= l.mu.led.applied && now.Sub(o.since) > o.hedge && !l.mu.wantsFence {
 			l.mu.wantsFence = true
@@ -196,8 +193,7 @@ func (l *Log) watch(now time.Time) (again bool, err error) {
 	return len(l.mu.queue) > 0 || len(l.mu.unacked) > 0 || l.mu.led.open && !l.restsLocked(), nil
 }
 
-// overdueLocked makes it a failover when the head of the queue has been waiting
-// for longer than the threshold.
+// overdueLocked fails over if the head of the queue has waited longer than the threshold.
 func (l *Log) overdueLocked(head *op, now time.Time) {
 	waited := now.Sub(head.since)
 	if waited <= l.thresholdLocked() {

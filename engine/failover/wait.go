@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// timer returns a stopped timer. They are reused: a wait that the primary
-// answers in time costs one Reset.
+// timer returns a stopped timer from the pool, so that a wait on a healthy primary does not allocate.
 func (l *Log) timer() *time.Timer {
 	if t, ok := l.timers.Get().(*time.Timer); ok {
 		return t
@@ -19,9 +18,8 @@ func (l *Log) timer() *time.Timer {
 	return t
 }
 
-// wait returns when o is acknowledged. On the way it is hedged when it is late.
-// undo is the index that an append of a stalled leader is taken back from; 0: o
-// waits as long as it takes.
+// wait blocks until o is acknowledged, and hedges it if it is late. If undo is not 0 and both disks of a leader are
+// stalled, it truncates the log from that index and returns ErrStalled.
 func (l *Log) wait(o *op, undo uint64) error {
 	t := l.timer()
 	defer func() { t.Stop(); l.timers.Put(t) }()
@@ -40,16 +38,14 @@ func (l *Log) wait(o *op, undo uint64) error {
 	}
 }
 
-// stalledAfter is when a leader gives up on both disks.
+// stalledAfter returns how long a leader waits for either disk before it abandons an append.
 func stalledAfter(threshold time.Duration, size int) time.Duration {
 	return 3*threshold + perByte(size)
 }
 
-// late hedges an operation that the primary has not taken in time: it goes to
-// the side as well, with everything before it, and the first durable copy
-// acknowledges it. It returns how old the operation is to be when it is looked at
-// again, and whether no disk can be expected to take it. Between those looks the
-// watcher keeps an eye on it.
+// late hedges an operation that the primary has not completed in time. The operation and all earlier ones are also
+// written to the side disk, and the first durable copy acknowledges it. late returns the age at which to check the
+// operation again, and whether both disks are stalled. The watcher monitors it in between.
 func (l *Log) late(o *op) (next time.Duration, stalled bool) {
 	select {
 	case l.watching <- struct{}{}:
@@ -66,8 +62,7 @@ func (l *Log) late(o *op) (next time.Duration, stalled bool) {
 	return waited + l.mu.threshold, l.side != nil && !l.offLocked() && !l.canFailOverLocked()
 }
 
-// hedgeLocked opens the epoch for o, or calls off its closing, where o is late
-// and the side can help it.
+// hedgeLocked opens an epoch, or cancels its closing, if o is late and the side disk is usable.
 func (l *Log) hedgeLocked(o *op, now time.Time) {
 	led := &l.mu.led
 	if led.open && !led.closing || led.ackable(o.seq) || !l.lateLocked(o, now) || !l.canFailOverLocked() {
@@ -78,8 +73,7 @@ func (l *Log) hedgeLocked(o *op, now time.Time) {
 	l.issueLocked()
 }
 
-// lateLocked reports whether an operation that is not acknowledged has waited
-// for longer than the primary needs when it is well.
+// lateLocked reports whether an unacknowledged operation has waited longer than a healthy primary needs.
 func (l *Log) lateLocked(o *op, now time.Time) bool {
 	waited := now.Sub(o.since)
 	busy := l.mu.call.attempt.age(now)
@@ -92,12 +86,12 @@ func (l *Log) lateLocked(o *op, now time.Time) bool {
 	case waited < o.hedge:
 		return false
 	case l.mu.call.chore && busy > 0:
-		// Compaction is slow and no sign of a hang until it takes very long.
+		// Compaction is slow even on a healthy disk, so it gets a longer allowance.
 		return busy >= l.thresholdLocked()/2
 	case l.mu.choreEnd.After(o.since):
 		return now.Sub(l.mu.choreEnd) >= o.hedge
 	case l.mu.led.open && l.mu.led.closing:
-		// It waits for four calls: what is under way, the fence in both slots, its own.
+		// The operation waits for four calls: the one in flight, both slots of the fence, and its own.
 		return busy >= o.hedge || waited >= 4*o.hedge
 	case !l.mu.led.open && l.mu.fenced.After(o.since):
 		// The last of those calls. Hedging it would open the next epoch, and so on.
@@ -111,8 +105,8 @@ func (l *Log) backloggedLocked(o *op) bool {
 	return len(l.mu.queue) > 0 && o.since.Sub(l.mu.queue[0].since) > l.thresholdLocked()
 }
 
-// takeBack undoes an append that no disk took, by an operation of its own: the
-// hung call may still land. False where o was acknowledged meanwhile.
+// takeBack undoes an append that neither disk has completed. It submits a truncation, because the stalled call may
+// still take effect. It returns false if o has been acknowledged in the meantime.
 func (l *Log) takeBack(o *op, index uint64) bool {
 	undo := newOp(opTruncate)
 	undo.index = index
@@ -126,11 +120,9 @@ func (l *Log) takeBack(o *op, index uint64) bool {
 	return true
 }
 
-// Stalled is for how long the oldest operation that is durable nowhere, or
-// cannot be acknowledged yet, has been waiting: milliseconds while a disk is
-// well, and growing while every disk hangs, be somebody still waiting for it or
-// told ErrStalled meanwhile. 0 when there is none. It never waits for a disk and costs
-// one uncontended mutex.
+// Stalled returns the age of the oldest operation that is not durable on any disk or cannot be acknowledged yet, or 0
+// if there is no such operation. It is a few milliseconds while one disk is healthy, and grows while both are stalled,
+// even after the caller has received ErrStalled. It never waits for a disk.
 func (l *Log) Stalled() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
