@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// ahead appends one entry ahead of the disk.
+// ahead appends one entry with StoreAhead and checks that the call does not block.
 func (m *machine) ahead(index uint64, data string) {
 	m.t.Helper()
 	begin := time.Now()
@@ -27,10 +27,10 @@ func (m *machine) ahead(index uint64, data string) {
 	}
 }
 
-// TestAhead: an append ahead of the disk is there at once, is durable a sync later, and everybody who waits for it
-// hears so; it is hedged like any other.
+// TestAhead checks that an entry from StoreAhead is readable immediately, is durable one sync later, and is hedged like
+// any other. Every waiter is notified.
 //
-// Seen to fail with an answer that the first who waits takes away.
+// It fails if the first waiter consumes the result.
 func TestAhead(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.ahead(1, "a")
@@ -48,7 +48,7 @@ func TestAhead(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if took := time.Since(begin); took < dataSync || took > 2*dataSync || !m.log.Durable(1) { // the first one syncs the name, too
+		if took := time.Since(begin); took < dataSync || took > 2*dataSync || !m.log.Durable(1) { // the first sync also syncs the directory
 			t.Errorf("durable after %v", took)
 		}
 		if err := m.log.AwaitDurable(2, nil); !errors.Is(err, raft.ErrLogNotFound) {
@@ -69,11 +69,11 @@ func TestAhead(t *testing.T) {
 	})
 }
 
-// TestAheadKeepsItsPlace: rule 14. What a server promises another one, it writes first: a term, a vote, an entry of the
-// next leader. None of it is durable before the entries that it appended while it led, so none of them is missing
-// from a log whose server said that it has them.
+// TestAheadKeepsItsPlace checks rule 14. A server writes a term, a vote or an entry of the next leader before it
+// responds to a peer. None of these becomes durable before the entries that the server appended as leader, so its log
+// cannot lose entries that it has reported to a peer.
 //
-// Seen to fail with operations that are acknowledged whatever lies before them.
+// It fails if an operation is acknowledged regardless of earlier ones.
 func TestAheadKeepsItsPlace(t *testing.T) {
 	for name, promise := range map[string]func(*Log) error{
 		"term":   func(l *Log) error { return l.SetUint64([]byte(keyCurrentTerm), 2) },
@@ -85,7 +85,7 @@ func TestAheadKeepsItsPlace(t *testing.T) {
 				m.append(1, 1, "a")
 				data, side := m.stall.Hang(onData, vfstest.Before), m.stall.Hang(onSide, vfstest.Before)
 				m.ahead(2, "b")
-				promised := make(chan error, 1) // one, by the promise
+				promised := make(chan error, 1)
 				go func() { promised <- promise(m.log) }()
 				time.Sleep(time.Second)
 				synctest.Wait()
@@ -106,8 +106,8 @@ func TestAheadKeepsItsPlace(t *testing.T) {
 	}
 }
 
-// TestAheadIsLost: every disk hangs, and the power is cut: the entry is gone, and nobody was told of it. Where a new leader
-// replaces it, nobody who waits for it hears that it is durable afterwards.
+// TestAheadIsLost cuts the power while both disks hang. The entry is lost, and no waiter was notified that it is
+// durable.
 func TestAheadIsLost(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.append(1, 1, "a")
@@ -130,10 +130,10 @@ func TestAheadIsLost(t *testing.T) {
 	})
 }
 
-// TestAheadHasABound: while no disk takes anything, memory does not grow: beyond its share of the budget an append
-// ahead waits like any other. A log that is closed answers who waits.
+// TestAheadHasABound checks that memory is bounded while both disks hang: beyond its share of the budget, StoreAhead
+// blocks like any other append. Close releases the blocked callers.
 //
-// Seen to fail without the bound.
+// It fails without the bound.
 func TestAheadHasABound(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.append(1, 1, "a")

@@ -33,8 +33,8 @@ var backends = map[string]func(dir string) (failover.Store, error){
 	"boltdb": func(dir string) (failover.Store, error) { return boltstore.Open(dir, boltstore.Options{}) },
 }
 
-// A faulty is a store whose mutations fail or hang when they are told to, before
-// they happen or after. Faults outlive the handle.
+// A faulty is a store whose mutations can be set to hang, or to fail before or after they take effect. Faults outlive
+// the handle.
 type faulty struct {
 	failover.Store
 	*faults
@@ -42,9 +42,9 @@ type faulty struct {
 
 type faults struct {
 	mu    sync.Mutex
-	fail  int           // so many mutations from now on
-	after bool          // and they happen all the same
-	hang  chan struct{} // mutations wait until it is closed; nil: they do not
+	fail  int           // number of upcoming mutations that fail
+	after bool          // failing mutations still take effect
+	hang  chan struct{} // if not nil, mutations block until it is closed
 	piece atomic.Uint64 // the number of entries that the first DeleteRange removed
 }
 
@@ -154,22 +154,22 @@ func contents(t testing.TB, s raft.LogStore) (out []string) {
 	return out
 }
 
-// TestBackendFaults: point 12. EIO on appends (rotations among them), truncations and votes of both
-// backends, before or after they happened: nobody hears of it, and the reopened log
-// is identical, also to the one that the backend alone then finds.
+// TestBackendFaults injects EIO into appends (including rotations), truncations and votes of both backends, before or
+// after they take effect (point 12). Callers see no error, and the log has the expected contents, both through the
+// failover log and in the backend opened on its own.
 //
-// Seen to fail with the failed handle used on: both stores refuse every later mutation.
+// It fails if the failed handle is reused, because both stores reject every later mutation.
 func TestBackendFaults(t *testing.T) {
 	for backend := range backends {
 		for _, after := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s after=%v", backend, after), func(t *testing.T) {
-				t.Parallel() // it waits for reopenings most of the time
+				t.Parallel() // mostly waits for the store to be reopened
 				dir, side := filepath.Join(t.TempDir(), "log"), filepath.Join(t.TempDir(), "side")
 				r := open(t, dir, side, backend)
 				big := string(make([]byte, 300<<10)) // a few fill a segment
 				var want []string
 				last := uint64(0)
-				settled := func() { // the fault has met the operation that it was for
+				settled := func() { // waits until the operation has consumed the injected fault
 					for r.Status().Pending > 0 {
 						time.Sleep(time.Millisecond)
 					}
@@ -215,8 +215,8 @@ func TestBackendFaults(t *testing.T) {
 	}
 }
 
-// TestBackendFailover: both backends hang, are failed over and catch up; what the
-// side alone had is in the backend after Close.
+// TestBackendFailover checks that each backend is failed over while it hangs, and catches up afterwards. After Close,
+// the backend has the entries that only the side disk had.
 func TestBackendFailover(t *testing.T) {
 	for backend := range backends {
 		t.Run(backend, func(t *testing.T) {
@@ -286,7 +286,7 @@ func TestBackendCompaction(t *testing.T) {
 			if err := r.DeleteRange(1, n-100); err != nil {
 				t.Fatal(err)
 			}
-			stop := make(chan struct{}) // closed below
+			stop := make(chan struct{})
 			var readers sync.WaitGroup
 			for range 2 {
 				readers.Go(func() {
@@ -311,7 +311,7 @@ func TestBackendCompaction(t *testing.T) {
 				if err := r.StoreLogs(logs(n+1+i, 2, "x")); err != nil {
 					t.Fatal(err)
 				}
-				time.Sleep(time.Millisecond) // the load: some 500 appends per second
+				time.Sleep(time.Millisecond) // about 500 appends per second
 			}
 			close(stop)
 			readers.Wait()
@@ -330,8 +330,8 @@ func TestBackendCompaction(t *testing.T) {
 	}
 }
 
-// TestBackendConversion: the package's part of point 19. A log that is stopped is in its backend
-// wholly, and disarmed: copied into the other backend, it goes on there.
+// TestBackendConversion covers this package's part of point 19. A closed log is disarmed and entirely in its backend,
+// so it can be copied to the other backend and used there.
 func TestBackendConversion(t *testing.T) {
 	for from, to := range map[string]string{"wal": "boltdb", "boltdb": "wal"} {
 		t.Run(from+" to "+to, func(t *testing.T) {

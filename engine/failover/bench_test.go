@@ -16,9 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// BenchmarkAdded is what the failover log adds to an append while both disks
-// are well: the same store without it and with it, in turn. The difference of the
-// two has to be under 5 µs.
+// BenchmarkAdded measures the overhead of the failover log per append while both disks are healthy, by running the same
+// store with and without it. The difference must be under 5 µs.
 func BenchmarkAdded(b *testing.B) {
 	run := func(b *testing.B, s raft.LogStore) {
 		b.ReportAllocs()
@@ -53,9 +52,9 @@ func BenchmarkAdded(b *testing.B) {
 	})
 }
 
-// BenchmarkRecovery is Open with 64 MiB of operations that only the side has,
-// onto a store that costs nothing: reading, checking and handing over, and the
-// fence. MB/s is of the journal. It has to take less than two seconds.
+// BenchmarkRecovery measures Open with 64 MiB of operations that only the side disk has. The primary is a no-op, so the
+// time covers reading, verifying and replaying the journal, and writing the fence. MB/s refers to the journal. Open
+// must take less than two seconds.
 func BenchmarkRecovery(b *testing.B) {
 	const full, size = 64 << 20, 4 << 10
 	base := b.TempDir()
@@ -63,7 +62,7 @@ func BenchmarkRecovery(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	// A primary that hangs, so that all of it goes to the side.
+	// The primary hangs, so all operations go to the side disk.
 	gate := make(chan struct{})
 	dir := b.TempDir()
 	cfg := Config{
@@ -86,7 +85,7 @@ func BenchmarkRecovery(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
-	// As after a power cut: the directories, copied.
+	// Copy the directories to simulate a power failure.
 	crashed := b.TempDir()
 	if err := errors.Join(os.CopyFS(filepath.Join(crashed, "log"), os.DirFS(dir)), os.CopyFS(filepath.Join(crashed, "side"), os.DirFS(base))); err != nil {
 		b.Fatal(err)
@@ -95,7 +94,7 @@ func BenchmarkRecovery(b *testing.B) {
 	if err := errors.Join(l.Close(b.Context()), side.Close(b.Context())); err != nil {
 		b.Fatal(err)
 	}
-	// The record names the side's directory: it moves with it.
+	// The record holds the path of the side disk, so point it at the copy.
 	armed, err := readRecord(vfs.OS{}, filepath.Join(crashed, "log"))
 	if err != nil {
 		b.Fatal(err)
@@ -138,7 +137,7 @@ func (s *stuck) StoreLogs(l []*raft.Log) error {
 	return s.discard.StoreLogs(l)
 }
 
-// discard is a store that costs nothing.
+// discard is a store that drops all entries and tracks only their indexes.
 type discard struct {
 	fakeHandle
 	first, last uint64

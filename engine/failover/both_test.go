@@ -10,11 +10,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// TestBothAtOnce: with HedgeAtOnce an append takes what the faster disk takes, whichever hangs, and a
-// restart finds what either of them acknowledged. A log that nobody writes to leaves the disks alone.
+// TestBothAtOnce checks that with HedgeAtOnce an append takes as long as the faster disk, whichever disk hangs, and
+// that a restart recovers what either disk acknowledged. An idle log does not write to the disks.
 //
-// Seen to fail with an epoch that ends whenever the primary has caught up, with a primary that may not
-// acknowledge before the fence, with a replay that cuts off what it does not know, and with fences that never end.
+// It fails if the epoch closes whenever the primary has caught up, if the primary may not acknowledge before the fence,
+// if replay truncates entries that the journal lacks, or if fences never stop.
 func TestBothAtOnce(t *testing.T) {
 	for _, end := range policies {
 		t.Run(end.String(), func(t *testing.T) {
@@ -31,7 +31,7 @@ func TestBothAtOnce(t *testing.T) {
 					t.Errorf("the side hangs, and an append took %v", worst)
 				}
 				acknowledged, _ := m.log.LastIndex()
-				m.restart(end) // before a fence has passed what the side has
+				m.restart(end) // before a fence covers the journal's records
 				if last, _ := m.log.LastIndex(); last != acknowledged {
 					t.Errorf("the log ends at %d, and %d was acknowledged", last, acknowledged)
 				}

@@ -19,16 +19,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// TestCrashEverywhere: points 1 and 11 (torn records). A machine goes through hangs,
-// failovers, drains, fences and failbacks, with random latencies, and its power is cut
-// before every change that it makes to a disk, also in the middle of a batch. What a
-// restart finds is what a prefix of the operations made, with every acknowledged
-// one in it; and a power cut in the middle of that restart's own replay
-// changes nothing.
+// TestCrashEverywhere covers points 1 and 11 (torn records). A machine runs through hangs, failovers, drains, fences
+// and failbacks with random latencies. A power failure is simulated before every change to a disk, including in the
+// middle of a batch. A restart must recover a prefix of the operations that includes all acknowledged ones, even after
+// a second power failure during its replay.
 //
-// Seen to fail without each sync that it lists, by itself; the fence's is not among them:
-// without it an older fence is found, and a late fence is harmless (rule 2). And with no fence
-// before a truncation in recovery: the second recovery's append met a log that was too short.
+// The table checks that the test detects the omission of each listed sync. The fence's sync is not listed: without it,
+// recovery finds an older fence, which is harmless (rule 2). The test also fails if recovery truncates without writing
+// a fence first, because the second recovery then appends to a log that is too short.
 func TestCrashEverywhere(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -43,7 +41,7 @@ func TestCrashEverywhere(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			failures := 0
 			if testing.Short() {
-				tc.seeds = 2 // one of each way to hedge
+				tc.seeds = 2 // one per hedge mode
 			}
 			for seed := range tc.seeds {
 				if tc.caught && failures > 0 {
@@ -67,13 +65,13 @@ func TestCrashEverywhere(t *testing.T) {
 	}
 }
 
-// Small, since each power cut copies them.
+// The files are small, because each power failure copies them.
 const (
 	crashSegment = 32 << 10
 	crashJournal = 12 << 10
 )
 
-// crashStory runs one history and returns what power cuts found wrong with it.
+// crashStory runs one history. It returns the violations found and the number of simulated power failures.
 func crashStory(t *testing.T, seed uint64, forget vfstest.Match) (bad []error, points int) {
 	m := newMachine(t, vfstest.NewMem(walDir, sidePut), func(c *Config) {
 		c.JournalFileSize, c.JournalBudget = crashJournal, 8*crashJournal
@@ -85,7 +83,7 @@ func crashStory(t *testing.T, seed uint64, forget vfstest.Match) (bad []error, p
 	m.segment = crashSegment
 	m.fs = vfstest.Forgetful(m.stall, forget)
 	rnd := rand.New(rand.NewPCG(seed, 3))
-	m.slow(func(op vfstest.Op) time.Duration { // pure: it is asked from many goroutines
+	m.slow(func(op vfstest.Op) time.Duration { // stateless, because it is called concurrently
 		if op.Kind&vfstest.Syncs == 0 {
 			return 0
 		}
@@ -134,9 +132,8 @@ func crashStory(t *testing.T, seed uint64, forget vfstest.Match) (bad []error, p
 	return bad, points
 }
 
-// judge restarts a log on mem, where again says so with power cuts before every
-// step of the recovery too, and
-// wants what one of the images says.
+// judge restarts a log on mem and checks that it matches one of the images. If again is true, it also simulates a power
+// failure before every step of the recovery.
 func judge(mem *vfstest.Mem, images []image, again bool) error {
 	var errs []error
 	recovering := vfstest.NewFaults(mem)

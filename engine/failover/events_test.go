@@ -18,7 +18,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// sagaEvents are what happens in a saga, and how often. One that cannot happen now does not.
+// sagaEvents lists the events of a saga with their relative frequencies. An event that is not possible in the current
+// state does nothing.
 var sagaEvents = []struct {
 	weight int
 	happen func(*saga)
@@ -39,7 +40,7 @@ var sagaEvents = []struct {
 	{2, (*saga).restart},
 }
 
-// idle returns the log as its callers see it, and whether raft's main loop could do something to it.
+// idle returns the log as its callers see it, and whether raft's main loop is free to start an operation.
 func (s *saga) idle() (now chapter, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -90,7 +91,7 @@ func (s *saga) append() {
 	})
 }
 
-// ahead appends ahead of the disk: the main loop goes on, and whoever waits for the entries hears later.
+// ahead appends with StoreAhead. The main loop continues, and a goroutine records when the entries are durable.
 func (s *saga) ahead(next chapter, entries []*raft.Log) {
 	what := fmt.Sprintf("append %d+%d ahead", entries[0].Index, len(entries))
 	errLater := errors.New("not known to be durable")
@@ -110,7 +111,7 @@ func (s *saga) ahead(next chapter, entries []*raft.Log) {
 	synctest.Wait()
 }
 
-// hearOfTerm is beside the main loop: so heartbeats are.
+// hearOfTerm stores a new term concurrently with the main loop, as raft's heartbeat handler does.
 func (s *saga) hearOfTerm() {
 	if s.mu.Lock(); s.terms.busy {
 		s.mu.Unlock()
@@ -130,7 +131,7 @@ func (s *saga) vote() {
 	ask(s, &s.loop, "vote "+log.vote, log, func(l *Log) error { return l.Set([]byte(keyLastVoteCand), []byte(log.vote)) })
 }
 
-// truncate removes what conflicts with a new leader's log.
+// truncate removes a suffix, as if it conflicted with a new leader's log.
 func (s *saga) truncate() {
 	log, ok := s.idle()
 	if !ok || len(log.logs) == 0 || log.last() <= s.first {
@@ -141,7 +142,7 @@ func (s *saga) truncate() {
 	ask(s, &s.loop, fmt.Sprintf("truncate %d", low), log, func(l *Log) error { return l.DeleteRange(low, last) })
 }
 
-// installSnapshot removes everything, and the log goes on behind it or further on.
+// installSnapshot removes all entries. The log then continues at the next index or after a gap.
 func (s *saga) installSnapshot() {
 	log, ok := s.idle()
 	if !ok || len(log.logs) == 0 {
@@ -153,7 +154,7 @@ func (s *saga) installSnapshot() {
 	ask(s, &s.loop, "remove all", log, func(l *Log) error { return l.DeleteRange(first, last) })
 }
 
-// compact removes entries from the front, which waits for no disk.
+// compact removes a prefix, which does not wait for either disk.
 func (s *saga) compact() {
 	log, ok := s.idle()
 	if !ok || len(log.logs) == 0 || log.last() <= s.first {

@@ -14,11 +14,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// TestTornHeadOfAChain: point 11. A power cut keeps the second file of a batch and loses the
-// first, of which nothing was durable: that is a torn write and no damage, however
-// much the primary had before.
+// TestTornHeadOfAChain covers point 11. A power failure keeps the second file of a batch and loses the first, which had
+// no durable records. That is a torn write, not corruption, however many operations the primary had applied before.
 //
-// Seen to fail with records that take what the primary has for durable in the journal: ErrDamaged.
+// It fails with ErrDamaged if records count operations applied by the primary as durable in the journal.
 func TestTornHeadOfAChain(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		for i := range uint64(10) {
@@ -27,7 +26,7 @@ func TestTornHeadOfAChain(t *testing.T) {
 		m.stall.Hang(onData, vfstest.Before)
 		side := m.stall.Hang(vfstest.Match{Kind: vfstest.SyncData, Name: "*.jnl"}, vfstest.Before)
 		for i := range uint64(2) {
-			go func() { _ = m.log.StoreLog(entry(11+i, 1, string(make([]byte, 40<<10)))) }() // never answered
+			go func() { _ = m.log.StoreLog(entry(11+i, 1, string(make([]byte, 40<<10)))) }() // never acknowledged
 			synctest.Wait()
 		}
 		side.Wait(1)
@@ -43,11 +42,10 @@ func TestTornHeadOfAChain(t *testing.T) {
 	})
 }
 
-// TestSideWriteLandsLate: point 11. The primary hangs, an epoch opens, the side hangs
-// too, the primary comes back and ends the epoch; the side's write lands only then,
-// while a next epoch is written: it changes nothing.
+// TestSideWriteLandsLate covers point 11. The primary hangs, an epoch opens, and the side disk hangs too. The primary
+// recovers and closes the epoch. The journal write completes only after later operations, and must have no effect.
 //
-// Seen to fail with the fence ignored by recovery.
+// It fails if recovery ignores the fence.
 func TestSideWriteLandsLate(t *testing.T) {
 	for _, end := range policies {
 		t.Run(end.String(), func(t *testing.T) {
@@ -55,7 +53,7 @@ func TestSideWriteLandsLate(t *testing.T) {
 				m.append(1, 1, "a")
 				data := m.stall.Hang(onData, vfstest.Before)
 				side := m.stall.Hang(vfstest.Match{Kind: vfstest.Write, Name: "*.jnl"}, vfstest.Before)
-				done := make(chan error, 1) // sent once by the append
+				done := make(chan error, 1)
 				go func() { done <- m.log.StoreLog(entry(2, 1, "old")) }()
 				side.Wait(1)
 				data.Release()
@@ -84,19 +82,18 @@ func TestSideWriteLandsLate(t *testing.T) {
 	}
 }
 
-// TestSyncErrorOfTheSide: point 11, and what Linux does after one. The journal's sync fails
-// once and what it was to write is lost, though the next sync succeeds: nothing
-// behind the hole is acknowledged by the side. When the primary is back the side
-// is disarmed, opened anew and armed, and takes over again.
+// TestSyncErrorOfTheSide covers point 11 with Linux's behavior after a failed sync: the journal's sync fails once and
+// its data is lost, although the next sync succeeds. The side disk must not acknowledge anything after the gap. When
+// the primary recovers, the side disk is disarmed, reopened and armed again, and handles the next stall.
 //
-// Seen to fail with a sync's error that neither cuts the chain nor ends what the log believes of
-// it (either is enough): entry 3 was acknowledged by nobody.
+// It fails if a sync error neither cuts the chain nor resets the log's view of the journal (either is enough): entry 3
+// is then acknowledged although no disk has it.
 func TestSyncErrorOfTheSide(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.append(1, 1, "a")
 		data := m.stall.Hang(onData, vfstest.Before)
 		m.faults.Add(vfstest.Fault{Match: vfstest.Match{Kind: vfstest.SyncData, Name: "*.jnl"}, Err: syscall.EIO, Times: 1, Lost: true})
-		acked := make(chan uint64, 2) // one each by the appends
+		acked := make(chan uint64, 2)
 		for i := range uint64(2) {
 			e := entry(2+i, 1, "b")
 			go func() {
@@ -104,7 +101,7 @@ func TestSyncErrorOfTheSide(t *testing.T) {
 					acked <- e.Index
 				}
 			}()
-			time.Sleep(minHedge + sideSync/2) // the second while the first is being written
+			time.Sleep(minHedge + sideSync/2) // start the second append while the first is being written
 		}
 		time.Sleep(time.Second)
 		if s := m.log.Status(); s.SideErr == "" || s.Off == "" || s.Stalled < time.Second {
@@ -125,16 +122,16 @@ func TestSyncErrorOfTheSide(t *testing.T) {
 	})
 }
 
-// TestFullSide: point 11. The side disk is full when more journal files are to be
-// made: the log is armed with those it has and says so; when they are full it
-// is as if the side hung, and when the primary is back all is well.
+// TestFullSide covers point 11. The side disk has no space for more journal files. The log stays armed with its
+// existing files and reports the error. Once they are full, it behaves as if the side disk hung, and it recovers when
+// the primary does.
 func TestFullSide(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		full := m.faults.Add(vfstest.Fault{Match: vfstest.Match{Kind: vfstest.Create, Name: "*.jnl.new"}, Err: syscall.ENOSPC})
 		m.append(1, 1, "a")
 		data := m.stall.Hang(onData, vfstest.Before)
 		var last uint64
-		stuck := make(chan error, 1) // one, by the append that finds no room
+		stuck := make(chan error, 1) // result of the append that finds the journal full
 		for last = 2; ; last++ {
 			done := make(chan error, 1)
 			go func() { done <- m.log.StoreLog(entry(last, 1, string(make([]byte, 20<<10)))) }()
@@ -165,15 +162,15 @@ func TestFullSide(t *testing.T) {
 	})
 }
 
-// TestFullPrimary: point 11. ENOSPC when the primary rotates its segment: the
-// primary is closed, opened again and goes on when there is room; writes go on meanwhile.
+// TestFullPrimary covers point 11. The primary gets ENOSPC when it rotates its segment. It is closed and reopened, and
+// resumes once there is space. Writes continue meanwhile.
 //
-// Seen to fail with the failed handle used on: "segment is sealed", for ever.
+// If the failed handle is reused, it returns "segment is sealed" forever.
 func TestFullPrimary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMachine(t, vfstest.NewMem(walDir, sidePut))
 		m.segment = 4 << 10
-		m.slow(func(vfstest.Op) time.Duration { return 0 }) // it rotates
+		m.slow(func(vfstest.Op) time.Duration { return 0 }) // no latency, because the segment rotates (see machine.segment)
 		m.start()
 		full := m.faults.Add(vfstest.Fault{Match: vfstest.Match{Kind: vfstest.Create, Name: "*.wal"}, Err: syscall.ENOSPC})
 		var want []string
@@ -196,12 +193,13 @@ func TestFullPrimary(t *testing.T) {
 	})
 }
 
-// TestPrimaryFaults: point 12, over raft-wal. EIO from the file system on append and truncation:
-// the reopened log is identical, nobody hears of it, and a power cut finds it. (A sync of a segment that
-// fails while raft-wal seals it damages the segment, whoever is above: package walstore repairs that,
-// and TestBackendFaults has it here.)
+// TestPrimaryFaults covers point 12 over raft-wal. The file system returns EIO during appends and truncations. Callers
+// see no error, and the log keeps its contents across the reopen and a power failure.
 //
-// Seen to fail with an error of the primary taken for success.
+// A sync that fails while raft-wal seals a segment corrupts the segment, with or without failover. Package walstore
+// repairs that, and TestBackendFaults covers it.
+//
+// The test fails if an error of the primary is treated as success.
 func TestPrimaryFaults(t *testing.T) {
 	for name, at := range map[string]vfstest.Match{
 		"write": {Kind: vfstest.Write, Name: "*.wal"},

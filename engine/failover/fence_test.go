@@ -12,15 +12,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// TestOneSlotOfTheFence: the fence's newest slot cannot be read, long after a hedge whose records are still on the
-// side. Where it is damaged the other one says the same. Where a newer version of the program wrote it the
-// start is refused: what the other one says may be long out of date.
+// TestOneSlotOfTheFence makes the newest slot of the fence unreadable, long after a hedge whose records are still on
+// the side disk. If the slot is corrupt, the other slot has the same value. If a newer version wrote it, Open fails,
+// because the other slot may be stale.
 //
-// Seen to fail with an epoch that ends when one slot has its fence, and with a newer version taken for damage: the
-// hedge is replayed, and 98 acknowledged entries are gone.
+// It fails if an epoch closes when only one slot has its fence, or if a newer version is treated as corruption: the
+// hedge is replayed, and 98 acknowledged entries are lost.
 func TestOneSlotOfTheFence(t *testing.T) {
 	for name, tc := range map[string]struct {
-		at      int64 // in the slot
+		at      int64 // offset in the slot
 		becomes func(byte) byte
 		refused string
 	}{

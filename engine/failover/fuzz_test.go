@@ -13,8 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// FuzzJournalFiles: two journal files with anything in them, records with right checksums among it. Recovery
-// ends, and what it would replay is in order and above the fence.
+// FuzzJournalFiles recovers from two journal files with arbitrary contents, including records with valid checksums.
+// Recovery must terminate, and the operations to replay must be in order and above the fence.
 func FuzzJournalFiles(f *testing.F) {
 	sum := logSum("log")
 	chainOf := func(epoch uint64, from seq, n uint64) []byte {
@@ -59,8 +59,8 @@ func FuzzJournalFiles(f *testing.F) {
 	})
 }
 
-// journalOf is a journal file with body behind its header. Every record that claims a length gets a right
-// checksum, so that the fuzzer gets behind that.
+// journalOf returns a journal file with body after its header. It gives every record with a plausible length a valid
+// checksum, so that the fuzzer gets past that check.
 func journalOf(t *testing.T, num int, body []byte, sum uint32) *journalFile {
 	t.Helper()
 	const largest = 64 << 10
@@ -83,7 +83,7 @@ func journalOf(t *testing.T, num int, body []byte, sum uint32) *journalFile {
 	return &journalFile{num: num, file: file}
 }
 
-// FuzzFence: a slot of the fence is what was written there, or an error.
+// FuzzFence checks that decodeFence does not panic, and returns the zero fence with any error.
 func FuzzFence(f *testing.F) {
 	f.Add([]byte(fenceMagic))
 	f.Fuzz(func(t *testing.T, b []byte) {

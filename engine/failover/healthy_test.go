@@ -13,11 +13,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// TestHealthyPathAddsNoSync: point 21. While both disks are well an operation costs the
-// calls of the primary and no other, on either disk. (What it costs in time, under 5 µs, is
-// BenchmarkAdded.)
+// TestHealthyPathAddsNoSync covers point 21. While both disks are healthy, the failover log adds no file system call to
+// those of the primary, on either disk. BenchmarkAdded measures the added time (under 5 µs).
 //
-// Seen to fail with the fence written behind every batch.
+// It fails if the fence is written after every batch.
 func TestHealthyPathAddsNoSync(t *testing.T) {
 	trace := func(failover bool) (lines []string) {
 		inBubble(t, func(t *testing.T, m *machine) {
@@ -33,7 +32,7 @@ func TestHealthyPathAddsNoSync(t *testing.T) {
 				}
 				s = store
 			} else {
-				time.Sleep(5 * time.Second) // all files are made
+				time.Sleep(5 * time.Second) // let all journal files be allocated
 			}
 			m.faults.Trace(vfstest.Match{Kind: vfstest.Changes})
 			for i := range uint64(50) {
@@ -70,14 +69,14 @@ func TestHealthyPathAddsNoSync(t *testing.T) {
 	}
 }
 
-// counter is a Metrics that remembers.
+// counter is a Metrics that records every sample.
 type counter struct{ all, primary, side []time.Duration }
 
 func (c *counter) WriteAndSync(d time.Duration) { c.all = append(c.all, d) }
 func (c *counter) PrimarySync(d time.Duration)  { c.primary = append(c.primary, d) }
 func (c *counter) SideSync(d time.Duration)     { c.side = append(c.side, d) }
 
-// TestMetrics: what is measured, by whom: a healthy write, and one that the side took.
+// TestMetrics checks the samples of a healthy write and of a write that the side disk acknowledged.
 func TestMetrics(t *testing.T) {
 	c := &counter{}
 	inBubble(t, func(t *testing.T, m *machine) {

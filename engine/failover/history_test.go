@@ -16,16 +16,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestHistories runs random histories against the real log, in virtual time:
-// appends, conflicting rewrites, truncations and votes while the primary hangs,
-// comes back, fails, some of them ahead of the disk, with calls that land late or landed before they hung, and
-// kills at any moment. After each restart the log must be what a prefix of the
-// history made, with everything acknowledged in it.
+// TestHistories runs random histories against the real log in virtual time. They consist of appends (some with
+// StoreAhead), conflicting rewrites, truncations and term changes. Meanwhile the primary hangs before or after a write
+// takes effect, recovers or fails, and the process is killed at random. After each restart, the log must match a prefix
+// of the history that includes all acknowledged operations.
 //
-// Seen to fail with replay ignoring the fence (9 of 10 histories) and with
-// truncations handed to the primary before the fence (1 of 20; this test found
-// that rule). The windows of the other rules are too narrow for it: model_test.go
-// opens them one by one.
+// It fails if replay ignores the fence (9 of 10 histories), or if truncations reach the primary before the fence (1 of
+// 20). The windows of the other rules are too narrow for random testing, so model_test.go checks them one by one.
 func TestHistories(t *testing.T) {
 	n := uint64(300)
 	if testing.Short() {
@@ -49,12 +46,12 @@ func (i image) String() string {
 	return fmt.Sprintf("%d:%s term %d", i.first, strings.Join(i.logs, ","), i.term)
 }
 
-// A history is what was asked of the log, and how much of it was acknowledged.
+// A history records the operations submitted to the log, and how many were acknowledged.
 type history struct {
 	mu     sync.Mutex
 	images []image // after each operation; images[0] is the start
 	acked  int
-	life   int // restarts so far: what a dead log still answers counts no more
+	life   int // number of restarts; acknowledgements from a killed log are ignored
 }
 
 func (h *history) now() image { return h.images[len(h.images)-1] }
@@ -91,7 +88,7 @@ func runHistory(t *testing.T, seed uint64) {
 				r.primary.mu.Unlock()
 			}
 		case 11:
-			// A caller may be waiting, or have just been answered.
+			// A caller may still be waiting, or may just have returned.
 			time.Sleep(time.Duration(rnd.IntN(30)) * time.Millisecond)
 			h.kill(t, r, seed, step)
 			inFlight = newInFlight()
@@ -107,8 +104,7 @@ func runHistory(t *testing.T, seed uint64) {
 	h.kill(t, r, seed, 60)
 }
 
-// do runs one operation from a goroutine of its own, after the one before it
-// was acknowledged: raft's main loop.
+// do runs one operation in a new goroutine once the previous one has returned, like raft's main loop.
 func (h *history) do(inFlight *sync.WaitGroup, next image, call func() error) {
 	inFlight.Wait()
 	h.mu.Lock()
@@ -125,8 +121,8 @@ func (h *history) do(inFlight *sync.WaitGroup, next image, call func() error) {
 	})
 }
 
-// ahead runs an append ahead of the disk, as a leader's is: what follows does not wait for
-// it, and it is acknowledged once somebody hears that its entries are durable.
+// ahead appends with StoreAhead, as a leader does. Later operations do not wait for the append. It counts as
+// acknowledged once AwaitDurable returns.
 func (h *history) ahead(log *Log, next image, logs []*raft.Log) {
 	h.mu.Lock()
 	h.images = append(h.images, next)
@@ -157,7 +153,7 @@ func (h *history) append(r *rig, rnd *rand.Rand, term uint64, step int, inFlight
 	}
 	next := image{first: at.first, term: at.term, logs: append([]string(nil), at.logs[:keep]...)}
 	if keep < len(at.logs) {
-		// The log truncates first, by an operation of its own, as raft does.
+		// The log first truncates in a separate operation, as raft does.
 		h.mu.Lock()
 		h.images = append(h.images, image{first: at.first, term: at.term, logs: slices.Clone(next.logs)})
 		h.mu.Unlock()
@@ -196,7 +192,7 @@ func (h *history) truncate(r *rig, rnd *rand.Rand, inFlight *sync.WaitGroup) {
 	h.do(inFlight, next, func() error { return log.DeleteRange(low, high) })
 }
 
-// kill restarts the log and judges what it finds. The history goes on from there.
+// kill restarts the log and checks the recovered state, from which the history then continues.
 func (h *history) kill(t *testing.T, r *rig, seed uint64, step int) {
 	t.Helper()
 	h.mu.Lock()

@@ -13,18 +13,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// These tests measure in virtual time, in which only the disks take any: what
-// they say is exact.
+// These tests run in virtual time, in which only the disks take time, so their measurements are exact.
 
-// bound is what an operation may take while the primary hangs: H, and the side's
-// sync, one that is under way included.
-const bound = minHedge + 2*sideSync + 500*time.Microsecond // and what its bytes take
+// bound is the longest that an operation may take while the primary hangs: the hedge delay H plus two syncs of the side
+// disk, one of which may already be in progress.
+const bound = minHedge + 2*sideSync + 500*time.Microsecond // plus the transfer time
 
-// TestOneHang: point 14. 200 writes per second for 30 s of a hang: one write
-// waits for H, all others for the side alone.
+// TestOneHang covers point 14 with 200 writes per second during a hang of 30 s. One write waits for H, and all others
+// wait only for the side disk.
 //
-// Seen to fail with the operations of an open epoch left out of the journal until
-// they are late themselves (submitLocked without issueLocked): the second write hung with the disk.
+// If operations of an open epoch are journaled only once they are late themselves (submitLocked without issueLocked),
+// the second write hangs with the disk.
 func TestOneHang(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.load(5*time.Millisecond, time.Second)
@@ -55,10 +54,9 @@ func TestOneHang(t *testing.T) {
 	})
 }
 
-// TestOneOperationWaits: a single write, and nothing after it, is failed over and
-// makes it a switch.
+// TestOneOperationWaits checks that a single write with no successor is hedged and leads to a failover.
 //
-// Seen to fail without the watcher: Active stayed "primary".
+// Without the watcher, Active stays "primary".
 func TestOneOperationWaits(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.append(1, 1, "a")
@@ -74,18 +72,18 @@ func TestOneOperationWaits(t *testing.T) {
 	})
 }
 
-// TestTenStalls: point 13. Ten stalls inside one segment: the tenth is no worse
-// than the first, also 200 ms ones every few seconds.
+// TestTenStalls covers point 13. With repeated stalls inside one segment, the tenth is no worse than the first. This
+// includes stalls of 200 ms every few seconds.
 //
-// Seen to fail with hangs counted among the latencies that H comes from
-// (hedge.observe without its threshold): the second stall took 50 ms.
+// If hangs count towards the latencies from which H is computed (hedge.observe without its threshold), the second stall
+// takes 50 ms.
 func TestTenStalls(t *testing.T) {
 	for _, long := range []time.Duration{60 * time.Millisecond, 200 * time.Millisecond, 5 * time.Second} {
 		t.Run(long.String(), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, m *machine) {
 				limit := bound
 				if long <= DefaultThreshold {
-					limit += DefaultThreshold/2 - minHedge // it may be how the disk is
+					limit += DefaultThreshold/2 - minHedge // such a short stall may count as normal latency
 				}
 				for i := range 12 {
 					m.load(5*time.Millisecond, 300*time.Millisecond)
@@ -103,15 +101,15 @@ func TestTenStalls(t *testing.T) {
 	}
 }
 
-// TestSlowDisk: point 14. A disk that always takes 45 ms is not late, and large
-// batches at normal speed are not either.
+// TestSlowDisk covers point 14. Neither a disk that always takes 45 ms nor a large batch at normal throughput counts as
+// late.
 //
-// Seen to fail with H without its share for bytes, and with H fixed to 10 ms.
+// It fails if H ignores the size of a write, or is fixed at 10 ms.
 func TestSlowDisk(t *testing.T) {
 	t.Run("45 ms", func(t *testing.T) {
 		inBubble(t, func(t *testing.T, m *machine) {
-			// As slow as that from the start: one operation at a time, so that the first
-			// ones, for which nothing was measured, are all that can be hedged.
+			// The disk is slow from the start. Operations run one at a time, so only the first few, which have no
+			// measurements yet, can be hedged.
 			m.slow(func(op vfstest.Op) time.Duration {
 				if op.Kind == vfstest.SyncData && within(op.Path, walDir) {
 					return 45 * time.Millisecond
@@ -152,10 +150,10 @@ func TestSlowDisk(t *testing.T) {
 	})
 }
 
-// TestCompactionIsNotLate: a compaction whose pieces are slow delays operations and is no
-// hang; one that hangs is failed over, and counts for MaxSync though nobody waits.
+// TestCompactionIsNotLate checks that a slow compaction delays operations without causing a hedge. A hung compaction
+// causes a failover once a write waits for it, and counts towards MaxSync even if no caller waits.
 //
-// Seen to fail with lateLocked blind to chores: 30 hedges.
+// If lateLocked ignores background work, there are 30 hedges.
 func TestCompactionIsNotLate(t *testing.T) {
 	slowMeta := func(m *machine, d time.Duration) {
 		m.slow(func(op vfstest.Op) time.Duration {
@@ -210,12 +208,10 @@ func TestCompactionIsNotLate(t *testing.T) {
 	})
 }
 
-// TestSharedSide: point 22. Five logs on one side disk, of which one's primary hangs
-// and writes a lot: the others are as fast as ever, and when all hang each is
-// as fast as the side is.
+// TestSharedSide covers point 22 with five logs on one side disk. While one primary hangs under load, the other logs
+// are unaffected. When all primaries hang, each log is as fast as the side disk.
 //
-// Seen to fail with a writer that syncs all files of a journal instead of those that it
-// wrote to.
+// It fails if the writer syncs all files of a journal instead of those that it wrote to.
 func TestSharedSide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem(sidePut)
@@ -263,7 +259,7 @@ func TestSharedSide(t *testing.T) {
 			hangs = append(hangs, stall.Hang(vfstest.Match{Kind: vfstest.Disk, Under: fmt.Sprintf("/data%d", i)}, vfstest.Before))
 		}
 		for i, worst := range run(10 * time.Second) {
-			// One batch under way and its own, each with a sync per log.
+			// A write waits for the batch in progress and for its own, each with one sync per log.
 			if limit := minHedge + 2*logs*sideSync + time.Millisecond; worst > limit {
 				t.Errorf("log %d, with all primaries hanging: %v, want at most %v", i, worst, limit)
 			}

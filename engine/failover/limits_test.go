@@ -16,12 +16,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// TestEveryDiskHangs: the package's part of point 10. Both disks hang: a leader's append ends with ErrStalled
-// and leaves nothing, what a follower does waits; the log says for how long. The side
-// comes back first and takes what waits; then the primary, to which the append that
-// was taken back may have landed.
+// TestEveryDiskHangs covers this package's part of point 10. While both disks hang, a leader's append fails with
+// ErrStalled and is rolled back, a follower's append waits, and Stalled reports the duration. The side disk recovers
+// first and accepts the waiting append. Then the primary recovers, and may have written the append that was rolled
+// back.
 //
-// Seen to fail with an append that is given up and not taken back.
+// It fails if an abandoned append is not rolled back.
 func TestEveryDiskHangs(t *testing.T) {
 	for _, moment := range []vfstest.Moment{vfstest.Before, vfstest.After} {
 		var leader bool
@@ -42,9 +42,9 @@ func TestEveryDiskHangs(t *testing.T) {
 				t.Errorf("stalled for %v, though every disk hangs", d)
 			}
 			leader = false
-			done := make(chan error, 1) // one, by the follower's append
+			done := make(chan error, 1)
 			go func() { done <- m.try(2, 2, "b") }()
-			time.Sleep(1015 * time.Millisecond) // not when wait looks by itself
+			time.Sleep(1015 * time.Millisecond) // between two of wait's periodic checks
 			begin = time.Now()
 			side.Release()
 			if err := <-done; err != nil {
@@ -65,10 +65,11 @@ func TestEveryDiskHangs(t *testing.T) {
 	}
 }
 
-// TestConfigurationIsNotGivenBack: both disks of a leader hang, and the append holds a configuration, which raft puts in
-// force whatever the answer is. It waits until a disk takes it; one that is refused ends the process.
+// TestConfigurationIsNotGivenBack appends a configuration entry while both disks of a leader hang. Raft activates the
+// configuration even if the append fails, so the append must wait for a disk. If it is rejected, the log must call
+// Fatal.
 //
-// Seen to fail with ErrStalled for all appends, and with an error that Fatal does not hear of.
+// It fails if every append can return ErrStalled, or if the error does not reach Fatal.
 func TestConfigurationIsNotGivenBack(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.append(1, 1, "a")
@@ -79,7 +80,7 @@ func TestConfigurationIsNotGivenBack(t *testing.T) {
 			e.Type = raft.LogConfiguration
 			return e
 		}
-		done := make(chan error, 1) // one, by the append
+		done := make(chan error, 1)
 		go func() { done <- m.log.StoreLogs([]*raft.Log{entry(2, 1, "b"), configuration(3)}) }()
 		time.Sleep(DefaultMaxSync / 2)
 		if s := m.log.Status(); len(done) > 0 || s.Stalled < DefaultMaxSync/2 {
@@ -107,10 +108,10 @@ func TestConfigurationIsNotGivenBack(t *testing.T) {
 	}, func(c *Config) { c.Leader = func() bool { return true } })
 }
 
-// TestWithoutFailover: with no side, and with the threshold above MaxSync, there is no hedge, no
-// switch and no ErrStalled; MaxSync holds, also for what nobody was late for.
+// TestWithoutFailover checks that there is no hedge, switch or ErrStalled without a side disk or with a threshold above
+// MaxSync. MaxSync still applies, even to operations that were never marked late.
 //
-// Seen to fail with ErrStalled returned without a side.
+// It fails if ErrStalled is returned without a side disk.
 func TestWithoutFailover(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"no side":    func(c *Config) { c.Side = nil },
@@ -120,7 +121,7 @@ func TestWithoutFailover(t *testing.T) {
 			inBubble(t, func(t *testing.T, m *machine) {
 				m.append(1, 1, "a")
 				hang := m.stall.Hang(onData, vfstest.Before)
-				done := make(chan error, 1) // one, by the append
+				done := make(chan error, 1)
 				go func() { done <- m.try(2, 1, "b") }()
 				time.Sleep(10 * time.Second)
 				s := m.log.Status()
@@ -148,9 +149,9 @@ func TestWithoutFailover(t *testing.T) {
 	}
 }
 
-// TestLimitsAtRunTime: failover is turned off while failed over, and on while everybody waits.
+// TestLimitsAtRunTime disables failover while the log is failed over, and enables it while an append is waiting.
 //
-// Seen to fail with SetLimits leaving the open epoch open.
+// It fails if SetLimits leaves the epoch open.
 func TestLimitsAtRunTime(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.append(1, 1, "a")
@@ -158,7 +159,7 @@ func TestLimitsAtRunTime(t *testing.T) {
 		m.append(2, 1, "b")
 		m.until("the switch", failedOver)
 		m.log.SetLimits(time.Hour, 0)
-		done := make(chan error, 1) // one, by the append
+		done := make(chan error, 1)
 		go func() { done <- m.try(3, 1, "c") }()
 		time.Sleep(5 * time.Second)
 		if s := m.log.Status(); len(done) > 0 || s.Off == "" {
@@ -180,10 +181,10 @@ func TestLimitsAtRunTime(t *testing.T) {
 	})
 }
 
-// TestPrimaryFailsForever: errors that do not end are a failover after the threshold, and after MaxSync the end.
-// A disk that is full or read-only is called that, and none of them one that hangs.
+// TestPrimaryFailsForever checks that persistent errors cause a failover after the threshold, and Fatal after MaxSync.
+// A full or read-only disk is reported as such, and no error is reported as a hang.
 //
-// Seen to fail with each attempt starting the clock anew.
+// It fails if each retry restarts the clock.
 func TestPrimaryFailsForever(t *testing.T) {
 	for errno, want := range map[syscall.Errno]error{syscall.EIO: ErrFailing, syscall.ENOSPC: ErrFull, syscall.EROFS: ErrReadOnly} {
 		t.Run(errno.Error(), func(t *testing.T) {
@@ -223,11 +224,11 @@ func TestPrimaryFailsForever(t *testing.T) {
 	}
 }
 
-// TestNoRoomForTheRecord: the data disk has no room for a new file, and the log writes on into what it has reserved.
-// The record of armed sides cannot be written, when a side is to be armed at a start and when one
-// that failed is to be disarmed. That is said and tried again; writes do not wait for it, and it ends no process.
+// TestNoRoomForTheRecord leaves the data disk without space for a new file, while the log keeps writing to preallocated
+// space. The record of armed side disks then cannot be written, either to arm one at startup or to disarm a failed one.
+// The error is reported and the write is retried. It neither delays appends nor causes Fatal.
 //
-// Seen to fail with the record's errors on the clock of MaxSync: Fatal after 40 s.
+// If these errors count towards MaxSync, Fatal is called after 40 s.
 func TestNoRoomForTheRecord(t *testing.T) {
 	for name, story := range map[string]func(t *testing.T, m *machine) (full *vfstest.Injected){
 		"a side is to be armed": func(t *testing.T, m *machine) *vfstest.Injected {
@@ -252,7 +253,7 @@ func TestNoRoomForTheRecord(t *testing.T) {
 			inBubble(t, func(t *testing.T, m *machine) {
 				m.append(1, 1, "a")
 				full := story(t, m)
-				time.Sleep(5 * time.Minute) // nobody writes, so that nothing says that the disk is well
+				time.Sleep(5 * time.Minute) // idle, so no successful write shows that the disk is healthy
 				if worst := m.load(10*time.Millisecond, 10*time.Second); worst > 2*dataSync {
 					t.Errorf("a write took %v", worst)
 				}
@@ -268,7 +269,7 @@ func TestNoRoomForTheRecord(t *testing.T) {
 	}
 }
 
-// noRoom leaves the data disk without room for a new file.
+// noRoom makes file creation on the data disk fail with ENOSPC.
 func noRoom(m *machine) *vfstest.Injected {
 	return m.faults.Add(vfstest.Fault{Match: vfstest.Match{Kind: vfstest.Create, Under: dataDir}, Err: syscall.ENOSPC})
 }

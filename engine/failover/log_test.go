@@ -19,19 +19,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A fakePrimary is a log store whose every call is durable when it returns,
-// and which can be made to hang or fail. What it holds outlives its handle, as
-// a disk does.
+// A fakePrimary is a log store that can be set to hang or fail. Every write is durable when it returns, and the
+// contents outlive the handle, as on a disk.
 type fakePrimary struct {
 	mu     sync.Mutex
 	logs   map[uint64]*raft.Log
 	stable map[string][]byte
-	power  *sync.RWMutex // held alone while the machine is being cloned
-	gate   chan struct{} // writes wait for it to be closed; nil: they do not
-	land   bool          // a hung write has landed already and only its answer hangs
-	fail   []error       // one per write to come
+	power  *sync.RWMutex // held exclusively while the machine is cloned
+	gate   chan struct{} // if not nil, writes block until it is closed
+	land   bool          // a hung write takes effect before it blocks
+	fail   []error       // errors for the next writes, one each
 	writes int
-	open   int // handles
+	open   int // number of open handles
 }
 
 func newFakePrimary(power *sync.RWMutex) *fakePrimary {
@@ -84,7 +83,7 @@ func (p *fakePrimary) write(do func()) error {
 	return nil
 }
 
-// crashClone is what a restart after a power cut finds.
+// crashClone returns the store as a restart after a power failure would find it.
 func (p *fakePrimary) crashClone() *fakePrimary {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -235,7 +234,7 @@ func (r *rig) open() {
 	r.side, r.log = side, l
 }
 
-// close stops the log and everything that died before it.
+// close stops the log and all instances that were killed earlier.
 func (r *rig) close() {
 	for _, f := range r.dead {
 		f()
@@ -253,8 +252,8 @@ func (r *rig) close() {
 	r.log = nil
 }
 
-// kill ends the log as a power cut does: what the primary holds now and what the
-// side's files hold now is all that its successor finds. What hangs stays hung.
+// kill simulates a power failure. The next instance sees only the current contents of the primary and the side disk.
+// Hung calls stay blocked.
 func (r *rig) kill() {
 	r.t.Helper()
 	log, side, primary := r.log, r.side, r.primary
@@ -396,13 +395,12 @@ func TestCrashWhileFailedOver(t *testing.T) {
 	}
 }
 
-// TestEpochOutlivesItsFiles: the primary keeps up, so that the fence moves, while an
-// epoch stays open for long: its first files are used again. Then the primary hangs,
-// one more operation is acknowledged by the side alone, and the machine crashes.
+// TestEpochOutlivesItsFiles keeps an epoch open while the primary keeps up, so that the fence advances and the epoch's
+// first files are reused. Then the primary hangs, the side disk alone acknowledges more operations, and the machine
+// crashes.
 //
-// Seen to fail while a chain had to begin with its epoch's first record: the
-// restart did not replay the last entry, and with more records behind it was refused
-// as damaged.
+// It fails if a chain must start with the first record of its epoch: recovery skips a single last entry, and reports
+// corruption if there are more.
 func TestEpochOutlivesItsFiles(t *testing.T) {
 	for _, more := range []int{1, 20} {
 		t.Run(fmt.Sprint(more), func(t *testing.T) {
@@ -418,7 +416,7 @@ func TestEpochOutlivesItsFiles(t *testing.T) {
 					want = append(want, fmt.Sprintf("%d:%s", i, data))
 				}
 				put()
-				time.Sleep(200 * time.Millisecond) // virtual: it is a failover by now
+				time.Sleep(200 * time.Millisecond) // long enough for a failover
 				r.primary.thaw()
 				for range 120 {
 					put()
@@ -439,10 +437,10 @@ func TestEpochOutlivesItsFiles(t *testing.T) {
 	}
 }
 
-// TestFailedCompactionIsNoHang: one error of a compaction, and nothing else to do for
-// longer than MaxSync: the log lives, and tries the piece again by itself. Seen to end
-// in Fatal while the clock of the failed call went on, and to keep the old entries
-// while nothing woke the applier.
+// TestFailedCompactionIsNoHang fails one compaction and then stays idle for longer than MaxSync. The log must survive
+// and retry the compaction automatically.
+//
+// If the failed call's clock keeps running, the log calls Fatal. If nothing wakes the applier, the old entries remain.
 func TestFailedCompactionIsNoHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var fatal atomic.Value
@@ -475,8 +473,8 @@ func TestFailedCompactionIsNoHang(t *testing.T) {
 	})
 }
 
-// TestTurnedOffWhileIdle: an epoch that nothing keeps open ends with the setting, and
-// the status with it, although no operation comes.
+// TestTurnedOffWhileIdle checks that disabling failover closes an idle epoch and updates the status, without any
+// further operation.
 func TestTurnedOffWhileIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
@@ -485,7 +483,7 @@ func TestTurnedOffWhileIdle(t *testing.T) {
 		r.append(1, 1, "a")
 		time.Sleep(time.Second)
 		r.primary.thaw()
-		time.Sleep(3 * probeEvery) // drained and fenced, not well for long enough
+		time.Sleep(3 * probeEvery) // drained and fenced, but not healthy for long enough to fail back
 		if s := r.log.Status(); s.Active != "secondary" || s.Pending != 0 {
 			t.Fatalf("%+v", s)
 		}
@@ -497,8 +495,8 @@ func TestTurnedOffWhileIdle(t *testing.T) {
 	})
 }
 
-// TestArmedStart: a start whose side is armed already waits for nothing but the replay.
-// It waited for armPatience, since nobody said that the side was armed.
+// TestArmedStart checks that Open waits only for the replay if the side disk is already armed. If that state is not
+// signaled, Open waits for armPatience.
 func TestArmedStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)

@@ -20,27 +20,27 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// A machine is a log over a whole raft-wal on a data disk and a side disk, both
-// in memory, that stall, fail and lose power. It lives in a synctest bubble: a
-// sync of the data disk takes 1 ms, one of the side 2 ms, and nothing else any time.
+// A machine is a log over a real raft-wal, with an in-memory data disk and side disk that can stall, fail and lose
+// power. It runs in a synctest bubble, in which a sync takes 1 ms on the data disk and 2 ms on the side disk, and
+// nothing else takes time.
 type machine struct {
 	t      *testing.T
 	mem    *vfstest.Mem
 	faults *vfstest.Faults
 	stall  *vfstest.Stall
-	fs     vfs.FS // stall, or something over it
+	fs     vfs.FS // stall, or a wrapper around it
 	side   *Side
 	log    *Log
-	fatal  chan error // depth 8, from Fatal
-	// segment is the size of the primary's: too large for a story to rotate it, which
-	// raft-wal does with a mutex held, and virtual time does not pass that.
+	fatal  chan error // errors passed to Fatal; capacity 8
+	// segment is the primary's segment size. The default is too large for a test to cause a rotation: raft-wal rotates
+	// with a mutex held, and virtual time does not advance while a goroutine waits for a mutex.
 	segment int
 	latency atomic.Pointer[func(vfstest.Op) time.Duration]
 	change  []func(*Config)
 	dead    []func()
 
 	mu   sync.Mutex
-	took []time.Duration // of acknowledged operations
+	took []time.Duration // latencies of acknowledged operations
 }
 
 const (
@@ -53,13 +53,13 @@ const (
 	sideSync = 2 * time.Millisecond
 )
 
-// onData and onSide are calls that wait for one of the disks.
+// onData and onSide match the calls that wait for the data disk and the side disk.
 var (
 	onData = vfstest.Match{Kind: vfstest.Disk, Under: "/data"}
 	onSide = vfstest.Match{Kind: vfstest.Disk, Under: "/side"}
 )
 
-// inBubble runs a story of one machine in virtual time.
+// inBubble runs story on one machine in virtual time.
 func inBubble(t *testing.T, story func(t *testing.T, m *machine), change ...func(*Config)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -85,7 +85,7 @@ func (m *machine) use(mem *vfstest.Mem) {
 	m.stall.Latency = func(op vfstest.Op) time.Duration { return (*m.latency.Load())(op) }
 }
 
-// slow makes the disks as slow as f says.
+// slow sets the function that determines the latency of each disk operation.
 func (m *machine) slow(f func(vfstest.Op) time.Duration) { m.latency.Store(&f) }
 
 func normalSpeed(op vfstest.Op) time.Duration {
@@ -109,7 +109,7 @@ func (m *machine) config() Config {
 	}
 }
 
-// open opens side and log, as they are after a start of the process.
+// open opens the side disk and the log, as at process startup.
 func (m *machine) open(ctx context.Context) error {
 	m.side = AwaitSide(m.fs, sidePut)
 	cfg := m.config()
@@ -131,7 +131,7 @@ func (m *machine) start() {
 	}
 }
 
-// shutdown ends the log cleanly, and everything that died before it.
+// shutdown closes the log cleanly, and all instances that were killed earlier.
 func (m *machine) shutdown() {
 	m.t.Helper()
 	m.stall.Release()
@@ -160,8 +160,8 @@ func closeAll(t *testing.T, l *Log, s *Side) {
 	}
 }
 
-// powerCut ends the process and loses what was not synced, as policy says. What
-// hangs stays hung in a world that nobody sees any more. The machine is off then.
+// powerCut abandons the running log and discards unsynced data according to policy. Hung calls stay blocked on the old
+// file system. The machine is off until start is called.
 func (m *machine) powerCut(policy vfstest.Policy) {
 	m.t.Helper()
 	synctest.Wait()
@@ -169,7 +169,7 @@ func (m *machine) powerCut(policy vfstest.Policy) {
 	m.use(m.mem.CrashClone(policy))
 }
 
-// leave puts the running process aside, to be ended with the test.
+// leave abandons the running log, which shutdown closes at the end of the test.
 func (m *machine) leave() {
 	l, s, stall := m.log, m.side, m.stall
 	m.log = nil
@@ -177,18 +177,18 @@ func (m *machine) leave() {
 		stall.Release()
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		_ = errors.Join(l.Close(ctx), s.Close(ctx)) // it is dead
+		_ = errors.Join(l.Close(ctx), s.Close(ctx)) // errors of a killed instance do not matter
 	})
 }
 
-// restart is a power cut and a start.
+// restart simulates a power failure and starts the log again.
 func (m *machine) restart(policy vfstest.Policy) {
 	m.t.Helper()
 	m.powerCut(policy)
 	m.start()
 }
 
-// append appends one entry and notes how long that took.
+// append appends one entry and records its latency.
 func (m *machine) append(index, term uint64, data string) {
 	m.t.Helper()
 	if err := m.try(index, term, data); err != nil {
@@ -207,8 +207,7 @@ func (m *machine) try(index, term uint64, data string) error {
 	return err
 }
 
-// load appends one small entry every interval for as long as that, behind the
-// log's end, and returns the worst latency.
+// load appends one small entry every interval for the duration long, and returns the highest latency.
 func (m *machine) load(interval, long time.Duration) time.Duration {
 	m.t.Helper()
 	m.mu.Lock()
@@ -250,7 +249,7 @@ func logOf(t *testing.T, l *Log) (got []string) {
 	return got
 }
 
-// until waits in virtual time.
+// until waits in virtual time for ok to return true.
 func (m *machine) until(what string, ok func(Status) bool) {
 	m.t.Helper()
 	for deadline := time.Now().Add(5 * time.Minute); !ok(m.log.Status()); time.Sleep(time.Millisecond) {

@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// What is cumulative never falls, although a switch was timed a moment before
-// somebody asked. With the switch's own time it fell by that moment, and a rate
-// over it showed a restart.
+// TestSpentNeverFalls checks that the cumulative times never decrease, even if a switch has a timestamp slightly before
+// the previous query. A decrease would look like a restart to a rate computed from them.
 func TestSpentNeverFalls(t *testing.T) {
 	at := func(ms int) time.Time { return time.Unix(0, 0).Add(time.Duration(ms) * time.Millisecond) }
 	m := mode{since: at(0), hold: minHold}

@@ -9,30 +9,26 @@ import (
 	"testing"
 )
 
-// This file attacks the rules before anything is built on them. It runs a
-// ledger beside an abstract primary, fence and journal, and takes every order
-// of completions, late landings, torn writes, crashes and restarts that a
-// history of a few operations can have. After each crash the recovered log
-// must be what some prefix of the history made, and the prefix must hold every
-// acknowledged operation.
+// This file model-checks the ledger's rules. It runs a ledger against an abstract primary, fence and journal, and
+// explores every order of completions, late writes, torn writes, crashes and restarts in a history of a few operations.
+// After each crash, the recovered log must match a prefix of the history that includes every acknowledged operation.
 //
-// TestModelFindsMissingRules takes the rules out one at a time and shows that
-// the search then finds a loss: a search that cannot fail proves nothing.
+// TestModelFindsMissingRules removes the rules one at a time and checks that the search then finds a loss. This shows
+// that the search can fail.
 
-// modelOp is an append of a distinct entry at the end of the log, or, with
-// entry 0, a truncation from an index on. Replayed, an append makes the suffix
-// from its index on its entry.
+// A modelOp appends a distinct entry to the log or, if entry is 0, truncates the log from index at. When an append is
+// replayed, its entry replaces the suffix that starts at its index.
 type modelOp struct {
 	at    int
 	entry int
 }
 
-// disk is what survives a crash.
+// disk is the state that survives a crash.
 type disk struct {
 	primary []int         // the log: entry per index
-	applied seq           // newest operation in primary; only the model knows it
+	applied seq           // newest operation in primary; known only to the model
 	fence   fenceValue    // the newer slot
-	other   fenceValue    // the older one: it is all that is left where the newer cannot be read
+	other   fenceValue    // the older slot, used if the newer one is unreadable
 	journal []modelRecord // durable records, of several epochs
 }
 
@@ -51,34 +47,34 @@ type modelRecord struct {
 type state struct {
 	led   ledger
 	ops   []modelOp // all operations so far; ops[i] has seq i+1
-	acked seq       // newest acknowledged operation, of all time
+	acked seq       // newest operation ever acknowledged
 	disk  disk
 
-	applying    []seq // in the hands of the primary (landed or not is unknown until it returns)
-	landed      int   // how many of applying landed already, unseen by the log
+	applying    []seq // in flight on the primary; the log learns the outcome when the call returns
+	landed      int   // number of operations in applying that are already durable
 	fencing     seq   // fence in flight, 0: none
 	fenceLanded bool
-	writing     []modelRecord // in the hands of the side's writer
-	wrote       int           // how many of them landed already
+	writing     []modelRecord // in flight on the side disk
+	wrote       int           // number of records in writing that are already durable
 
 	crashes int
 }
 
-// rules that a mutation can take out.
+// rules selects the deliberate rule violations of a search.
 type rules struct {
-	ackPrimaryAnytime bool // acknowledge from the primary while records below can be replayed
+	ackPrimaryAnytime bool // the primary acknowledges while earlier records can be replayed
 	openAtLast        bool // an epoch opens at the newest operation, not at the first unapplied one
 	closeUnfenced     bool // the epoch ends when the applier has drained, without a fence
-	fenceIgnored      bool // recovery replays everything that it finds
-	reopenGap         bool // calling off a closing opens at the newest operation
-	truncateUnfenced  bool // the primary truncates while records before that can be replayed
-	replayUnfenced    bool // recovery does, so that a crash in it meets a log that is too short
-	oneSlot           bool // a fence counts once one slot has it
-	replayCuts        bool // appends that are replayed alone cut off what follows them
-	eitherAlways      bool // the primary acknowledges over records of any kind
+	fenceIgnored      bool // recovery replays all records
+	reopenGap         bool // canceling a close resumes at the newest operation
+	truncateUnfenced  bool // the primary truncates while earlier records can be replayed
+	replayUnfenced    bool // recovery truncates without a fence, so a second crash finds too short a log
+	oneSlot           bool // a fence takes effect once one slot has it
+	replayCuts        bool // a replay of only appends truncates the entries after them
+	eitherAlways      bool // the primary acknowledges while records of any kind can be replayed
 }
 
-// hole is in a log where an append found the log too short.
+// hole marks the position at which an append found the log too short.
 const hole = -1
 
 func apply(log []int, op modelOp) []int {
@@ -101,7 +97,7 @@ func (s state) clone() state {
 	return s
 }
 
-// key tells states apart: everything in them, a byte each.
+// key identifies a state by encoding each of its values as one byte.
 func (s *state) key() string {
 	b := make([]byte, 0, 96)
 	put := func(vs ...int) {
@@ -147,14 +143,14 @@ func (s *state) history(n seq) []int {
 
 type search struct {
 	r       rules
-	either  bool // the first durable copy answers
+	either  bool // the first durable copy acknowledges an append
 	maxOps  int
 	crashes int
 	seen    map[string]bool
 	bad     string
 }
 
-// trail is the way to a state, newest step first.
+// trail is the path to a state, newest step first.
 type trail struct {
 	step string
 	from *trail
@@ -212,8 +208,8 @@ func (m *search) next(s state, visit func(string, state)) {
 		}
 	}
 
-	// The primary is late: an epoch opens. Or something waits, be it for the fence
-	// alone: a closing is called off.
+	// An epoch opens because the primary is late. Or a close is canceled because an operation is waiting, even if only
+	// for the fence.
 	if s.led.pending() > 0 && !s.led.open || s.led.open && s.led.closing && s.acked < s.led.last {
 		step("open", func(n *state) {
 			wasOpen := n.led.open
@@ -228,7 +224,7 @@ func (m *search) next(s state, visit func(string, state)) {
 		})
 	}
 
-	// The side's writer takes what the journal lacks.
+	// The journal's writer takes the operations that the journal lacks.
 	if from, to := s.led.toIssue(); from <= to && len(s.writing) == 0 {
 		step("issue", func(n *state) {
 			for q := from; q <= to; q++ {
@@ -237,7 +233,7 @@ func (m *search) next(s state, visit func(string, state)) {
 			n.led.onIssued(to)
 		})
 	}
-	// One more of its records lands; or the call returns.
+	// Another record becomes durable, or the write returns.
 	if s.wrote < len(s.writing) {
 		step("land on side", func(n *state) {
 			n.disk.journal = append(n.disk.journal, n.writing[n.wrote])
@@ -251,7 +247,7 @@ func (m *search) next(s state, visit func(string, state)) {
 		})
 	}
 
-	// The applier takes one operation, or appends that follow one another.
+	// The applier takes one operation, or consecutive appends.
 	if len(s.applying) == 0 && s.fencing == 0 && s.led.pending() > 0 {
 		head := s.led.applied + 1
 		for _, upTo := range slices.Compact([]seq{head, s.led.last}) {
@@ -266,7 +262,7 @@ func (m *search) next(s state, visit func(string, state)) {
 			})
 		}
 	}
-	// One more lands, long before or after anybody hears of it; or the call returns.
+	// Another operation becomes durable without the log's knowledge, or the call returns.
 	if s.landed < len(s.applying) {
 		step("land on primary", func(n *state) {
 			q := n.applying[n.landed]
@@ -287,7 +283,7 @@ func (m *search) next(s state, visit func(string, state)) {
 	if m.r.closeUnfenced && s.led.wantsFence() {
 		step("close unfenced", func(n *state) { n.led.open, n.led.closing = false, false })
 	}
-	// A fence may be written at any time of an epoch: it names what is applied.
+	// A fence may be written at any time during an epoch. It names the newest applied operation.
 	if s.fencing == 0 && len(s.applying) == 0 && s.led.open && s.led.applied > s.led.fenced {
 		step("fence", func(n *state) { n.fencing, n.fenceLanded = n.led.applied, false })
 	}
@@ -307,14 +303,13 @@ func (m *search) next(s state, visit func(string, state)) {
 		})
 	}
 
-	// Power cut; what was in flight landed as far as it had.
+	// The power fails. Writes in flight keep the parts that are already durable.
 	if s.crashes < m.crashes {
 		step("crash", func(n *state) { m.crash(n) })
 	}
 }
 
-// recovered is the log that a restart makes of what the disks hold, the newest
-// operation in it and the newest epoch.
+// recovered returns the log that a restart recovers from the disks, its newest operation and the newest epoch.
 func (m *search) recovered(s *state) (log []int, last seq, epoch uint64) {
 	log, last, epoch = s.disk.primary, s.disk.applied, s.disk.fence.epoch
 	appends := !slices.ContainsFunc(s.disk.journal, func(r modelRecord) bool { return r.op.entry == 0 && r.seq > s.disk.fence.seq })
@@ -322,7 +317,7 @@ func (m *search) recovered(s *state) (log []int, last seq, epoch uint64) {
 		epoch = max(epoch, r.epoch)
 		if appends && !m.r.replayCuts && !m.r.fenceIgnored && r.seq > s.disk.fence.seq && r.op.at < len(log) && log[r.op.at] == r.op.entry {
 			last = max(last, r.seq)
-			continue // the log has it, and what follows stays
+			continue // the log has this entry, so later entries are kept
 		}
 		if m.r.fenceIgnored || r.seq > s.disk.fence.seq {
 			if log, last = apply(log, r.op), r.seq; slices.Contains(log, hole) {
@@ -333,10 +328,9 @@ func (m *search) recovered(s *state) (log []int, last seq, epoch uint64) {
 	return log, last, epoch
 }
 
-// judge asks what a crash right now would leave: it has to be what a prefix of
-// the history made, with everything acknowledged in that prefix. So has what is
-// left by a crash that the newer slot of the fence does not survive, and by one in the middle
-// of the recovery.
+// judge checks that a crash in this state would leave a prefix of the history that includes all acknowledged
+// operations. It checks the same for a crash that destroys the newer slot of the fence, and for a second crash during
+// recovery.
 func (m *search) judge(s *state) {
 	log, _, _ := m.recovered(s)
 	m.judgeLog(s, log, "a crash")
@@ -347,7 +341,7 @@ func (m *search) judge(s *state) {
 		m.judgeLog(s, log, "a crash that takes the newer slot of the fence")
 	}
 	if !slices.ContainsFunc(s.disk.journal, func(r modelRecord) bool { return r.op.entry == 0 && r.seq > s.disk.fence.seq }) {
-		return // replaying appends twice is replaying them once
+		return // replaying appends is idempotent
 	}
 	again := s.clone()
 	at := again.disk.fence.seq
@@ -376,8 +370,8 @@ func (m *search) judgeLog(s *state, log []int, when string) {
 		when, log, s.acked, s.ops, s.history(s.acked))
 }
 
-// crash recovers: it replays, fences, and numbers on above what it replayed.
-// What was lost was never acknowledged; it leaves the history.
+// crash simulates a restart: it replays the journal, writes a fence and continues numbering after the replayed
+// operations. Lost operations were never acknowledged and are removed from the history.
 func (m *search) crash(n *state) {
 	log, last, epoch := m.recovered(n)
 	n.ops = n.ops[:min(last, seq(len(n.ops)))]

@@ -11,13 +11,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// A file that is there need not be there after a power cut: whoever made it may have failed to make its name
-// durable. In these stories a log goes on from such files, writes to its side, and the power is cut.
+// A file that exists can still vanish in a power failure if its creator failed to sync the directory. In these tests, a
+// log starts with such files and writes to its side disk, and then the power fails.
 
-// TestRecordWithoutADurableName: the record that names the side is in its place and not durable, and the
-// process dies. The next one reads that the side is armed, and what it acknowledges is found.
+// TestRecordWithoutADurableName kills the process when the record that arms the side disk is visible but not durable.
+// The next process reads that the side disk is armed, and its acknowledged writes must survive a power failure.
 //
-// Seen to fail without the sync of the log's directory at the start: entry 2 was acknowledged and is gone.
+// Without the sync of the log's directory at startup, entry 2 is acknowledged and lost.
 func TestRecordWithoutADurableName(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.append(1, 1, "a")
@@ -45,10 +45,10 @@ func TestRecordWithoutADurableName(t *testing.T) {
 	})
 }
 
-// TestJournalWithoutADurableName: the side's directory cannot be synced when the first journal files are made. When it
-// can, the files are used, and found.
+// TestJournalWithoutADurableName fails the directory sync when the first journal files are created. Once syncs work
+// again, the files are used and must survive a power failure.
 //
-// Seen to fail without the sync of the journal's directory when it is opened: the side is missing at the next start.
+// Without the sync of the journal's directory when it is opened, the journal is missing at the next start.
 func TestJournalWithoutADurableName(t *testing.T) {
 	broken := vfstest.Fault{Match: vfstest.Match{Kind: vfstest.SyncDir, Under: journalDir}, Err: syscall.EIO, Times: initialFiles}
 	inBubble(t, func(t *testing.T, m *machine) {
@@ -57,7 +57,7 @@ func TestJournalWithoutADurableName(t *testing.T) {
 		removeAll(t, m.mem, journalDir)
 		m.use(m.mem.CrashClone(vfstest.KeepAll()))
 		injected := m.faults.Add(broken)
-		m.faults.Add(vfstest.Fault{Match: vfstest.Match{Kind: vfstest.Create, Name: "*.jnl.new"}, Skip: initialFiles, Err: syscall.ENOSPC}) // no later one syncs their names
+		m.faults.Add(vfstest.Fault{Match: vfstest.Match{Kind: vfstest.Create, Name: "*.jnl.new"}, Skip: initialFiles, Err: syscall.ENOSPC}) // so that no later file syncs the directory
 		m.start()
 		m.until("the side to be armed", healthy)
 		if injected.Hits() != initialFiles {

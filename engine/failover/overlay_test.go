@@ -12,12 +12,12 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestOverlayModel runs an overlay over a primary that lags behind, beside a
-// plain map: whatever the lag, callers see the log that they made.
+// TestOverlayModel compares an overlay over a lagging primary with a plain map. Callers must see their own writes,
+// whatever the lag.
 func TestOverlayModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		var o overlay
-		want := map[uint64]string{} // the log as it should look
+		want := map[uint64]string{} // the expected log
 		primary := map[uint64]string{}
 		type pending struct {
 			by seq

@@ -17,11 +17,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// TestReadsWaitForThePrimary: a write of the primary fails, and so does opening it again, or that
-// hangs. Raft ends the process when it cannot read an entry that it has committed: so who reads waits,
-// while writes go on by the side.
+// TestReadsWaitForThePrimary fails a write of the primary, and makes reopening it fail or hang. Raft panics if it
+// cannot read a committed entry, so reads must wait, while writes continue on the side disk.
 //
-// Seen to fail with an error for who reads while there is no primary.
+// It fails if reads return an error while the primary is closed.
 func TestReadsWaitForThePrimary(t *testing.T) {
 	for name, open := range map[string]func() error{
 		"fails": func() error { return syscall.EIO },
@@ -46,7 +45,7 @@ func TestReadsWaitForThePrimary(t *testing.T) {
 	}
 }
 
-// TestReadsEndWithTheLog: nobody waits for a primary that a closed log will not open any more.
+// TestReadsEndWithTheLog checks that Close releases reads that wait for the primary to be reopened.
 func TestReadsEndWithTheLog(t *testing.T) {
 	var sick atomic.Bool
 	inBubble(t, func(t *testing.T, m *machine) {
@@ -63,7 +62,7 @@ func TestReadsEndWithTheLog(t *testing.T) {
 	}, unlessSick(&sick, func() error { return syscall.EIO }))
 }
 
-// unlessSick has the primary opened by open instead, as long as sick is set.
+// unlessSick makes Config.Open return the error of open while sick is set.
 func unlessSick(sick *atomic.Bool, open func() error) func(*Config) {
 	return func(cfg *Config) {
 		well := cfg.Open
@@ -76,7 +75,8 @@ func unlessSick(sick *atomic.Bool, open func() error) func(*Config) {
 	}
 }
 
-// readWithoutPrimary has the primary fail, and reads entry 1, which nobody else has. One error is sent.
+// readWithoutPrimary makes the primary fail and starts a read of entry 1, which only the primary has. The channel
+// receives the read's result.
 func (m *machine) readWithoutPrimary(sick *atomic.Bool) <-chan error {
 	m.t.Helper()
 	sick.Store(true)

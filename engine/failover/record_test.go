@@ -20,7 +20,7 @@ func entry(index, term uint64, data string) *raft.Log {
 	return &raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: []byte(data), AppendedAt: time.Unix(0, 1764000000000000123)}
 }
 
-// sampleOps are one of each kind.
+// sampleOps returns one operation of each kind.
 func sampleOps() []*op {
 	ops := []*op{
 		{kind: opAppend, logs: []*raft.Log{entry(7, 2, "x"), {Index: 8, Term: 2, Type: raft.LogConfiguration, Extensions: []byte("ext")}}},
@@ -68,7 +68,7 @@ func TestRecordRoundTrip(t *testing.T) {
 	}
 }
 
-// Every byte that is flipped, and every cut, is a torn record and nothing else.
+// TestRecordDamage checks that every flipped byte and every truncation is reported as a torn record.
 func TestRecordDamage(t *testing.T) {
 	sum := logSum("log")
 	for _, o := range sampleOps() {
@@ -93,7 +93,7 @@ func FuzzDecodeRecord(f *testing.F) {
 		f.Add(b[4:])
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		// The checksum is made right, so that the decoder behind it is what is fuzzed.
+		// Fix the checksum, so that the fuzzer reaches the decoder.
 		b := append(make([]byte, 4), body...)
 		if len(b) >= recordHeader {
 			binary.LittleEndian.PutUint32(b[36:], uint32(len(b)-recordHeader))
@@ -145,7 +145,7 @@ func TestHeaderVersion(t *testing.T) {
 	}
 }
 
-// pieces builds runs from records written one after the other, split into files.
+// pieces builds the runs of consecutive records that are split across files.
 type pieces struct {
 	sum   uint32
 	epoch uint64

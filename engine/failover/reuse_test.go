@@ -13,16 +13,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// TestFileWithAWriteOutstanding: the side holds a write to a journal file while the primary comes back and fences all
-// that is in it. The file counts as used until the write has landed.
+// TestFileWithAWriteOutstanding blocks a write to a journal file while the primary recovers and fences all its records.
+// The file must count as used until the write completes.
 //
-// Seen to fail with a file that is free as soon as it is fenced.
+// It fails if a file is freed as soon as it is fenced.
 func TestFileWithAWriteOutstanding(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.append(1, 1, "a")
 		data := m.stall.Hang(onData, vfstest.Before)
 		side := m.stall.Hang(vfstest.Match{Kind: vfstest.Write, Name: "*.jnl"}, vfstest.Before)
-		go func() { _ = m.log.StoreLog(entry(2, 1, string(make([]byte, 20<<10)))) }() // the log's end tells
+		go func() { _ = m.log.StoreLog(entry(2, 1, string(make([]byte, 20<<10)))) }() // the status below shows that it completed
 		side.Wait(1)
 		data.Release()
 		m.until("the end of the epoch", func(s Status) bool { return !s.EpochOpen && s.Pending == 0 })
@@ -38,15 +38,15 @@ func TestFileWithAWriteOutstanding(t *testing.T) {
 	})
 }
 
-// TestArmedAboveOldEpochs: the data disk was put back from an older copy, so that the side's files hold epochs above
-// all that the log knows of. What they hold is of no log that there is, and is not missed either.
+// TestArmedAboveOldEpochs restores the data disk from an older copy, so that the journal files hold epochs above any
+// that the log knows. Their records belong to a history that no longer exists, and must be ignored.
 //
-// Seen to fail without the epoch raised above that of the files: the next start takes the rest of the old chain, whose
-// head was written over, for damage.
+// If the epoch is not raised above that of the files, the next start reports the rest of the old chain, whose head was
+// overwritten, as corruption.
 func TestArmedAboveOldEpochs(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.append(1, 1, "a")
-		time.Sleep(time.Second) // all files are made
+		time.Sleep(time.Second) // let all journal files be allocated
 		m.stop()
 		old := m.mem.CrashClone(vfstest.LoseAll())
 		m.use(m.mem.CrashClone(vfstest.LoseAll()))

@@ -13,12 +13,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// A rootFS is a machine's disks: paths begin at a directory of its own. A
-// clone has the same paths and nothing else in common, so that what a dead
-// process still writes never reaches its successor.
+// A rootFS represents a machine's disks as a temporary directory. A clone has the same paths but separate files, so
+// that late writes of a killed process never reach its successor.
 type rootFS struct {
 	root  string
-	power *sync.RWMutex // held alone while the machine is being cloned
+	power *sync.RWMutex // held exclusively while the machine is cloned
 	os    vfs.OS
 }
 
@@ -26,8 +25,8 @@ func newRootFS(t testing.TB, power *sync.RWMutex) *rootFS {
 	return &rootFS{root: t.TempDir(), power: power}
 }
 
-// clone copies everything as it is now: a kill at this moment. (A power cut
-// that loses what was not synced is for the tests over a crashable file system.)
+// clone copies all files in their current state, which simulates a kill. Tests that need to lose unsynced data use
+// vfstest.Mem instead.
 func (f *rootFS) clone(t testing.TB) *rootFS {
 	t.Helper()
 	to := newRootFS(t, f.power)
@@ -39,7 +38,7 @@ func (f *rootFS) clone(t testing.TB) *rootFS {
 
 func (f *rootFS) at(name string) string { return filepath.Join(f.root, name) }
 
-// change runs one change of the disks, not while they are being cloned.
+// change runs one modification of the disks, excluding a concurrent clone.
 func (f *rootFS) change(do func() error) error {
 	f.power.RLock()
 	defer f.power.RUnlock()

@@ -23,16 +23,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// TestSagas runs random histories of the log as the engine has it, over its own wal and disks that lose power:
-// what raft does to a log, while both disks hang, fail and come back, limits change, and starts go without the side. After
-// each restart the log must be what a prefix of the history made, with everything acknowledged in it.
+// TestSagas runs random histories of the log in its production setup, over walstore on disks that lose power. It issues
+// raft's operations while both disks hang, fail and recover, limits change, and some starts lack the side disk. After
+// each restart, the log must match a prefix of the history that includes all acknowledged operations.
 //
-// A few run each time. As many as one likes, from a certain one on:
+// By default only a few seeds run. To choose their number and the first seed:
 //
 //	HOLDFAST_FAULT_SEEDS=2000 HOLDFAST_FAULT_FROM=100 go test -run TestSagas ./engine/failover
 //
-// Seen to fail without each of the two things that walstore does at a start to what it reads (TestHalfMadeSegment and
-// TestLostWriteBack tell why).
+// It fails without either of the two repairs that walstore makes when it opens; see TestHalfMadeSegment and
+// TestLostWriteBack.
 func TestSagas(t *testing.T) {
 	few := uint64(60)
 	if testing.Short() {
@@ -59,30 +59,30 @@ func number(t *testing.T, name string, otherwise uint64) uint64 {
 	return n
 }
 
-// A saga is one random history of one log, over several lives of its process.
+// A saga is one random history of one log, across several restarts.
 type saga struct {
 	t    *testing.T
 	seed uint64
 	rnd  *rand.Rand
 	m    *machine
 
-	// What the next start and the callers see; the log asks for leads.
+	// withoutSide makes the next start omit the side disk.
 	withoutSide bool
-	jump        bool // the next append begins further on, as behind a snapshot
+	jump        bool // the next append skips indexes, as after a snapshot
 
 	mu    sync.Mutex
 	leads bool
-	life  int // restarts so far: what a dead log still answers counts no more
+	life  int // number of restarts; acknowledgements from a killed log are ignored
 	trace []string
 	loop  thread[chapter] // raft's main loop
-	terms thread[uint64]  // whoever hears of a newer term
-	first uint64          // where the log begins for its callers; after a restart, entries below may be there again
+	terms thread[uint64]  // the goroutine that stores newer terms
+	first uint64          // first index as callers see it; compacted entries may reappear after a restart
 }
 
-// A thread is one goroutine of raft's. It asks for one thing at a time.
+// A thread models one of raft's goroutines. It has at most one operation in flight.
 type thread[T any] struct {
-	asked []T // what the log is after each operation; asked[0] is the start
-	acked int // the newest that was acknowledged
+	asked []T // the state after each operation; asked[0] is the initial state
+	acked int // index in asked of the newest acknowledged operation
 	busy  bool
 }
 
@@ -169,8 +169,8 @@ func (s *saga) fatalf(format string, args ...any) {
 		fmt.Sprintf(format, args...), strings.Join(s.trace, "; "), s.seed)
 }
 
-// ask has a thread ask the log for something that makes it next, and goes on when nothing moves without time.
-// An append that ErrStalled ends leaves the log as it was before.
+// ask starts call on a thread and records next as the resulting state. It returns once all goroutines are blocked. An
+// append that fails with ErrStalled restores the previous state.
 func ask[T any](s *saga, th *thread[T], what string, next T, call func(*Log) error) {
 	s.mu.Lock()
 	before, at, life, log := th.now(), len(th.asked), s.life, s.m.log
@@ -195,7 +195,8 @@ func ask[T any](s *saga, th *thread[T], what string, next T, call func(*Log) err
 	synctest.Wait()
 }
 
-// restart ends the process, by a power cut or cleanly, and judges what the next one finds. The saga goes on from there.
+// restart stops the process, cleanly or by a power failure, and checks the recovered state, from which the saga then
+// continues.
 func (s *saga) restart() {
 	s.t.Helper()
 	time.Sleep(time.Duration(s.rnd.IntN(30)) * time.Millisecond)
@@ -235,7 +236,7 @@ func (s *saga) waits() bool {
 	return s.loop.busy || s.terms.busy
 }
 
-// judge compares the log with what it may be, and forgets the rest.
+// judge checks that the recovered log is one of the permitted states, and resets the history to that state.
 func (s *saga) judge() {
 	s.t.Helper()
 	got := chapter{}
@@ -248,9 +249,9 @@ func (s *saga) judge() {
 		}
 		got.logs = append(got.logs, string(e.Data))
 	}
-	vote, _ := s.m.log.Get([]byte(keyLastVoteCand)) // none is ""
+	vote, _ := s.m.log.Get([]byte(keyLastVoteCand)) // "" if missing
 	got.vote = string(vote)
-	term, _ := s.m.log.GetUint64([]byte(keyCurrentTerm)) // none is 0
+	term, _ := s.m.log.GetUint64([]byte(keyCurrentTerm)) // 0 if missing
 
 	may := s.loop.asked[s.loop.acked:]
 	at := slices.IndexFunc(may, func(c chapter) bool { return s.mayBe(got, c) })
@@ -266,7 +267,7 @@ func (s *saga) judge() {
 	s.loop, s.terms, s.first = thread[chapter]{asked: []chapter{got}}, thread[uint64]{asked: []uint64{term}}, got.origin
 }
 
-// mayBe reports whether a restart may find got where the log was want. What left the log's front may be there again.
+// mayBe reports whether got is a valid result of recovering want. Compacted entries may reappear.
 func (s *saga) mayBe(got, want chapter) bool {
 	switch {
 	case got.vote != want.vote:
@@ -276,7 +277,7 @@ func (s *saga) mayBe(got, want chapter) bool {
 	case got.origin < want.origin || got.origin > want.last():
 		return false
 	case got.origin > s.first && want.origin == s.loop.now().origin:
-		return false // more went than was asked for
+		return false // more entries were compacted than requested
 	}
 	return slices.Equal(got.logs, want.logs[got.origin-want.origin:])
 }

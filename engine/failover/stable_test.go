@@ -20,11 +20,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// TestTermsAreAnsweredInOrder: the primary is late, and raft stores two terms from two goroutines, each of which
-// notes its own in memory when it is answered. The newer one is answered a whole sync after the older one, as a
-// plain store would, so that it stays.
+// TestTermsAreAnsweredInOrder stores two terms from two goroutines while the primary is late. In raft, each goroutine
+// caches its term when its call returns. The newer term must return a whole sync after the older one, as with a plain
+// store, so that the cache ends up with the newer term.
 //
-// Seen to fail with both in one write of the journal: answered together.
+// It fails if both terms share one journal write and are acknowledged together.
 func TestTermsAreAnsweredInOrder(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.stall.Hang(onData, vfstest.Before)
@@ -46,10 +46,10 @@ func TestTermsAreAnsweredInOrder(t *testing.T) {
 	})
 }
 
-// TestTermsDoNotGoBack: an older term replaces none, of the server or of its vote, also after a restart.
-// Other numbers, and the same term again, are as they are everywhere.
+// TestTermsDoNotGoBack checks that neither the current term nor the term of the last vote can decrease, even after a
+// restart. Other keys may decrease, and storing the same term again is allowed.
 //
-// Seen to fail without the comparison.
+// It fails without the comparison.
 func TestTermsDoNotGoBack(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		set := func(key string, n uint64) error { return m.log.SetUint64([]byte(key), n) }
@@ -75,10 +75,10 @@ func TestTermsDoNotGoBack(t *testing.T) {
 	})
 }
 
-// TestRaftReadsNoDisk: raft starts, votes for itself and leads, and the stable store of the primary is not
-// read once since the log is open: a vote does not wait for a disk that hangs.
+// TestRaftReadsNoDisk checks that raft starts, votes for itself and becomes leader without reading the primary's stable
+// store after Open. A vote therefore never waits for a hung disk.
 //
-// Seen to fail without readStable.
+// It fails without readStable.
 func TestRaftReadsNoDisk(t *testing.T) {
 	var reads atomic.Int32
 	r := newRig(t, func(c *Config) {
@@ -125,7 +125,7 @@ func TestRaftReadsNoDisk(t *testing.T) {
 	}
 }
 
-// A readCounter counts what is read of a stable store.
+// A readCounter counts the reads of a stable store.
 type readCounter struct {
 	Store
 	reads *atomic.Int32

@@ -19,18 +19,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// TestStart: points 8 and 9. A machine that was well, or was failed over when its power
-// was cut, starts with something wrong: where acknowledged writes may be out of reach it
-// refuses, in time, and says what to do; elsewhere it starts and says what it lacks.
+// TestStart covers points 8 and 9. A machine that was stopped cleanly, or lost power while failed over, starts with a
+// fault. If acknowledged writes may be unreachable, Open fails in time with an error that explains what to do.
+// Otherwise it succeeds, and the status reports the fault.
 //
-// Seen to fail with openArmed left out, and with no look at what is behind the end of a chain.
+// It fails without openArmed, or if the records after the end of a chain are not inspected.
 func TestStart(t *testing.T) {
 	var other *memLocks
 	for name, tc := range map[string]struct {
-		over  bool // failed over at the power cut, not stopped well
+		over  bool // lost power while failed over, instead of stopping cleanly
 		wrong func(t *testing.T, m *machine)
-		err   error    // of Open; nil: it starts
-		says  []string // in the error, or in the side's status
+		err   error    // expected error of Open
+		says  []string // substrings of the error, or of the side disk's status
 	}{
 		"nothing wrong, failed over": {over: true},
 		"nothing wrong, stopped":     {},
@@ -162,7 +162,7 @@ func TestStart(t *testing.T) {
 				}
 				if err != nil {
 					m.stall.Release()
-					time.Sleep(time.Minute) // what Open left behind ends
+					time.Sleep(time.Minute) // let the goroutines that Open abandoned exit
 					synctest.Wait()
 					if err := m.side.Close(t.Context()); err != nil {
 						t.Error(err)
@@ -173,10 +173,10 @@ func TestStart(t *testing.T) {
 	}
 }
 
-// TestSideComesBack: rule 8. A side that hangs or fails while no epoch is open is disarmed on
-// the primary, so that a start does not want it; armed again when it is well.
+// TestSideComesBack checks rule 8. A side disk that hangs or fails while no epoch is open is disarmed in the primary's
+// record, so that a restart does not require it. It is armed again when it recovers.
 //
-// Seen to fail with an armer that looks away.
+// It fails if the armer ignores the side disk's health.
 func TestSideComesBack(t *testing.T) {
 	for name, wrong := range map[string]func(m *machine) func(){
 		"hangs": func(m *machine) func() { return m.stall.Hang(onSide, vfstest.Before).Release },
@@ -194,7 +194,7 @@ func TestSideComesBack(t *testing.T) {
 				if err != nil || len(rec.Armed) > 0 {
 					t.Errorf("the record says %+v, %v", rec, err)
 				}
-				m.load(5*time.Millisecond, time.Second) // nobody minds
+				m.load(5*time.Millisecond, time.Second) // writes are unaffected
 				right()
 				m.until("the side to be armed", healthy)
 				m.stall.Hang(onData, vfstest.Before)
@@ -206,10 +206,10 @@ func TestSideComesBack(t *testing.T) {
 	}
 }
 
-// TestSideUnplugged: a side disk is unplugged, and another is mounted in its place. Nothing of
-// the first is kept open, and what is acknowledged afterwards is found on the second.
+// TestSideUnplugged replaces an unplugged side disk with another one. No file of the first stays open, and later
+// acknowledged writes are recovered from the second.
 //
-// Seen to fail with a tend that keeps the journal of a side that fails: it is locked still.
+// It fails if the journal of a failing side disk is kept open, because it is then still locked.
 func TestSideUnplugged(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.append(1, 1, "a")
@@ -245,7 +245,7 @@ func TestSideUnplugged(t *testing.T) {
 	})
 }
 
-// otherDisk mounts a disk on the side that was armed for the same log at another time.
+// otherDisk mounts a side disk that was armed for the same log at another time.
 func otherDisk(t *testing.T, m *machine) {
 	t.Helper()
 	rec, err := readRecord(m.mem, dataDir)
@@ -263,16 +263,14 @@ func otherDisk(t *testing.T, m *machine) {
 	}
 }
 
-// TestSideSwapped: the side is well, and its path leads to another disk, as after an unmount
-// by hand that leaves open files alone. The log lets go of the one that it has open, and what is acknowledged
-// afterwards is found where the path leads.
+// TestSideSwapped makes the path of a healthy side disk lead to another disk, as after a lazy unmount that leaves open
+// files usable. The log closes the old disk's files, and later acknowledged writes are recovered from the new disk.
 //
-// Seen to fail with a prober that does not look: what was acknowledged is on a disk that is
-// mounted nowhere.
+// If the prober does not check the path, acknowledged writes go to a disk that is no longer mounted.
 func TestSideSwapped(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.append(1, 1, "a")
-		time.Sleep(time.Second) // its files are made
+		time.Sleep(time.Second) // let the journal files be allocated
 		before, err := readRecord(m.mem, dataDir)
 		if err != nil {
 			t.Fatal(err)
@@ -300,10 +298,10 @@ func TestSideSwapped(t *testing.T) {
 	})
 }
 
-// TestSideSwappedWhileFailedOver: what is acknowledged is on a disk that is mounted nowhere, until
-// the primary has it. The status says so all the while, writes go on, and afterwards the disk that is mounted is armed.
+// TestSideSwappedWhileFailedOver swaps the side disk during a failover, so that acknowledged writes are on an unmounted
+// disk until the primary has them. The status reports this, writes continue, and the new disk is armed afterwards.
 //
-// Seen to fail with a status that asks the prober alone: it is content with the new disk.
+// It fails if the status relies only on the prober, which finds the new disk healthy.
 func TestSideSwappedWhileFailedOver(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.append(1, 1, "a")
@@ -325,10 +323,10 @@ func TestSideSwappedWhileFailedOver(t *testing.T) {
 	})
 }
 
-// TestSideHangsWhileFailedOver: with the primary well again and the side hanging, nobody waits for
-// the side for longer than the threshold.
+// TestSideHangsWhileFailedOver hangs the side disk after the primary has recovered. No write may wait longer than the
+// threshold.
 //
-// Seen to fail with an epoch that only a healthy side can end, and no fence for those who wait.
+// It fails if only a healthy side disk can close an epoch and no fence is written for waiting operations.
 func TestSideHangsWhileFailedOver(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.append(1, 1, "a")
@@ -343,10 +341,10 @@ func TestSideHangsWhileFailedOver(t *testing.T) {
 	})
 }
 
-// TestBudget: rule 9. At 80 % there is an alarm, at 100 % the side counts as stalled: a
-// leader's append ends with ErrStalled and memory grows no more.
+// TestBudget checks rule 9. At 80% of the budget the alarm is raised. At 100% the side disk counts as stalled: a
+// leader's append fails with ErrStalled, and memory stops growing.
 //
-// Seen to fail with sideDownLocked blind to the budget: the append hung.
+// If sideDownLocked ignores the budget, the append hangs.
 func TestBudget(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		data := m.stall.Hang(onData, vfstest.Before)
@@ -373,10 +371,10 @@ func TestBudget(t *testing.T) {
 	}, func(c *Config) { c.Leader = func() bool { return true } })
 }
 
-// TestSideChanges: point 19. The side is changed, taken away and given back: each time
-// what the old one has is drained by prev_path before anything else, and then it is not wanted any more.
+// TestSideChanges covers point 19. The side disk is replaced, removed and added again. Each time, the old one is first
+// drained through prev_path, and is no longer required afterwards.
 //
-// Seen to fail with a record that is not written once a side is drained.
+// It fails if the record is not rewritten after a side disk is drained.
 func TestSideChanges(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		var want []string
@@ -391,7 +389,7 @@ func TestSideChanges(t *testing.T) {
 		add()
 		m.stall.Hang(onData, vfstest.Before)
 		add()
-		// To another side.
+		// Switch to another side disk.
 		m.powerCut(vfstest.LoseAll())
 		second := AwaitSide(m.fs, "/other")
 		m.change = append(m.change, func(c *Config) { c.Side, c.Previous = second, []string{sidePut} })
@@ -403,7 +401,7 @@ func TestSideChanges(t *testing.T) {
 		}
 		m.stall.Hang(onData, vfstest.Before)
 		add()
-		// Disabled.
+		// Disable failover.
 		m.powerCut(vfstest.LoseAll())
 		m.change = append(m.change, func(c *Config) { c.Side, c.Previous = nil, []string{"/other", sidePut} })
 		m.start()
@@ -412,7 +410,7 @@ func TestSideChanges(t *testing.T) {
 		if rec, err := readRecord(m.mem, dataDir); len(rec.Armed) > 0 || err != nil {
 			t.Errorf("armed: %v, %v", rec.Armed, err)
 		}
-		// Back to the first, whose old journal is nothing any more.
+		// Return to the first side disk, whose old journal is obsolete.
 		m.stop()
 		m.change = m.change[:0]
 		m.start()
@@ -429,7 +427,7 @@ func TestSideChanges(t *testing.T) {
 	})
 }
 
-// TestOpenSide: what OpenSide refuses, and how.
+// TestOpenSide checks the errors of OpenSide.
 func TestOpenSide(t *testing.T) {
 	for name, tc := range map[string]struct {
 		wrong func(*vfstest.Faults, *vfstest.Stall)
@@ -495,7 +493,7 @@ func TestValidateSide(t *testing.T) {
 	}
 }
 
-// memLocks is another process that holds a lock.
+// memLocks simulates another process that holds a lock.
 type memLocks struct{ release func(*testing.T) }
 
 func lockIn(t *testing.T, m *vfstest.Mem) *memLocks {
@@ -518,7 +516,7 @@ func removeFile(t *testing.T, m *vfstest.Mem, path string) {
 	}
 }
 
-// removeAll leaves the lock's file, as an unmounted disk would not: it is no journal.
+// removeAll removes all files in dir except LOCK, which is not a journal file. A real unmount would hide that file too.
 func removeAll(t *testing.T, m *vfstest.Mem, dir string) {
 	t.Helper()
 	names, err := m.List(dir)
@@ -546,9 +544,9 @@ func overwrite(t *testing.T, m *vfstest.Mem, path string, off int64, data []byte
 	}
 }
 
-// TestProbeHalfMade: what a crash leaves of the probe file, of any length, is made whole.
+// TestProbeHalfMade checks that a probe file left incomplete by a crash is repaired, whatever its length.
 //
-// Seen to fail with an id that is read from a file too short for it.
+// It fails if the ID is read from a file that is too short.
 func TestProbeHalfMade(t *testing.T) {
 	for _, size := range []int{0, 8, probeID + 5} {
 		synctest.Test(t, func(t *testing.T) {
@@ -575,10 +573,10 @@ func TestProbeHalfMade(t *testing.T) {
 	}
 }
 
-// TestTwoProcessesProbe: nodes may share a side disk. What one writes to the probe file is no other
-// file system to the other.
+// TestTwoProcessesProbe checks that nodes can share a side disk: one process does not mistake the other's probe writes
+// for a different file system.
 //
-// Seen to fail with a look for what this process wrote last.
+// It fails if the prober expects to find its own last write.
 func TestTwoProcessesProbe(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		other := AwaitSide(m.fs, sidePut)

@@ -16,14 +16,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// policies are the ends that a story is given.
+// policies are the kinds of power failure that the tests simulate.
 var policies = []vfstest.Policy{vfstest.LoseAll(), vfstest.KeepAll(), vfstest.Tear(1), vfstest.Tear(2)}
 
-// TestHungAppendLands: point 2. A hung append lands before its answer hangs, when
-// the primary is released, or not at all before a power cut; while failed over
-// and with its suffix replaced meanwhile. The log is the same each time.
+// TestHungAppendLands covers point 2. A hung append becomes durable before its call blocks, when the primary is
+// released, or not at all before a power failure. Meanwhile the log fails over and replaces that entry. The result must
+// be the same in each case.
 //
-// Seen to fail with a recovery that replays nothing.
+// It fails if recovery replays nothing.
 func TestHungAppendLands(t *testing.T) {
 	for _, moment := range []vfstest.Moment{vfstest.Before, vfstest.After} {
 		for _, end := range append([]vfstest.Policy{{}}, policies...) {
@@ -59,10 +59,10 @@ func TestHungAppendLands(t *testing.T) {
 	}
 }
 
-// TestFigure8: points 3 and 4. While the primary hangs, a suffix of a high term is
-// replaced by one of a lower term, which raft's Figure 8 allows; then the power is cut.
+// TestFigure8 covers points 3 and 4. While the primary hangs, a suffix with a high term is replaced by one with a lower
+// term, as Figure 8 of the Raft paper allows. Then the power fails.
 //
-// Seen to fail with a recovery that replays nothing: the entry of the higher term was back.
+// If recovery replays nothing, the entry with the higher term reappears.
 func TestFigure8(t *testing.T) {
 	for _, end := range policies {
 		t.Run(end.String(), func(t *testing.T) {
@@ -87,10 +87,10 @@ func TestFigure8(t *testing.T) {
 	}
 }
 
-// TestVoteOnTheSideAlone: point 5. A term and a vote that only the side has are
-// there after a power cut, so that nobody votes twice; and again after another.
+// TestVoteOnTheSideAlone covers point 5. A term and a vote that only the side disk has survive two power failures, so
+// that the server cannot vote twice.
 //
-// Seen to fail with Set acknowledged as soon as it is in memory.
+// It fails if Set is acknowledged as soon as the value is in memory.
 func TestVoteOnTheSideAlone(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.stall.Hang(onData, vfstest.Before)
@@ -108,11 +108,10 @@ func TestVoteOnTheSideAlone(t *testing.T) {
 	})
 }
 
-// TestLateFence: point 6. The fence that would end an epoch hangs, more operations are
-// journaled, and the fence lands at last, or its answer alone hangs: nothing is lost, and
-// nobody waits for it.
+// TestLateFence covers point 6. The fence that would close an epoch hangs, before or after it becomes durable, while
+// more operations are journaled. Nothing is lost, and no operation waits for the fence.
 //
-// Seen to fail with a closing that is never called off: the next append hung with the fence.
+// If a close is never canceled, the next append hangs with the fence.
 func TestLateFence(t *testing.T) {
 	for _, moment := range []vfstest.Moment{vfstest.Before, vfstest.After} {
 		for _, end := range policies {
@@ -131,7 +130,7 @@ func TestLateFence(t *testing.T) {
 					add()
 					fence := m.stall.Hang(vfstest.Match{Kind: vfstest.SyncData, Name: fenceName}, moment)
 					data.Release()
-					// Concurrent ones, so that batches are merged across the end.
+					// Append concurrently, so that batches span the end of the epoch.
 					var wg sync.WaitGroup
 					for range 4 {
 						next++
@@ -172,11 +171,12 @@ func TestLateFence(t *testing.T) {
 	}
 }
 
-// TestClosingCalledOff: an epoch is closing, operations that are not journaled follow those that
-// are, and the fence between them hangs. The primary must not have been given both in
-// one batch: the closing is called off, and the journal goes on without a gap.
+// TestClosingCalledOff closes an epoch, so that unjournaled operations follow journaled ones, and hangs the fence
+// between them. The primary must not have received both kinds in one batch, because the close is then canceled and the
+// journal must continue without a gap.
 //
-// Seen to fail with batches that go past closeAt: a panic, since what the journal lacked was gone.
+// If batches extend past closeAt, the log panics, because the operations that the journal lacks are no longer in
+// memory.
 func TestClosingCalledOff(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.append(1, 1, "a")
@@ -184,12 +184,12 @@ func TestClosingCalledOff(t *testing.T) {
 		m.append(2, 1, "b")
 		m.append(3, 1, "c")
 		m.log.SetLimits(time.Hour, 0) // the epoch closes with 3
-		done := make(chan error, 1)   // one, by the append
+		done := make(chan error, 1)
 		go func() { done <- m.try(4, 1, "d") }()
 		synctest.Wait()
 		m.stall.Hang(vfstest.Match{Kind: vfstest.SyncData, Name: fenceName}, vfstest.Before)
 		m.log.mu.Lock()
-		m.log.mu.fenced = time.Now() // none is due but the one that ends the epoch
+		m.log.mu.fenced = time.Now() // so that only the fence that closes the epoch is due
 		m.log.mu.Unlock()
 		data.Release()
 		time.Sleep(time.Second)
@@ -206,10 +206,10 @@ func TestClosingCalledOff(t *testing.T) {
 	})
 }
 
-// TestSideFromAnOlderCopy: point 6. The side comes back as it was at an earlier time, as
-// a restored disk snapshot would: what the primary has since is not erased.
+// TestSideFromAnOlderCopy covers point 6. The side disk reverts to an earlier state, as after restoring a disk
+// snapshot. Recovery must not erase what the primary has written since.
 //
-// Seen to fail with the fence ignored by recovery.
+// It fails if recovery ignores the fence.
 func TestSideFromAnOlderCopy(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		m.append(1, 1, "a")
@@ -230,7 +230,7 @@ func TestSideFromAnOlderCopy(t *testing.T) {
 	})
 }
 
-// copyDir makes a directory's files on to what they are on from.
+// copyDir copies the files in dir from one file system over those of the same name in another.
 func copyDir(t *testing.T, from, to *vfstest.Mem, dir string) {
 	t.Helper()
 	names, err := from.List(dir)
@@ -255,11 +255,11 @@ func copyDir(t *testing.T, from, to *vfstest.Mem, dir string) {
 	}
 }
 
-// TestLaterOperationExpiresFirst: point 7. A large append has a longer H than the small
-// one behind it. When the small one is late both are in the journal; the primary
-// may win the race for the first, and a power cut right after finds what was acknowledged.
+// TestLaterOperationExpiresFirst covers point 7. A large append has a longer hedge delay than the small operation after
+// it. When the small one is late, both are journaled. Whichever disk completes first, a power failure immediately
+// afterwards loses no acknowledged operation.
 //
-// Seen to fail with an epoch that opens at the operation that is late (the model does too).
+// Like TestModel, it fails if an epoch opens at the late operation.
 func TestLaterOperationExpiresFirst(t *testing.T) {
 	for _, wins := range []bool{false, true} {
 		for _, end := range policies {
@@ -301,10 +301,10 @@ func TestLaterOperationExpiresFirst(t *testing.T) {
 	}
 }
 
-// TestSnapshotWhileFailedOver: point 16. A snapshot is installed while the primary hangs: all
-// entries go and the log begins again higher up; a user's restore the same.
+// TestSnapshotWhileFailedOver covers point 16. A snapshot is installed while the primary hangs: all entries are
+// removed, and the log continues at a higher index. A user's restore does the same.
 //
-// Seen to fail with a recovery that leaves resets out.
+// It fails if recovery skips resets.
 func TestSnapshotWhileFailedOver(t *testing.T) {
 	for _, end := range append([]vfstest.Policy{{}}, policies...) {
 		t.Run(end.String(), func(t *testing.T) {

@@ -14,11 +14,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/verify"
 )
 
-// TestVerifiedThroughAFailover: package verify above the log, entries journaled,
-// cut off and written again while the primary hangs. Nothing is compared before
-// the primary has it; then all of it is, without a false alarm, and a bit that
-// was damaged on its way to the primary is found. Seen to fail with Settled
-// always true: the damage goes unseen, since memory is compared with itself.
+// TestVerifiedThroughAFailover runs package verify over the log while the primary hangs and entries are journaled,
+// truncated and rewritten. Nothing is compared until the primary has the entries. Then all are compared without a false
+// alarm, and an entry that was corrupted on its way to the primary is detected.
+//
+// If Settled always returns true, the corruption is missed, because memory is compared with itself.
 func TestVerifiedThroughAFailover(t *testing.T) {
 	for _, damaged := range []bool{false, true} {
 		t.Run(fmt.Sprintf("damaged=%v", damaged), func(t *testing.T) {
@@ -48,14 +48,14 @@ func TestVerifiedThroughAFailover(t *testing.T) {
 				write(*entry(3, 1, "b"))
 				write(*entry(4, 1, "c"))
 				checkpoint(5, 1)
-				synctest.Wait() // the reader has the range before the next one comes
+				synctest.Wait() // let the reader take this range before the next checkpoint
 				if err := v.DeleteRange(4, 5); err != nil {
 					t.Fatal(err)
 				}
 				write(*entry(4, 2, "C"))
 				write(*entry(5, 2, "D"))
 				checkpoint(6, 2)
-				time.Sleep(5*time.Second + 50*time.Millisecond) // of the bubble; between two looks of the reader
+				time.Sleep(5*time.Second + 50*time.Millisecond) // virtual time; between two polls of the reader
 				if s := v.Status(); s.Last != nil {
 					t.Errorf("the primary hangs, and a report says %+v", *s.Last)
 				}

@@ -5,7 +5,7 @@ package kv
 
 import "github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 
-// TxnOps are the operations of a command whose value AppendTxn made.
+// TxnOps decodes operations that AppendTxn encoded.
 func TxnOps(b []byte) ([]TxnOp, error) {
 	all, err := decodeTxn(b, maxVerb)
 	if err != nil {
@@ -18,29 +18,30 @@ func TxnOps(b []byte) ([]TxnOp, error) {
 	return ops, nil
 }
 
-// HasTxn tells whether a command's value is operations.
+// HasTxn reports whether the command's value holds transaction operations.
 func (c *Command) HasTxn() bool { return c.Op.hasTxn() }
 
-// About is what an operation is about.
+// About describes the target of a transaction operation.
 type About struct {
-	// Table is KeyVerb, or the verb that sets what the operation is about: VerbSetNode, VerbSetService, VerbSetCheck, VerbSetACL or
-	// VerbSetQuery.
+	// Table is KeyVerb for a key. Otherwise it is the set verb of the target's table: VerbSetNode, VerbSetService,
+	// VerbSetCheck, VerbSetACL or VerbSetQuery.
 	Table Verb
-	// Node and ID are those of a node, a service or a check, in lower case.
+	// Node and ID identify a node, service or check. They are in lower case.
 	Node, ID string
-	// Next is what an operation on the catalog writes: an api.Node, api.NodeService or api.HealthCheck; nil where it writes nothing.
+	// Next is the api.Node, api.NodeService or api.HealthCheck that the operation writes, or nil if it does not write
+	// one.
 	Next any
-	// Alias and JSON are those of the object that it writes.
+	// Alias and JSON are the fields of the object that the operation writes.
 	Alias string
 	JSON  []byte
-	// IfNew: what is there already stays as it is.
+	// IfNew reports that an existing row is left unchanged.
 	IfNew bool
 }
 
-// KeyVerb stands for all verbs about keys.
+// KeyVerb represents all verbs that operate on keys.
 const KeyVerb = VerbSet
 
-// About tells what an operation is about, for who decides whether it may be done.
+// About returns the target of the operation, for authorization.
 func (o *TxnOp) About() About {
 	table, act, ok := o.Verb.catalog()
 	if !ok {
@@ -48,7 +49,7 @@ func (o *TxnOp) About() About {
 	}
 	a := About{Table: VerbSetNode + (o.Verb-VerbSetNode)/acts*acts, IfNew: o.Flags&flagIfNew != 0}
 	if table > tableNews {
-		next, _ := decodeCatalogRow(table, o.Value) // it was checked with the operation
+		next, _ := decodeCatalogRow(table, o.Value) // validated when the operation was decoded
 		a.Alias, a.JSON = string(next.ref), next.json
 		return a
 	}

@@ -10,9 +10,8 @@ import (
 	"slices"
 )
 
-// A log entry is a batch: a header and the commands that shared the append,
-// oldest first. A command is length-prefixed, so that a forwarder can move it
-// from a request into a batch without decoding it.
+// A log entry is a batch: a header followed by commands, oldest first. Each command is length-prefixed, so that it can
+// be moved from a forwarded request into a batch without being decoded.
 //
 //	batch    0        2         3
 //	        ┌────────┬─────────┬───────────┬───────────┬───
@@ -25,21 +24,21 @@ import (
 //	        └────────┴────┴───────────┴──────┴───────┴───────┴───────┴─────┴───────┴──────────┘
 //	                 └ length counts from here
 //
-// uv is an unsigned varint, str a uv length and its bytes. more is there for
-// OpLock and OpUnlock, str session, and for OpSettings: uv count, then per setting
-// in order of name: str name, one byte (0 null, 1 set), str value where it is set.
+// uv is an unsigned varint, and str is a uv length followed by that many bytes. The field "more" exists for three
+// operations. For OpLock and OpUnlock it is str session. For OpSettings it is uv count and then, for each setting in
+// name order: str name, one byte (0 null, 1 set), and str value if set.
 //
-// There is no checksum: the log stores have theirs.
+// A batch has no checksum, because the log stores have their own.
 const (
 	batchMagic   = "HK"
 	batchVersion = 1
 	batchHeader  = len(batchMagic) + 1
 
-	// maxSeq keeps the arithmetic on sequence numbers clear of overflow.
+	// maxSeq keeps arithmetic on sequence numbers from overflowing.
 	maxSeq = 1<<63 - 1
 )
 
-// AppendBatchHeader begins a batch. Encoded commands are appended to it.
+// AppendBatchHeader appends the header of a batch. The caller appends encoded commands after it.
 func AppendBatchHeader(dst []byte) []byte {
 	return append(append(dst, batchMagic...), batchVersion)
 }
@@ -77,10 +76,10 @@ func (c *Command) bodySize() int {
 	return n
 }
 
-// hasSession tells whether the operation is one of a session, and its command names it.
+// hasSession reports whether commands with this operation have a Session field.
 func (o Op) hasSession() bool { return o == OpLock || o == OpUnlock }
 
-// AppendCommand appends the command as it stands in a batch.
+// AppendCommand appends the command's batch encoding to dst.
 func AppendCommand(dst []byte, c *Command) []byte {
 	n := c.bodySize()
 	dst = slices.Grow(dst, binary.MaxVarintLen64+n)
@@ -138,7 +137,7 @@ func DecodeBatch(entry []byte) ([]Command, error) {
 	return cmds, nil
 }
 
-// batchBody checks the header and returns the commands behind it.
+// batchBody checks the header and returns the encoded commands after it.
 func batchBody(entry []byte) ([]byte, error) {
 	switch {
 	case len(entry) < batchHeader || string(entry[:len(batchMagic)]) != batchMagic:
@@ -149,8 +148,8 @@ func batchBody(entry []byte) ([]byte, error) {
 	return entry[batchHeader:], nil
 }
 
-// frame is a command as it lies in a batch: its fields alias the entry, so
-// that applying one copies the key and the value once and nothing else.
+// A frame is a decoded command whose fields alias the log entry, so that applying it copies only the key and the value,
+// once.
 type frame struct {
 	id           ID
 	op           Op
@@ -158,7 +157,7 @@ type frame struct {
 	key, value   []byte
 	session      []byte
 	settings     map[string]*string
-	keys         bool // an operation of a transaction is about keys
+	keys         bool // the transaction has an operation on keys
 }
 
 // decode fills every field from the first command of b, returning the rest.
@@ -215,7 +214,7 @@ func (f *frame) command() Command {
 	return c
 }
 
-// settings reads a map of settings: names in order, each once.
+// settings reads a map of settings. The names must be sorted and unique.
 func (r *reader) settings() map[string]*string {
 	n := r.count(2)
 	m := make(map[string]*string, n)

@@ -21,7 +21,7 @@ func TestCommandSize(t *testing.T) {
 	}
 }
 
-// TestBatchOfEncodedCommands: a forwarder concatenates what it was sent.
+// TestBatchOfEncodedCommands checks that a batch can be built by concatenating forwarded commands.
 func TestBatchOfEncodedCommands(t *testing.T) {
 	entry := AppendBatchHeader(nil)
 	for _, c := range sample() {
@@ -65,7 +65,7 @@ func TestDecodeBatchRefuses(t *testing.T) {
 	}
 }
 
-// TestNothingOfABadEntryIsApplied: the good commands before the bad one, too.
+// TestNothingOfABadEntryIsApplied checks that even the valid commands before a malformed one are not applied.
 func TestNothingOfABadEntryIsApplied(t *testing.T) {
 	m := New()
 	entry := AppendBatch(nil, Command{ID: ID{Origin: 1, Seq: 1}, Op: OpPut, Key: "k"})
@@ -77,7 +77,7 @@ func TestNothingOfABadEntryIsApplied(t *testing.T) {
 	}
 }
 
-// TestEntryIsNotKept: raft may reuse the entry's memory.
+// TestEntryIsNotKept checks that Apply does not retain the entry, whose memory raft may reuse.
 func TestEntryIsNotKept(t *testing.T) {
 	m := New()
 	entry := AppendBatch(nil, Command{Op: OpPut, Key: "key", Value: []byte("value")}, Command{Op: OpPut, Key: "d"}, Command{Op: OpDelete, Key: "d"})
@@ -204,7 +204,7 @@ func FuzzRestore(f *testing.F) {
 	})
 }
 
-// FuzzRestoreRecord goes where a damaged snapshot cannot: behind the checksum.
+// FuzzRestoreRecord fuzzes record bodies with valid checksums, which FuzzRestore cannot reach.
 func FuzzRestoreRecord(f *testing.F) {
 	m := New()
 	if _, err := m.Apply(AppendBatch(nil, sample()...)); err != nil {
@@ -230,7 +230,7 @@ func FuzzRestoreRecord(f *testing.F) {
 			return
 		}
 		m = throughSnapshot(t, m)
-		for id, o := range m.dedup.origins { // the window must hold up
+		for id, o := range m.dedup.origins { // the restored window must be usable
 			if _, err := m.Apply(AppendBatch(nil, Command{ID: ID{Origin: id, Seq: min(o.next, maxSeq), Floor: o.floor}, Op: OpBarrier})); err != nil {
 				t.Fatal(err)
 			}

@@ -36,7 +36,7 @@ func BenchmarkApply(b *testing.B) {
 	for i := range entries {
 		entries[i] = entry(func() int { return rng.IntN(keys) })
 	}
-	// Without IDs every round applies: the entries are reused.
+	// The entries are reused, so each round resets the dedup window to keep them from counting as retries.
 	b.ReportAllocs()
 	b.ResetTimer()
 	for i := 0; i < b.N; i += batch {

@@ -13,19 +13,20 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// The catalog is three tables: nodes, their services, and the checks of both. It has an index of its own, since what
-// becomes of somebody's health is no step for who counts changes of keys. Case does not tell two names apart.
+// The catalog consists of three tables: nodes, their services, and the checks of both. A fourth table records when
+// query results last changed. The catalog has its own index, so that health changes do not advance the index that
+// clients of keys see. Names are case-insensitive.
 //
 //	table     name of a row       value
 //	nodes     node                str id │ JSON of api.Node
 //	services  node 0 service id   str service name │ JSON of api.NodeService
 //	checks    node 0 check id     str service id │ 1 status │ JSON of api.HealthCheck
-//	news      1 query kind, name  nothing; its ModifyIndex is when an answer to that query last changed
+//	news      1 query kind, name  empty; its ModifyIndex is when that query's result last changed
 //
-// JSON is never read here, and stays as whoever registered it encoded it, so that servers of different versions have
-// the same bytes. What replicas decide by stands before it.
+// Applying a command never parses the JSON. It is stored as the registering node encoded it, so that servers of
+// different versions have the same bytes. The fields that replicas base decisions on precede the JSON.
 
-// maxCatalogBytes bounds a row of the catalog: what a client says of a node, a service or a check.
+// maxCatalogBytes limits the JSON of a node, service or check.
 const maxCatalogBytes = 64 << 10
 
 // Actions of a transaction on a row of the catalog, in the order of their verbs.
@@ -38,7 +39,7 @@ const (
 	acts
 )
 
-// catalog is the table that a verb is about, and what it does there. ok is false for a verb about keys.
+// catalog returns the verb's table and action. ok is false for a verb that operates on keys.
 func (v Verb) catalog() (t tableID, act int, ok bool) {
 	if v < VerbSetNode || v > maxVerb {
 		return noTable, 0, false
@@ -52,11 +53,11 @@ var catalogTables = [...]tableID{tableNodes, tableServices, tableChecks, tableAC
 
 // Flags of operations on the catalog.
 const (
-	flagIfNew  = 1 // sets a node only where there is none of that name
-	flagAnswer = 2 // the result has the row
+	flagIfNew  = 1 // set a node only if none has that name
+	flagAnswer = 2 // include the row in the result
 )
 
-// catalogName is the name of a row: of a node, or of one of its services or checks.
+// catalogName returns the row name of a node or, if id is not empty, of one of its services or checks.
 func catalogName(node, id string) string {
 	if id == "" {
 		return lower(node)
@@ -64,7 +65,8 @@ func catalogName(node, id string) string {
 	return lower(node) + "\x00" + lower(id)
 }
 
-// lower changes nothing but ASCII: what else is a capital letter differs between versions of Unicode, and so of servers.
+// lower converts only ASCII letters to lower case. Other case mappings depend on the Unicode version, which may differ
+// between servers.
 func lower[S string | []byte](s S) string {
 	b := []byte(s)
 	for i, c := range b {
@@ -91,11 +93,11 @@ func statusOf(s string) (byte, error) {
 	return 0, fmt.Errorf("%w: a check's status must be passing, warning or critical, not %q", ErrInvalid, s)
 }
 
-// catalogRow is what replicas know of a row of the catalog.
+// A catalogRow is a decoded row of the catalog or of an object table.
 type catalogRow struct {
-	ref     []byte // a node's ID, a service's name, the ID of the service that a check is of, or an object's alias
-	status  byte   // of a check
-	session []byte // of an object
+	ref     []byte // a node's ID, a service's name, a check's service ID, or an object's alias
+	status  byte   // checks only
+	session []byte // objects only
 	json    []byte
 }
 
@@ -112,7 +114,7 @@ func decodeCatalogRow(t tableID, b []byte) (catalogRow, bool) {
 	return row, !r.failed && row.status <= statusCritical && len(row.json) > 0
 }
 
-// rowOf is what stands in a table; its values were checked before they came there.
+// rowOf decodes a stored row. The row was validated before it was stored.
 func rowOf(t tableID, r *row) catalogRow {
 	row, _ := decodeCatalogRow(t, r.value)
 	return row
@@ -140,7 +142,7 @@ func checkNames(what string, names ...string) error {
 	return nil
 }
 
-// NodeOp is an operation on a node. index is compared by VerbCASNode and VerbDeleteCASNode.
+// NodeOp returns an operation on a node. VerbCASNode and VerbDeleteCASNode compare index.
 func NodeOp(v Verb, n api.Node, index uint64) (TxnOp, error) {
 	if err := checkNames("node", n.Node); err != nil {
 		return TxnOp{}, err
@@ -150,7 +152,7 @@ func NodeOp(v Verb, n api.Node, index uint64) (TxnOp, error) {
 	return TxnOp{Verb: v, Key: catalogName(n.Node, ""), Value: value, Index: index, Flags: flagAnswer}.lean(), err
 }
 
-// ServiceOp is an operation on a service of a node.
+// ServiceOp returns an operation on a service of a node.
 func ServiceOp(v Verb, node string, s api.NodeService, index uint64) (TxnOp, error) {
 	err := checkNames("service or its node", node, s.ID)
 	if err == nil && v != VerbDeleteService && v != VerbDeleteCASService && v != VerbGetService {
@@ -173,7 +175,7 @@ func ServiceOp(v Verb, node string, s api.NodeService, index uint64) (TxnOp, err
 	return TxnOp{Verb: v, Key: catalogName(node, s.ID), Value: value, Index: index, Flags: flagAnswer}.lean(), err
 }
 
-// CheckOp is an operation on a check. A check without a status is critical.
+// CheckOp returns an operation on a check. A check without a status is critical.
 func CheckOp(v Verb, c api.HealthCheck, index uint64) (TxnOp, error) {
 	err := checkNames("check or its node", c.Node, c.CheckID)
 	if err == nil && c.ServiceID != "" {
@@ -187,7 +189,7 @@ func CheckOp(v Verb, c api.HealthCheck, index uint64) (TxnOp, error) {
 		return TxnOp{}, err
 	}
 	c.Status, c.CreateIndex, c.ModifyIndex = statuses[status], 0, 0
-	c.ServiceName, c.ServiceTags = "", []string{} // the service's own are told
+	c.ServiceName, c.ServiceTags = "", []string{} // reads fill these in from the service
 	if len(c.Definition) == 0 || string(c.Definition) == "null" {
 		c.Definition = json.RawMessage("{}")
 	}
@@ -195,7 +197,7 @@ func CheckOp(v Verb, c api.HealthCheck, index uint64) (TxnOp, error) {
 	return TxnOp{Verb: v, Key: catalogName(c.Node, c.CheckID), Value: value, Index: index, Flags: flagAnswer}.lean(), err
 }
 
-// lean is the operation without what its verb does not need.
+// lean returns the operation without its value, unless the verb needs one.
 func (o TxnOp) lean() TxnOp {
 	if _, act, _ := o.Verb.catalog(); act != actSet && act != actCAS {
 		o.Value = nil
@@ -203,7 +205,7 @@ func (o TxnOp) lean() TxnOp {
 	return o
 }
 
-// Register is the command for a registration, whose Datacenter is filled in.
+// Register returns the command for a registration. The caller must have set r.Datacenter.
 func Register(r *api.CatalogRegistration) (Command, error) {
 	n := api.Node{ID: r.ID, Node: r.Node, Address: r.Address, Datacenter: r.Datacenter, TaggedAddresses: r.TaggedAddresses, Meta: r.NodeMeta, Locality: r.Locality}
 	var b batchOfRows
@@ -238,7 +240,7 @@ func Register(r *api.CatalogRegistration) (Command, error) {
 	return b.command()
 }
 
-// Deregister is the command for a deregistration.
+// Deregister returns the command for a deregistration.
 func Deregister(d *api.CatalogDeregistration) (Command, error) {
 	var b batchOfRows
 	switch {
@@ -252,7 +254,7 @@ func Deregister(d *api.CatalogDeregistration) (Command, error) {
 	return b.command()
 }
 
-// Refused is why an OpCatalog changed nothing, nil where it was done.
+// Refused returns the reason why an OpCatalog or OpObjects was rejected, or nil if it was applied.
 func (r *Result) Refused() error {
 	if r.OK {
 		return nil
@@ -271,7 +273,7 @@ func (r *Result) Refused() error {
 	}
 }
 
-// Changes tells whether an OpCatalog would change anything as things are now.
+// Changes reports whether an OpCatalog would change the current state or fail.
 func (m *StateMachine) Changes(c *Command) bool {
 	t := begin(m.view.Load())
 	was := t.news().changed
@@ -279,10 +281,10 @@ func (m *StateMachine) Changes(c *Command) bool {
 	return !ok || t.news().changed != was
 }
 
-// batchOfRows gathers operations whose results nobody asks for.
+// batchOfRows collects operations whose results are not needed.
 type batchOfRows struct {
 	ops []TxnOp
-	err error // the first
+	err error // the first error
 }
 
 func (b *batchOfRows) add(op TxnOp, err error) {

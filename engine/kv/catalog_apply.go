@@ -10,16 +10,17 @@ import (
 
 func (v *view) news() *table { return &v.tables[tableNews] }
 
-// nextNews is the catalog's index for the next change. The first is 2: with 1 a client waits for it.
+// nextNews returns the catalog index of the next change. The first is 2, because an empty catalog reports 1 and clients
+// block on that.
 func (v *view) nextNews() uint64 { return max(v.news().changed, 1) + 1 }
 
-// splitName takes the name of a service's or check's row apart.
+// splitName splits the row name of a service or check.
 func splitName(key []byte) (node, id []byte) {
 	node, id, _ = bytes.Cut(key, []byte{0})
 	return node, id
 }
 
-// doRow does an operation on the catalog, and says why not. The texts are Consul's.
+// doRow runs an operation on the catalog. It returns Consul's error text, or "" on success.
 func (r *txnRun) doRow(o *txnOp, table tableID, act int) string {
 	t := r.t
 	rows := &t.tables[table]
@@ -60,7 +61,7 @@ func describeRow(t tableID, key []byte) string {
 	return fmt.Sprintf("node %q", node)
 }
 
-// addRow adds a row to the result: an entry without a key, with the table for flags and JSON as value.
+// addRow adds a row to the result, as an entry with an empty key, the table in Flags and the JSON in Value.
 func (r *txnRun) addRow(t tableID, key []byte) string {
 	rows := &r.t.tables[t]
 	is := rows.get(key)
@@ -72,7 +73,7 @@ func (r *txnRun) addRow(t tableID, key []byte) string {
 	return ""
 }
 
-// setRow writes a row, unless it is the same already.
+// setRow writes a row unless it is unchanged. It returns an error text, or "" on success.
 func (t *txn) setRow(table tableID, o *txnOp, old *row) string {
 	next, _ := decodeCatalogRow(table, o.value)
 	node, id := splitName(o.key)
@@ -122,7 +123,8 @@ func (t *txn) putRow(table tableID, o *txnOp) {
 	t.changes.tables[table] = true
 }
 
-// setNode writes a node. One ID is that of one node: who comes with another name has been renamed.
+// setNode writes a node. IDs are unique: if a node with another name has the same ID, it was renamed, and its old row
+// is deleted.
 func (t *txn) setNode(o *txnOp, was, next *catalogRow) {
 	if len(was.ref) > 0 && !bytes.Equal(was.ref, next.ref) {
 		t.links.delete(append([]byte{linkNodeID}, was.ref...), t.catalogAt)
@@ -136,7 +138,7 @@ func (t *txn) setNode(o *txnOp, was, next *catalogRow) {
 	t.tellServicesOf(o.key)
 }
 
-// nodeOfID is the name of the node that has an ID, nil for none.
+// nodeOfID returns the name of the node with the given ID, or nil.
 func (v *view) nodeOfID(id []byte) []byte {
 	if len(id) == 0 {
 		return nil
@@ -147,7 +149,7 @@ func (v *view) nodeOfID(id []byte) []byte {
 	return nil
 }
 
-// deleteRow deletes a row with all that depends on it. One that is not there is no error.
+// deleteRow deletes a row and everything that depends on it. A missing row is ignored.
 func (t *txn) deleteRow(table tableID, key []byte) {
 	old := t.tables[table].get(key)
 	if old == nil {
@@ -208,15 +210,16 @@ func (t *txn) deleteNode(name []byte, was *catalogRow) {
 	t.forget(QueryNodeChecks, name)
 }
 
-// endSessionsOf ends the sessions that a check of a node ends, or all of the node where check is empty.
+// endSessionsOf invalidates the sessions that depend on a check of a node, or all sessions of the node if check is
+// empty.
 func (t *txn) endSessionsOf(node, check []byte) {
 	for _, id := range t.linked(linkName(linkSession, node, check, "")) {
 		t.endSession(id)
 	}
 }
 
-// ailing says why a session cannot begin: one of its checks is critical, or not there. Who is asked for serfHealth is also
-// the leader, which knows its servers.
+// ailing returns an error text if a session cannot be created because one of its checks is critical or missing.
+// serfHealth may be missing, because the leader also checks it against the servers that it knows.
 func (t *txn) ailing(f *frame) string {
 	s, err := decodeSession(f.key, f.value)
 	if err != nil {
@@ -236,13 +239,13 @@ func (t *txn) ailing(f *frame) string {
 
 const serfHealth = "serfHealth"
 
-// tell notes that the answer to a query is another one.
+// tell records that the result of a query has changed.
 func (t *txn) tell(kind QueryKind, name []byte) {
 	t.news().put(append([]byte{byte(kind)}, name...), nil, t.catalogAt)
 	t.wakes(kind, name)
 }
 
-// forget notes the same of what is gone: one row stands for all of them.
+// forget is like tell for a subject that was removed. All removed subjects of a kind share one row.
 func (t *txn) forget(kind QueryKind, name []byte) {
 	t.news().delete(append([]byte{byte(kind)}, name...), t.catalogAt)
 	t.news().put([]byte{byte(kind)}, nil, t.catalogAt)
@@ -266,7 +269,7 @@ func (t *txn) tellService(name []byte) {
 	}
 }
 
-// tellCheck is for a change of a check: a node's own counts for all of its services.
+// tellCheck records a change of a check. A node check affects all services of the node.
 func (t *txn) tellCheck(node, service []byte) {
 	t.tell(QueryNodeChecks, node)
 	if len(service) == 0 {
@@ -291,7 +294,7 @@ func (t *txn) tellServicesOf(node []byte) {
 	}
 }
 
-// forgetNews has everybody who asks for what is not there hear of a load that replaced the catalog.
+// forgetNews advances the index of queries for missing nodes and services after a restore has replaced the catalog.
 func (t *txn) forgetNews(at uint64) {
 	if t.news().changed != at {
 		return

@@ -3,15 +3,15 @@
 
 package kv
 
-// links has the other directions of what the tables say, so that nobody looks at a whole table for a few rows. It is made
-// anew from them, and nowhere on disk:
+// view.links is a secondary index that avoids scanning a whole table for a few rows. It is rebuilt from the tables and
+// never stored.
 //
-//	s service 0 node 0 id       the services of a name
+//	s service 0 node 0 id       the instances of a service
 //	c node 0 service id 0 id    the checks of a service, or of the node itself
-//	b node 0 check 0 session    the sessions that end with a check; with no check, those of the node
-//	i node's ID                 its name is the value
-//	a table alias               the name of the object that has it is the value
-//	o session 0 table 0 name    the objects that go with a session
+//	b node 0 check 0 session    the sessions that depend on a check or, without a check, on the node
+//	i node's ID                 value: the node's name
+//	a table alias               value: the name of the object with that alias
+//	o session 0 table 0 name    the objects that are deleted with a session
 const (
 	linkService = 's'
 	linkCheck   = 'c'
@@ -28,7 +28,8 @@ func linkName[A, B, C string | []byte](kind byte, a A, b B, c C) []byte {
 	return append(append(name, 0), c...)
 }
 
-// linked are the rests of the links' names behind a prefix, in order. They are of the tree's own memory.
+// linked returns the names of all links with the prefix, in order and without the prefix. The results alias the tree's
+// memory.
 func (v *view) linked(prefix []byte) [][]byte {
 	var all [][]byte
 	v.links.walk(prefix, func(name []byte, _ *row) bool {
@@ -54,10 +55,10 @@ func (v *view) linkCheckRow(key []byte, c *catalogRow, index uint64) {
 	v.links.put(linkName(linkCheck, node, c.ref, id), nil, index)
 }
 
-// linkSession has a session end with its node and checks.
+// linkSession links a session to its node and checks, whose failure or removal invalidates it.
 func (v *view) linkSession(id, value []byte, index uint64) {
 	s, err := decodeSession(id, value)
-	if err != nil { // never: it was checked before it was written
+	if err != nil { // unreachable: validated before it was stored
 		return
 	}
 	for _, check := range s.linkedTo() {
@@ -71,12 +72,12 @@ func (v *view) unlinkSession(s *Session, index uint64) {
 	}
 }
 
-// linkedTo are a session's checks, and the empty name for its node.
+// linkedTo returns the empty name, which represents the node, followed by the session's checks.
 func (s *Session) linkedTo() []string {
 	return append(append([]string{""}, s.NodeChecks...), s.ServiceChecks...)
 }
 
-// linkAll makes links from the tables.
+// linkAll rebuilds the links from the tables.
 func (v *view) linkAll() {
 	v.links = table{}
 	v.tables[tableSessions].walk(nil, func(id []byte, r *row) bool {

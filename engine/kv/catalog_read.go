@@ -11,16 +11,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// Catalog is the nodes, services and checks of one state. It may be kept, and read by any goroutine.
+// A Catalog is an immutable view of the nodes, services and checks. It may be retained, and is safe for concurrent use.
 type Catalog struct{ v *view }
 
-// Catalog is that of the newest state.
+// Catalog returns the catalog of the newest state.
 func (m *StateMachine) Catalog() Catalog { return Catalog{m.view.Load()} }
 
 // Settings returns the cluster settings of the same state.
 func (c Catalog) Settings() Settings { return c.v.settings }
 
-// Index is what Consul puts into X-Consul-Index for a query about the catalog; never 0.
+// Index returns the X-Consul-Index of a catalog query. It is never 0.
 func (c Catalog) Index(q Query) uint64 { return max(c.v.catalogIndex(q), 1) }
 
 func (v *view) catalogIndex(q Query) uint64 {
@@ -38,10 +38,10 @@ func (v *view) catalogIndex(q Query) uint64 {
 	return news.of(r.modify)
 }
 
-// decode reads the JSON of a row. It is what marshalRow wrote, or a newer version, whose fields are passed over.
+// decode parses the JSON of a row. Fields added by a newer version are ignored.
 func decode[T any](t tableID, r *row) T {
 	var v T
-	_ = json.Unmarshal(rowOf(t, r).json, &v) // what does not fit stays empty
+	_ = json.Unmarshal(rowOf(t, r).json, &v) // fields that do not parse stay empty
 	return v
 }
 
@@ -57,7 +57,7 @@ func (c Catalog) service(r *row) api.NodeService {
 	return s
 }
 
-// check has name and tags of the service that it is of, as they are now.
+// check decodes a check and fills in the current name and tags of its service. If of is nil, it looks the service up.
 func (c Catalog) check(r *row, of *api.NodeService) api.HealthCheck {
 	h := decode[api.HealthCheck](tableChecks, r)
 	h.CreateIndex, h.ModifyIndex = c.v.tables[tableChecks].of(r.create), c.v.tables[tableChecks].of(r.modify)
@@ -73,7 +73,7 @@ func (c Catalog) check(r *row, of *api.NodeService) api.HealthCheck {
 	return h
 }
 
-// Nodes are all nodes, in order of name.
+// Nodes returns all nodes, sorted by name.
 func (c Catalog) Nodes() []api.Node {
 	var all []api.Node
 	c.v.tables[tableNodes].walk(nil, func(_ []byte, r *row) bool {
@@ -83,7 +83,7 @@ func (c Catalog) Nodes() []api.Node {
 	return all
 }
 
-// Node is the node of a name or ID.
+// Node returns the node with the given name or ID.
 func (c Catalog) Node(name string) (api.Node, bool) {
 	r := c.v.tables[tableNodes].get([]byte(lower(name)))
 	if r == nil {
@@ -121,7 +121,7 @@ func (c Catalog) CheckOf(node, id string) (api.HealthCheck, bool) {
 	return api.HealthCheck{}, false
 }
 
-// ServicesOf are the services of a node, in order of ID.
+// ServicesOf returns the services of a node, sorted by ID.
 func (c Catalog) ServicesOf(node string) []api.NodeService {
 	var all []api.NodeService
 	c.v.tables[tableServices].walk([]byte(lower(node)+"\x00"), func(_ []byte, r *row) bool {
@@ -141,12 +141,12 @@ func (c Catalog) Services(fn func(node string, s *api.NodeService)) {
 	})
 }
 
-// ChecksOf are the checks of a node and of its services, in order of ID.
+// ChecksOf returns the checks of a node and of its services, sorted by ID.
 func (c Catalog) ChecksOf(node string) []api.HealthCheck {
 	return c.checks([]byte(lower(node) + "\x00"))
 }
 
-// Checks are all checks, in order of node and ID.
+// Checks returns all checks, sorted by node and ID.
 func (c Catalog) Checks() []api.HealthCheck { return c.checks(nil) }
 
 func (c Catalog) checks(prefix []byte) []api.HealthCheck {
@@ -158,11 +158,11 @@ func (c Catalog) checks(prefix []byte) []api.HealthCheck {
 	return all
 }
 
-// Service are the services of a name, each with its node and the checks of both: those of the node are first.
+// Service returns the instances of a service, each with its node, the node's checks and then its own checks.
 func (c Catalog) Service(name string) []api.ServiceEntry {
 	var all []api.ServiceEntry
 	var node api.Node
-	var own []api.HealthCheck // of node
+	var own []api.HealthCheck // the node's own checks
 	last := []byte(nil)
 	prefix := linkName(linkService, lower(name), "", "")
 	c.v.links.walk(prefix[:len(prefix)-1], func(link []byte, _ *row) bool {
@@ -170,7 +170,7 @@ func (c Catalog) Service(name string) []api.ServiceEntry {
 		on, id := splitName(key)
 		if last == nil || !bytes.Equal(on, last) {
 			n := c.v.tables[tableNodes].get(on)
-			if n == nil { // never: a node goes with its services
+			if n == nil { // unreachable: deleting a node deletes its services
 				return false
 			}
 			node, last = c.node(n), on
@@ -191,7 +191,8 @@ func (c Catalog) linkedChecks(node, service []byte, of *api.NodeService) []api.H
 	return all
 }
 
-// CatalogEntry is what an entry of a transaction's result stands for: a node, a service or a check; nothing for a key.
+// CatalogEntry decodes an entry of a transaction result as an api.Node, api.NodeService or api.HealthCheck. It returns
+// nil for a key.
 func CatalogEntry(e *Entry) any {
 	if e.Key != "" {
 		return nil

@@ -18,15 +18,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// TestCatalog runs the scripts of testdata/catalog. Each line of "apply" is an entry, and its answer says which of the
-// queries of "watch" it woke:
+// TestCatalog runs the scripts in testdata/catalog. Each line of "apply" is one log entry, and its output lists the
+// queries of "watch" that it woke:
 //
 //	register NODE [id=ID] [address=A] [skip=yes] [service=ID:NAME[:TAG]] [check=ID:STATUS[:SERVICE]]…
 //	deregister NODE [service=ID] [check=ID]
 //	txn VERB,NODE[,ID[,NAME or STATUS]][,index=N] …      verbs as "cas-service"
-//	and all of TestStories
+//	any command of TestStories
 //
-// "catalog" prints all that there is, with the index of each query.
+// "catalog" prints the whole catalog with the index of each query.
 func TestCatalog(t *testing.T) {
 	datadriven.Walk(t, "testdata/catalog", func(t *testing.T, path string) {
 		m := New()
@@ -64,7 +64,7 @@ func TestCatalog(t *testing.T) {
 				return formatAnswer(m.Read(q))
 			case "restart":
 				m = throughSnapshot(t, m)
-			case "load-again": // into a machine that has something else
+			case "load-again": // into a state machine with a different catalog
 				export := exported(t, m.Export(), 1<<20)
 				rows := m.Export().Rows
 				m = New()
@@ -88,7 +88,7 @@ func registration(t *testing.T, r *api.CatalogRegistration) Command {
 	return c
 }
 
-// applyWatched applies a command while somebody waits for each query.
+// applyWatched applies a command while a goroutine waits on each query.
 func applyWatched(t *testing.T, m *StateMachine, watched []Query, cmd Command) (woken string, res Result) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -188,7 +188,7 @@ func parseRowOp(t *testing.T, s string) TxnOp {
 		if strings.ReplaceAll(v.String(), " ", "-") != verb {
 			continue
 		}
-		o := parseTxnOp(t, "set,"+rest) // for the index
+		o := parseTxnOp(t, "set,"+rest) // parses the index
 		f := append(strings.Split(rest, ","), "", "")
 		var err error
 		switch table, _, _ := v.catalog(); table {
@@ -261,7 +261,7 @@ func formatCatalog(c Catalog) string {
 	return b.String()
 }
 
-// What came with level 4, byte for byte.
+// TestGoldenCatalog pins the formats of level 4.
 func TestGoldenCatalog(t *testing.T) {
 	batch := catalogBatch(t)
 	golden(t, "batch.level4.golden", batch)
@@ -296,7 +296,7 @@ func catalogBatch(t testing.TB) []byte {
 		Command{ID: ID{Origin: 1, Seq: 1, Floor: 1}, Op: OpCatalog, Value: AppendTxn(nil, []TxnOp{{Verb: VerbSet, Key: "k"}, get})})
 }
 
-// What cannot be a row is refused before it comes to the log.
+// TestCatalogRefuses checks that invalid registrations are rejected before they reach the log.
 func TestCatalogRefuses(t *testing.T) {
 	long := strings.Repeat("x", MaxKeyBytes/2)
 	for name, r := range map[string]api.CatalogRegistration{
@@ -316,7 +316,8 @@ func TestCatalogRefuses(t *testing.T) {
 	}
 }
 
-// Ten thousand services are registered in reasonable time, and one of them is found without looking at the others.
+// BenchmarkCatalogRegister measures a registration in a catalog of 10,000 services. It must not scan the other
+// services.
 func BenchmarkCatalogRegister(b *testing.B) {
 	m := New()
 	for i := range 10000 {

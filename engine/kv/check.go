@@ -5,9 +5,8 @@ package kv
 
 import "fmt"
 
-// CheckCommand says whether b is one whole command as AppendCommand writes
-// it. A leader asks before it puts bytes that came over the network into a
-// log entry, where they would stop every replica. It copies nothing.
+// CheckCommand returns an error unless b is exactly one encoded command. The leader calls it before it appends bytes
+// from the network to the log, where a malformed command would stop every replica. It does not copy b.
 func CheckCommand(b []byte) error {
 	var f frame
 	rest, err := f.decode(b)
@@ -17,7 +16,7 @@ func CheckCommand(b []byte) error {
 	return err
 }
 
-// PartsOf are operation, key and value of a command as AppendCommand writes it; 0 where b is none. They alias b.
+// PartsOf returns the operation, key and value of an encoded command. They alias b. op is 0 if b is malformed.
 func PartsOf(b []byte) (op Op, key, value []byte) {
 	var f frame
 	if _, err := f.decode(b); err != nil {
@@ -26,7 +25,7 @@ func PartsOf(b []byte) (op Op, key, value []byte) {
 	return f.op, f.key, f.value
 }
 
-// OpOf is the operation of a command as AppendCommand writes it, 0 where b is none.
+// OpOf returns the operation of an encoded command, or 0 if b is empty or truncated.
 func OpOf(b []byte) Op {
 	r := reader{b: b}
 	r.b = r.bytes()

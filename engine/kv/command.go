@@ -8,28 +8,26 @@ import (
 	"fmt"
 )
 
-// Limits on what a client may store, checked by Validate. The machine itself
-// applies whatever an entry holds, so that a lower limit in a later version
-// cannot make replicas disagree about an old entry.
+// Limits on what a client may store. Validate checks them, but the state machine does not, so that a lower limit in a
+// later version cannot make replicas disagree about an old entry.
 const (
-	// MaxKeyBytes is the longest key. Consul has no limit of its own beyond
-	// what an URL can carry; a key here is in every log entry, snapshot and
-	// list answer, and must stay small beside its value.
+	// MaxKeyBytes is the maximum length of a key. Consul limits keys only by the length of a URL. Here a key is
+	// repeated in log entries, snapshots and list responses, so it must be small compared with a value.
 	MaxKeyBytes = 512
 	// MaxValueBytes is the largest value, Consul's default for kv_max_value_size.
 	MaxValueBytes = 512 << 10
 )
 
-// Errors that decoding and applying return, wrapped.
+// Errors that are wrapped by the errors of decoding and applying.
 var (
-	// ErrCorrupt: bytes that no encoder of this package wrote.
+	// ErrCorrupt means that the bytes are not a valid encoding.
 	ErrCorrupt = errors.New("corrupt encoding")
-	// ErrVersion: a format or an operation that a newer Holdfast wrote.
+	// ErrVersion means that a format or operation comes from a newer version of Holdfast.
 	ErrVersion = errors.New("written by a newer version")
-	// ErrInvalid: a command that Validate refuses.
+	// ErrInvalid means that Validate rejected a command.
 	ErrInvalid = errors.New("invalid command")
-	// ErrStopped: an earlier entry could not be applied, and so no later one
-	// may be. The error that is wrapped beside it says which and why.
+	// ErrStopped means that an entry could not be applied, so no later entry may be applied either. The returned error
+	// also wraps the cause.
 	ErrStopped = errors.New("the state machine is stopped")
 )
 
@@ -39,45 +37,44 @@ type Op byte
 const (
 	// OpPut sets Key to Value and Flags.
 	OpPut Op = 1
-	// OpDelete removes Key; a key that is not there is no error.
+	// OpDelete removes Key. A missing key is not an error.
 	OpDelete Op = 2
 	// OpDeleteTree removes every key that starts with Key, all keys where it
 	// is empty.
 	OpDeleteTree Op = 3
-	// OpCAS puts if Key's ModifyIndex is Index, or, with Index 0, if there is
-	// no such key.
+	// OpCAS puts if Key's ModifyIndex is Index, or if Index is 0 and the key does not exist.
 	OpCAS Op = 4
 	// OpDeleteCAS deletes if Key's ModifyIndex is Index. As in Consul, a key
 	// that is already gone is a success.
 	OpDeleteCAS Op = 5
-	// OpSettings changes cluster settings, all of Settings or nothing.
+	// OpSettings atomically applies the changes in Settings to the cluster settings.
 	OpSettings Op = 6
-	// OpBarrier changes nothing. Its result says that everything before it
-	// in the log is applied.
+	// OpBarrier changes nothing. Its result confirms that all earlier entries are applied.
 	OpBarrier Op = 7
-	// OpLevel raises the partition's level to Index. It steps no index, but from 0 to 1: nothing that a
-	// client can see changes.
+	// OpLevel raises the partition's level to Index. Nothing visible to clients changes, so the partition's index does
+	// not advance, except from 0 to 1.
 	OpLevel Op = 8
-	// OpLoad adds exported keys, Value, to the load that Key names. Index is how many keys it
-	// has before; 0 begins it, in place of any other.
+	// OpLoad adds the exported keys in Value to the load named Key. Index is the number of keys sent before. If it is
+	// 0, a new load replaces any other.
 	OpLoad Op = 9
-	// OpSwitch puts the load that Key names in the place of all keys, if it has Index keys
-	// and Value is their sum. If not, the load is gone and the keys are as they were.
+	// OpSwitch replaces all keys with the load named Key, if the load has Index keys and the checksum in Value.
+	// Otherwise it discards the load and leaves the keys unchanged.
 	OpSwitch Op = 10
-	// OpSession begins the session Key, which is what Value says (NewSession). Not OK where there is one of that ID.
+	// OpSession creates the session with the ID Key and the definition in Value (see NewSession). The result is not OK
+	// if the ID exists.
 	OpSession Op = 11
-	// OpEndSession ends the session Key, and frees or deletes what it holds.
+	// OpEndSession invalidates the session Key, and releases or deletes the keys that it holds.
 	OpEndSession Op = 12
-	// OpLock puts, if Session holds Key or nobody does, and has it held by Session.
+	// OpLock puts Key and locks it for Session, unless another session holds it.
 	OpLock Op = 13
-	// OpUnlock puts, if Session holds Key, and frees it.
+	// OpUnlock puts Key and releases its lock, if Session holds it.
 	OpUnlock Op = 14
-	// OpTxn does all operations in Value (AppendTxn), or none. The result's message is a TxnResult.
+	// OpTxn atomically applies the operations in Value (see AppendTxn). The result's message is an encoded TxnResult.
 	OpTxn Op = 15
-	// OpCatalog is OpTxn for operations on nodes, services and checks, too. The partition's index takes a step only where
-	// keys are concerned. The result's message is empty where there is nothing to tell.
+	// OpCatalog is like OpTxn, but also permits operations on nodes, services and checks. The partition's index
+	// advances only if keys or sessions are involved. The result's message is empty if there are no entries or errors.
 	OpCatalog Op = 16
-	// OpObjects is OpCatalog for operations on objects, too (object.go).
+	// OpObjects is like OpCatalog, but also permits operations on objects (object.go).
 	OpObjects Op = 17
 	// OpExpireDelay removes the lock delay of Key if it started at Index. The partition's index does not change.
 	OpExpireDelay Op = 18
@@ -101,10 +98,10 @@ func (o Op) String() string {
 	return fmt.Sprintf("op(%d)", byte(o))
 }
 
-// ID names one command for good, so that a retry can be told from a new
-// command. The zero ID (Origin 0) is never deduplicated.
+// An ID uniquely identifies a command, which distinguishes a retry from a new command. A command with Origin 0 is never
+// deduplicated.
 type ID struct {
-	// Origin is the node process that made the command: random, not 0.
+	// Origin is a random, nonzero number that identifies the process that created the command.
 	Origin uint64
 	// Seq counts the origin's commands; it starts at 1 and only grows.
 	Seq uint64
@@ -113,19 +110,19 @@ type ID struct {
 	Floor uint64
 }
 
-// Command is one change. Which fields count depends on Op.
+// A Command is one change to the state. Op determines which fields are used.
 type Command struct {
 	ID       ID
 	Op       Op
 	Key      string
 	Value    []byte
 	Flags    uint64
-	Index    uint64             // compared by OpCAS and OpDeleteCAS; the level of OpLevel; keys of OpLoad and OpSwitch
-	Settings map[string]*string // of OpSettings; nil resets to the default
-	Session  string             // of OpLock and OpUnlock: the session's ID
+	Index    uint64             // the ModifyIndex for OpCAS and OpDeleteCAS, the level for OpLevel, the key count for OpLoad and OpSwitch
+	Settings map[string]*string // for OpSettings; a nil value resets to the default
+	Session  string             // the session ID for OpLock and OpUnlock
 }
 
-// Validate says why a node should not accept the command from a client.
+// Validate returns an error if a node must not accept the command from a client.
 func (c *Command) Validate() error {
 	switch {
 	case c.Op == 0 || c.Op > maxOp:

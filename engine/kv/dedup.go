@@ -3,28 +3,26 @@
 
 package kv
 
-// A node that lost its leader's answer sends the command again, with the same
-// ID, and the first one may have been applied. dedup remembers, per origin,
-// the results from the origin's floor on: a command that is there returns its
-// first result and changes nothing.
+// A node that gets no response from the leader resends the command with the same ID, although the first attempt may
+// have been applied. For each origin, dedup keeps the results from the origin's floor upwards. A command that is found
+// there returns its first result and changes nothing.
 //
-// It is state like the keys: every replica has the same, and it is in
-// snapshots. Nothing in it depends on when a replica was restored.
+// This is replicated state, like the keys: it is identical on every replica and is part of snapshots. It does not
+// depend on when a replica was restored.
 const (
-	// dedupWindow bounds the results kept of one origin. A command that holds
-	// its origin's floor back while this many others pass it is forgotten; its
-	// retry gets CodeExpired rather than a second application.
+	// dedupWindow limits the number of results kept per origin. If this many later commands overtake one that holds
+	// back the origin's floor, its result is dropped. A retry then gets CodeExpired instead of being applied twice.
 	dedupWindow = 1 << 18
-	// dedupIdle is how many indexes may pass without an origin's being heard
-	// of before all of it is forgotten: a node process that is gone.
+	// dedupIdle is the number of indexes after which an origin without new commands is dropped, on the assumption that
+	// its process has exited.
 	dedupIdle = 1_000_000
-	// dedupSweep is how often idle origins are looked for, in indexes. It
-	// counts indexes and not calls: the calls differ after a restore.
+	// dedupSweep is the interval between sweeps for idle origins. It counts indexes, not calls, because the number of
+	// calls differs between replicas after a restore.
 	dedupSweep = 1 << 16
 	// dedupMinRing is the size that an origin's ring starts with.
 	dedupMinRing = 64
-	// dedupMessages bounds the bytes of an origin's messages, those of transactions that read much. What does not
-	// fit is not remembered, and a retry of it gets CodeExpired.
+	// dedupMessages limits the total bytes of an origin's result messages, which are large for transactions that read a
+	// lot. A result that does not fit is not kept, and a retry gets CodeExpired.
 	dedupMessages = 16 << 20
 )
 
@@ -38,16 +36,16 @@ func newDedup() dedup { return dedup{origins: make(map[uint64]*origin)} }
 type origin struct {
 	floor uint64
 	next  uint64 // one above the highest seq seen
-	heard uint64 // the partition's index when the origin was last heard of
+	heard uint64 // the partition's index at the origin's latest command
 	// ring holds the result of seq at seq modulo its length, a power of two.
 	// Invariant: slots outside the window are zero.
 	ring []slot
-	// messages of the few results that have one.
+	// messages holds the messages of the few results that have one, by seq.
 	messages map[uint64]string
-	said     int // bytes of messages
+	said     int // total bytes in messages
 }
 
-// slot is a result without pointers, so that the collector passes over rings.
+// A slot is a result without pointers, so that the garbage collector does not scan the rings.
 type slot struct {
 	index uint64
 	state slotState
@@ -62,7 +60,7 @@ const (
 	slotNotOK           // applied, not Result.OK
 )
 
-// origin finds the command's origin and moves its floor.
+// origin returns the command's origin, creating it if needed, and advances its window.
 func (d *dedup) origin(id ID) *origin {
 	o := d.origins[id.Origin]
 	if o == nil {
@@ -103,7 +101,7 @@ func (o *origin) raise(floor uint64) {
 	o.next = max(o.next, floor)
 }
 
-// grow makes room for the whole window.
+// grow enlarges the ring to hold the whole window.
 func (o *origin) grow() {
 	size := uint64(max(len(o.ring), dedupMinRing))
 	for size < o.next-o.floor {
@@ -121,8 +119,8 @@ func (o *origin) grow() {
 
 func (o *origin) at(seq uint64) *slot { return &o.ring[seq&uint64(len(o.ring)-1)] }
 
-// lookup returns the result of a command that was seen before. index is the
-// partition's, for a result that is no longer known.
+// lookup returns the result of a command that was seen before. index is the partition's index, which is reported if the
+// result has expired.
 func (o *origin) lookup(seq, index uint64) (Result, bool) {
 	o.heard = index
 	if seq < o.floor {
@@ -162,8 +160,7 @@ func (o *origin) remember(seq uint64, r Result) {
 	}
 }
 
-// expire forgets origins that fell silent. It is called after every step of
-// the index, and works in one of dedupSweep.
+// expire drops idle origins. It is called after every command, and acts only if index is a multiple of dedupSweep.
 func (d *dedup) expire(index uint64) {
 	if index%dedupSweep != 0 {
 		return

@@ -49,7 +49,7 @@ func TestDedupWindow(t *testing.T) {
 	}
 }
 
-// TestDedupForgetsIdleOrigins: after dedupIdle indexes without a word.
+// TestDedupForgetsIdleOrigins checks that an origin is dropped after dedupIdle indexes without a command.
 func TestDedupForgetsIdleOrigins(t *testing.T) {
 	m := New()
 	apply(t, m, Command{ID: ID{Origin: 1, Seq: 5, Floor: 5}, Op: OpBarrier})
@@ -76,7 +76,7 @@ func TestDedupForgetsIdleOrigins(t *testing.T) {
 	}
 }
 
-// TestDedupFloorBounds: floors and sequence numbers at the edges.
+// TestDedupFloorBounds checks extreme floors and sequence numbers.
 func TestDedupFloorBounds(t *testing.T) {
 	m := New()
 	for _, tc := range []struct {
@@ -85,7 +85,7 @@ func TestDedupFloorBounds(t *testing.T) {
 		step uint64
 	}{
 		{ID{Origin: 1, Seq: 0, Floor: 0}, CodeOK, 1},
-		{ID{Origin: 1, Seq: 10, Floor: 99}, CodeOK, 1}, // a floor above its own command counts as the command's
+		{ID{Origin: 1, Seq: 10, Floor: 99}, CodeOK, 1}, // a floor above Seq is clamped to Seq
 		{ID{Origin: 1, Seq: 9, Floor: 9}, CodeExpired, 0},
 		{ID{Origin: 1, Seq: maxSeq, Floor: 10}, CodeOK, 1},
 		{ID{Origin: 1, Seq: maxSeq - dedupWindow + 1, Floor: 0}, CodeOK, 1},
@@ -102,8 +102,8 @@ func TestDedupFloorBounds(t *testing.T) {
 	}
 }
 
-// TestGraveyardIsBounded: stones beyond maxStones are forgotten, oldest first
-// and the same before and after a restore; list indexes do not go back.
+// TestGraveyardIsBounded checks that tombstones beyond maxStones are evicted oldest first, in the same order before and
+// after a restore, and that list indexes never decrease.
 func TestGraveyardIsBounded(t *testing.T) {
 	m := New()
 	apply(t, m, Command{Op: OpPut, Key: "first/stays"}, Command{Op: OpPut, Key: "first/x"}, Command{Op: OpDelete, Key: "first/x"})
@@ -117,7 +117,7 @@ func TestGraveyardIsBounded(t *testing.T) {
 		}
 	}
 	same := func(int) string { return "again" }
-	deletePairs(2*maxStones+10, same) // one key: one stone
+	deletePairs(2*maxStones+10, same) // one key has one tombstone
 	if n := m.view.Load().stone.stones.Len(); n != 2 {
 		t.Errorf("%d stones for two keys", n)
 	}
@@ -136,8 +136,8 @@ func TestGraveyardIsBounded(t *testing.T) {
 	}
 }
 
-// TestGraveyardEvictsByLastDeletion: a key that was deleted long ago and again
-// just now is not the oldest.
+// TestGraveyardEvictsByLastDeletion checks that a key that was deleted twice is evicted by the age of its last
+// deletion.
 func TestGraveyardEvictsByLastDeletion(t *testing.T) {
 	m := New()
 	kill := func(key string) uint64 {

@@ -12,8 +12,7 @@ import (
 	"slices"
 )
 
-// Exported keys are one after the other, in order of key, with nothing before,
-// between or behind them:
+// An export is a sequence of keys in key order, with no header, separator or trailer:
 //
 //	┌────────┬─────────┬───────────┬──────────┬─────────┬───────────┬───────────┐
 //	│ length │ str key │ str value │ uv flags │ uv lock │ uv create │ uv modify │
@@ -21,37 +20,38 @@ import (
 //	└────────┴─────────┴───────────┴──────────┴─────────┴───────────┴───────────┘
 //	           └ length ───────────────────────────────────────────────────────┘
 //
-// uv and str are those of a batch. Rows of tables (table.go) come before the keys: with an empty key, which no key
-// has, the row as value, and zeros.
+// uv and str are defined in batch.go. Table rows (table.go) precede the keys. They are encoded with an empty key, which
+// no real key has, the row as the value, and zeros in the other fields.
 
-// maxExported bounds what a damaged length can make ReadExported allocate. It is
-// far above what Validate lets a key and its value have.
+// maxExported limits how much a corrupt length can make ExportedReader allocate. It is far above the size that Validate
+// permits for a key and its value.
 const maxExported = 16 << 20
 
-// Export is all keys of one state, encoded. It is read by one goroutine, which
-// closes it; the machine goes on meanwhile, and takes no notice.
+// An Export encodes all keys of one state, while the state machine continues to apply entries. It is not safe for
+// concurrent use, and must be closed.
 //
-// The index, the results of retries and the settings are not in it: they are the
-// cluster's and not the data's. Sessions, locks and the catalog are.
+// It includes sessions, locks and the catalog. It omits the index, the dedup window and the settings, which belong to
+// the cluster rather than to the data.
 type Export struct {
-	// Index is the partition's index that the state has.
+	// Index is the partition's index at the exported state.
 	Index uint64
-	// Keys is how many keys there are, Size how many bytes Next returns in all.
+	// Keys is the number of keys, and Size is the total number of bytes that Next returns.
 	Keys, Size int64
-	// Rows is how many sessions, locks, and rows of the catalog there are, RowBytes what part of Size they have. Of both, the
-	// catalog has CatalogRows and CatalogBytes.
+	// Rows is the number of sessions, locks and catalog rows, and RowBytes is their share of Size. CatalogRows and
+	// CatalogBytes are the catalog's share of those.
 	Rows, RowBytes            int64
 	CatalogRows, CatalogBytes int64
-	// Of the catalog's, tokens, policies and roles have ACLRows and ACLBytes, and prepared queries QueryRows and QueryBytes.
+	// ACLRows and ACLBytes are the part of the catalog's share that is tokens, policies and roles. QueryRows and
+	// QueryBytes are the part that is prepared queries.
 	ACLRows, ACLBytes     int64
 	QueryRows, QueryBytes int64
 
 	scan *Scan
-	rows []byte // encoded, and not read yet
+	rows []byte // encoded rows that Next has not returned yet
 }
 
-// Export begins to read all keys as they are now. Any goroutine may call it, at
-// any time: it looks at every key once, for Size, and neither waits nor is waited for.
+// Export starts an export of the current state. It is safe for concurrent use, and neither blocks writes nor waits for
+// them. It visits every key once to compute Size.
 func (m *StateMachine) Export() *Export {
 	v := m.view.Load()
 	e := &Export{Index: v.index, Keys: v.keys, scan: &Scan{machine: m}}
@@ -85,9 +85,8 @@ func (m *StateMachine) Export() *Export {
 	return e
 }
 
-// Next appends the keys that follow to dst, whole ones, until it has size bytes
-// or more. more tells whether others follow. The error is ErrOutrun, as for a
-// list: a state that is read is in memory beside the newest one.
+// Next appends whole keys to dst until dst has at least size bytes. more reports whether keys may remain. As with a
+// list, it returns ErrOutrun if retaining the exported state takes too much memory.
 func (e *Export) Next(dst []byte, size int) (_ []byte, more bool, err error) {
 	c := e.scan.at.Load()
 	if c == nil {
@@ -105,7 +104,7 @@ func (e *Export) Next(dst []byte, size int) (_ []byte, more bool, err error) {
 	return dst, true, nil
 }
 
-// Close lets go of the state. It may be called again.
+// Close releases the state. It is idempotent.
 func (e *Export) Close() { e.scan.Close() }
 
 // ExportedReader reads exported keys.
@@ -116,14 +115,14 @@ type ExportedReader struct {
 	n    int64
 }
 
-// NewExportedReader reads from r, and buffers.
+// NewExportedReader returns a buffered reader of the export in r.
 func NewExportedReader(r io.Reader) *ExportedReader {
 	return &ExportedReader{r: bufio.NewReaderSize(r, 64<<10)}
 }
 
-// Next returns the next key, and its encoding with its length. What has an empty key is a row beside the keys. Both are valid until
-// the next call. After the last key the error is io.EOF; what is no exported key, or
-// not in order, is ErrCorrupt.
+// Next returns the next key and its length-prefixed encoding. Both are valid until the next call. An entry with an
+// empty key is a table row. Next returns io.EOF after the last key, and ErrCorrupt if a key is malformed or out of
+// order.
 func (x *ExportedReader) Next() (e Entry, encoded []byte, err error) {
 	n, err := binary.ReadUvarint(x.r)
 	switch {

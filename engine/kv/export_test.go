@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// exported reads all of an export, in pieces of a size.
+// exported reads a whole export in chunks of the given size.
 func exported(t *testing.T, e *Export, size int) []byte {
 	t.Helper()
 	defer e.Close()
@@ -29,7 +29,7 @@ func exported(t *testing.T, e *Export, size int) []byte {
 	return all
 }
 
-// An export is of the state that it began with, whole, and says before how long it is.
+// TestExport checks that an export contains exactly the state at its start, and reports its size in advance.
 func TestExport(t *testing.T) {
 	m := New()
 	for i := range 60 {
@@ -64,7 +64,7 @@ func TestExport(t *testing.T) {
 	}
 }
 
-// restored is a machine with the same keys at the same indexes.
+// restored returns a state machine with the same keys at the same indexes.
 func restored(t *testing.T, want []Entry) *StateMachine {
 	t.Helper()
 	m := New()
@@ -74,7 +74,7 @@ func restored(t *testing.T, want []Entry) *StateMachine {
 	return m
 }
 
-// Who reads an export does not keep a state for ever that others write anew.
+// TestExportOutrun checks that an export is aborted when writes make it retain too much old state.
 func TestExportOutrun(t *testing.T) {
 	m := New()
 	entry := AppendBatch(nil, Command{Op: OpPut, Key: "k", Value: make([]byte, 8<<20)})
@@ -90,7 +90,7 @@ func TestExportOutrun(t *testing.T) {
 	}
 }
 
-// What is cut off, out of order or claims too much is refused, and allocates little.
+// TestExportedReaderRefuses checks that truncated, unordered and oversized input is rejected without large allocations.
 func TestExportedReaderRefuses(t *testing.T) {
 	m := New()
 	apply(t, m, Command{Op: OpPut, Key: "a", Value: []byte("v")})

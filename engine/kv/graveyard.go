@@ -10,30 +10,28 @@ import (
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
-// maxStones bounds the graveyard. Consul empties its own by the clock, every
-// 15 minutes; a state machine without a clock counts.
+// maxStones limits the number of tombstones. Consul removes its tombstones after 15 minutes, but this state machine has
+// no clock.
 const maxStones = 65536
 
-// graveyard remembers what was deleted and when, so that the index of a list
-// does not go back when its newest key is deleted: a client that waits for a
-// change would else miss the deletion. What is beyond maxStones is forgotten
-// oldest first, and floor stands in for it: the index of a list is never
-// below it, which costs some waiting client one needless look.
+// graveyard holds tombstones, which record what was deleted and at which index. They keep the index of a list from
+// decreasing when its newest key is deleted, which would make a blocking query miss the deletion. Beyond maxStones, the
+// oldest are evicted and floor replaces them. The index of a list is never below floor, which may cause a spurious
+// wakeup.
 //
-// Immutable in a published view.
+// It is immutable in a published view.
 type graveyard struct {
 	stones *iradix.Tree[uint64] // deleted key or prefix → index
 	floor  uint64
-	// txn holds the stones of the batch that is being applied, if it has any.
+	// txn holds the changes of the batch being applied, or is nil if there are none yet.
 	txn *iradix.Txn[uint64]
-	n   int // number of stones, txn's included
+	n   int // number of tombstones, including those in txn
 }
 
-// stoneQueue is the order of deletion. It may hold a stone that a later
-// deletion of the same key replaced; the tree knows better.
+// stoneQueue holds the tombstones in order of deletion. It may contain one that a later deletion of the same key has
+// replaced, so the tree is authoritative.
 //
-// It is updated in place, so it belongs to the StateMachine and is not reachable
-// from a view or a txn.
+// It is updated in place, so it belongs to the StateMachine and is not reachable from a view or a txn.
 type stoneQueue struct {
 	order []stone
 }
@@ -68,7 +66,7 @@ func (q *stoneQueue) bury(t *txn) {
 	t.deleted = t.deleted[:0]
 }
 
-// insert is called with ever higher indexes, and followed by commit.
+// insert adds a tombstone and evicts the oldest if needed. Indexes must not decrease, and the caller must call commit.
 func (g *graveyard) insert(q *stoneQueue, added stone) {
 	if g.txn == nil {
 		g.txn = g.stones.Txn()
@@ -86,7 +84,7 @@ func (g *graveyard) insert(q *stoneQueue, added stone) {
 			g.floor = s.index
 		}
 	}
-	if len(q.order) > 2*maxStones { // one key deleted again and again
+	if len(q.order) > 2*maxStones { // the same keys were deleted repeatedly
 		kept := make([]stone, 0, maxStones)
 		for _, s := range q.order {
 			if g.current(s) {
@@ -108,7 +106,7 @@ func (g *graveyard) commit() {
 	}
 }
 
-// last is the index of the last deletion under the prefix, 0 where none is known.
+// last returns the index of the last deletion under the prefix, but at least floor.
 func (g *graveyard) last(prefix string) uint64 {
 	last := g.floor
 	g.stones.Root().WalkPrefix([]byte(prefix), func(_ []byte, index uint64) bool {
@@ -118,8 +116,8 @@ func (g *graveyard) last(prefix string) uint64 {
 	return last
 }
 
-// on is the index of the last deletion that took the key, or all under a prefix of it; 0 where none is
-// known. A key that was deleted and is a prefix of this one is taken for the latter.
+// on returns the index of the last deletion of the key or of a tree that contains it, but at least floor. A deleted key
+// that is a prefix of this key counts as such a tree.
 func (g *graveyard) on(key string) uint64 {
 	last := g.floor
 	g.stones.Root().WalkPath([]byte(key), func(_ []byte, index uint64) bool {

@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// BenchmarkGrowth writes keys with 256 bytes each into one state, and puts a snapshot of them into another, as a server does when it
-// starts: what a key costs among many, beside the same among a tenth of them. The most takes some 12 GB of memory.
+// BenchmarkGrowth writes keys with 256-byte values and then restores a snapshot of them, as a server does at startup.
+// It compares the cost per key at one million and ten million keys. The larger run needs about 12 GB of memory.
 func BenchmarkGrowth(b *testing.B) {
 	value := make([]byte, 256)
 	for _, keys := range []int{1_000_000, 10_000_000} {
@@ -28,7 +28,7 @@ func BenchmarkGrowth(b *testing.B) {
 				cmds := make([]Command, 0, 100)
 				for i := range keys {
 					binary.LittleEndian.PutUint64(value, uint64(i)) //nolint:gosec // not negative
-					// In no order, as clients write.
+					// Scatter the keys, because clients do not write in key order.
 					cmds = append(cmds, Command{Op: OpPut, Key: fmt.Sprintf("app/%08x", uint32(i)*2654435761), Value: append([]byte(nil), value...)}) //nolint:gosec // it wraps
 					if len(cmds) == cap(cmds) {
 						apply(b, m, cmds...)

@@ -5,23 +5,21 @@ package kv
 
 import "encoding/binary"
 
-// item is a key with all that is known of it.
+// An item is a key with its value and metadata.
 type item struct {
 	key, value           []byte
 	flags                uint64
 	lock, create, modify uint64
 }
 
-// packed is an item as the tree keeps it, and as it stands in snapshots and exports:
+// packed is the encoding of an item in the tree, in snapshots and in exports:
 //
 //	str key │ str value │ uv flags │ uv lock │ uv create │ uv modify
 //
-// It is one allocation without pointers, which the garbage collector does not look
-// into. Immutable.
+// It is immutable, and is one allocation without pointers, which the garbage collector does not scan.
 type packed []byte
 
-// pack copies the item out of the log entry or record that it came in, which else
-// would stay in memory whole.
+// pack copies the item, so that it does not keep its whole log entry or record in memory.
 func (it item) pack() packed { return it.append(make([]byte, 0, it.size())) }
 
 func (it item) append(b []byte) []byte {
@@ -50,5 +48,5 @@ func (p packed) key() []byte {
 	return p[at:][:n]
 }
 
-// itemBytes is about the memory that a key takes: its bytes, its numbers and its part of the tree.
+// itemBytes estimates the memory of a key, including its metadata and its share of the tree.
 func itemBytes(key, value []byte) int64 { return int64(len(key)+len(value)) + 64 }

@@ -3,18 +3,18 @@
 
 package kv
 
-// A level stands for all that the servers of a partition write for each other: operations in
-// the log, records in snapshots. A server that does not know one cannot go on, so that nothing of a
-// level is written before every server knows it and the partition's own level says so. It is part of the
-// replicated state, and only rises: from there on no program that lacks the level opens the data.
+// A level is the version of everything that the servers of a partition write for each other: operations in the log and
+// records in snapshots. A server stops at an operation or record that it does not know. The features of a level are
+// therefore written only once every server supports it and the partition has been raised to it. The level is replicated
+// state and never decreases, so a binary that lacks it can no longer open the data.
 //
 //	1  release 0.1.0
 //	2  OpLevel itself, OpLoad and OpSwitch
-//	3  sessions, locks and transactions: OpSession to OpTxn, and the tables beside the keys
-//	4  the catalog: OpCatalog, its verbs, queries and tables; settings that say so (settings_table.go)
-//	5  tokens, policies, roles and prepared queries: OpObjects, its verbs and tables; settings that say so
+//	3  sessions, locks and transactions: OpSession to OpTxn, and their tables
+//	4  the catalog: OpCatalog, its verbs, queries and tables; settings of this level (settings_table.go)
+//	5  tokens, policies, roles and prepared queries: OpObjects, its verbs and tables; settings of this level
 //	6  byte-equal replicas; OpExpireDelay and the tables of lock delays and lock indexes; KeepACLs
-//	7  ACL objects with an owner (auth methods, binding rules, login tokens); enroll rules; IfUnchanged; OpAdvance; settings that say so
+//	7  ACL objects with an owner (auth methods, binding rules, login tokens); enroll rules; IfUnchanged; OpAdvance; settings of this level
 //	   Ports, Locality, Proxy and Connect in the catalog
 //	8  OpIdle and the table of idle timers; the settings for repairs, scrubbing and the exit after a long stall
 //	9  Settings.Founded in snapshots; the settings for exact rules, agent tokens, key lists, ACL bootstrap and link-local checks
@@ -29,18 +29,18 @@ const (
 	// lock delays. Below it, entries are applied exactly as earlier releases apply them.
 	strictLevel = 6
 
-	// Level7 is the level from which the log and snapshots may contain what the list above names for it.
+	// Level7 is level 7 in the list above.
 	Level7 = 7
-	// Level8 is the same for level 8.
+	// Level8 is level 8 in the list above.
 	Level8 = 8
-	// Level9 is the same for level 9.
+	// Level9 is level 9 in the list above.
 	Level9 = 9
 )
 
-// LatestLevel returns the newest level that this program supports.
+// LatestLevel returns the newest level that this binary supports.
 func LatestLevel() uint64 { return Level9 }
 
-// Level is the least level at which the operation may be written.
+// Level returns the lowest level at which the operation may be written.
 func (o Op) Level() uint64 {
 	switch {
 	case o <= OpBarrier:
@@ -64,21 +64,21 @@ func (o Op) Level() uint64 {
 // raise applies OpLevel.
 func (t *txn) raise(level uint64) {
 	if t.level < strictLevel && level >= strictLevel {
-		// Replicas may hold different stones and floors. None of those is above the last
-		// change of any key, so this makes them equal without lowering an index.
+		// Replicas may hold different tombstones and floors. None of those is above the last change of any key, so this
+		// makes them equal without lowering an index.
 		t.stone = newGraveyard(t.changed)
 	}
 	if t.level < OpCatalog.Level() && level >= Level9 {
-		// The partition has never had a catalog or ACLs, so a strict default cannot lock anybody out.
+		// The partition has never had a catalog or ACLs, so a strict default cannot lock out any client.
 		t.settings.Founded = level
 	}
 	t.level = max(t.level, level)
 	if t.level >= OpSession.Level() {
-		t.index = max(t.index, 1) // with 1 a client waits for the first key, so no key may have it
+		t.index = max(t.index, 1) // clients block on index 1 for the first key, so no key may have it
 	}
 }
 
-// OpOfRow is an operation of the least level at which what ExportedReader returns for a row may be written.
+// OpOfRow returns an operation whose level is the one that introduced the table of a row from ExportedReader.
 func OpOfRow(e *Entry) Op {
 	switch {
 	case len(e.Value) > 0 && tableID(e.Value[0]) > tableNews:
@@ -89,7 +89,7 @@ func OpOfRow(e *Entry) Op {
 	return OpSession
 }
 
-// LevelOfRow is the least level at which what ExportedReader returns for a row may be written.
+// LevelOfRow returns the lowest level at which a row from ExportedReader may be written.
 func LevelOfRow(e *Entry) uint64 {
 	if t, _, one, err := (&reader{b: e.Value}).row(); err == nil && t == tableACL && len(rowOf(t, one).session) > 0 {
 		return Level7
@@ -97,11 +97,11 @@ func LevelOfRow(e *Entry) uint64 {
 	return OpOfRow(e).Level()
 }
 
-// Level is the partition's.
+// Level returns the partition's level.
 func (m *StateMachine) Level() uint64 { return m.view.Load().Level() }
 
-// Level is that of the state.
+// Level returns the level of the state.
 func (v *view) Level() uint64 { return max(FirstLevel, v.level) }
 
-// Level is that of the state from which the catalog was read.
+// Level returns the level of the state from which the catalog was read.
 func (c Catalog) Level() uint64 { return c.v.Level() }

@@ -16,7 +16,7 @@ func TestLevel(t *testing.T) {
 	if got := m.Level(); got != 1 {
 		t.Fatalf("a new partition is at level %d", got)
 	}
-	for _, level := range []uint64{2, 1, 2} { // it never falls
+	for _, level := range []uint64{2, 1, 2} { // the level never decreases
 		apply(t, m, Command{Op: OpLevel, Index: level})
 		if got := m.Level(); got != 2 || m.Index() != 1 {
 			t.Errorf("level %d and index %d after one for %d", got, m.Index(), level)
@@ -35,7 +35,7 @@ func TestLevel(t *testing.T) {
 	}
 }
 
-// What is new needs a level, so that no server meets what it does not know.
+// TestOpLevel checks that every newer operation requires a level, so that no server receives one that it does not know.
 func TestOpLevel(t *testing.T) {
 	for op := OpPut; op <= maxOp; op++ {
 		if got, old := op.Level(), op <= OpBarrier; (got == FirstLevel) != old || got > LatestLevel() {

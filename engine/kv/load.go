@@ -9,46 +9,43 @@ import (
 	"hash/crc32"
 )
 
-// A restore replaces all keys at once, although they do not fit a log entry: OpLoad
-// brings them into a place beside the keys, some at a time, and OpSwitch puts that in
-// the keys' place. Readers see the old keys or the new ones. It is all in the log, like
-// any other change, so that a server which was away, or has just joined, does the same.
+// A restore replaces all keys atomically, although they do not fit in one log entry. OpLoad stages them in chunks, and
+// OpSwitch swaps the staged keys in. Readers see either the old keys or the new ones. The whole restore is in the log,
+// so a server that was down or has just joined replays it like any other change.
 //
-// Indexes only rise. The keys have that of the switch, whatever they had where they come from.
-// Settings stay, and so do the results of earlier commands. For locks see load_locks.go, and for
-// ACLs load_acl.go.
+// Indexes never decrease: restored keys get the index of the switch, whatever their index was in the source cluster.
+// Settings and the results of earlier commands are kept. For locks see load_locks.go, and for ACLs load_acl.go.
 
-// loadIdle is how many indexes may pass without a load's being heard of before it is
-// forgotten: whoever was at it is gone.
+// loadIdle is the number of indexes after which a load without new chunks is discarded as abandoned.
 const loadIdle = 100_000
 
-// maxLoadBytes is the most that OpLoad brings at a time: the largest key.
+// maxLoadBytes limits the value of one OpLoad. It fits the largest key with its value.
 const maxLoadBytes = MaxValueBytes + MaxKeyBytes + 64
 
-// load is what was brought so far. Immutable in a published view.
+// A load holds the keys staged so far. It is immutable in a published view.
 type load struct {
 	name  string
 	tree  tree // create and modify are 0
 	keys  uint64
 	bytes int64  // as view.bytes
 	sum   uint32 // see LoadSum
-	heard uint64 // the partition's index when the load was last heard of
+	heard uint64 // the partition's index at the latest chunk
 	last  string // the last key
-	// rows is how many of keys are rows, which are in tables.
+	// rows is the part of keys that counts table rows, which are stored in tables.
 	rows   uint64
 	tables [tables]table
 }
 
-// LoadSum is the sum of a load's keys with more that follow them; the first sum is 0.
+// LoadSum updates a load's checksum with more exported keys. The initial sum is 0.
 func LoadSum(sum uint32, exported []byte) uint32 { return crc32.Update(sum, castagnoli, exported) }
 
-// AppendLoadSum appends a sum as OpSwitch has it.
+// AppendLoadSum appends a checksum in the encoding that OpSwitch expects.
 func AppendLoadSum(dst []byte, sum uint32) []byte { return binary.LittleEndian.AppendUint32(dst, sum) }
 
-// onlyEmpty follows the sum in an OpSwitch that is to replace no key.
+// onlyEmpty follows the checksum in an OpSwitch that requires a partition without keys.
 const onlyEmpty = 1
 
-// AppendOnlyEmpty appends to the value of an OpSwitch that it is refused where there are keys.
+// AppendOnlyEmpty marks the value of an OpSwitch, so that the switch is rejected if any key exists.
 func AppendOnlyEmpty(dst []byte) []byte { return append(dst, onlyEmpty) }
 
 func (c *Command) validateLoad() error {
@@ -58,8 +55,8 @@ func (c *Command) validateLoad() error {
 	return nil
 }
 
-// of is an index of a key: one that came with the newest load has none of its own, since
-// nobody could know the switch's before, and the switch looks at no key.
+// of resolves a stored index of a key. Keys from the latest load store 0, which means the index of the switch: that
+// index is unknown while they are staged, and the switch does not visit each key.
 func (v *view) of(index uint64) uint64 {
 	if index == 0 {
 		return v.loaded
@@ -67,7 +64,7 @@ func (v *view) of(index uint64) uint64 {
 	return index
 }
 
-// dated is an item with the indexes that others are told.
+// dated returns the item with its indexes resolved, as clients see them.
 func (v *view) dated(it item) item {
 	it.create, it.modify = v.of(it.create), v.of(it.modify)
 	return it
@@ -85,7 +82,7 @@ func (t *txn) addToLoad(f *frame, res *Result) {
 	case t.load == nil || t.load.name != string(f.key):
 		noLoad(res, "the restore cannot go on: another one was started, or it expired after %d other commands", loadIdle)
 		return
-	case f.index < t.load.keys: // sent again by who had no answer: it has these keys
+	case f.index < t.load.keys: // a retry of a chunk that is already staged
 		return
 	case f.index > t.load.keys:
 		noLoad(res, "the restore cannot go on: it has %d keys, but %d were sent", t.load.keys, f.index)
@@ -119,7 +116,7 @@ func (t *txn) addToLoad(f *frame, res *Result) {
 	}
 }
 
-// add adds a key that is behind all others.
+// add adds a key, which must sort after all others.
 func (l *load) add(it item) {
 	l.tree.put(it)
 	l.keys++
@@ -127,7 +124,7 @@ func (l *load) add(it item) {
 	l.last = string(it.key)
 }
 
-// addRow adds a row, and tells whether it is one.
+// addRow adds an encoded row, and reports whether it is valid.
 func (l *load) addRow(b []byte) bool {
 	r := reader{b: b}
 	t, name, one, err := r.row()
@@ -141,7 +138,7 @@ func (l *load) addRow(b []byte) bool {
 	return true
 }
 
-// commit makes what was brought immutable.
+// commit makes the staged data immutable.
 func (l *load) commit() {
 	l.tree.freeze()
 	for i := range l.tables {
@@ -198,18 +195,18 @@ func (t *txn) switchToLoad(f *frame, res *Result) {
 	}
 	t.changes.all = true
 	t.loaded, t.changed = t.index, t.index
-	// Any key may be gone: whoever waits for a list to change looks again.
+	// Any key may have been removed, so raise the index of every list.
 	t.stone = newGraveyard(t.index)
 }
 
-// forgetLoad gives a load up that nobody ends.
+// forgetLoad discards an abandoned load.
 func (t *txn) forgetLoad() {
 	if t.load != nil && t.load.heard+loadIdle < t.index {
 		t.load, t.loading = nil, false
 	}
 }
 
-// write writes the load's records. b is memory to use.
+// write writes the load's snapshot records. b is a scratch buffer.
 func (l *load) write(sw *snapshotWriter, b []byte) {
 	b = binary.AppendUvarint(appendString(b[:0], l.name), l.heard)
 	sw.record(recordLoad, AppendLoadSum(b, l.sum))

@@ -14,7 +14,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// loadOf are the commands that put the keys of one machine in the place of another's.
+// loadOf returns the commands that replace a state machine's keys with those of from.
 func loadOf(t interface {
 	Helper()
 	Fatal(...any)
@@ -49,7 +49,7 @@ func machineOf(t *testing.T, pairs ...string) *StateMachine {
 	return m
 }
 
-// contents are the keys with their values.
+// contents formats all keys with their values.
 func contents(m *StateMachine) string {
 	var b strings.Builder
 	for _, e := range m.Read(Query{Kind: QueryList}).Entries {
@@ -58,8 +58,7 @@ func contents(m *StateMachine) string {
 	return b.String()
 }
 
-// Everything that a restore must leave alone, and the one moment in which it takes place.
-// Sessions and locks are in an export, and in force again where it is loaded.
+// TestLoadSessions checks that sessions and locks are exported, and are active again after a restore.
 func TestLoadSessions(t *testing.T) {
 	m := New()
 	apply(t, m, Command{Op: OpLevel, Index: LatestLevel()}, NewSession(&Session{ID: "s", Node: "a"}), NewSession(&Session{ID: "t", Delete: true}),
@@ -137,7 +136,7 @@ func TestLoad(t *testing.T) {
 	if a, _, err := list.Next(1 << 20); err != nil || strings.Join(a.Keys, " ") != "a d/x z" {
 		t.Errorf("a list from before has %v, %v", a.Keys, err)
 	}
-	// What was loaded is written like anything else.
+	// Restored keys can be written like any others.
 	if r := apply(t, m, Command{Op: OpCAS, Key: "a", Index: res.Index, Value: []byte("new")})[0]; !r.OK {
 		t.Error("the index that a key has is not its own")
 	}
@@ -146,7 +145,7 @@ func TestLoad(t *testing.T) {
 	}
 }
 
-// A load that is not what was sent changes nothing.
+// TestLoadRefused checks that a load that does not match its OpSwitch changes nothing.
 func TestLoadRefused(t *testing.T) {
 	backup := machineOf(t, "a", "1", "b", "2")
 	whole := loadOf(t, "r", backup, 1)
@@ -181,7 +180,7 @@ func TestLoadRefused(t *testing.T) {
 	}
 }
 
-// Nobody has the memory of a load that was left behind for ever.
+// TestLoadIsForgotten checks that an abandoned load is eventually discarded.
 func TestLoadIsForgotten(t *testing.T) {
 	m := machineOf(t)
 	cmds := loadOf(t, "r", machineOf(t, "a", "1"), 1<<20)
@@ -203,8 +202,8 @@ func TestLoadIsForgotten(t *testing.T) {
 	}
 }
 
-// Replicas agree at every moment of a load, however commands share entries, and whether
-// they were there all the time or began with a snapshot.
+// TestLoadOnReplicas checks that replicas agree at every step of a load, however commands are batched and whether or
+// not a replica was restored from a snapshot.
 func TestLoadOnReplicas(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
@@ -225,7 +224,7 @@ func TestLoadOnReplicas(t *testing.T) {
 				case 1:
 					cmds = append(cmds, Command{Op: OpDeleteTree, Key: "k1"})
 				case 2:
-					cmds = cmds[:len(cmds)-1] // lost on its way
+					cmds = cmds[:len(cmds)-1] // lost in transit
 				}
 			}
 		}
@@ -253,7 +252,7 @@ func TestLoadOnReplicas(t *testing.T) {
 				t.Fatal(d)
 			}
 			var a, b bytes.Buffer
-			_, _ = whole.Snapshot().WriteTo(&a) // memory
+			_, _ = whole.Snapshot().WriteTo(&a) // writes to memory cannot fail
 			_, _ = parts.Snapshot().WriteTo(&b)
 			if !bytes.Equal(a.Bytes(), b.Bytes()) {
 				t.Fatalf("the replicas differ:\n%q\n%q", a.Bytes(), b.Bytes())
@@ -265,7 +264,7 @@ func TestLoadOnReplicas(t *testing.T) {
 	})
 }
 
-// What a load puts into logs and snapshots stays readable.
+// TestGoldenLoad pins the formats of a load in logs and snapshots.
 func TestGoldenLoad(t *testing.T) {
 	cmds := loadOf(t, "r", machineOf(t, "a", "1", "b", "2"), 1<<20)
 	golden(t, "batch.load.golden", AppendBatch(nil, cmds...))
@@ -278,7 +277,7 @@ func TestGoldenLoad(t *testing.T) {
 	golden(t, "snapshot.load.golden", snap.Bytes())
 }
 
-// A load that is to replace nothing is refused where a key came meanwhile.
+// TestLoadIntoNothing checks that a load that requires an empty partition is rejected if a key exists.
 func TestLoadIntoNothing(t *testing.T) {
 	backup := machineOf(t, "a", "1")
 	into := func(before ...string) (*StateMachine, Result) {

@@ -5,16 +5,16 @@ package kv
 
 import "fmt"
 
-// A key that is locked has a row in the table of locks, with the ID of the session that holds it. Whoever writes the
-// key without asking for the lock may do so, and the lock stays: locks are a word among clients.
+// A locked key has a row in the lock table with the ID of the session that holds it. Locks are advisory: a plain write
+// to the key succeeds and keeps the lock.
 //
-// held has the same the other way round, ID/key, so that the end of a session looks at its own keys alone. It is made
-// anew from the locks, and nowhere on disk.
+// view.held is the reverse index, named ID/key, so that invalidating a session visits only its own keys. It is rebuilt
+// from the lock table and never stored.
 
-// noSession is what Consul says of a session that is not there; clients compare it.
+// noSession returns Consul's error text for a missing session. Clients match on it.
 func noSession(id []byte) string { return fmt.Sprintf("invalid session %q", id) }
 
-// holder is the ID of the session that has a key, nil where it is free.
+// holder returns the ID of the session that holds a key, or nil.
 func (v *view) holder(key []byte) []byte {
 	if r := v.tables[tableLocks].get(key); r != nil {
 		return r.value
@@ -27,13 +27,13 @@ func heldName(session, key []byte) []byte {
 	return append(append(append(name, session...), '/'), key...)
 }
 
-// hold has a session hold a key.
+// hold records that a session holds a key.
 func (v *view) hold(key, session []byte, index uint64) {
 	v.tables[tableLocks].put(key, session, index)
 	v.held.put(heldName(session, key), nil, index)
 }
 
-// release frees a key, where it is held.
+// release removes the lock on a key, if any.
 func (t *txn) release(key []byte) {
 	if id := t.holder(key); id != nil {
 		t.held.delete(heldName(id, key), t.index)
@@ -41,7 +41,7 @@ func (t *txn) release(key []byte) {
 	}
 }
 
-// releaseTree frees all keys under a prefix.
+// releaseTree removes the locks on all keys under a prefix.
 func (t *txn) releaseTree(prefix []byte) {
 	var keys [][]byte
 	t.tables[tableLocks].walk(prefix, func(key []byte, _ *row) bool {
@@ -53,7 +53,7 @@ func (t *txn) releaseTree(prefix []byte) {
 	}
 }
 
-// locksOf are the keys that a session holds, in order.
+// locksOf returns the keys that a session holds, in order.
 func (v *view) locksOf(session string) [][]byte {
 	var keys [][]byte
 	v.held.walk([]byte(session+"/"), func(name []byte, _ *row) bool {
@@ -63,7 +63,8 @@ func (v *view) locksOf(session string) [][]byte {
 	return keys
 }
 
-// lock applies OpLock: it writes the key where the session has it, or can have it. why says what hinders it for good.
+// lock applies OpLock. It writes the key if the session holds or can acquire the lock. why is set if the failure is
+// permanent.
 func (t *txn) lock(key, value []byte, flags uint64, session []byte) (ok bool, why string) {
 	if t.delayed(key) {
 		return false, ""
@@ -84,7 +85,7 @@ func (t *txn) lock(key, value []byte, flags uint64, session []byte) (ok bool, wh
 	return true, ""
 }
 
-// unlock applies OpUnlock: it writes the key and frees it, where the session has it.
+// unlock applies OpUnlock. If the session holds the key, it writes the key and releases the lock.
 func (t *txn) unlock(key, value []byte, flags uint64, session []byte) bool {
 	if holder := t.holder(key); holder == nil || string(holder) != string(session) {
 		return false
@@ -94,7 +95,7 @@ func (t *txn) unlock(key, value []byte, flags uint64, session []byte) bool {
 	return true
 }
 
-// holdAll makes held from the locks, and links from the rest.
+// holdAll rebuilds the secondary indexes held and links.
 func (v *view) holdAll() {
 	v.held = table{}
 	v.tables[tableLocks].walk(nil, func(key []byte, r *row) bool {

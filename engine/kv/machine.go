@@ -9,8 +9,7 @@ import (
 	"sync/atomic"
 )
 
-// view is the state after some log entry. Immutable: readers hold one for as
-// long as they like while later entries are applied to others.
+// A view is the state after a log entry. It is immutable, so readers may retain it while later entries are applied.
 type view struct {
 	tree  tree
 	stone graveyard
@@ -20,31 +19,30 @@ type view struct {
 	changed  uint64
 	keys     int64
 	settings Settings
-	level    uint64 // 0 is the first
-	// load is what a restore has brought so far, nil where none is under way.
+	level    uint64 // 0 means FirstLevel
+	// load holds the staged keys of a restore in progress, or is nil.
 	load *load
-	// loaded is the index at which the newest load was put in force: that of keys whose own is 0.
+	// loaded is the index of the latest OpSwitch. It is the index of keys that store 0.
 	loaded uint64
-	// tables have what is not a key, by tableID; held is made from the locks (lock.go).
+	// tables holds all state other than keys, by tableID. held is derived from the lock table (lock.go).
 	tables [tables]table
 	held   table
-	links  table // likewise, from sessions and the catalog (catalog_links.go)
-	// bytes is the memory of the keys that are there, replaced that of all that
-	// were written anew or deleted since the process began: about, not exactly.
+	links  table // derived from sessions and the catalog (catalog_links.go)
+	// bytes estimates the memory of the current keys, and replaced that of all keys overwritten or deleted since the
+	// process started.
 	bytes, replaced int64
 }
 
-// StateMachine holds one partition. Apply, Snapshot and Restore are called by
-// one goroutine at a time, as raft does; everything else by any goroutine at
-// any time, and never waits.
+// A StateMachine holds one partition. Apply, Snapshot and Restore must be called by one goroutine at a time, as raft
+// does. Reads are safe for concurrent use, and do not wait for those calls.
 type StateMachine struct {
 	view  atomic.Pointer[view]
-	fatal atomic.Pointer[error] // sticky: the first entry that failed
+	fatal atomic.Pointer[error] // sticky error of the first entry that failed
 
-	// dedup belongs to the goroutine that applies.
+	// dedup, buried and ended belong to the goroutine that calls Apply.
 	dedup  dedup
-	buried stoneQueue // likewise
-	ended  []Ended    // for TakeEnded; likewise
+	buried stoneQueue
+	ended  []Ended // returned by TakeEnded
 	scans  scanSet
 	waits  waits
 }
@@ -56,22 +54,22 @@ func New() *StateMachine {
 	return m
 }
 
-// publish puts v in the view's place.
+// publish makes v the current view.
 func (m *StateMachine) publish(v *view) {
 	m.view.Store(v)
 	m.scans.outrun(v)
 }
 
-// Index is the partition's index: one step per command ever applied.
+// Index returns the partition's index, which advances by one per command; see Op for the exceptions.
 func (m *StateMachine) Index() uint64 { return m.view.Load().index }
 
 // Keys is the number of keys.
 func (m *StateMachine) Keys() int64 { return m.view.Load().keys }
 
-// Settings are the cluster settings that somebody set.
+// Settings returns the cluster settings that were set explicitly.
 func (m *StateMachine) Settings() Settings { return m.view.Load().settings }
 
-// Err is why the machine stopped, nil while it is well.
+// Err returns the error that stopped the state machine, or nil.
 func (m *StateMachine) Err() error {
 	if err := m.fatal.Load(); err != nil {
 		return *err
@@ -79,13 +77,11 @@ func (m *StateMachine) Err() error {
 	return nil
 }
 
-// Apply applies one log entry, made by AppendBatch, and returns one result
-// per command. The entry is not kept.
+// Apply applies one log entry, as encoded by AppendBatch, and returns one result per command. It does not retain entry.
 //
-// An entry that does not decode stops the machine for good: nothing of the
-// entry is applied, and this and every later call returns an error that wraps
-// ErrStopped. Every replica stops at the same entry; to skip it on one and
-// not on another would be to diverge in silence.
+// An entry that cannot be decoded stops the state machine. None of the entry is applied, and this and every later call
+// returns an error that wraps ErrStopped. Every replica stops at the same entry, because skipping it on only some would
+// cause silent divergence.
 func (m *StateMachine) Apply(entry []byte) ([]Result, error) {
 	if err := m.Err(); err != nil {
 		return nil, err
@@ -104,8 +100,7 @@ func (m *StateMachine) apply(entry []byte) ([]Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Two passes: the first proves that all of the entry decodes, so that the
-	// second cannot stop half-way with the dedup table ahead of the keys.
+	// Decode the whole entry first, so that the second pass cannot stop halfway with the dedup table ahead of the keys.
 	var f frame
 	n := 0
 	for rest := b; len(rest) > 0; n++ {
@@ -128,7 +123,7 @@ func (m *StateMachine) apply(entry []byte) ([]Result, error) {
 	return results, nil
 }
 
-// once applies a command that was not applied before and remembers its result.
+// once applies a command and records its result. For a retry, it returns the recorded result.
 func (m *StateMachine) once(t *txn, f *frame) Result {
 	var o *origin
 	if f.id.Origin != 0 {
@@ -155,8 +150,8 @@ type txn struct {
 	ended   []Ended
 	deleted []stone // by the current command, for stoneQueue.bury
 
-	catalogAt uint64 // the catalog's index for what a transaction changes
-	still     bool   // the command has not taken a step of the partition's index
+	catalogAt uint64 // the catalog index that the current command's changes get
+	still     bool   // the command has not advanced the partition's index
 }
 
 func begin(v *view) *txn {
@@ -178,7 +173,7 @@ func (t *txn) commit() *view {
 	return &v
 }
 
-// apply is the meaning of every operation.
+// apply executes one command.
 func (t *txn) apply(f *frame) Result {
 	switch f.op {
 	case OpLevel:
@@ -260,7 +255,7 @@ func (t *txn) put(key, value []byte, flags uint64) {
 	t.write(item{key: key, value: value, flags: flags})
 }
 
-// write writes a key at the transaction's index. The item's lock is added to the one that the key has.
+// write writes a key at the transaction's index. it.lock is added to the key's existing LockIndex.
 func (t *txn) write(it item) {
 	it.create, it.modify = t.index, t.index
 	if old, existed := t.tree.get(it.key); existed {
@@ -276,7 +271,7 @@ func (t *txn) write(it item) {
 	t.note(it.key)
 }
 
-// note says that a key is another one than before.
+// note records that a key has changed.
 func (t *txn) note(key []byte) {
 	t.changed = t.index
 	if t.changes.noted {
@@ -284,7 +279,7 @@ func (t *txn) note(key []byte) {
 	}
 }
 
-// lose counts what the tree no longer has.
+// lose accounts for bytes that were removed from the tree.
 func (t *txn) lose(bytes int64) {
 	t.bytes -= bytes
 	t.replaced += bytes
@@ -319,7 +314,7 @@ func (t *txn) deleteTree(prefix []byte) {
 	t.changes.trees = append(t.changes.trees, prefix)
 	t.releaseTree(prefix)
 	if len(prefix) == 0 {
-		t.stone.floor = t.index // any key may have been there
+		t.stone.floor = t.index // a tombstone for every key
 		return
 	}
 	t.deleted = append(t.deleted, stone{string(prefix), t.index})

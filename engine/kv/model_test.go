@@ -15,15 +15,14 @@ import (
 	"pgregory.net/rapid"
 )
 
-// model is the state machine as one would explain it: a map, and every result
-// ever given.
+// model is a simple reference implementation of the state machine. It uses maps, and keeps every result.
 type model struct {
 	index, changed uint64
 	keys           map[string]Entry
 	deleted        map[string]uint64
-	results        map[uint64]map[uint64]Result // origin, seq
+	results        map[uint64]map[uint64]Result // by origin and seq
 	floors         map[uint64]uint64
-	sessions       map[string]bool // by ID: whether its end deletes
+	sessions       map[string]bool // Session.Delete, by ID
 }
 
 func (m *model) apply(c Command) Result {
@@ -174,10 +173,11 @@ func (m *model) read(q Query) Answer {
 	return a
 }
 
-// TestModel applies random batches to the machine and to the model, through
-// retries, reordered sequence numbers and snapshots, and compares all that
-// can be seen. Seen to fail with each of: the dedup lookup taken out, CreateIndex
-// not kept, an origin's heard index not restored, the index of a list not collected.
+// TestModel applies random batches to the state machine and the model, with retries, reordered sequence numbers and
+// snapshots, and compares all observable state.
+//
+// It fails without the dedup lookup, if CreateIndex is not kept, if an origin's last active index is not restored, or
+// if the index of a list is not collected.
 func TestModel(t *testing.T) {
 	key := rapid.Custom(func(t *rapid.T) string {
 		return rapid.StringOfN(rapid.RuneFrom([]rune("ab/")), 1, 4, -1).Draw(t, "key")
@@ -193,7 +193,7 @@ func TestModel(t *testing.T) {
 		command := func() Command {
 			if len(sent) > 0 && rapid.IntRange(0, 4).Draw(t, "retry") == 0 {
 				c := sent[rapid.IntRange(0, len(sent)-1).Draw(t, "which")]
-				c.ID.Floor = min(c.ID.Seq, m.floors[c.ID.Origin]) // a retry carries the floor of its time
+				c.ID.Floor = min(c.ID.Seq, m.floors[c.ID.Origin]) // a retry carries the current floor
 				return c
 			}
 			c := Command{
@@ -268,12 +268,12 @@ func TestModel(t *testing.T) {
 	})
 }
 
-// TestReadersSeeWholeEntries reads while entries are applied, each of which
-// sets two keys to one value. Meant for -race, too.
+// TestReadersSeeWholeEntries reads concurrently with entries that each set two keys to the same value. Also run it with
+// -race.
 func TestReadersSeeWholeEntries(t *testing.T) {
 	m := New()
-	done := make(chan error, 2) // each reader once
-	stop := make(chan struct{}) // closed by the test
+	done := make(chan error, 2) // one result per reader
+	stop := make(chan struct{})
 	for range 2 {
 		go func() {
 			for {

@@ -9,24 +9,24 @@ import (
 	"fmt"
 )
 
-// Objects are what people define for a cluster: tokens, policies and roles (tableACL), and prepared queries
-// (tableQueries). Each has a name of its own, JSON that only its users read, and two words that replicas decide by:
+// Objects are definitions that users create: tokens, policies and roles (tableACL), and prepared queries
+// (tableQueries). Each has a unique name, JSON that is opaque to this package, and two fields that replicas act on:
 //
 //	table    name of a row       value
 //	acl      kind / id           str alias │ str 0        │ JSON
 //	queries  id                  str alias │ str session  │ JSON
 //
-// No two of a table have one alias: it is the name that a person gave, or what a token is found by. An object with a
-// session goes with it. From level 7 on, the session field of an ACL object names another ACL object, its owner, and
-// the object is deleted with that one.
+// The alias is unique within a table. It is the name that a user chose, or the lookup key of a token. An object with a
+// session is deleted with that session. From level 7 on, the session field of an ACL object names another ACL object,
+// its owner, and the object is deleted with the owner.
 
-// MaxObjectBytes bounds an object.
+// MaxObjectBytes limits the encoded size of an object.
 const MaxObjectBytes = 512 << 10
 
 // ObjectTable is a table of objects.
 type ObjectTable byte
 
-// The tables of objects, by the verb that sets one.
+// The object tables, each identified by its set verb.
 const (
 	ACL     = ObjectTable(VerbSetACL)
 	Queries = ObjectTable(VerbSetQuery)
@@ -37,10 +37,10 @@ func (t ObjectTable) id() tableID {
 	return table
 }
 
-// Object is one object.
+// An Object is a row of an ObjectTable.
 type Object struct {
 	Name           string
-	Alias, Session string // empty for none
+	Alias, Session string // optional
 	JSON           []byte
 	CreateIndex    uint64
 	ModifyIndex    uint64
@@ -58,17 +58,16 @@ var (
 	ErrUnknownSession = errors.New(UnknownSession)
 )
 
-// Set is the operation that writes an object, whatever was there. With SetIf it is written only where the object has the
-// ModifyIndex index, or with 0 where there is none.
+// Set returns the operation that writes an object unconditionally.
 func (t ObjectTable) Set(o *Object) TxnOp { return t.op(actSet, o, 0) }
 
-// SetIf is Set for an object that has not changed.
+// SetIf is like Set, but requires the object's ModifyIndex to be index. If index is 0, the object must not exist.
 func (t ObjectTable) SetIf(o *Object, index uint64) TxnOp { return t.op(actCAS, o, index) }
 
-// Delete is the operation that deletes an object; one that is not there is no error.
+// Delete returns the operation that deletes an object. A missing object is not an error.
 func (t ObjectTable) Delete(name string) TxnOp { return t.op(actDelete, &Object{Name: name}, 0) }
 
-// DeleteIf is Delete for an object that has not changed.
+// DeleteIf is like Delete, but requires the object's ModifyIndex to be index.
 func (t ObjectTable) DeleteIf(name string, index uint64) TxnOp {
 	return t.op(actDeleteCAS, &Object{Name: name}, index)
 }
@@ -78,7 +77,7 @@ func (t ObjectTable) op(act int, o *Object, index uint64) TxnOp {
 	return TxnOp{Verb: Verb(t) + Verb(act), Key: o.Name, Value: value, Index: index}.lean() //nolint:gosec // few
 }
 
-// ChangeObjects is the command that does all operations on objects, or none.
+// ChangeObjects returns the command that applies the operations atomically.
 func ChangeObjects(ops ...TxnOp) (Command, error) {
 	c := Command{Op: OpObjects, Value: AppendTxn(nil, ops)}
 	for i := range ops {
@@ -95,7 +94,7 @@ func (c Catalog) object(t tableID, name []byte, r *row) Object {
 	return Object{Name: string(name), Alias: string(one.ref), Session: string(one.session), JSON: one.json, CreateIndex: rows.of(r.create), ModifyIndex: rows.of(r.modify)}
 }
 
-// Object is the object of a name.
+// Object returns the object with the given name.
 func (c Catalog) Object(of ObjectTable, name string) (Object, bool) {
 	r := c.v.tables[of.id()].get([]byte(name))
 	if r == nil {
@@ -104,7 +103,7 @@ func (c Catalog) Object(of ObjectTable, name string) (Object, bool) {
 	return c.object(of.id(), []byte(name), r), true
 }
 
-// Aliased is the object of an alias.
+// Aliased returns the object with the given alias.
 func (c Catalog) Aliased(of ObjectTable, alias string) (Object, bool) {
 	r := c.v.links.get(aliasName(of.id(), alias))
 	if alias == "" || r == nil {
@@ -113,7 +112,7 @@ func (c Catalog) Aliased(of ObjectTable, alias string) (Object, bool) {
 	return c.Object(of, string(r.value))
 }
 
-// Objects are those whose names begin with prefix, in order.
+// Objects returns the objects whose names start with prefix, in order.
 func (c Catalog) Objects(of ObjectTable, prefix string) []Object {
 	var all []Object
 	c.v.tables[of.id()].walk([]byte(prefix), func(name []byte, r *row) bool {
@@ -127,7 +126,7 @@ func aliasName[S string | []byte](t tableID, alias S) []byte {
 	return append([]byte{linkAlias, byte(t)}, alias...)
 }
 
-// setObject writes an object, and says why not.
+// setObject writes an object. It returns an error text, or "" on success.
 func (t *txn) setObject(table tableID, o *txnOp, was, next *catalogRow) string {
 	if taken := t.links.get(aliasName(table, next.ref)); len(next.ref) > 0 && taken != nil && !bytes.Equal(taken.value, o.key) {
 		return AliasTaken
@@ -167,7 +166,7 @@ func (t *txn) unlinkObject(table tableID, name []byte, o *catalogRow) {
 // hasOwners reports whether the objects of a table belong to other objects instead of sessions.
 func (v *view) hasOwners(table tableID) bool { return table == tableACL && v.level >= Level7 }
 
-// deleteObjectsOf deletes what goes with a session or an owner.
+// deleteObjectsOf deletes the objects that belong to a session or an owner.
 func (t *txn) deleteObjectsOf(session []byte) {
 	prefix := linkName(linkObject, session, "", "")
 	for _, link := range t.linked(prefix[:len(prefix)-1]) {

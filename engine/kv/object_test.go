@@ -33,7 +33,7 @@ func formatObjects(c Catalog) string {
 	return b.String()
 }
 
-// What objects are, told by one story after the other on one machine.
+// TestObjects applies a sequence of object operations to one state machine.
 func TestObjects(t *testing.T) {
 	m := New()
 	apply(t, m, Command{Op: OpLevel, Index: LatestLevel()}, NewSession(&Session{ID: "s"}))
@@ -43,7 +43,7 @@ func TestObjects(t *testing.T) {
 	for _, s := range []struct {
 		name string
 		cmd  Command
-		why  string // it is refused
+		why  string // expected rejection, if any
 		want string
 	}{
 		{"a new one", changeObjects(t, ACL.Set(one("p/1", "ops", ""))), "", "p/1 alias=ops session= {} 2 2\n"},
@@ -83,7 +83,7 @@ func TestObjects(t *testing.T) {
 	}
 }
 
-// Who waits for a table is woken by it alone, and who asks how new the catalog is hears of both.
+// TestWaitForObjects checks that a change to an object table advances only that table's query and QueryCatalog.
 func TestWaitForObjects(t *testing.T) {
 	m := New()
 	apply(t, m, Command{Op: OpLevel, Index: LatestLevel()}, changeObjects(t, Queries.Set(&Object{Name: "q", JSON: []byte("{}")})))
@@ -103,7 +103,7 @@ func objectBatch(t testing.TB) []byte {
 		changeObjects(t, ACL.Delete("t/0")))
 }
 
-// What came with level 5, byte for byte.
+// TestGoldenObjects pins the formats of level 5.
 func TestGoldenObjects(t *testing.T) {
 	batch := objectBatch(t)
 	golden(t, "batch.level5.golden", batch)

@@ -9,28 +9,29 @@ import (
 	"slices"
 )
 
-// QueryKind is what a query asks for. The values cross the wire.
+// QueryKind is the type of a query. The values are part of the wire protocol.
 type QueryKind byte
 
 const (
-	// QueryGet asks for one key.
+	// QueryGet reads one key.
 	QueryGet QueryKind = 1
-	// QueryList asks for every entry under a prefix, in order of key.
+	// QueryList reads every entry under a prefix, in key order.
 	QueryList QueryKind = 2
-	// QueryKeys asks for the keys under a prefix, each cut after the first
-	// Separator beyond the prefix where one is given, and then once.
+	// QueryKeys lists the keys under a prefix. If Separator is set, each key is truncated after the first separator
+	// that follows the prefix, and duplicates are omitted.
 	QueryKeys QueryKind = 3
-	// QuerySession asks for the session whose ID is Key, QuerySessions for all, or for those of the node
-	// Key. SessionOf reads the entries.
+	// QuerySession reads the session whose ID is Key. QuerySessions reads all sessions or, if Key is set, those of that
+	// node. SessionOf decodes the entries.
 	QuerySession  QueryKind = 4
 	QuerySessions QueryKind = 5
-	// QueryTxn asks for the result of the transaction in Key (AppendTxn), which changes nothing. The
-	// one entry's value is for DecodeTxnResult.
+	// QueryTxn evaluates the transaction in Key (see AppendTxn) without changing the state. DecodeTxnResult decodes the
+	// value of the single entry.
 	QueryTxn QueryKind = 6
 
-	// What is asked of the catalog is read from a state that a server has (StateMachine.Catalog). These queries tell how new
-	// the answer is, and are waited for: QueryCatalog all of it, the next three a list of all nodes, services and checks,
-	// and the last three the node Key with its services, the checks of the node Key, and all about the service Key.
+	// Catalog data is read from a server's local state (StateMachine.Catalog). The following queries return only the
+	// index of a result, and are used for blocking. QueryCatalog covers the whole catalog. QueryNodes, QueryServices
+	// and QueryChecks each cover one table. QueryNode covers the node Key and its services, QueryNodeChecks the checks
+	// of the node Key, and QueryService the instances of the service Key with their nodes and checks.
 	QueryCatalog    QueryKind = 7
 	QueryNodes      QueryKind = 8
 	QueryServices   QueryKind = 9
@@ -41,14 +42,14 @@ const (
 	// QueryCatalogTxn is QueryTxn for the verbs of OpCatalog.
 	QueryCatalogTxn QueryKind = 14
 
-	// QueryACL and QueryPrepared are as QueryNodes, for the tables of objects.
+	// QueryACL and QueryPrepared are like QueryNodes, for the object tables.
 	QueryACL      QueryKind = 15
 	QueryPrepared QueryKind = 16
 
 	maxQuery = QueryPrepared
 )
 
-// Op is the operation whose level the query needs.
+// Op returns an operation with the level that the query requires.
 func (k QueryKind) Op() Op {
 	switch {
 	case k < QuerySession:
@@ -61,7 +62,7 @@ func (k QueryKind) Op() Op {
 	return OpObjects
 }
 
-// IsList tells whether the answer may be long, and is better read in pieces (Scan).
+// IsList reports whether the answer may be large, and should be read in pages with Scan.
 func (k QueryKind) IsList() bool { return k == QueryList || k == QueryKeys }
 
 // Query is one read.
@@ -79,21 +80,20 @@ type Entry struct {
 	LockIndex   uint64
 	CreateIndex uint64
 	ModifyIndex uint64
-	Session     string // that holds the key; empty where it is free
+	Session     string // the session that holds the key, if any
 }
 
-// Answer is what a query found.
+// An Answer is the result of a query.
 type Answer struct {
 	// Found is whether there was any key.
 	Found bool
-	// Entries of QueryGet (one at most) and QueryList. Values are shared with
-	// the state machine: never write to one.
+	// Entries is the result of QueryGet (at most one) or QueryList. The values are shared with the state machine and
+	// must not be modified.
 	Entries []Entry
-	// Keys of QueryKeys.
+	// Keys is the result of QueryKeys.
 	Keys []string
-	// Index is what Consul puts into X-Consul-Index: for one key its
-	// ModifyIndex; for a prefix the last change under it, deletions included;
-	// where there is nothing, the last change of any key; never 0.
+	// Index is the X-Consul-Index, and is never 0. For a key it is the ModifyIndex, or the index of its deletion. For a
+	// prefix it is the last change under the prefix, including deletions. It is 1 if no change is known.
 	Index uint64
 }
 
@@ -125,8 +125,8 @@ func DecodeQuery(b []byte) (Query, []byte, error) {
 //
 //	entry: str key │ str value │ uv flags │ uv lock │ uv create │ uv modify
 //
-// found is 0 or 1, and 2 where sessions hold some of the entries: held and what follows it are there then
-// alone, which servers below level 3 do not know.
+// found is 0 or 1, or 2 if sessions hold some of the entries. Only in that case are held and the following fields
+// present. Servers below level 3 cannot decode them.
 func AppendAnswer(dst []byte, a *Answer) []byte {
 	held := slices.ContainsFunc(a.Entries, func(e Entry) bool { return e.Session != "" })
 	if held {
@@ -162,8 +162,7 @@ func DecodeAnswer(b []byte) (Answer, []byte, error) {
 	a := Answer{Found: found != 0, Index: r.uvarint()}
 	entries := r.count(1)
 	keys := r.count(1)
-	// An entry is at least six bytes long: what a claim can make us allocate
-	// stays in proportion to the bytes that carry it.
+	// An entry takes at least six bytes. Checking this keeps the allocation proportional to the input.
 	if entries > len(r.b)/6 {
 		r.fail()
 	}

@@ -3,9 +3,8 @@
 
 package kv
 
-// Read answers a query from the last entry that was applied. Safe for
-// concurrent use; it takes no lock. An answer that may be long is better read
-// in pieces: see Scan.
+// Read evaluates a query against the last applied entry. It is safe for concurrent use and takes no lock. Use Scan for
+// answers that may be large.
 func (m *StateMachine) Read(q Query) Answer {
 	return m.view.Load().read(q)
 }
@@ -30,7 +29,7 @@ func (v *view) get(key string) Answer {
 	it, ok := v.tree.get([]byte(key))
 	switch {
 	case ok:
-	case key == "": // asked for by who wants to know how far a leader is
+	case key == "": // used to find out the leader's latest index
 		last := v.lastChange()
 		for i := range v.tables[:tableNodes] { // the catalog has an index of its own
 			last = max(last, v.tables[i].changed)
@@ -42,9 +41,9 @@ func (v *view) get(key string) Answer {
 	return Answer{Found: true, Entries: []Entry{v.entry(key, it)}, Index: v.of(it.modify)}
 }
 
-// prefixIndex is the index of a list: the last change under the prefix. last is the
-// highest ModifyIndex of the keys that are there. Where nothing is known of it is 1, and not, as Consul has it, that
-// of any key: who waits for a key that is not there yet would return at every write.
+// prefixIndex returns the index of a list, which is the last change under the prefix. last is the highest ModifyIndex
+// of the existing keys. If no change is known, it returns 1. Consul returns the last change of any key instead, which
+// makes a blocking query for a missing key return on every write.
 func (v *view) prefixIndex(prefix string, last uint64) uint64 {
 	if prefix == "" {
 		return v.lastChange()
@@ -52,7 +51,7 @@ func (v *view) prefixIndex(prefix string, last uint64) uint64 {
 	return max(last, v.stone.last(prefix), v.stone.on(prefix), 1)
 }
 
-// lastChange is never 0: with ?index=0 a client asks not to wait.
+// lastChange returns the index of the last change of any key. It is never 0, because ?index=0 disables blocking.
 func (v *view) lastChange() uint64 { return max(v.changed, 1) }
 
 func (v *view) entry(key string, it item) Entry {

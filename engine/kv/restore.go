@@ -15,9 +15,8 @@ import (
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
-// Restore replaces the whole state by a snapshot's, and with it the error of
-// a machine that stopped. A snapshot that does not read to its end changes
-// nothing; the error wraps ErrCorrupt or ErrVersion, or is the reader's own.
+// Restore replaces the whole state with a snapshot, and clears the error of a stopped state machine. If the snapshot
+// cannot be read completely, nothing changes, and the error wraps ErrCorrupt, ErrVersion or the reader's error.
 func (m *StateMachine) Restore(r io.Reader) error {
 	rs := restorer{
 		r:        bufio.NewReaderSize(r, 256<<10),
@@ -49,7 +48,7 @@ func (m *StateMachine) Restore(r io.Reader) error {
 	return nil
 }
 
-// restorer collects what the records say.
+// A restorer builds a state from the records of a snapshot.
 type restorer struct {
 	r       *bufio.Reader
 	buf     []byte
@@ -220,7 +219,7 @@ func (rs *restorer) end(body []byte) error {
 	return nil
 }
 
-// cut tells a snapshot that ends early from one that cannot be read.
+// cut wraps a read error. It reports an early EOF as ErrCorrupt.
 func cut(what string, err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("%w: it is truncated in %s", ErrCorrupt, what)

@@ -8,42 +8,39 @@ import (
 	"fmt"
 )
 
-// ResultCode classes a command's outcome. The values cross the wire and are
-// in snapshots: never renumber one.
+// ResultCode classifies a command's outcome. The values are part of the wire protocol and of snapshots, so never
+// renumber one.
 type ResultCode byte
 
 const (
-	// CodeOK: the command was applied. OK says whether its condition held.
+	// CodeOK means that the command was applied. Result.OK reports whether its condition held.
 	CodeOK ResultCode = 0
-	// CodeUnknownSetting: a setting that this version does not know.
+	// CodeUnknownSetting means that a setting does not exist at the partition's level.
 	CodeUnknownSetting ResultCode = 1
-	// CodeBadValue: a setting's value does not parse or is out of bounds.
+	// CodeBadValue means that a setting's value is malformed or out of range.
 	CodeBadValue ResultCode = 2
-	// CodeExpired: a retry that came after its result was forgotten. It is
-	// not applied now; whether it was the first time is not known.
+	// CodeExpired means that a retry arrived after its result was dropped. The retry is not applied, and the outcome of
+	// the first attempt is unknown.
 	CodeExpired ResultCode = 3
-	// CodeNoLoad: a load that is not under way, or not what it should be.
+	// CodeNoLoad means that a load is not in progress, or does not match the command.
 	CodeNoLoad ResultCode = 4
-	// CodeNoSession: a lock for a session that is not there.
+	// CodeNoSession means that the session of a lock does not exist.
 	CodeNoSession ResultCode = 5
-	// CodeDelayed: a lock that a leader refused by its clock, and did not put into the log. It is only between
-	// servers, and in no state.
+	// CodeDelayed means that the leader rejected a lock because of a lock delay, without appending it to the log. It is
+	// only sent between servers, and never stored.
 	CodeDelayed ResultCode = 6
-	// CodeNoCheck: a session for a check that is not there, or critical.
+	// CodeNoCheck means that a check of a new session is missing or critical.
 	CodeNoCheck ResultCode = 7
 )
 
 // Result is the outcome of one command.
 type Result struct {
-	// Index is the partition's index after the command: the ModifyIndex of
-	// what it wrote.
+	// Index is the partition's index after the command, and the ModifyIndex of the keys that it wrote.
 	Index uint64
-	// OK is false where a condition did not hold (OpCAS, OpDeleteCAS) or the
-	// command was refused.
+	// OK is false if a condition did not hold (OpCAS, OpDeleteCAS) or the command was rejected.
 	OK   bool
 	Code ResultCode
-	// Message says to a person what was refused, why, and what to do. That of OpTxn is
-	// for DecodeTxnResult.
+	// Message explains a rejection to the user. For a transaction, it holds the input of DecodeTxnResult.
 	Message string
 }
 

@@ -11,34 +11,30 @@ import (
 	"sync/atomic"
 )
 
-// maxKept is how many bytes of keys that were written anew or deleted since
-// lists under way keep in memory, or as many as the keys that are there have,
-// where that is more. It does not matter how many lists there are: they share
-// what they keep.
+// maxKept limits the bytes of overwritten or deleted keys that open scans may retain. If the current keys take more
+// memory, their size is the limit instead. The number of scans does not matter, because they share the retained memory.
 const maxKept = 256 << 20
 
-// ErrOutrun is returned by Scan.Next where the list was given up.
+// ErrOutrun is returned by Scan.Next if the scan was aborted because it retained too much memory.
 var ErrOutrun = errors.New("the list was aborted: concurrent writes exceeded the memory that it may retain")
 
-// Scan is the answer to a query over many keys, read in pieces that are all of
-// one state. Its methods but Close are for one goroutine at a time.
+// A Scan returns the answer to a list query in pages, all from one state. Only Close is safe for concurrent use.
 type Scan struct {
 	machine *StateMachine
-	// at is nil once the scan is closed, or was given up.
+	// at is nil once the scan is closed or aborted.
 	at atomic.Pointer[cursor]
 }
 
-// Scan begins to answer a query of QueryList or QueryKeys from the last entry
-// that was applied. It takes no time, and who calls Next calls Close, too.
+// Scan starts a QueryList or QueryKeys at the last applied entry. It returns immediately. A caller that calls Next must
+// also call Close.
 func (m *StateMachine) Scan(q Query) *Scan {
 	s := &Scan{machine: m}
 	s.at.Store(newCursor(m.view.Load(), q))
 	return s
 }
 
-// Next returns the next piece: the keys that follow, at least one where there
-// is any, and no more than fit in size bytes. Found and Index are those of the
-// whole answer. more tells whether other pieces follow. The error is ErrOutrun.
+// Next returns the next page: as many keys as fit in size bytes, but at least one if any remain. Found and Index
+// describe the whole answer. more reports whether further pages follow. The only error is ErrOutrun.
 func (s *Scan) Next(size int) (piece Answer, more bool, err error) {
 	c := s.at.Load()
 	if c == nil {
@@ -53,15 +49,15 @@ func (s *Scan) Next(size int) (piece Answer, more bool, err error) {
 	return piece, more, nil
 }
 
-// Close lets go of the state. It may be called at any time, and again.
+// Close releases the state. It is idempotent and may be called at any time.
 func (s *Scan) Close() {
 	s.at.Store(nil)
 	s.machine.scans.remove(s)
 }
 
-// scanSet are the lists under way that keep an older state in memory.
+// A scanSet tracks the open scans, which keep older states in memory.
 type scanSet struct {
-	n  atomic.Int32 // of open, for who only wants to know whether there are any
+	n  atomic.Int32 // len(mu.open), readable without the lock
 	mu struct {
 		sync.Mutex
 		open map[*Scan]struct{}
@@ -85,8 +81,8 @@ func (o *scanSet) remove(s *Scan) {
 	o.n.Store(int32(len(o.mu.open)))
 }
 
-// outrun gives up the lists that keep too much. Their readers need not be
-// there for it: one that waits for its client has nothing of the state in hand.
+// outrun aborts the scans that retain too much memory. This needs no cooperation from their readers: a reader that is
+// blocked on its client holds no reference to the state.
 func (o *scanSet) outrun(now *view) {
 	if o.n.Load() == 0 {
 		return
@@ -102,28 +98,27 @@ func (o *scanSet) outrun(now *view) {
 	o.n.Store(int32(len(o.mu.open)))
 }
 
-// cursor walks the answer to a query over many keys.
+// A cursor iterates over the answer to a list query.
 type cursor struct {
 	view *view
 	q    Query
 	keys *walk
 	last uint64 // the highest ModifyIndex so far
-	cut  string // the folder that the last key was cut to
-	// ahead is the key that did not fit the piece before.
+	cut  string // the folder to which the last key was truncated
+	// ahead is the key that did not fit in the previous page.
 	ahead struct {
 		key  string
 		item item
 		ok   bool
 	}
-	index uint64 // of the whole answer; 0 before the first piece
+	index uint64 // index of the whole answer; 0 before the first page
 }
 
 func newCursor(v *view, q Query) *cursor {
 	return &cursor{view: v, q: q, keys: v.tree.walk([]byte(q.Key))}
 }
 
-// What a key costs in a piece beside its bytes: at least what it does on the
-// wire, where lengths and numbers are.
+// The overhead of an entry or key in a page. It is at least the size of the lengths and numbers in the wire encoding.
 const (
 	entryCost = 64
 	keyCost   = 16
@@ -168,8 +163,7 @@ func (c *cursor) advance() (string, item, bool) {
 			return "", item{}, false
 		}
 		c.last = max(c.last, c.view.of(it.modify))
-		// Keys come in order, so those that are cut to one folder are neighbours
-		// and the last one is all there is to compare with.
+		// Keys are sorted, so those in one folder are adjacent, and comparing with the last folder is enough.
 		if c.cut != "" && len(it.key) >= len(c.cut) && string(it.key[:len(c.cut)]) == c.cut {
 			continue
 		}
@@ -184,8 +178,8 @@ func (c *cursor) advance() (string, item, bool) {
 	}
 }
 
-// wholeIndex is the index of the answer, which a client hears first. Where more
-// keys follow it looks at all of them.
+// wholeIndex returns the index of the whole answer, which the client receives before the first page. If more keys
+// follow, it visits all of them.
 func (c *cursor) wholeIndex(more bool) uint64 {
 	if more && c.q.Key != "" {
 		for it := range c.view.tree.under([]byte(c.q.Key)) {
@@ -195,7 +189,7 @@ func (c *cursor) wholeIndex(more bool) uint64 {
 	return c.view.prefixIndex(c.q.Key, c.last)
 }
 
-// whole is the answer in one piece.
+// whole returns the answer as a single page.
 func (c *cursor) whole() Answer {
 	a, _ := c.next(math.MaxInt)
 	return a

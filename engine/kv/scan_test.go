@@ -12,8 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// inPieces reads an answer piece by piece. Each piece has to say the same of
-// the whole.
+// inPieces reads an answer page by page, and checks that all pages report the same Index and Found.
 func inPieces(t interface{ Fatalf(string, ...any) }, m *StateMachine, q Query, size int) Answer {
 	s := m.Scan(q)
 	defer s.Close()
@@ -41,8 +40,8 @@ func put(t *testing.T, m *StateMachine, key string, value []byte) {
 	}
 }
 
-// TestScanIsOfOneState: whatever is written, deleted or restored between two
-// pieces, a list is that of the moment when it began.
+// TestScanIsOfOneState checks that a list reflects the state at its start, whatever is written, deleted or restored
+// between pages.
 func TestScanIsOfOneState(t *testing.T) {
 	m := New()
 	for i := range 50 {
@@ -80,8 +79,8 @@ func TestScanIsOfOneState(t *testing.T) {
 	}
 }
 
-// TestScanIsOutrun: readers that take their time keep no more in memory than
-// maxKept, however many there are, and those that begin later go on.
+// TestScanIsOutrun checks that slow scans are aborted once they retain more than maxKept, however many there are, while
+// scans that started later continue.
 func TestScanIsOutrun(t *testing.T) {
 	m := New()
 	value := make([]byte, MaxValueBytes)
@@ -118,7 +117,7 @@ func TestScanIsOutrun(t *testing.T) {
 	}
 }
 
-// TestReplacedBytes: what the tree has lost is counted for every way to lose it.
+// TestReplacedBytes checks that view.replaced counts overwrites, deletions and tree deletions.
 func TestReplacedBytes(t *testing.T) {
 	m := New()
 	value := make([]byte, 1000)

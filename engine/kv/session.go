@@ -12,30 +12,30 @@ import (
 
 // Limits on a session, checked by Validate.
 const (
-	// MaxSessionBytes bounds what a session says of itself.
+	// MaxSessionBytes limits the encoded size of a session.
 	MaxSessionBytes = 16 << 10
-	// MaxLockDelay is the longest that a key cannot be locked for after its session ended.
+	// MaxLockDelay is the longest lock delay after a session is invalidated.
 	MaxLockDelay = time.Minute
 )
 
-// A Session is what locks are held by. It ends when somebody ends it (OpEndSession): its owner, or the leader,
-// which has the clock that this package does not have.
+// A Session holds locks. It is invalidated when its node or one of its checks fails, or by OpEndSession. That command
+// comes from its owner or, when the TTL expires, from the leader, because this package has no clock.
 type Session struct {
 	ID, Name, Node string
-	// LockDelay is how long the keys that it held cannot be locked by others when it has ended.
+	// LockDelay is how long the session's keys cannot be locked after it is invalidated.
 	LockDelay time.Duration
-	// Delete has its end delete the keys that it holds, and not only release them.
+	// Delete makes invalidation delete the session's keys instead of releasing them.
 	Delete bool
-	// TTL as the client wrote it, and what it means; 0 is none.
+	// TTL is the client's text, and TTLValue is its parsed value, or 0 for no TTL.
 	TTL      string
 	TTLValue time.Duration
-	// NodeChecks and ServiceChecks are the checks that it ends with.
+	// NodeChecks and ServiceChecks are the checks whose failure invalidates the session.
 	NodeChecks, ServiceChecks []string
 
-	CreateIndex, ModifyIndex uint64 // the state machine's
+	CreateIndex, ModifyIndex uint64 // set by the state machine
 }
 
-// appendSession appends what a session is but for its ID and indexes:
+// appendSession appends the encoding of a session, without its ID and indexes:
 //
 //	str name │ str node │ uv lock delay in ns │ 1 delete │ str ttl │ uv ttl in ns │ uv n, str check … │ uv n, str check …
 func appendSession(dst []byte, s *Session) []byte {
@@ -76,7 +76,7 @@ func (r *reader) duration() time.Duration {
 	return time.Duration(d)
 }
 
-// NewSession is the command that begins a session.
+// NewSession returns the command that creates a session.
 func NewSession(s *Session) Command {
 	return Command{Op: OpSession, Key: s.ID, Value: appendSession(nil, s)}
 }
@@ -107,7 +107,7 @@ func (t *txn) newSession(f *frame, res *Result) {
 	t.changes.tables[tableSessions] = true
 }
 
-// endSession applies OpEndSession. A session that is not there has ended, which is what was asked for.
+// endSession applies OpEndSession. A missing session is ignored.
 func (t *txn) endSession(id []byte) {
 	old := t.tables[tableSessions].get(id)
 	if old == nil {
@@ -115,7 +115,7 @@ func (t *txn) endSession(id []byte) {
 	}
 	s, err := decodeSession(id, old.value)
 	if err != nil {
-		s = Session{ID: string(id)} // never: it was checked before it was written; its keys are released either way
+		s = Session{ID: string(id)} // unreachable: validated before it was stored; release its keys anyway
 	}
 	if t.still {
 		t.still = false
@@ -142,12 +142,12 @@ func (t *txn) endSession(id []byte) {
 	t.delayLocks(keys, s.LockDelay)
 }
 
-// Sessions are all sessions, in order of ID. A node that is not empty has those of that node alone.
+// Sessions returns the sessions of a node, or all sessions if node is empty, sorted by ID.
 func (m *StateMachine) Sessions(node string) []Session {
 	return m.view.Load().sessions(nil, node)
 }
 
-// Session is the session of an ID.
+// Session returns the session with the given ID.
 func (m *StateMachine) Session(id string) (Session, bool) {
 	all := m.view.Load().sessions([]byte(id), "")
 	if len(all) == 0 {
@@ -176,7 +176,7 @@ func (v *view) sessions(id []byte, node string) []Session {
 	return all
 }
 
-// readSessions answers QuerySession and QuerySessions: an entry for each, whose value SessionOf reads.
+// readSessions evaluates QuerySession and QuerySessions. It returns one entry per session, which SessionOf decodes.
 func (v *view) readSessions(q Query) Answer {
 	id, node := []byte(nil), q.Key
 	if q.Kind == QuerySession {
@@ -190,7 +190,7 @@ func (v *view) readSessions(q Query) Answer {
 	return a
 }
 
-// SessionOf is the session that an entry of an answer to QuerySession or QuerySessions stands for.
+// SessionOf decodes an entry of the answer to QuerySession or QuerySessions.
 func SessionOf(e *Entry) (Session, error) {
 	s, err := decodeSession([]byte(e.Key), e.Value)
 	s.CreateIndex, s.ModifyIndex = e.CreateIndex, e.ModifyIndex

@@ -12,16 +12,16 @@ import (
 	"time"
 )
 
-// ErrUnknownSetting: a name that is not in the table.
+// ErrUnknownSetting means that a name is not in the table of settings.
 var ErrUnknownSetting = errors.New("unknown setting")
 
 // IfUnchanged in the Flags of an OpSettings applies it only if Settings.Index equals the command's Index. It needs level 7.
 const IfUnchanged = 1
 
-// Settings are the cluster settings that somebody set; they live in the
-// partition "default". Immutable: a change makes a new one.
+// Settings holds the cluster settings that were set explicitly. They are stored in the partition "default". A Settings
+// is immutable: a change creates a new one.
 type Settings struct {
-	// Set holds the values as they were written. Never write to it.
+	// Set holds the values as they were written. It must not be modified.
 	Set map[string]string
 	// Index of the last change, 0 if there was none.
 	Index uint64
@@ -72,13 +72,14 @@ func (s Settings) Lenient() []Setting {
 // strict reports whether the default of a setting is its strict value in this cluster.
 func (s Settings) strict(row *Setting) bool { return row.Strict != "" && s.Founded >= row.Level }
 
-// change returns the settings after a change at index, or why not any of it.
+// change returns the settings after applying changes at index. If any change is invalid, it returns an error and
+// applies none.
 func (s Settings) change(changes map[string]*string, index, level uint64) (Settings, error) {
 	next := Settings{Set: maps.Clone(s.Set), Index: index, Founded: s.Founded}
 	if next.Set == nil {
 		next.Set = make(map[string]string)
 	}
-	// In order, so that of several mistakes every replica reports the same.
+	// Sort the names, so that every replica reports the same error if there are several.
 	for _, name := range slices.Sorted(maps.Keys(changes)) {
 		v := changes[name]
 		if row, ok := lookupSetting(name); !ok || row.Level > level {
@@ -96,8 +97,8 @@ func (s Settings) change(changes map[string]*string, index, level uint64) (Setti
 	return next, nil
 }
 
-// ParseSetting checks a value against the table and returns it, where it is a duration. The error
-// says what would do; it wraps ErrUnknownSetting where the name is at fault.
+// ParseSetting validates a value against the table and, for a duration setting, returns the duration. The error
+// describes the valid values. It wraps ErrUnknownSetting if the name is unknown.
 func ParseSetting(name, value string) (time.Duration, error) {
 	s, ok := lookupSetting(name)
 	if !ok {
@@ -124,8 +125,7 @@ func ParseSetting(name, value string) (time.Duration, error) {
 	return d, nil
 }
 
-// DefaultSettings are the defaults by name; some depend on whether the
-// cluster's log may fail over.
+// DefaultSettings returns the defaults by name. Some depend on whether failover is enabled.
 func DefaultSettings(failover bool) map[string]string {
 	m := make(map[string]string, len(settingsTable))
 	for i := range settingsTable {
@@ -134,7 +134,7 @@ func DefaultSettings(failover bool) map[string]string {
 	return m
 }
 
-// KnownSettings is the table, in order of name.
+// KnownSettings returns all settings, sorted by name.
 func KnownSettings() []Setting { return slices.Clone(settingsTable) }
 
 func lookupSetting(name string) (Setting, bool) {
@@ -146,8 +146,8 @@ func lookupSetting(name string) (Setting, bool) {
 	return Setting{}, false
 }
 
-// unknownSetting names those that there are at a level: the text becomes part of the replicated state, which is
-// the same on servers that know no more.
+// unknownSetting returns an error that lists only the settings of the given level. The text becomes replicated state,
+// so it must be the same on servers that do not know later levels.
 func unknownSetting(name string, level uint64) error {
 	var known []string
 	for i := range settingsTable {

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// A setting of a later level is unknown below it, in the words of a server that does not know it: the answer is part of the
-// replicated state. Seen to fail with a text that names all settings.
+// TestSettingNeedsLevel checks that a setting is unknown below its level. The error text is replicated state, so it
+// must match that of a server that does not know the setting. The test fails if the text lists all settings.
 func TestSettingNeedsLevel(t *testing.T) {
 	value := "0s"
 	change := map[string]*string{SettingHedge: &value}

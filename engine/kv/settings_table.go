@@ -10,11 +10,10 @@ const (
 	// SettingUnhealthyOpThreshold is how long an operation of a store's disk
 	// may take before its log fails over.
 	SettingUnhealthyOpThreshold = "storage.wal_failover.unhealthy_op_threshold"
-	// SettingHedge is how long an operation of a store's disk may take before it goes
-	// to the side as well; HedgeAuto: somewhat longer than the disk needs when it is well.
+	// SettingHedge is how long an operation of a store's disk may take before it is also written to the side disk.
+	// "auto" selects a delay somewhat above the disk's normal latency.
 	SettingHedge = "storage.wal_failover.hedge"
-	// SettingMaxSyncDuration is how long one sync may take before the engine
-	// gives the disk up and ends itself.
+	// SettingMaxSyncDuration is how long one sync may take before the engine considers the disk failed and exits.
 	SettingMaxSyncDuration = "storage.max_sync_duration"
 	// SettingMaxSyncExit is when an engine exits after SettingMaxSyncDuration: ExitIfQuorum or ExitAlways.
 	SettingMaxSyncExit = "storage.max_sync_exit"
@@ -22,9 +21,9 @@ const (
 	SettingAutoRepair = "storage.auto_repair"
 	// SettingScrubInterval is how often a server reads all its files to verify their checksums. Zero disables it.
 	SettingScrubInterval = "storage.scrub_interval"
-	// SettingACL says whether clients need a right for what they do.
+	// SettingACL is whether ACLs are enforced.
 	SettingACL = SettingsOfACL + "enabled"
-	// SettingACLDefault says whether they may what no rule is about: "allow" or "deny".
+	// SettingACLDefault is the policy for requests that no rule matches: "allow" or "deny".
 	SettingACLDefault = SettingsOfACL + "default_policy"
 	// SettingExactRules is whether ACL rules are evaluated as Consul evaluates them. Earlier releases ignored letter case,
 	// and the deny rules of a token with the policy global-management.
@@ -68,29 +67,27 @@ const (
 	auto               = "auto"
 )
 
-// KindChoice is one of the words of Setting.Choices.
+// KindChoice is one of the values in Setting.Choices.
 const KindChoice SettingKind = "choice"
 
 // Setting is one row of the table of cluster settings.
 type Setting struct {
 	Name string
 	Kind SettingKind
-	// Default is the value where none is set; failover says whether the
-	// cluster's log may fail over.
+	// Default returns the value that applies if none is set. failover is whether failover is enabled.
 	Default  func(failover bool) string
 	Min, Max time.Duration
 	Choices  []string
 	Help     string
-	// Level is the least level of the partition at which it may be set, 0 for any.
+	// Level is the lowest partition level at which the setting may be set, or 0 for any.
 	Level uint64
 	// Strict replaces Default in a cluster that was founded at Level or later. It is for a safer value that could lock out
 	// the clients of an existing cluster. Risk describes what such a cluster permits without it.
 	Strict, Risk string
 }
 
-// settingsTable is in order of name. A value that an earlier version accepted
-// must stay acceptable, and a new name may be set only once every server of
-// the cluster knows it: replicas decide by this table.
+// settingsTable is sorted by name. Replicas validate changes against it, so a value that an earlier version accepted
+// must stay valid, and a new name may be set only once every server knows it.
 var settingsTable = []Setting{
 	{
 		Name:    SettingACLDefault,
@@ -191,7 +188,7 @@ var settingsTable = []Setting{
 		Kind: KindDuration,
 		Default: func(failover bool) string {
 			if failover {
-				return "40s" // room for a failover to have been tried and missed
+				return "40s" // leaves time for a failover attempt
 			}
 			return "20s"
 		},
@@ -233,5 +230,5 @@ var settingsTable = []Setting{
 	},
 }
 
-// SettingsOfACL is what the names of settings begin with that say who may do what: who changes them needs the right to give rights.
+// SettingsOfACL is the name prefix of the ACL settings. Changing them requires the permission to manage ACLs.
 const SettingsOfACL = "acl."

@@ -12,7 +12,7 @@ import (
 	"slices"
 )
 
-// A snapshot is a header and records:
+// A snapshot is a header followed by records:
 //
 //	0            8         9
 //	┌────────────┬─────────┬────────┬────────┬─────┬─────┐
@@ -25,9 +25,8 @@ import (
 //	       └────────┴──────┴──────┴────────────────┘
 //	                 └ length ───┘
 //
-// A record's CRC32C covers the kinds and bodies of all records up to and with
-// its own, so that a record which is lost, repeated or moved shows as well as
-// one that is damaged; the end record shows a file that is cut off.
+// A record's CRC32C covers the kinds and bodies of all records up to and including itself. It therefore detects lost,
+// repeated and reordered records as well as corrupt ones. The end record detects a truncated file.
 //
 //	kind 1 state    uv index │ uv changed │ uv graveyard floor │ uv settings index   first, once
 //	     2 setting  str name │ str value                                             in order of name
@@ -37,20 +36,19 @@ import (
 //	     5 stone    str key │ uv index                                               in order of key
 //	     6 end      uv number of records before it                                   last, once
 //	     7 level    uv level │ from level 9 on: uv founded                           second, once; since version 2
-//	     8 load     str name │ uv index of its newest command │ 4 sum, little           once, where one is under way
-//	     9 loaded   as a key, with create and modify 0                               in order, behind their load
+//	     8 load     str name │ uv index of its newest command │ 4 sum, little        once, if a load is in progress
+//	     9 loaded   as a key, with create and modify 0                               in order, after their load
 //	    10 table    1 table │ uv index of its last change                            per table that ever had a row
-//	    11 row      1 table │ str name │ str value │ uv create │ uv modify            in order, behind their table
-//	    12 of load  as a row                                                         in order, behind their load
+//	    11 row      1 table │ str name │ str value │ uv create │ uv modify           in order, after their table
+//	    12 of load  as a row                                                         in order, after their load
 //
-// Two replicas with the same index write the same bytes. A partition at the first level
-// has version 1, which every program reads, and never a load.
+// From level 6 on, replicas that applied the same entries write the same bytes. A partition at the first level never
+// has a load, and writes version 1, which every release can read.
 const (
 	snapshotMagic   = "HFKVSNAP"
 	snapshotVersion = 2
 
-	// maxRecord bounds what a damaged length can make Restore allocate: a
-	// full dedup window is the largest record.
+	// maxRecord limits how much a corrupt length can make Restore allocate. The largest record is a full dedup window.
 	maxRecord = 64 << 20
 )
 
@@ -73,14 +71,13 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Snapshot is the state at one index, for good: writing it takes as long as
-// it likes while the machine goes on.
+// A Snapshot is the immutable state at one index. It can be written while the state machine applies later entries.
 type Snapshot struct {
 	view  *view
 	dedup dedup
 }
 
-// Snapshot returns the state as it is. Called by the goroutine that applies.
+// Snapshot captures the current state. It must not be called concurrently with Apply.
 func (m *StateMachine) Snapshot() *Snapshot {
 	return &Snapshot{view: m.view.Load(), dedup: m.dedup.clone()}
 }
@@ -101,7 +98,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	return sw.n, sw.err
 }
 
-// version is the oldest that holds the state.
+// version returns the oldest format version that can represent the state.
 func (s *Snapshot) version() byte {
 	if s.view.Level() > FirstLevel || s.view.load != nil {
 		return snapshotVersion
@@ -212,8 +209,7 @@ func (sw *snapshotWriter) write(b []byte) {
 	sw.err = err
 }
 
-// clone copies the window of every origin: what it takes to let the machine
-// go on while a snapshot is written.
+// clone copies the window of every origin, so that Apply can continue while a snapshot is written.
 func (d *dedup) clone() dedup {
 	c := dedup{origins: make(map[uint64]*origin, len(d.origins))}
 	for id, o := range d.origins {

@@ -43,7 +43,7 @@ func throughSnapshot(t interface {
 	return restored
 }
 
-// golden compares got with a golden file: formats are promises.
+// golden compares got with a golden file. Stored formats must not change.
 func golden(t *testing.T, name string, got []byte) {
 	t.Helper()
 	path := filepath.Join("testdata", name)
@@ -61,7 +61,7 @@ func golden(t *testing.T, name string, got []byte) {
 	}
 }
 
-// sample is one command of every kind.
+// sample returns one command of each kind at level 1.
 func sample() []Command {
 	v := "50ms"
 	return []Command{
@@ -103,7 +103,7 @@ func TestGoldenFormats(t *testing.T) {
 	golden(t, "snapshot.v2.golden", snap.Bytes())
 }
 
-// sessionsBatch has one command of every kind that came with level 3.
+// sessionsBatch returns a batch with each kind of command that level 3 added.
 func sessionsBatch() []byte {
 	return AppendBatch(nil, Command{Op: OpLevel, Index: 3}, Command{Op: OpPut, Key: "free"},
 		NewSession(&Session{ID: "5e55", Name: "n", Node: "a", LockDelay: 15 * time.Second, Delete: true, TTL: "10s", TTLValue: 10 * time.Second, NodeChecks: []string{"serfHealth"}}),
@@ -112,7 +112,7 @@ func sessionsBatch() []byte {
 		Command{ID: ID{Origin: 1, Seq: 1, Floor: 1}, Op: OpTxn, Value: AppendTxn(nil, []TxnOp{{Verb: VerbLock, Key: "two", Value: []byte("2"), Flags: 1, Session: "5e55"}, {Verb: VerbGet, Key: "lock", Index: 9}})})
 }
 
-// Level 3: sessions, locks and transactions.
+// TestGoldenSessions pins the formats of level 3: sessions, locks and transactions.
 func TestGoldenSessions(t *testing.T) {
 	batch := sessionsBatch()
 	golden(t, "batch.level3.golden", batch)
@@ -163,8 +163,7 @@ func TestRestoreRefuses(t *testing.T) {
 	check("newer version", newer, ErrVersion)
 }
 
-// TestSnapshotIsAPointInTime: what is applied after Snapshot is not in it,
-// the dedup window included.
+// TestSnapshotIsAPointInTime checks that commands applied after Snapshot affect neither its keys nor its dedup window.
 func TestSnapshotIsAPointInTime(t *testing.T) {
 	m := New()
 	put := func(seq uint64, value string) {
@@ -196,7 +195,7 @@ func TestSnapshotIsAPointInTime(t *testing.T) {
 	}
 }
 
-// TestRestoreRevives: a machine that stopped starts again from a good snapshot.
+// TestRestoreRevives checks that restoring a valid snapshot restarts a stopped state machine.
 func TestRestoreRevives(t *testing.T) {
 	var buf bytes.Buffer
 	if _, err := New().Snapshot().WriteTo(&buf); err != nil {
@@ -211,8 +210,8 @@ func TestRestoreRevives(t *testing.T) {
 	}
 }
 
-// TestSnapshotOfWhatWasBrought: keys that came by a snapshot, and those of a load that is under way, are
-// as immutable as any. Seen to fail without the freeze in Restore, and without that in load.commit.
+// TestSnapshotOfWhatWasBrought checks that keys from a restored snapshot, and keys of a load in progress, are immutable
+// in later snapshots. It fails without the freeze in Restore or in load.commit.
 func TestSnapshotOfWhatWasBrought(t *testing.T) {
 	m := throughSnapshot(t, machineOf(t, "k", "old"))
 	cmds := loadOf(t, "id", machineOf(t, "a", "1", "b", "2"), 1)

@@ -16,16 +16,16 @@ import (
 	"github.com/cockroachdb/datadriven"
 )
 
-// TestStories runs the scripts of testdata/story. "apply" makes one log entry
-// of its lines, so that commands that share an entry can be seen to differ:
+// TestStories runs the scripts in testdata/story. "apply" puts all its lines into one log entry, so that scripts can
+// test commands that share an entry:
 //
 //	put K V [flags=N] | cas K V index=N | delete K | delete-cas K index=N |
 //	delete-tree PREFIX | settings NAME=VALUE… (VALUE null resets) | barrier |
 //	session ID [node=N] [delay=10s] [delete=yes] [checks=ID,…] | end-session ID | lock K V session=ID | unlock K V session=ID |
 //	txn VERB[,K[,V]][,index=N][,session=ID] …
 //
-// each with an optional id=ORIGIN/SEQ/FLOOR. Rewritten by -rewrite; only
-// commit a change that you understand.
+// Each command takes an optional id=ORIGIN/SEQ/FLOOR. -rewrite updates the expected output; review the changes before
+// you commit them.
 func TestStories(t *testing.T) {
 	datadriven.Walk(t, "testdata/story", func(t *testing.T, path string) {
 		m := New()

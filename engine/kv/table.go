@@ -10,16 +10,15 @@ import (
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
-// Beside the keys there are tables: rows by name, with the indexes that a key has, too. What a row
-// holds is the business of the file that its table belongs to. Snapshots, exports, restores
-// and waiting are the same for all, so that a new kind of state is a number here, the operations that
-// change it, and the query that reads it.
+// State other than keys is stored in tables of named rows, which have create and modify indexes like keys. Each table's
+// own file defines the format of its rows. Snapshots, exports, restores and blocking queries treat all tables alike, so
+// a new kind of state needs only an ID here, the operations that change it, and the query that reads it.
 
 // tableID names a table. The values are on disk: never renumber one.
 type tableID byte
 
 const (
-	// noTable is that of queries for keys.
+	// noTable is the table of queries that read keys.
 	noTable tableID = 0
 	// tableSessions has the sessions by their ID (session.go).
 	tableSessions tableID = 1
@@ -30,7 +29,7 @@ const (
 	tableServices tableID = 4
 	tableChecks   tableID = 5
 	tableNews     tableID = 6
-	// Those of objects (object.go).
+	// The object tables (object.go).
 	tableACL     tableID = 7
 	tableQueries tableID = 8
 	// tableDelays has the keys that are under a lock delay (delay.go).
@@ -43,10 +42,10 @@ const (
 	// archivedTables is the first table that is neither exported nor replaced by a restore.
 	archivedTables = tableDelays
 
-	tables = 12 // the first number that is free
+	tables = 12 // the first unused ID
 )
 
-// query is the kind of query that reads a table, and stands for it among those who wait.
+// query returns the kind of query that reads the table. It also identifies the table to blocking queries.
 func (t tableID) query() QueryKind {
 	switch t {
 	case tableSessions:
@@ -88,7 +87,7 @@ func (k QueryKind) table() tableID {
 	return noTable
 }
 
-// row is one of a table. Immutable.
+// A row is an immutable value in a table.
 type row struct {
 	value          []byte
 	create, modify uint64
@@ -96,14 +95,14 @@ type row struct {
 
 // table is a tree of rows. Immutable in a published view, where txn is nil.
 type table struct {
-	rows    *iradix.Tree[*row] // nil while there was never one
-	txn     *iradix.Txn[*row]  // of the entry that is being applied, if it changes a row
+	rows    *iradix.Tree[*row] // nil if the table never had a row
+	txn     *iradix.Txn[*row]  // changes of the entry being applied, if any
 	changed uint64             // index of the last change
-	loaded  uint64             // that of the newest load: of rows whose own is 0
+	loaded  uint64             // index of the latest load, which applies to rows that store 0
 	bytes   int64              // the sum of rowBytes
 }
 
-// of is an index of a row, as view.of is one of a key.
+// of resolves a stored index of a row, as view.of does for a key.
 func (t *table) of(index uint64) uint64 {
 	if index == 0 {
 		return t.loaded
@@ -132,7 +131,7 @@ func (t *table) begin() *iradix.Txn[*row] {
 	return t.txn
 }
 
-// put writes a row at index, and copies what it is given.
+// put writes a row at index. It copies name and value.
 func (t *table) put(name, value []byte, index uint64) {
 	buf := append(append(make([]byte, 0, len(name)+len(value)), name...), value...)
 	r := &row{value: buf[len(name):], create: index, modify: index}
@@ -151,7 +150,7 @@ func (t *table) delete(name []byte, index uint64) {
 	}
 }
 
-// fork lets a copy of the table be changed without the table's own noticing.
+// fork detaches a copy of a table, so that changes to the copy do not affect the original.
 func (t *table) fork() {
 	if t.txn != nil {
 		t.txn = t.txn.Clone()
@@ -164,8 +163,8 @@ func (t *table) commit() {
 	}
 }
 
-// walk calls fn with the rows whose names begin with prefix, in order, until it returns true. The table does not
-// change meanwhile.
+// walk calls fn for each row whose name starts with prefix, in order, until fn returns true. fn must not modify the
+// table.
 func (t *table) walk(prefix []byte, fn func(name []byte, r *row) bool) {
 	switch {
 	case t.txn != nil:
@@ -175,7 +174,7 @@ func (t *table) walk(prefix []byte, fn func(name []byte, r *row) bool) {
 	}
 }
 
-// appendRow appends a row as it stands in snapshots and exports:
+// appendRow appends the encoding of a row in snapshots and exports:
 //
 //	1 table │ str name │ str value │ uv create │ uv modify
 func appendRow(dst []byte, t tableID, name []byte, r *row) []byte {
@@ -185,7 +184,7 @@ func appendRow(dst []byte, t tableID, name []byte, r *row) []byte {
 	return binary.AppendUvarint(dst, r.modify)
 }
 
-// row reads what appendRow wrote; what it returns aliases b.
+// row decodes what appendRow wrote. The results alias the reader's buffer.
 func (r *reader) row() (t tableID, name []byte, one *row, err error) {
 	t = tableID(r.byte())
 	name = r.bytes()
@@ -199,7 +198,7 @@ func (r *reader) row() (t tableID, name []byte, one *row, err error) {
 	return t, name, one, nil
 }
 
-// restore puts a row where a snapshot had it.
+// restore inserts a row with its original indexes.
 func (t *table) restore(name []byte, r *row) {
 	buf := append(append(make([]byte, 0, len(name)+len(r.value)), name...), r.value...)
 	if old, existed := t.begin().Insert(buf[:len(name):len(name)], &row{value: buf[len(name):], create: r.create, modify: r.modify}); existed {
@@ -209,7 +208,7 @@ func (t *table) restore(name []byte, r *row) {
 	t.changed = max(t.changed, r.modify)
 }
 
-// write writes a record for each row. b is memory to use, which it returns.
+// write writes a snapshot record for each row. b is a scratch buffer, which it returns for reuse.
 func (t *table) write(sw *snapshotWriter, kind recordKind, id tableID, b []byte) []byte {
 	t.walk(nil, func(name []byte, r *row) bool {
 		b = appendRow(b[:0], id, name, &row{r.value, t.of(r.create), t.of(r.modify)})

@@ -10,7 +10,8 @@ import (
 	"slices"
 )
 
-// Verb is what an operation of a transaction does. The values are on disk and cross the wire: never renumber one.
+// Verb is the action of a transaction operation. The values are stored on disk and are part of the wire protocol, so
+// never renumber one.
 type Verb byte
 
 const (
@@ -18,20 +19,20 @@ const (
 	VerbCAS            Verb = 2  // sets if the key's ModifyIndex is Index
 	VerbLock           Verb = 3  // as OpLock
 	VerbUnlock         Verb = 4  // as OpUnlock
-	VerbGet            Verb = 5  // fails without the key
-	VerbGetOrEmpty     Verb = 6  // without the key its result has the name and no more
+	VerbGet            Verb = 5  // fails if the key is missing
+	VerbGetOrEmpty     Verb = 6  // returns only the name if the key is missing
 	VerbGetTree        Verb = 7  // all keys under a prefix
 	VerbCheckIndex     Verb = 8  // fails if the key's ModifyIndex is not Index
 	VerbCheckSession   Verb = 9  // fails if the key is not held by Session
-	VerbCheckNotExists Verb = 10 // fails if there is the key
+	VerbCheckNotExists Verb = 10 // fails if the key exists
 	VerbDelete         Verb = 11
 	VerbDeleteTree     Verb = 12
-	VerbDeleteCAS      Verb = 13 // deletes if the key's ModifyIndex is Index, or if it is gone
+	VerbDeleteCAS      Verb = 13 // deletes if the key's ModifyIndex is Index; succeeds if it is missing
 
 	lastKeyVerb = VerbDeleteCAS
 
-	// Those about the catalog (catalog.go) are for OpCatalog and QueryCatalogTxn alone. CAS sets, or deletes, if the ModifyIndex is
-	// Index, and CAS with 0 if there is none.
+	// The catalog verbs (catalog.go) are not valid in OpTxn and QueryTxn. The CAS verbs set or delete a row if its
+	// ModifyIndex is Index. A CAS with Index 0 sets a row only if it does not exist.
 	VerbSetNode          Verb = 14
 	VerbCASNode          Verb = 15
 	VerbDeleteNode       Verb = 16 // with its services, checks and sessions
@@ -50,7 +51,7 @@ const (
 
 	lastCatalogVerb = VerbGetCheck
 
-	// Those about objects are for OpObjects alone: object.go makes them.
+	// The object verbs are valid only in OpObjects. The methods of ObjectTable create them.
 	VerbSetACL   Verb = 29
 	VerbSetQuery Verb = 34
 
@@ -74,7 +75,7 @@ func (v Verb) String() string {
 	return verbs[v]
 }
 
-// VerbOf is the verb of a name, 0 where there is none.
+// VerbOf returns the key verb with the given name, or 0 if it is unknown.
 func VerbOf(name string) Verb {
 	for v := VerbSet; v <= lastKeyVerb; v++ {
 		if verbs[v] == name {
@@ -84,7 +85,8 @@ func VerbOf(name string) Verb {
 	return 0
 }
 
-// CatalogVerb is the verb of a name among those of VerbSetNode, VerbSetService or VerbSetCheck; 0 where there is none.
+// CatalogVerb returns the verb with the given name for one table, or 0 if it is unknown. among selects the table:
+// VerbSetNode, VerbSetService or VerbSetCheck.
 func CatalogVerb(among Verb, name string) Verb {
 	for act, is := range acting {
 		if is == name {
@@ -94,7 +96,7 @@ func CatalogVerb(among Verb, name string) Verb {
 	return 0
 }
 
-// Writes tells whether the verb may change something. A transaction without such a verb is a read.
+// Writes reports whether the verb may change the state. A transaction without such a verb is a read.
 func (v Verb) Writes() bool {
 	_, act, _ := v.catalog()
 	return v <= VerbUnlock || v >= VerbDelete && act != actGet
@@ -103,7 +105,7 @@ func (v Verb) Writes() bool {
 // Limits on a transaction.
 const (
 	MaxTxnOps = 128
-	// MaxTxnAnswer bounds what the reads of one transaction may find, keys and values.
+	// MaxTxnAnswer limits the total bytes of keys and values that one transaction may read.
 	MaxTxnAnswer = 4 << 20
 )
 
@@ -117,20 +119,20 @@ type TxnOp struct {
 	Session string
 }
 
-// TxnResult is what a transaction did: Entries where it was applied, in the order of its operations, Errors
-// where nothing was.
+// A TxnResult is the outcome of a transaction. If it was applied, Entries holds the results in the order of the
+// operations. Otherwise Errors holds the failures.
 type TxnResult struct {
-	Entries []Entry // of verbs that write without their values
+	Entries []Entry // entries of writing verbs omit the value
 	Errors  []TxnError
 }
 
-// TxnError is why an operation cannot be done.
+// A TxnError describes a failed operation.
 type TxnError struct {
-	Op   int // its place among the operations
+	Op   int // index of the operation
 	What string
 }
 
-// AppendTxn appends operations as OpTxn and QueryTxn have them, each:
+// AppendTxn appends operations in the encoding of OpTxn and QueryTxn. Each operation is:
 //
 //	1 verb │ str key │ str value │ uv flags │ uv index │ str session
 func AppendTxn(dst []byte, ops []TxnOp) []byte {
@@ -145,14 +147,14 @@ func AppendTxn(dst []byte, ops []TxnOp) []byte {
 	return dst
 }
 
-// txnOp is an operation as it lies in a command.
+// A txnOp is a decoded operation whose fields alias the command.
 type txnOp struct {
 	verb                Verb
 	key, value, session []byte
 	flags, index        uint64
 }
 
-// decodeTxn decodes operations whose verbs go up to last.
+// decodeTxn decodes operations, and rejects verbs above last.
 func decodeTxn(b []byte, last Verb) ([]txnOp, error) {
 	r := reader{b: b}
 	var ops []txnOp
@@ -195,7 +197,7 @@ func (c *Command) validateTxn() error {
 	return nil
 }
 
-// transact applies OpTxn: all of its operations, with one index, or none. The result travels in the command's message.
+// transact applies a transaction atomically, at a single index. The encoded TxnResult is returned in res.Message.
 func (t *txn) transact(f *frame, res *Result) {
 	done, ok := t.attempt(f.value, nil)
 	res.OK = ok
@@ -204,7 +206,7 @@ func (t *txn) transact(f *frame, res *Result) {
 	}
 }
 
-// lastVerb is the last that the operation may have.
+// lastVerb returns the highest verb that the operation permits.
 func (o Op) lastVerb() Verb {
 	switch o {
 	case OpObjects:
@@ -215,15 +217,15 @@ func (o Op) lastVerb() Verb {
 	return lastKeyVerb
 }
 
-// hasTxn tells whether the operation's value is operations.
+// hasTxn reports whether the operation's value holds transaction operations.
 func (o Op) hasTxn() bool { return o == OpTxn || o == OpCatalog || o == OpObjects }
 
-// attempt applies the operations to a copy, and takes that over where all of them could be done. Each sees what those
-// before it did, and all are tried, so that every error is told. refuses, if it is not nil, says why a key
-// cannot be locked now.
+// attempt applies the operations to a copy of t, and adopts the copy if all succeed. Each operation sees the effects of
+// the earlier ones. All are tried, so that every error is reported. If refuses is not nil, it returns the reason why a
+// key cannot be locked now, or "".
 func (t *txn) attempt(ops []byte, refuses func(key []byte) string) (TxnResult, bool) {
 	all, err := decodeTxn(ops, maxVerb)
-	if err != nil { // never: it was checked when the entry was decoded
+	if err != nil { // unreachable: validated when the entry was decoded
 		return TxnResult{Errors: []TxnError{{What: err.Error()}}}, false
 	}
 	try := t.copy()
@@ -241,7 +243,7 @@ func (t *txn) attempt(ops []byte, refuses func(key []byte) string) (TxnResult, b
 	return run.result, true
 }
 
-// copy is a transaction that goes on from t, and leaves t as it is.
+// copy returns a transaction that continues from t without affecting it.
 func (t *txn) copy() *txn {
 	t.tree.freeze()
 	next := *t
@@ -254,15 +256,15 @@ func (t *txn) copy() *txn {
 	return &next
 }
 
-// txnRun does the operations of one transaction.
+// A txnRun executes the operations of one transaction.
 type txnRun struct {
 	t       *txn
 	refuses func(key []byte) string
-	left    int // bytes that reads may still find
+	left    int // remaining bytes that reads may return
 	result  TxnResult
 }
 
-// do does one operation and says why not. The texts are Consul's.
+// do executes one operation. It returns Consul's error text, or "" on success.
 func (r *txnRun) do(o *txnOp) (why string) {
 	t := r.t
 	if table, act, ok := o.verb.catalog(); ok {
@@ -319,7 +321,7 @@ func (r *txnRun) do(o *txnOp) (why string) {
 	return ""
 }
 
-// check does the verbs that look at one key.
+// check executes the verbs that read or test one key.
 func (r *txnRun) check(o *txnOp, it item, exists bool) string {
 	t := r.t
 	switch {
@@ -366,15 +368,15 @@ func (r *txnRun) add(it item, value bool) string {
 	return ""
 }
 
-// readTxn answers QueryTxn: the one entry's value is the result.
+// readTxn evaluates QueryTxn. The value of the single entry is the encoded TxnResult.
 func (v *view) readTxn(q Query) Answer {
 	t := begin(v)
 	done, ok := t.attempt([]byte(q.Key), nil)
 	return Answer{Found: ok, Index: v.lastChange(), Entries: []Entry{{Value: AppendTxnResult(nil, &done)}}}
 }
 
-// TryLocks tells what a transaction would fail with as things are now, where refuses says why a key cannot be locked. ok is
-// false where it would not fail for such a key.
+// TryLocks evaluates a transaction against the current state without applying it. refuses returns the reason why a key
+// cannot be locked, or "". If the transaction fails because of such a key, TryLocks returns its result and true.
 func (m *StateMachine) TryLocks(ops []byte, refuses func(key []byte) string) (Result, bool) {
 	if all, err := decodeTxn(ops, maxVerb); err != nil || !slices.ContainsFunc(all, func(o txnOp) bool { return o.verb == VerbLock }) {
 		return Result{}, false
@@ -411,7 +413,7 @@ func AppendTxnResult(dst []byte, r *TxnResult) []byte {
 func DecodeTxnResult(b []byte) (TxnResult, error) {
 	r := reader{b: b}
 	var res TxnResult
-	if len(b) == 0 { // OpCatalog has nothing to say
+	if len(b) == 0 { // an OpCatalog without entries or errors
 		return res, nil
 	}
 	for range r.count(6) {
@@ -432,7 +434,7 @@ func DecodeTxnResult(b []byte) (TxnResult, error) {
 	return res, nil
 }
 
-// appendHolders appends which sessions hold which entries: mostly none.
+// appendHolders appends the sessions that hold the entries. Usually there are none.
 func appendHolders(dst []byte, entries []Entry) []byte {
 	n := 0
 	for i := range entries {
@@ -450,7 +452,7 @@ func appendHolders(dst []byte, entries []Entry) []byte {
 }
 
 func (r *reader) holders(entries []Entry) {
-	next := uint64(0) // they are in order, so that an answer has one encoding
+	next := uint64(0) // positions must increase, so that an answer has only one encoding
 	for range r.count(2) {
 		i, s := r.uvarint(), string(r.bytes())
 		if r.failed || i < next || i >= uint64(len(entries)) || s == "" {

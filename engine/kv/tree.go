@@ -8,21 +8,20 @@ import (
 	"slices"
 )
 
-// fanout is the most items of a leaf, and the most children of any other node. A write
-// copies one node of each level: with more it copies more, with fewer there are more levels.
+// fanout is the maximum number of items in a leaf, and of children in an inner node. A write copies one node per level,
+// so a higher fanout means larger copies, and a lower one means more levels.
 const fanout = 24
 
-// tree has items in the order of their keys: a B+ tree that copies what it changes.
-// The zero value is empty.
+// A tree is a copy-on-write B+ tree of items, sorted by key. The zero value is empty.
 //
-// After freeze, a copy of the value is a tree of its own: either may be changed, by one
-// goroutine, while any number read the other. Between two freezes a node is copied once.
+// After freeze, a copy of the value is an independent tree: one goroutine may modify either tree while any number read
+// the other. Between two calls of freeze, a node is copied at most once.
 type tree struct {
 	root *node
 	age  uint64 // Invariant: nodes of this age belong to this tree alone, and all others are older
 }
 
-// node is a leaf, which has items, or has children. Invariant: none is empty, and all leaves are equally deep.
+// A node has either items (a leaf) or children. Invariant: no node is empty, and all leaves have the same depth.
 type node struct {
 	age      uint64
 	items    []packed
@@ -32,10 +31,10 @@ type node struct {
 	bounds [][]byte
 }
 
-// freeze has later changes leave alone what the tree has now.
+// freeze makes the current nodes immutable, so that later changes copy them.
 func (t *tree) freeze() { t.age++ }
 
-// own returns n, or a copy of it, for the tree to change.
+// own returns n if the tree may modify it, and otherwise a copy.
 func (t *tree) own(n *node) *node {
 	if n.age == t.age {
 		return n
@@ -50,7 +49,7 @@ func (n *node) len() int { return len(n.items) + len(n.children) }
 // child is the position of the child that a key belongs to.
 func (n *node) child(key []byte) int {
 	low, high := 0, len(n.bounds)
-	for low < high { // by hand: a search that takes a function has the key moved to the heap
+	for low < high { // a search function with a callback would move key to the heap
 		if mid := (low + high) / 2; bytes.Compare(n.bounds[mid], key) <= 0 {
 			low = mid + 1
 		} else {
@@ -60,7 +59,7 @@ func (n *node) child(key []byte) int {
 	return low
 }
 
-// find returns the position that a key has in a leaf, or would have.
+// find returns the position of a key in a leaf, or the position at which to insert it.
 func (n *node) find(key []byte) (at int, found bool) {
 	low, high := 0, len(n.items)
 	for low < high {
@@ -91,7 +90,7 @@ func (t *tree) get(key []byte) (item, bool) {
 	return item{}, false
 }
 
-// put adds a copy of an item, or has it replace the one with its key.
+// put inserts a copy of an item, replacing any item with the same key.
 func (t *tree) put(it item) (replaced bool) {
 	if t.root == nil {
 		t.root = &node{age: t.age}
@@ -103,7 +102,7 @@ func (t *tree) put(it item) (replaced bool) {
 	n := t.root
 	for !n.leaf() {
 		i := n.child(it.key)
-		if n.children[i].len() == fanout { // on the way down, so that its parent has room
+		if n.children[i].len() == fanout { // split on the way down, so that the parent always has space
 			t.split(n, i)
 			i = n.child(it.key)
 		}
@@ -119,14 +118,14 @@ func (t *tree) put(it item) (replaced bool) {
 	return found
 }
 
-// split makes two of a full child of n, which is the tree's own.
+// split splits the full child i of n. The tree must own n.
 func (t *tree) split(n *node, i int) {
 	const half = fanout / 2
 	full, left, right := n.children[i], &node{age: t.age}, &node{age: t.age}
 	var bound []byte
 	if full.leaf() {
 		left.items, right.items = slices.Clone(full.items[:half]), slices.Clone(full.items[half:])
-		bound = bytes.Clone(right.items[0].key()) // it must not keep a value in memory
+		bound = bytes.Clone(right.items[0].key()) // copied, so that the bound does not keep the value in memory
 	} else {
 		left.children, right.children = slices.Clone(full.children[:half]), slices.Clone(full.children[half:])
 		left.bounds, bound, right.bounds = full.bounds[:half-1], full.bounds[half-1], full.bounds[half:]
@@ -137,10 +136,10 @@ func (t *tree) split(n *node, i int) {
 
 func (t *tree) delete(key []byte) { t.remove(key, bytes.Equal) }
 
-// deletePrefix removes all keys with a prefix. It visits the nodes at the two ends of them alone.
+// deletePrefix removes all keys with a prefix. It visits only the nodes at the two ends of the range.
 func (t *tree) deletePrefix(prefix []byte) { t.remove(prefix, bytes.HasPrefix) }
 
-// remove removes the keys from one on, for as long as they match it.
+// remove removes consecutive keys, starting at from, for as long as match returns true.
 func (t *tree) remove(from []byte, match func(key, from []byte) bool) {
 	if t.root == nil {
 		return
@@ -154,7 +153,7 @@ func (t *tree) remove(from []byte, match func(key, from []byte) bool) {
 	}
 }
 
-// without is remove below a node. What it returns may be empty.
+// without implements remove for the subtree n. The returned node may be empty.
 func (t *tree) without(n *node, from []byte, match func(key, from []byte) bool) *node {
 	n = t.own(n)
 	if n.leaf() {
@@ -185,7 +184,7 @@ func (t *tree) without(n *node, from []byte, match func(key, from []byte) bool) 
 	return n
 }
 
-// drop removes the children from first to before end, and as many bounds.
+// drop removes the children in [first, end) and the same number of bounds.
 func (n *node) drop(first, end int) {
 	n.children = slices.Delete(n.children, first, end)
 	if first > 0 {
@@ -194,8 +193,8 @@ func (n *node) drop(first, end int) {
 	n.bounds = slices.Concat(n.bounds[:first], n.bounds[min(end, len(n.bounds)):])
 }
 
-// merge makes one of a child of n and the next, where both are there and the one has room to spare:
-// a key that comes and goes does not split and merge them each time.
+// merge merges the children i and i+1 of n, if both exist and the result is at most three quarters full. The slack
+// keeps repeated inserts and deletes of a key from splitting and merging each time.
 func (t *tree) merge(n *node, i int) {
 	if i < 0 || i+1 >= len(n.children) {
 		return

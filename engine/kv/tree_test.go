@@ -15,7 +15,7 @@ import (
 	"weak"
 )
 
-// mirrored is a tree, and a map that says what it should have: the flags of each key.
+// mirrored pairs a tree with a map of the expected flags of each key.
 type mirrored struct {
 	tree tree
 	want map[string]uint64
@@ -40,7 +40,7 @@ func (m *mirrored) compare(t *testing.T, prefix string) {
 	}
 }
 
-// shape checks the invariants below a node whose keys are from low to before high, nil for no end.
+// shape checks the invariants of the subtree n, whose keys must be in [low, high). A nil high means no upper bound.
 func shape(t *testing.T, n *node, low, high []byte) (depth, nodes int) {
 	if n == nil {
 		return 0, 0
@@ -64,8 +64,8 @@ func shape(t *testing.T, n *node, low, high []byte) (depth, nodes int) {
 	return depth + 1, nodes + 1
 }
 
-// TestTree changes trees that are forks of each other at random. Seen to fail where own
-// copies nothing, and where drop changes the bounds in place.
+// TestTree applies random changes to trees that are forks of each other. It fails if own does not copy, or if drop
+// modifies the bounds in place.
 func TestTree(t *testing.T) {
 	t.Parallel()
 	deepest := 0
@@ -112,7 +112,8 @@ func TestTree(t *testing.T) {
 	}
 }
 
-// TestTreeShrinks: a few keys that are left of many do not keep a node each. Seen to fail without merge.
+// TestTreeShrinks checks that the few keys left after many deletions do not occupy one node each. It fails without
+// merge.
 func TestTreeShrinks(t *testing.T) {
 	t.Parallel()
 	const keys, every = 20_000, 50
@@ -130,7 +131,8 @@ func TestTreeShrinks(t *testing.T) {
 	}
 }
 
-// TestTreeKeepsNoOldValue: seen to fail where a bound is the key of an item itself.
+// TestTreeKeepsNoOldValue checks that overwritten values are garbage collected. It fails if a bound aliases an item's
+// key.
 func TestTreeKeepsNoOldValue(t *testing.T) {
 	var tr tree
 	var old []weak.Pointer[byte]

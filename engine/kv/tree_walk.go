@@ -8,11 +8,11 @@ import (
 	"iter"
 )
 
-// walk goes through the items with a prefix, in order. Its tree is frozen, or not changed meanwhile.
+// A walk iterates in order over the items with a prefix. The tree must be frozen, or must not change during the walk.
 type walk struct {
 	prefix []byte
-	items  []packed  // what is left of the leaf
-	later  [][]*node // what is left of each level above it
+	items  []packed  // remaining items of the current leaf
+	later  [][]*node // remaining nodes of each level above the leaf
 }
 
 func (t *tree) walk(prefix []byte) *walk {
@@ -54,7 +54,7 @@ func (w *walk) next() (item, bool) {
 	return it, true
 }
 
-// under are the items with a prefix, in order.
+// under returns the items with a prefix, in order.
 func (t *tree) under(prefix []byte) iter.Seq[item] {
 	return func(yield func(item) bool) {
 		for w := t.walk(prefix); ; {

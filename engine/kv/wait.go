@@ -10,16 +10,16 @@ import (
 	"sync/atomic"
 )
 
-// Wait returns once the answer to a query may have a greater index than after: at once where it has one. It returns
-// the partition's index by then, and who finds nothing new in an answer of that state, or a later one, waits on
-// from there. The error is ctx's.
+// Wait blocks until the answer to q may have an index greater than after, and returns immediately if it already has. It
+// returns the index of the state at that point. If the answer turns out to be unchanged, the caller can wait again from
+// that index. The only error is ctx.Err().
 //
-// Only what the query asks for wakes who waits. It costs writes nothing while nobody waits, and else a few
-// lookups for each key that they change.
+// Only changes to the subject of q wake the caller. Writes pay nothing while there are no waiters, and otherwise a few
+// lookups per changed key.
 func (m *StateMachine) Wait(ctx context.Context, q Query, after uint64) (seen uint64, err error) {
 	w := m.waits.enter(q)
 	defer m.waits.leave(q, w)
-	// Looked at after it is entered: whatever is published in between wakes.
+	// Check after registering, so that no change can be missed in between.
 	if v := m.view.Load(); v.changedSince(q, after) {
 		return v.seen(q), nil
 	}
@@ -31,10 +31,10 @@ func (m *StateMachine) Wait(ctx context.Context, q Query, after uint64) (seen ui
 	}
 }
 
-// Waiting is how many are in Wait.
+// Waiting returns the number of callers in Wait.
 func (m *StateMachine) Waiting() int { return int(m.waits.n.Load()) }
 
-// seen is the index up to which a state has the changes of what a query asks for.
+// seen returns the state's position in the index that q uses: the catalog's or the partition's.
 func (v *view) seen(q Query) uint64 {
 	if q.Kind.Op() >= OpCatalog {
 		return v.news().changed
@@ -42,14 +42,14 @@ func (v *view) seen(q Query) uint64 {
 	return v.index
 }
 
-// changedSince tells whether the answer to a query has a greater index.
+// changedSince reports whether the answer to q has an index greater than after.
 func (v *view) changedSince(q Query, after uint64) bool {
 	switch {
 	case q.Kind.Op() >= OpCatalog:
 		return v.catalogIndex(q) > after
 	case q.Kind.table() != noTable:
 		return v.tables[q.Kind.table()].changed > after
-	case v.changed <= after: // mostly, and it spares a look at all keys of a prefix
+	case v.changed <= after: // the common case, which avoids visiting all keys under a prefix
 		return false
 	case q.Kind == QueryGet:
 		return v.get(q.Key).Index > after
@@ -57,9 +57,9 @@ func (v *view) changedSince(q Query, after uint64) bool {
 	return (&cursor{view: v, q: q}).wholeIndex(true) > after
 }
 
-// subject is what can be waited for: a key, all keys under a prefix, or a table.
+// A subject is the target of a blocking query: a key, a prefix or a table.
 type subject struct {
-	kind QueryKind // QueryGet, QueryList, that of the table, or one about the catalog
+	kind QueryKind // QueryGet, QueryList, a table's query, or a catalog query
 	key  string
 }
 
@@ -75,18 +75,18 @@ func subjectOf(q Query) subject {
 	return subject{QueryList, q.Key}
 }
 
-// waited is a subject that somebody waits for.
+// waited holds the waiters of one subject.
 type waited struct {
 	changed chan struct{} // closed by the next change
 	clients int
 }
 
-// waits are all that somebody waits for.
+// waits is the registry of blocking queries.
 type waits struct {
-	n  atomic.Int32 // of clients, for who only wants to know whether there are any
+	n  atomic.Int32 // number of waiters, readable without the lock
 	mu struct {
 		sync.Mutex
-		subjects map[subject]*waited // none that has changed
+		subjects map[subject]*waited // a subject is removed when it changes
 		lengths  map[int]int         // number of prefixes by their length
 	}
 }
@@ -133,17 +133,17 @@ func (w *waits) removeLocked(s subject) {
 	}
 }
 
-// changes are what a log entry changed.
+// changes records what a log entry changed.
 type changes struct {
-	noted  bool     // somebody waited when the entry was begun; else only all is known
-	all    bool     // everybody has to look
-	keys   [][]byte // that were written or deleted; they alias the entry
-	trees  [][]byte // prefixes of which all keys were deleted
+	noted  bool     // there were waiters when the entry started; otherwise keys and news are not recorded
+	all    bool     // wake all waiters
+	keys   [][]byte // written or deleted keys; they alias the entry
+	trees  [][]byte // prefixes of deleted trees
 	tables [tables]bool
-	news   []string // names of rows of that table
+	news   []string // names of changed rows in tableNews
 }
 
-// wake wakes who waits for something that changed. The state is published.
+// wake wakes the waiters of all changed subjects. The new state must already be published.
 func (w *waits) wake(c *changes) {
 	if w.n.Load() == 0 {
 		return

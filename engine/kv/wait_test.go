@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 )
 
-// TestWait has clients wait for all sorts of things, and looks at who is woken by what.
+// TestWait checks which changes wake which blocking queries.
 func TestWait(t *testing.T) {
 	subjects := map[string]Query{
 		"key a/b":      {Kind: QueryGet, Key: "a/b"},
@@ -45,7 +45,7 @@ func TestWait(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				woken := map[string]chan error{}
 				for name, q := range subjects {
-					woken[name] = make(chan error, 1) // one answer
+					woken[name] = make(chan error, 1)
 					index := m.Read(q).Index
 					go func() {
 						_, err := m.Wait(ctx, q, index)
@@ -93,12 +93,12 @@ func TestWait(t *testing.T) {
 	}
 }
 
-// TestWaitMissesNothing has clients follow keys by their indexes while they are written: each sees the last state. Seen to
-// fail where a client looks at the state before it is entered.
+// TestWaitMissesNothing follows keys with blocking queries during writes. Every client must see the final state. It
+// fails if Wait checks the state before it registers.
 func TestWaitMissesNothing(t *testing.T) {
 	m := New()
 	const last = 2000
-	done := make(chan error, 4) // each client once
+	done := make(chan error, 4) // one result per client
 	for _, q := range []Query{{Kind: QueryGet, Key: "k"}, {Kind: QueryList, Key: "k"}, {Kind: QueryGet, Key: "k"}, {Kind: QueryKeys}} {
 		go func() {
 			for index := uint64(1); index < last; {

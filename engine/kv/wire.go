@@ -8,8 +8,8 @@ import (
 	"math/bits"
 )
 
-// reader takes fields off the front of b. After the first one that is not
-// there, failed is set and every field is zero, so that a decoder checks once.
+// A reader consumes fields from the front of b. After the first missing or malformed field, failed is set and all reads
+// return zero values, so a decoder needs only one check at the end.
 type reader struct {
 	b      []byte
 	failed bool
@@ -49,14 +49,14 @@ func (r *reader) uvarint() uint64 {
 	if r.failed {
 		return 0
 	}
-	if len(r.b) > 0 && r.b[0] < 0x80 { // most of them
+	if len(r.b) > 0 && r.b[0] < 0x80 { // the common case
 		v := uint64(r.b[0])
 		r.b = r.b[1:]
 		return v
 	}
 	v, n := binary.Uvarint(r.b)
-	// A number has one encoding: the shortest. Otherwise two byte strings
-	// would mean one command, and a golden file would pin only one of them.
+	// Accept only the shortest encoding of a number. Otherwise a command would have several encodings, and a golden
+	// file would pin only one of them.
 	if n <= 0 || n != uvarintLen(v) {
 		r.fail()
 		return 0
@@ -86,8 +86,8 @@ func (r *reader) bool() bool {
 	return v == 1 && !r.failed
 }
 
-// count reads the number of elements that follow, each at least size bytes
-// long: a claim that the bytes cannot hold fails before anything is allocated.
+// count reads the number of elements that follow, each at least size bytes long. It fails if the remaining bytes cannot
+// hold them, before the caller allocates anything.
 func (r *reader) count(size int) int {
 	n := r.uvarint()
 	if n > uint64(len(r.b)/size) {

@@ -19,7 +19,7 @@ const (
 	BoltDB Backend = "boltdb"
 )
 
-// Default is used where no backend is configured and no log exists yet.
+// Default is the backend of a new log if none is configured.
 const Default = WAL
 
 // Backends lists the known backends in the order in which they are shown.

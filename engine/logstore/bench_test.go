@@ -50,8 +50,8 @@ func (a *arm) quantile(q float64) time.Duration {
 	return a.times[min(int(q*float64(len(a.times))), len(a.times)-1)]
 }
 
-// runArms takes turns, some 20 steps at a time, so that what else happens on the
-// machine happens to all, and the journal that one arm commits is its own.
+// runArms alternates between the arms every 20 steps. Other load on the machine then affects all arms equally, and file
+// system journal commits mostly contain one arm's own writes.
 func runArms(b *testing.B, arms []*arm) {
 	const turn = 20
 	for done := 0; done < b.N; done += turn {
@@ -68,9 +68,8 @@ func runArms(b *testing.B, arms []*arm) {
 	}
 }
 
-// BenchmarkAppend measures the durable append of one entry by each backend, and
-// by the libraries as they come, beside a raw append and fdatasync to a file that was
-// written with zeros: /raw is the ratio of the medians.
+// BenchmarkAppend measures the durable append of one entry with each backend and with the unmodified libraries. The
+// baseline is a raw write and fdatasync to a zero-filled file; the /raw metrics are ratios of medians.
 func BenchmarkAppend(b *testing.B) {
 	for _, size := range []int{400, 20_000} {
 		b.Run(fmt.Sprintf("%dB", size), func(b *testing.B) {
@@ -101,8 +100,8 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// BenchmarkRotation appends through many segments: what the append that meets a
-// rotation waits. A segment of 64 MiB takes 3,300 steps.
+// BenchmarkRotation appends across many segments to measure the latency that a rotation adds. A segment of 64 MiB takes
+// 3,300 steps.
 func BenchmarkRotation(b *testing.B) {
 	for _, mb := range []int{1, 64} {
 		b.Run(fmt.Sprintf("%dMiB", mb), func(b *testing.B) {
@@ -135,7 +134,7 @@ func BenchmarkRotation(b *testing.B) {
 	}
 }
 
-// rawAppend is the least that a durable append can cost.
+// rawAppend returns the cheapest possible durable append.
 func rawAppend(b *testing.B, dir string, data []byte) func() error {
 	const size = 64 << 20
 	f, err := vfs.OS{}.Create(filepath.Join(dir, "raw"))

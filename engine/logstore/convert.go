@@ -22,27 +22,28 @@ import (
 var (
 	// ErrGap is returned by Convert for a log that lacks entries in its middle.
 	ErrGap = errors.New("the log has a gap")
-	// ErrNoRoom is returned by Convert where the disk cannot hold both logs.
+	// ErrNoRoom is returned by Convert if the disk cannot hold both logs.
 	ErrNoRoom = errors.New("not enough free space for a second log")
-	// ErrCopyDiffers is returned by Convert where the copy reads back as something else.
+	// ErrCopyDiffers is returned by Convert if the copy does not match the original.
 	ErrCopyDiffers = errors.New("the copy differs from the original log")
 )
 
-// Conversion is what Convert did; the zero value is nothing.
+// A Conversion describes what Convert did. The zero value means that nothing was converted.
 type Conversion struct {
 	From, To Backend
 	Entries  uint64
-	Bytes    int64 // of the entries' data
+	Bytes    int64 // total size of the entries' data and extensions
 }
 
-// Convert moves the log in dir, one partition's directory, into the backend o.Backend. It does
-// nothing where the log is in it, or where there is none. Nobody else has the log open, and no
-// side of it is armed: a log of package failover was closed in order before.
+// Convert converts the log in dir, a partition's directory, to the backend o.Backend. It does nothing if the log
+// already uses that backend, or if there is no log. The log must not be open, and must not have an armed side disk: a
+// failover log must have been closed cleanly.
 //
-// The copy is made beside the log, read back and compared entry by entry, votes and terms too.
-// Then it takes the log's place, and the old one is deleted: kept, it would be taken for the log one
-// day. Whatever ends Convert, there is one log that Open opens, with all that the old one had;
-// an error leaves the old one in use. What a crash leaves half done, Open ends.
+// Convert copies the log, reads the copy back, and compares all entries, votes and terms. The copy then replaces the
+// log. The old log is deleted, so that it cannot be mistaken for the current one later.
+//
+// However Convert ends, Open finds exactly one log with the full contents. If the copy fails, the old log stays in use.
+// Open completes or rolls back a conversion that a crash interrupted.
 func Convert(ctx context.Context, dir string, o Options) (Conversion, error) {
 	c, err := convert(ctx, dir, o, func(string) {})
 	if err != nil {
@@ -51,7 +52,7 @@ func Convert(ctx context.Context, dir string, o Options) (Conversion, error) {
 	return c, nil
 }
 
-// convert is Convert; at is told of each step before it is taken.
+// convert implements Convert. It calls at before each step, for tests.
 func convert(ctx context.Context, dir string, o Options, at func(step string)) (c Conversion, err error) {
 	if err := o.Validate(); err != nil {
 		return c, err
@@ -84,7 +85,7 @@ func convert(ctx context.Context, dir string, o Options, at func(step string)) (
 	return c, exchange(dir, record{From: from, To: to}, at)
 }
 
-// copyLog makes the copy in dir/converting, durable and compared.
+// copyLog creates a durable copy in dir/converting and verifies it.
 func (c *Conversion) copyLog(ctx context.Context, dir string, old backendStore, o Options, at func(string)) error {
 	first, last, err := c.measure(ctx, old)
 	if err != nil {
@@ -116,7 +117,7 @@ func (c *Conversion) copyLog(ctx context.Context, dir string, old backendStore, 
 	return errors.Join(compare(ctx, made, old, first, last), made.Close())
 }
 
-// measure reads the log once: a gap, and how much there is to copy.
+// measure reads the whole log to detect gaps and to count its entries and bytes.
 func (c *Conversion) measure(ctx context.Context, old backendStore) (first, last uint64, err error) {
 	if first, err = old.FirstIndex(); err != nil {
 		return 0, 0, err
@@ -135,7 +136,7 @@ func (c *Conversion) measure(ctx context.Context, old backendStore) (first, last
 	return first, last, nil
 }
 
-// entry reads one entry that has to be there.
+// entry reads an entry that must exist.
 func entry(ctx context.Context, s raft.LogStore, index uint64) (*raft.Log, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("stopped at entry %d: %w", index, err)
@@ -148,8 +149,8 @@ func entry(ctx context.Context, s raft.LogStore, index uint64) (*raft.Log, error
 	return &e, err
 }
 
-// haveRoom refuses where the disk would run full: entries take up to twice their size in a
-// B+tree, and the wal has two segments more than it needs.
+// haveRoom returns ErrNoRoom if the copy might fill the disk. Entries take up to twice their size in a B+tree, and the
+// wal preallocates two extra segments.
 func (c *Conversion) haveRoom(dir string, o Options) error {
 	need := 2*c.Bytes + 32<<20
 	if c.To == WAL {
@@ -169,7 +170,7 @@ func (c *Conversion) haveRoom(dir string, o Options) error {
 	return nil
 }
 
-// batch bounds what is copied with one sync.
+// Limits on the entries that are copied with one sync.
 const (
 	batchEntries = 512
 	batchBytes   = 4 << 20
@@ -192,15 +193,16 @@ func copyEntries(ctx context.Context, to, from backendStore, first, last uint64)
 	return nil
 }
 
-// votes is what is kept beside the log. The backends write numbers in different ways, so they
-// are copied as numbers.
+// votes holds the contents of the stable store. The backends encode numbers differently, so terms are copied as
+// numbers, not as bytes.
 type votes struct {
-	term, lastVote      uint64 // 0: never set
+	term, lastVote      uint64 // 0 if never set
 	candidate, promised string
 	droppedTail         string
 }
 
-// KeyPromised is set where a server promised to begin its log with the others, which is in no entry.
+// KeyPromised is set in the stable store once a server has promised to bootstrap its log with the other servers. No log
+// entry records that promise.
 var KeyPromised = []byte("HoldfastPromised")
 
 var (
@@ -247,7 +249,7 @@ func (v votes) write(s raft.StableStore) error {
 	return errors.Join(errs...)
 }
 
-// compare reads both logs and all votes.
+// compare checks that both logs have the same entries and votes.
 func compare(ctx context.Context, made, old backendStore, first, last uint64) error {
 	gotFirst, err1 := made.FirstIndex()
 	gotLast, err2 := made.LastIndex()

@@ -21,7 +21,7 @@ var bothWays = map[Backend]Backend{WAL: BoltDB, BoltDB: WAL}
 // small keeps the wal's segments from filling the disk of the tests.
 func small(b Backend) Options { return Options{Backend: b, WALSegmentSizeMB: 1} }
 
-// begin makes a log of entries 5 to 5+n-1, and a vote.
+// begin creates a log with the entries 5 to 5+n-1 and a vote.
 func begin(t *testing.T, dir string, b Backend, n int) {
 	t.Helper()
 	s, _, err := Open(dir, small(b))
@@ -38,7 +38,7 @@ func begin(t *testing.T, dir string, b Backend, n int) {
 	}
 }
 
-// contents opens a log as an engine does, and closes it.
+// contents opens a log as an engine does, and returns its backend, votes and entries.
 func contents(t *testing.T, dir string, configured Backend) (effective Backend, all []string) {
 	t.Helper()
 	s, _, err := Open(dir, small(configured))
@@ -65,7 +65,7 @@ func contents(t *testing.T, dir string, configured Backend) (effective Backend, 
 	return s.Backend(), all
 }
 
-// entriesOf are the names in a partition's directory.
+// entriesOf returns the file names in a partition's directory.
 func entriesOf(t *testing.T, dir string) string {
 	t.Helper()
 	var names []string
@@ -109,7 +109,8 @@ func TestConvert(t *testing.T) {
 	}
 }
 
-// TestConvertNothing: a directory without a log stays without one, and an empty log stays empty.
+// TestConvertNothing checks that Convert does not create a log in an empty directory, and that an empty log stays
+// empty.
 func TestConvertNothing(t *testing.T) {
 	dir := t.TempDir()
 	if did, err := Convert(t.Context(), dir, small(BoltDB)); err != nil || did != (Conversion{}) {
@@ -129,9 +130,10 @@ func TestConvertNothing(t *testing.T) {
 	}
 }
 
-// TestConvertKilled looks at the directory as it is before every step, as a process that is killed
-// there leaves it: the next start has the whole log, in one backend, and nothing is left over. Seen to
-// fail without endConversion in Open, and with the record written behind the copy's rename.
+// TestConvertKilled copies the directory before every step, to simulate a kill at that point. The next start must find
+// the whole log in one backend, with no leftover files.
+//
+// It fails without endConversion in Open, or if the record is written after the copy is renamed.
 func TestConvertKilled(t *testing.T) {
 	for from, to := range bothWays {
 		dir, killed := filepath.Join(t.TempDir(), "default"), t.TempDir()
@@ -148,7 +150,7 @@ func TestConvertKilled(t *testing.T) {
 		for i, step := range steps {
 			at := filepath.Join(killed, fmt.Sprint(i))
 			wantBackend := from
-			if i > 4 { // the copy is in its place
+			if i > 4 { // the copy has been renamed into place
 				wantBackend = to
 			}
 			before := entriesOf(t, at)
@@ -186,7 +188,7 @@ func copyOpenLog(t *testing.T, to, from string) {
 	}
 }
 
-// TestConvertRefuses: what cannot be converted stays as it is, and is still a log.
+// TestConvertRefuses checks that a log that cannot be converted is left unchanged.
 func TestConvertRefuses(t *testing.T) {
 	for name, tc := range map[string]struct {
 		prepare func(t *testing.T, dir string)
@@ -229,7 +231,7 @@ func TestConvertRefuses(t *testing.T) {
 	}
 }
 
-// TestConvertStopped: whoever runs out of time goes on with the old log.
+// TestConvertStopped checks that the old log stays in use if the context is canceled.
 func TestConvertStopped(t *testing.T) {
 	dir := t.TempDir()
 	begin(t, dir, WAL, 9)

@@ -17,16 +17,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// Detect says which backend's log lies in dir, one partition's directory. A
-// missing or empty dir, and one in which the making of a log was cut short
-// before it could hold anything, has none: found is false.
+// Detect returns the backend of the log in dir, a partition's directory. found is false if dir is missing or empty, or
+// if the creation of a log was interrupted before it could hold any data.
 //
-// It reads names, sizes and at most a few pages, opens no database and takes
-// no lock, so it is safe beside a running engine.
+// It reads names, sizes and at most a few pages. It opens no database and takes no lock, so it is safe while an engine
+// is running.
 //
-// What the states on disk mean:
+// The result depends on the files as follows:
 //
-//	raft.db                          wal/wal-meta.db  segments  answer
+//	raft.db                          wal/wal-meta.db  segments  result
 //	absent or empty                  absent or empty  none      none
 //	absent or empty                  present          any       wal
 //	absent or empty                  absent or empty  some      ErrIncomplete
@@ -34,10 +33,10 @@ import (
 //	present                          present          any       ErrBothBackends, or the copy where a conversion was interrupted
 //	present                          absent or empty  some      ErrIncomplete
 //
-// Empty is no byte, or a few pages of zeros: a file that some other program
-// began and never wrote to. Neither backend here leaves one: both make their
-// database under another name and rename it when it is whole. Nor does any crash
-// leave segments without a database, which is there, durably, before them.
+// A file is empty if it has no bytes or only a few pages of zeros, as when another program created it and never wrote
+// to it. The backends never leave such a file: both create their database under a temporary name and rename it when it
+// is complete. A crash cannot leave segments without a database either, because the database is durable before the
+// first segment is created.
 func Detect(dir string) (b Backend, found bool, err error) {
 	bolt, err := holdsData(filepath.Join(dir, boltstore.FileName))
 	if err != nil {
@@ -61,7 +60,7 @@ func Detect(dir string) (b Backend, found bool, err error) {
 	}
 	switch {
 	case bolt && wal:
-		if r, found, err := readRecord(dir); err != nil || found { // Open ends the conversion
+		if r, found, err := readRecord(dir); err != nil || found { // Open completes the conversion
 			return r.To, err == nil, err
 		}
 		return "", false, fmt.Errorf("%w: %s holds %s (boltdb) and %s (wal); find out which one the node used last (the engine logs it at each start) and move the other one away",
@@ -74,8 +73,8 @@ func Detect(dir string) (b Backend, found bool, err error) {
 	return "", false, nil
 }
 
-// checkNotEmptied refuses an empty database where a log was open before, which the lock file shows. The database was
-// complete then, so it has been truncated or zeroed, and a new log would forget votes and entries.
+// checkNotEmptied rejects an empty database if the lock file shows that a log was open here before. The database was
+// complete then, so it has been truncated or zeroed, and a new log would lose votes and entries.
 func checkNotEmptied(dir string) error {
 	exists := func(path string) bool {
 		_, err := os.Stat(path)
@@ -95,11 +94,11 @@ func checkNotEmptied(dir string) error {
 	return nil
 }
 
-// emptyLimit is more than either database has written when it holds its first
-// byte of content.
+// emptyLimit is the size above which a database is assumed to hold data. Both databases write nonzero bytes before they
+// reach it.
 const emptyLimit = 64 << 10
 
-// holdsData says whether a database file is there and could hold anything.
+// holdsData reports whether a database file exists and is not empty.
 func holdsData(path string) (bool, error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -11,26 +11,23 @@ import (
 )
 
 var (
-	// ErrUnknownBackend is returned by Parse and Open for a name that is none
-	// of Backends.
+	// ErrUnknownBackend is returned by Parse and Open for a name that is not in Backends.
 	ErrUnknownBackend = errors.New("unknown raft log backend")
 
-	// ErrBothBackends is returned by Detect and Open when raft.db and a log in
-	// wal/ lie in the same directory. Which of them is newer cannot be told
-	// from outside, so a person has to decide.
+	// ErrBothBackends is returned by Detect and Open if a directory holds both raft.db and a log in wal/. The files do
+	// not show which is newer, so an operator must decide.
 	ErrBothBackends = errors.New("two raft logs in one directory")
 
-	// ErrIncomplete is returned by Detect and Open when a part of a log is
-	// missing or has a size that it can never have had: log segments without
-	// the database that lists them, for example. Starting with an empty log
-	// instead would forget votes and acknowledged entries.
+	// ErrIncomplete is returned by Detect and Open if part of a log is missing or has an impossible size, for example
+	// segments without the database that lists them. Starting with an empty log instead would lose votes and
+	// acknowledged entries.
 	ErrIncomplete = errors.New("incomplete raft log")
 
 	// ErrNoLog is returned by OpenReadOnly for a directory without a log.
 	ErrNoLog = errors.New("no raft log")
 
-	// ErrLocked is returned by Open while another process has the log open, and by
-	// OpenReadOnly while an engine has.
+	// ErrLocked is returned by Open while another process has the log open, and by OpenReadOnly while an engine has it
+	// open.
 	ErrLocked = errors.New("raft log is in use by another process")
 
 	// ErrClosed is returned by every method after Close.

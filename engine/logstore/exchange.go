@@ -14,15 +14,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// How the copy of a log takes its place. In the partition's directory, for boltdb → wal:
+// The copy of a log replaces the original in these steps, shown for boltdb → wal in the partition's directory:
 //
-//	raft.db  converting/wal                           the copy is made: it counts for nothing
-//	raft.db  converting/wal  conversion.json          it is whole
-//	raft.db  wal/            conversion.json          it is the log; programs that know no conversion refuse two
-//	wal/     converting/raft.db  conversion.json      the old one is put aside
-//	wal/     converting/raft.db                       and is deleted
+//	raft.db  converting/wal                        the copy is being written, and is ignored
+//	raft.db  converting/wal      conversion.json   the copy is complete
+//	raft.db  wal/                conversion.json   the copy is the log; versions without conversion reject two logs
+//	wal/     converting/raft.db  conversion.json   the old log is moved away
+//	wal/     converting/raft.db                    the old log is being deleted
 //
-// Each line is durable before the next one begins.
+// Each state is durable before the next step starts.
 const (
 	convertingDir  = "converting"
 	recordName     = "conversion.json"
@@ -39,12 +39,12 @@ type record struct {
 	To      Backend `json:"to"`
 }
 
-// exchange puts the copy in the place of the log.
+// exchange replaces the log with its copy.
 func exchange(dir string, r record, at func(step string)) error {
 	disk := vfs.OS{}
 	made, place := filepath.Join(dir, convertingDir, fileOf(r.To)), filepath.Join(dir, fileOf(r.To))
 	at("clear the place")
-	if err := os.RemoveAll(place); err != nil { // an empty database, which Detect counts as none
+	if err := os.RemoveAll(place); err != nil { // an empty database, which Detect ignores
 		return err
 	}
 	at("record")
@@ -66,7 +66,7 @@ func exchange(dir string, r record, at func(step string)) error {
 	return retire(dir, r, at)
 }
 
-// retire removes the old log, once the copy is in its place.
+// retire removes the old log after the copy has been renamed into place.
 func retire(dir string, r record, at func(step string)) error {
 	disk := vfs.OS{}
 	old, aside := filepath.Join(dir, fileOf(r.From)), filepath.Join(dir, convertingDir, fileOf(r.From))
@@ -91,8 +91,8 @@ func retire(dir string, r record, at func(step string)) error {
 	return os.RemoveAll(filepath.Dir(aside))
 }
 
-// endConversion ends what a crash interrupted: the log is the copy from when that is in its place, and the
-// old one before. The caller has the lock.
+// endConversion cleans up a conversion that a crash interrupted. It completes the conversion if the copy was already
+// renamed into place, and otherwise rolls it back. The caller must hold the lock.
 func endConversion(dir string) error {
 	r, found, err := readRecord(dir)
 	if err != nil {
@@ -115,7 +115,7 @@ func endConversion(dir string) error {
 	return os.RemoveAll(filepath.Join(dir, convertingDir))
 }
 
-// readRecord reads conversion.json; found is false where there is none.
+// readRecord reads conversion.json. found is false if the file does not exist.
 func readRecord(dir string) (r record, found bool, err error) {
 	path := filepath.Join(dir, recordName)
 	b, err := os.ReadFile(path)

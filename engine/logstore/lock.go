@@ -12,13 +12,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockName is the file that keeps a second process away from a log. bbolt
-// locks its own files, but waits for ever (raft-wal sets no timeout).
+// lockName is the file whose lock keeps a second process from opening a log. bbolt locks its own files, but waits
+// forever, because raft-wal sets no timeout.
 const lockName = "LOCK"
 
-// lock takes the lock of dir, or fails at once with ErrLocked. The kernel
-// releases it when the process is gone, which a process held by a stalled disk
-// is not.
+// lock locks dir, or fails immediately with ErrLocked. The kernel releases the lock when the process has exited, which
+// a stalled disk can delay.
 func lock(dir string) (*os.File, error) {
 	path := filepath.Join(dir, lockName)
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)

@@ -19,21 +19,20 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// DefaultWALSegmentSizeMB is the size of a wal segment where none is configured.
+// DefaultWALSegmentSizeMB is the size of a wal segment if none is configured.
 const DefaultWALSegmentSizeMB = walstore.DefaultSegmentSizeMB
 
-// Options say how to open a log. The zero value is usable.
+// Options configure how a log is opened. The zero value is usable.
 type Options struct {
-	// Backend is the configured one; Default if empty. It decides only where
-	// there is no log yet.
+	// Backend is the configured backend, or Default if empty. Open uses it only to create a new log.
 	Backend Backend
 
-	// WALSegmentSizeMB is raft_logstore.wal.segment_size_mb, in MiB; 0 means
-	// DefaultWALSegmentSizeMB. It applies to segments made from now on.
+	// WALSegmentSizeMB is raft_logstore.wal.segment_size_mb, in MiB; 0 means DefaultWALSegmentSizeMB. It applies to new
+	// segments.
 	WALSegmentSizeMB int
 
-	// NoFreelistSync is raft_logstore.boltdb.no_freelist_sync: commits leave
-	// the list of free pages out, and the next open reads the whole file.
+	// NoFreelistSync is raft_logstore.boltdb.no_freelist_sync: commits omit the list of free pages, and the next open
+	// reads the whole file to rebuild it.
 	NoFreelistSync bool
 
 	// Logger may be nil.
@@ -43,15 +42,14 @@ type Options struct {
 	Metrics Metrics
 }
 
-// Metrics is what the wal counts into, under names such as log_appends and
-// segment_rotations; the caller adds its prefix (raft.wal). raft-wal's
-// metrics.Collector has the same methods.
+// Metrics receives the wal's metrics, with names such as log_appends and segment_rotations. The caller adds its prefix
+// (raft.wal). raft-wal's metrics.Collector has the same methods.
 type Metrics interface {
 	IncrementCounter(name string, delta uint64)
 	SetGauge(name string, val uint64)
 }
 
-// Validate names the first field with a value that cannot be used.
+// Validate returns an error for the first invalid field.
 func (o Options) Validate() error {
 	if _, err := Parse(string(o.Backend)); err != nil {
 		return err
@@ -59,23 +57,19 @@ func (o Options) Validate() error {
 	return walstore.ValidateSegmentSizeMB(o.WALSegmentSizeMB)
 }
 
-// Open opens the log in dir, one partition's directory, and makes an empty one
-// of the configured backend where there is none. A missing dir is created (its
-// parent must exist).
+// Open opens the log in dir, a partition's directory. If there is no log, it creates an empty one with the configured
+// backend. It creates dir if needed, but not its parent.
 //
-// If dir holds a log of the other backend that one is opened and warning says
-// so, for log and status; it is empty otherwise. The store's Backend is the
-// effective one.
+// If dir holds a log of the other backend, Open opens that log and returns a warning for the caller's log and status.
+// The store's Backend method returns the effective backend.
 //
-// A new log is made under a temporary name and renamed, so that a crash leaves
-// either no log or one that opens.
+// A new log is created under a temporary name and renamed, so a crash leaves either no log or a valid one.
 //
-// What the page cache has of an old log is dropped first. Linux counts a write for the control group
-// in which the file's pages came into the cache, and gives the files of a group that is gone to the one
-// above it; systemd makes a group for each run of a service. So what is written to the files of an
-// earlier process would count for nobody, and io.max, io.weight and io.stat of the service would know of
-// nothing but flushes until the segments of then are full. Read again, the pages are of this
-// process, and a few writes later the files are, too.
+// Open first drops an existing log from the page cache, so that its I/O is accounted correctly. Linux charges a write
+// to the cgroup in which the file's pages were cached, and reassigns the files of a removed cgroup to its parent.
+// systemd creates a new cgroup for each run of a service. Writes to files cached by an earlier process would therefore
+// escape the service's io.max, io.weight and io.stat, which would see only flushes until those segments are full. Once
+// the pages are read again they belong to this process's cgroup, and after a few writes so do the files.
 func Open(dir string, o Options) (s Store, warning string, err error) {
 	if err := o.Validate(); err != nil {
 		return nil, "", fmt.Errorf("opening raft log %s: %w", dir, err)
@@ -126,8 +120,7 @@ func Open(dir string, o Options) (s Store, warning string, err error) {
 	return &store{backendStore: b, backend: effective, lock: held}, warning, nil
 }
 
-// clearEmpty removes databases that Detect has found to hold nothing: neither
-// backend opens them.
+// clearEmpty removes databases that Detect found to be empty, because neither backend can open them.
 func clearEmpty(dir string) error {
 	for _, name := range []string{
 		boltstore.FileName,
@@ -140,7 +133,7 @@ func clearEmpty(dir string) error {
 	return nil
 }
 
-// backendStore is a Store without its name.
+// backendStore is a Store without the Backend method.
 type backendStore interface {
 	raft.LogStore
 	raft.StableStore
@@ -189,8 +182,7 @@ func (s *store) ForgetDroppedTail() error {
 	return s.Set([]byte(walstore.KeyDroppedTail), nil)
 }
 
-// Close implements Store. The lock goes last, so that whoever gets it finds the
-// files at rest.
+// Close implements Store. It releases the lock last, so that the next holder finds the files closed.
 func (s *store) Close() error {
 	err := s.backendStore.Close()
 	if lerr := s.lock.Close(); lerr != nil && !errors.Is(lerr, fs.ErrClosed) {

@@ -45,16 +45,15 @@ func TestOptionsValidate(t *testing.T) {
 	}
 }
 
-// TestDetect lays files out and asks what they are, then opens them with each
-// backend configured.
+// TestDetect runs Detect on various sets of files, and then opens them with each backend configured.
 func TestDetect(t *testing.T) {
 	db := string(make([]byte, 300)) + "content"
 	blank := string(make([]byte, 16<<10))
 	const meta, segment = "wal/wal-meta.db", "wal/00000000000000000001-0000000000000000.wal"
 	for _, c := range []struct {
 		name  string
-		files map[string]string // "" after the name's last slash: a directory
-		want  logstore.Backend  // "" is none
+		files map[string]string // a name that ends in a slash is a directory
+		want  logstore.Backend  // "" if there is no log
 		err   error
 	}{
 		{name: "nothing"},
@@ -85,7 +84,7 @@ func TestDetect(t *testing.T) {
 				t.Fatalf("Detect = %q, %v, %v; want %q, %v", got, found, err, c.want, c.err)
 			}
 			if c.want != "" {
-				return // the content is no database
+				return // the content is not a real database
 			}
 			for _, b := range logstore.Backends() {
 				dir := t.TempDir()
@@ -139,8 +138,7 @@ func layOut(t *testing.T, dir string, files map[string]string) {
 	}
 }
 
-// TestBackendStays: the backend of an existing log is used whichever is
-// configured, both ways, with its entries and votes.
+// TestBackendStays checks that an existing log keeps its backend, entries and votes, whichever backend is configured.
 func TestBackendStays(t *testing.T) {
 	for _, old := range logstore.Backends() {
 		for _, configured := range logstore.Backends() {
@@ -216,10 +214,10 @@ func TestLocked(t *testing.T) {
 	}
 }
 
-// TestOpenDropsCache: the pages of an earlier process are dropped, and what is going to be written
-// is read again: the tail to be checked, the spare so that appends to it need not.
+// TestOpenDropsCache checks that Open drops the pages of an earlier process, and rereads the files that will be
+// written: the tail to verify it, and the spare so that appends do not wait for reads.
 //
-// Seen to fail without the dropping, and without the reading ahead.
+// It fails without the drop or without the prefetch.
 func TestOpenDropsCache(t *testing.T) {
 	dir := t.TempDir()
 	open := func() logstore.Store {
@@ -230,7 +228,7 @@ func TestOpenDropsCache(t *testing.T) {
 		return s
 	}
 	s := open()
-	for i, size := range []int{2 << 20, 2 << 20, 2 << 20, 1} { // each fills a segment but the last, which waits for a new one
+	for i, size := range []int{2 << 20, 2 << 20, 2 << 20, 1} { // each entry but the last fills a segment; the last waits for the rotation
 		if err := s.StoreLog(&raft.Log{Index: uint64(i) + 1, Term: 1, Data: make([]byte, size)}); err != nil {
 			t.Fatal(err)
 		}
@@ -256,7 +254,7 @@ func TestOpenDropsCache(t *testing.T) {
 	}
 	wait.Within(t, time.Minute, "the spare is cached", func() bool {
 		n, all := vfstest.Cached(t, spare)
-		if n > 0 && n < all { // a kernel that takes cold pages by itself (DAMON) had some before the look: once more
+		if n > 0 && n < all { // proactive reclaim (DAMON) may have evicted some pages, so retry
 			if err := s.Close(); err != nil {
 				t.Fatal(err)
 			}

@@ -18,19 +18,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/walstore"
 )
 
-// ReadOnly is the log of a stopped engine, looked at. No engine starts on it
-// before Close, and nothing on disk is made, changed or removed.
+// ReadOnly gives read access to the log of a stopped engine. It creates, modifies and removes no file, and no engine
+// can open the log until Close.
 //
-// What a crash left half done stays so: the log ends with the last batch that was
-// written whole, as it will after the next start. What is only on a side disk is
-// not in it (package failover).
+// It does not repair the effects of a crash: the log ends with the last complete batch, as it will after the next
+// start. Entries that only a side disk has are not included (see package failover).
 type ReadOnly struct {
 	reader
 	backend Backend
-	lock    *os.File // nil where no engine ever opened the directory
+	lock    *os.File // nil if no engine ever opened the directory
 }
 
-// reader is a backend that is only read.
+// reader is the read-only interface of a backend.
 type reader interface {
 	// FirstIndex, LastIndex and GetLog are those of Store.
 	FirstIndex() (uint64, error)
@@ -40,8 +39,8 @@ type reader interface {
 	io.Closer
 }
 
-// OpenReadOnly opens the log in dir, one partition's directory, for reading. It
-// returns ErrNoLog where there is none and ErrLocked while an engine has it open.
+// OpenReadOnly opens the log in dir, a partition's directory, for reading. It returns ErrNoLog if there is no log, and
+// ErrLocked while an engine has it open.
 func OpenReadOnly(dir string) (_ *ReadOnly, err error) {
 	if err := checkNotEmptied(dir); err != nil {
 		return nil, fmt.Errorf("opening raft log: %w", err)
@@ -76,7 +75,7 @@ func OpenReadOnly(dir string) (_ *ReadOnly, err error) {
 	return r, nil
 }
 
-// lockShared keeps engines away from dir while others may look too.
+// lockShared takes a shared lock on dir, which excludes engines but not other readers.
 func lockShared(dir string) (*os.File, error) {
 	path := filepath.Join(dir, lockName)
 	f, err := os.Open(path)

@@ -20,8 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 )
 
-// fill makes a log of entries 3 to 2000, over several segments of a wal, of which
-// the last 100 were written twice.
+// fill creates a log with the entries 3 to 2000, which span several wal segments. The last 100 are written twice.
 func fill(t *testing.T, dir string, b logstore.Backend) {
 	t.Helper()
 	s, _, err := logstore.Open(dir, logstore.Options{Backend: b, WALSegmentSizeMB: 1})
@@ -53,7 +52,7 @@ func fill(t *testing.T, dir string, b logstore.Backend) {
 	}
 }
 
-// files is every file below dir with its content's hash and its time.
+// files returns the hash and modification time of every file below dir.
 func files(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -75,7 +74,7 @@ func files(t *testing.T, dir string) map[string]string {
 	return all
 }
 
-// TestReadOnly: everything is there, nothing is changed, and no engine starts
+// TestReadOnly checks that all entries are readable, that no file changes, and that no engine can open the log
 // meanwhile.
 func TestReadOnly(t *testing.T) {
 	for _, b := range logstore.Backends() {
@@ -140,8 +139,7 @@ func TestReadOnly(t *testing.T) {
 	}
 }
 
-// TestReadOnlyScan: a bit in the middle of a wal is found by the checksums that
-// it was written with, and so is one in the last batch.
+// TestReadOnlyScan checks that Scan detects a flipped bit in the middle of a wal and in its last batch.
 func TestReadOnlyScan(t *testing.T) {
 	for _, tc := range []struct {
 		name, mark string

@@ -9,46 +9,39 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Store keeps the raft log and the votes of one partition.
+// A Store holds the raft log and the votes of one partition.
 //
-// Durability: when StoreLog, StoreLogs, DeleteRange, Set or SetUint64 returns
-// nil, its effect survives a crash of process and machine. When one returns an
-// error its effect may be there after a reopen, wholly or (StoreLogs on wal,
-// batch torn by a crash) not at all; never in part.
+// Durability: when StoreLog, StoreLogs, DeleteRange, Set or SetUint64 returns nil, its effect survives a crash of the
+// process or the machine. After an error, a reopened store has either all of the effect or none of it (as for a torn
+// batch on wal), never a part.
 //
-// Concurrency: every method may be called from any goroutine. Mutations of the
-// log run one at a time, in the order in which they got in. Reads do not wait
-// for a mutation in flight and see the log before it or after it.
+// Concurrency: all methods are safe for concurrent use. Mutations of the log run one at a time, in order of arrival.
+// Reads do not wait for a mutation in flight, and see the log either before or after it.
 //
-// Errors: a mutation refused for what it asks (see below) changes nothing and
-// the store stays usable. Any other error of a mutation, one of background
-// work included, is sticky: the page cache can no longer be trusted to match
-// the disk, so each later mutation returns the same error at once, without
-// touching the disk, until the store is closed and opened again. Reads go on.
-// Err and Failed report it.
+// Errors: a mutation with invalid arguments (see below) changes nothing, and the store stays usable. Any other error of
+// a mutation or of background work is sticky, because the page cache may no longer match the disk. Every later mutation
+// immediately returns the same error without touching the disk, until the store is reopened. Reads continue to work.
+// Err and Failed report the sticky error.
 //
 // Corruption: every read is verified. A damaged file is reported as a
 // *vfs.CorruptError, never as raft.ErrLogNotFound.
 //
-// No method has a deadline: while the disk hangs, the call hangs.
+// No method has a deadline: a call blocks for as long as the disk hangs.
 type Store interface {
-	// FirstIndex and LastIndex return 0 for an empty log. They touch no disk.
+	// FirstIndex and LastIndex return 0 for an empty log. They do no I/O.
 	//
-	// GetLog returns raft.ErrLogNotFound, unwrapped (raft compares with ==),
-	// below the first and above the last index. Data and Extensions are copies.
+	// GetLog returns raft.ErrLogNotFound, unwrapped because raft compares with ==, for an index outside the log. Data
+	// and Extensions are copies.
 	//
-	// StoreLogs appends a batch, all or nothing, with one sync. The indexes of
-	// a batch are consecutive. On a monotonic store the first must follow
-	// LastIndex, or the log be empty, in which case it may be any index above
-	// 0; anything else is refused with an error and the store stays usable. On
-	// boltdb gaps are allowed and an existing index is overwritten. An empty
-	// batch does nothing. The entries are not kept after the call.
+	// StoreLogs atomically appends a batch with one sync. The indexes of a batch are consecutive. On a monotonic store
+	// the first index must follow LastIndex or, if the log is empty, be above 0. Other batches are rejected, and the
+	// store stays usable. boltdb allows gaps and overwrites an existing index. An empty batch does nothing. The entries
+	// are not retained after the call.
 	//
-	// DeleteRange deletes min..max inclusive. wal refuses a range that is
-	// neither prefix nor suffix of the log; boltdb deletes any. A range outside
-	// of the log, or one with min > max, does nothing. On wal a prefix costs
-	// one commit of the meta database, plus files to remove for each segment
-	// left behind; on boltdb it costs time in proportion to the entries.
+	// DeleteRange deletes min..max inclusive. wal rejects a range that is neither a prefix nor a suffix of the log;
+	// boltdb deletes any range. A range outside the log, or with min > max, does nothing. On wal, deleting a prefix
+	// costs one commit of the meta database and the removal of each dropped segment. On boltdb it takes time
+	// proportional to the number of entries.
 	raft.LogStore
 
 	// Get and GetUint64 return ErrKeyNotFound for a key that is not set. An
@@ -56,16 +49,15 @@ type Store interface {
 	// backends (two syncs), so it is for votes and terms, not for the write path.
 	raft.StableStore
 
-	// IsMonotonic says whether gaps in the log are refused; raft then removes
-	// all old entries after it has restored a snapshot.
+	// IsMonotonic reports whether the store rejects gaps in the log. If so, raft removes all old entries after it
+	// restores a snapshot.
 	raft.MonotonicLogStore
 
-	// Close waits for a mutation in flight and for background work, then
-	// releases files and lock. It does not sync: nothing acknowledged needs it.
-	// A second Close does nothing. While the disk hangs, so does Close.
+	// Close waits for mutations in flight and for background work, and then releases the files and the lock. It does
+	// not sync, because everything acknowledged is already durable. It is idempotent, and blocks while the disk hangs.
 	io.Closer
 
-	// Backend names the implementation: the effective backend.
+	// Backend returns the effective backend.
 	Backend() Backend
 
 	// Err returns the sticky error, nil while the store is usable.

@@ -16,10 +16,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// ReadOnly is a log that is only read. It has FirstIndex, LastIndex, GetLog and Close.
+// ReadOnly is a log that is open for reading. It has FirstIndex, LastIndex, GetLog and Close.
 type ReadOnly struct{ *reader }
 
-// Inspect opens raft.db in dir for reading, and does not change it. The caller keeps engines away from it.
+// Inspect opens raft.db in dir for reading, and does not change it. The caller must ensure that no engine opens it.
 func Inspect(dir string) (*ReadOnly, error) {
 	r, err := openReader(filepath.Join(dir, FileName), boltfile.Options{ReadOnly: true})
 	if err != nil {
@@ -42,9 +42,8 @@ func (r *ReadOnly) Scan() (damage []error, torn int64, err error) {
 	return nil, 0, err
 }
 
-// OpenReadOnly opens raft.db in dir, which is there, for reading. Of what it
-// returns only FirstIndex, LastIndex, GetLog and Close are of use. The caller
-// keeps engines away from it.
+// OpenReadOnly opens the existing raft.db in dir for reading. Only FirstIndex, LastIndex, GetLog and Close may be
+// called on the result. The caller must ensure that no engine opens the file.
 //
 // Deprecated: It verifies no checksums and can crash on a damaged file. Use Inspect.
 func OpenReadOnly(dir string) (*raftboltdb.BoltStore, error) {

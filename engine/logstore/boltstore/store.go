@@ -36,10 +36,9 @@ const (
 // ErrTimeout is returned by Open when another process holds the file.
 var ErrTimeout = bolterrors.ErrTimeout
 
-// Options say how to open a log. The zero value is usable.
+// Options configure how a log is opened. The zero value is usable.
 type Options struct {
-	// NoFreelistSync leaves the list of free pages out of every commit; the
-	// next open then finds them by reading the whole file.
+	// NoFreelistSync omits the list of free pages from commits. The next open rebuilds it by reading the whole file.
 	NoFreelistSync bool
 }
 
@@ -51,8 +50,8 @@ type Store struct {
 	log *reader
 }
 
-// Open opens raft.db in dir, which exists, and makes an empty one where there
-// is none or one of no length. It reads every page that is in use, and adds checksums to entries that have none.
+// Open opens raft.db in dir, which must exist. If the file is missing or has length 0, Open creates an empty log. It
+// reads every page that is in use, and adds checksums to entries that lack them.
 func Open(dir string, o Options) (*Store, error) {
 	path := filepath.Join(dir, FileName)
 	info, err := os.Stat(path)

@@ -103,8 +103,8 @@ func testModel(t *testing.T, h *harness) {
 	})
 }
 
-// testReadersBesideWriters is for the race detector: readers see each entry
-// wholly or not at all while appends, truncations and votes go on.
+// testReadersBesideWriters checks that readers never see a partial entry during concurrent appends, truncations and
+// votes. Run it with the race detector.
 func testReadersBesideWriters(t *testing.T, h *harness) {
 	next, first := uint64(1), uint64(1)
 	for round := range uint64(40) {
@@ -173,8 +173,8 @@ func readSome(t *testing.T, s logstore.Store, rng *rand.Rand) {
 	}
 }
 
-// testCloseBesideCalls closes under running calls: each ends, with success or
-// ErrClosed, and what was acknowledged is there.
+// testCloseBesideCalls closes the store during concurrent calls. Each call must succeed or return ErrClosed, and
+// acknowledged entries must survive.
 func testCloseBesideCalls(t *testing.T, h *harness) {
 	acked := uint64(0)
 	for range 5 {
@@ -221,8 +221,7 @@ func testCloseBesideCalls(t *testing.T, h *harness) {
 	}
 }
 
-// testRaft runs a raft of one server on the store, restarts it and looks
-// whether it still knows its term and log.
+// testRaft runs a single-server raft on the store, and checks that it keeps its term and log across a restart.
 func testRaft(t *testing.T, h *harness) {
 	config := raft.DefaultConfig()
 	config.LocalID = "a"

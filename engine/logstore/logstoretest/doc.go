@@ -1,7 +1,6 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package logstoretest is the conformance suite of package logstore: what a
-// Store promises, asked of any implementation. It keeps nothing on disk but
-// what the store under test does, in directories of the test.
+// Package logstoretest is the conformance suite for implementations of logstore.Store. It writes only through the store
+// under test, in the test's temporary directories.
 package logstoretest

@@ -19,7 +19,7 @@ import (
 // Opener opens the same log each time it is called for the same dir.
 type Opener func(dir string) (logstore.Store, error)
 
-// Run asks everything of the store that open opens.
+// Run runs the whole conformance suite against the store that open returns.
 func Run(t *testing.T, open Opener) {
 	for _, c := range []struct {
 		name string
@@ -83,7 +83,7 @@ func (h *harness) reopen(t *testing.T) {
 	h.open(t)
 }
 
-// Entry makes entry i of a term, its content a function of both.
+// Entry returns entry i of a term. Its content is derived from both numbers.
 func Entry(i, term uint64) *raft.Log {
 	return &raft.Log{
 		Index: i, Term: term, Type: raft.LogCommand,
@@ -93,7 +93,7 @@ func Entry(i, term uint64) *raft.Log {
 	}
 }
 
-// Entries makes entries first to last of a term.
+// Entries returns the entries first to last of a term.
 func Entries(first, last, term uint64) []*raft.Log {
 	var logs []*raft.Log
 	for i := first; i <= last; i++ {
@@ -204,7 +204,7 @@ func testAppendRefusals(t *testing.T, h *harness) {
 	want := Entries(5, 9, 1)
 	h.mustStore(t, want...)
 	if !h.IsMonotonic() {
-		// A gap after a snapshot's restore, and an entry that replaces one.
+		// Store a gap, as after restoring a snapshot, and overwrite an entry.
 		h.mustStore(t, Entry(20, 2))
 		h.mustStore(t, Entry(9, 2))
 		h.mustDelete(t, 20, 20)
@@ -229,7 +229,7 @@ func testAppendRefusals(t *testing.T, h *harness) {
 	Check(t, h, want)
 }
 
-// The caller may reuse what it handed in, and own what it got out.
+// testBatchKeptByValue checks that the store shares no memory with the entries that it receives or returns.
 func testBatchKeptByValue(t *testing.T, h *harness) {
 	l := Entry(1, 1)
 	h.mustStore(t, l)
@@ -340,7 +340,7 @@ func testRemoveAll(t *testing.T, h *harness) {
 	}
 	h.reopen(t)
 	Check(t, h, nil)
-	// What raft does after the restore of a snapshot: a new beginning, anywhere.
+	// After restoring a snapshot, raft restarts the log at an arbitrary index.
 	want := Entries(1000, 1003, 4)
 	h.mustStore(t, want...)
 	Check(t, h, want)

@@ -15,9 +15,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// raft-wal seals a segment wherever a truncation of the log's end falls into it,
-// and begins another. The sealed one would keep the length that was reserved for
-// it until a snapshot drops it: some conflicts with a new leader, and the disk is full.
+// When a suffix truncation falls inside a segment, raft-wal seals that segment and starts another. The sealed segment
+// would keep its preallocated length until a snapshot drops it, so a few conflicts with new leaders could fill the
+// disk.
 
 // ForceSeal implements types.SegmentWriter, and frees the space that the segment does not need.
 func (w *segmentWriter) ForceSeal() (uint64, error) {
@@ -29,8 +29,7 @@ func (w *segmentWriter) ForceSeal() (uint64, error) {
 	return indexStart, err
 }
 
-// cutSealed cuts every sealed segment: an earlier version did not, and a crash
-// can have undone it.
+// cutSealed shrinks every sealed segment. Earlier versions did not do that, and a crash may have undone it.
 func (f *files) cutSealed(segments []types.SegmentInfo) {
 	for _, s := range segments {
 		if !s.SealTime.IsZero() {
@@ -39,9 +38,9 @@ func (f *files) cutSealed(segments []types.SegmentInfo) {
 	}
 }
 
-// cut makes a sealed segment as long as what it holds. Its seal is durable, and
-// nobody reads behind that, nor asks for the file's length. So the cut need not be
-// durable: the next open does again what a crash undoes. A failure costs room, not data.
+// cut truncates a sealed segment to the end of its seal. The seal is durable, and readers use neither the bytes after
+// it nor the file's length. The truncation therefore need not be durable: the next open repeats it. A failure wastes
+// space but loses no data.
 func (f *files) cut(info types.SegmentInfo) {
 	path := f.path(segment.FileName(info))
 	if err := cutFile(f.fs, path, int64(info.IndexStart)); err != nil { //nolint:gosec // an offset of 32 bits
@@ -66,8 +65,8 @@ func cutFile(fsys vfs.FS, path string, indexStart int64) (err error) {
 	return vfs.Truncate(file, end)
 }
 
-// sealEnd is where a segment ends whose index has its payload at indexStart:
-// behind the commit that follows the index.
+// sealEnd returns the end of a sealed segment, which is the offset after the commit that follows its index. indexStart
+// is the offset of the index's payload.
 func sealEnd(r io.ReaderAt, indexStart int64) (int64, error) {
 	var h [frameHeaderLen]byte
 	if _, err := r.ReadAt(h[:], indexStart-frameHeaderLen); err != nil {

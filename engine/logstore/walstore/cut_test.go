@@ -23,8 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// conflicts appends two entries and takes the second one back, again and again, as a
-// follower does that hears of one leader after another.
+// conflicts repeatedly appends two entries and deletes the second, like a follower whose leader keeps changing.
 func conflicts(s *Store, first uint64, n int) (last uint64, err error) {
 	for range n {
 		if err := s.StoreLogs(logs(first, first+1)); err != nil {
@@ -38,8 +37,8 @@ func conflicts(s *Store, first uint64, n int) (last uint64, err error) {
 	return first - 1, nil
 }
 
-// TestTruncationsTakeNoRoom: what a truncation of the log's end seals is as long as what it holds: at once, after
-// a start where it was longer, as earlier versions left it, and for a stock raft-wal.
+// TestTruncationsTakeNoRoom checks that a segment sealed by a suffix truncation is shrunk immediately, or at the next
+// start if an earlier version left it at full length. Unmodified raft-wal must still be able to use the log.
 func TestTruncationsTakeNoRoom(t *testing.T) {
 	const (
 		size = 1 << 20
@@ -100,8 +99,8 @@ func TestTruncationsTakeNoRoom(t *testing.T) {
 	}
 }
 
-// TestPowerCutWhileTruncating cuts the power before every change that truncations make to the disk. The next start finds
-// the log as the last operation left it, or as the one under way would have.
+// TestPowerCutWhileTruncating simulates a power failure before every change that truncations make to the disk. The next
+// start must find the log in the state before or after the operation in progress.
 func TestPowerCutWhileTruncating(t *testing.T) { synctest.Test(t, testPowerCutWhileTruncating) }
 
 func testPowerCutWhileTruncating(t *testing.T) {
@@ -146,7 +145,7 @@ func testPowerCutWhileTruncating(t *testing.T) {
 		}
 		return s.Close()
 	}, func(p vfstest.Point, left *vfstest.Mem) {
-		for range 2 { // the start that mends it, and one after that
+		for range 2 { // the start that repairs the log, and the next one
 			s := memOpen(t, left)
 			if got := terms(s); !slices.Equal(got, before) && !slices.Equal(got, after) {
 				t.Fatalf("%v: the terms are %v, want %v or %v", p, got, before, after)
@@ -161,7 +160,7 @@ func testPowerCutWhileTruncating(t *testing.T) {
 	}
 }
 
-// smallDisk has room for so many bytes, as far as files reserve them.
+// smallDisk is a disk with a fixed capacity, which only Allocate enforces.
 type smallDisk struct {
 	*vfstest.Mem
 	room int64
@@ -172,7 +171,7 @@ func (d smallDisk) Create(name string) (vfs.File, error) {
 	return smallFile{f, d}, err
 }
 
-// used is how long all files of the log are together.
+// used returns the total length of the log's files.
 func (d smallDisk) used() (sum int64, err error) {
 	names, err := d.List(memDir)
 	for _, name := range names {
@@ -203,8 +202,8 @@ func (f smallFile) Allocate(size int64) error {
 	return f.File.Allocate(size)
 }
 
-// TestTruncationsOnASmallDisk: a log whose end is truncated again and again goes on where the disk has room for two
-// segments, the tail and the spare.
+// TestTruncationsOnASmallDisk checks that repeated suffix truncations work on a disk with space for only two segments,
+// the tail and the spare.
 func TestTruncationsOnASmallDisk(t *testing.T) {
 	disk := smallDisk{vfstest.NewMem(memDir), 2 * memSegment}
 	s := memOpen(t, disk)
@@ -215,15 +214,15 @@ func TestTruncationsOnASmallDisk(t *testing.T) {
 	wantAll(t, s, last)
 }
 
-// TestSpareGivesWay: a segment is full before the spare for the next one is, and the disk has no room for a third. The log
-// goes on in a short one, in the room of the spare.
+// TestSpareGivesWay fills a segment before the next spare is ready, on a disk without space for a third file. The log
+// must discard the unfinished spare and continue in a short segment.
 func TestSpareGivesWay(t *testing.T) {
 	const size = 2 * firstSegmentSize
 	disk := vfstest.NewStall(smallDisk{vfstest.NewMem(memDir), firstSegmentSize + 2*size + 1<<20})
 	var slow atomic.Bool
 	disk.Latency = func(op vfstest.Op) time.Duration {
 		if slow.Load() && op.Kind == vfstest.SyncData && filepath.Base(op.Path) == spareTmpName {
-			return 100 * time.Millisecond // and four times as long at rest, for each of eight chunks
+			return 100 * time.Millisecond // plus a pause four times as long, for each of eight chunks
 		}
 		return 0
 	}
@@ -244,7 +243,7 @@ func TestSpareGivesWay(t *testing.T) {
 			}
 		}
 	}
-	fill(firstSegmentSize + 1<<20) // the first segment, and an entry in what was the spare
+	fill(firstSegmentSize + 1<<20) // the first segment, and one entry in the former spare
 	await(t, "another spare in the making", func() bool {
 		_, err := disk.Open(filepath.Join(memDir, spareTmpName))
 		return err == nil

@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// filer makes and opens segments for raft-wal (types.SegmentFiler). It chooses
-// how long a new segment is; the format is left to raft-wal's own filer.
+// filer creates and opens segments for raft-wal (types.SegmentFiler). It chooses the length of a new segment, and
+// leaves the format to raft-wal's own filer.
 type filer struct {
 	*segment.Filer
 	files *files
@@ -23,8 +23,8 @@ var _ types.SegmentFiler = (*filer)(nil)
 
 // Create implements types.SegmentFiler.
 //
-// SizeLimit is a soft limit kept in memory only, so a segment may be shorter
-// than wal-meta.db says; RecoverTail learns its length from the file.
+// The reduced SizeLimit is not stored, so a segment may be shorter than wal-meta.db records. RecoverTail takes the
+// length from the file.
 func (f *filer) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
 	if !f.files.keeper.hadSpare() {
 		info.SizeLimit = min(info.SizeLimit, firstSegmentSize)
@@ -37,7 +37,7 @@ func (f *filer) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
 		w, err = f.files.newSegmentWriter(w, info, &survey{base: info.BaseIndex})
 	}
 	if err != nil {
-		// raft-wal only logs it when it happens in its rotation.
+		// raft-wal only logs errors of its background rotation, so record this one.
 		f.fail(err)
 		return nil, err
 	}
@@ -53,8 +53,8 @@ func (f *filer) Open(info types.SegmentInfo) (types.SegmentReader, error) {
 	return r, nil
 }
 
-// createShort makes a segment on a disk that has no room for a whole one: the log
-// goes on, and the snapshot that frees room can be reached.
+// createShort creates a segment on a disk that has no space for a full one, so that the log can continue until a
+// snapshot frees space.
 func (f *filer) createShort(info types.SegmentInfo) (types.SegmentWriter, error) {
 	if err := removeIfExists(f.files.fs, f.files.path(segment.FileName(info))); err != nil {
 		return nil, err
@@ -65,7 +65,7 @@ func (f *filer) createShort(info types.SegmentInfo) (types.SegmentWriter, error)
 	return f.Filer.Create(info)
 }
 
-// RecoverTail implements types.SegmentFiler. The file has been through repair.
+// RecoverTail implements types.SegmentFiler. The file has already been repaired.
 func (f *filer) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error) {
 	file, err := f.files.fs.Open(f.files.path(segment.FileName(info)))
 	if err != nil {

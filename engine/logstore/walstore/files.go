@@ -21,15 +21,13 @@ const (
 	spareName    = "spare"
 	spareTmpName = "spare.tmp"
 
-	// firstSegmentSize is the length of segments made before the first spare is
-	// there: zero-filled in a few milliseconds, and enough for the seconds that
-	// the spare takes.
+	// firstSegmentSize is the length of segments that are created before the first spare is ready. It takes a few
+	// milliseconds to zero-fill, and lasts for the seconds that the spare takes.
 	firstSegmentSize = 4 << 20
 )
 
-// files is the directory of one log as raft-wal sees it (types.VFS). raft-wal
-// calls it from one goroutine at a time, except that readers of old segments
-// are opened and files deleted wherever the last reader happens to finish.
+// files implements types.VFS for the directory of one log. raft-wal calls it from one goroutine at a time, except that
+// any goroutine may open a reader of an old segment, or delete a file as its last reader.
 type files struct {
 	fs     vfs.FS
 	dir    string
@@ -43,7 +41,7 @@ type files struct {
 
 var _ types.VFS = (*files)(nil)
 
-// path is where a file of the log lies.
+// path returns the path of a file in the log's directory.
 func (f *files) path(name string) string { return filepath.Join(f.dir, name) }
 
 // ListDir implements types.VFS.
@@ -52,16 +50,14 @@ func (f *files) ListDir(dir string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The segments alone: raft-wal deletes what it finds and does not know.
+	// Return only segments, because raft-wal deletes files that it does not know.
 	return slices.DeleteFunc(names, func(n string) bool { return !strings.HasSuffix(n, ".wal") }), nil
 }
 
-// Create implements types.VFS. size is the segment's limit as the filer has
-// chosen it. The name is durable on return.
+// Create implements types.VFS. size is the segment limit that the filer chose. The name is durable on return.
 //
-// A file of that name can be there already: the attempt before failed after it
-// had made it, and raft-wal numbers the segment from what it committed. Nothing
-// was ever acknowledged in it.
+// The file may already exist, because an earlier attempt may have failed after creating it, and raft-wal derives the
+// name from its committed state. No entry in such a file was ever acknowledged.
 func (f *files) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	path := filepath.Join(dir, name)
 	if f.keeper.takeSpare(int64(size), path) {
@@ -89,10 +85,9 @@ func (f *files) Create(dir, name string, size uint64) (types.WritableFile, error
 	return segmentFile{file}, nil
 }
 
-// fill readies a segment that is not made from the spare. A short one is
-// written with zeros at once. A long one means that appends outrun the zero
-// filling: writing every byte twice would only slow them more, so its blocks
-// are reserved and no more.
+// fill prepares a segment that does not come from the spare. A short one is zero-filled immediately. A full-size one is
+// needed only if appends outrun the background zero-filling. Writing every byte twice would slow them further, so its
+// blocks are only reserved.
 func (f *files) fill(file vfs.File, size int64) error {
 	if err := file.Allocate(size); err != nil {
 		return err
@@ -105,10 +100,9 @@ func (f *files) fill(file vfs.File, size int64) error {
 	return file.SyncData()
 }
 
-// Delete implements types.VFS. The file goes away in the background: removing
-// 64 MiB can take longer than an append, and raft-wal does it under its write
-// lock. wal-meta.db no longer lists the segment, so one that a crash brings
-// back is removed on open.
+// Delete implements types.VFS. It removes the file in the background, because removing 64 MiB can take longer than an
+// append, and raft-wal calls Delete under its write lock. wal-meta.db no longer lists the segment, so if a crash brings
+// the file back, the next open removes it.
 func (f *files) Delete(dir, name string) error {
 	f.keeper.remove(filepath.Join(dir, name))
 	return nil
@@ -131,10 +125,10 @@ func (f *files) OpenWriter(dir, name string) (types.WritableFile, error) {
 // segmentFile is a segment that is being appended to.
 type segmentFile struct{ vfs.File }
 
-// Sync implements types.WritableFile. The name is durable since Create.
+// Sync implements types.WritableFile. Create has already made the name durable.
 func (s segmentFile) Sync() error { return s.SyncData() }
 
-// removeIfExists removes a file that may not be there.
+// removeIfExists removes a file, and ignores a missing one.
 func removeIfExists(fsys vfs.FS, path string) error {
 	if err := fsys.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("removing leftover file: %w", err)

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// FuzzTail: the end of a segment is found in any bytes, and what is said of it lies in them.
+// FuzzTail checks that scanTail accepts arbitrary bytes, and that all offsets it reports are within them.
 func FuzzTail(f *testing.F) {
 	b := fileHeader(firstSegment)
 	for index, start := byte(1), 0; index <= 3; index, start = index+1, len(b) {

@@ -15,39 +15,35 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// fillChunk is written and synced at a time while a spare is filled.
+// fillChunk is the number of bytes of a spare that are written per sync.
 const fillChunk = 1 << 20
 
-// fillPause is how long the filling rests, in multiples of the time that the
-// last chunk took: the disk belongs to the appends, and a spare is wanted only
-// once per segment.
+// fillPause is the pause after each chunk, as a multiple of the time that the chunk took. Appends have priority, and a
+// spare is needed only once per segment.
 const fillPause = 4
 
-// keeper looks after the files that are not part of the log: it prepares the
-// spare and removes dropped segments, in one goroutine of its own that run
-// starts and close stops. Its failures cost speed, not data: they are logged,
-// and the next segment is made without a spare.
+// keeper prepares the spare segment and removes dropped segments. It has one goroutine, which executes run until close
+// is called. Its failures affect speed but not data: they are logged, and the next segment is created without a spare.
 type keeper struct {
 	fs   vfs.FS
 	dir  string
-	size int64 // of a spare
+	size int64 // length of a spare
 	log  hclog.Logger
 
-	// wake: sent to by prepare, remove and close, never blocking; one deep; never
-	// closed.
+	// wake has capacity 1 and is never closed. prepare, remove and close send to it without blocking.
 	wake chan struct{}
-	// done is closed by the goroutine when it ends.
+	// done is closed when the goroutine exits.
 	done chan struct{}
 
 	mu struct {
 		sync.Mutex
 		wanted bool          // a spare should be prepared
-		ready  bool          // Invariant: spare exists, is synced and size long
-		cold   bool          // the spare is an earlier process's, and may not be in the page cache
-		ever   bool          // a spare was ready once since open
-		doomed []string      // to be removed
-		making chan struct{} // closed when the spare in the making is done or gone; nil: there is none
-		yield  bool          // that one is to go
+		ready  bool          // Invariant: if set, the spare exists, is synced and has length size
+		cold   bool          // the spare is from an earlier process, and may not be in the page cache
+		ever   bool          // a spare has been ready at some time since open
+		doomed []string      // files to remove
+		making chan struct{} // non-nil while a spare is being filled; closed when it is finished or discarded
+		yield  bool          // discard the spare that is being filled
 		stop   bool
 	}
 }
@@ -60,8 +56,8 @@ func newKeeper(fsys vfs.FS, dir string, size int64, log hclog.Logger) *keeper {
 	}
 }
 
-// adopt looks for what an earlier process left: a spare of the right length is
-// kept, anything else goes.
+// adopt keeps a spare that an earlier process left, if it has the right length. It removes any other spare, including
+// an unfinished one.
 func (k *keeper) adopt() error {
 	if err := removeIfExists(k.fs, k.path(spareTmpName)); err != nil {
 		return err
@@ -83,23 +79,22 @@ func (k *keeper) adopt() error {
 
 func (k *keeper) path(name string) string { return filepath.Join(k.dir, name) }
 
-// hadSpare says whether a spare was ready at any time since open.
+// hadSpare reports whether a spare has been ready at any time since open.
 func (k *keeper) hadSpare() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.mu.ever
 }
 
-// hasSpare says whether one is ready now. Only the caller of takeSpare makes
-// it go away.
+// hasSpare reports whether a spare is ready. It stays ready until takeSpare is called.
 func (k *keeper) hasSpare() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.mu.ready
 }
 
-// takeSpare renames the spare to path if one is ready that is size long. The
-// caller syncs the directory. A spare that cannot be renamed is forgotten.
+// takeSpare renames the spare to path if it is ready and has the given size. The caller must sync the directory. If the
+// rename fails, the spare is abandoned.
 func (k *keeper) takeSpare(size int64, path string) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -114,9 +109,8 @@ func (k *keeper) takeSpare(size int64, path string) bool {
 	return true
 }
 
-// makeRoom has the spare in the making removed, for a log that has no room for
-// its next segment, and says whether there is a whole one after all. The next
-// segment that is made asks for a spare again.
+// makeRoom discards the spare that is being filled, to free space for the next segment. It reports whether a finished
+// spare is ready instead. Creating the next segment requests a spare again.
 func (k *keeper) makeRoom() (spare bool) {
 	k.mu.Lock()
 	making := k.mu.making
@@ -129,7 +123,7 @@ func (k *keeper) makeRoom() (spare bool) {
 	return k.hasSpare()
 }
 
-// prepare asks for a spare.
+// prepare requests a spare.
 func (k *keeper) prepare() {
 	k.mu.Lock()
 	k.mu.wanted = true
@@ -137,7 +131,7 @@ func (k *keeper) prepare() {
 	k.nudge()
 }
 
-// remove asks for the removal of a file.
+// remove schedules the removal of a file.
 func (k *keeper) remove(path string) {
 	k.mu.Lock()
 	k.mu.doomed = append(k.mu.doomed, path)
@@ -147,8 +141,8 @@ func (k *keeper) remove(path string) {
 
 func (k *keeper) nudge() { notify(k.wake) }
 
-// close removes what is still to be removed and ends the goroutine. It waits
-// for a chunk that is being written, so it hangs while the disk does.
+// close completes pending removals and stops the goroutine. It waits for a chunk that is being written, so it blocks
+// while the disk hangs.
 func (k *keeper) close() {
 	k.mu.Lock()
 	k.mu.stop = true
@@ -157,7 +151,7 @@ func (k *keeper) close() {
 	<-k.done
 }
 
-// run is the goroutine.
+// run is the background loop.
 func (k *keeper) run() {
 	defer close(k.done)
 	for range k.wake {
@@ -177,17 +171,17 @@ func (k *keeper) run() {
 			if err := k.warmSpare(); err != nil {
 				k.log.Warn("cannot prefetch the spare segment; the first appends to it will be slower", "path", k.path(spareName), "error", err)
 			}
-			k.nudge() // whatever came in meanwhile
+			k.nudge() // handle requests that arrived meanwhile
 		}
 		if !want {
 			continue
 		}
 		k.addSpare()
-		k.nudge() // whatever came in meanwhile
+		k.nudge() // handle requests that arrived meanwhile
 	}
 }
 
-// addSpare makes a spare, or leaves nothing of it.
+// addSpare creates a spare, and removes the unfinished file on failure.
 func (k *keeper) addSpare() {
 	ok, err := k.makeSpare()
 	if err != nil {
@@ -206,7 +200,7 @@ func (k *keeper) addSpare() {
 	k.mu.making, k.mu.yield = nil, false
 }
 
-// removeDoomed removes what was asked for and says whether to stop.
+// removeDoomed removes the scheduled files, and reports whether close was called.
 func (k *keeper) removeDoomed() (stop bool) {
 	k.mu.Lock()
 	doomed := k.mu.doomed
@@ -221,8 +215,8 @@ func (k *keeper) removeDoomed() (stop bool) {
 	return stop
 }
 
-// makeSpare fills spare.tmp chunk by chunk, at rest in between, and renames it.
-// It gives up, without an error, when the store closes or wants the room.
+// makeSpare fills spare.tmp in chunks, with pauses, and renames it. It returns false without an error if the store
+// closes or needs the space.
 func (k *keeper) makeSpare() (ok bool, err error) {
 	tmp := k.path(spareTmpName)
 	if err := removeIfExists(k.fs, tmp); err != nil {
@@ -255,8 +249,8 @@ func (k *keeper) makeSpare() (ok bool, err error) {
 	return true, k.fs.Rename(tmp, k.path(spareName))
 }
 
-// warmSpare reads the spare into the page cache, chunk by chunk, at rest in between: an append to a page
-// that is not there waits for the disk to read it first. It gives up, without an error, when the store closes.
+// warmSpare reads the spare into the page cache in chunks, with pauses. An append to an uncached page would have to
+// wait for the disk to read that page. It returns nil early if the store closes.
 func (k *keeper) warmSpare() (err error) {
 	f, err := k.fs.Open(k.path(spareName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -279,8 +273,7 @@ func (k *keeper) warmSpare() (err error) {
 	return nil
 }
 
-// rest waits for d, goes on removing files meanwhile, and says whether to stop
-// what it rests from.
+// rest pauses for d, while continuing to remove files. It reports whether the caller should abort its work.
 func (k *keeper) rest(d time.Duration) (stop bool) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -290,7 +283,7 @@ func (k *keeper) rest(d time.Duration) (stop bool) {
 			return k.removeDoomed() || k.yields()
 		case <-k.wake:
 			if k.removeDoomed() {
-				k.nudge() // for run, which ends on it
+				k.nudge() // so that run wakes up and exits
 				return true
 			}
 			if k.yields() {
@@ -300,7 +293,7 @@ func (k *keeper) rest(d time.Duration) (stop bool) {
 	}
 }
 
-// yields says whether the spare in the making is to go.
+// yields reports whether the spare that is being filled should be discarded.
 func (k *keeper) yields() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -23,14 +23,14 @@ import (
 const (
 	// DirName is the log's directory in the partition's.
 	DirName = "wal"
-	// MetaFileName is the database that makes a directory a log.
+	// MetaFileName is the database whose presence identifies a directory as a log.
 	MetaFileName = metadb.FileName
 
 	// DefaultSegmentSizeMB is raft-wal's own default.
 	DefaultSegmentSizeMB = options.DefaultSegmentSizeMB
 )
 
-// Options say how to open a log. The zero value is usable.
+// Options configure how a log is opened. The zero value is usable.
 type Options struct {
 	// SegmentSizeMB is the length of new segments in MiB, DefaultSegmentSizeMB
 	// if 0.
@@ -41,8 +41,7 @@ type Options struct {
 	Metrics metrics.Collector
 }
 
-// ValidateSegmentSizeMB refuses a size that raft-wal cannot use. 0 stands for
-// the default.
+// ValidateSegmentSizeMB rejects a size that raft-wal cannot use. 0 means the default.
 func ValidateSegmentSizeMB(mb int) error {
 	l := options.RaftLogStore{WAL: options.WAL{SegmentSizeMB: mb}}.WithDefaults()
 	if refused := l.Validate(); refused != nil {
@@ -51,12 +50,10 @@ func ValidateSegmentSizeMB(mb int) error {
 	return nil
 }
 
-// Open opens the log in dir, which is made if it is missing (its parent must
-// exist), and begins an empty one where there is none. The caller keeps other
-// processes away from it.
+// Open opens the log in dir, or creates an empty one. It creates dir if needed, but not its parent. The caller must
+// ensure that no other process opens the log.
 //
-// It reads the tail segment once from end to end, to check it; it does not wait
-// for the spare.
+// Open reads the whole tail segment once to verify it. It does not wait for the spare.
 func Open(dir string, o Options) (*Store, error) {
 	if err := ValidateSegmentSizeMB(o.SegmentSizeMB); err != nil {
 		return nil, fmt.Errorf("segment size: %w", err)
@@ -77,10 +74,9 @@ func Open(dir string, o Options) (*Store, error) {
 	})
 }
 
-// OpenOn opens the log in dir, which exists, on a file system that a test owns.
-// The database of segments, terms and votes is meta, since bbolt writes to the
-// operating system's files alone. segmentSize is in bytes. SetAll is atomic only
-// if meta has the method SetAllStable(map[string][]byte) error.
+// OpenOn opens the log in the existing directory dir on a test's file system. meta replaces the database of segments,
+// terms and votes, because bbolt works only on real files. segmentSize is in bytes. SetAll is atomic only if meta has
+// the method SetAllStable(map[string][]byte) error.
 func OpenOn(fsys vfs.FS, dir string, segmentSize int, meta types.MetaStore) (*Store, error) {
 	return open(config{dir: dir, fs: fsys, meta: meta, segmentSize: segmentSize})
 }
@@ -102,7 +98,7 @@ func open(c config) (*Store, error) {
 	if c.metrics == nil {
 		c.metrics = &metrics.NoOpCollector{}
 	}
-	// An earlier attempt may have failed between making a file and making its name durable.
+	// An earlier attempt may have failed after creating a file but before syncing the directory.
 	if err := c.fs.SyncDir(c.dir); err != nil {
 		return nil, err
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// ReadOnly is a log that is only looked at: no file is made, changed or removed,
-// and what a crash left half done stays so.
+// ReadOnly is a log that is open for reading. It creates, modifies and removes no file, and does not repair the effects
+// of a crash.
 type ReadOnly struct{ *contents } // a pointer keeps the type comparable
 
 type contents struct {
@@ -26,8 +26,8 @@ type contents struct {
 	tail     tailScan
 }
 
-// OpenReadOnly opens the log in dir, which is there, for reading. The caller
-// keeps engines away from it. A damaged entry is reported by GetLog and Scan.
+// OpenReadOnly opens the existing log in dir for reading. The caller must ensure that no engine opens it. GetLog and
+// Scan report damaged entries.
 func OpenReadOnly(dir string) (*ReadOnly, error) {
 	db := &metaDB{readOnly: true}
 	state, err := db.Load(dir)

@@ -24,7 +24,7 @@ func memOpen(t *testing.T, fsys vfs.FS) *Store {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = s.Close() }) // of those that a test left open
+	t.Cleanup(func() { _ = s.Close() }) // in case the test leaves it open
 	return s
 }
 
@@ -41,10 +41,10 @@ func wantAll(t *testing.T, s *Store, last uint64) {
 	}
 }
 
-// TestHalfMadeSegment: the making of the first segment fails on a full disk, behind its creation. The log that is opened
-// next finds the file and appends to it, and a power cut finds the file.
+// TestHalfMadeSegment fails the allocation of the first segment on a full disk, after the file was created. The next
+// Open appends to that file, which must then survive a power failure.
 //
-// Seen to fail without the sync of the directory at the start: the segment had no name that was durable.
+// Without the directory sync in Open, the segment's name is not durable.
 func TestHalfMadeSegment(t *testing.T) {
 	mem := vfstest.NewMem(memDir)
 	faults := vfstest.NewFaults(mem)
@@ -59,11 +59,10 @@ func TestHalfMadeSegment(t *testing.T) {
 	wantAll(t, memOpen(t, mem.CrashClone(vfstest.LoseAll())), 3)
 }
 
-// TestLostWriteBack: a sync fails once, and the pages read as written from then on without being on the disk: an append's,
-// or the seal's of a truncation. The log that is opened next goes on from what it reads, and a power cut
-// takes nothing that was acknowledged since.
+// TestLostWriteBack fails the sync of an append or of a truncation's seal, so that the pages stay readable but are not
+// on disk. The next Open continues from what it reads, and a power failure must not lose anything acknowledged since.
 //
-// Seen to fail without the last batch written again: no entry of the segment can be read, or the log ends before it.
+// If the last batch is not rewritten, the segment is unreadable or the log ends too early.
 func TestLostWriteBack(t *testing.T) {
 	for name, tc := range map[string]struct {
 		fails func(s *Store) error

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// meta is raft-wal's meta database with the repair of the tail in front of it.
+// meta wraps raft-wal's meta database, and repairs the tail segment when the database is loaded.
 type meta struct {
 	types.MetaStore
 	files       *files
@@ -29,8 +29,7 @@ type meta struct {
 	state atomic.Pointer[types.PersistentState]
 }
 
-// Load implements types.MetaStore. raft-wal calls it once, before it looks at
-// any segment.
+// Load implements types.MetaStore. raft-wal calls it once, before it opens any segment.
 func (m *meta) Load(dir string) (types.PersistentState, error) {
 	state, err := m.MetaStore.Load(dir)
 	if err != nil {
@@ -47,7 +46,7 @@ func (m *meta) Load(dir string) (types.PersistentState, error) {
 	if err != nil {
 		return state, err
 	}
-	m.files.cutSealed(repaired.Segments) // first, for what follows wants room
+	m.files.cutSealed(repaired.Segments) // free space first, because the next steps need some
 	m.state.Store(&repaired)
 	if !changed {
 		return state, nil
@@ -62,7 +61,7 @@ func (m *meta) Load(dir string) (types.PersistentState, error) {
 func (m *meta) CommitState(state types.PersistentState) error {
 	err := m.MetaStore.CommitState(state)
 	if err != nil {
-		// raft-wal only logs it when it happens in its rotation.
+		// raft-wal only logs errors of its background rotation, so record this one.
 		m.fail(fmt.Errorf("list of segments: %w", err))
 		return err
 	}
@@ -82,19 +81,17 @@ func (m *meta) segment(id uint64) (info types.SegmentInfo, listed bool) {
 	return info, false
 }
 
-// repair finishes what a crash interrupted in the tail segment of state.
+// repair completes the operation that a crash interrupted in the tail segment of state.
 //
 // It changes nothing if the tail is corrupt (see scanTail). A torn batch is recorded, copied and then overwritten with
-// zeros: raft-wal would only step over it, and a later, shorter batch would be followed by frames of the old one.
+// zeros. raft-wal would only skip it, and a later, shorter batch would be followed by frames of the old one.
 //
-// The last batch may be in the page cache alone, where its sync failed: it is written
-// again, so that nothing is built on what the disk does not have.
+// If the last batch's sync failed, the batch may exist only in the page cache. It is rewritten, so that no later write
+// depends on data that is not on disk.
 //
-// A tail that ends in a committed index was sealed, and the crash came before
-// wal-meta.db knew. raft-wal 0.4.1 opens it as a tail and then refuses every
-// append ("segment is sealed"). Here the seal is entered into the state with a
-// new tail behind it, as the interrupted rotation would have done; raft-wal
-// makes the file.
+// A tail that ends in a committed index was sealed, but the crash came before wal-meta.db recorded the seal. raft-wal
+// 0.4.1 opens it as a tail and then rejects every append ("segment is sealed"). repair records the seal in the state
+// and adds a new tail, as the interrupted rotation would have done. raft-wal then creates the file.
 func (m *meta) repair(state types.PersistentState, durable *mark) (_ types.PersistentState, changed bool, err error) {
 	f := m.files
 	last := len(state.Segments) - 1
@@ -168,7 +165,8 @@ func (m *meta) repairTail(file vfs.File, path string, info types.SegmentInfo, du
 			return nil, err
 		}
 	}
-	// A tail that grew with its appends would have no length to compare with. On a full disk it has to.
+	// Preallocate the tail, because one that grows with its appends has no known length to check later. On a full disk
+	// it must grow anyway.
 	if least := int64(min(info.SizeLimit, firstSegmentSize)); in.size < least && scan.indexStart == 0 {
 		if err := file.Allocate(least); err != nil && !errors.Is(err, syscall.ENOSPC) {
 			return nil, fmt.Errorf("extending segment %s: %w", path, err)
@@ -191,9 +189,9 @@ func (m *meta) repairTail(file vfs.File, path string, info types.SegmentInfo, du
 	return scan.survey, nil
 }
 
-// recordUnknownEnd records a tail that is missing or short, and whose length no mark states. A crash during its creation leaves
-// that, and releases then let the file grow with its appends, but so does damage. Without a term, the server has not
-// acknowledged anything.
+// recordUnknownEnd records a tail that is missing or short, and whose length no mark states. The cause may be damage,
+// or a crash during its creation, after which earlier releases let the file grow with its appends. If no term is
+// stored, the server has not acknowledged anything, so nothing is recorded.
 func (m *meta) recordUnknownEnd(path string, next uint64) error {
 	if term, err := m.term(); err != nil || term == 0 {
 		return err

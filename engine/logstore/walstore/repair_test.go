@@ -24,7 +24,7 @@ var firstSegment = types.SegmentInfo{BaseIndex: 1, MinIndex: 1, Codec: wal.Codec
 
 var errTest = errors.New("test: disk error")
 
-// failingMeta fails commits of the list of segments while it is told to.
+// failingMeta fails commits of the list of segments while failing is set.
 type failingMeta struct {
 	metadb.BoltMetaDB
 
@@ -47,7 +47,7 @@ func testOpen(t *testing.T, dir string, meta types.MetaStore, size int) *Store {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = s.Close() }) // of those that a test left open
+	t.Cleanup(func() { _ = s.Close() }) // in case the test leaves it open
 	return s
 }
 
@@ -59,10 +59,9 @@ func logs(first, last uint64) []*raft.Log {
 	return out
 }
 
-// TestCrashBetweenSealAndRotation: the process dies after the append that fills
-// a segment and before wal-meta.db knows. A stock raft-wal 0.4.1 opens such a
-// log and refuses every append to it; the test shows that too, so that the
-// repair can go when upstream's is there.
+// TestCrashBetweenSealAndRotation simulates a crash after the append that fills a segment, before wal-meta.db records
+// the seal. Unmodified raft-wal 0.4.1 opens such a log and rejects every append. The test checks that too, so that the
+// repair can be removed once upstream is fixed.
 func TestCrashBetweenSealAndRotation(t *testing.T) {
 	crashed := func(t *testing.T) (dir string, last uint64) {
 		dir = t.TempDir()
@@ -127,8 +126,7 @@ func TestCrashBetweenSealAndRotation(t *testing.T) {
 	})
 }
 
-// TestTornTail writes into the file behind the last commit what a torn write
-// leaves, and looks for it to be gone.
+// TestTornTail puts the remains of a torn write after the last commit, and checks that Open removes them.
 func TestTornTail(t *testing.T) {
 	for name, tear := range map[string]func(b []byte) []byte{
 		"nothing":                  func([]byte) []byte { return nil },
@@ -170,7 +168,7 @@ func TestTornTail(t *testing.T) {
 			if err := os.WriteFile(path, content, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.Remove(filepath.Join(dir, markName)); err != nil { // it follows the sync, which a crash prevented
+			if err := os.Remove(filepath.Join(dir, markName)); err != nil { // the mark is written after the sync, which the crash prevented
 				t.Fatal(err)
 			}
 
@@ -192,7 +190,8 @@ func TestTornTail(t *testing.T) {
 	}
 }
 
-// TestDamageIsNoTornTail: a bad batch with a good one behind it was acknowledged.
+// TestDamageIsNoTornTail checks that a bad batch before a valid one is reported as corruption, because it was
+// acknowledged.
 func TestDamageIsNoTornTail(t *testing.T) {
 	dir := t.TempDir()
 	s := testOpen(t, dir, nil, 64<<10)
@@ -221,8 +220,8 @@ func TestDamageIsNoTornTail(t *testing.T) {
 	}
 }
 
-// TestSpare: it is prepared in the background, used by the rotation, kept over a
-// reopen, and replaced when it does not fit.
+// TestSpare checks that the spare is prepared in the background, used by the next rotation, kept across a reopen, and
+// replaced if it has the wrong size.
 func TestSpare(t *testing.T) {
 	dir := t.TempDir()
 	const size = 128 << 10
@@ -273,7 +272,7 @@ func TestSpare(t *testing.T) {
 	}
 }
 
-// TestDroppedSegmentsGo: the files of a prefix that was deleted are removed.
+// TestDroppedSegmentsGo checks that the files of a deleted prefix are removed.
 func TestDroppedSegmentsGo(t *testing.T) {
 	dir := t.TempDir()
 	s := testOpen(t, dir, nil, 64<<10)
@@ -291,7 +290,7 @@ func TestDroppedSegmentsGo(t *testing.T) {
 	if err := s.DeleteRange(1, 399); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Close(); err != nil { // waits for the background
+	if err := s.Close(); err != nil { // waits for background removals
 		t.Fatal(err)
 	}
 	if n := len(segments(t, dir)); n > 2 {

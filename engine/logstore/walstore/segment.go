@@ -172,7 +172,7 @@ func (w *segmentWriter) LastIndex() uint64 {
 	return 0
 }
 
-// GetLog implements types.SegmentReader. raft-wal asks the tail for every index first.
+// GetLog implements types.SegmentReader. raft-wal tries the tail first for every index.
 func (w *segmentWriter) GetLog(index uint64) (*types.PooledBuffer, error) {
 	if index < w.info.MinIndex || index > w.LastIndex() {
 		return nil, types.ErrNotFound

@@ -24,13 +24,10 @@ import (
 // without a check. Raft's batches are far below.
 const maxBatchBytes = 1 << 30
 
-// Store is a raft-wal log. It implements the methods of logstore.Store under
-// their contract.
+// Store is a raft-wal log. It implements the methods of logstore.Store under their contract.
 //
-// raft-wal does not survive every use that the contract allows: closing it
-// races with its readers, an append that waits for a rotation while it is
-// closed hangs, and a handle that failed once must not be used again. Store
-// keeps those uses away from it.
+// raft-wal does not support every use that the contract allows: Close races with readers, an append that is waiting for
+// a rotation hangs if the log is closed, and a handle must not be used after a failure. Store prevents these uses.
 type Store struct {
 	*guard.Guard
 
@@ -40,8 +37,8 @@ type Store struct {
 	keeper  *keeper
 	metrics metrics.Collector
 
-	// write orders mutations of the log, so that each can be checked against
-	// the log that it will meet. Held during disk I/O.
+	// write serializes mutations of the log, so that each is validated against the state that it will modify. It is
+	// held during disk I/O.
 	write sync.Mutex
 }
 
@@ -72,8 +69,7 @@ func (s *Store) GetLog(index uint64, log *raft.Log) error {
 		return err
 	}
 	defer s.Leave()
-	// raft-wal still finds deleted entries in the segment that the log begins in
-	// if that is also the last one.
+	// raft-wal still returns deleted entries if the log's first segment is also its last.
 	first, err := s.wal.FirstIndex()
 	if err != nil {
 		return err
@@ -83,9 +79,8 @@ func (s *Store) GetLog(index uint64, log *raft.Log) error {
 	}
 	err = s.wal.GetLog(index, log)
 	if errors.Is(err, fs.ErrClosed) {
-		// raft-wal lets a truncation close a segment between the moment that a
-		// reader picks the list of segments and the moment that it holds it.
-		// The list that it picks now is a later one.
+		// In raft-wal, a truncation can close a segment after a reader has loaded the list of segments but before it
+		// has taken a reference. A retry loads a newer list.
 		err = s.wal.GetLog(index, log)
 	}
 	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
@@ -107,8 +102,7 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 	})
 }
 
-// checkAppend refuses what raft-wal could only fail on after it has begun, or
-// would write and never read again.
+// checkAppend rejects batches that raft-wal would fail on partway through, or would write but be unable to read.
 func (s *Store) checkAppend(logs []*raft.Log) error {
 	last, err := s.wal.LastIndex()
 	if err != nil {
@@ -159,8 +153,7 @@ func (s *Store) checkDelete(first, last uint64) error {
 	return nil
 }
 
-// mutate runs one mutation of the log. What check refuses leaves the store
-// usable, an error of do does not.
+// mutate runs one mutation of the log. An error of check leaves the store usable, but an error of do is sticky.
 func (s *Store) mutate(what string, check, do func() error) error {
 	if err := s.Enter(); err != nil {
 		return err
@@ -241,7 +234,7 @@ func (s *Store) Close() error {
 	if !s.Guard.Close() {
 		return nil
 	}
-	// raft-wal first: the segments that it drops last go to the keeper.
+	// Close raft-wal first, because it may still schedule segments for removal.
 	err := s.wal.Close()
 	s.keeper.close()
 	s.meta.files.marker.close()

@@ -12,11 +12,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// Settle makes durable what opening the database at path will find; nothing where there is none.
+// Settle makes the visible state of the database at path durable. It does nothing if the file does not exist.
 //
-// bbolt syncs a transaction's pages, writes one of two meta pages and syncs that. Where the last sync
-// failed, the transaction is in the page cache and not on the disk, and bbolt would write the next one over pages
-// that the disk's meta page still needs. So the two are written again. The name may not be durable either.
+// bbolt syncs a transaction's pages, and then writes and syncs one of two meta pages. If that last sync failed, the
+// transaction is in the page cache but not on disk, and the next one would overwrite pages that the durable meta page
+// still needs. Settle therefore rewrites both meta pages. It also syncs the directory, because the file's name may not
+// be durable.
 func Settle(path string) error {
 	f, err := (vfs.OS{}).OpenReadWrite(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -25,7 +26,7 @@ func Settle(path string) error {
 	if err != nil {
 		return err
 	}
-	// bbolt's own lock, which a tool may hold: opening the database says so then.
+	// Take bbolt's own lock. If another process holds it, opening the database reports the error later.
 	lock, err := (vfs.OS{}).Lock(path)
 	if errors.Is(err, vfs.ErrLocked) {
 		return f.Close()

@@ -12,8 +12,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// TestSettle: the database is written to, and is what it was; one that somebody has open is left alone, for what is
-// read could be out of date when it is written; none is made where there is none.
+// TestSettle checks that Settle rewrites a database without changing its contents, and does not create a missing one.
+// It must not touch an open database, because it could write back stale data.
 func TestSettle(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a.db")
 	if err := Settle(path); err != nil {

@@ -1,9 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package guard holds what both backends need to keep the contract of package
-// logstore: calls that a Close waits for, and a first error that stays. It does
-// no I/O and never waits for any, Close apart.
+// Package guard implements the parts of the logstore contract that both backends share: Close waits for running calls,
+// and the first error is sticky. The package does no I/O, and only Close waits for I/O.
 package guard
 
 import (
@@ -14,8 +13,7 @@ import (
 	"sync"
 )
 
-// ErrKeyNotFound is what Get answers for a key that is not set. Raft compares
-// its text.
+// ErrKeyNotFound is returned by Get for a key that is not set. Raft compares its text.
 var ErrKeyNotFound = errors.New("not found")
 
 // Guard belongs to one open log. Use New.
@@ -29,7 +27,7 @@ type Guard struct {
 		sync.Mutex
 		err    error // sticky
 		calls  int   // running calls
-		closed bool  // Invariant: once set, calls only falls
+		closed bool  // Invariant: once set, calls only decreases
 		idle   sync.Cond
 	}
 }
@@ -41,8 +39,7 @@ func New(path string) *Guard {
 	return g
 }
 
-// Enter lets a call in; Leave must follow. After Close it returns an error that
-// wraps fs.ErrClosed.
+// Enter registers a call, which must end with Leave. After Close it returns an error that wraps fs.ErrClosed.
 func (g *Guard) Enter() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -63,8 +60,8 @@ func (g *Guard) Leave() {
 	}
 }
 
-// Mutate runs a mutation that has entered. What check refuses leaves the log
-// usable; an error of do is sticky. check may be nil.
+// Mutate runs a mutation, after the caller has called Enter. An error of check leaves the log usable, but an error of
+// do is sticky. check may be nil.
 func (g *Guard) Mutate(what string, check, do func() error) error {
 	if err := g.Err(); err != nil {
 		return err
@@ -81,7 +78,7 @@ func (g *Guard) Mutate(what string, check, do func() error) error {
 	return nil
 }
 
-// Fail sets the sticky error if there is none yet.
+// Fail sets the sticky error, unless it is already set.
 func (g *Guard) Fail(err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -101,8 +98,7 @@ func (g *Guard) Err() error {
 // Failed is closed when the sticky error is set.
 func (g *Guard) Failed() <-chan struct{} { return g.failed }
 
-// Close keeps further calls out and waits for those inside. It returns false
-// if somebody else has closed before.
+// Close rejects further calls and waits for the running ones. It returns false if the guard was already closed.
 func (g *Guard) Close() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
