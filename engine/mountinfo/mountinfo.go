@@ -15,7 +15,7 @@ import (
 // SelfPath is the table of the mount namespace that this process is in.
 const SelfPath = "/proc/self/mountinfo"
 
-// ErrNoMount is returned where no mount of the table holds a path.
+// ErrNoMount is returned if no mount in the table contains a path.
 var ErrNoMount = errors.New("no mount contains this path")
 
 // Mount is one line of mountinfo; strings are unescaped.
@@ -30,9 +30,8 @@ type Mount struct {
 	// Options are per mount, SuperOptions per file system.
 	Options, SuperOptions string
 	FSType                string
-	// Source is what was given to mount(2): a device's path, or any word.
-	// The kernel's "/dev/root" of early boot is among the words; only
-	// Major and Minor always name the device.
+	// Source is the argument of mount(2): a device's path or an arbitrary string, such as the kernel's "/dev/root" from
+	// early boot. Only Major and Minor reliably identify the device.
 	Source string
 }
 
@@ -40,8 +39,7 @@ type Mount struct {
 // of file systems without a block device (tmpfs, overlay, btrfs) is 0.
 func (m Mount) MajMin() string { return fmt.Sprintf("%d:%d", m.Major, m.Minor) }
 
-// Device is the path of the mounted block device: Source where that is a path
-// below /dev, "" where the file system has none.
+// Device returns Source if it is a path below /dev, and "" otherwise.
 func (m Mount) Device() string {
 	if !strings.HasPrefix(m.Source, "/dev/") {
 		return ""
@@ -49,8 +47,7 @@ func (m Mount) Device() string {
 	return m.Source
 }
 
-// ReadOnly reports whether writes through this mount are refused, be it by
-// the mount or by the file system.
+// ReadOnly reports whether the mount or its file system is read-only.
 func (m Mount) ReadOnly() bool {
 	return hasOption(m.Options, "ro") || hasOption(m.SuperOptions, "ro")
 }
@@ -67,8 +64,8 @@ func hasOption(options, name string) bool {
 // Table is a mount table in the kernel's order.
 type Table []Mount
 
-// Read reads the table of this process. Lines that do not parse are left out
-// and named in the error; the others are returned with it.
+// Read reads the mount table of this process. It skips malformed lines, and returns the other mounts together with an
+// error that lists the skipped lines.
 func Read() (Table, error) {
 	data, err := os.ReadFile(SelfPath)
 	if err != nil {
@@ -77,9 +74,8 @@ func Read() (Table, error) {
 	return Parse(data)
 }
 
-// MountOf returns the mount that path lies on. Symbolic links are followed.
-// What is not there yet lies on the mount of its nearest parent, which is
-// where it would be made.
+// MountOf returns the mount that contains path, following symbolic links. For a path that does not exist, it returns
+// the mount of the nearest existing parent, in which the path would be created.
 func MountOf(path string) (Mount, error) {
 	resolved, err := resolve(path)
 	if err != nil {
@@ -95,7 +91,7 @@ func MountOf(path string) (Mount, error) {
 	return Mount{}, fmt.Errorf("finding the mount of %s: %w", path, err)
 }
 
-// resolve makes path absolute and free of links as far as it exists.
+// resolve makes path absolute, and resolves symbolic links in the part of it that exists.
 func resolve(path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -115,7 +111,7 @@ func resolve(path string) (string, error) {
 	}
 }
 
-// Of returns the mount that an absolute path without symbolic links lies on.
+// Of returns the mount that contains path, which must be absolute and free of symbolic links.
 func (t Table) Of(path string) (Mount, bool) {
 	path = filepath.Clean(path)
 	if !filepath.IsAbs(path) {
@@ -134,8 +130,7 @@ func (t Table) Of(path string) (Mount, bool) {
 	return current, true
 }
 
-// root returns the mount of "/" that lies below all others there: its parent
-// is not in the table, or is itself.
+// root returns the lowest mount on "/", whose parent is either itself or not in the table.
 func (t Table) root() (Mount, bool) {
 	ids := make(map[int]bool, len(t))
 	for _, m := range t {
@@ -149,8 +144,8 @@ func (t Table) root() (Mount, bool) {
 	return Mount{}, false
 }
 
-// climb follows the mounts stacked at point, from m upwards. It takes len(t)
-// steps at most, so that a malformed table with a loop in it ends too.
+// climb returns the topmost mount stacked on m at point. It takes at most len(t) steps, so that it terminates on a
+// malformed table with a cycle.
 func (t Table) climb(m Mount, point string) Mount {
 	for range t {
 		next, ok := t.child(m, point)
@@ -172,8 +167,8 @@ func (t Table) child(parent Mount, point string) (Mount, bool) {
 	return Mount{}, false
 }
 
-// longestPrefix serves tables without a root, as a process sees them whose
-// root directory is no mount point (chroot).
+// longestPrefix is the fallback for a table without a root, which a process sees if its root directory is not a mount
+// point (chroot).
 func (t Table) longestPrefix(path string) (best Mount, ok bool) {
 	for _, m := range t {
 		if within(path, m.Point) && (!ok || len(m.Point) >= len(best.Point)) {

@@ -95,7 +95,7 @@ func TestOf(t *testing.T) {
 	}
 }
 
-// A process in a chroot whose root is no mount point sees no mount of "/".
+// TestOfWithoutRoot covers a chroot whose root is not a mount point, so that the table has no mount on "/".
 func TestOfWithoutRoot(t *testing.T) {
 	table := Table{
 		{ID: 40, Parent: 12, Point: "/proc", Source: "proc"},
@@ -110,7 +110,7 @@ func TestOfWithoutRoot(t *testing.T) {
 	}
 }
 
-// The kernel's own answer is stat's device number.
+// TestMountOfAgreesWithStat compares MountOf with the device number that stat reports.
 func TestMountOfAgreesWithStat(t *testing.T) {
 	dir := t.TempDir()
 	link := filepath.Join(dir, "link")

@@ -10,18 +10,17 @@ import (
 	"strings"
 )
 
-// ErrMalformed is returned for a line that is not of the format.
+// ErrMalformed is returned for a line that is not in the mountinfo format.
 var ErrMalformed = errors.New("malformed mountinfo line")
 
-// Parse parses a mount table. A line is (proc(5)):
+// Parse parses a mount table. Each line has this format (see proc(5)):
 //
 //	36 35 98:0 /mnt1 /mnt2 rw,noatime master:1 - ext3 /dev/root rw,errors=continue
 //	|  |  |    |     |     |          |        | |    |         |
 //	id |  dev  root  point options    0..n     | type source    super options
 //	   parent                         fields   separator
 //
-// Lines that do not parse are left out and named in the error; the others are
-// returned with it.
+// Parse skips malformed lines, and returns the other mounts together with an error that lists the skipped lines.
 func Parse(data []byte) (Table, error) {
 	var table Table
 	var errs []error

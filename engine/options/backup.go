@@ -13,15 +13,15 @@ import (
 	"time"
 )
 
-// Backup is the block backup: the engines save all keys by themselves, and keep the archives away from
-// their disks. Without a destination they do not. It has no secret in it: credentials are on the nodes.
+// Backup is the backup block, which configures scheduled backups of all keys to a destination outside the engines'
+// disks. An empty destination disables them. The block contains no secrets: credentials are stored on the nodes.
 type Backup struct {
 	// Destination is a URL: file:///DIRECTORY, gs://BUCKET/PREFIX or s3://BUCKET/PREFIX. The last two take
 	// ?endpoint=URL, and s3:// also &region=REGION.
 	Destination string `json:"destination" tfsdk:"destination"`
 	// Interval is the time between two backups, a Go duration.
 	Interval string `json:"interval" tfsdk:"interval"`
-	// RetainCount archives, the newest, are kept, and all that are younger than RetainAge.
+	// The newest RetainCount archives are kept, as well as all that are younger than RetainAge.
 	RetainCount int    `json:"retain_count" tfsdk:"retain_count"`
 	RetainAge   string `json:"retain_age,omitempty" tfsdk:"retain_age"`
 	// CredentialsFile is a file on each node: a service account's key for gs://, a shared credentials file for
@@ -33,9 +33,9 @@ type Backup struct {
 }
 
 const (
-	// DefaultBackupInterval is Backup.Interval where none is set.
+	// DefaultBackupInterval is the default of Backup.Interval.
 	DefaultBackupInterval = "1h"
-	// DefaultRetainCount is Backup.RetainCount where none is set.
+	// DefaultRetainCount is the default of Backup.RetainCount.
 	DefaultRetainCount = 30
 
 	leastBackupInterval = time.Minute
@@ -48,27 +48,26 @@ const (
 	S3   = "s3"
 )
 
-// WithDefaults returns b with what was left out filled in.
+// WithDefaults returns b with defaults for its unset fields.
 func (b Backup) WithDefaults() Backup {
 	setDefault(&b.Interval, DefaultBackupInterval)
 	setDefault(&b.RetainCount, DefaultRetainCount)
 	return b
 }
 
-// Every is Interval, or 0 where that is not a duration.
+// Every returns the parsed Interval, or 0 if it is invalid.
 func (b Backup) Every() time.Duration {
 	d, _ := time.ParseDuration(b.Interval)
 	return d
 }
 
-// KeepFor is RetainAge, or 0 where there is none.
+// KeepFor returns the parsed RetainAge, or 0 if it is unset or invalid.
 func (b Backup) KeepFor() time.Duration {
 	d, _ := time.ParseDuration(b.RetainAge)
 	return d
 }
 
-// Validate returns the first option whose value cannot be used, nil where there is none. b has its
-// defaults.
+// Validate returns an error for the first invalid option, or nil. Call WithDefaults first.
 func (b Backup) Validate() *Error {
 	if _, e := ParseDestination(b.Destination); e != nil {
 		return e
@@ -87,26 +86,26 @@ func (b Backup) Validate() *Error {
 	}
 	keys := strings.Fields(b.Recipients)
 	if b.Recipients != "" && (len(keys) == 0 || slices.ContainsFunc(keys, func(k string) bool { return !strings.HasPrefix(k, "age1") })) {
-		return refuse("backup.recipients", "…", "not a list of age public keys", "Use the keys that `age-keygen -y` prints, which start with age1.") // it may be a secret key
+		return refuse("backup.recipients", "…", "not a list of age public keys", "Use the keys that `age-keygen -y` prints, which start with age1.") // the value is hidden, because it may be a secret key
 	}
 	return nil
 }
 
-// Destination is what Backup.Destination says.
+// Destination is a parsed Backup.Destination.
 type Destination struct {
 	Kind string // File, GS or S3
 	// Bucket is empty for files.
 	Bucket string
-	// Path is the directory, or what the names of objects begin with: empty, or with a slash at its end.
+	// Path is the directory, or the prefix of object names. A prefix is empty or ends in a slash.
 	Path string
-	// Endpoint is empty for that of Amazon or Google. Region is of S3, and may be empty.
+	// Endpoint is empty for the default endpoint of Amazon or Google. Region is optional, and only for S3.
 	Endpoint, Region string
 }
 
 // ParseDestination reads the URL of a destination.
 func ParseDestination(s string) (Destination, *Error) {
 	const next = "Use file:///DIRECTORY, gs://BUCKET/PREFIX or s3://BUCKET/PREFIX."
-	shown := "…" // never what may be a password
+	shown := "…" // errors must not show a password from the URL
 	no := func(why, next string) (Destination, *Error) {
 		return Destination{}, refuse("backup.destination", shown, why, next)
 	}
@@ -154,8 +153,8 @@ func ParseDestination(s string) (Destination, *Error) {
 	return d, nil
 }
 
-// checkEndpoint says why an archive cannot be sent to an endpoint of S3: in the clear it goes no further than to
-// this machine.
+// checkEndpoint returns the reason why an endpoint is unacceptable, or "". Plain HTTP is allowed only to a loopback
+// address.
 func checkEndpoint(s string) string {
 	if s == "" {
 		return ""
@@ -172,7 +171,7 @@ func checkEndpoint(s string) string {
 	return ""
 }
 
-// String names the destination as a person does, without parameters.
+// String returns the destination's URL without parameters.
 func (d Destination) String() string {
 	return fmt.Sprintf("%s://%s", d.Kind, path.Join(d.Bucket, d.Path))
 }

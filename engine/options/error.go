@@ -8,13 +8,13 @@ import (
 	"strings"
 )
 
-// Error is an option with a value that cannot be used.
+// Error describes an invalid option.
 type Error struct {
 	// Field is the option's path in a node's spec: raft_logstore.backend.
 	Field string
 	Value string
-	Why   string // what is wrong with it, to follow the value
-	Next  string // what to do, a sentence
+	Why   string // the problem, as a phrase that follows the value
+	Next  string // the remedy, as a sentence
 }
 
 // Error implements error.

@@ -8,18 +8,18 @@ import (
 	"slices"
 )
 
-// The modes of wal_failover: what a log does while its disk hangs.
+// The modes of wal_failover, which determine what a log does while its disk hangs.
 const (
-	SideDisk    = "side-disk"    // it writes to the node's side disk
-	AmongStores = "among-stores" // it writes to the disk of the node's next store
-	Disabled    = "disabled"     // it waits
+	SideDisk    = "side-disk"    // write to the node's side disk
+	AmongStores = "among-stores" // write to the disk of the node's next store
+	Disabled    = "disabled"     // wait
 )
 
 // FailoverModes are the modes of wal_failover.
 var FailoverModes = []string{SideDisk, AmongStores, Disabled}
 
-// CheckFailover returns why a node with that many stores, and with a side disk or without,
-// cannot have a mode of wal_failover; nil where it can.
+// CheckFailover returns an error unless the wal_failover mode is valid for a node with the given number of stores, with
+// or without a side disk.
 func CheckFailover(mode string, stores int, sideDisk bool) *Error {
 	const field = "wal_failover.mode"
 	switch {

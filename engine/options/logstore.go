@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// RaftLogStore is Consul's block raft_logstore: how the log is kept.
+// RaftLogStore is Consul's raft_logstore block, which configures how the log is stored.
 type RaftLogStore struct {
-	// Backend is one of Backends. A store that has a log keeps it in its own.
+	// Backend is one of Backends. An existing log keeps its backend until it is converted.
 	Backend         string       `json:"backend" tfsdk:"backend"`
 	DisableLogCache bool         `json:"disable_log_cache" tfsdk:"disable_log_cache"`
 	Verification    Verification `json:"verification" tfsdk:"verification"`
@@ -19,22 +19,21 @@ type RaftLogStore struct {
 	WAL             WAL          `json:"wal" tfsdk:"wal"`
 }
 
-// Verification is raft_logstore.verification. It is for all servers of a cluster, or those
-// that lead without it write no checkpoints to compare with.
+// Verification is raft_logstore.verification. Enable it on all servers of a cluster, because a leader without it writes
+// no checkpoints to compare with.
 type Verification struct {
 	Enabled bool `json:"enabled" tfsdk:"enabled"`
 	// Interval is the time between a leader's checkpoints, a Go duration.
 	Interval string `json:"interval" tfsdk:"interval"`
 }
 
-// BoltDB is raft_logstore.boltdb: what only the backend boltdb reads.
+// BoltDB is raft_logstore.boltdb, the options of the boltdb backend.
 type BoltDB struct {
-	// NoFreelistSync leaves the list of free pages out of every commit; the next start
-	// reads the whole file.
+	// NoFreelistSync omits the list of free pages from commits. The next start rebuilds it by reading the whole file.
 	NoFreelistSync bool `json:"no_freelist_sync" tfsdk:"no_freelist_sync"`
 }
 
-// WAL is raft_logstore.wal: what only the backend wal reads.
+// WAL is raft_logstore.wal, the options of the wal backend.
 type WAL struct {
 	// SegmentSizeMB is the length of new segments in MiB, up to MaxSegmentSizeMB.
 	SegmentSizeMB int `json:"segment_size_mb" tfsdk:"segment_size_mb"`
@@ -44,15 +43,15 @@ type WAL struct {
 var Backends = []string{"wal", "boltdb"}
 
 const (
-	// DefaultInterval is Verification.Interval where none is set.
+	// DefaultInterval is the default of Verification.Interval.
 	DefaultInterval = "60s"
-	// DefaultSegmentSizeMB is WAL.SegmentSizeMB where none is set.
+	// DefaultSegmentSizeMB is the default of WAL.SegmentSizeMB.
 	DefaultSegmentSizeMB = 64
 	// MaxSegmentSizeMB is the largest WAL.SegmentSizeMB.
 	MaxSegmentSizeMB = 1024
 )
 
-// WithDefaults returns l with what was left out filled in.
+// WithDefaults returns l with defaults for its unset fields.
 func (l RaftLogStore) WithDefaults() RaftLogStore {
 	setDefault(&l.Backend, Backends[0])
 	setDefault(&l.Verification.Interval, DefaultInterval)
@@ -60,8 +59,7 @@ func (l RaftLogStore) WithDefaults() RaftLogStore {
 	return l
 }
 
-// Validate returns the first option whose value cannot be used, nil where there is none. l has
-// its defaults.
+// Validate returns an error for the first invalid option, or nil. Call WithDefaults first.
 func (l RaftLogStore) Validate() *Error {
 	if !slices.Contains(Backends, l.Backend) {
 		return oneOf("raft_logstore.backend", l.Backend, Backends)
@@ -76,7 +74,7 @@ func (l RaftLogStore) Validate() *Error {
 	return nil
 }
 
-// Every is Interval, or 0 where that is not a duration.
+// Every returns the parsed Interval, or 0 if it is invalid.
 func (v Verification) Every() time.Duration {
 	d, err := time.ParseDuration(v.Interval)
 	if err != nil {

@@ -40,7 +40,7 @@ func TestCheckFailover(t *testing.T) {
 		mode     string
 		stores   int
 		sideDisk bool
-		why      string // of the refusal, empty for none
+		why      string // prefix of the expected Error.Why; empty if valid
 	}{
 		{Disabled, 1, false, ""},
 		{Disabled, 2, true, ""},
@@ -58,7 +58,8 @@ func TestCheckFailover(t *testing.T) {
 	}
 }
 
-// TestOneName: what reads a field by another name than the others do would lose it.
+// TestOneName checks that every field has the same name in JSON and Terraform. Otherwise its value would be lost
+// between the two.
 func TestOneName(t *testing.T) {
 	var check func(path string, s reflect.Type)
 	check = func(path string, s reflect.Type) {

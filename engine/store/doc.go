@@ -1,21 +1,18 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package store keeps the identity of a store: which cluster, node and store
-// a directory belongs to.
+// Package store manages the identity of a store: the cluster, node and store that a directory belongs to.
 //
-// On disk, in the store's directory:
+// The store's directory contains:
 //
 //	holdfast-store.json   the identity; written to a temporary name, synced,
 //	                      renamed, and the directory synced
 //	holdfast.lock         locked (flock) while an engine has the store open
 //
-// A server's raft directory is its vote. A directory that another server
-// wrote, or that lost its raft log, must never be started as if it were this
-// server's: it could vote twice in one term, or forget what it acknowledged.
-// So [Check] and [Open] refuse what does not match, with both values, and
-// change nothing; and the identity lists the partitions that were bootstrapped, so that
-// an empty log in place of an old one shows.
+// A server's raft directory holds its vote. A server must never start on a directory that another server wrote, or that
+// has lost its raft log: it could vote twice in one term, or lose entries that it acknowledged. [Check] and [Open]
+// therefore reject an identity that does not match, report both values, and change nothing. The identity also lists the
+// partitions that were bootstrapped, so that a lost log can be distinguished from a new one.
 //
-// It knows nothing of what a partition's directory holds.
+// The package does not inspect the contents of a partition's directory.
 package store

@@ -16,8 +16,8 @@ const LockName = "holdfast.lock"
 
 const tmpName = FileName + ".tmp"
 
-// write replaces the identity file. A crash leaves the old one or the new
-// one, and perhaps the temporary file, which the next write takes over.
+// write atomically replaces the identity file. A crash may also leave the temporary file, which the next write
+// overwrites.
 func write(dir string, id Identity) error {
 	data, err := encode(id)
 	if err != nil {
@@ -45,8 +45,7 @@ func writeSynced(path string, data []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// mkdirAll makes dir and the parents that are missing, and syncs the
-// directory that each new name is in.
+// mkdirAll creates dir and its missing parents, and syncs the parent of each new directory.
 func mkdirAll(dir string) error {
 	if _, err := os.Stat(dir); err == nil {
 		return nil

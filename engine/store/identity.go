@@ -24,58 +24,57 @@ const FileName = "holdfast-store.json"
 
 const (
 	formatMagic = "holdfast-store"
-	// formatVersion is that of a store with a ServerID. A program that knows
-	// version 1 alone would take such a store for the node's first one.
+	// formatVersion is written only for a store with a ServerID. A release that knows only version 1 would mistake such
+	// a store for the node's first one.
 	formatVersion = 2
 )
 
 var (
-	// ErrNoIdentity is returned by Read and Check for a directory that is
-	// missing or empty: it is free to be made a store with Create.
+	// ErrNoIdentity is returned by Read and Check for a missing or empty directory, which Create can initialize.
 	ErrNoIdentity = errors.New("the store is not initialized")
 	// ErrForeign is returned for a directory that belongs to another cluster,
 	// node or store, or holds files but no identity.
 	ErrForeign = errors.New("the directory does not belong to this store")
-	// ErrCorrupt is returned for an identity file that cannot be believed.
+	// ErrCorrupt is returned for an identity file that is malformed or fails its checksum.
 	ErrCorrupt = errors.New("the identity file is corrupt")
 	// ErrVersion is returned for an identity file of a newer Holdfast.
 	ErrVersion = errors.New("the identity file was written by a newer version")
-	// ErrExists is returned by Create where there is an identity already.
+	// ErrExists is returned by Create if the directory already has an identity.
 	ErrExists = errors.New("the directory already has an identity")
 	// ErrLocked is returned by Open while another engine has the store open.
 	ErrLocked = errors.New("the store is in use by another engine")
 )
 
-// Identity says whose a store is.
+// Identity identifies a store and the node and cluster that it belongs to.
 type Identity struct {
 	Cluster   string `json:"cluster"`
 	ClusterID string `json:"cluster_id"`
 	Node      string `json:"node"`
 	NodeID    string `json:"node_id"`
 	StoreID   string `json:"store_id"`
-	// Bootstrapped names the partitions whose raft log was begun here. A log
-	// of one of them that is empty was lost.
+	// Bootstrapped lists the partitions whose raft log was initialized in this store. If such a log is empty, it was
+	// lost.
 	Bootstrapped []string `json:"bootstrapped,omitempty"`
-	// New: it was made when no server of the cluster had ever run, so that a
-	// majority may begin the log. It is gone once that has begun.
+	// New means that the store was created before any server of the cluster had run, so a majority may bootstrap the
+	// log. It is cleared by the bootstrap.
 	New bool `json:"new,omitempty"`
 	// AwaitSetup means that the server accepts no clients until the cluster's settings are first written.
 	AwaitSetup bool `json:"await_setup,omitempty"`
-	// Replaces is the ID of the lost store in whose place this one was made.
+	// Replaces is the ID of the lost store that this one replaces.
 	Replaces string `json:"replaces,omitempty"`
-	// ServerID is the store's own name among the servers of its partition, where
-	// it joined a cluster that was there. Empty: the node's name.
+	// ServerID is the store's server ID in its partition, if it joined an existing cluster. If it is empty, the node's
+	// name is used.
 	ServerID string `json:"server_id,omitempty"`
-	// Settings are the cluster's settings as this node last applied them. What
-	// they say of disks is needed before the log that holds them is read.
+	// Settings are the cluster settings as this node last applied them. The storage settings are needed before the log
+	// that holds them can be read.
 	Settings map[string]string `json:"settings,omitempty"`
 	// Level is the highest format level that this server has applied, or 0 if that was never recorded. It shows
 	// which versions can open the store while no engine runs.
 	Level uint64 `json:"level,omitempty"`
 }
 
-// envelope is the file: the identity and a checksum of its bytes without
-// white space, so that a person may look at it in a readable form.
+// envelope is the file's format. The checksum covers the identity without white space, so that the file can be indented
+// for readability.
 type envelope struct {
 	Format   string          `json:"format"`
 	Version  int             `json:"version"`
@@ -83,7 +82,7 @@ type envelope struct {
 	CRC32C   string          `json:"crc32c"`
 }
 
-// PartitionName is the name of the partition that a node's i-th store holds.
+// PartitionName returns the name of the partition in a node's i-th store.
 func PartitionName(i int) string {
 	if i == 0 {
 		return "default"
@@ -91,15 +90,13 @@ func PartitionName(i int) string {
 	return fmt.Sprintf("p%d", i+1)
 }
 
-// Is tells whether the store is the one that is on record as id, or was made in
-// its place. An empty id is any.
+// Is reports whether the store has the given ID or replaces the store with that ID. An empty id matches any store.
 func (i Identity) Is(id string) bool {
 	return id == "" || i.StoreID == id || i.Replaces == id
 }
 
-// Create makes dir a store: it writes the identity and returns once that is
-// durable. dir is created where it is missing (with its parents, mode 0700);
-// one that is not empty is refused, lost+found apart, and left as it is.
+// Create initializes a store in dir by durably writing its identity. It creates dir and its parents with mode 0700 if
+// needed. It rejects a directory that contains anything but lost+found, and leaves it unchanged.
 func Create(dir string, id Identity) error {
 	switch _, err := Read(dir); {
 	case err == nil:
@@ -151,7 +148,8 @@ func Scrub(dir string) error {
 // Rewrite durably replaces a corrupt identity file. The caller holds the store's lock.
 func Rewrite(dir string, id Identity) error { return write(dir, id) }
 
-// noIdentity tells a directory that is free from one that is somebody's.
+// noIdentity returns the error for a directory without an identity file: ErrNoIdentity if it is empty, and otherwise
+// ErrForeign.
 func noIdentity(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -171,8 +169,8 @@ func noIdentity(dir string) error {
 		ErrForeign, dir, FileName, strings.Join(shown, ", "), len(names))
 }
 
-// Check returns the identity of the store in dir if it is the wanted one, or was
-// made in its place. An empty StoreID of want matches any. Nothing is changed.
+// Check returns the identity of the store in dir if it matches want, or replaces that store. An empty want.StoreID
+// matches any store. Check changes nothing.
 func Check(dir string, want Identity) (Identity, error) {
 	got, err := Read(dir)
 	if err != nil {
@@ -193,8 +191,7 @@ func Check(dir string, want Identity) (Identity, error) {
 	return got, nil
 }
 
-// MarkBootstrapped records that the log of a partition was begun, durably.
-// The caller holds the store's lock.
+// MarkBootstrapped durably records that the log of a partition was initialized. The caller must hold the store's lock.
 func MarkBootstrapped(dir, partition string) error {
 	id, err := Read(dir)
 	if err != nil {
@@ -208,9 +205,8 @@ func MarkBootstrapped(dir, partition string) error {
 	return write(dir, id)
 }
 
-// CacheSettings records the settings of the cluster, durably. It writes only
-// where they differ. The caller holds the store's lock, and makes one call at
-// a time for a store; it waits as long as the disk does.
+// CacheSettings durably records the cluster settings if they have changed. The caller must hold the store's lock and
+// serialize calls for a store. The call blocks while the disk hangs.
 func CacheSettings(dir string, set map[string]string) error {
 	id, err := Read(dir)
 	if err != nil {
@@ -243,8 +239,8 @@ func MarkSetupComplete(dir string) error {
 	return write(dir, id)
 }
 
-// SetServerID records that the store is another server than its node's first one,
-// durably. The caller holds the store's lock.
+// SetServerID durably records the server ID of a store that is not its node's first server. The caller must hold the
+// store's lock.
 func SetServerID(dir, server string) error {
 	id, err := Read(dir)
 	if err != nil {
@@ -263,7 +259,7 @@ func encode(id Identity) ([]byte, error) {
 	}
 	version := formatVersion
 	if id.ServerID == "" {
-		version = 1 // every program reads it
+		version = 1 // readable by every release
 	}
 	b, err := json.MarshalIndent(envelope{Format: formatMagic, Version: version, Identity: body, CRC32C: checksum(body)}, "", "  ")
 	if err != nil {

@@ -12,8 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Lock keeps a second engine out of a store. It ends with Close or with the
-// process, however that ends.
+// A Lock keeps a second engine from opening a store. It is released by Close or when the process exits.
 type Lock struct{ f *os.File }
 
 // Open checks the identity as Check does and locks the store.
@@ -37,7 +36,7 @@ func LockDir(dir string) (*Lock, error) {
 		return nil, fmt.Errorf("locking the store: %w", err)
 	}
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		_ = f.Close() // the error to tell is the lock's
+		_ = f.Close() // the locking error is more useful
 		if errors.Is(err, unix.EWOULDBLOCK) {
 			return nil, fmt.Errorf("%s: %w: stop that engine first", dir, ErrLocked)
 		}
@@ -46,5 +45,5 @@ func LockDir(dir string) (*Lock, error) {
 	return &Lock{f: f}, nil
 }
 
-// Close lets the store go.
+// Close releases the lock.
 func (l *Lock) Close() error { return l.f.Close() }

@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// slowestRead is how many bytes of a store are read in a second, at least, from a disk that
-// does not hang. Raft reads a snapshot twice, and shows no progress the first time.
+// slowestRead is the assumed minimum read rate of a working disk, in bytes of the store per second. Raft reads a
+// snapshot twice, and reports no progress the first time.
 const slowestRead = 10 << 20
 
-// ReadTime is how long an engine that starts may take to read the logs and snapshots of
-// the store in dir. Whoever waits for a start adds it to their bound. It hangs with the disk.
+// ReadTime returns how long a starting engine may take to read the logs and snapshots of the store in dir. Callers that
+// wait for a start add it to their timeout. It blocks while the disk hangs.
 func ReadTime(dir string) time.Duration {
 	var size int64
-	_ = filepath.Walk(filepath.Join(dir, "raft")+"/", func(_ string, info fs.FileInfo, _ error) error { // who reads tells what cannot be seen
+	_ = filepath.Walk(filepath.Join(dir, "raft")+"/", func(_ string, info fs.FileInfo, _ error) error { // the engine reports unreadable files
 		if info != nil {
 			size += info.Size()
 		}

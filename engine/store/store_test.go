@@ -182,8 +182,8 @@ func read(t *testing.T, dir string) []byte {
 	return b
 }
 
-// What the program of 38dbf5e wrote is read, and written as it would have been, until the
-// store joins a cluster under an ID of its own: that program must not take it then.
+// TestReleased checks that an identity file from release 38dbf5e is read, and is rewritten byte for byte. Once the
+// store has its own server ID, the file gets a version that this release rejects.
 func TestReleased(t *testing.T) {
 	old, err := os.ReadFile("testdata/38dbf5e.json")
 	if err != nil {

@@ -8,8 +8,7 @@ import (
 	"strings"
 )
 
-// Description says what one metric is: for Prometheus' HELP lines and for the
-// documentation, which is made from it.
+// A Description documents one metric. It is used for Prometheus HELP lines and to generate the documentation.
 type Description struct {
 	Name   string // dotted, as in Consul's JSON
 	Type   string // counter, gauge, sample or histogram
@@ -17,15 +16,15 @@ type Description struct {
 	Help   string // one sentence, with the unit
 }
 
-// Catalogue describes every metric that an engine shows, in order of name; not
-// those of the Go runtime and the process, which Prometheus' library describes.
+// Catalogue returns the descriptions of all engine metrics, sorted by name. It omits the metrics of the Go runtime and
+// the process, which the Prometheus library describes.
 func Catalogue() []Description {
 	all := slices.Clone(catalogue)
 	slices.SortFunc(all, func(a, b Description) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
 
-// help is the text of a metric's HELP line: its name where nobody described it.
+// help returns the text of a metric's HELP line, or its name if it has no description.
 func help(name string) string {
 	if i := slices.IndexFunc(catalogue, func(d Description) bool { return d.Name == name }); i >= 0 {
 		return catalogue[i].Help
@@ -48,7 +47,7 @@ var catalogue = []Description{
 	{"consistency.mismatched_servers", "gauge", perPartition, "Servers that differ from the majority or, without a majority, from this server."},
 	{"consistency.quarantined", "gauge", perPartition, "1 while this server does not serve because its data differs from the majority."},
 
-	// Keys and their way through the cluster (engine/node).
+	// Writes, forwarding and elections (engine/node).
 	{"kv.apply", "sample", perPartition, "Time from a client's write to its result, in ms."},
 	{"kv.elected", "counter", perPartition, "Elections that this node won."},
 	{"kv.entry.bytes", "sample", perPartition, "Size of a log entry in bytes."},
@@ -102,7 +101,7 @@ var catalogue = []Description{
 	{"raft.logstore.verifier.skipped_ranges", "counter", nil, "Ranges that were not compared; skipped in /_status/stores has the reasons."},
 	{"raft.logstore.verifier.write_checksum_failures", "counter", nil, "Ranges that reached this node differently from what the leader wrote."},
 
-	// Backups that the cluster makes by itself (engine/internal/features/backups/agent).
+	// Scheduled backups (engine/internal/backup/live).
 	{"backup.count", "gauge", nil, "Backups at the destination."},
 	{"backup.failing", "gauge", nil, "1 while this node's last attempt to create or list backups has failed."},
 	{"backup.interval", "gauge", nil, "Interval between backups in seconds; 0 after backups are disabled."},

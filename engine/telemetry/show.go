@@ -28,8 +28,7 @@ func (s *Sink) all() []*Series {
 	return out
 }
 
-// Summary is the last finished interval in the form of Consul's
-// /v1/agent/metrics.
+// Summary returns the last finished interval in the format of Consul's /v1/agent/metrics.
 func (s *Sink) Summary(now time.Time) metrics.MetricsSummary {
 	sum := metrics.MetricsSummary{
 		Timestamp: now.Add(-Interval).Truncate(Interval).UTC().Format("2006-01-02 15:04:05 +0000 UTC"),
@@ -64,7 +63,7 @@ func (s *Sink) Summary(now time.Time) metrics.MetricsSummary {
 	return sum
 }
 
-// JSON answers with Summary.
+// JSON returns a handler that serves Summary.
 func (s *Sink) JSON() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		summary := s.Summary(time.Now())
@@ -75,22 +74,22 @@ func (s *Sink) JSON() http.Handler {
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write(b) // a client that left is no news
+		_, _ = w.Write(b) // fails only if the client has disconnected
 	})
 }
 
-// Prometheus answers in Prometheus' text form, the Go runtime's and the
-// process's metrics included.
+// Prometheus returns a handler that serves the Prometheus text format, including the metrics of the Go runtime and the
+// process.
 func (s *Sink) Prometheus() http.Handler {
 	r := prometheus.NewRegistry()
 	r.MustRegister(collector{s}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return promhttp.HandlerFor(r, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
 }
 
-// collector shows a sink to Prometheus.
+// collector exports a sink to Prometheus.
 type collector struct{ s *Sink }
 
-// Describe implements prometheus.Collector: nothing is known beforehand.
+// Describe implements prometheus.Collector. It sends nothing, because the metrics are not known in advance.
 func (collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
@@ -119,7 +118,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// promName replaces what Prometheus does not allow in a name.
+// promName replaces the characters that Prometheus does not allow in a name.
 func promName(s string) string {
 	return strings.Map(func(r rune) rune {
 		switch {

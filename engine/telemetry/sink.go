@@ -11,7 +11,7 @@ import (
 	metrics "github.com/hashicorp/go-metrics"
 )
 
-// Interval is what the JSON form sums up, as in Consul.
+// Interval is the aggregation period of the JSON format, as in Consul.
 const Interval = 10 * time.Second
 
 // Label qualifies a metric.
@@ -40,15 +40,15 @@ var (
 // New returns an empty sink.
 func New() *Sink { return &Sink{series: make(map[string]*Series)} }
 
-// Process returns the sink of the process, which hashicorp/raft counts into:
-// it knows only the global of go-metrics, and so there is one per process.
+// Process returns the process-wide sink. There is only one, because hashicorp/raft reports only to the global sink of
+// go-metrics.
 var Process = sync.OnceValue(func() *Sink {
 	s := New()
 	cfg := metrics.DefaultConfig("")
 	cfg.EnableHostname = false
-	cfg.EnableRuntimeMetrics = false // it stops the world; Prometheus has its own
+	cfg.EnableRuntimeMetrics = false // they stop the world, and Prometheus collects its own
 	if _, err := metrics.NewGlobal(cfg, s); err != nil {
-		panic(err) // only for a bad filter, and there is none
+		panic(err) // only an invalid filter fails, and no filter is set
 	}
 	return s
 })
@@ -62,15 +62,15 @@ type Series struct {
 	mu struct {
 		sync.Mutex
 		value      float64 // of a gauge
-		count      uint64  // since the start, with sum
+		count      uint64  // count and sum are totals since the start
 		sum        float64
-		epoch      int64 // the interval that now is of
+		epoch      int64 // number of the interval that now covers
 		now, prior aggregate
 		buckets    *buckets // since the start; nil without a histogram
 	}
 }
 
-// aggregate is what happened to a series within one interval.
+// An aggregate summarizes a series over one interval.
 type aggregate struct {
 	count                int
 	sum, sumSq, min, max float64
@@ -106,7 +106,7 @@ func (s *Series) Set(v float64) {
 	s.mu.value = v
 }
 
-// turnLocked begins a new interval where it is time.
+// turnLocked starts a new interval if the current one has ended.
 func (s *Series) turnLocked(now time.Time) {
 	epoch := now.UnixNano() / int64(Interval)
 	switch epoch {
@@ -120,8 +120,7 @@ func (s *Series) turnLocked(now time.Time) {
 	s.mu.epoch, s.mu.now = epoch, aggregate{}
 }
 
-// finished is the last interval that is over, or the running one where
-// nothing was measured before it.
+// finished returns the last finished interval or, if that has no measurements, the current one.
 func (s *Series) finished(now time.Time) aggregate {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -147,13 +146,13 @@ func (a *aggregate) stddev() float64 {
 	return math.Sqrt(max(n*a.sumSq-a.sum*a.sum, 0) / (n * (n - 1)))
 }
 
-// Gauge, Counter and Sample return a metric, made on first use.
+// Gauge returns a gauge, creating it on first use.
 func (s *Sink) Gauge(name string, labels ...Label) *Series { return s.named(gauge, name, labels) }
 
-// Counter returns a metric that sums up.
+// Counter returns a counter, creating it on first use.
 func (s *Sink) Counter(name string, labels ...Label) *Series { return s.named(counter, name, labels) }
 
-// Sample returns a metric of measurements.
+// Sample returns a sample, creating it on first use.
 func (s *Sink) Sample(name string, labels ...Label) *Series { return s.named(sample, name, labels) }
 
 func (s *Sink) named(k kind, name string, labels []Label) *Series {

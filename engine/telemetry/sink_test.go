@@ -22,7 +22,7 @@ func TestSummary(t *testing.T) {
 		s.IncrCounter([]string{"raft", "apply"}, 2)
 		s.SetGauge([]string{"raft", "peers"}, 3)
 		time.Sleep(Interval)
-		s.IncrCounter([]string{"raft", "apply"}, 40) // of the interval that runs
+		s.IncrCounter([]string{"raft", "apply"}, 40) // in the current interval
 		sum := s.Summary(time.Now())
 		if len(sum.Samples) != 1 || len(sum.Counters) != 1 || len(sum.Gauges) != 1 {
 			t.Fatalf("%+v", sum)
@@ -53,7 +53,7 @@ func TestPrometheus(t *testing.T) {
 	}
 }
 
-// TestNoAllocation: measuring is on the way of every write.
+// TestNoAllocation checks that measuring does not allocate, because it is on the write path.
 func TestNoAllocation(t *testing.T) {
 	s := New()
 	key := []string{"raft", "fsm", "apply"}

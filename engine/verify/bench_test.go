@@ -10,12 +10,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// nowhere takes appends and forgets them.
+// nowhere is a store that discards appends.
 type nowhere struct{ raft.LogStore }
 
 func (nowhere) StoreLogs([]*raft.Log) error { return nil }
 
-// BenchmarkStoreLogs is what the layer adds to an append.
+// BenchmarkStoreLogs measures the overhead of a Log per append.
 func BenchmarkStoreLogs(b *testing.B) {
 	for _, size := range []int{512, 20_000, 1 << 20} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {

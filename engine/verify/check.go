@@ -13,35 +13,34 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// CheckOptions say what a log is checked against.
+// CheckOptions configure Check.
 type CheckOptions struct {
-	// Snapshot is the last index of the newest snapshot beside the log: what is
-	// missing up to there was never lost. 0: there is none.
+	// Snapshot is the last index of the server's newest snapshot, or 0 if it has no snapshot. Missing entries up to
+	// that index are not findings.
 	Snapshot uint64
-	// Decode reads what an entry means, and says why it does not parse; nil: any
-	// bytes will do.
+	// Decode returns an error if an entry's data does not parse. If it is nil, any data is accepted.
 	Decode func(*raft.Log) error
 }
 
-// Kind classes what is wrong with a log.
+// Kind classifies a finding.
 type Kind string
 
 const (
-	// Unreadable: the store does not answer for an entry, or with another one.
+	// Unreadable means that the store returns an error or the wrong entry.
 	Unreadable Kind = "unreadable"
-	// Missing: entries between the first and the last are not there.
+	// Missing means that entries between the first and the last do not exist.
 	Missing Kind = "missing"
-	// Backwards: an entry has a lower term than the one before.
+	// Backwards means that an entry has a lower term than the previous one.
 	Backwards Kind = "term_goes_back"
-	// Meaningless: an entry's data does not decode.
+	// Meaningless means that an entry's data does not decode.
 	Meaningless Kind = "does_not_decode"
-	// BadCheckpoint: a checkpoint that no leader wrote.
+	// BadCheckpoint means that a checkpoint is corrupt.
 	BadCheckpoint Kind = "damaged_checkpoint"
-	// Mismatch: an entry fails the store's checksum, or a range is not what the leader's checkpoint says.
+	// Mismatch means that an entry fails the store's checksum, or that a range does not match the leader's checkpoint.
 	Mismatch Kind = "checksum_mismatch"
 )
 
-// Finding is one thing that is wrong, with the entries Start ≤ i < End.
+// A Finding is a problem with the entries Start ≤ i < End.
 type Finding struct {
 	Kind  Kind   `json:"kind"`
 	Start uint64 `json:"start"`
@@ -49,35 +48,33 @@ type Finding struct {
 	Text  string `json:"text"`
 }
 
-// maxFindings bounds what a summary lists; the others are counted.
+// maxFindings limits the findings that a summary lists. Further ones are only counted.
 const maxFindings = 100
 
-// Summary is what Check found.
+// Summary is the result of Check.
 type Summary struct {
-	// First and Last are 0 where the log is empty.
+	// First and Last are 0 if the log is empty.
 	First     uint64 `json:"first"`
 	Last      uint64 `json:"last"`
 	Entries   uint64 `json:"entries"`
-	Bytes     uint64 `json:"bytes"` // of data
+	Bytes     uint64 `json:"bytes"` // total size of the entries' data
 	FirstTerm uint64 `json:"first_term"`
 	LastTerm  uint64 `json:"last_term"`
-	// Checkpoints are those in the log. RangesOK of their ranges are what the
-	// leader wrote; Skipped ones could not be compared.
+	// Checkpoints is the number of checkpoints in the log. RangesOK counts the ranges that match their checkpoint, and
+	// Skipped those that could not be compared.
 	Checkpoints uint64            `json:"checkpoints"`
 	RangesOK    uint64            `json:"ranges_ok"`
 	Skipped     map[Reason]uint64 `json:"ranges_skipped"`
-	// Unchecked entries lie in no range that was compared: those behind the last
-	// checkpoint among them.
+	// Unchecked is the number of entries outside all matching ranges, including those after the last checkpoint.
 	Unchecked uint64 `json:"entries_not_covered"`
-	// Findings are the first of them, Found is how many there are.
+	// Findings lists the first findings, and Found is their total number.
 	Findings []Finding `json:"findings"`
 	Found    uint64    `json:"found"`
 }
 
-// Check reads a log from end to end, changing nothing: that its indexes follow
-// each other, terms never go back, entries decode, and every range is what its
-// checkpoint says. It holds eight bytes of memory per entry. The only error is
-// that of ctx, or that the log does not say where it begins and ends.
+// Check reads a whole log without changing it. It checks that indexes are consecutive, terms never decrease, entries
+// decode, and every range matches its checkpoint. It uses eight bytes of memory per entry. It returns an error only if
+// ctx is done or the first or last index cannot be read.
 func Check(ctx context.Context, log Reader, o CheckOptions) (Summary, error) {
 	c := check{o: o}
 	c.Skipped, c.Findings = map[Reason]uint64{}, []Finding{}
@@ -99,16 +96,16 @@ func Check(ctx context.Context, log Reader, o CheckOptions) (Summary, error) {
 	return c.Summary, nil
 }
 
-// check is a Check under way.
+// check is the state of a running Check.
 type check struct {
 	Summary
 	o CheckOptions
-	// before has the sum of everything before each entry from First on.
+	// before holds the prefix sums: before[i] is the sum of the first i entries.
 	before []uint64
-	// bad is the last entry that is missing or was not read, gap where a run of
-	// missing ones began; 0: none.
+	// bad is the last missing or unreadable entry, and gap is the start of the current run of missing entries. Each is
+	// 0 if unset.
 	bad, gap uint64
-	// jumped: the entry before is missing, and a snapshot has it.
+	// jumped is set if the previous entry is missing but covered by a snapshot.
 	jumped  bool
 	covered uint64 // the end of the last range that was compared
 }
@@ -120,7 +117,7 @@ func (c *check) find(kind Kind, start, end uint64, format string, args ...any) {
 	}
 }
 
-// read looks at entry i.
+// read checks entry i.
 func (c *check) read(log Reader, i uint64) {
 	var e raft.Log
 	err := get(log, i, &e)
@@ -165,7 +162,7 @@ func (c *check) entry(e *raft.Log) {
 	switch {
 	case c.FirstTerm == 0:
 		c.FirstTerm = e.Term
-	case e.Term < c.LastTerm && !c.jumped: // what a snapshot jumps over may be of a later term
+	case e.Term < c.LastTerm && !c.jumped: // entries before a snapshot gap may have a higher term
 		c.find(Backwards, e.Index, e.Index+1, "entry %d has term %d, but the previous entry has term %d", e.Index, e.Term, c.LastTerm)
 	}
 	c.LastTerm, c.jumped = e.Term, false
@@ -179,7 +176,7 @@ func (c *check) entry(e *raft.Log) {
 	}
 }
 
-// decodes runs decode, which may panic over damaged bytes.
+// decodes calls decode, and converts a panic on corrupt bytes into an error.
 func decodes(decode func(*raft.Log) error, e *raft.Log) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -209,7 +206,7 @@ func (c *check) checkpoint(e *raft.Log) {
 		c.Skipped[Snapshot]++
 		return
 	case p.Start <= c.bad:
-		return // found already
+		return // already reported
 	}
 	got := c.before[p.End-c.First] - c.before[p.Start-c.First]
 	if got != p.Sum {

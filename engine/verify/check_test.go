@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestCheck: entries 2 to 20 with checkpoints at 8 and 16, damaged in every way.
+// TestCheck applies each kind of damage to a log with the entries 2 to 20 and checkpoints at 8 and 16.
 func TestCheck(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
@@ -76,7 +76,7 @@ func TestCheck(t *testing.T) {
 			store(t, l, entries(9, 16, 2)...)
 			checkpoint(t, l, 16, 2)
 			store(t, l, entries(17, 21, 2)...)
-			if err := l.Close(); err != nil { // it reads the disk
+			if err := l.Close(); err != nil { // stop the reader before the disk is modified
 				t.Fatal(err)
 			}
 			tc.damage(d)
@@ -120,7 +120,7 @@ func TestCheckEmptyAndEnded(t *testing.T) {
 	if _, err := Check(ctx, d, CheckOptions{}); !errors.Is(err, context.Canceled) {
 		t.Errorf("interrupted: %v", err)
 	}
-	// More than a list can hold.
+	// More findings than a summary lists.
 	bad, err := Check(t.Context(), newManyBad(t), CheckOptions{})
 	if err != nil || bad.Found != 300 || len(bad.Findings) != maxFindings {
 		t.Errorf("%d found, %d listed, %v", bad.Found, len(bad.Findings), err)

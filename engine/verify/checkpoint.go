@@ -12,22 +12,21 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A checkpoint is a log entry whose Extensions hold, little endian:
+// A checkpoint is a log entry with these Extensions, in little-endian order:
 //
 //	0       8         9      10     16      24     32     40       44
 //	┌───────┬─────────┬──────┬──────┬───────┬──────┬──────┬────────┐
 //	│ magic │ version │ kind │ zero │ start │ end  │ sum  │ crc32c │
 //	└───────┴─────────┴──────┴──────┴───────┴──────┴──────┴────────┘
 //
-// kindSum: sum is that of the entries start ≤ i < end; end is the entry's own
-// index. start = end: the leader knew nothing of what is before, and the range
-// that begins here is the first that it vouches for.
+// For kindSum, sum covers the entries start ≤ i < end, and end is the checkpoint's own index. If start = end, the
+// leader did not know the sums of earlier entries, and its first verifiable range starts here.
 //
-// kindRequest: raft is on the way to the leader's own Log with it, which fills
-// it in; sum is that Log's nonce, so that no other one does: entries must be
-// the same bytes everywhere. start and end are 0. It is in no log.
+// kindRequest is a placeholder that raft passes to the leader's Log, which fills it in before storing it. sum holds
+// that Log's nonce, so that no other Log fills it in: an entry must have the same bytes on every server. start and end
+// are 0.
 //
-// crc32c is that of the bytes before it.
+// crc32c covers the preceding bytes.
 const (
 	checkpointMagic   = "HFCHKPT\x00"
 	checkpointVersion = 1
@@ -39,22 +38,22 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Errors of Decode, wrapped.
+// Errors that Decode wraps.
 var (
-	// ErrDamaged is returned for a checkpoint that no Log wrote.
+	// ErrDamaged is returned for a corrupt checkpoint.
 	ErrDamaged = errors.New("the checkpoint is corrupt")
 	// ErrVersion is returned for a checkpoint that a newer version wrote.
 	ErrVersion = errors.New("the checkpoint was written by a newer version")
 )
 
-// Checkpoint is what a leader says of the entries Start ≤ i < End.
+// A Checkpoint is the leader's checksum of the entries Start ≤ i < End.
 type Checkpoint struct {
 	Start, End uint64
 	Sum        uint64
 }
 
-// IsCheckpoint tells whether a log entry is a checkpoint, readable or not. A
-// state machine does nothing about it.
+// IsCheckpoint reports whether a log entry is a checkpoint, even a corrupt one. A state machine must ignore such
+// entries.
 func IsCheckpoint(l *raft.Log) bool {
 	return l.Type == raft.LogCommand && len(l.Extensions) >= len(checkpointMagic) &&
 		string(l.Extensions[:len(checkpointMagic)]) == checkpointMagic
@@ -109,7 +108,7 @@ func encode(kind byte, c Checkpoint) []byte {
 	return le.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// isRequest tells whether the Log with this nonce is to fill the entry in.
+// isRequest reports whether the entry is a placeholder for the Log with this nonce.
 func isRequest(l *raft.Log, nonce uint64) bool {
 	if !IsCheckpoint(l) {
 		return false

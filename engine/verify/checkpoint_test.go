@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// golden is a checkpoint as it is in logs that exist: never change it.
+// golden is a checkpoint as existing logs contain it. Never change it.
 const golden = "484643484b505400" + "01" + "01" + "000000000000" + // HFCHKPT\0, version, kind, zeros
 	"128d040000000000" + // 298258
 	"ad75050000000000" + // 357805
@@ -36,7 +36,7 @@ func TestCheckpointGolden(t *testing.T) {
 	}
 }
 
-// TestEntrySumGolden: leaders and followers of different versions must agree.
+// TestEntrySumGolden pins entrySum, on which leaders and followers of different versions must agree.
 func TestEntrySumGolden(t *testing.T) {
 	for _, tc := range []struct {
 		log  raft.Log
@@ -64,7 +64,7 @@ func TestCheckpointDamaged(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		ext  []byte
-		is   bool // still known as a checkpoint
+		is   bool // expected result of IsCheckpoint
 		want error
 	}{
 		{"empty", nil, false, ErrDamaged},
@@ -96,8 +96,7 @@ func TestCheckpointDamaged(t *testing.T) {
 	}
 }
 
-// FuzzCheckpoint: whatever the bytes, an answer; and what decodes is what would
-// be encoded.
+// FuzzCheckpoint checks that Decode returns a known error or a checkpoint that survives a round trip.
 func FuzzCheckpoint(f *testing.F) {
 	f.Add(encode(kindSum, Checkpoint{Start: 3, End: 9, Sum: 5}), uint64(9), false)
 	f.Add(encode(kindRequest, Checkpoint{Sum: 5}), uint64(9), true)

@@ -11,17 +11,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// disk is a log store in memory that keeps copies, as a disk does, and on which
-// a bit can be flipped. A monotonic one refuses gaps.
+// disk is an in-memory log store that copies entries, as a real disk does, and can flip a bit. If monotonic is set, it
+// rejects gaps.
 type disk struct {
 	monotonic bool
 
 	mu   sync.Mutex
 	logs map[uint64]raft.Log
-	// first and last are 0 while there is nothing.
+	// first and last are 0 while the log is empty.
 	first, last uint64
-	// fail, hold and spoil stand for what may happen to a call: an append that
-	// fails, a read that waits until it is closed, a read that fails.
+	// Injected faults: fail makes appends fail, hold blocks reads until it is closed, and spoil makes reads fail.
 	fail  error
 	hold  chan struct{}
 	spoil func(index uint64) error
@@ -129,7 +128,7 @@ func clone(l raft.Log) raft.Log {
 	return l
 }
 
-// entries makes entries first ≤ i < end of a term.
+// entries returns the entries first ≤ i < end of a term.
 func entries(first, end, term uint64) []*raft.Log {
 	var logs []*raft.Log
 	for i := first; i < end; i++ {

@@ -14,16 +14,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A group is raft as far as logs go: terms, elections by how complete a log is,
-// replication with the check of the entry before, conflicts, commitment,
-// compaction, snapshots that replace what a follower misses, restarts.
+// A group simulates raft's effects on logs: terms, elections by log completeness, replication with the previous-entry
+// check, conflicts, commits, compaction, snapshot installation and restarts.
 type group struct {
 	t         *testing.T
 	rnd       *rand.Rand
 	servers   []*server
 	term      uint64
 	leader    *server
-	committed uint64 // its own entries on a majority
+	committed uint64 // newest entry of a leader's own term that is on a majority
 	seen      Counters
 }
 
@@ -54,8 +53,8 @@ func (s *server) last() (index, term uint64) {
 	return i, s.disk.logs[i].Term
 }
 
-// termAt is the term of an entry, for the check of the one before. Raft does not
-// look into the snapshot where the log goes on, and gets stuck there.
+// termAt returns the term of an entry, for the previous-entry check. Real raft ignores the snapshot if the log
+// continues after it, and then gets stuck.
 func (s *server) termAt(i uint64) (uint64, bool) {
 	if i == 0 {
 		return 0, true
@@ -155,12 +154,12 @@ func (g *group) commit() {
 	}
 }
 
-// install replaces what a follower has by the leader's snapshot.
+// install installs the leader's snapshot on a follower.
 func (g *group) install(to *server) {
 	to.snapshot, to.snapshotTerm = g.leader.snapshot, g.leader.snapshotTerm
 	to.log.Restored(to.snapshot)
-	// A store that is not monotonic keeps what it had. Where that goes on beyond
-	// the snapshot and contradicts it, raft never gets out; here somebody helps.
+	// A store that is not monotonic keeps its entries. If they extend past the snapshot and conflict with it, real raft
+	// never recovers, so the simulation deletes them.
 	last, _ := to.disk.LastIndex()
 	stuck := last >= to.snapshot && to.disk.logs[to.snapshot].Term != to.snapshotTerm
 	if last > 0 && (to.disk.monotonic || stuck) {
@@ -182,8 +181,7 @@ func (g *group) compact(s *server) {
 	}
 }
 
-// agrees: the follower has applied that far, which it does up to where its log
-// is known to be the leader's.
+// agrees reports whether the follower's log matches the leader's up to i, so that it may have applied that far.
 func (g *group) agrees(s *server, i uint64) bool {
 	a, ok := s.termAt(i)
 	b, ok2 := g.leader.termAt(i)
@@ -217,7 +215,7 @@ func (g *group) collect(s *server) {
 
 func (g *group) checkpoint() { g.write(g.leader.log.Checkpoint(nil)) }
 
-// step does one thing.
+// step performs one random action.
 func (g *group) step() {
 	s := g.servers[g.rnd.IntN(len(g.servers))]
 	switch n := g.rnd.IntN(100); {
@@ -242,13 +240,13 @@ func (g *group) step() {
 			}
 		}
 	case n < 97:
-		synctest.Wait() // the readers begin
+		synctest.Wait() // let the readers start
 	default:
 		time.Sleep(time.Second) // the readers catch up
 	}
 }
 
-// settle brings everybody up to date and waits for the readers.
+// settle brings all followers up to date and waits for the readers.
 func (g *group) settle() {
 	for range 200 {
 		for _, s := range g.servers {
@@ -267,14 +265,12 @@ func (g *group) settle() {
 	synctest.Wait()
 }
 
-// TestHistories: five servers, on monotonic and other stores, through elections
-// at any moment, conflicts, compactions, snapshots and restarts. There is no
-// false alarm; and a bit that is flipped afterwards, on disk or on the way, is
-// told by the server whose bit it was and by no other.
+// TestHistories runs five servers, on monotonic and other stores, through random elections, conflicts, compactions,
+// snapshots and restarts. There must be no false alarm. A bit that is flipped afterwards, on disk or in transit, must
+// be reported by the affected server only.
 //
-// Seen to fail, with false alarms, with a sum that goes on whatever is cut off
-// (which is what raft-wal's verifier does: no cut in cutLocked, no new beginning
-// in reach), without the floor of Restored, and without void in cutLocked.
+// It fails with false alarms if the running sum ignores truncations, as in raft-wal's verifier (no cut in cutLocked, no
+// restart in reach). It also fails without the floor of Restored, or without void in cutLocked.
 func TestHistories(t *testing.T) {
 	n := uint64(100)
 	if testing.Short() {
@@ -315,7 +311,7 @@ func TestHistories(t *testing.T) {
 	}
 }
 
-// damage flips a bit of one follower's newest entries and has them compared.
+// damage flips a bit in one of a follower's newest entries, and checks the reports.
 func (g *group) damage(onDisk bool) {
 	followers := slices.DeleteFunc(slices.Clone(g.servers), func(s *server) bool { return s == g.leader })
 	victim := followers[g.rnd.IntN(len(followers))]
@@ -328,7 +324,7 @@ func (g *group) damage(onDisk bool) {
 		g.settle()
 		victim.disk.flip(bad)
 	} else {
-		// The leader's copy is well; the one on the way is not.
+		// Corrupt only the copy in transit, not the leader's.
 		e := g.leader.disk.logs[bad]
 		g.leader.disk.logs[bad] = clone(e)
 		g.leader.disk.flip(bad)

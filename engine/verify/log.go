@@ -13,11 +13,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Options are what a Log is opened with. The zero value is usable.
+// Options configure a Log. The zero value is usable.
 type Options struct {
-	// Logger gets the reports, under its own name.
+	// Logger receives the reports. It may be nil.
 	Logger hclog.Logger
-	// Partition is named in reports where it is not empty.
+	// Partition is included in reports if it is not empty.
 	Partition string
 	// Metrics may be nil.
 	Metrics Metrics
@@ -31,41 +31,39 @@ type Watcher interface {
 	Unreadable(err error)
 }
 
-// Log is a raft.LogStore above another one. What it is asked it asks the store
-// below, and what that one's calls promise holds for its own; it adds the time
-// to hash an entry to an append, and no I/O.
+// A Log is a raft.LogStore that wraps another one. It delegates every call to the underlying store and has the same
+// guarantees. An append additionally hashes its entries, but does no extra I/O.
 //
-// As raft does, StoreLogs and the removal of a suffix are called by one goroutine
-// at a time; everything else by any.
+// Appends and suffix truncations must come from one goroutine at a time, as they do in raft. All other calls are safe
+// for concurrent use.
 //
-// It owns one goroutine, which reads ranges back, one at a time, resting as long
-// as it works. Close ends it.
+// A Log owns one goroutine, the reader, which reads ranges back one at a time and pauses for as long as it works. Close
+// stops it.
 type Log struct {
 	store     raft.LogStore
-	settled   func(index uint64) bool // of a Journaled store
+	settled   func(index uint64) bool // Journaled.Settled, or always true
 	monotonic bool
-	nonce     uint64 // marks the checkpoints that this Log is to fill in
+	nonce     uint64 // identifies the checkpoints that this Log fills in
 	log       hclog.Logger
 	partition string
 	metrics   Metrics
 	watcher   Watcher
 
-	// wake: there is something for the reader; sent to without blocking; depth 1;
-	// never closed.
+	// wake signals work for the reader. It has capacity 1, is sent to without blocking, and is never closed.
 	wake chan struct{}
 	stop chan struct{} // closed by Close
-	done chan struct{} // closed by the reader when it ends
+	done chan struct{} // closed when the reader exits
 	once sync.Once     // closes stop
 
-	// append orders appends and the removal of suffixes. Held during I/O.
+	// append serializes appends and suffix truncations. It is held during I/O.
 	append sync.Mutex
 
 	mu struct { // never held during I/O
 		sync.Mutex
 		sums window
-		// floor: what is missing at or below it is in a snapshot.
+		// floor is the last index of a restored snapshot. Entries up to it may be missing.
 		floor uint64
-		// covered is the end of the last range that a checkpoint covered; 0: none yet.
+		// covered is the end of the last checkpoint's range, or 0.
 		covered uint64
 		// waiting is the range to be read next, running the one being read.
 		waiting, running *task
@@ -82,11 +80,11 @@ var (
 // task is a range to be read and compared.
 type task struct {
 	Report
-	// void: the range is no longer in the log. Guarded by Log.mu.
+	// void is set if the range was truncated. It is guarded by Log.mu.
 	void bool
 }
 
-// suspect tells whether the range is known to be damaged before it is read.
+// suspect reports whether the range is known to be corrupt even before it is read.
 func (t *task) suspect() bool {
 	return !t.Leader.Known || t.Written.Known && t.Written != t.Leader
 }
@@ -96,7 +94,7 @@ type skip struct {
 	start, end uint64
 }
 
-// New returns a Log above the store, which stays the caller's.
+// New returns a Log that wraps store. The caller remains responsible for closing store.
 func New(store raft.LogStore, o Options) *Log {
 	l := &Log{
 		store: store, nonce: rand.Uint64(), log: o.Logger, partition: o.Partition, metrics: o.Metrics, watcher: o.Watcher,
@@ -116,29 +114,28 @@ func New(store raft.LogStore, o Options) *Log {
 		l.metrics = noMetrics{}
 	}
 	for _, name := range []string{checkpointsWritten, rangesVerified, readFailures, writeFailures, droppedReports, skippedRanges} {
-		l.metrics.IncrementCounter(name, 0) // there from the start, for alerts on their growth
+		l.metrics.IncrementCounter(name, 0) // export zeros, so that alerts can detect the first increase
 	}
 	l.mu.status.Counters.Skipped = make(map[Reason]uint64)
 	go l.run()
 	return l
 }
 
-// Close ends the reader. It waits for the read that is under way, so it hangs
-// while the disk does. The store below is not closed; the Log goes on without
-// comparing. A second Close does nothing.
+// Close stops the reader. It waits for a read in progress, so it blocks while the disk hangs. The underlying store
+// stays open, and the Log remains usable without verification. Close is idempotent.
 func (l *Log) Close() error {
 	l.once.Do(func() { close(l.stop) })
 	<-l.done
 	return nil
 }
 
-// Checkpoint is the entry for a leader to hand to raft.ApplyLog. data must mean
-// nothing to the state machine; the Log puts the sum beside it on the way.
+// Checkpoint returns an entry for the leader to pass to raft.ApplyLog. data must be a no-op for the state machine.
+// StoreLogs fills in the checksum.
 func (l *Log) Checkpoint(data []byte) raft.Log {
 	return raft.Log{Type: raft.LogCommand, Data: data, Extensions: encode(kindRequest, Checkpoint{Sum: l.nonce})}
 }
 
-// Status is what is known now. It waits for no I/O.
+// Status returns the current status. It does not wait for I/O.
 func (l *Log) Status() Status {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -147,7 +144,7 @@ func (l *Log) Status() Status {
 	return s
 }
 
-// IsMonotonic implements raft.MonotonicLogStore: what the store below says.
+// IsMonotonic implements raft.MonotonicLogStore. It reports whether the underlying store is monotonic.
 func (l *Log) IsMonotonic() bool { return l.monotonic }
 
 // FirstIndex implements raft.LogStore.
@@ -162,8 +159,7 @@ func (l *Log) GetLog(index uint64, log *raft.Log) error { return l.store.GetLog(
 // StoreLog implements raft.LogStore.
 func (l *Log) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
 
-// StoreLogs implements raft.LogStore. Checkpoints that this Log was asked for
-// are filled in.
+// StoreLogs implements raft.LogStore. It fills in the checkpoints that this Log's Checkpoint method returned.
 func (l *Log) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return l.store.StoreLogs(logs)
@@ -180,7 +176,7 @@ func (l *Log) StoreLogs(logs []*raft.Log) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
-		// They may be there after the next restart, or not.
+		// The entries may or may not have been stored, so the sums are unknown.
 		l.mu.sums.forget()
 		return err
 	}
@@ -192,8 +188,8 @@ func (l *Log) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// noteLocked adds what is about to be written to the sums, fills checkpoints in
-// and returns them.
+// noteLocked adds the entries to the sums before they are written, and fills in checkpoints. It returns a task for each
+// checkpoint.
 func (l *Log) noteLocked(logs []*raft.Log) []*task {
 	var found []*task
 	sums := &l.mu.sums
@@ -216,7 +212,7 @@ func (l *Log) noteLocked(logs []*raft.Log) []*task {
 	return found
 }
 
-// taskLocked is what a checkpoint asks to be compared.
+// taskLocked returns the comparison for a checkpoint.
 func (l *Log) taskLocked(e *raft.Log) *task {
 	c, err := Decode(e)
 	if err != nil {
@@ -229,10 +225,10 @@ func (l *Log) taskLocked(e *raft.Log) *task {
 	return t
 }
 
-// coverLocked has the range of a stored checkpoint compared.
+// coverLocked schedules the comparison of a stored checkpoint's range.
 func (l *Log) coverLocked(t *task) {
 	if errors.Is(t.Err, ErrVersion) {
-		l.skipLocked(Version, t.Start, t.End) // where it begins is not known
+		l.skipLocked(Version, t.Start, t.End) // the range's start is unknown
 		l.mu.covered = t.End
 		return
 	}
@@ -249,7 +245,7 @@ func (l *Log) coverLocked(t *task) {
 	case w == nil:
 		l.mu.waiting = t
 	case t.suspect() && !w.suspect():
-		// What is known to be damaged is told, whatever else waits.
+		// A range that is known to be corrupt takes priority, so that it is reported.
 		l.mu.waiting = t
 		l.skipLocked(Busy, w.Start, w.End)
 	default:
@@ -258,7 +254,7 @@ func (l *Log) coverLocked(t *task) {
 	l.wakeReader()
 }
 
-// maxSkips bounds what waits to be logged; what is beyond it is only counted.
+// maxSkips limits the skipped ranges that wait to be logged. Further ones are only counted.
 const maxSkips = 16
 
 func (l *Log) skipLocked(reason Reason, start, end uint64) {
@@ -277,7 +273,7 @@ func (l *Log) skipLocked(reason Reason, start, end uint64) {
 func (l *Log) wakeReader() {
 	select {
 	case l.wake <- struct{}{}:
-	default: // it is awake
+	default: // a wakeup is already pending
 	}
 }
 
@@ -295,8 +291,8 @@ func (l *Log) DeleteRange(from, to uint64) error {
 		return err
 	}
 	if from <= first && to < last {
-		// A compaction: what was written stays written, and the reader sees for
-		// itself where the log begins. It may run beside an append that hangs.
+		// A compaction does not affect the sums, and the reader detects it from FirstIndex. It takes no lock, so that
+		// it can run while an append hangs.
 		return l.store.DeleteRange(from, to)
 	}
 	l.append.Lock()
@@ -313,7 +309,7 @@ func (l *Log) DeleteRange(from, to uint64) error {
 	return nil
 }
 
-// cutLocked says that the entries from i on go.
+// cutLocked records that the entries from index i on are being removed.
 func (l *Log) cutLocked(i uint64) {
 	l.mu.sums.cut(i)
 	l.mu.covered = min(l.mu.covered, i)
@@ -324,10 +320,9 @@ func (l *Log) cutLocked(i uint64) {
 	}
 }
 
-// Restored says that raft has restored a snapshot whose last entry is index. On
-// a store that is not monotonic raft keeps the entries that were there before,
-// and appends behind a gap: what is missing up to index was never lost. Call it
-// from raft's FSM.Restore, when no append is under way.
+// Restored records that raft has restored a snapshot whose last entry is index. On a store that is not monotonic, raft
+// keeps the old entries and appends after a gap, so missing entries up to index are not corruption. Call it from raft's
+// FSM.Restore, while no append is in progress.
 func (l *Log) Restored(index uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -335,8 +330,7 @@ func (l *Log) Restored(index uint64) {
 	l.mu.floor = max(l.mu.floor, index)
 }
 
-// get reads an entry. A decoder that panics over damaged bytes must not take the
-// engine along.
+// get reads an entry. It converts a decoder's panic on corrupt bytes into an error, so that the engine does not crash.
 func (l *Log) get(index uint64, out *raft.Log) error { return get(l.store, index, out) }
 
 func get(store Reader, index uint64, out *raft.Log) (err error) {
@@ -355,16 +349,14 @@ func get(store Reader, index uint64, out *raft.Log) (err error) {
 	return nil
 }
 
-// Journaled is a store that may answer for its newest entries from elsewhere than
-// where it keeps them: a failover log, from memory, while its disk hangs. What is
-// read then says nothing about the disk, so the reader waits.
+// Journaled is a store that may serve its newest entries from somewhere other than its disk, as a failover log does
+// from memory while its disk hangs. Such a read would not verify the disk, so the reader waits.
 type Journaled interface {
-	// Settled tells whether a read of the entry says what the disk has. It waits
-	// for nothing.
+	// Settled reports whether a read of the entry comes from the disk. It does not block.
 	Settled(index uint64) bool
 }
 
-// Reader is a log to be read: the part of raft.LogStore that changes nothing.
+// Reader is the read-only part of raft.LogStore.
 type Reader interface {
 	FirstIndex() (uint64, error)
 	LastIndex() (uint64, error)

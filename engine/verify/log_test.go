@@ -20,7 +20,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// store hands entries to a Log one by one.
+// store appends entries one at a time.
 func store(t *testing.T, l *Log, logs ...*raft.Log) {
 	t.Helper()
 	for _, e := range logs {
@@ -30,7 +30,7 @@ func store(t *testing.T, l *Log, logs ...*raft.Log) {
 	}
 }
 
-// checkpoint has a leader's Log fill a checkpoint in at index i.
+// checkpoint stores a checkpoint at index i in a leader's Log, which fills it in.
 func checkpoint(t *testing.T, l *Log, i, term uint64) *raft.Log {
 	t.Helper()
 	e := l.Checkpoint([]byte("no command"))
@@ -39,7 +39,7 @@ func checkpoint(t *testing.T, l *Log, i, term uint64) *raft.Log {
 	return &e
 }
 
-// copies are what goes over the wire.
+// copies clones entries, as replication does.
 func copies(logs ...*raft.Log) []*raft.Log {
 	var out []*raft.Log
 	for _, l := range logs {
@@ -49,7 +49,7 @@ func copies(logs ...*raft.Log) []*raft.Log {
 	return out
 }
 
-// seen is what a test looks at of a Status.
+// seen is the part of a Status that tests compare.
 type seen struct {
 	Last       string
 	Start, End uint64
@@ -70,7 +70,7 @@ func look(l *Log) seen {
 
 func expect(t *testing.T, what string, l *Log, want seen) {
 	t.Helper()
-	time.Sleep(time.Minute) // of the bubble: the reader ends its work and rests
+	time.Sleep(time.Minute) // virtual time; lets the reader finish
 	synctest.Wait()
 	if want.Skipped == nil {
 		want.Skipped = map[Reason]uint64{}
@@ -90,8 +90,8 @@ func open(t *testing.T, d raft.LogStore, o Options) *Log {
 	return l
 }
 
-// TestTruncation: the sum follows a truncation, and the next checkpoint covers
-// what is in the log now, from the last one on.
+// TestTruncation checks that the sum follows a truncation, and that the next checkpoint covers the current entries
+// since the previous checkpoint.
 func TestTruncation(t *testing.T) {
 	for _, monotonic := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -118,7 +118,7 @@ func TestTruncation(t *testing.T) {
 			store(t, follower, copies(append(second, checkpoint(t, leader, 12, 3))...)...)
 			expect(t, "after", follower, seen{Last: "ok", Start: 5, End: 12, Written: true, Verified: 3})
 
-			// The one that lost a part of its log leads now: its sums are right too.
+			// The truncated server becomes the leader, and its sums are also correct.
 			third := entries(13, 15, 4)
 			store(t, follower, third...)
 			c3 := checkpoint(t, follower, 15, 4)
@@ -128,8 +128,7 @@ func TestTruncation(t *testing.T) {
 	}
 }
 
-// TestOverwritten: a store that is not monotonic takes an index again, which cuts
-// off what followed.
+// TestOverwritten checks that overwriting an index in a store that is not monotonic truncates the sums from that index.
 func TestOverwritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisk(false)
@@ -142,9 +141,8 @@ func TestOverwritten(t *testing.T) {
 	})
 }
 
-// TestRestart: the running sum is gone with the process; what is read back is
-// compared with the leader's alone. Entries that no checkpoint of a restarted
-// leader covers are counted.
+// TestRestart checks that after a restart, which loses the running sum, the read sum is compared only with the
+// leader's. Entries that a restarted leader's checkpoints do not cover are counted.
 func TestRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := open(t, newDisk(true), Options{})
@@ -158,13 +156,13 @@ func TestRestart(t *testing.T) {
 		store(t, follower, copies(append(all[9:], c)...)...)
 		expect(t, "read back", follower, seen{Last: "ok", Start: 2, End: 20, Verified: 1})
 
-		// The restarted follower wrote everything since; as a leader it covers it.
+		// The restarted follower has seen all writes since then, so as the leader it can cover them.
 		next := entries(21, 25, 2)
 		store(t, follower, next...)
 		c2 := checkpoint(t, follower, 25, 2)
 		expect(t, "as a leader", follower, seen{Last: "ok", Start: 20, End: 25, Written: true, Verified: 2})
 
-		// A leader that saw nothing written vouches for nothing before it.
+		// A leader that has seen no writes cannot cover earlier entries.
 		last := entries(26, 28, 2)
 		store(t, follower, last...)
 		fresh := open(t, d, Options{})
@@ -182,7 +180,7 @@ func TestRestart(t *testing.T) {
 	})
 }
 
-// TestDamage: which comparison fails, by what was damaged.
+// TestDamage checks which comparison fails for each kind of damage.
 func TestDamage(t *testing.T) {
 	for _, tc := range []struct {
 		name      string
@@ -320,7 +318,7 @@ func panicAt(i, at uint64) error {
 	return nil
 }
 
-// TestSkips: what cannot be compared is counted, and is no failure.
+// TestSkips checks that ranges that cannot be compared are counted, and are not failures.
 func TestSkips(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisk(false)
@@ -348,7 +346,7 @@ func TestSkips(t *testing.T) {
 		release()
 		expect(t, "compacted", l, seen{Last: "ok", Start: 5, End: 6, Written: true, Verified: 2, Skipped: map[Reason]uint64{Busy: 1, Compacted: 1}})
 
-		// It is truncated, and written again, while the reader is in it.
+		// The range is truncated and rewritten while it is being read.
 		release = d.block()
 		store(t, l, entries(13, 15, 1)...)
 		checkpoint(t, l, 15, 1)
@@ -361,7 +359,7 @@ func TestSkips(t *testing.T) {
 		expect(t, "truncated", l, seen{Last: "ok", Start: 5, End: 6, Written: true, Verified: 2,
 			Skipped: map[Reason]uint64{Busy: 1, Compacted: 1, Truncated: 1}})
 
-		// A snapshot takes the place of what is missing.
+		// A snapshot covers the missing entries.
 		other := open(t, newDisk(false), Options{})
 		store(t, other, entries(10, 30, 3)...)
 		l.Restored(20)
@@ -372,7 +370,7 @@ func TestSkips(t *testing.T) {
 	})
 }
 
-// journaled is a disk whose newest entries are in memory for now.
+// journaled is a disk whose entries from base on are not settled yet.
 type journaled struct {
 	*disk
 	base atomic.Uint64
@@ -387,8 +385,8 @@ func (j *journaled) GetLog(index uint64, log *raft.Log) error {
 	return errors.New("the primary is not open")
 }
 
-// TestJournaled: what a store answers from memory is not taken for what its disk
-// has, however long that is. Seen to fail without await.
+// TestJournaled checks that entries that a store serves from memory are not compared, however long they stay there. It
+// fails without await.
 func TestJournaled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &journaled{disk: newDisk(true)}
@@ -413,8 +411,7 @@ func TestJournaled(t *testing.T) {
 	})
 }
 
-// TestKnownDamageIsNotDropped: a range that is known to be damaged takes the
-// place of one that waits.
+// TestKnownDamageIsNotDropped checks that a range that is known to be corrupt replaces a waiting one.
 func TestKnownDamageIsNotDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := open(t, newDisk(true), Options{})
@@ -438,8 +435,7 @@ func TestKnownDamageIsNotDropped(t *testing.T) {
 	})
 }
 
-// TestFailedAppend: after an error nobody knows what is in the log, and nothing
-// is claimed about it.
+// TestFailedAppend checks that the sums are discarded after a failed append, whose outcome is unknown.
 func TestFailedAppend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisk(true)
@@ -456,8 +452,8 @@ func TestFailedAppend(t *testing.T) {
 	})
 }
 
-// TestForeignRequest: only the Log that made a request fills it in; in any other
-// it stays as it is, so that an entry has the same bytes everywhere.
+// TestForeignRequest checks that only the Log that created a request fills it in, so that an entry has the same bytes
+// on every server.
 func TestForeignRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := open(t, newDisk(true), Options{}), open(t, newDisk(true), Options{})
@@ -471,8 +467,8 @@ func TestForeignRequest(t *testing.T) {
 	})
 }
 
-// TestClose: the reader ends in a rest, in a read once it returns, and when the
-// store is closed under it; and a Log whose reader ended still is a log.
+// TestClose checks that the reader exits on Close and when the underlying store is closed, and that the Log stays
+// usable without its reader.
 func TestClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisk(true)
@@ -494,13 +490,13 @@ func TestClose(t *testing.T) {
 	})
 }
 
-// closedStore takes appends, and answers reads as a closed one does.
+// closedStore accepts appends, but fails reads with fs.ErrClosed.
 type closedStore struct{ *disk }
 
 func (closedStore) FirstIndex() (uint64, error)    { return 0, fs.ErrClosed }
 func (closedStore) GetLog(uint64, *raft.Log) error { return fs.ErrClosed }
 
-// TestAsBefore: to raft the Log is the store below, monotonic or not.
+// TestAsBefore checks that a Log behaves like the underlying store, monotonic or not.
 func TestAsBefore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, monotonic := range []bool{true, false} {
@@ -529,8 +525,7 @@ func TestAsBefore(t *testing.T) {
 	})
 }
 
-// TestBesideEachOther: appends, compactions and status from several goroutines,
-// for the race detector.
+// TestBesideEachOther runs appends, compactions and Status concurrently, for the race detector.
 func TestBesideEachOther(t *testing.T) {
 	d := newDisk(true)
 	l := open(t, d, Options{})
@@ -583,7 +578,7 @@ func (b *lockedBuffer) String() string {
 	return b.b.String()
 }
 
-// TestMetrics: every counter is there from the start.
+// TestMetrics checks that every counter is exported from the start.
 func TestMetrics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := metrics{}

@@ -13,8 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// The reader works in pieces, and rests after each for as long as it took:
-// it gets at most half of a core and of the disk.
+// The reader works in pieces and pauses after each for as long as it took, so it uses at most half of a core and of the
+// disk.
 const (
 	pieceEntries = 256
 	pieceBytes   = 4 << 20
@@ -53,11 +53,11 @@ func (l *Log) take() *task {
 	return l.mu.running
 }
 
-// errStopped ends the reader.
+// errStopped means that the reader must exit.
 var errStopped = errors.New("stopped")
 
-// read fills in what the store answers for the range. A reason says why it is
-// not all of it; the only error is errStopped.
+// read reads the range back and stores its sum in t. It returns a Reason if the range must be skipped. The only error
+// is errStopped.
 func (l *Log) read(t *task) (Reason, error) {
 	if !t.Leader.Known {
 		return "", nil // nothing to compare with
@@ -94,11 +94,10 @@ func (l *Log) read(t *task) (Reason, error) {
 }
 
 const (
-	// A store that is just opened again, or drops a segment under the reader's
-	// feet, is asked again before anybody is alarmed.
+	// Failed reads are retried before corruption is reported, because the store may be reopening or dropping a segment.
 	fetchTries = 4
 	fetchPause = time.Second
-	// awaitPause is how often a Journaled store is asked.
+	// awaitPause is the polling interval for a Journaled store.
 	awaitPause = 100 * time.Millisecond
 )
 
@@ -108,7 +107,7 @@ func (l *Log) fetch(t *task, i uint64, e *raft.Log) error {
 		if err == nil || errors.Is(err, raft.ErrLogNotFound) {
 			return err
 		}
-		if l.settled(i) { // else it is no answer of the disk's
+		if l.settled(i) { // only errors from the disk count as attempts
 			if try == fetchTries {
 				return err
 			}
@@ -123,10 +122,10 @@ func (l *Log) fetch(t *task, i uint64, e *raft.Log) error {
 	}
 }
 
-// errVoid ends the reading of a range that is no longer in the log.
+// errVoid aborts the read of a range that was truncated.
 var errVoid = errors.New("truncated")
 
-// await waits until the store answers for entry i from where it keeps it.
+// await waits until the store serves entry i from its disk.
 func (l *Log) await(t *task, i uint64) error {
 	for !l.settled(i) {
 		if l.isVoid(t) {
@@ -139,7 +138,8 @@ func (l *Log) await(t *task, i uint64) error {
 	return nil
 }
 
-// unread says why an entry could not be read: the log may have moved on.
+// unread classifies a failed read of entry i. It returns a Reason if the log has legitimately dropped the entry, and
+// otherwise records the error in t.
 func (l *Log) unread(t *task, i uint64, err error) (Reason, error) {
 	first, ferr := l.store.FirstIndex()
 	switch {
@@ -166,7 +166,7 @@ func (l *Log) isVoid(t *task) bool {
 	return t.void
 }
 
-// rest waits for d and tells whether the reader is to end.
+// rest sleeps for d, and reports whether the reader must exit.
 func (l *Log) rest(d time.Duration) (stop bool) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -178,8 +178,8 @@ func (l *Log) rest(d time.Duration) (stop bool) {
 	}
 }
 
-// locate finds the first entry that is not what was written, among those whose
-// own sums are still known; 0 where it finds none.
+// locate returns the first entry that differs from what was written, or 0. It can check only entries whose individual
+// sums are still known.
 func (l *Log) locate(t *task) uint64 {
 	var e raft.Log
 	for i := t.Start; i < t.End; i++ {
@@ -196,7 +196,7 @@ func (l *Log) locate(t *task) uint64 {
 	return 0
 }
 
-// finish judges a range and tells everybody.
+// finish compares the sums of a range, and reports the result to the status, metrics, log and watcher.
 func (l *Log) finish(t *task, reason Reason) {
 	t.At = time.Now()
 	writeFailed, readFailed := t.compare()
@@ -234,7 +234,7 @@ func (l *Log) finish(t *task, reason Reason) {
 	}
 }
 
-// logReport writes the line that Consul's users know.
+// logReport logs a report in the same format as Consul.
 func (l *Log) logReport(r *Report, readFailed bool) {
 	args := []any{"elapsed", r.Elapsed, "leaderChecksum", r.Leader.String(), "rangeEnd", r.End, "rangeStart", r.Start, "readChecksum", r.Read.String()}
 	if r.Result == OK {
@@ -261,7 +261,7 @@ func (l *Log) logReport(r *Report, readFailed bool) {
 	l.log.Error("verification checksum FAILED: "+string(r.Result)+": "+what, append(l.named(args), "next", next)...)
 }
 
-// logSkips says what was not compared.
+// logSkips logs the skipped ranges.
 func (l *Log) logSkips() {
 	l.mu.Lock()
 	skips := l.mu.skips
@@ -280,7 +280,7 @@ func (l *Log) logSkips() {
 	}
 }
 
-// named adds the partition.
+// named appends the partition to a log line's arguments.
 func (l *Log) named(args []any) []any {
 	if l.partition != "" {
 		args = append(args, "partition", l.partition)

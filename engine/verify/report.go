@@ -9,36 +9,35 @@ import (
 	"time"
 )
 
-// Result is what came of the comparison of a range.
+// Result is the outcome of comparing a range.
 type Result string
 
 const (
-	// OK: everything that is known of the range agrees.
+	// OK means that all known sums of the range agree.
 	OK Result = "ok"
-	// InFlight: what this server wrote is not what the leader wrote.
+	// InFlight means that this server wrote different entries than the leader.
 	InFlight Result = "in_flight_corruption"
-	// Storage: what this server reads is not what it wrote, or, where that is not
-	// known any more, not what the leader wrote.
+	// Storage means that this server reads back different entries than it wrote or, if those are no longer known, than
+	// the leader wrote.
 	Storage Result = "storage_corruption"
 )
 
-// Reason is why entries were not compared.
+// Reason explains why a range was skipped.
 type Reason string
 
 const (
-	// Busy: the range before was still being read, and another one waited.
+	// Busy means that one range was being read and another was already waiting.
 	Busy Reason = "busy"
-	// Compacted: the log begins above the range's first entry.
+	// Compacted means that the log starts after the range's first entry.
 	Compacted Reason = "compacted"
-	// Truncated: the range's entries were cut off after a conflict.
+	// Truncated means that the range was truncated after a conflict.
 	Truncated Reason = "truncated"
-	// Snapshot: entries of the range never were in this log: they came as a part
-	// of a snapshot.
+	// Snapshot means that some of the range arrived in a snapshot and was never in this log.
 	Snapshot Reason = "in_snapshot"
-	// Uncovered: no checkpoint covers the entries, because the leader that wrote
-	// the next one had not seen them written.
+	// Uncovered means that no checkpoint covers the entries, because the leader that wrote the next checkpoint had not
+	// seen them being written.
 	Uncovered Reason = "uncovered"
-	// Version: the checkpoint was written by a newer version.
+	// Version means that a newer version wrote the checkpoint.
 	Version Reason = "newer_version"
 )
 
@@ -48,7 +47,7 @@ type Sum struct {
 	Known bool
 }
 
-// String is the sum as reports have it.
+// String formats the sum for reports.
 func (s Sum) String() string {
 	if !s.Known {
 		return "unknown"
@@ -56,22 +55,22 @@ func (s Sum) String() string {
 	return fmt.Sprintf("%016x", s.Value)
 }
 
-// Report is one comparison: the entries Start ≤ i < End.
+// A Report describes the comparison of the entries Start ≤ i < End.
 type Report struct {
 	At         time.Time // when it was finished
 	Result     Result
 	Start, End uint64
-	// Leader is the sum in the checkpoint, Written that of what this server was
-	// given to write, Read that of what its store answers.
+	// Leader is the sum in the checkpoint, Written is the sum of the entries that this server received, and Read is the
+	// sum of the entries that it read back.
 	Leader, Written, Read Sum
-	// Entry is the first entry that is known to be damaged; 0: not known.
+	// Entry is the first entry that is known to be corrupt, or 0.
 	Entry uint64
-	// Err says why the range or its checkpoint could not be read.
+	// Err is the error from reading the range or decoding its checkpoint.
 	Err     error
 	Elapsed time.Duration
 }
 
-// compare sets the result from what is known, and tells which comparisons failed.
+// compare sets Result from the known sums, and reports which comparisons failed.
 func (r *Report) compare() (writeFailed, readFailed bool) {
 	writeFailed = r.Written.Known && r.Leader.Known && r.Written != r.Leader || !r.Leader.Known
 	expected := r.Leader
@@ -90,10 +89,10 @@ func (r *Report) compare() (writeFailed, readFailed bool) {
 	return writeFailed, readFailed
 }
 
-// Counters count since the Log was opened.
+// Counters are totals since the Log was opened.
 type Counters struct {
 	CheckpointsWritten    uint64 // checkpoints stored, on the leader and on followers
-	RangesVerified        uint64 // compared to the end, with whatever result
+	RangesVerified        uint64 // ranges compared, whatever the result
 	ReadChecksumFailures  uint64
 	WriteChecksumFailures uint64
 	DroppedReports        uint64 // ranges skipped because the one before was still being read
@@ -106,10 +105,10 @@ func (c Counters) clone() Counters {
 	return c
 }
 
-// Status is what is known of a Log's verification.
+// Status is the verification status of a Log.
 type Status struct {
-	// Last is the newest report, LastFailure the newest that was not OK; nil where
-	// there was none since the Log was opened.
+	// Last is the newest report, and LastFailure is the newest that was not OK. Each is nil if there was no such report
+	// since the Log was opened.
 	Last, LastFailure *Report
 	Counters          Counters
 }
@@ -134,7 +133,7 @@ const (
 	skippedRanges      = "skipped_ranges"
 )
 
-// What an operator does about a failure.
+// Advice for the operator after a failure.
 const (
 	storageAdvice = "Do not trust this server's disk. Keep a quorum of the other servers; stop this engine, inspect the log with `holdfast debug log verify` and check the " +
 		"disk with its diagnostic tools. Then remove this server from the cluster, and only after that move its raft directory away (it holds its vote) and let it rejoin with an empty one."

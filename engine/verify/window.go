@@ -10,17 +10,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// entrySum is the checksum of one entry: of what raft replicates of it. When it
-// was appended is left out, being for people only.
+// entrySum returns the checksum of an entry. It omits AppendedAt, which is only informational.
 //
-// Of a configuration at index 1 only the place counts: servers that begin a
-// cluster together write it each for itself, perhaps in another order.
+// For a configuration at index 1 it omits the contents too. Servers that bootstrap a cluster together each write their
+// own copy, possibly with the servers in a different order.
 func entrySum(l *raft.Log) uint64 {
 	data, ext := l.Data, l.Extensions
 	if l.Index == 1 && l.Type == raft.LogConfiguration {
 		data, ext = nil, nil
 	}
-	// The length of data keeps it apart from the extensions.
+	// The length of data marks the boundary between data and extensions.
 	var head [25]byte
 	le := binary.LittleEndian
 	le.PutUint64(head[0:], l.Index)
@@ -36,32 +35,30 @@ func entrySum(l *raft.Log) uint64 {
 }
 
 const (
-	// windowSize is how many of the last entries can be cut off again, or be
-	// where a leader's range begins: 512 KiB of memory.
+	// windowSize is the number of recent entries whose prefix sums are kept, so that a truncation or a leader's range
+	// can start at any of them. They take 512 KiB.
 	windowSize = 1 << 16
-	// windowMarks is how many older places are kept: of the last checkpoints.
+	// windowMarks is the number of older prefix sums that are kept, for the last checkpoints.
 	windowMarks = 8
 )
 
-// window knows sums of what was written: of every range that begins and ends
-// within its last entries or at one of its marks. It knows nothing at first, and
-// begins anew wherever an entry does not follow the one before.
+// A window holds prefix sums of the written entries. It can compute the sum of any range whose ends are among the
+// recent entries or the marks. The zero value is empty, and the window restarts whenever an index does not follow the
+// previous one.
 type window struct {
-	// next is the index of the next entry, 0 where nothing is known.
+	// next is the index of the next entry, or 0 if the window is empty.
 	next uint64
-	// low: the sum of everything before entry i, from an arbitrary beginning on,
-	// is ring[i modulo its length] for low ≤ i ≤ next.
+	// For low ≤ i ≤ next, ring[i%windowSize] is the sum of all entries before i, counted from an arbitrary start.
 	low  uint64
 	ring []uint64
-	// marks are where ranges may begin, oldest first: where the window began, and
-	// the checkpoints. Invariant: there is one unless nothing is known, and none
-	// is above next.
+	// marks are the positions at which ranges may start, oldest first: the start of the window, and the checkpoints.
+	// Invariant: there is at least one mark unless the window is empty, and no mark is above next.
 	marks []mark
 }
 
 type mark struct{ index, before uint64 }
 
-// reach says that the next entry is i.
+// reach makes i the next index. It restarts the window if i does not follow the previous entry.
 func (w *window) reach(i uint64) {
 	if w.next == i && i != 0 {
 		return
@@ -82,12 +79,12 @@ func (w *window) set(i, before uint64) {
 	}
 }
 
-// add adds the entry that was reached.
+// add adds the sum of the entry at index next.
 func (w *window) add(sum uint64) {
 	w.set(w.next+1, w.ring[w.next%windowSize]+sum)
 }
 
-// mark makes the entry that was reached one where ranges may begin.
+// mark adds a mark at index next.
 func (w *window) mark() {
 	if w.begin() == w.next {
 		return
@@ -98,7 +95,7 @@ func (w *window) mark() {
 	w.marks = append(w.marks, mark{w.next, w.ring[w.next%windowSize]})
 }
 
-// begin is the newest mark, 0 where nothing is known.
+// begin returns the index of the newest mark, or 0 if the window is empty.
 func (w *window) begin() uint64 {
 	if len(w.marks) == 0 {
 		return 0
@@ -106,7 +103,7 @@ func (w *window) begin() uint64 {
 	return w.marks[len(w.marks)-1].index
 }
 
-// before is the sum of everything before entry i.
+// before returns the sum of all entries before i, if it is known.
 func (w *window) before(i uint64) (uint64, bool) {
 	if w.next == 0 || i > w.next {
 		return 0, false
@@ -122,14 +119,14 @@ func (w *window) before(i uint64) (uint64, bool) {
 	return 0, false
 }
 
-// sum is that of the entries start ≤ i < end, where it is known.
+// sum returns the sum of the entries start ≤ i < end, if it is known.
 func (w *window) sum(start, end uint64) (uint64, bool) {
 	a, ok := w.before(start)
 	b, ok2 := w.before(end)
 	return b - a, ok && ok2 && start <= end
 }
 
-// cut says that the entries from i on are gone.
+// cut removes the entries from index i on.
 func (w *window) cut(i uint64) {
 	if w.next == 0 || i >= w.next {
 		return
@@ -151,7 +148,7 @@ func (w *window) cut(i uint64) {
 	}
 }
 
-// forget makes the window know nothing.
+// forget empties the window.
 func (w *window) forget() {
 	w.next, w.low, w.marks = 0, 0, w.marks[:0]
 }

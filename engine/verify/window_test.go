@@ -9,18 +9,17 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestWindow: a window answers what a list of all entries answers, or nothing;
-// and it answers for all of its last entries. Seen to fail with cut not taking
-// the sum back, and with marks kept above the cut.
+// TestWindow compares a window with a list of all entries. The window must return the correct sum or none, and must
+// know the sums of its recent entries. The test fails if cut does not roll the sum back, or keeps marks above the cut.
 func TestWindow(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var w window
-		var first uint64    // where the model's entries begin
+		var first uint64    // index of the model's first entry
 		var model []uint64  // their sums
-		var places []uint64 // marks, as the model has them
+		var places []uint64 // the model's marks
 		end := func() uint64 { return first + uint64(len(model)) }
 		begin := func(i uint64) { first, model, places = i, nil, []uint64{i} }
-		// Longer than the ring, now and then.
+		// The log occasionally grows longer than the ring.
 		grow := func(n int) {
 			for range n {
 				w.reach(end())

@@ -13,9 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// DropCache drops from the page cache what it has of the files in dir and below, but for what is
-// dirty. Nothing else changes: it may run beside whoever reads and writes them, who read
-// from the disk what they need again. It may hang for as long as the disk does.
+// DropCache evicts the clean pages of all files below dir from the page cache. It is safe while other code reads and
+// writes those files. It may block while the disk hangs.
 func DropCache(dir string) error {
 	var all []error
 	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {

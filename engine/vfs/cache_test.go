@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// TestDropCache: the files stay as they are, and nothing of them is in the page cache.
+// TestDropCache checks that DropCache evicts all pages of a file without changing it.
 func TestDropCache(t *testing.T) {
 	dir := t.TempDir()
 	deep := filepath.Join(dir, "raft", "default")

@@ -1,13 +1,10 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package vfs is the file system as the engine's log stores see it: a contract
-// small enough to be implemented by a disk that stalls, fails or loses power,
-// and the implementation on the operating system.
+// Package vfs defines the file system interface of the engine's log stores, and implements it on the operating system.
+// The interface is small, so that tests can implement disks that stall, fail or lose power.
 //
-// The contract keeps apart what a log has to keep apart: the content of a file
-// (SyncData), its place in a directory (SyncDir), and blocks that are only
-// reserved (Allocate) from blocks that were written. It knows nothing of what
-// the files mean. Databases that map their file into memory (bbolt) cannot be
-// put on it.
+// It makes the distinctions that a log needs: a file's content is made durable by SyncData and its name by SyncDir, and
+// blocks that are only reserved (Allocate) differ from written ones. It is independent of any file format. Databases
+// that map their file into memory, such as bbolt, cannot use it.
 package vfs

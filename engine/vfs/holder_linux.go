@@ -13,8 +13,7 @@ import (
 	"syscall"
 )
 
-// lockedBy is ErrLocked with the process that holds the flock of f, where the
-// kernel says: for the person who is to look for it.
+// lockedBy returns ErrLocked, with the ID of the process that holds the flock on f if the kernel reports it.
 func lockedBy(f *os.File) error {
 	info, err := f.Stat()
 	if err != nil {
@@ -36,16 +35,16 @@ func lockedBy(f *os.File) error {
 	return fmt.Errorf("%w: process %d", ErrLocked, pid)
 }
 
-// findHolder reads /proc/locks and returns the process that holds a flock on
-// the inode, 0 where none does that can be named. Devices are not compared: a file
-// system such as btrfs shows another number here than stat does.
+// findHolder parses /proc/locks and returns the process that holds a flock on the inode, or 0 if it is unknown. It does
+// not compare devices, because file systems such as btrfs report a different number here than in stat. A line looks
+// like this:
 //
 //	2: FLOCK  ADVISORY  WRITE 4711 08:01:42 0 EOF
 func findHolder(locks io.Reader, inode uint64) int {
 	lines := bufio.NewScanner(locks)
 	for lines.Scan() {
 		f := strings.Fields(lines.Text())
-		if len(f) < 6 || f[1] != "FLOCK" { // a waiter has an arrow there
+		if len(f) < 6 || f[1] != "FLOCK" { // a waiter's line has "->" in this field
 			continue
 		}
 		at := f[5][strings.LastIndexByte(f[5], ':')+1:]

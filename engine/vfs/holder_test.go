@@ -23,8 +23,8 @@ func TestFindHolder(t *testing.T) {
 	}{
 		{42, 4711},
 		{43, 0}, // not a flock
-		{44, 0}, // of another pid namespace
-		{2, 0},  // no part of a number
+		{44, 0}, // in another PID namespace
+		{2, 0},  // must not match the suffix of 42
 		{45, 0},
 	} {
 		if got := findHolder(strings.NewReader(procLocks), tc.inode); got != tc.want {

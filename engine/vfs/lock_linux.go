@@ -12,9 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Lock implements FS with flock(2), which belongs to the open file: a second
-// Lock fails in the same process too, and a child that inherited nothing holds
-// nothing.
+// Lock implements FS with flock(2). The lock belongs to the open file, so a second Lock fails even in the same process.
+// A child process does not inherit the descriptor, and so does not hold the lock.
 func (OS) Lock(name string) (io.Closer, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, fileMode)
 	if err != nil {

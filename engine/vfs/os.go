@@ -79,8 +79,8 @@ func (fsys OS) MkdirAll(dir string) error {
 	return fsys.Mkdir(dir)
 }
 
-// Mkdir makes a directory, whose parent exists, for its owner only, unless there is one. Durable when
-// it returns: one whose name could not be made durable is removed again, so that one that is there can be relied on.
+// Mkdir durably creates a directory with mode 0700, unless it already exists. Its parent must exist. If the parent's
+// sync fails, Mkdir removes the directory again, so that callers can assume that an existing directory is durable.
 func (fsys OS) Mkdir(dir string) error {
 	if err := os.Mkdir(dir, dirMode); err != nil {
 		// Anything but a directory stays an error.

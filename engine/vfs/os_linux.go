@@ -35,8 +35,8 @@ func (f osFile) SyncData() error {
 	return nil
 }
 
-// control runs call on the descriptor, which cannot be closed (and its number
-// reused) meanwhile, and again as long as a signal interrupts it.
+// control calls call with the file descriptor, and retries on EINTR. The descriptor cannot be closed and reused during
+// the call.
 func (f osFile) control(call func(fd int) error) error {
 	conn, err := f.SyscallConn()
 	if err != nil {
@@ -51,13 +51,14 @@ func (f osFile) control(call func(fd int) error) error {
 			}
 		}
 	}); err != nil {
-		return os.ErrClosed // Control fails for no other reason, and with an error of its own
+		return os.ErrClosed // Control fails only for a closed file, but with an internal error value
 	}
 	return callErr
 }
 
-// writeOut has the disk take a part of a file, and waits until it has. It syncs nothing: the disk may keep it in a cache.
+// writeOut writes a range of a file back to the disk and waits for completion. The data is not durable, because it may
+// remain in the disk's cache.
 func writeOut(f *os.File, at, size int64) {
 	const all = unix.SYNC_FILE_RANGE_WAIT_BEFORE | unix.SYNC_FILE_RANGE_WRITE | unix.SYNC_FILE_RANGE_WAIT_AFTER
-	_ = osFile{f}.control(func(fd int) error { return unix.SyncFileRange(fd, at, size, all) }) // what fails shows when the file is synced
+	_ = osFile{f}.control(func(fd int) error { return unix.SyncFileRange(fd, at, size, all) }) // errors surface in the next sync
 }

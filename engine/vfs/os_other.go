@@ -12,8 +12,7 @@ import (
 	"os"
 )
 
-// Engines and agents run on Linux. The provider runs elsewhere too and links this package, but has
-// no log to keep.
+// Engines and agents run only on Linux. The provider also links this package on other systems, but stores no log.
 
 func (f osFile) Allocate(size int64) error {
 	old, err := f.Size()
@@ -25,10 +24,10 @@ func (f osFile) Allocate(size int64) error {
 
 func (f osFile) SyncData() error { return f.Sync() }
 
-// writeOut leaves the file to the system.
+// writeOut leaves writeback to the operating system.
 func writeOut(*os.File, int64, int64) {}
 
-// Lock implements FS by refusing.
+// Lock implements FS. It always returns errors.ErrUnsupported.
 func (OS) Lock(name string) (io.Closer, error) {
 	return nil, fmt.Errorf("lock %s: %w", name, errors.ErrUnsupported)
 }

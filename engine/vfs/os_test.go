@@ -53,8 +53,7 @@ func TestOSModes(t *testing.T) {
 	}
 }
 
-// TestOSFillZero: what was filled is allocated, so that an overwrite finds its
-// blocks, and it stays when it is overwritten.
+// TestOSFillZero checks that FillZero extends a file to exactly the given size.
 func TestOSFillZero(t *testing.T) {
 	f, err := vfs.OS{}.Create(filepath.Join(t.TempDir(), "a"))
 	if err != nil {
@@ -71,8 +70,7 @@ func TestOSFillZero(t *testing.T) {
 	}
 }
 
-// lockEnv makes the test binary a process that takes a lock, says so, and ends
-// when its standard input does.
+// lockEnv makes the test binary take a lock, print "locked", and exit when its standard input is closed.
 const lockEnv = "VFS_TEST_LOCK"
 
 func TestMain(m *testing.M) {
@@ -85,7 +83,7 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	fmt.Println("locked")
-	_, _ = io.Copy(io.Discard, os.Stdin) // ends with the pipe
+	_, _ = io.Copy(io.Discard, os.Stdin) // returns when the pipe is closed
 	os.Exit(0)
 }
 

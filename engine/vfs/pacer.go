@@ -9,32 +9,34 @@ import (
 )
 
 const (
-	// paceStep is how much of a file may wait for the disk at a time.
+	// paceStep is the number of dirty bytes that triggers a writeback.
 	paceStep = 2 << 20
-	// pacePause is the longest pause behind it.
+	// pacePause is the longest pause after a writeback.
 	pacePause = 100 * time.Millisecond
 )
 
-// A Pacer has a long file go to the disk as it is written. If it were synced once, at its end, everybody who syncs
-// a log on the same disk would wait behind hundreds of megabytes.
+// A Pacer writes a large file back to the disk incrementally. With a single sync at the end, every log sync on the same
+// disk would wait for hundreds of megabytes.
 type Pacer struct {
 	file     *os.File
-	at, sent int64 // bytes written, and those that the disk has
+	at, sent int64 // bytes written, and bytes written back
 }
 
-// NewPacer paces a file that is written from its beginning, perhaps through another descriptor. It stays the caller's.
+// NewPacer returns a Pacer for a file that is written from the start, possibly through another descriptor. The caller
+// remains responsible for closing f.
 func NewPacer(f *os.File) *Pacer { return &Pacer{file: f} }
 
-// Wrote is told of each write. It waits for the disk, and then as long for those who want to write something else.
+// Wrote must be called after each write of n bytes. Every paceStep bytes, it waits for writeback, and then pauses for
+// as long again (up to pacePause) to leave the disk to other writers.
 func (p *Pacer) Wrote(n int) {
 	if p.at += int64(n); p.at-p.sent < paceStep {
 		return
 	}
 	begun := time.Now()
-	writeOut(p.file, p.sent, p.at-p.sent) // what fails shows when the file is synced
+	writeOut(p.file, p.sent, p.at-p.sent) // errors surface in the next sync
 	p.sent = p.at
 	time.Sleep(min(time.Since(begun), pacePause))
 }
 
-// Sent is how many bytes the disk was given.
+// Sent returns the number of bytes that were written back.
 func (p *Pacer) Sent() int64 { return p.sent }

@@ -11,13 +11,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// TestPacer: the disk gets a long file step by step, and a short one when it is synced.
+// TestPacer checks that a file is written back in steps of 2 MiB.
 func TestPacer(t *testing.T) {
 	f, err := os.Create(filepath.Join(t.TempDir(), "long"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = f.Close() }() // it goes with the test
+	defer func() { _ = f.Close() }() // a temporary file
 	p, part := vfs.NewPacer(f), make([]byte, 1<<20)
 	for i, want := range []int64{0, 2 << 20, 2 << 20, 4 << 20} {
 		n, err := f.Write(part)

@@ -8,12 +8,11 @@ import (
 	"io"
 )
 
-// FS opens, names and removes files. Paths are those of the operating system.
-// All methods may be called from any goroutine, and each may hang for as long as
-// the disk does. Errors wrap those of package io/fs where one applies.
+// FS creates, opens, renames and removes files, using operating system paths. All methods are safe for concurrent use,
+// and may block while the disk hangs. Errors wrap those of package io/fs where applicable.
 type FS interface {
-	// Create makes a new file, opened for reading and writing. It fails with
-	// fs.ErrExist where there is one. The name is durable only after SyncDir.
+	// Create creates a file and opens it for reading and writing. It fails with fs.ErrExist if the file exists. The
+	// name is durable only after SyncDir.
 	Create(name string) (File, error)
 
 	// OpenReadWrite opens an existing file for reading and writing.
@@ -22,12 +21,11 @@ type FS interface {
 	// Open opens an existing file for reading.
 	Open(name string) (File, error)
 
-	// Rename moves a file within its directory, over an existing one if need
-	// be. After a crash either name is there, never both and never none; the
-	// new one for certain only after SyncDir.
+	// Rename atomically renames a file within its directory, replacing any existing file. After a crash, the file has
+	// exactly one of the two names. The new name is durable only after SyncDir.
 	Rename(oldname, newname string) error
 
-	// Remove removes a file's name. After a crash it may be back until SyncDir.
+	// Remove removes a file. The removal is durable only after SyncDir.
 	Remove(name string) error
 
 	// List returns the names in dir that are not directories, sorted.
@@ -36,26 +34,23 @@ type FS interface {
 	// SyncDir makes the names in dir durable.
 	SyncDir(dir string) error
 
-	// MkdirAll makes a directory and those above it, for its owner only. Durable
-	// when it returns.
+	// MkdirAll durably creates a directory and its parents, accessible only to the owner.
 	MkdirAll(dir string) error
 
-	// Lock takes the lock that a file of this name stands for, making the file
-	// where there is none. It does not wait: ErrLocked while somebody holds it,
-	// be it a process that is held in the kernel by a disk; the error names it
-	// where it can. The end of the process gives it back, and so does Close.
+	// Lock locks the named file, creating it if needed. It does not wait, but returns ErrLocked if the lock is held,
+	// even by a process that is stuck in the kernel on a hung disk. The error identifies the holder if possible. Close
+	// or the exit of the process releases the lock.
 	Lock(name string) (io.Closer, error)
 }
 
-// ErrLocked is returned by FS.Lock for a lock that somebody holds.
+// ErrLocked is returned by FS.Lock if the lock is held.
 var ErrLocked = errors.New("locked by another process")
 
-// File is an open file. ReadAt may run beside anything; the caller serialises
-// the rest. After Close every method fails with fs.ErrClosed.
+// File is an open file. ReadAt may run concurrently with any method; the caller must serialize the others. After Close,
+// every method fails with fs.ErrClosed.
 type File interface {
 	io.ReaderAt
-	// WriteAt reaches the page cache only. A write past the end grows the file,
-	// and what lies between reads as zero.
+	// WriteAt writes only to the page cache. A write past the end grows the file, and the gap reads as zeros.
 	io.WriterAt
 	io.Closer
 
@@ -74,9 +69,9 @@ type File interface {
 	SyncData() error
 }
 
-// Truncater is a File that can be made shorter, as those of this package and of vfstest can.
+// Truncater is a File that can be truncated. The files of this package and of vfstest implement it.
 type Truncater interface {
-	// Truncate makes the file size bytes long, and gives back the blocks behind that. After a crash the
-	// file may be as long as before until SyncData.
+	// Truncate sets the file's length to size and frees the blocks after it. The new length is durable only after
+	// SyncData.
 	Truncate(size int64) error
 }

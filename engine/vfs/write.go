@@ -9,9 +9,8 @@ import (
 	"path/filepath"
 )
 
-// WriteFileAtomic makes data the content of a file, by way of a second one:
-// after a crash the old content is there or the new, whole. Durable when it
-// returns. The caller serialises calls for one name.
+// WriteFileAtomic durably replaces a file's content through a temporary file. After a crash, the file has either the
+// old or the new content. The caller must serialize calls for the same name.
 func WriteFileAtomic(fsys FS, name string, data []byte) error {
 	temp := name + ".new"
 	if err := fsys.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -36,7 +35,7 @@ func WriteFileAtomic(fsys FS, name string, data []byte) error {
 	return fsys.SyncDir(filepath.Dir(name))
 }
 
-// Truncate makes a file shorter, or fails with errors.ErrUnsupported where it is no Truncater.
+// Truncate truncates a file. It returns errors.ErrUnsupported if f is not a Truncater.
 func Truncate(f File, size int64) error {
 	t, ok := f.(Truncater)
 	if !ok {
@@ -57,12 +56,11 @@ func FillZero(f File, size int64) error {
 // zeros is never written to.
 var zeros [1 << 20]byte
 
-// folioBytes is how many zeros the operating system gets at a time. Linux may keep what one write
-// brought as one unit of its page cache, and then looks at every block of the unit whenever a few
-// bytes in it are written or synced.
+// folioBytes is the size of each write of zeros to an operating system file. Linux may cache one write as a single
+// folio, and then visits every block of that folio whenever a few bytes in it are written or synced.
 const folioBytes = 16 << 10
 
-// WriteZeros writes zeros over [from, to), for short writes to replace later. It syncs nothing.
+// WriteZeros fills [from, to) with zeros, in preparation for small overwrites. It does not sync.
 func WriteZeros(f File, from, to int64) error {
 	piece := int64(len(zeros))
 	if _, cached := f.(osFile); cached {
@@ -76,9 +74,9 @@ func WriteZeros(f File, from, to int64) error {
 	return nil
 }
 
-// Rewrite writes back what reading [from, to) of a file gives, and makes it durable. After a failed
-// sync the pages that it was about read as written, and no later sync brings them to the disk: what was not
-// acknowledged when it was written must not be relied on when it is read, but for this.
+// Rewrite reads [from, to) of a file, writes it back and syncs it. After a failed sync, Linux keeps the affected pages
+// readable, but no later sync writes them to disk. Data whose write was not acknowledged must therefore be rewritten
+// before anything relies on it.
 func Rewrite(f File, from, to int64) error {
 	buf := make([]byte, min(to-from, 1<<20))
 	for at := from; at < to; at += int64(len(buf)) {

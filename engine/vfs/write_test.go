@@ -12,10 +12,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// TestRewrite: what a failed sync left in the page cache alone is on the disk afterwards, and what is outside
-// the range is as it was.
+// TestRewrite checks that Rewrite makes data durable that a failed sync left only in the page cache, and that it
+// touches nothing outside its range.
 //
-// Seen to fail with a Rewrite that only syncs.
+// It fails if Rewrite only syncs.
 func TestRewrite(t *testing.T) {
 	mem := vfstest.NewMem("/d")
 	faults := vfstest.NewFaults(mem)

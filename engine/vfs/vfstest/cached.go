@@ -11,15 +11,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Cached is how many pages of a file are in the page cache, and how many it has. The test is skipped
-// where the file is on a file system that is nothing but page cache.
+// Cached returns how many of a file's pages are in the page cache, and its total number of pages. It skips the test if
+// the file is on tmpfs.
 func Cached(t *testing.T, path string) (cached, all int) {
 	t.Helper()
 	f, err := os.Open(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = f.Close() }() // nothing was written
+	defer func() { _ = f.Close() }() // read only
 	var stat unix.Statfs_t
 	if err := unix.Fstatfs(int(f.Fd()), &stat); err != nil {
 		t.Fatal(err)
@@ -35,7 +35,7 @@ func Cached(t *testing.T, path string) (cached, all int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = unix.Munmap(b) }() // it was mapped
+	defer func() { _ = unix.Munmap(b) }() // cannot fail for a valid mapping
 	pages := make([]byte, (len(b)+os.Getpagesize()-1)/os.Getpagesize())
 	//nolint:gosec // x/sys has no mincore
 	if _, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), uintptr(unsafe.Pointer(&pages[0]))); errno != 0 {

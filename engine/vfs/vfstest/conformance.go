@@ -15,8 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// Conformance holds an implementation of vfs.FS against the contract, as far as
-// it shows without a power cut. dir exists and is empty.
+// Conformance tests an implementation of vfs.FS against the parts of the contract that do not involve a power failure.
+// dir must exist and be empty.
 func Conformance(t *testing.T, fsys vfs.FS, dir string) {
 	for name, test := range map[string]func(conformance){
 		"files":       conformance.files,
@@ -140,7 +140,7 @@ func (c conformance) files() {
 	c.is(f.Close(), fs.ErrClosed)
 }
 
-// truncated makes a file shorter and long again: what was cut off reads as zero.
+// truncated shrinks a file and extends it again. The removed bytes must read as zeros.
 func (c conformance) truncated() {
 	c.create("cut", "abcdef")
 	f, err := c.fs.OpenReadWrite(c.path("cut"))
@@ -170,7 +170,7 @@ func (c conformance) names() {
 	c.ok(c.fs.Rename(c.path("a"), c.path("b")))
 	c.list("b")
 	c.content("b", "2")
-	_, err = f.WriteAt([]byte("3"), 0) // the file that b was: it lives on without a name
+	_, err = f.WriteAt([]byte("3"), 0) // the replaced file stays writable without a name
 	c.ok(err, f.Close())
 	c.content("b", "2")
 	c.is(c.fs.Rename(c.path("a"), c.path("c")), fs.ErrNotExist)

@@ -11,36 +11,34 @@ import (
 	"slices"
 )
 
-// sector is what a power cut never tears, in bytes.
+// sector is the size in bytes of the unit that a power failure never tears.
 const sector = 512
 
-// A Policy says what a power cut leaves of the changes that were not synced.
+// A Policy determines which unsynced changes survive a power failure.
 type Policy struct {
 	name string
-	rnd  func() *rand.Rand // nil: keep decides
+	rnd  func() *rand.Rand // if nil, keep applies to all changes
 	keep bool
 }
 
 // String names the policy, for messages.
 func (p Policy) String() string { return p.name }
 
-// LoseAll leaves what was synced and nothing else.
+// LoseAll keeps only synced changes.
 func LoseAll() Policy { return Policy{name: "lose all"} }
 
-// KeepAll leaves everything.
+// KeepAll keeps all changes.
 func KeepAll() Policy { return Policy{name: "keep all", keep: true} }
 
-// Tear draws what stays. Of each file: nothing, everything, the changes up to
-// one of them, or of each sector those up to one of its own; of each directory
-// a part of its changes in which each name's own are in order. Equal seeds leave
-// the same of equal disks.
+// Tear keeps a random part of the unsynced changes. A file keeps none of them, all of them, a prefix of them, or a
+// separate prefix for each sector. A directory keeps a prefix of the changes to each name. The same seed gives the same
+// result for the same disk.
 func Tear(seed uint64) Policy {
 	return Policy{name: fmt.Sprintf("tear %d", seed), rnd: func() *rand.Rand { return rand.New(rand.NewPCG(seed, 1)) }}
 }
 
-// CrashClone returns what a restart after a power cut at this moment finds. The
-// original goes on, and shares nothing with its clone, in which nobody holds a
-// lock or has a file open.
+// CrashClone returns the disk as a restart would find it after a power failure at this moment. The original stays
+// usable and shares nothing with the clone. The clone has no locks or open files.
 func (m *Mem) CrashClone(p Policy) *Mem {
 	var rnd *rand.Rand
 	if p.rnd != nil {
@@ -68,10 +66,9 @@ func (m *Mem) CrashClone(p Policy) *Mem {
 	})
 }
 
-// KillClone returns what a restart finds when the process dies now and the
-// machine does not: everything as it was written, and as far from durable as
-// it is. Nobody holds a lock in it: where the dead process is to hold one still,
-// take it there.
+// KillClone returns the disk as a restart would find it if only the process died now: all written data is visible, and
+// unsynced data is still not durable. The clone has no locks. To simulate a dying process that still holds one, take it
+// in the clone.
 func (m *Mem) KillClone() *Mem {
 	nodes := map[*inode]*inode{}
 	copyNode := func(n *inode) *inode {
@@ -102,7 +99,7 @@ func (m *Mem) KillClone() *Mem {
 	return to
 }
 
-// clone copies the disk in an order that depends on nothing but names.
+// clone copies the disk, visiting files in name order for determinism.
 func (m *Mem) clone(entries func(*dir) map[string]*inode, content func(*inode) *inode) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -117,8 +114,8 @@ func (m *Mem) clone(entries func(*dir) map[string]*inode, content func(*inode) *
 	return to
 }
 
-// tear draws which of the directory's changes stay: changes that are connected
-// by a name stay in order, others do not wait for one another.
+// tear randomly selects the directory changes that survive. Changes that are connected by a name survive in order, and
+// others are independent.
 func (d *dir) tear(rnd *rand.Rand) map[string]*inode {
 	group := map[string]string{} // union-find over names
 	var find func(string) string
@@ -183,12 +180,12 @@ func (n *inode) tear(rnd *rand.Rand) []byte {
 	case 2:
 		return n.keep(rnd.IntN(all + 1))
 	}
-	// Length and sectors each go as far as one of the changes.
+	// The length and each sector get their own random prefix of the changes.
 	length := len(n.keep(rnd.IntN(all + 1)))
 	left := bytes.Clone(n.durable)
-	last := map[int64]int{} // sector → how many changes it has seen
+	last := map[int64]int{} // sector → number of changes that survive
 	for i, c := range n.changes {
-		if c.cut { // its length is drawn above; of the sectors behind it any may read as zero
+		if c.cut { // the length is chosen above; any truncated sector may read as zeros
 			c.data = make([]byte, max(0, int64(len(left))-c.off))
 		}
 		left = grow(left, c.end())
@@ -207,9 +204,8 @@ func (n *inode) tear(rnd *rand.Rand) []byte {
 	return left[:min(length, len(left))]
 }
 
-// DropCache has the files under a directory read from the disk again, as
-// vfs.DropCache does: what is written and not synced stays, what a failed sync
-// lost is gone.
+// DropCache simulates vfs.DropCache for the files under a directory. Unsynced writes stay visible, but data that a
+// failed sync lost disappears.
 func (m *Mem) DropCache(under string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -1,17 +1,13 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package vfstest has the disks that tests need: one that loses power (Mem),
-// one that hangs (Stall) and one that fails (Faults). Each is a vfs.FS; Stall
-// and Faults wrap another, so they can be stacked. OpenWAL puts a whole raft-wal
-// on any of them.
+// Package vfstest provides simulated disks for tests: Mem loses power, Stall hangs and Faults fails. Each is a vfs.FS.
+// Stall and Faults wrap another FS, so they can be stacked. OpenWAL opens a real raft-wal on any of them.
 //
-// Mem keeps what is written apart from what is durable. CrashClone is the disk
-// that a restart after a power cut finds; the original goes on, so that what a
-// dead process still writes never reaches its successor. CrashPoints asks for
-// such clones before every change that a program makes.
+// Mem tracks written and durable data separately. CrashClone returns the disk as a restart after a power failure would
+// find it. The original stays usable, so that late writes of a killed process never reach its successor. CrashPoints
+// takes such clones before every change that the code under test makes.
 //
-// Nothing here sleeps or starts a goroutine, and nothing blocks but on a
-// sync.Cond of its own: all of it works in a testing/synctest bubble, provided it
-// is made inside.
+// The disks start no goroutines, and block only on their own sync.Cond or for Stall.Latency. They therefore work in a
+// testing/synctest bubble, provided that they are created inside it.
 package vfstest

@@ -11,22 +11,20 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// Fault says which calls fail, and how. Errors are given as the system gives
-// them: syscall.EIO, syscall.ENOSPC, syscall.EROFS.
+// A Fault specifies which calls fail, and how. Use the system's errors, such as syscall.EIO, syscall.ENOSPC or
+// syscall.EROFS.
 type Fault struct {
 	Match
-	// Err is what the call returns; nil: io.ErrShortWrite, for use with Short.
+	// Err is the error that the call returns. If nil, it is io.ErrShortWrite, for use with Short.
 	Err error
-	// Skip is how many calls that match go well before.
+	// Skip is the number of matching calls that succeed before the first failure.
 	Skip int
-	// Times is how many calls fail; 0: all from then on.
+	// Times is the number of calls that fail, or 0 for no limit.
 	Times int
-	// Short lets the first Short bytes of a failing Write land; other failing
-	// calls, and a Write with Short 0, change nothing.
+	// Short is the number of bytes that a failing Write still writes. Other failing calls have no effect.
 	Short int
-	// Lost, with a failing SyncData on a Mem: what was not synced never will be,
-	// though it reads as written and the next sync succeeds. So does Linux: a
-	// page whose write-back failed is clean from then on.
+	// Lost makes a failing SyncData on a Mem lose the unsynced data: it stays readable and the next sync succeeds, but
+	// it never becomes durable. Linux behaves this way, because it marks a page clean after a failed writeback.
 	Lost bool
 }
 
@@ -42,7 +40,7 @@ type Faults struct {
 		traced Match
 		tracer bool
 	}
-	// step serialises the calls of hook.
+	// step serializes the calls of hook.
 	step struct {
 		sync.Mutex
 		n    int
@@ -50,7 +48,7 @@ type Faults struct {
 	}
 }
 
-// NewFaults returns a disk without a fault, over inner.
+// NewFaults wraps inner. No call fails until Add is called.
 func NewFaults(inner vfs.FS) *Faults {
 	f := &Faults{}
 	f.wrapper = &wrapper{inner: inner, around: f.around}
@@ -65,8 +63,8 @@ type Injected struct {
 	hits  int
 }
 
-// Add adds a fault. Of several that match a call the oldest one that is not
-// used up decides; the younger ones do not count it.
+// Add injects a fault. If several match a call, the oldest one that is not exhausted applies, and the newer ones do not
+// count the call.
 func (f *Faults) Add(fault Fault) *Injected {
 	in := &Injected{f: f, fault: fault}
 	f.mu.Lock()
@@ -75,29 +73,29 @@ func (f *Faults) Add(fault Fault) *Injected {
 	return in
 }
 
-// Hits is how many calls it has failed.
+// Hits returns the number of calls that the fault has failed.
 func (in *Injected) Hits() int {
 	in.f.mu.Lock()
 	defer in.f.mu.Unlock()
 	return in.hits
 }
 
-// Remove ends it.
+// Remove removes the fault.
 func (in *Injected) Remove() {
 	in.f.mu.Lock()
 	defer in.f.mu.Unlock()
 	in.f.mu.faults = slices.DeleteFunc(in.f.mu.faults, func(o *Injected) bool { return o == in })
 }
 
-// Clear ends every fault.
+// Clear removes all faults.
 func (f *Faults) Clear() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.faults = nil
 }
 
-// Trace begins to keep the calls that match, one line each, in the order in
-// which they began; a failed one with its error.
+// Trace starts recording matching calls, one line each, in the order in which they start. A failed call includes its
+// error.
 func (f *Faults) Trace(m Match) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -113,8 +111,8 @@ func (f *Faults) TakeTrace() []string {
 	return lines
 }
 
-// OnChange has hook called before each call that is one of Changes, with its
-// number, from 0. One at a time: hook must not call f. Set it before the first call.
+// OnChange sets a hook that runs before each call in Changes, with the call's number, starting at 0. Hook calls are
+// serialized, so hook must not call f. Set it before the first call.
 func (f *Faults) OnChange(hook func(step int, op Op)) {
 	f.step.Lock()
 	defer f.step.Unlock()
@@ -142,7 +140,7 @@ func (f *Faults) around(op Op, inner vfs.File, do func(int) error) error {
 		loseUnsynced(inner)
 	}
 	if op.Kind == Close {
-		_ = do(all) // the descriptor is gone, whatever close says
+		_ = do(all) // close releases the descriptor even if it fails
 	}
 	return err
 }
@@ -183,9 +181,8 @@ func (f *Faults) decide(op Op) (fault Fault, failing bool) {
 	return fault, failing
 }
 
-// Forgetful is a program that forgets calls: those that match do nothing and
-// succeed. A test that is to notice a missing sync is shown to by taking it away.
-// Only calls without a result can be forgotten.
+// Forgetful simulates code that omits calls: matching calls do nothing and succeed. Use it to show that a test detects
+// a missing sync. It affects only calls that return nothing but an error.
 func Forgetful(inner vfs.FS, m Match) vfs.FS {
 	return &wrapper{inner: inner, around: func(op Op, _ vfs.File, do func(int) error) error {
 		if op.Kind&(Rename|Remove|MkdirAll|Allocate|Truncate|Syncs) != 0 && m.matches(op) {

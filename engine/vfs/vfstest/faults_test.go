@@ -58,8 +58,8 @@ func TestShortWrite(t *testing.T) {
 	}
 }
 
-// TestLostWriteBack: whoever takes the second sync for an answer about the
-// first one's data has lost it.
+// TestLostWriteBack checks that with Fault.Lost, a successful second sync does not make the data of a failed one
+// durable.
 func TestLostWriteBack(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		m := NewMem("/d")
@@ -109,7 +109,7 @@ func TestTrace(t *testing.T) {
 	}
 }
 
-// TestRenamedFile: an open file is known by the name that it has now.
+// TestRenamedFile checks that calls on an open file match its current name.
 func TestRenamedFile(t *testing.T) {
 	disk := NewFaults(NewMem("/d"))
 	f := must[vfs.File](t)(disk.Create("/d/a.new"))

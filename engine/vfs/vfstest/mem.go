@@ -16,12 +16,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// Mem is a disk in memory that keeps what is durable apart from what is
-// written. It promises as little as POSIX does: a synced file is durable, its
-// name is not before SyncDir; names in a directory become durable out of order,
-// but a rename is one step; sectors of a file become durable out of order, but
-// are never torn. Directories are durable at once, as vfs.FS.MkdirAll says.
-// Safe for concurrent use.
+// Mem is an in-memory disk that tracks written and durable data separately. It guarantees no more than POSIX. A synced
+// file's content is durable, but its name is not until SyncDir. Names in a directory become durable in any order, but a
+// rename is atomic. Sectors of a file become durable in any order, but are never torn. New directories are durable
+// immediately, as vfs.FS.MkdirAll requires. It is safe for concurrent use.
 type Mem struct {
 	mu    sync.Mutex
 	dirs  map[string]*dir
@@ -30,7 +28,7 @@ type Mem struct {
 
 var _ vfs.FS = (*Mem)(nil)
 
-// dir is a directory. Invariant: now is durable with changes made to it in order.
+// dir is a directory. Invariant: applying changes to durable yields now.
 type dir struct {
 	now, durable map[string]*inode
 	changes      []entryChange // since the last SyncDir
@@ -56,15 +54,15 @@ func (d *dir) change(c entryChange) {
 	d.changes = append(d.changes, c)
 }
 
-// inode is a file's content. Invariant: now is durable with changes made to it
-// in order, but for what loseUnsynced has dropped.
+// inode is a file's content. Invariant: applying changes to durable yields now, except for changes that loseUnsynced
+// dropped.
 type inode struct {
 	now, durable []byte
 	changes      []contentChange // since the last SyncData
 }
 
-// contentChange writes data at off, or (data nil) makes the file off bytes long:
-// no shorter than it is, but for a cut.
+// A contentChange writes data at off or, if data is nil, extends the file to off bytes. It shrinks the file only if cut
+// is set.
 type contentChange struct {
 	off  int64
 	data []byte
@@ -107,7 +105,7 @@ func pathError(op, path string, err error) error {
 	return &fs.PathError{Op: op, Path: path, Err: err}
 }
 
-// findLocked returns the directory that name lies in, and name's last element.
+// findLocked returns the directory that contains name, and name's last element.
 func (m *Mem) findLocked(op, name string) (*dir, string, error) {
 	name = filepath.Clean(name)
 	if m.dirs[name] != nil {
@@ -242,7 +240,7 @@ func (m *Mem) mkdirAllLocked(name string) {
 	}
 }
 
-// Lock implements vfs.FS. A process that hangs is one that keeps its lock.
+// Lock implements vfs.FS. To simulate a hung process, keep its lock.
 func (m *Mem) Lock(name string) (io.Closer, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -276,8 +274,8 @@ func (l *memLock) Close() error {
 	return nil
 }
 
-// Unsynced returns what a power cut could take, sorted: the paths of files with
-// content that is not durable, and of names that are not, or that could come back.
+// Unsynced returns the sorted paths that a power failure could affect: files with unsynced content, and names whose
+// creation or removal is not durable.
 func (m *Mem) Unsynced() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()

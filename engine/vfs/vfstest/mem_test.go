@@ -80,7 +80,7 @@ func TestPowerCut(t *testing.T) {
 	for _, tc := range []struct {
 		name       string
 		steps      []step
-		lose, keep string // a and b afterwards
+		lose, keep string // contents of a and b afterwards
 	}{
 		{"created", nil, "- -", " -"},
 		{"written", []step{put("1")}, "- -", "1 -"},
@@ -110,7 +110,7 @@ func TestPowerCut(t *testing.T) {
 					t.Errorf("after a restart %v are not durable", left)
 				}
 			}
-			// Whoever dies without a power cut leaves the rest to the next one.
+			// A kill without a power failure leaves unsynced data unsynced.
 			killed := m.KillClone()
 			if diff := cmp.Diff(m.Unsynced(), killed.Unsynced()); diff != "" {
 				t.Errorf("unsynced before and after a kill:\n%s", diff)
@@ -146,8 +146,7 @@ func TestCloneSharesNothing(t *testing.T) {
 	ok(t, lock.Close())
 }
 
-// TestTear draws many power cuts and wants every kind of damage seen and
-// nothing else.
+// TestTear simulates many power failures. Every permitted kind of damage must occur, and no other.
 func TestTear(t *testing.T) {
 	m := NewMem("/d")
 	f := must[vfs.File](t)(m.Create("/d/a"))
@@ -179,7 +178,7 @@ func TestTear(t *testing.T) {
 	}
 }
 
-// summary writes each sector as the bytes in it, repetitions left out.
+// summary formats each sector as its bytes, with repetitions collapsed.
 func summary(content string) string {
 	var parts []string
 	for s := range slices.Chunk([]byte(strings.ReplaceAll(content, "\x00", "0")), sector) {

@@ -115,8 +115,7 @@ func (f *memFile) Close() error {
 	return nil
 }
 
-// loseUnsynced makes what is written and not synced read as written and never
-// be durable.
+// loseUnsynced discards the unsynced changes, so that they stay readable but never become durable.
 func (f *memFile) loseUnsynced() {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()

@@ -37,10 +37,9 @@ const (
 	Any Kind = 0
 	// Syncs make things durable.
 	Syncs = SyncData | SyncDir
-	// Changes are what a power cut can fall between.
+	// Changes are the calls that modify the disk. A power failure can occur between any two.
 	Changes = Create | Rename | Remove | MkdirAll | Write | Allocate | Truncate | Syncs
-	// Disk is what waits for a disk that hangs. Opening, listing and closing
-	// are served from caches as a rule.
+	// Disk are the calls that block on a hung disk. Opening, listing and closing are usually served from caches.
 	Disk = Changes
 )
 
@@ -63,7 +62,7 @@ func (k Kind) String() string {
 // Op is one call.
 type Op struct {
 	Kind Kind
-	// Path is the file's present name: a rename of an open file is followed.
+	// Path is the file's current name, which follows renames of an open file.
 	Path string
 	// To is the new name of a Rename.
 	To string
@@ -86,14 +85,13 @@ func (o Op) String() string {
 	}
 }
 
-// Match picks calls. The zero value picks all.
+// A Match selects calls. The zero value selects all.
 type Match struct {
-	// Kind is the set of methods; Any: all.
+	// Kind is the set of methods, or Any.
 	Kind Kind
-	// Under is a directory or a file; empty: anywhere.
+	// Under restricts the match to a directory or a file, unless it is empty.
 	Under string
-	// Name is a pattern of filepath.Match for the last element; empty: any. The
-	// new name of a Rename matches too.
+	// Name is an optional filepath.Match pattern for the last path element. The new name of a Rename matches too.
 	Name string
 }
 

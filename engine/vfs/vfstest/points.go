@@ -11,14 +11,13 @@ import (
 
 // A Point is a moment at which the power is cut.
 type Point struct {
-	// Step is the number of changes before it; Op the change that is next, its
-	// Kind 0 at the end.
+	// Step is the number of changes before the point. Op is the next change; its Kind is 0 at the end of the run.
 	Step   int
 	Op     Op
 	Policy Policy
 }
 
-// String says which point it is, for messages.
+// String describes the point, for messages.
 func (p Point) String() string {
 	if p.Op.Kind == 0 {
 		return fmt.Sprintf("power cut at the end, %v", p.Policy)
@@ -26,14 +25,12 @@ func (p Point) String() string {
 	return fmt.Sprintf("power cut at step %d before %v, %v", p.Step, p.Op, p.Policy)
 }
 
-// CrashPoints runs a program over mem and calls check with what a power cut
-// before each of its changes leaves, and one at the end: once with LoseAll, once
-// with KeepAll and once for each of tears seeds.
+// CrashPoints calls run on mem, and simulates a power failure before each change and at the end. For each such point it
+// calls check with the resulting disk: once with LoseAll, once with KeepAll, and tears times with Tear.
 //
-// check runs in the goroutine that is about to make the change, and no other
-// change begins meanwhile: what run has had acknowledged so far can be read from
-// variables that it sets. Goroutines that run starts must have ended when it
-// returns. The result is run's.
+// check runs in the goroutine that is about to make the change, and no other change starts meanwhile. It can therefore
+// read variables in which run records what has been acknowledged. Goroutines that run starts must exit before it
+// returns. CrashPoints returns the error of run.
 func CrashPoints(mem *Mem, tears int, run func(vfs.FS) error, check func(Point, *Mem)) error {
 	step := 0
 	at := func(n int, op Op) {

@@ -12,9 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// TestAtomicWriters replaces a file again and again, with power cuts
-// everywhere: WriteFileAtomic gets away with it, and each way to do it wrong is
-// caught.
+// TestAtomicWriters repeatedly replaces a file, with a power failure at every step. WriteFileAtomic must pass, and each
+// incorrect variant must be caught.
 func TestAtomicWriters(t *testing.T) {
 	forget := func(m Match) func(vfs.FS, string, []byte) error {
 		return func(fsys vfs.FS, name string, data []byte) error {

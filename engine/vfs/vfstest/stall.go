@@ -15,15 +15,15 @@ import (
 // released, as a process in D state does. Safe for concurrent use.
 type Stall struct {
 	*wrapper
-	// Latency, where not nil, says how long a call takes besides; the caller
-	// sleeps that long first. Set it before the first call.
+	// Latency, if not nil, returns an extra delay for a call, which sleeps that long first. Set it before the first
+	// call.
 	Latency func(Op) time.Duration
 
 	mu    sync.Mutex
-	hangs []*Hang // that are not released
+	hangs []*Hang // not yet released
 }
 
-// NewStall returns a disk that is well, over inner.
+// NewStall wraps inner. No call blocks until Hang is called.
 func NewStall(inner vfs.FS) *Stall {
 	s := &Stall{}
 	s.wrapper = &wrapper{inner: inner, around: s.around}
@@ -34,25 +34,24 @@ func NewStall(inner vfs.FS) *Stall {
 type Moment int
 
 const (
-	// Before means that a hung call has not happened until it is released, and
-	// then happens.
+	// Before means that a call blocks first, and takes effect when it is released.
 	Before Moment = iota
-	// After means that a hung call has happened, and its answer hangs.
+	// After means that a call takes effect first, and then blocks.
 	After
 )
 
-// A Hang holds the calls that match.
+// A Hang blocks matching calls.
 type Hang struct {
 	s      *Stall
 	match  Match
 	moment Moment
 
-	change   *sync.Cond // with the lock of s
+	change   *sync.Cond // uses s.mu
 	released bool
-	blocked  []Op // calls that wait now
+	blocked  []Op // currently blocked calls
 }
 
-// Hang begins to hold the calls that match. Those that are under way finish.
+// Hang starts blocking matching calls. Calls that are past the given moment finish normally.
 func (s *Stall) Hang(m Match, at Moment) *Hang {
 	h := &Hang{s: s, match: m, moment: at, change: sync.NewCond(&s.mu)}
 	s.mu.Lock()
@@ -61,9 +60,8 @@ func (s *Stall) Hang(m Match, at Moment) *Hang {
 	return h
 }
 
-// Release lets go of all calls that h holds and holds no more. Calls that were
-// held Before happen now, in no certain order, with the result of now: a file
-// may be gone. Release does not wait for them.
+// Release unblocks the calls that h holds, and stops blocking new ones. Calls that were blocked Before take effect now,
+// in any order and on the current state, in which a file may be gone. Release does not wait for them.
 func (h *Hang) Release() {
 	h.s.mu.Lock()
 	defer h.s.mu.Unlock()
@@ -76,7 +74,7 @@ func (h *Hang) releaseLocked() {
 	h.change.Broadcast()
 }
 
-// Release releases everything.
+// Release releases all hangs.
 func (s *Stall) Release() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,7 +112,7 @@ func (s *Stall) around(op Op, _ vfs.File, do func(int) error) error {
 	return err
 }
 
-// pass waits as long as any hang of that moment holds op.
+// pass blocks while any hang for that moment matches op.
 func (s *Stall) pass(op Op, at Moment) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

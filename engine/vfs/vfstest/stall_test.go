@@ -48,7 +48,7 @@ func TestHang(t *testing.T) {
 			if got := read(t, m, "/d/a"); got != tc.during {
 				t.Errorf("while it hangs the file is %q, want %q", got, tc.during)
 			}
-			// Elsewhere, and what needs no disk, goes on.
+			// Other directories, and calls that need no disk, are unaffected.
 			other := must[vfs.File](t)(disk.Create("/other/a"))
 			ok(t, other.SyncData(), other.Close())
 			if got := read(t, disk, "/d/a"); got != tc.during {
@@ -77,14 +77,14 @@ func TestHang(t *testing.T) {
 	}
 }
 
-// TestHangsOverlap: a call that one hang lets go of is held by the next.
+// TestHangsOverlap checks that a call released by one hang is blocked by the next.
 func TestHangsOverlap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := NewStall(NewMem("/d"))
 		first := disk.Hang(Match{Kind: Create}, Before)
 		second := disk.Hang(Match{Name: "*.wal"}, Before)
 		after := disk.Hang(Match{Kind: Create}, After)
-		done := make(chan error, 1) // one send, by the goroutine
+		done := make(chan error, 1)
 		go func() {
 			_, err := disk.Create("/d/1.wal")
 			done <- err

@@ -34,7 +34,7 @@ func OpenWAL(fsys vfs.FS, dir string, segmentSize int) (*wal.WAL, error) {
 	)
 }
 
-// WALFiles is an FS as raft-wal sees it; it syncs what raft-wal's own does.
+// WALFiles adapts an FS to raft-wal's types.VFS. It performs the same syncs as raft-wal's own implementation.
 type WALFiles struct{ FS vfs.FS }
 
 var _ types.VFS = WALFiles{}
@@ -120,7 +120,7 @@ var _ types.MetaStore = (*MetaStore)(nil)
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// NewMetaStore returns one that Load has to be called on.
+// NewMetaStore returns a MetaStore on fsys. Call Load before any other method.
 func NewMetaStore(fsys vfs.FS) *MetaStore { return &MetaStore{fs: fsys} }
 
 // Load implements types.MetaStore.

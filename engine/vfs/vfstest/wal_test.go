@@ -16,9 +16,8 @@ import (
 
 const walSegment = 4 << 10 // small, so that a few entries rotate it
 
-// TestWALPowerCuts appends to a raft-wal, rotations, truncations and terms
-// included, cuts the power before every change, and wants back what was
-// acknowledged. Without its syncs it is caught.
+// TestWALPowerCuts runs appends, rotations, truncations and term changes on a raft-wal, with a power failure before
+// every change. Acknowledged operations must survive, and each omitted sync must be caught.
 func TestWALPowerCuts(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -95,7 +94,7 @@ func walEntry(index uint64) *raft.Log {
 	return &raft.Log{Index: index, Term: 1, Data: fmt.Appendf(nil, "%0500d", index)}
 }
 
-// checkWAL reopens the log on m and wants acked, or next, which was asked for.
+// checkWAL reopens the log on m and checks that it matches acked, or next, the operation in progress.
 func checkWAL(m *Mem, acked, next *walImage) (err error) {
 	w, err := OpenWAL(m, "/wal", walSegment)
 	if err != nil {
@@ -134,8 +133,8 @@ func checkWAL(m *Mem, acked, next *walImage) (err error) {
 	return nil
 }
 
-// TestWALLateAppend is what the failover log exists for: an append that hangs
-// lands on the disk of the dead process, not on its successor's.
+// TestWALLateAppend covers the scenario that the failover log handles: a hung append that completes late reaches the
+// killed process's disk, not the successor's clone.
 func TestWALLateAppend(t *testing.T) {
 	for _, moment := range []Moment{Before, After} {
 		m := NewMem("/wal")
@@ -144,7 +143,7 @@ func TestWALLateAppend(t *testing.T) {
 		ok(t, err)
 		ok(t, w.StoreLog(walEntry(1)))
 		h := disk.Hang(Match{Kind: Write, Name: "*.wal"}, moment)
-		done := make(chan error, 1) // one send, by the goroutine
+		done := make(chan error, 1)
 		go func() { done <- w.StoreLog(walEntry(2)) }()
 		h.Wait(1)
 		clone := m.CrashClone(KeepAll())

@@ -10,12 +10,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// all is the limit of a call that is made in full.
+// all is the limit that executes a call in full.
 const all = -1
 
-// A wrapper is an FS that hands each call to around, which may make it (do),
-// never or once, early or late, or of a write the first limit bytes only. inner
-// is the file that is called, nil for calls of the FS.
+// A wrapper is an FS that passes each call to around. around may execute the call at most once, at any time, by calling
+// do. For a write, limit restricts the number of bytes. inner is the file being called, or nil for a method of the FS.
 type wrapper struct {
 	inner  vfs.FS
 	around func(op Op, inner vfs.File, do func(limit int) error) error
@@ -37,8 +36,8 @@ func (w *wrapper) open(kind Kind, name string, open func(string) (vfs.File, erro
 		return err
 	})
 	if err != nil {
-		if opened != nil { // the call was made, and fails all the same
-			_ = opened.Close() // err says more
+		if opened != nil { // the call took effect but reports an error
+			_ = opened.Close() // err is more useful
 		}
 		return nil, err
 	}
@@ -115,7 +114,7 @@ func (w *wrapper) Lock(name string) (io.Closer, error) {
 	})
 	if err != nil {
 		if lock != nil {
-			_ = lock.Close() // err says more
+			_ = lock.Close() // err is more useful
 		}
 		return nil, err
 	}
@@ -158,7 +157,7 @@ func (f *wrappedFile) Allocate(size int64) error {
 	return f.call(Op{Kind: Allocate, Off: size}, func(int) error { return f.inner.Allocate(size) })
 }
 
-// Truncate implements vfs.Truncater where the file below does.
+// Truncate implements vfs.Truncater if the wrapped file does.
 func (f *wrappedFile) Truncate(size int64) error {
 	return f.call(Op{Kind: Truncate, Off: size}, func(int) error { return vfs.Truncate(f.inner, size) })
 }
@@ -184,7 +183,7 @@ func (f *wrappedFile) Close() error {
 	})
 }
 
-// loseUnsynced passes the call on to a Mem further down.
+// loseUnsynced forwards the call to an underlying Mem.
 func (f *wrappedFile) loseUnsynced() { loseUnsynced(f.inner) }
 
 func loseUnsynced(f vfs.File) {
