@@ -52,7 +52,7 @@ func TestAhead(t *testing.T) {
 			t.Errorf("durable after %v", took)
 		}
 		if err := m.log.AwaitDurable(2, nil); !errors.Is(err, raft.ErrLogNotFound) {
-			t.Errorf("an entry that is not there: %v", err)
+			t.Errorf("AwaitDurable of a missing entry: %v", err)
 		}
 
 		m.stall.Hang(onData, vfstest.Before)
@@ -90,7 +90,7 @@ func TestAheadKeepsItsPlace(t *testing.T) {
 				time.Sleep(time.Second)
 				synctest.Wait()
 				if len(promised) > 0 || m.log.Durable(2) {
-					t.Fatal("promised, though no disk has what was before")
+					t.Fatal("acknowledged before the preceding entry was durable")
 				}
 				side.Release()
 				if err := <-promised; err != nil {
@@ -119,7 +119,7 @@ func TestAheadIsLost(t *testing.T) {
 		time.Sleep(time.Second)
 		synctest.Wait()
 		if len(heard) > 0 {
-			t.Fatalf("no disk has it: %v", <-heard)
+			t.Fatalf("AwaitDurable returned while both disks hang: %v", <-heard)
 		}
 		close(over)
 		if err := <-heard; !errors.Is(err, ErrNotAwaited) {

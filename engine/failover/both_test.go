@@ -21,10 +21,10 @@ func TestBothAtOnce(t *testing.T) {
 			inBubble(t, func(t *testing.T, m *machine) {
 				m.load(5*time.Millisecond, time.Second)
 				if worst := m.worst(); worst > sideSync {
-					t.Errorf("both disks are well, and an append took %v", worst)
+					t.Errorf("an append took %v with both disks healthy", worst)
 				}
 				if n := m.log.Status().Hedges; n > 0 {
-					t.Errorf("the side was left %d times", n)
+					t.Errorf("got %d hedges, want 0", n)
 				}
 				side := m.stall.Hang(onSide, vfstest.Before)
 				if worst := m.load(5*time.Millisecond, 50*time.Millisecond); worst > 4*dataSync {
@@ -58,7 +58,7 @@ func TestBothAtOnce(t *testing.T) {
 				time.Sleep(10 * time.Second)
 				m.faults.OnChange(nil)
 				if syncs > 0 {
-					t.Errorf("nobody writes, and the disks had %d changes", syncs)
+					t.Errorf("an idle log changed the disks %d times", syncs)
 				}
 			}, func(c *Config) { c.Hedge = HedgeAtOnce })
 		})

@@ -85,7 +85,7 @@ func (s *saga) append() {
 	ask(s, &s.loop, fmt.Sprintf("append %d+%d", from, len(entries)), log, func(l *Log) error {
 		err := l.StoreLogs(entries)
 		if configures && errors.Is(err, ErrStalled) {
-			s.t.Errorf("a configuration was given back")
+			s.t.Errorf("an append with a configuration entry returned ErrStalled")
 		}
 		return err
 	})
@@ -194,7 +194,7 @@ func (s *saga) fault() {
 }
 
 func (s *saga) heal() {
-	s.note("the disks are well")
+	s.note("the disks are healthy")
 	s.m.stall.Release()
 	s.m.faults.Clear()
 }

@@ -108,7 +108,7 @@ func TestSyncErrorOfTheSide(t *testing.T) {
 			t.Errorf("%+v", s)
 		}
 		if n := len(acked); n != 0 {
-			t.Errorf("%d operations were acknowledged by nobody", n)
+			t.Errorf("%d operations were acknowledged although no disk has them", n)
 		}
 		data.Release()
 		m.until("the side to be armed again", healthy)
@@ -156,7 +156,7 @@ func TestFullSide(t *testing.T) {
 		if err := <-stuck; err != nil {
 			t.Fatal(err)
 		}
-		m.until("all to be well", healthy)
+		m.until("the log to be healthy", healthy)
 		m.stall.Hang(onData, vfstest.Before)
 		m.append(last+1, 1, "b")
 	})

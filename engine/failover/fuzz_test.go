@@ -51,7 +51,7 @@ func FuzzJournalFiles(f *testing.F) {
 			}
 			for _, o := range ops {
 				if o.seq <= last || r.epoch < fenced.epoch {
-					t.Fatalf("operation %d of epoch %d is replayed behind %d; the fence is %+v", o.seq, r.epoch, last, fenced)
+					t.Fatalf("operation %d of epoch %d is replayed after %d; the fence is %+v", o.seq, r.epoch, last, fenced)
 				}
 				last = o.seq
 			}

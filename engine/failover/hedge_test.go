@@ -24,12 +24,12 @@ func TestHedge(t *testing.T) {
 			feed(start, 500*time.Microsecond, 1000)(h)
 			h.observe(start, 30*time.Second, 100, threshold)
 		}, 100, 10 * time.Millisecond, 10100 * time.Microsecond},
-		"a large write has the time that it takes": {func(h *hedge) {
+		"a large write gets time for its size": {func(h *hedge) {
 			for range 100 {
 				h.observe(start, 10*time.Millisecond, 1<<20, threshold) // 100 MiB/s
 			}
 		}, 4 << 20, 80 * time.Millisecond, 90 * time.Millisecond},
-		"what is older than the window is forgotten": {func(h *hedge) {
+		"samples older than the window are dropped": {func(h *hedge) {
 			feed(start, 40*time.Millisecond, 1000)(h)
 			feed(start.Add(6*time.Second), time.Millisecond, 1000)(h)
 			feed(start.Add(12*time.Second), time.Millisecond, 1000)(h)

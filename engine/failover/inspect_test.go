@@ -20,14 +20,14 @@ func TestArmed(t *testing.T) {
 		t.Errorf("without a record: %v, %v", got, err)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
-		t.Errorf("looking made %v, %v", left, err)
+		t.Errorf("Armed created files: %v, %v", left, err)
 	}
 	lock, err := vfs.OS{}.Lock(filepath.Join(dir, lockName))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Armed(dir); !errors.Is(err, vfs.ErrLocked) {
-		t.Errorf("beside an engine: %v", err)
+		t.Errorf("while the log is locked: %v", err)
 	}
 	if err := lock.Close(); err != nil {
 		t.Fatal(err)

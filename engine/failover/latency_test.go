@@ -192,10 +192,10 @@ func TestCompactionIsNotLate(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 			if s := m.log.Status(); s.EpochOpen || s.Switches != 0 || s.Stalled != 0 || s.Hung < time.Second {
-				t.Errorf("nobody waits, and yet: %+v", s)
+				t.Errorf("unexpected status with no waiting operation: %+v", s)
 			}
 			if worst := m.load(5*time.Millisecond, time.Second); worst > bound {
-				t.Errorf("a write behind it took %v", worst)
+				t.Errorf("a write after the hung compaction took %v", worst)
 			}
 			time.Sleep(DefaultMaxSync)
 			select {
@@ -249,7 +249,7 @@ func TestSharedSide(t *testing.T) {
 		one := stall.Hang(vfstest.Match{Kind: vfstest.Disk, Under: "/data0"}, vfstest.Before)
 		for i, worst := range run(10 * time.Second) {
 			if limit := dataSync * 2; i > 0 && worst > limit {
-				t.Errorf("log %d, whose primary is well: %v", i, worst)
+				t.Errorf("log %d, whose primary is healthy: %v", i, worst)
 			} else if worst > bound {
 				t.Errorf("log %d: %v", i, worst)
 			}

@@ -84,7 +84,7 @@ func TestConfigurationIsNotGivenBack(t *testing.T) {
 		go func() { done <- m.log.StoreLogs([]*raft.Log{entry(2, 1, "b"), configuration(3)}) }()
 		time.Sleep(DefaultMaxSync / 2)
 		if s := m.log.Status(); len(done) > 0 || s.Stalled < DefaultMaxSync/2 {
-			t.Errorf("answered, or not said to be stalled: %+v", s)
+			t.Errorf("the append returned, or the stall is not reported: %+v", s)
 		}
 		side.Release()
 		if err := <-done; err != nil {
@@ -103,7 +103,7 @@ func TestConfigurationIsNotGivenBack(t *testing.T) {
 				t.Errorf("Fatal: %v, want %v", fatal, err)
 			}
 		default:
-			t.Errorf("raft goes on with a configuration that no disk has: %v", err)
+			t.Errorf("a rejected configuration entry did not cause Fatal: %v", err)
 		}
 	}, func(c *Config) { c.Leader = func() bool { return true } })
 }
@@ -163,7 +163,7 @@ func TestLimitsAtRunTime(t *testing.T) {
 		go func() { done <- m.try(3, 1, "c") }()
 		time.Sleep(5 * time.Second)
 		if s := m.log.Status(); len(done) > 0 || s.Off == "" {
-			t.Errorf("turned off, and yet: %+v", s)
+			t.Errorf("unexpected status with failover disabled: %+v", s)
 		}
 		m.log.SetLimits(DefaultThreshold, 0)
 		if err := <-done; err != nil {
@@ -199,7 +199,7 @@ func TestPrimaryFailsForever(t *testing.T) {
 					t.Errorf("%+v", s)
 				}
 				if errno != syscall.EIO && (!strings.Contains(s.PrimaryErr, want.Error()) || !strings.Contains(s.LastReason, want.Error())) {
-					t.Errorf("the status does not say that %v: %+v", want, s)
+					t.Errorf("the status does not report %v: %+v", want, s)
 				}
 				time.Sleep(DefaultMaxSync)
 				select {
@@ -213,7 +213,7 @@ func TestPrimaryFailsForever(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				defer cancel()
 				if err := m.log.Close(ctx); err == nil {
-					t.Error("Close says that all is well")
+					t.Error("Close succeeded, want an error")
 				}
 				if err := m.side.Close(t.Context()); err != nil {
 					t.Error(err)

@@ -355,7 +355,7 @@ func (m *search) judge(s *state) {
 		again.disk.primary, at = apply(again.disk.primary, r.op), r.seq
 		if m.bad == "" {
 			log, _, _ := m.recovered(&again)
-			m.judgeLog(s, log, fmt.Sprintf("a crash behind record %d of its recovery", i+1))
+			m.judgeLog(s, log, fmt.Sprintf("a crash after record %d of its recovery", i+1))
 		}
 	}
 }

@@ -33,7 +33,7 @@ func TestReadsWaitForThePrimary(t *testing.T) {
 				read := m.readWithoutPrimary(&sick)
 				m.load(10*time.Millisecond, 10*time.Second)
 				if len(read) != 0 {
-					t.Fatalf("entry 1 was answered by nobody: %v", <-read)
+					t.Fatalf("the read of entry 1 returned while the primary was closed: %v", <-read)
 				}
 				sick.Store(false)
 				if err := <-read; err != nil {

@@ -141,7 +141,7 @@ func TestHeaderVersion(t *testing.T) {
 	}
 	b[len(journalMagic)] = 2
 	if _, err := decodeHeader(b); err == nil || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "version 2") {
-		t.Fatalf("a newer version is not told apart from damage: %v", err)
+		t.Fatalf("a newer version is not distinguished from corruption: %v", err)
 	}
 }
 
@@ -192,7 +192,7 @@ func TestChain(t *testing.T) {
 			a, b, c := p.run(t, 0, 1, 2), p.run(t, 2, 3), p.run(t, 3, 4, 5)
 			return built{[]run{c, a, b}, fence{0, 0}}
 		}, []seq{1, 2, 3, 4, 5}, nil},
-		"a torn tail between two files: what is behind it was never durable": {func(p *pieces) built {
+		"a torn tail between two files, and no later record was durable": {func(p *pieces) built {
 			p.start(1)
 			a, _ := p.run(t, 0, 1, 2), p.run(t, 0, 3)
 			b := p.run(t, 0, 4)
@@ -220,7 +220,7 @@ func TestChain(t *testing.T) {
 			b := p.run(t, 2, 3, 4)
 			return built{[]run{p.run(t, 4, 5, 6), b}, fence{1, 3}}
 		}, []seq{4, 5, 6}, nil},
-		"the same, and nothing says that the rest was durable": {func(p *pieces) built {
+		"the same, with no evidence that the rest was durable": {func(p *pieces) built {
 			p.start(1)
 			_ = p.run(t, 0, 1, 2, 3, 4)
 			return built{[]run{p.run(t, 4, 5)}, fence{1, 4}}
@@ -231,12 +231,12 @@ func TestChain(t *testing.T) {
 			_ = p.run(t, 2, 3, 4)
 			return built{[]run{a, p.run(t, 4, 5, 6)}, fence{1, 4}}
 		}, []seq{5, 6}, nil},
-		"a hole above the fence, and what is behind it was durable": {func(p *pieces) built {
+		"a hole above the fence, followed by durable records": {func(p *pieces) built {
 			p.start(1)
 			_ = p.run(t, 0, 1, 2, 3, 4)
 			return built{[]run{p.run(t, 5, 5, 6)}, fence{1, 3}}
 		}, nil, ErrDamaged},
-		"a hole above the fence, and what is behind it was not": {func(p *pieces) built {
+		"a hole above the fence, followed by records that were not durable": {func(p *pieces) built {
 			p.start(1)
 			_ = p.run(t, 0, 1, 2, 3, 4)
 			return built{[]run{p.run(t, 0, 5, 6)}, fence{1, 3}}

@@ -256,7 +256,7 @@ func (s *saga) judge() {
 	may := s.loop.asked[s.loop.acked:]
 	at := slices.IndexFunc(may, func(c chapter) bool { return s.mayBe(got, c) })
 	if at < 0 {
-		s.fatalf("the restarted log is %v\nacknowledged was %v\nand asked for %v", got, may[0], may[1:])
+		s.fatalf("the restarted log is %v\nacknowledged: %v\nsubmitted since: %v", got, may[0], may[1:])
 	}
 	if may := s.terms.asked[s.terms.acked:]; !slices.Contains(may, term) {
 		s.fatalf("the restarted server is in term %d, and was acknowledged %d of %v", term, may[0], may)

@@ -41,7 +41,7 @@ func TestTermsAreAnsweredInOrder(t *testing.T) {
 		}
 		both.Wait()
 		if between := at[1].Sub(at[0]); between < sideSync {
-			t.Errorf("term 6 was answered %v after term 5, want a sync of the side, %v", between, sideSync)
+			t.Errorf("term 6 was acknowledged %v after term 5, want at least one side disk sync (%v)", between, sideSync)
 		}
 	})
 }

@@ -154,7 +154,7 @@ func TestStart(t *testing.T) {
 				t.Log(says)
 				for _, part := range tc.says {
 					if !strings.Contains(says, part) {
-						t.Errorf("%q does not say %q", says, part)
+						t.Errorf("%q does not contain %q", says, part)
 					}
 				}
 				if other != nil {
@@ -240,7 +240,7 @@ func TestSideUnplugged(t *testing.T) {
 		}
 		m.restart(vfstest.LoseAll())
 		if got, err := m.log.LastIndex(); err != nil || got < last {
-			t.Errorf("%d were acknowledged; found are %d, %v", last, got, err)
+			t.Errorf("%d entries were acknowledged, but %d were recovered: %v", last, got, err)
 		}
 	})
 }
@@ -281,7 +281,7 @@ func TestSideSwapped(t *testing.T) {
 		m.until("the side to be armed", healthy)
 		after, err := readRecord(m.mem, dataDir)
 		if err != nil || after.Journals[sidePut] == before.Journals[sidePut] {
-			t.Errorf("armed with the journal of before: %v, %v, %v", before, after, err)
+			t.Errorf("armed with the old journal: %v, %v, %v", before, after, err)
 		}
 		m.stall.Hang(onData, vfstest.Before)
 		if worst := m.load(5*time.Millisecond, time.Second); worst > bound {
@@ -293,7 +293,7 @@ func TestSideSwapped(t *testing.T) {
 		}
 		m.restart(vfstest.LoseAll())
 		if got, err := m.log.LastIndex(); err != nil || got < last {
-			t.Errorf("%d were acknowledged; found are %d, %v", last, got, err)
+			t.Errorf("%d entries were acknowledged, but %d were recovered: %v", last, got, err)
 		}
 	})
 }
@@ -435,7 +435,7 @@ func TestOpenSide(t *testing.T) {
 		err   error
 		says  string
 	}{
-		"well":      {dir: "/side/", err: nil},
+		"healthy":   {dir: "/side/", err: nil},
 		"missing":   {dir: "/nowhere", err: ErrSideUnusable, says: "Mount the side disk"},
 		"hanging":   {dir: "/side", err: ErrHung, says: "/side", wrong: func(_ *vfstest.Faults, s *vfstest.Stall) { s.Hang(onSide, vfstest.Before) }},
 		"read-only": {dir: "/side", err: ErrSideUnusable, says: "Mount it read-write", wrong: fails(syscall.EROFS)},
@@ -566,7 +566,7 @@ func TestProbeHalfMade(t *testing.T) {
 			m.until("the side to be armed", healthy)
 			time.Sleep(time.Minute)
 			if n := m.side.mounts(); n > 0 || !healthy(m.log.Status()) {
-				t.Errorf("%d bytes: %d times another file system, %+v", size, n, m.log.Status())
+				t.Errorf("%d bytes: detected %d remounts, %+v", size, n, m.log.Status())
 			}
 			m.shutdown()
 		})
@@ -585,7 +585,7 @@ func TestTwoProcessesProbe(t *testing.T) {
 			time.Sleep(probeIdle + probeIdle/3)
 		}
 		if a, b := m.side.mounts(), other.mounts(); a+b > 0 {
-			t.Errorf("%d and %d times another file system", a, b)
+			t.Errorf("detected %d and %d remounts, want none", a, b)
 		}
 		if s := m.log.Status(); !healthy(s) {
 			t.Errorf("%+v", s)

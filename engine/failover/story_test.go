@@ -142,7 +142,7 @@ func TestLateFence(t *testing.T) {
 								t.Error(err)
 							}
 							if took := time.Since(begin); took > 3*bound {
-								t.Errorf("an append beside the hung fence took %v", took)
+								t.Errorf("an append took %v while the fence hung", took)
 							}
 						})
 						synctest.Wait()
@@ -153,7 +153,7 @@ func TestLateFence(t *testing.T) {
 						time.Sleep(5 * time.Millisecond)
 					}
 					if worst := m.worst(); worst > 3*bound {
-						t.Errorf("the worst append beside a hung fence took %v", worst)
+						t.Errorf("the slowest append took %v while the fence hung", worst)
 					}
 					if moment == vfstest.After {
 						m.restart(end)

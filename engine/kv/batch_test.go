@@ -54,7 +54,7 @@ func TestDecodeBatchRefuses(t *testing.T) {
 		{"cut off", good[:len(good)-1], ErrCorrupt},
 		{"a length beyond the end", append(AppendBatchHeader(nil), 0xff, 0xff, 0xff, 0xff, 0x0f), ErrCorrupt},
 		{"a number not in its shortest form", append(AppendBatchHeader(nil), 0x80, 0x00), ErrCorrupt},
-		{"bytes behind the fields", append(AppendBatchHeader(nil), 16, byte(OpBarrier), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 9), ErrCorrupt},
+		{"trailing bytes", append(AppendBatchHeader(nil), 16, byte(OpBarrier), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 9), ErrCorrupt},
 	} {
 		if _, err := DecodeBatch(tc.entry); !errors.Is(err, tc.want) {
 			t.Errorf("%s: DecodeBatch = %v, want %v", tc.name, err, tc.want)
@@ -89,7 +89,7 @@ func TestEntryIsNotKept(t *testing.T) {
 		t.Errorf("after the entry was overwritten: %+v", a)
 	}
 	if a := m.Read(Query{Kind: QueryList, Key: "d"}); a.Index != 3 {
-		t.Errorf("the stone of d: index %d, want 3", a.Index)
+		t.Errorf("the tombstone of d: index %d, want 3", a.Index)
 	}
 }
 

@@ -119,17 +119,17 @@ func TestGraveyardIsBounded(t *testing.T) {
 	same := func(int) string { return "again" }
 	deletePairs(2*maxStones+10, same) // one key has one tombstone
 	if n := m.view.Load().stone.stones.Len(); n != 2 {
-		t.Errorf("%d stones for two keys", n)
+		t.Errorf("%d tombstones for two keys", n)
 	}
 	if n := len(m.buried.order); n > 2*maxStones {
-		t.Errorf("the queue holds %d stones", n)
+		t.Errorf("the queue holds %d tombstones", n)
 	}
 	m = throughSnapshot(t, m)
 	last := m.Read(Query{Kind: QueryList, Key: "first/"}).Index
 	deletePairs(maxStones, func(i int) string { return fmt.Sprintf("many/%d", i) })
 	m = throughSnapshot(t, m)
 	if n := m.view.Load().stone.stones.Len(); n != maxStones {
-		t.Errorf("%d stones, want %d", n, maxStones)
+		t.Errorf("%d tombstones, want %d", n, maxStones)
 	}
 	if got := m.Read(Query{Kind: QueryList, Key: "first/"}).Index; got < last {
 		t.Errorf("the index of first/ went back from %d to %d", last, got)
@@ -157,6 +157,6 @@ func TestGraveyardEvictsByLastDeletion(t *testing.T) {
 		t.Errorf("list of it: index %d, deleted at %d", got.Index, last)
 	}
 	if got := m.view.Load().stone.last("again"); got != last {
-		t.Errorf("its stone says %d, want %d", got, last)
+		t.Errorf("its tombstone has index %d, want %d", got, last)
 	}
 }

@@ -44,7 +44,7 @@ func TestExport(t *testing.T) {
 		}
 		all := exported(t, e, size)
 		if int64(len(all)) != e.Size || e.Keys != 60 {
-			t.Errorf("%d bytes, %d were said; %d keys", len(all), e.Size, e.Keys)
+			t.Errorf("%d bytes, but Size is %d; %d keys", len(all), e.Size, e.Keys)
 		}
 		var got []Entry
 		for r := NewExportedReader(bytes.NewReader(all)); ; {

@@ -26,7 +26,7 @@ func TestLevel(t *testing.T) {
 		t.Errorf("level %d after a restore", got)
 	}
 	if _, err := m.Apply(AppendBatch(nil, Command{Op: OpLevel, Index: LatestLevel() + 1})); !errors.Is(err, ErrVersion) || !errors.Is(err, ErrStopped) {
-		t.Errorf("a level that nobody here knows: %v", err)
+		t.Errorf("an unsupported level: %v", err)
 	}
 	for level, ok := range map[uint64]bool{0: false, 1: true, LatestLevel(): true, LatestLevel() + 1: false} {
 		if err := (&Command{Op: OpLevel, Index: level}).Validate(); (err == nil) != ok {

@@ -138,7 +138,7 @@ func TestLoad(t *testing.T) {
 	}
 	// Restored keys can be written like any others.
 	if r := apply(t, m, Command{Op: OpCAS, Key: "a", Index: res.Index, Value: []byte("new")})[0]; !r.OK {
-		t.Error("the index that a key has is not its own")
+		t.Error("CAS with the index of a restored key failed")
 	}
 	if e := m.Read(Query{Kind: QueryGet, Key: "a"}).Entries[0]; e.CreateIndex != res.Index {
 		t.Errorf("created at %d, switched at %d", e.CreateIndex, res.Index)
@@ -152,15 +152,15 @@ func TestLoadRefused(t *testing.T) {
 	first, second, end := whole[0], whole[1], whole[len(whole)-1]
 	with := func(c Command, change func(*Command)) Command { change(&c); return c }
 	for name, cmds := range map[string][]Command{
-		"a part is missing":       {first, end},
-		"the first is missing":    {second, end},
-		"another sum":             {first, second, with(end, func(c *Command) { c.Value = []byte("1234") })},
-		"no sum":                  {first, second, with(end, func(c *Command) { c.Value = nil })},
-		"of somebody else":        {first, second, with(end, func(c *Command) { c.Key = "x" })},
-		"another began meanwhile": {first, with(first, func(c *Command) { c.Key = "x" }), second, end},
-		"not in order":            {with(second, func(c *Command) { c.Index = 0 }), with(first, func(c *Command) { c.Index = 1 }), end},
-		"no keys":                 {with(first, func(c *Command) { c.Value = []byte("any bytes") }), end},
-		"twice":                   {first, second, with(end, func(c *Command) { c.Index = 0 }), end},
+		"a part is missing":              {first, end},
+		"the first is missing":           {second, end},
+		"another sum":                    {first, second, with(end, func(c *Command) { c.Value = []byte("1234") })},
+		"no sum":                         {first, second, with(end, func(c *Command) { c.Value = nil })},
+		"another load's name":            {first, second, with(end, func(c *Command) { c.Key = "x" })},
+		"another load started meanwhile": {first, with(first, func(c *Command) { c.Key = "x" }), second, end},
+		"not in order":                   {with(second, func(c *Command) { c.Index = 0 }), with(first, func(c *Command) { c.Index = 1 }), end},
+		"no keys":                        {with(first, func(c *Command) { c.Value = []byte("any bytes") }), end},
+		"twice":                          {first, second, with(end, func(c *Command) { c.Index = 0 }), end},
 	} {
 		m := machineOf(t, "k", "v")
 		var last Result
@@ -191,14 +191,14 @@ func TestLoadIsForgotten(t *testing.T) {
 	}
 	apply(t, m, barriers...)
 	if m.view.Load().load == nil {
-		t.Error("it is forgotten too soon")
+		t.Error("the load was discarded too early")
 	}
 	apply(t, m, barriers[0])
 	if m.view.Load().load != nil {
-		t.Error("it is there for good")
+		t.Error("the load was not discarded")
 	}
 	if res := apply(t, m, cmds[1])[0]; res.OK {
-		t.Error("what was forgotten is in force")
+		t.Error("the switch to a discarded load succeeded")
 	}
 }
 

@@ -51,11 +51,11 @@ func TestObjects(t *testing.T) {
 		{"its alias is taken", changeObjects(t, ACL.Set(one("p/2", "ops", ""))), AliasTaken, "p/1 alias=ops session= {} 2 2\n"},
 		{"in another table it is not", changeObjects(t, Queries.Set(one("q", "ops", "s"))), "", "p/1 alias=ops session= {} 2 2\nq alias=ops session=s {} 3 3\n"},
 		{"all or nothing", changeObjects(t, ACL.Delete("p/1"), ACL.SetIf(one("p/3", "", ""), 7)), "index is stale", "p/1 alias=ops session= {} 2 2\nq alias=ops session=s {} 3 3\n"},
-		{"an alias that was given up", changeObjects(t, ACL.SetIf(one("p/1", "dev", ""), 2), ACL.SetIf(one("p/2", "ops", ""), 0)), "",
+		{"a released alias", changeObjects(t, ACL.SetIf(one("p/1", "dev", ""), 2), ACL.SetIf(one("p/2", "ops", ""), 0)), "",
 			"p/1 alias=dev session= {} 2 4\np/2 alias=ops session= {} 4 4\nq alias=ops session=s {} 3 3\n"},
 		{"one without its session", changeObjects(t, Queries.Set(one("r", "", "none"))), UnknownSession, "p/1 alias=dev session= {} 2 4\np/2 alias=ops session= {} 4 4\nq alias=ops session=s {} 3 3\n"},
 		{"the session ends", Command{Op: OpEndSession, Key: "s"}, "", "p/1 alias=dev session= {} 2 4\np/2 alias=ops session= {} 4 4\n"},
-		{"gone, and not there", changeObjects(t, ACL.Delete("p/1"), ACL.Delete("p/9")), "", "p/2 alias=ops session= {} 4 4\n"},
+		{"delete an existing and a missing object", changeObjects(t, ACL.Delete("p/1"), ACL.Delete("p/9")), "", "p/2 alias=ops session= {} 4 4\n"},
 	} {
 		before := m.Index()
 		res := apply(t, m, s.cmd)[0]
@@ -66,7 +66,7 @@ func TestObjects(t *testing.T) {
 			t.Errorf("%s: %s", s.name, diff)
 		}
 		if s.cmd.Op == OpObjects && m.Index() != before {
-			t.Errorf("%s: the partition's index took a step", s.name)
+			t.Errorf("%s: the partition's index advanced", s.name)
 		}
 		again := throughSnapshot(t, m)
 		if got := formatObjects(again.Catalog()); got != s.want {
@@ -79,7 +79,7 @@ func TestObjects(t *testing.T) {
 		}
 	}
 	if _, ok := m.Catalog().Aliased(ACL, "dev"); ok {
-		t.Error("the alias of one that is gone finds something")
+		t.Error("the alias of a deleted object still resolves")
 	}
 }
 

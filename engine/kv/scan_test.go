@@ -75,7 +75,7 @@ func TestScanIsOfOneState(t *testing.T) {
 		t.Error(diff)
 	}
 	if n := m.scans.n.Load(); n != 0 {
-		t.Errorf("%d lists are still under way", n)
+		t.Errorf("%d scans are still open", n)
 	}
 }
 
@@ -105,7 +105,7 @@ func TestScanIsOutrun(t *testing.T) {
 	}
 	for _, s := range early {
 		if _, _, err := s.Next(1); !errors.Is(err, ErrOutrun) {
-			t.Errorf("%d bytes were replaced, and the list goes on: %v", m.view.Load().replaced, err)
+			t.Errorf("%d bytes were replaced, but the scan was not aborted: %v", m.view.Load().replaced, err)
 		}
 	}
 	if _, _, err := late.Next(1); err != nil {
@@ -113,7 +113,7 @@ func TestScanIsOutrun(t *testing.T) {
 	}
 	late.Close()
 	if n := m.scans.n.Load(); n != 0 {
-		t.Errorf("%d lists are still under way", n)
+		t.Errorf("%d scans are still open", n)
 	}
 }
 

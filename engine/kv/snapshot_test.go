@@ -157,7 +157,7 @@ func TestRestoreRefuses(t *testing.T) {
 		bad[i] ^= 0x10
 		check("one bit", bad, ErrCorrupt, ErrVersion)
 	}
-	check("something behind the end", append(bytes.Clone(good), 0), ErrCorrupt)
+	check("trailing data", append(bytes.Clone(good), 0), ErrCorrupt)
 	newer := bytes.Clone(good)
 	newer[len(snapshotMagic)] = snapshotVersion + 1
 	check("newer version", newer, ErrVersion)

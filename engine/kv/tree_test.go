@@ -91,7 +91,7 @@ func TestTree(t *testing.T) {
 					m.tree.delete([]byte(key))
 					delete(m.want, key)
 				} else if m.want[key] = r.Uint64(); m.tree.put(item{key: []byte(key), flags: m.want[key]}) != had {
-					t.Fatalf("seed %d: put does not say whether %q was there", seed, key)
+					t.Fatalf("seed %d: put misreports whether %q existed", seed, key)
 				}
 			}
 			if r.IntN(4) == 0 {

@@ -155,7 +155,7 @@ func TestConvertKilled(t *testing.T) {
 			}
 			before := entriesOf(t, at)
 			if b, found, err := Detect(at); !found || err != nil || b != wantBackend {
-				t.Errorf("%s → %s, killed before %q (%s): Detect says %s, %t, %v", from, to, step, before, b, found, err)
+				t.Errorf("%s → %s, killed before %q (%s): Detect = %s, %t, %v", from, to, step, before, b, found, err)
 			}
 			is, got := contents(t, at, to)
 			if diff := cmp.Diff(want, got); diff != "" || is != wantBackend {
@@ -210,7 +210,7 @@ func TestConvertRefuses(t *testing.T) {
 				t.Fatal(err)
 			}
 		}},
-		"a conversion of a newer program": {prepare: func(t *testing.T, dir string) {
+		"a conversion by a newer version": {prepare: func(t *testing.T, dir string) {
 			writeFile(t, filepath.Join(dir, recordName), `{"format":"holdfast-conversion","version":2}`)
 		}},
 		"a foreign record": {want: ErrIncomplete, prepare: func(t *testing.T, dir string) { writeFile(t, filepath.Join(dir, recordName), `{}`) }},
@@ -225,7 +225,7 @@ func TestConvertRefuses(t *testing.T) {
 				t.Errorf("%v, want %v", err, tc.want)
 			}
 			if after := entriesOf(t, dir); after != before {
-				t.Errorf("there was %s, there is %s", before, after)
+				t.Errorf("the files changed from %s to %s", before, after)
 			}
 		})
 	}

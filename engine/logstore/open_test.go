@@ -60,19 +60,19 @@ func TestDetect(t *testing.T) {
 		{name: "bolt", files: map[string]string{"raft.db": db}, want: logstore.BoltDB},
 		{name: "bolt of no length", files: map[string]string{"raft.db": ""}},
 		{name: "bolt of blank pages", files: map[string]string{"raft.db": blank}},
-		{name: "bolt in the making", files: map[string]string{"raft.db.new": db}},
+		{name: "bolt being created", files: map[string]string{"raft.db.new": db}},
 		{name: "wal", files: map[string]string{meta: db, segment: db}, want: logstore.WAL},
 		{name: "wal before its first segment", files: map[string]string{meta: db}, want: logstore.WAL},
 		{name: "wal directory alone", files: map[string]string{"wal/": ""}},
-		{name: "wal in the making", files: map[string]string{meta + ".tmp": db}},
+		{name: "wal being created", files: map[string]string{meta + ".tmp": db}},
 		{name: "wal with a spare alone", files: map[string]string{"wal/spare": blank, "wal/spare.tmp": ""}},
 		{name: "wal with blank meta", files: map[string]string{meta: blank}},
 		{name: "segments without meta", files: map[string]string{segment: db}, err: logstore.ErrIncomplete},
 		{name: "segments with empty meta", files: map[string]string{meta: "", segment: db}, err: logstore.ErrIncomplete},
 		{name: "both", files: map[string]string{"raft.db": db, meta: db, segment: db}, err: logstore.ErrBothBackends},
-		{name: "bolt beside segments", files: map[string]string{"raft.db": db, segment: db}, err: logstore.ErrIncomplete},
-		{name: "bolt beside an empty wal directory", files: map[string]string{"raft.db": db, "wal/": ""}, want: logstore.BoltDB},
-		{name: "wal beside an empty bolt", files: map[string]string{"raft.db": "", meta: db, segment: db}, want: logstore.WAL},
+		{name: "bolt with segments", files: map[string]string{"raft.db": db, segment: db}, err: logstore.ErrIncomplete},
+		{name: "bolt with an empty wal directory", files: map[string]string{"raft.db": db, "wal/": ""}, want: logstore.BoltDB},
+		{name: "wal with an empty bolt", files: map[string]string{"raft.db": "", meta: db, segment: db}, want: logstore.WAL},
 		{name: "others' files", files: map[string]string{"peers.json": "[]", "snapshots/": "", "LOCK": ""}},
 		{name: "bolt is a directory", files: map[string]string{"raft.db/": ""}, err: logstore.ErrIncomplete},
 	} {
@@ -156,7 +156,7 @@ func TestBackendStays(t *testing.T) {
 					t.Fatal(err)
 				}
 				if got, found, err := logstore.Detect(dir); got != old || !found || err != nil {
-					t.Errorf("Detect beside the open log: %q, %v, %v", got, found, err)
+					t.Errorf("Detect while the log is open: %q, %v, %v", got, found, err)
 				}
 				if err := s.Close(); err != nil {
 					t.Fatal(err)
@@ -170,7 +170,7 @@ func TestBackendStays(t *testing.T) {
 					t.Errorf("opened as %s, warning %q", s.Backend(), warning)
 				}
 				if warning != "" && (!strings.Contains(warning, string(old)) || !strings.Contains(warning, string(configured))) {
-					t.Errorf("warning names not both backends: %q", warning)
+					t.Errorf("the warning does not name both backends: %q", warning)
 				}
 				logstoretest.Check(t, s, want)
 				if term, err := s.GetUint64([]byte("CurrentTerm")); term != 2 || err != nil {

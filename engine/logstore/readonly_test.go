@@ -88,13 +88,13 @@ func TestReadOnly(t *testing.T) {
 			}
 			second, err := logstore.OpenReadOnly(dir)
 			if err != nil {
-				t.Fatalf("two may look: %v", err)
+				t.Fatalf("a second reader: %v", err)
 			}
 			if err := second.Close(); err != nil {
 				t.Error(err)
 			}
 			if _, _, err := logstore.Open(dir, logstore.Options{}); !errors.Is(err, logstore.ErrLocked) {
-				t.Errorf("an engine beside it: %v", err)
+				t.Errorf("Open while a reader has the log: %v", err)
 			}
 			first, err1 := r.FirstIndex()
 			last, err2 := r.LastIndex()
@@ -123,14 +123,14 @@ func TestReadOnly(t *testing.T) {
 				t.Error(err)
 			}
 			if diff := cmp.Diff(before, files(t, dir)); diff != "" {
-				t.Errorf("looking changed it:\n%s", diff)
+				t.Errorf("reading changed the files:\n%s", diff)
 			}
 			s, _, err := logstore.Open(dir, logstore.Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
 			if _, err := logstore.OpenReadOnly(dir); !errors.Is(err, logstore.ErrLocked) {
-				t.Errorf("beside an engine: %v", err)
+				t.Errorf("OpenReadOnly while an engine has the log: %v", err)
 			}
 			if err := s.Close(); err != nil {
 				t.Error(err)
@@ -174,7 +174,7 @@ func TestReadOnlyScan(t *testing.T) {
 				t.Error(err)
 			}
 			if diff := cmp.Diff(before, files(t, dir)); diff != "" {
-				t.Errorf("looking changed it:\n%s", diff)
+				t.Errorf("reading changed the files:\n%s", diff)
 			}
 		})
 	}

@@ -77,7 +77,7 @@ func TestForeign(t *testing.T) {
 				t.Error("the file was changed")
 			}
 			if _, err := os.Stat(filepath.Join(dir, LockName)); err == nil {
-				t.Error("a lock file was made in a foreign store")
+				t.Error("a lock file was created in a foreign store")
 			}
 		})
 	}
@@ -95,7 +95,7 @@ func TestNotEmpty(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := Create(dir, mine); !errors.Is(err, ErrForeign) || !strings.Contains(err.Error(), "photo.jpg") {
-		t.Errorf("somebody's files: %v", err)
+		t.Errorf("a directory with unrelated files: %v", err)
 	}
 }
 

@@ -21,11 +21,11 @@ func TestCheck(t *testing.T) {
 		want    []Finding
 		summary Summary
 	}{
-		{name: "well", damage: func(*disk) {}, summary: Summary{Entries: 19, Checkpoints: 2, RangesOK: 2, Unchecked: 5}},
+		{name: "intact", damage: func(*disk) {}, summary: Summary{Entries: 19, Checkpoints: 2, RangesOK: 2, Unchecked: 5}},
 		{name: "a bit", damage: func(d *disk) { d.flip(11) },
 			want:    []Finding{{Kind: Mismatch, Start: 8, End: 16}},
 			summary: Summary{Entries: 19, Checkpoints: 2, RangesOK: 1, Unchecked: 13}},
-		{name: "a bit behind the last checkpoint", damage: func(d *disk) { d.flip(18) },
+		{name: "a bit after the last checkpoint", damage: func(d *disk) { d.flip(18) },
 			summary: Summary{Entries: 19, Checkpoints: 2, RangesOK: 2, Unchecked: 5}},
 		{name: "a hole", damage: func(d *disk) { delete(d.logs, 5); delete(d.logs, 6) },
 			want:    []Finding{{Kind: Missing, Start: 5, End: 7}},
@@ -54,7 +54,7 @@ func TestCheck(t *testing.T) {
 		{name: "panic", damage: func(d *disk) { d.spoil = func(i uint64) error { return panicAt(i, 9) } },
 			want:    []Finding{{Kind: Unreadable, Start: 9, End: 10}},
 			summary: Summary{Entries: 18, Checkpoints: 2, RangesOK: 1, Unchecked: 13}},
-		{name: "no meaning", damage: func(*disk) {}, o: CheckOptions{Decode: func(l *raft.Log) error {
+		{name: "undecodable data", damage: func(*disk) {}, o: CheckOptions{Decode: func(l *raft.Log) error {
 			if l.Index == 3 {
 				return errors.New("unknown operation")
 			}
@@ -95,7 +95,7 @@ func TestCheck(t *testing.T) {
 			}
 			for i := range got.Findings {
 				if got.Findings[i].Text == "" {
-					t.Error("a finding without words")
+					t.Error("a finding has no text")
 				}
 				got.Findings[i].Text = ""
 			}

@@ -92,7 +92,7 @@ func TestCheckpointDamaged(t *testing.T) {
 		})
 	}
 	if IsCheckpoint(&raft.Log{Type: raft.LogNoop, Extensions: good}) {
-		t.Error("a noop is no checkpoint")
+		t.Error("IsCheckpoint is true for a noop entry")
 	}
 }
 
@@ -109,7 +109,7 @@ func FuzzCheckpoint(f *testing.F) {
 		c, err := Decode(l)
 		if err != nil {
 			if !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrVersion) {
-				t.Fatalf("an error of no class: %v", err)
+				t.Fatalf("an error of unknown kind: %v", err)
 			}
 			return
 		}

@@ -344,7 +344,7 @@ func (g *group) damage(onDisk bool) {
 		case s == victim && onDisk && (st.LastFailure.Result != Storage || st.LastFailure.Entry != bad):
 			g.t.Errorf("entry %d of %s is damaged on disk, and it reports %+v", bad, s.name, st.LastFailure)
 		case s == victim && !onDisk && st.LastFailure.Result != InFlight:
-			g.t.Errorf("entry %d of %s was damaged on the way, and it reports %+v", bad, s.name, st.LastFailure)
+			g.t.Errorf("entry %d of %s was damaged in transit, and it reports %+v", bad, s.name, st.LastFailure)
 		}
 	}
 }

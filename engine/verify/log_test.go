@@ -174,7 +174,7 @@ func TestRestart(t *testing.T) {
 		store(t, leader, copies(append(tail, c4)...)...)
 		st := look(leader)
 		if st.Skipped[Uncovered] != 1 {
-			t.Errorf("entries 25 to 28 have no checkpoint, and the count says %v", st.Skipped)
+			t.Errorf("entries 25 to 28 have no checkpoint, but the skip counts are %v", st.Skipped)
 		}
 		synctest.Wait()
 	})
@@ -199,7 +199,7 @@ func TestDamage(t *testing.T) {
 			loglines:  []string{"[ERROR]", "verification checksum FAILED: storage_corruption", "entry=7", "move its raft directory away", "partition=p2"},
 		},
 		{
-			name:     "a bit on the way",
+			name:     "a bit in transit",
 			damage:   func(sent []*raft.Log, _ *disk) { sent[3].Data[1] ^= 1 },
 			want:     seen{Last: "in_flight_corruption", Start: 2, End: 10, Written: true, Verified: 1},
 			counters: [2]uint64{1, 0},
@@ -214,7 +214,7 @@ func TestDamage(t *testing.T) {
 			loglines:  []string{"reads back differ from both"},
 		},
 		{
-			name:     "a checkpoint on the way",
+			name:     "a checkpoint in transit",
 			damage:   func(sent []*raft.Log, _ *disk) { sent[8].Extensions[20] ^= 1 },
 			want:     seen{Last: "in_flight_corruption", Start: 10, End: 10, Verified: 1},
 			counters: [2]uint64{1, 0},
@@ -234,7 +234,7 @@ func TestDamage(t *testing.T) {
 			loglines:  []string{"log not found"},
 		},
 		{
-			name: "an entry that is another",
+			name: "an entry with the wrong index",
 			afterSent: func(d *disk) {
 				e := d.logs[6]
 				e.Index = 4
@@ -501,11 +501,11 @@ func TestAsBefore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, monotonic := range []bool{true, false} {
 			if got := open(t, newDisk(monotonic), Options{}).IsMonotonic(); got != monotonic {
-				t.Errorf("IsMonotonic: %v above a store that says %v", got, monotonic)
+				t.Errorf("IsMonotonic = %v, want %v", got, monotonic)
 			}
 		}
 		if open(t, raft.NewInmemStore(), Options{}).IsMonotonic() {
-			t.Error("IsMonotonic above a store that does not say")
+			t.Error("IsMonotonic is true for a store without that method")
 		}
 		d := newDisk(true)
 		l := open(t, d, Options{})

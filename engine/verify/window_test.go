@@ -85,7 +85,7 @@ func TestWindow(t *testing.T) {
 				}
 				if w.before(end() + 1); first > 0 {
 					if _, ok := w.before(first - 1); ok {
-						t.Fatal("it knows what is before its beginning")
+						t.Fatal("the window has a sum before its first entry")
 					}
 				}
 				last := places[len(places)-1]

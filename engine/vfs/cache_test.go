@@ -41,6 +41,6 @@ func TestDropCache(t *testing.T) {
 		t.Errorf("%v, %v", info, err)
 	}
 	if err := vfs.DropCache(filepath.Join(dir, "none")); err != nil {
-		t.Errorf("a directory that is not there: %v", err)
+		t.Errorf("a missing directory: %v", err)
 	}
 }

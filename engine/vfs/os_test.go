@@ -103,7 +103,7 @@ func TestOSLockOfAnotherProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	if line, err := bufio.NewReader(out).ReadString('\n'); line != "locked\n" {
-		t.Fatalf("the other process says %q, %v", line, err)
+		t.Fatalf("the other process printed %q, %v", line, err)
 	}
 	_, err = vfs.OS{}.Lock(name)
 	if !errors.Is(err, vfs.ErrLocked) {
@@ -117,7 +117,7 @@ func TestOSLockOfAnotherProcess(t *testing.T) {
 	}
 	lock, err := vfs.OS{}.Lock(name)
 	if err != nil {
-		t.Fatalf("after its end: %v", err)
+		t.Fatalf("after the holder exited: %v", err)
 	}
 	if err := lock.Close(); err != nil {
 		t.Error(err)

@@ -34,7 +34,7 @@ func TestRewrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := f.SyncData(); err == nil {
-		t.Fatal("the sync went well")
+		t.Fatal("the sync succeeded, want an error")
 	}
 	if err := vfs.Rewrite(f, 2, 7); err != nil {
 		t.Fatal(err)

@@ -244,7 +244,7 @@ func TestSpareGivesWay(t *testing.T) {
 		}
 	}
 	fill(firstSegmentSize + 1<<20) // the first segment, and one entry in the former spare
-	await(t, "another spare in the making", func() bool {
+	await(t, "another spare to be started", func() bool {
 		_, err := disk.Open(filepath.Join(memDir, spareTmpName))
 		return err == nil
 	})

@@ -91,7 +91,7 @@ func TestLostWriteBack(t *testing.T) {
 			}
 			faults.Add(vfstest.Fault{Match: vfstest.Match{Kind: vfstest.SyncData, Name: "*.wal"}, Err: syscall.EIO, Times: 1, Lost: true})
 			if err := tc.fails(s); err == nil {
-				t.Fatal("the sync's error was not heard")
+				t.Fatal("the sync's error was not returned")
 			}
 			if err := s.Close(); err != nil {
 				t.Fatal(err)

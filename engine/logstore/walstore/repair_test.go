@@ -181,7 +181,7 @@ func TestTornTail(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !allZero(content[before.end:]) {
-				t.Error("remains of the torn batch lie behind the tail")
+				t.Error("remains of the torn batch follow the tail")
 			}
 			if err := s.StoreLogs(logs(6, 6)); err != nil {
 				t.Fatal(err)

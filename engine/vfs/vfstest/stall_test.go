@@ -52,7 +52,7 @@ func TestHang(t *testing.T) {
 			other := must[vfs.File](t)(disk.Create("/other/a"))
 			ok(t, other.SyncData(), other.Close())
 			if got := read(t, disk, "/d/a"); got != tc.during {
-				t.Errorf("a read says %q", got)
+				t.Errorf("a read returned %q", got)
 			}
 
 			time.Sleep(30 * time.Second)
@@ -93,12 +93,12 @@ func TestHangsOverlap(t *testing.T) {
 		first.Release()
 		second.Wait(1)
 		if names := must[[]string](t)(disk.List("/d")); len(names) > 0 {
-			t.Errorf("held, and yet there: %v", names)
+			t.Errorf("a blocked Create took effect: %v", names)
 		}
 		second.Release()
 		after.Wait(1)
 		if names := must[[]string](t)(disk.List("/d")); len(names) != 1 {
-			t.Errorf("happened, and not there: %v", names)
+			t.Errorf("a Create blocked After did not take effect: %v", names)
 		}
 		disk.Release()
 		ok(t, <-done)

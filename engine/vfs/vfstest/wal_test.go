@@ -178,6 +178,6 @@ func TestMetaStoreChecksum(t *testing.T) {
 		t.Fatal("no error")
 	}
 	if v, err := s.GetStable([]byte("k")); v != nil || err != nil {
-		t.Errorf("%q, %v: what failed is not there", v, err)
+		t.Errorf("GetStable after a failed SetStable = %q, %v; want no value", v, err)
 	}
 }

@@ -20,7 +20,7 @@ func TestSettle(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(path); err == nil {
-		t.Fatal("it made a database")
+		t.Fatal("Settle created a database")
 	}
 	open := func() *bbolt.DB {
 		db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: time.Second})
