@@ -245,7 +245,7 @@ func (t *txn) tell(kind QueryKind, name []byte) {
 	t.wakes(kind, name)
 }
 
-// forget is like tell for a subject that was removed. All removed subjects of a kind share one row.
+// forget records a change for a subject that was removed. All removed subjects of a kind share one row.
 func (t *txn) forget(kind QueryKind, name []byte) {
 	t.news().delete(append([]byte{byte(kind)}, name...), t.catalogAt)
 	t.news().put([]byte{byte(kind)}, nil, t.catalogAt)

@@ -50,7 +50,7 @@ func newGraveyard(floor uint64) graveyard {
 	return graveyard{stones: iradix.New[uint64](), floor: floor}
 }
 
-// bury moves the deletions of the command just applied into the graveyard.
+// bury adds tombstones for the deletions of the command just applied.
 func (q *stoneQueue) bury(t *txn) {
 	if t.level >= strictLevel {
 		slices.SortFunc(t.deleted, compareStones)

@@ -28,7 +28,7 @@ import (
 // A record's CRC32C covers the kinds and bodies of all records up to and including itself. It therefore detects lost,
 // repeated and reordered records as well as corrupt ones. The end record detects a truncated file.
 //
-//	kind 1 state    uv index │ uv changed │ uv graveyard floor │ uv settings index   first, once
+//	kind 1 state    uv index │ uv changed │ uv tombstone floor │ uv settings index   first, once
 //	     2 setting  str name │ str value                                             in order of name
 //	     3 origin   8 origin │ uv floor │ uv next │ uv heard │ result of each seq    in order of origin
 //	                result: 1 state, and unless empty: uv index │ 1 code │ str message

@@ -127,7 +127,7 @@ func holdsData(path string) (bool, error) {
 	return strings.Trim(string(content), "\x00") != "", nil
 }
 
-// anySegment returns the name of a log segment in dir, "" if there is none.
+// anySegment returns the name of a log segment in dir, or "" if dir has no segments.
 func anySegment(dir string) (string, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
