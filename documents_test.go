@@ -27,11 +27,10 @@ var (
 	notSlug  = regexp.MustCompile(`[^\p{L}\p{N}_ -]`)
 )
 
-// TestDocuments follows what documents point at: links and the headings in them, paths
-// of the repository in backquotes, targets of make, and tests named as `package.Test`.
-// Whoever begins at README.md has to find every page of docs/. Seen to fail with a link, a
-// heading, a path, a target and a test that are not there, and with a page that no other
-// one links to.
+// TestDocuments checks the references in all documents: links and their anchors, repository paths in backquotes, make
+// targets, and tests named as `package.Test`. Every page in docs/ must be reachable from README.md. The test has been
+// seen to fail for a missing link target, heading, path, make target and test, and for a page that no other page links
+// to.
 func TestDocuments(t *testing.T) {
 	tests, targets := testsByPackage(t), makeTargets(t)
 	documents := documents(t)
@@ -51,7 +50,7 @@ func TestDocuments(t *testing.T) {
 		}
 		for _, m := range link.FindAllStringSubmatch(text, -1) {
 			if strings.Contains(m[1], ":") {
-				continue // elsewhere
+				continue // an external URL
 			}
 			to := linked(name, m[1])
 			if _, err := os.Stat(to); err != nil {
@@ -78,7 +77,7 @@ func TestDocuments(t *testing.T) {
 	}
 }
 
-// linked is the file that a link of a page leads to; an empty one leads to the page.
+// linked returns the file that a link on page refers to. An empty link refers to the page itself.
 func linked(page, link string) string {
 	if link == "" {
 		return page
@@ -86,7 +85,7 @@ func linked(page, link string) string {
 	return filepath.Join(filepath.Dir(page), link)
 }
 
-// anchors are the headings of a page as links name them.
+// anchors returns the link anchors that a page defines.
 func anchors(page string) []string {
 	var all []string
 	for _, m := range heading.FindAllStringSubmatch(fenced.ReplaceAllString(page, ""), -1) {
@@ -98,7 +97,7 @@ func anchors(page string) []string {
 	return all
 }
 
-// documents are the pages of the repository by their paths.
+// documents returns the repository's Markdown files by path.
 func documents(t *testing.T) map[string]string {
 	t.Helper()
 	pages := map[string]string{}
@@ -109,7 +108,7 @@ func documents(t *testing.T) map[string]string {
 	return pages
 }
 
-// makeTargets are the targets of the makefiles.
+// makeTargets returns the targets of all makefiles.
 func makeTargets(t *testing.T) []string {
 	t.Helper()
 	var all []string
@@ -142,7 +141,7 @@ func testsByPackage(t *testing.T) map[string]bool {
 	return found
 }
 
-// walk reads the files of the repository whose names end so.
+// walk calls read for each file in the repository whose name has the suffix.
 func walk(t *testing.T, suffix string, read func(path, text string)) {
 	t.Helper()
 	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {

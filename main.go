@@ -1,8 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Terraform provider holdfastdb/holdfast: builds replicated key-value clusters
-// and keeps them what the configuration says.
+// Terraform provider holdfastdb/holdfast creates replicated key-value clusters and reconciles them with their
+// configuration.
 package main
 
 import (
@@ -16,7 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
-// version is set by the linker where make builds it.
+// version is set by the linker in builds that use make.
 var version string
 
 // gcPercent trades memory for time: the framework allocates a great deal for each attribute, and little of it stays live.

@@ -11,8 +11,9 @@ import (
 	"testing"
 )
 
-// TestElsewhere: nodes need Linux, and the provider does not. What it links of agent and engine
-// builds for the system that has least of Linux's. Seen to fail with unix.Flock in engine/store.
+// TestElsewhere checks that the agent and engine packages that the provider links also build for Windows, the system
+// least like Linux. Nodes require Linux, but the provider does not. The test fails if, for example, engine/store calls
+// unix.Flock.
 func TestElsewhere(t *testing.T) {
 	run := func(args ...string) []string {
 		t.Helper()

@@ -1,8 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Command hostagent is cmd/holdfast by the name that it had in 0.1.0, for builds that
-// name this folder.
+// Command hostagent is cmd/holdfast under its 0.1.0 name. It exists for builds that still refer to this directory.
 package main
 
 import (
@@ -14,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
-// version is set by the linker where make builds it.
+// version is set by the linker in builds that use make.
 var version string
 
 func main() {

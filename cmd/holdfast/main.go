@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
-// version is set by the linker where make builds it.
+// version is set by the linker in builds that use make.
 var version string
 
 func main() {

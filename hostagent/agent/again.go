@@ -11,12 +11,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// A node converges again while something keeps it from its spec that may pass, and when
-// one of its mounts is not there any more: a disk that went away takes its mount with it,
-// and systemd mounts it by itself at boot alone. A whole machine looks at all of its disks
-// each time, and looks less and less often; whatever was sent is tried at once.
+// The agent repeats the convergence while a possibly transient problem persists, and when one of the node's mounts
+// disappears. A detached disk loses its mount, and systemd mounts it automatically only at boot. In systemd mode, each
+// attempt inspects all disks, so retries back off. A newly received spec is always applied immediately.
 
-// pause is how long a machine rests after the n-th convergence in a row that left something.
+// pause returns the backoff after the n-th consecutive incomplete convergence.
 func pause(n int) time.Duration {
 	d := time.Duration(0)
 	for ; n > 1 && d < againMost; n-- {
@@ -25,8 +24,7 @@ func pause(n int) time.Duration {
 	return min(d, againMost)
 }
 
-// dueLocked reports whether there is to be a convergence that nobody asked for. unmounted
-// says that a mount is missing.
+// dueLocked reports whether an unrequested convergence is due. unmounted indicates that a mount is missing.
 func (a *Agent) dueLocked(unmounted bool) bool {
 	switch {
 	case a.mu.spec == nil:
@@ -37,7 +35,7 @@ func (a *Agent) dueLocked(unmounted bool) bool {
 	return (a.mu.again || unmounted || !a.sup.State().Ready) && time.Since(a.mu.ended) >= pause(a.mu.left)
 }
 
-// endedLocked takes note of how a convergence ended.
+// endedLocked records the outcome of a convergence.
 func (a *Agent) endedLocked(c *convergence, again bool) {
 	a.mu.again, a.mu.ended = again, time.Now()
 	switch {
@@ -48,8 +46,8 @@ func (a *Agent) endedLocked(c *convergence, again bool) {
 	}
 }
 
-// unmounted reports whether the disk of a store of the spec is not mounted, and whether the
-// side's is not. It asks the kernel for its table and touches no disk.
+// unmounted reports whether the mount of any store is missing, and whether the side disk's mount is missing. It reads
+// only the kernel's mount table and does no disk I/O.
 func (a *Agent) unmounted(spec *agentapi.Spec) (store, side bool) {
 	if !a.opts.Systemd || spec == nil {
 		return false, false
@@ -75,9 +73,9 @@ func missing(table mountinfo.Table, spec *agentapi.Spec) (store, side bool) {
 	return store, side
 }
 
-// reload has a running engine take over what it can of a new spec. It says no while the
-// engine does not answer: before it listens for the signal, that would end it. One that
-// does not run, or has yet to read its configuration, needs none.
+// reload signals a running engine to apply the reloadable parts of a new spec. It returns false while the engine does
+// not respond, because the signal would kill an engine that has not installed its handler yet. An engine that is not
+// running, or has yet to read its configuration, needs no signal.
 func (a *Agent) reload(ctx context.Context, spec *agentapi.Spec) (told bool, err error) {
 	p := a.sup.State().Process
 	if p == nil {

@@ -25,7 +25,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 )
 
-// heard is a supervisor that writes down what it is asked for.
+// heard is a fake supervisor that records its calls.
 type heard struct {
 	state  supervise.State
 	said   []string
@@ -47,9 +47,9 @@ func (h *heard) Stop(context.Context) error { return nil }
 func (h *heard) Restart() error             { return nil }
 func (h *heard) Hangup() error              { h.said = append(h.said, "hangup"); return h.hangup }
 
-// What a running engine is to take over it is told once everything is in place, and once
-// it answers: a signal before that would end it. Seen to fail with Hangup sent at once,
-// and with reload forgotten by a convergence that could not install anything.
+// The engine is signaled to reload only when the spec is fully applied and the engine responds, because an earlier
+// signal would kill it. The test fails if Hangup is sent immediately, or if a convergence that installs nothing clears
+// the reload flag.
 func TestReload(t *testing.T) {
 	dir := t.TempDir()
 	a := idle(Options{Dir: dir, Logger: hclog.NewNullLogger()})
@@ -113,7 +113,7 @@ func TestReload(t *testing.T) {
 	step("once", false, "ready true")
 }
 
-// A mount that is not there any more is one that the machine has lost.
+// missing detects the spec's mounts that are absent from the mount table.
 func TestMissing(t *testing.T) {
 	mount := func(id int, point string) mountinfo.Mount {
 		return mountinfo.Mount{ID: id, Parent: min(id-1, 1), Minor: uint32(id), Root: "/", Point: point}
@@ -137,8 +137,7 @@ func TestMissing(t *testing.T) {
 	}
 }
 
-// A machine that cannot be what it should be is looked at less and less often; what was
-// sent is tried at once.
+// Retries back off while a machine cannot converge, but a newly received spec is retried immediately.
 func TestPause(t *testing.T) {
 	var got []time.Duration
 	for n := range 7 {
@@ -171,9 +170,9 @@ func TestPause(t *testing.T) {
 	due("it is what it should be", false, false)
 }
 
-// An engine that once had everything starts without its side; one that never had waits for it.
+// A node that has converged before starts its engine without the side disk. A new node waits for the side disk.
 //
-// Seen to fail with an engine that everything has to be in place for.
+// The test fails if the engine always requires all directories.
 func TestSideAlone(t *testing.T) {
 	for name, tc := range map[string]struct {
 		known       bool
@@ -194,7 +193,7 @@ func TestSideAlone(t *testing.T) {
 			spec.Stores = []agentapi.StoreSpec{{Path: cmp.Or(tc.store, filepath.Join(dir, "data"))}}
 			a.mu.spec = spec
 			if tc.known {
-				// A convergence that comes to its end records the stores that it made.
+				// A complete convergence records the stores that it created.
 				whole := *spec
 				whole.SideDisk, whole.WALFailover = nil, agentapi.WALFailover{Mode: agentapi.DisabledMode}
 				whole.Stores = []agentapi.StoreSpec{{Path: filepath.Join(dir, "data")}}

@@ -28,52 +28,52 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enginebinary"
 )
 
-// Bounds of what an agent waits for.
+// Timeouts and intervals.
 const (
-	stopBound   = 10 * time.Second       // an engine's stop, before it is killed
-	diskBound   = 5 * time.Second        // making a directory
-	lookBound   = 500 * time.Millisecond // looking at a directory, for the status
-	askBound    = 700 * time.Millisecond // asking the engine's API
-	startBound  = 10 * time.Second       // a start that was asked for, until the API answers
-	againAfter  = 5 * time.Second        // between convergences while there are problems
-	againMost   = 30 * time.Second       // on a whole machine, after some of them
-	renewAfter  = time.Hour              // between looks at how old the certificate is
-	turnBound   = 20 * time.Second       // for the turn of a request that changes the node
-	answerBound = 10 * time.Second       // of a convergence, before a request is answered without its end
-	closeBound  = 2 * time.Second        // requests under way at the agent's end
+	stopBound   = 10 * time.Second       // for the engine to stop before it is killed
+	diskBound   = 5 * time.Second        // for creating a directory
+	lookBound   = 500 * time.Millisecond // for inspecting a directory for the status
+	askBound    = 700 * time.Millisecond // for a request to the engine's API
+	startBound  = 10 * time.Second       // for the API to respond after a requested start
+	againAfter  = 5 * time.Second        // between convergences while problems persist
+	againMost   = 30 * time.Second       // the maximum backoff in systemd mode
+	renewAfter  = time.Hour              // between checks of the certificate's age
+	turnBound   = 20 * time.Second       // for a mutating request to acquire the turn
+	answerBound = 10 * time.Second       // how long a request waits for its convergence
+	closeBound  = 2 * time.Second        // for in-flight requests at shutdown
 	headerBound = 10 * time.Second
 )
 
-// Options say what an agent works on.
+// Options configures an agent.
 type Options struct {
-	Dir     string // made where it is missing
-	Socket  string // agent.sock in Dir where empty
-	Binary  string // what the engine is started from
+	Dir     string // the node directory; created if missing
+	Socket  string // defaults to agent.sock in Dir
+	Binary  string // the binary that the engine is started from
 	Version string
-	// Systemd makes it the agent of a whole machine: it finds, formats and mounts disks,
-	// writes units, and its engine is one of them, under a user of its own. It is root.
+	// Systemd makes the agent manage a dedicated host: it discovers, formats and mounts disks, writes units, and runs
+	// the engine as a unit under a separate user. It requires root.
 	Systemd bool
-	// LogFile is where a whole machine's agent writes its log, empty for the journal: it
-	// stays in the agent's unit, and is rotated.
+	// LogFile is the agent's log file in systemd mode, or empty for the journal. It is preserved in the agent's unit,
+	// and is rotated.
 	LogFile string
 	Logger  hclog.Logger
 	// LogProblems reports the problems of Logger's output, for the status. It must not block, and may be nil.
 	LogProblems interface{ Problems() []api.Problem }
 }
 
-// supervisor keeps the engine as it is wanted, and never two. Package supervise has one
-// for a process of the agent's own, and one for a unit of systemd.
+// A supervisor keeps the engine in its desired state and never runs two engines. Package supervise implements it for a
+// child process and for a systemd unit.
 type supervisor interface {
-	// Run does it until ctx ends; the engine stays then.
+	// Run supervises until ctx is done. It leaves the engine running.
 	Run(ctx context.Context)
 	State() supervise.State
-	// Until waits until ok says yes of the state.
+	// Until blocks until the state satisfies ok.
 	Until(ctx context.Context, ok func(supervise.State) bool) error
-	// SetReady says whether everything that an engine needs is in place, Retry that what
-	// made one fail may be mended.
+	// SetReady records whether the engine's prerequisites are met. Retry signals that the cause of a failure may have
+	// been fixed.
 	SetReady(ready bool)
 	Retry()
-	// Start, Stop and Restart are remembered. Stop comes back when the engine has ended.
+	// Start, Stop and Restart persist the desired state. Stop returns when the engine has exited.
 	Start() error
 	Stop(ctx context.Context) error
 	Restart() error
@@ -87,57 +87,56 @@ type Agent struct {
 	log     hclog.Logger
 	started time.Time
 	sup     supervisor
-	dirs    *status.Dirs   // of the stores
-	side    *status.Dirs   // of directories that are no stores: the side disk, backups
-	disks   status.Bounded // making directories, by path, and theDisks
+	dirs    *status.Dirs   // inspects the store directories
+	side    *status.Dirs   // inspects the side disk and backup directories
+	disks   status.Bounded // bounds disk operations, keyed by path or theDisks
 
-	keyring  *pki.Keyring          // of the cluster's certificates
+	keyring  *pki.Keyring          // the cluster's certificates
 	program  *enginebinary.Program // of the engine
 	applying applying
-	sum      func() string // SHA-256 of the agent's program
-	token    sync.Mutex    // held by whoever makes the engine's token
-	judging  sync.Mutex    // held by whoever restarts the engine, until a new program is judged
+	sum      func() string // SHA-256 of the agent's binary
+	token    sync.Mutex    // held while creating the engine's token
+	judging  sync.Mutex    // held from an engine restart until a new binary is evaluated
 	trial    trialClock    // guarded by judging
-	// unlocked has the problem of a program that is not locked in memory. It is set before the agent serves.
+	// unlocked reports a failure to lock the binary in memory. It is set before the agent serves.
 	unlocked []agentapi.Problem
-	// otherProgram and dropIns are what the status needs from the boot disk.
+	// otherProgram and dropIns cache the parts of the status that are read from the boot disk.
 	otherProgram lastKnown[bool]
 	dropIns      lastKnown[[]string]
-	// turn holds a token, taken by whoever changes the node: one at a time, and before
-	// mu. It is never closed.
+	// turn is a one-token semaphore that serializes changes to the node. It is acquired before mu, and never closed.
 	turn chan struct{}
-	// due tells the loop that mu.next is there; one waiting token is enough. Never closed.
+	// due wakes the convergence loop when mu.next is set. One buffered token is enough. It is never closed.
 	due chan struct{}
 	mu  struct {
 		sync.Mutex
-		next, now *convergence   // that is asked for, that is under way
-		spec      *agentapi.Spec // never changed in place
-		gossipKey string         // of spec
+		next, now *convergence   // requested, and in progress
+		spec      *agentapi.Spec // replaced, never mutated
+		gossipKey string         // the gossip key that belongs to spec
 		stores    storesRecord
-		hash      string         // of the configuration in force
-		written   *agentapi.Spec // what engine.json says: the next engine starts with it
-		convert   bool           // engine.json has the next engine convert its logs
+		hash      string         // hash of the current configuration
+		written   *agentapi.Spec // the spec in engine.json, which the next engine starts with
+		convert   bool           // engine.json requests a log conversion
 		configs   configsRecord
-		unit      unitRecord // of the engine
+		unit      unitRecord // the engine's unit
 		ran       engineRun
 		problems  []agentapi.Problem
-		refused   *agentapi.Problem // why a new program was given up
-		pki       *agentapi.PKI     // as last seen, nil where there is none
-		caCopy    agentapi.CACopy   // empty until the data disks were read
+		refused   *agentapi.Problem // why a new binary was rolled back
+		pki       *agentapi.PKI     // as last observed; nil without certificates
+		caCopy    agentapi.CACopy   // empty until the data disks have been read
 		steps     provisioning
 		rates     ratesState
-		// again: the last convergence left something that is worth trying again, and so did
-		// as many as left in a row. It ended then.
+		// again is set if the last convergence left work to retry. left counts the consecutive convergences that did,
+		// and ended is when the last one finished.
 		again bool
 		left  int
 		ended time.Time
-		// changed and reload: the spec is a new one, and a running engine has something
-		// to take over of it; the next convergence sees to both.
+		// changed is set when the spec is new, and reload when a running engine must reload part of it. The next
+		// convergence handles both.
 		changed, reload bool
 	}
 }
 
-// Run runs an agent until ctx ends. Its engine stays.
+// Run runs an agent until ctx is done. It leaves the engine running.
 func Run(ctx context.Context, opts Options) (err error) {
 	if err := os.MkdirAll(opts.Dir, 0o700); err != nil {
 		return fmt.Errorf("create the node directory: %w", err)
@@ -165,15 +164,15 @@ func Run(ctx context.Context, opts Options) (err error) {
 		return err
 	}
 	defer func() {
-		_ = l.Close()              // the server has closed it, unless there was none
-		_ = os.Remove(opts.Socket) // the next agent removes it too
+		_ = l.Close()              // already closed if the server was started
+		_ = os.Remove(opts.Socket) // on failure, the next agent removes it
 	}()
 	if err := writeProcess(opts.Dir, opts.Binary, opts.Version, opts.Socket, a.started); err != nil {
 		return err
 	}
 
-	// Shutdown: requests first, then the loops, which nothing asks any more. They have a
-	// context of their own: a stop that is under way waits for one of them.
+	// At shutdown, requests drain before the loops stop. The loops have their own context because an in-flight stop
+	// request depends on one of them.
 	looping, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var loops sync.WaitGroup
 	defer loops.Wait()
@@ -193,12 +192,12 @@ func Run(ctx context.Context, opts Options) (err error) {
 	bounded, done := context.WithTimeout(context.WithoutCancel(ctx), closeBound)
 	defer done()
 	if err := srv.Shutdown(bounded); err != nil {
-		_ = srv.Close() // what is still under way is given up
+		_ = srv.Close() // abort the remaining requests
 	}
 	return nil
 }
 
-// open reads what an earlier agent left and adopts its engine.
+// open loads the previous agent's state and adopts its engine.
 func open(ctx context.Context, opts Options) (*Agent, error) {
 	a := idle(opts)
 	if err := a.load(); err != nil {
@@ -212,7 +211,7 @@ func open(ctx context.Context, opts Options) (*Agent, error) {
 	return a, nil
 }
 
-// idle is an agent that has read nothing and keeps no engine.
+// idle returns an agent that has loaded no state and supervises no engine.
 func idle(opts Options) *Agent {
 	a := &Agent{opts: opts, log: opts.Logger, started: time.Now(), turn: make(chan struct{}, 1), due: make(chan struct{}, 1)}
 	a.turn <- struct{}{}
@@ -224,7 +223,7 @@ func idle(opts Options) *Agent {
 	return a
 }
 
-// load reads what an earlier agent left.
+// load reads the state that the previous agent persisted.
 func (a *Agent) load() error {
 	dir := a.opts.Dir
 	var rec specRecord
@@ -245,7 +244,7 @@ func (a *Agent) load() error {
 	}
 	var rates ratesRecord
 	if found, err := readJSON(filepath.Join(dir, ratesFile), &rates, &rates.Format); err != nil {
-		a.log.Warn("disk performance will be measured again", "error", err) // nothing hangs on them
+		a.log.Warn("disk performance will be measured again", "error", err) // nothing depends on the measurements
 	} else if found {
 		a.mu.rates.record = &rates
 	}
@@ -258,17 +257,17 @@ func (a *Agent) load() error {
 		}
 		a.mu.spec, a.mu.written, a.mu.hash = rec.Spec, rec.Spec, c.Hash()
 		a.readSteps(a.provisionHost(rec.Spec.Node), rec.Spec)
-		a.mu.next = &convergence{since: a.started, ended: make(chan struct{})} // what the earlier agent left half done
+		a.mu.next = &convergence{since: a.started, ended: make(chan struct{})} // finish what the previous agent left incomplete
 	}
 	if pki.Exists(string(a.keyring.Dir())) {
-		if _, _, err := a.lookPKI(); err != nil { // the convergence says so, where it needs them
+		if _, _, err := a.lookPKI(); err != nil { // the convergence reports this if it needs them
 			a.log.Warn("the node's certificates cannot be read", "error", err)
 		}
 	}
 	return nil
 }
 
-// supervise finds the engine that runs and begins to keep it as it is wanted.
+// supervise creates the supervisor, which adopts a running engine.
 func (a *Agent) supervise(ctx context.Context) error {
 	log := a.log.Named("engine")
 	if a.opts.Systemd {
@@ -288,8 +287,8 @@ func (a *Agent) supervise(ctx context.Context) error {
 	return err
 }
 
-// contents is what status shows of a store's directory. What is wrong with it
-// is a problem of the convergence, which says more.
+// contents returns a store's ID and log backend for the status. The convergence reports problems with the directory in
+// more detail.
 func contents(path string) (id, backend string, err error) {
 	switch got, err := store.Read(path); {
 	case err == nil:
@@ -297,7 +296,7 @@ func contents(path string) (id, backend string, err error) {
 	case !errors.Is(err, store.ErrNoIdentity):
 		return "", "", err
 	}
-	// A store keeps one partition, under its name: default, p2, p3 …
+	// A store holds one partition, in a directory named after it: default, p2, p3 and so on.
 	partitions, err := os.ReadDir(filepath.Join(path, "raft"))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return id, "", err

@@ -28,10 +28,8 @@ import (
 	scratchdir "github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
 )
 
-// The test binary is also the engine that the agents of these tests start, the
-// real one. All of it lives below one directory of this process,
-// holdfast-agent-test-* in TMPDIR, whose lock it holds: what a killed test process
-// left is taken away by the next.
+// The test binary doubles as the real engine that the agents start. All files are in one directory per test process,
+// holdfast-agent-test-* in TMPDIR, which the process keeps locked. The next run cleans up after a killed test process.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "engine" {
 		os.Exit(cli.Run(context.Background(), os.Args[1:], cli.Env{
@@ -41,7 +39,7 @@ func TestMain(m *testing.M) {
 	os.Exit(testMain(m))
 }
 
-// dirs are the directories of the processes of these tests.
+// dirs manages the scratch directories of the test processes.
 var dirs = scratchdir.Kind{Prefix: "holdfast-agent-test-", Release: release}
 
 var scratch string // the directory of this process
@@ -65,7 +63,7 @@ func testMain(m *testing.M) int {
 	return code
 }
 
-// obliterate removes dir and the engines that work in it.
+// obliterate kills the engines that run in dir, and removes dir.
 func obliterate(dir string) error {
 	if err := release(dir); err != nil {
 		return err
@@ -73,7 +71,7 @@ func obliterate(dir string) error {
 	return os.RemoveAll(dir)
 }
 
-// release ends the engines that work in dir.
+// release kills the engines that run in dir.
 func release(dir string) error {
 	for give := time.Now().Add(bound); ; time.Sleep(time.Millisecond) {
 		pids, err := enginesBelow(dir)
@@ -84,12 +82,12 @@ func release(dir string) error {
 			return fmt.Errorf("%s: engines %v do not end", dir, pids)
 		}
 		for _, pid := range pids {
-			_ = syscall.Kill(pid, syscall.SIGKILL) // it may just have ended
+			_ = syscall.Kill(pid, syscall.SIGKILL) // it may have just exited
 		}
 	}
 }
 
-// enginesBelow are the processes of the engines that work in dir. One that has ended has no command line.
+// enginesBelow returns the PIDs of the engines that run in dir. Exited processes have no command line and are skipped.
 func enginesBelow(dir string) (pids []int, err error) {
 	lines, err := filepath.Glob("/proc/[0-9]*/cmdline")
 	for _, path := range lines {
@@ -107,16 +105,16 @@ func enginesBelow(dir string) (pids []int, err error) {
 
 const bound = 20 * time.Second
 
-// node is a directory with an agent, or without one at the moment.
+// node is a node directory whose agent the test starts and stops.
 type node struct {
 	t      *testing.T
 	dir    string
 	spec   *agentapi.Spec
 	client *agentapi.Client
-	stop   func() // the agent, not the engine
+	stop   func() // stops the agent, not the engine
 	logger hclog.Logger
-	https  int    // a port that is free
-	binary string // the agent's program; empty: this test's
+	https  int    // a free port
+	binary string // the agent's binary; defaults to the test binary
 }
 
 func newNode(t *testing.T) *node {
@@ -155,13 +153,13 @@ func (n *node) options() agent.Options {
 	return o
 }
 
-// start starts an agent and waits until it answers.
+// start starts an agent and waits until it responds.
 func (n *node) start() {
 	n.t.Helper()
-	ctx, cancel := context.WithCancel(context.Background()) // t.Context would end it before the cleanup
+	ctx, cancel := context.WithCancel(context.Background()) // t.Context would stop the agent before the cleanup
 	ended := make(chan error, 1)                            // one result
 	opts := n.options()
-	go func() { ended <- agent.Run(ctx, opts) }() // ended by stop
+	go func() { ended <- agent.Run(ctx, opts) }() // runs until n.stop is called
 	n.stop = func() {
 		n.t.Helper()
 		cancel()
@@ -178,12 +176,12 @@ func (n *node) status() agentapi.Status {
 	return n.until("a status", func(agentapi.Status) bool { return true })
 }
 
-// until waits until the status is as it should be.
+// until waits until the status satisfies ok.
 func (n *node) until(what string, ok func(agentapi.Status) bool) agentapi.Status {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(n.t.Context(), bound)
 	defer cancel()
-	var last agentapi.Status // that was answered
+	var last agentapi.Status // the last successful response
 	for ; ; time.Sleep(10 * time.Millisecond) {
 		st, err := n.client.Status(ctx)
 		if err == nil {
@@ -227,7 +225,7 @@ func (n *node) changed(change func(*agentapi.Spec)) *agentapi.Spec {
 	return &s
 }
 
-// records are the files that say what the node should be.
+// records returns the content of the node's state files by name.
 func (n *node) records() map[string]string {
 	n.t.Helper()
 	files := map[string]string{}
@@ -248,8 +246,8 @@ func (n *node) write(name, text string) {
 	}
 }
 
-// A side disk that logs fail over to holds their journals and no store: that
-// is no problem of the node. (It was, while status read it as it reads a store.)
+// A side disk holds journals but no store. The status must not inspect it as a store and report the missing identity
+// file.
 func TestSideHoldsJournals(t *testing.T) {
 	n := newNode(t)
 	n.start()
@@ -268,8 +266,7 @@ func TestSideHoldsJournals(t *testing.T) {
 	}
 }
 
-// What a change of the spec comes to: taken over, waiting for a restart, or
-// refused. None of them touches the engine.
+// A spec change is reloaded, waits for a restart, or is rejected. It never restarts the engine.
 func TestSpecChanges(t *testing.T) {
 	n := newNode(t)
 	n.start()
@@ -284,8 +281,8 @@ func TestSpecChanges(t *testing.T) {
 		name     string
 		change   func(*agentapi.Spec)
 		restarts []string // attributes that wait for a restart
-		hot      []string // attributes that are taken over
-		refused  string   // the field that is
+		hot      []string // attributes that are reloaded
+		refused  string   // the rejected field
 	}{
 		{name: "nothing", change: func(*agentapi.Spec) {}},
 		{name: "log level", change: func(s *agentapi.Spec) { s.Log.Level = "debug" }, hot: []string{"log.level"}},
@@ -348,7 +345,7 @@ func TestSpecChanges(t *testing.T) {
 			if !cmp.Equal(tc.restarts, restarts) || !cmp.Equal(tc.hot, hot) {
 				t.Errorf("restarts %q, hot %q; want %q and %q", restarts, hot, tc.restarts, tc.hot)
 			}
-			st := n.running() // also where its port is another one by now
+			st := n.running() // even if the spec now names another port
 			var waiting []string
 			for _, c := range st.Engine.RestartRequired {
 				waiting = append(waiting, c.Attribute)
@@ -367,8 +364,8 @@ func TestSpecChanges(t *testing.T) {
 	}
 }
 
-// What a new agent finds, it goes on with: the engine, what it still waits for,
-// and a spec that the last one had accepted and not yet made.
+// A new agent adopts the engine and its pending restarts, and applies a spec that the previous agent accepted but did
+// not apply.
 func TestNextAgent(t *testing.T) {
 	n := newNode(t)
 	n.start()
@@ -391,7 +388,7 @@ func TestNextAgent(t *testing.T) {
 	}
 	n.stop()
 
-	// It died after the spec was durable; another write had just begun.
+	// Simulate a crash after the spec became durable, with other writes just started.
 	later := n.changed(func(s *agentapi.Spec) {
 		s.RaftLogStore.Verification.Interval, s.RaftLogStore.WAL.SegmentSizeMB = "30s", 32
 	})
@@ -420,8 +417,8 @@ func TestNextAgent(t *testing.T) {
 	}
 }
 
-// A record that cannot be read stops the agent, which says what to do, and never
-// the engine; what an agent can make again, it does.
+// An unreadable record prevents the agent from starting, with advice for the operator, but never affects the engine.
+// The agent regenerates the files that it can.
 func TestDamagedRecords(t *testing.T) {
 	n := newNode(t)
 	n.start()
@@ -461,7 +458,7 @@ func TestDamagedRecords(t *testing.T) {
 	}
 }
 
-// An engine that does not answer is there all the same; the status does not wait for it.
+// The status reports an unresponsive engine's process without waiting for the engine.
 func TestSilentEngine(t *testing.T) {
 	n := newNode(t)
 	n.start()
@@ -470,7 +467,7 @@ func TestSilentEngine(t *testing.T) {
 	if err := syscall.Kill(engine.PID, syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	n.until("the engine is silent", func(st agentapi.Status) bool { return st.Engine.State == agentapi.EngineStarting }) // it may answer once more
+	n.until("the engine is silent", func(st agentapi.Status) bool { return st.Engine.State == agentapi.EngineStarting }) // it may respond once more
 	st := n.status()
 	if st.Engine.State != agentapi.EngineStarting || st.Engine.PID != engine.PID || st.Engine.Stores != nil || st.Engine.Wanted != agentapi.EngineRunning {
 		t.Errorf("%+v", st.Engine)
@@ -484,8 +481,7 @@ func TestSilentEngine(t *testing.T) {
 	n.running()
 }
 
-// What cannot be made is a problem that stays with its time, and no engine is
-// started before it has gone.
+// A directory that cannot be created is a problem that keeps its start time. No engine starts until it is fixed.
 func TestProblem(t *testing.T) {
 	n := newNode(t)
 	n.start()
@@ -513,7 +509,7 @@ func TestProblem(t *testing.T) {
 	}
 }
 
-// Another engine at our address is not taken for ours.
+// Another engine at the node's address is not mistaken for the node's engine.
 func TestStranger(t *testing.T) {
 	n, other := newNode(t), newNode(t)
 	other.spec.Node, other.spec.Servers[0].Name = "x", "x"
@@ -542,7 +538,7 @@ func TestStranger(t *testing.T) {
 	}
 }
 
-// A second agent on the directory is refused and told of the first.
+// A second agent in the same directory fails with an error that identifies the first.
 func TestSecondAgent(t *testing.T) {
 	n := newNode(t)
 	n.start()

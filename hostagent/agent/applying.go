@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 )
 
-// applyFile has the apply that is at work: the agent may be restarted by it.
+// applyFile records the apply in progress. It is persisted because the apply may restart the agent.
 const applyFile = "apply.json"
 
 type applyRecord struct {
@@ -23,11 +23,11 @@ type applyRecord struct {
 	agentapi.Applying
 }
 
-// applying is the apply that applying the cluster. Safe for concurrent use.
+// applying tracks the apply that is currently changing the cluster. It is safe for concurrent use.
 type applying struct {
 	mu    sync.Mutex
 	now   agentapi.Applying
-	heard time.Time // zero where none was heard since this agent began
+	heard time.Time // the time of its last heartbeat, or of the agent's start
 }
 
 // Apply implements agentapi.Applies.
@@ -59,7 +59,8 @@ func (a *Agent) Apply(_ context.Context, c agentapi.Apply) (agentapi.Applying, e
 	return next, nil
 }
 
-// loadApply reads what an earlier agent was told. The apply has the whole time to say something again.
+// loadApply restores the apply that the previous agent recorded, and gives it a full timeout to send its next
+// heartbeat.
 func (a *Agent) loadApply() error {
 	var rec applyRecord
 	_, err := readJSON(filepath.Join(a.opts.Dir, applyFile), &rec, &rec.Format)

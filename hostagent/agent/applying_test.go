@@ -11,7 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// The apply that restarts an agent keeps its place with the next one.
+// An apply that restarts the agent remains the current apply in the new agent.
 func TestApplyOutlivesAgent(t *testing.T) {
 	dir := t.TempDir()
 	next := func() *Agent {

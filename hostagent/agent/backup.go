@@ -16,7 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
 )
 
-// backupDirectory is the directory that a node keeps the cluster's backups in, empty where it keeps none, or elsewhere.
+// backupDirectory returns the local directory for backups, or "" if backups are disabled or stored elsewhere.
 func backupDirectory(spec *agentapi.Spec) string {
 	if spec.Backup == nil {
 		return ""
@@ -39,7 +39,7 @@ func checkRecipients(spec *agentapi.Spec) error {
 	return nil
 }
 
-// lookAtBackups finds what is wrong with the directory of a spec's backups before an engine does.
+// lookAtBackups checks the backup directory, so that problems are reported before the engine encounters them.
 func (a *Agent) lookAtBackups(spec *agentapi.Spec) []agentapi.Problem {
 	dir := backupDirectory(spec)
 	if dir == "" {
@@ -53,7 +53,8 @@ func (a *Agent) lookAtBackups(spec *agentapi.Spec) []agentapi.Problem {
 	return backupProblems(spec, found[0], errs[0], found[1:], time.Now())
 }
 
-// backupProblems says that the directory of backups is missing, or lost with a store. The engine runs all the same.
+// backupProblems reports a backup directory that is missing or shares a disk with a store. Neither prevents the engine
+// from running.
 func backupProblems(spec *agentapi.Spec, dir agentapi.StoreStatus, err error, stores []agentapi.StoreStatus, at time.Time) []agentapi.Problem {
 	if err != nil {
 		what := "the backup directory cannot be inspected"

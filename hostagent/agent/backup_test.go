@@ -24,8 +24,8 @@ func TestInvalidRecipientIsRefused(t *testing.T) {
 	}
 }
 
-// What is wrong with a directory of backups is told by a dry run, so that a plan has it. Seen to fail without the call in
-// acceptLocked.
+// A dry run reports problems with the backup directory, so that they appear in a plan. The test fails without the call
+// in acceptLocked.
 func TestBackupDirectory(t *testing.T) {
 	dir := t.TempDir()
 	a := idle(Options{Dir: filepath.Join(dir, "agent")})
@@ -36,7 +36,7 @@ func TestBackupDirectory(t *testing.T) {
 	for destination, want := range map[string]string{
 		"":                        "",
 		"s3://backups":            "",
-		"file:///proc":            "", // a device of its own
+		"file:///proc":            "", // a different device
 		"file://" + dir + "/none": "the backup directory is missing: " + dir + "/none does not exist",
 		"file://" + dir:           "backups share a disk with a store: " + dir + " and the store " + dir + "/store/1 are both on device",
 	} {

@@ -23,16 +23,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 )
 
-// certsDir holds the copies that the engine reads, beside its configuration.
+// certsDir holds the engine's copies of the certificates, next to its configuration.
 const certsDir = "certs"
 
 const noCANext = "Import the CA from another server, or create it: terraform apply and holdfast tls rotate do either as needed."
 
-// certs is the directory of the engine's certificates.
+// certs returns the directory of the engine's certificates.
 func (p place) certs() string { return filepath.Join(p.dir, certsDir) }
 
-// certificatesLocked sees to it that the node has a certificate as its spec says, and
-// the engine a copy of it. The caller has the turn.
+// certificatesLocked ensures that the node has a certificate that matches its spec, and that the engine has a copy. The
+// caller holds the turn.
 func (a *Agent) certificatesLocked(ctx context.Context, spec *agentapi.Spec) []agentapi.Problem {
 	if spec.TLS == nil {
 		return nil
@@ -79,8 +79,8 @@ func (a *Agent) certifyLocked(ctx context.Context, spec *agentapi.Spec, held pki
 	return err
 }
 
-// certificateHosts are the names and addresses that a node's certificate is for, beside
-// the name that nodes dial it by.
+// certificateHosts returns the names and addresses for the node's certificate, other than the name that peers use to
+// verify the node.
 func certificateHosts(spec *agentapi.Spec) []string {
 	tls := *spec.TLS
 	if !spec.IsClient() { // a client node must not be able to pose as the load balancer
@@ -89,11 +89,11 @@ func certificateHosts(spec *agentapi.Spec) []string {
 	return tls.CertificateHosts(spec.Node, spec.BindAddress)
 }
 
-// due says why a node's certificate is to be made anew, empty where it is not.
+// due returns the reason to reissue the node's certificate, or "" if it is up to date.
 //
-// Invariant: one that works is only replaced by one of the same CA. Another CA's is
-// the matter of whoever rotates it, and knows that all others trust it: until then
-// hosts, rotation and age wait, and come with that certificate.
+// Invariant: a working certificate is replaced only by one from the same CA. Switching to another CA is left to the
+// rotation, which knows when all nodes trust that CA. Until then, reissues for changed hosts, a changed rotation value
+// or age are deferred.
 func due(spec *agentapi.Spec, held pki.Held, now time.Time) string {
 	leaf := held.Leaf
 	switch {
@@ -115,14 +115,14 @@ func due(spec *agentapi.Spec, held pki.Held, now time.Time) string {
 	if held.Rotation != spec.TLS.Rotation {
 		return fmt.Sprintf("rotation is %q, but should be %q", held.Rotation, spec.TLS.Rotation)
 	}
-	if life := leaf.NotAfter.Sub(leaf.NotBefore); now.After(leaf.NotAfter.Add(-life/3)) && !pki.IsClientNode(leaf) { // that one ends with its CA
+	if life := leaf.NotAfter.Sub(leaf.NotBefore); now.After(leaf.NotAfter.Add(-life/3)) && !pki.IsClientNode(leaf) { // a client node's certificate expires with its CA
 		return fmt.Sprintf("it expires at %s and is in the last third of its lifetime", leaf.NotAfter.UTC().Format(time.RFC3339))
 	}
 	return ""
 }
 
-// renewCertificates makes a certificate anew that is due, and nothing else. Where it
-// fails, a convergence says so and goes on trying.
+// renewCertificates reissues the certificate if it is due, without a full convergence. On failure it requests a
+// convergence, which reports the problem and retries.
 func (a *Agent) renewCertificates(ctx context.Context) {
 	a.mu.Lock()
 	spec := a.mu.spec
@@ -132,7 +132,7 @@ func (a *Agent) renewCertificates(ctx context.Context) {
 	}
 	give, err := a.takeTurn(ctx)
 	if err != nil {
-		return // a convergence is under way: it does the same
+		return // the convergence in progress renews it
 	}
 	problems := a.certificatesLocked(ctx, spec)
 	give()
@@ -141,14 +141,14 @@ func (a *Agent) renewCertificates(ctx context.Context) {
 	}
 }
 
-// pendingCertificates is what certificatesLocked would do.
+// pendingCertificates returns the operations that certificatesLocked would perform.
 func (a *Agent) pendingCertificates(spec *agentapi.Spec) []agentapi.Operation {
 	if spec.TLS == nil {
 		return nil
 	}
 	held, err := a.held()
 	if err != nil || len(held.CAs) == 0 {
-		return nil // certificatesLocked says what is wrong
+		return nil // certificatesLocked reports the problem
 	}
 	if why := due(spec, held, time.Now()); why != "" && !needsSigner(spec, held) && !a.isExternal(spec) {
 		return []agentapi.Operation{{Part: agentapi.PartCertificates, Field: "tls", Text: "regenerate the node's key and certificate: " + why}}
@@ -164,7 +164,7 @@ func (a *Agent) pendingCertificates(spec *agentapi.Spec) []agentapi.Operation {
 	return []agentapi.Operation{{Part: agentapi.PartCertificates, Field: "tls", Text: "copy " + strings.Join(differ, ", ") + " to " + at.certs()}}
 }
 
-// handCertificates installs what has changed, and tells the engine.
+// handCertificates installs changed certificates and notifies the engine.
 func (a *Agent) handCertificates(ctx context.Context, spec *agentapi.Spec) error {
 	at, err := a.place()
 	if err != nil {
@@ -174,8 +174,8 @@ func (a *Agent) handCertificates(ctx context.Context, spec *agentapi.Spec) error
 	if err != nil || !changed {
 		return err
 	}
-	// The engine looks every few seconds by itself; it is told only once it listens, for
-	// before that a signal could end it.
+	// The engine also polls the files every few seconds. Signal it only once it is listening, because an earlier signal
+	// could kill it.
 	if _, err := a.probe(ctx, spec); err == nil {
 		return a.sup.Hangup()
 	}
@@ -246,9 +246,8 @@ func (a *Agent) engineCertificates(spec *agentapi.Spec) (*pki.Bundle, error) {
 	return scopeOf(spec).Load(pki.Dir(at.certs()).Node(), pki.Identity{Cluster: spec.Cluster.ID, Role: pki.Node, Name: spec.Node}, time.Now())
 }
 
-// makeCerts makes the directory. Where the engine is another user's, it is the agent's
-// all the same, and that user's group may only read: the agent writes there, and must not
-// be led elsewhere by whoever owns it.
+// makeCerts creates the certificate directory. If the engine runs as another user, the agent still owns the directory
+// and the engine's group can only read it. Otherwise that user could redirect the agent's writes.
 func (p place) makeCerts() error {
 	dir, mode := p.certs(), fs.FileMode(0o700)
 	if err := os.MkdirAll(dir, mode); err != nil {
@@ -263,7 +262,7 @@ func (p place) makeCerts() error {
 	return os.Chmod(dir, mode)
 }
 
-// same reports whether a copy is there, with this content, for the engine alone.
+// same reports whether the file at path contains b and is accessible only to the engine's user.
 func (p place) same(path string, b []byte) bool {
 	fi, err := os.Lstat(path)
 	if err != nil || !fi.Mode().IsRegular() || fi.Mode().Perm() != 0o600 {
@@ -276,14 +275,13 @@ func (p place) same(path string, b []byte) bool {
 	return err == nil && bytes.Equal(have, b)
 }
 
-// replace makes b the content of a file that is the engine's alone, from its first
-// moment under that name. Durable when it returns.
+// replace atomically and durably writes b to path. The file is accessible only to the engine's user from the moment it
+// appears under that name.
 func (p place) replace(path string, b []byte) error {
 	return atomicfile.Write(path, b, atomicfile.Owner{UID: p.uid, GID: p.gid, Mode: 0o600})
 }
 
-// running is the spec that the engine's process was started with, nil where there is
-// none.
+// running returns the spec that the engine was started with, or nil if no engine is running.
 func (a *Agent) running(spec *agentapi.Spec) *agentapi.Spec {
 	p := a.sup.State().Process
 	if p == nil {
@@ -292,10 +290,11 @@ func (a *Agent) running(spec *agentapi.Spec) *agentapi.Spec {
 	if run := a.runs(p); run.spec != nil {
 		return run.spec
 	}
-	return spec // it has not said yet
+	return spec // the engine has not reported its configuration yet
 }
 
-// probe asks the engine what it uses, on the server port: HTTPS may not request a certificate.
+// probe returns the certificates that the engine uses. It connects to the server port, because the HTTPS port may not
+// request a client certificate.
 func (a *Agent) probe(ctx context.Context, spec *agentapi.Spec) (pki.InUse, error) {
 	ctx, cancel := context.WithTimeout(ctx, askBound)
 	defer cancel()
@@ -306,7 +305,7 @@ func (a *Agent) probe(ctx context.Context, spec *agentapi.Spec) (pki.InUse, erro
 	return pki.Probe(ctx, net.JoinHostPort(spec.BindAddress, strconv.Itoa(spec.Ports.Server)), b)
 }
 
-// behind says what of the node's certificates the engine does not use: see agentapi.PKI.
+// behind describes which of the node's certificates the engine does not use yet. See agentapi.PKI.
 func (a *Agent) behind(ctx context.Context, spec *agentapi.Spec, held pki.Held) string {
 	if spec == nil || spec.TLS == nil || held.Leaf == nil {
 		return ""
@@ -323,7 +322,7 @@ func (a *Agent) behind(ctx context.Context, spec *agentapi.Spec, held pki.Held) 
 	}
 	running := a.running(spec)
 	if running == nil || running.TLS == nil {
-		return "" // one that starts reads the copies
+		return "" // an engine reads the copies when it starts
 	}
 	if _, err := a.engineCertificates(running); err != nil && a.keyring.IsExternal() {
 		return "" // its chain has expired: the node is cut off already, and must not delay new certificates

@@ -20,7 +20,7 @@ import (
 
 const ordersID = "6f2d1c9e-7a53-4c1e-9a55-0f5b3d1c2e4f"
 
-// Why a certificate is made anew, and why not.
+// TestDue checks when a certificate is reissued.
 func TestDue(t *testing.T) {
 	now := time.Now()
 	k := pki.NewKeyring(vfs.OS{}, pki.Dir(filepath.Join(t.TempDir(), "pki")))
@@ -68,7 +68,7 @@ func TestDue(t *testing.T) {
 		{"two thirds", same, fresh, now.Add(2*third - time.Hour), ""},
 		{"the last third", same, fresh, now.Add(2*third + time.Hour), "last third"},
 		{"expired", same, hold(now.Add(pki.LeafLifetime + time.Hour)), now.Add(pki.LeafLifetime + time.Hour), "expired"},
-		// Others may not trust the newest CA yet.
+		// Other nodes may not trust the newest CA yet.
 		{"of an older CA, in the last third", same, rotating, now.Add(2*third + time.Hour), ""},
 		{"of an older CA, another rotation", spec(func(s *agentapi.Spec) { s.TLS.Rotation = "s" }), rotating, now, ""},
 	} {
@@ -78,12 +78,12 @@ func TestDue(t *testing.T) {
 	}
 }
 
-// A CA that ends is told in time, and whatever runs goes on.
+// An expiring CA is reported in time, as a problem that does not stop the engine.
 func TestEndingCA(t *testing.T) {
 	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	for name, tc := range map[string]struct {
-		left   time.Duration // of the newest
-		issuer string        // of the node's certificate: "old" has five days left
+		left   time.Duration // remaining lifetime of the newest CA
+		issuer string        // of the node's certificate; "old" has five days left
 		says   string
 	}{
 		"years are left":              {left: caWarning},
@@ -106,7 +106,7 @@ func TestEndingCA(t *testing.T) {
 	}
 }
 
-// Between convergences a certificate that is old is renewed, and nothing else is done.
+// An old certificate is renewed without a convergence.
 func TestRenew(t *testing.T) {
 	dir, now := t.TempDir(), time.Now()
 	a := &Agent{opts: Options{Dir: dir}, log: hclog.NewNullLogger(), turn: make(chan struct{}, 1), keyring: pki.NewKeyring(vfs.OS{}, pki.Dir(filepath.Join(dir, pkiDir)))}
@@ -139,8 +139,8 @@ func TestRenew(t *testing.T) {
 	}
 }
 
-// Copies for an engine of another user: his alone, from their first moment, in a
-// directory that he cannot write.
+// If the engine runs as another user, its copies are accessible only to that user, in a directory that the user cannot
+// write to.
 func TestInstallForUser(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root gives files away")
@@ -180,7 +180,7 @@ func TestInstallForUser(t *testing.T) {
 	if entries, err := os.ReadDir(at.certs()); err != nil || len(entries) != 3 {
 		t.Errorf("%v %v", entries, err)
 	}
-	// Whatever somebody did to a copy is mended, and seen before.
+	// Any modification of a copy is detected and repaired.
 	for name, spoil := range map[string]func(path string) error{
 		"mode":    func(p string) error { return os.Chmod(p, 0o644) },
 		"owner":   func(p string) error { return os.Chown(p, 0, 0) },

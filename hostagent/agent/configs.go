@@ -9,15 +9,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// configsFile is in the directory of an agent whose engine systemd runs. An engine says
-// by a hash what it runs with: this is the spec behind it.
+// configsFile maps configuration hashes to specs in systemd mode. An engine reports only the hash of the configuration
+// that it runs with.
 const configsFile = "configs.json"
 
-// configsKept is how many configurations are remembered. An engine that runs with an
-// older one has a restart due, and nobody can say any more for what.
+// configsKept is the number of configurations that are recorded. An engine with an older one needs a restart, but the
+// status cannot list the differences.
 const configsKept = 8
 
-// configsRecord is configs.json, the newest first.
+// configsRecord is the content of configs.json, newest first.
 type configsRecord struct {
 	Format  int            `json:"format"`
 	Configs []configRecord `json:"configs"`
@@ -28,7 +28,7 @@ type configRecord struct {
 	Spec *agentapi.Spec `json:"spec"`
 }
 
-// with is the record with one more configuration.
+// with returns a copy of the record with the configuration added.
 func (r configsRecord) with(hash string, spec *agentapi.Spec) configsRecord {
 	next := configsRecord{Format: format, Configs: []configRecord{{hash, spec}}}
 	for _, c := range r.Configs {
@@ -39,7 +39,7 @@ func (r configsRecord) with(hash string, spec *agentapi.Spec) configsRecord {
 	return next
 }
 
-// spec is the configuration of a hash, nil where it is not known.
+// spec returns the spec for a hash, or nil if the hash is unknown.
 func (r configsRecord) spec(hash string) *agentapi.Spec {
 	for _, c := range r.Configs {
 		if c.Hash == hash {
@@ -49,8 +49,8 @@ func (r configsRecord) spec(hash string) *agentapi.Spec {
 	return nil
 }
 
-// addresses are where an engine may answer that runs with one of the configurations, or
-// with the spec in force; the likeliest first.
+// addresses returns the HTTP addresses of the current spec and of all recorded configurations, ordered by how likely
+// the engine is to listen on them.
 func (r configsRecord) addresses(spec *agentapi.Spec) []string {
 	all := []string{httpAddress(spec)}
 	for _, c := range r.Configs {

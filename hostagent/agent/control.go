@@ -49,8 +49,8 @@ func (a *Agent) Restart(ctx context.Context) error {
 	return nil
 }
 
-// ConvertLog implements agentapi.Converter. Its turn is its own until the new engine is there: a
-// convergence meanwhile would write the configuration without the wish.
+// ConvertLog implements agentapi.Converter. It holds the turn until the new engine is up, because a concurrent
+// convergence would rewrite the configuration without the conversion request.
 func (a *Agent) ConvertLog(ctx context.Context) error {
 	if err := a.needSpec(); err != nil {
 		return err
@@ -72,9 +72,9 @@ func (a *Agent) ConvertLog(ctx context.Context) error {
 	return errors.Join(a.again(ctx), a.wishConversion(false))
 }
 
-// wishConversion writes the engine's configuration with the wish to convert its logs, or without. One that
-// is left there by an agent that was killed does nothing to logs that are converted, and the next
-// convergence takes it away. The caller has the turn.
+// wishConversion writes the engine's configuration with or without a request to convert the logs. If the agent is
+// killed and leaves the request behind, it has no effect on converted logs, and the next convergence removes it. The
+// caller holds the turn.
 func (a *Agent) wishConversion(convert bool) error {
 	a.mu.Lock()
 	a.mu.convert = convert
@@ -83,7 +83,7 @@ func (a *Agent) wishConversion(convert bool) error {
 	return a.install(spec, stores)
 }
 
-// again restarts the engine, with the newest program, and waits for the new one.
+// again restarts the engine with the newest binary and waits for the new process.
 func (a *Agent) again(ctx context.Context) error {
 	if err := a.needBootDisk(); err != nil {
 		return err
@@ -120,9 +120,8 @@ func (a *Agent) needSpec() error {
 	return nil
 }
 
-// up waits until another engine than the one before answers, or until it is
-// plain that it will not: then the status says why, and that is no error of
-// the request.
+// up waits until an engine with a PID other than before responds, or clearly will not. The latter is not an error: the
+// status reports the reason.
 func (a *Agent) up(ctx context.Context, before int) error {
 	ctx, cancel := context.WithTimeout(ctx, startBound+stopBound)
 	defer cancel()
@@ -147,7 +146,7 @@ func (a *Agent) up(ctx context.Context, before int) error {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return nil // the status says that it is starting
+			return nil // the status reports that the engine is starting
 		}
 	}
 }

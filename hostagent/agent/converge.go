@@ -15,36 +15,36 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
 
-// convergence is one run of making the node what its spec says. What waits for it may
-// give up; it goes on, in the one loop that does it.
+// A convergence is one attempt to reconcile the node with its spec. It runs in the convergence loop, and continues even
+// if the requests that wait for it time out.
 type convergence struct {
 	since time.Time
-	// asked: a spec that was sent is what it is for. Only then file systems grow, so that
-	// GET /v1/pending, and a plan with it, shows it before. Set before it is under way.
+	// asked is set, before the convergence starts, if a PUT of the spec requested it. File systems grow only in that
+	// case, so that GET /v1/pending and a plan can show the change first.
 	asked bool
 	// ended is closed by the loop once problems are set.
 	ended    chan struct{}
 	problems []agentapi.Problem
-	// beside are problems that do not keep the engine from running; again says that
-	// one of them is worth another try. Both are the loop's.
+	// beside holds problems that do not prevent the engine from running, and again is set if one of them should be
+	// retried. Only the loop accesses both.
 	beside []agentapi.Problem
 	again  bool
-	// sideAlone: what is not in place is the side disk alone, and the engine may start
-	// with what an earlier convergence put in place. The loop's.
+	// sideAlone is set if only the side disk is not ready. The engine may then start with what an earlier convergence
+	// set up. Only the loop accesses it.
 	sideAlone bool
 
 	mu struct {
 		sync.Mutex
 		doing agentapi.Operation
-		looks bool // doing changes nothing
+		looks bool // the current operation is read-only
 		done  []agentapi.Operation
 	}
 }
 
-// doing says what is done next.
+// doing records the operation that is about to start.
 func (c *convergence) doing(o agentapi.Operation) { c.next(o, false) }
 
-// looking says what is looked at next: with it, nothing is done.
+// looking records a read-only operation, which is not added to the list of completed operations.
 func (c *convergence) looking(part, text string) {
 	c.next(agentapi.Operation{Part: part, Text: text}, true)
 }
@@ -58,14 +58,14 @@ func (c *convergence) next(o agentapi.Operation, looks bool) {
 	c.mu.doing, c.mu.looks = o, looks
 }
 
-// status is the convergence as a person reads it.
+// status returns the progress of the convergence.
 func (c *convergence) status() *agentapi.Converging {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return &agentapi.Converging{Since: c.since, Doing: c.mu.doing, Done: slices.Clone(c.mu.done)}
 }
 
-// takeTurn waits until nobody else changes the node.
+// takeTurn waits for exclusive permission to change the node. The returned function releases it.
 func (a *Agent) takeTurn(ctx context.Context) (give func(), err error) {
 	timer := time.NewTimer(turnBound)
 	defer timer.Stop()
@@ -85,7 +85,7 @@ func (a *Agent) takeTurn(ctx context.Context) (give func(), err error) {
 	}
 }
 
-// underWay is the convergence that is under way or asked for, nil where there is none.
+// underWay returns the running or requested convergence, or nil.
 func (a *Agent) underWay() *convergence {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -95,7 +95,7 @@ func (a *Agent) underWay() *convergence {
 	return a.mu.next
 }
 
-// converge asks for a convergence of the spec in force. asked: it was just sent.
+// converge requests a convergence of the current spec. asked indicates that the spec has just been received.
 func (a *Agent) converge(asked bool) *convergence {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -110,8 +110,8 @@ func (a *Agent) converge(asked bool) *convergence {
 	return a.mu.next
 }
 
-// keepConverging does what is asked for, tries again while something keeps the node
-// from its spec that may pass, and forgets sides that an engine has drained.
+// keepConverging is the convergence loop. It runs requested convergences, retries after transient problems, and forgets
+// side directories that the engine has drained.
 func (a *Agent) keepConverging(ctx context.Context) {
 	looked := time.Now()
 	for {
@@ -133,8 +133,7 @@ func (a *Agent) keepConverging(ctx context.Context) {
 	}
 }
 
-// convergeOnce runs the convergence that is asked for, or one more while there are
-// problems. It says no when ctx has ended.
+// convergeOnce runs the requested convergence, or a retry if one is due. It returns false when ctx is done.
 func (a *Agent) convergeOnce(ctx context.Context) bool {
 	select {
 	case <-a.turn:
@@ -158,7 +157,7 @@ func (a *Agent) convergeOnce(ctx context.Context) bool {
 		return true
 	}
 	c.problems = a.convergeLocked(ctx, c)
-	c.doing(agentapi.Operation{}) // nothing any more
+	c.doing(agentapi.Operation{}) // complete the last operation
 	a.mu.Lock()
 	a.mu.now = nil
 	a.mu.Unlock()
@@ -166,15 +165,14 @@ func (a *Agent) convergeOnce(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// convergeLocked makes the node what its spec says and returns what hindered
-// it. The caller has the turn. Whatever happens, an engine that runs is left
-// alone, and none is started before everything is in place, but for a side disk that
-// was there before.
+// convergeLocked reconciles the node with its spec and returns the problems that it encountered. The caller holds the
+// turn. It never disturbs a running engine. It starts an engine only when everything is ready, except that a previously
+// working side disk may be missing.
 func (a *Agent) convergeLocked(ctx context.Context, c *convergence) []agentapi.Problem {
 	a.mu.Lock()
 	spec, stores, reload := a.mu.spec, a.mu.stores, a.mu.reload
 	a.mu.Unlock()
-	if store, _ := a.unmounted(spec); store { // systemd has stopped the engine with the mount, and does not start it with it
+	if store, _ := a.unmounted(spec); store { // systemd stops the engine with the mount, but does not restart it when the mount returns
 		a.sup.SetReady(false)
 	}
 	problems := a.partsLocked(ctx, c, spec, stores)
@@ -200,10 +198,10 @@ func (a *Agent) convergeLocked(ctx context.Context, c *convergence) []agentapi.P
 	problems = slices.Clone(a.mu.problems)
 	changed := whole && (a.mu.changed || a.opts.Systemd && c.asked)
 	a.mu.changed = a.mu.changed && !whole
-	a.mu.reload = a.mu.reload && !told // what was sent has to be in place before it is taken over
+	a.mu.reload = a.mu.reload && !told // the spec must be fully applied before the engine reloads it
 	a.mu.Unlock()
 	for _, p := range problems {
-		if !p.At.Before(c.since) { // one that persists was logged when it began
+		if !p.At.Before(c.since) { // a persisting problem was logged when it first occurred
 			a.log.Error(p.What, "why", p.Why)
 		}
 	}
@@ -214,8 +212,7 @@ func (a *Agent) convergeLocked(ctx context.Context, c *convergence) []agentapi.P
 	return problems
 }
 
-// partsLocked does the parts of a node in their order, each only where those before it
-// are in place.
+// partsLocked sets up the parts of the node in order, and stops at the first that fails.
 func (a *Agent) partsLocked(ctx context.Context, c *convergence, spec *agentapi.Spec, stores storesRecord) []agentapi.Problem {
 	if problems := a.provisionLocked(ctx, c, spec); len(problems) > 0 {
 		return problems
@@ -265,9 +262,8 @@ func (a *Agent) partsLocked(ctx context.Context, c *convergence, spec *agentapi.
 	return a.servicesLocked(ctx, c, spec, mounts)
 }
 
-// directoriesLocked makes the directories of the stores and the side, all at once: a
-// disk that hangs does not keep the others back. ids are those of the stores, in their
-// order, "" where one has a problem.
+// directoriesLocked creates the store and side directories concurrently, so that a hung disk does not delay the others.
+// ids holds the store IDs in order, with "" for a store that has a problem.
 func (a *Agent) directoriesLocked(spec *agentapi.Spec, stores storesRecord, at place, anew bool) (ids []string, problems []agentapi.Problem) {
 	ws := wants(spec, stores, anew)
 	ids, errs := make([]string, len(ws)), make([]error, len(ws))
@@ -275,7 +271,7 @@ func (a *Agent) directoriesLocked(spec *agentapi.Spec, stores storesRecord, at p
 	for i, w := range ws {
 		w.Owner = at.owner()
 		wg.Go(func() {
-			made := make(chan string, 1) // a late answer is not raced with
+			made := make(chan string, 1) // avoids a data race with a result that arrives after the timeout
 			errs[i] = a.disks.Do(w.Path, diskBound, func() error {
 				id, err := layout.Apply(w)
 				made <- id

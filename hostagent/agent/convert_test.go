@@ -10,8 +10,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// TestConvertLog: another backend in the spec changes nothing until somebody asks, and what the engine
-// is asked for is asked for once.
+// TestConvertLog checks that changing the backend in the spec has no effect until a conversion is requested, and that
+// the request does not remain in engine.json.
 func TestConvertLog(t *testing.T) {
 	n := newNode(t)
 	n.start()

@@ -19,14 +19,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
 )
 
-// A store that is there and cannot be used keeps its engine from starting for good, while the others have all that it
-// acknowledged. Nobody but a person may say that it is given up: by its ID, which the store that is made in its place
-// does not have, so that the word is good for one time (Spec.ReplaceStore). What was there is put aside, and not deleted.
+// A corrupt store permanently prevents its engine from starting, although the other servers have everything that it
+// acknowledged. Only an operator may discard it, by setting Spec.ReplaceStore to its ID. The replacement gets a new ID,
+// so the setting takes effect only once. The old directory is renamed, not deleted.
 
-// damageBound is how long the logs of a store may take to be read.
+// damageBound is the timeout for reading a store's logs.
 const damageBound = 20 * time.Second
 
-// damaged are the stores that cannot be used, where the engine does not stay up. Whoever asks waits for their disks.
+// damaged reports corrupt stores if the engine does not stay up. It blocks on their disks.
 func (a *Agent) damaged(spec *agentapi.Spec, stores storesRecord) []agentapi.Problem {
 	if a.sup == nil || !othersVote(spec) {
 		return nil
@@ -37,9 +37,9 @@ func (a *Agent) damaged(spec *agentapi.Spec, stores storesRecord) []agentapi.Pro
 	}
 	var all []agentapi.Problem
 	for _, st := range stores.Stores {
-		// A log that is looked at keeps an engine from opening it: only one that has failed may have to try again.
+		// Scanning a log prevents the engine from opening it, so scan only if the engine has already failed.
 		why, err := bounded(&a.disks, st.Path, damageBound, func() (string, error) { return damageOf(st.Path, s.Failures > 0), nil })
-		if err != nil || why == "" { // a disk that does not answer is told elsewhere
+		if err != nil || why == "" { // an unresponsive disk is reported elsewhere
 			continue
 		}
 		all = append(all, agentapi.Problem{At: time.Now(), What: "the store " + st.Path + " is damaged", Why: why,
@@ -48,8 +48,8 @@ func (a *Agent) damaged(spec *agentapi.Spec, stores storesRecord) []agentapi.Pro
 	return all
 }
 
-// damageOf says what is wrong with the files of a store, empty where nothing was found, or an engine has them open. logs: its
-// logs are read, too.
+// damageOf describes the corruption in a store's files. It returns "" if it finds no corruption or an engine has the
+// files open. If logs is set, it also scans the store's logs.
 func damageOf(path string, logs bool) string {
 	if _, err := store.Read(path); errors.Is(err, store.ErrCorrupt) {
 		return err.Error()
@@ -57,7 +57,7 @@ func damageOf(path string, logs bool) string {
 	if !logs {
 		return ""
 	}
-	partitions, _ := filepath.Glob(filepath.Join(path, "raft", "*")) // the pattern is right
+	partitions, _ := filepath.Glob(filepath.Join(path, "raft", "*")) // the pattern is valid
 	for _, dir := range partitions {
 		log, err := logstore.OpenReadOnly(dir)
 		for _, other := range []error{logstore.ErrNoLog, logstore.ErrLocked, logstore.ErrIncomplete, logstore.ErrBothBackends, vfs.ErrLocked, fs.ErrPermission} {
@@ -76,8 +76,8 @@ func damageOf(path string, logs bool) string {
 	return ""
 }
 
-// replaceDamaged puts the store aside that the spec names by its ID, and makes a blank one in its place. Where the node has
-// no such store any more, that was done. The caller has the turn.
+// replaceDamaged renames the store whose ID is spec.ReplaceStore and creates a blank store in its place. If no store
+// has that ID, the replacement is already done. The caller holds the turn.
 func (a *Agent) replaceDamaged(spec *agentapi.Spec, stores storesRecord) error {
 	i := slices.IndexFunc(stores.Stores, func(s storeRecord) bool { return s.ID == spec.ReplaceStore })
 	if i < 0 {
@@ -98,7 +98,7 @@ func (a *Agent) replaceDamaged(spec *agentapi.Spec, stores storesRecord) error {
 		return err
 	}
 	all := wants(spec, stores, true)
-	w := all[slices.IndexFunc(all, func(w layout.Want) bool { return w.Path == path })] // compatible made sure of it
+	w := all[slices.IndexFunc(all, func(w layout.Want) bool { return w.Path == path })] // compatible has checked that the path is in the spec
 	w.Anew, w.Owner = true, at.owner()
 	return a.disks.Do(path, diskBound, func() error {
 		f, err := layout.Look(w)
@@ -107,7 +107,7 @@ func (a *Agent) replaceDamaged(spec *agentapi.Spec, stores storesRecord) error {
 			return err
 		case w.Mount != "" && f.Point != w.Mount:
 			return refuse("its disk is not mounted on "+w.Mount, "Apply without replace_store first, which mounts it.")
-		case f.Store != nil && f.Store.StoreID != spec.ReplaceStore: // made, and not on record yet
+		case f.Store != nil && f.Store.StoreID != spec.ReplaceStore: // already created, but not recorded yet
 			return nil
 		case !f.Missing && !errors.Is(f.StoreErr, store.ErrNoIdentity):
 			aside := path + ".replaced-" + time.Now().UTC().Format("20060102T150405Z")

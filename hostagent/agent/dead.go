@@ -14,19 +14,19 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// A disk that is unplugged takes its mount with it, unless somebody has files open there: systemd
-// tries once, and an engine goes on without its side. Such a mount would keep the place from the
-// disk that comes back, so it is detached. Only one whose device the kernel knows no more is: a
-// disk that is there may hold what is nowhere else, and is left to whoever uses it.
+// An unplugged disk is unmounted unless a process has files open on it. systemd tries to unmount only once, and the
+// engine keeps running without its side disk. The stale mount would block the mount point when the disk returns, so the
+// agent detaches it. It does so only if the kernel no longer knows the device, because a disk that still exists may
+// hold the only copy of some data.
 
-// detachDead detaches the side's mount where its disk is gone.
+// detachDead detaches the side disk's mount if the device is gone.
 func (a *Agent) detachDead(spec *agentapi.Spec) {
 	if !a.opts.Systemd || spec == nil {
 		return
 	}
 	table, err := mountinfo.Read()
 	if err != nil {
-		return // the look at missing mounts is at a loss, too
+		return // the check for missing mounts ignores this error too
 	}
 	point, dead := deadSide(table, spec, func(number string) bool {
 		_, err := os.Lstat("/sys/dev/block/" + number)
@@ -42,7 +42,7 @@ func (a *Agent) detachDead(spec *agentapi.Spec) {
 	a.log.Warn("the side disk is missing and was unmounted", "mount", point)
 }
 
-// deadSide is the mount point of the side disk of a spec, where known says that there is no such device.
+// deadSide returns the side disk's mount point, and whether it is mounted from a device for which known returns false.
 func deadSide(table mountinfo.Table, spec *agentapi.Spec, known func(number string) bool) (point string, dead bool) {
 	if spec.SideDisk == nil || spec.SideDisk.Disk == nil {
 		return "", false

@@ -9,7 +9,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
 )
 
-// Only the mount of a side whose device is gone is detached.
+// The side disk's mount is detached only if its device is gone.
 func TestDeadSide(t *testing.T) {
 	const root, side = "20 1 8:1 / / rw - ext4 /dev/vda1 rw\n", "30 20 8:16 / /srv/holdfast/side rw - xfs /dev/sdb rw\n"
 	for name, tc := range map[string]struct {

@@ -23,16 +23,16 @@ func twoStores() *agentapi.Spec {
 	return &agentapi.Spec{Node: "a", Cluster: agentapi.Cluster{Name: "orders", ID: "c1"}, Stores: []agentapi.StoreSpec{{Path: "/d1"}, {Path: "/d2"}}}
 }
 
-// A spec for another node is refused, and so is one that takes a store from its place.
+// A spec is rejected if it is for another node or moves a store.
 func TestCompatible(t *testing.T) {
 	both := storesRecord{Stores: []storeRecord{{"/d1", "s1"}, {"/d2", "s2"}}}
 	for _, tc := range []struct {
 		name   string
 		first  bool // the node has no spec yet
 		stores storesRecord
-		was    func(*agentapi.Spec) // the one in force
+		was    func(*agentapi.Spec) // edits the current spec
 		change func(*agentapi.Spec)
-		field  string // of the refusal, empty for none
+		field  string // the rejected field, or empty if the spec is accepted
 		says   string
 	}{
 		{name: "the first spec", first: true},
@@ -73,7 +73,7 @@ func TestCompatible(t *testing.T) {
 	}
 }
 
-// The state of an engine that has no process.
+// TestAbsent checks the state of an engine that has no process.
 func TestAbsent(t *testing.T) {
 	for _, tc := range []struct {
 		s    supervise.State
@@ -81,7 +81,7 @@ func TestAbsent(t *testing.T) {
 	}{
 		{supervise.State{Wanted: true, Ready: true}, agentapi.EngineStarting},
 		{supervise.State{Wanted: true, Ready: true, Failures: 1}, agentapi.EngineFailed},
-		{supervise.State{Wanted: true}, agentapi.EngineFailed}, // its directories are not in place
+		{supervise.State{Wanted: true}, agentapi.EngineFailed}, // its directories are not ready
 		{supervise.State{Ready: true}, agentapi.EngineStopped},
 		{supervise.State{Failures: 3}, agentapi.EngineStopped},
 	} {
@@ -91,7 +91,7 @@ func TestAbsent(t *testing.T) {
 	}
 }
 
-// A reload is for what an engine takes over while it runs.
+// Only changes that need no restart trigger a reload.
 func TestReloads(t *testing.T) {
 	hot, cold := agentapi.Change{Attribute: "log.level"}, agentapi.Change{Attribute: "ports.http", Restart: true}
 	for _, tc := range []struct {
@@ -112,7 +112,7 @@ func TestReloads(t *testing.T) {
 	}
 }
 
-// A problem that persists keeps the time at which it began; another one has its own.
+// A persisting problem keeps its start time, and a new problem gets its own.
 func TestSince(t *testing.T) {
 	at := func(what, why string, second int64) agentapi.Problem {
 		return agentapi.Problem{What: what, Why: why, At: time.Unix(second, 0)}
@@ -156,10 +156,10 @@ func TestReadJSON(t *testing.T) {
 	}
 }
 
-// A leaving supervisor has a process on its way out, which ends at a time, or never.
+// leaving is a fake supervisor whose killed process exits at a given time.
 type leaving struct {
 	supervisor
-	gone time.Time // zero: never
+	gone time.Time // zero if it never exits
 }
 
 func (l leaving) State() supervise.State {
@@ -180,7 +180,7 @@ func (l leaving) Until(ctx context.Context, ok func(supervise.State) bool) error
 	return nil
 }
 
-// A process that exits is not told to be held while the kernel takes its threads down.
+// An exiting process is not reported as held while the kernel terminates its threads.
 func TestSettled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for name, tc := range map[string]struct {
@@ -201,7 +201,8 @@ func TestSettled(t *testing.T) {
 	})
 }
 
-// TestMayReplace: who may make a lost store anew. On a local SSD nobody has to allow it, but the cluster has to have others.
+// TestMayReplace checks when a lost store may be recreated. A local SSD needs no permission, but the cluster must have
+// other voters.
 func TestMayReplace(t *testing.T) {
 	local := agentapi.StoreSpec{Disk: &agentapi.Disk{LocalSSD: true}}
 	for name, tc := range map[string]struct {
@@ -209,7 +210,7 @@ func TestMayReplace(t *testing.T) {
 		alone  bool // no other server votes
 		asked  bool // an apply allows it
 		may    bool
-		marked bool // the plan calls it lost, so that an apply has to allow it
+		marked bool // the plan marks it as lost, so an apply must allow the replacement
 	}{
 		"a disk":                      {store: agentapi.StoreSpec{Disk: &agentapi.Disk{}}, marked: true},
 		"a disk, allowed":             {store: agentapi.StoreSpec{Disk: &agentapi.Disk{}}, asked: true, may: true, marked: true},

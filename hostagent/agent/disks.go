@@ -22,21 +22,21 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
 
-// Bounds of what is done to disks.
+// Timeouts for disk operations.
 const (
-	lookDisks  = 30 * time.Second // looking at all of them; a request waits for it
-	applyDisks = 30 * time.Minute // making and growing file systems
+	lookDisks  = 30 * time.Second // for inspecting all disks while a request waits
+	applyDisks = 30 * time.Minute // for creating and growing file systems
 	mountsWait = 100 * time.Second
 )
 
-// theDisks is the subject of all that waits for disks: one at a time.
+// theDisks is the key that serializes the operations that involve all disks.
 const theDisks = "the node's disks"
 
-// diskSpec is what the disks of a node spec mean to package disk. uid and gid are the
-// engine's. anew: the disks of lost stores may be made anew.
+// diskSpec converts the disks of a node spec to a disk.Spec. uid and gid identify the engine's user. anew allows lost
+// stores to be recreated.
 //
-// The file systems of stores are called hf-data1, hf-data2 …; the identity in a store
-// says whose it is. A side has none: its label is the node's own.
+// The file systems of stores are labeled hf-data1, hf-data2 and so on, and a store's identity file names its owner. A
+// side disk has no identity file, so its label is specific to the node.
 func diskSpec(spec *agentapi.Spec, stores storesRecord, uid, gid int, anew bool) disk.Spec {
 	s := disk.Spec{Disks: []disk.Disk{}}
 	add := func(field, path, label string, want *agentapi.Disk, id *store.Identity) *disk.Disk {
@@ -45,7 +45,7 @@ func diskSpec(spec *agentapi.Spec, stores storesRecord, uid, gid int, anew bool)
 		}
 		rel, err := filepath.Rel(want.Mount, path)
 		if err != nil {
-			rel = "" // Validate made sure that it is below; disk.Spec.Validate refuses this one
+			rel = "" // Validate has excluded this case; disk.Spec.Validate rejects ""
 		}
 		d := disk.Disk{
 			Field: field + ".disk", FSType: want.FileSystem, Label: label, Mount: want.Mount, MinSize: uint64(want.MinSizeBytes),
@@ -77,8 +77,7 @@ func diskSpec(spec *agentapi.Spec, stores storesRecord, uid, gid int, anew bool)
 	return s
 }
 
-// sideLabel is the label of a node's side disk: another one for each cluster and node,
-// and no longer than xfs takes.
+// sideLabel returns the label of a node's side disk. It differs for each cluster and node, and fits XFS's length limit.
 func sideLabel(clusterID, node string) string {
 	sum := sha256.Sum256([]byte(clusterID + "/" + node))
 	return "hfs-" + hex.EncodeToString(sum[:4])
@@ -88,14 +87,15 @@ func (a *Agent) diskHost() disk.Host {
 	return disk.Host{Roots: blockdev.Host(), StateDir: a.opts.Dir, Mounter: unitMounter{}}
 }
 
-// lookAtDisks plans the disks of a spec. It changes nothing.
+// lookAtDisks returns the plan for the disks without changing anything.
 func (a *Agent) lookAtDisks(ctx context.Context, s disk.Spec) (disk.Plan, error) {
 	return bounded(&a.disks, theDisks, lookDisks, func() (disk.Plan, error) { return disk.Dry(ctx, a.diskHost(), s) })
 }
 
-// bounded does f, which waits for the disks of subject, and gives up after bound; f goes on then.
+// bounded runs f, which may block on the disks of subject, and waits at most bound for it. After a timeout, f keeps
+// running.
 func bounded[T any](b bounder, subject string, bound time.Duration, f func() (T, error)) (T, error) {
-	result := make(chan T, 1) // a late one is not raced with
+	result := make(chan T, 1) // avoids a data race with a result that arrives after the timeout
 	err := b.Do(subject, bound, func() error {
 		v, err := f()
 		result <- v
@@ -114,11 +114,10 @@ type bounder interface {
 	Do(subject string, bound time.Duration, f func() error) error
 }
 
-// disksLocked makes the disks what the spec says, and returns how they are mounted.
+// disksLocked reconciles the disks with the spec and returns their mounts.
 //
-// Where only the side disk stands in the way of a node that once was what its spec says, its engine may
-// start: it serves without a side that is not needed, and refuses by itself to start without
-// one that is (failover's rule 8).
+// If the node has converged before and only its side disk fails, the engine may start. It serves without a side disk
+// that it does not need, and refuses to start without one that it needs (rule 8 of package failover).
 func (a *Agent) disksLocked(ctx context.Context, c *convergence, spec *agentapi.Spec, stores storesRecord, at place) ([]disk.Mount, []agentapi.Problem) {
 	s := diskSpec(spec, stores, at.uid, at.gid, c.mayReplace(spec))
 	if !a.opts.Systemd || len(s.Disks) == 0 {
@@ -157,21 +156,21 @@ func (a *Agent) applyDisks(ctx context.Context, c *convergence, s disk.Spec, pla
 	return bounded(&a.disks, theDisks, applyDisks, func() (disk.Plan, error) { return disk.Apply(ctx, host, s) })
 }
 
-// withoutSide are the disks of the stores; ok where there are some, and a side disk beside them.
+// withoutSide returns only the disks of the stores. ok is true if s has both store disks and a side disk.
 func withoutSide(s disk.Spec) (rest disk.Spec, ok bool) {
 	rest = disk.Spec{Disks: slices.DeleteFunc(slices.Clone(s.Disks), func(d disk.Disk) bool { return d.Field == sideField+".disk" })}
 	return rest, len(rest.Disks) > 0 && len(rest.Disks) < len(s.Disks)
 }
 
-// mountsAlone reports whether a plan makes nothing anew: without the side's, a blank disk may be taken
-// for the one of a store.
+// mountsAlone reports whether a plan only mounts. A plan that omits the side disk must not format anything, because it
+// could mistake a blank side disk for a store's disk.
 func mountsAlone(p disk.Plan) bool {
 	return !slices.ContainsFunc(p.Steps, func(s disk.Step) bool { return s.Do != disk.MountFS && s.Do != disk.MountPoint })
 }
 
-// waitForMounts waits until systemd has done what it began of itself, as at boot: a look
-// into a device would get in the way of its mount. The file system of a local SSD may be gone for good, and systemd
-// waits long for it: such a mount is waited for only while its device is there.
+// waitForMounts waits for mount jobs that systemd has started, for example at boot, because probing a device would
+// interfere with mounting it. The file system of a local SSD may be permanently gone, and systemd waits a long time for
+// it, so such a mount is awaited only if its device exists.
 func waitForMounts(ctx context.Context, sys units.System, s disk.Spec) {
 	ctx, cancel := context.WithTimeout(ctx, mountsWait)
 	defer cancel()
@@ -189,7 +188,7 @@ func waitForMounts(ctx context.Context, sys units.System, s disk.Spec) {
 	for {
 		out, err := sys.Run(ctx, argv...)
 		if err != nil || !waits(out) {
-			return // what hinders a mount is told by who mounts
+			return // the mount step reports any failure
 		}
 		select {
 		case <-tick.C:
@@ -199,7 +198,7 @@ func waitForMounts(ctx context.Context, sys units.System, s disk.Spec) {
 	}
 }
 
-// comes reports whether the device of a mount is there. A unit that nobody wrote yet has none.
+// comes reports whether the device of a mount unit exists. It returns false if the unit has not been written yet.
 func comes(ctx context.Context, sys units.System, mount string) bool {
 	out, err := sys.Run(ctx, "systemctl", "show", "--property=What", "--value", "--", mount)
 	if err != nil {
@@ -209,7 +208,8 @@ func comes(ctx context.Context, sys units.System, mount string) bool {
 	return err == nil
 }
 
-// waits reports whether one of the units has a job: "Job=812", and nothing or 0 without.
+// waits reports whether the output of systemctl show lists a pending job, as in "Job=812". The value is empty or 0 for
+// a unit without a job.
 func waits(show string) bool {
 	for line := range strings.Lines(show) {
 		if job, ok := strings.CutPrefix(strings.TrimSpace(line), "Job="); ok && job != "" && job != "0" {
@@ -219,10 +219,10 @@ func waits(show string) bool {
 	return false
 }
 
-// unitMounter mounts by systemd's mount units, so that a mount survives a reboot.
+// unitMounter mounts through systemd mount units, so that mounts survive a reboot.
 type unitMounter struct{}
 
-// install brings the unit of a mount to what it should be, and its mount with it.
+// install creates or updates a mount unit and activates it.
 func (unitMounter) install(ctx context.Context, m disk.Mount) (name string, err error) {
 	set, err := units.MakeMount(m.Field, units.Disk{Path: m.Where, UUID: m.UUID, FSType: m.FSType})
 	if err != nil {
@@ -242,8 +242,8 @@ func (unitMounter) install(ctx context.Context, m disk.Mount) (name string, err 
 
 // Mount implements disk.Mounter.
 func (u unitMounter) Mount(ctx context.Context, m disk.Mount) error {
-	// The device may have its file system since a moment ago: the unit waits for udev's
-	// link to its UUID, and udev may have looked before.
+	// The file system may have just been created. The unit waits for udev's by-uuid link, and udev may have probed the
+	// device too early.
 	if _, err := (units.Local{}).Run(ctx, "udevadm", "trigger", "--action=change", "--settle", m.Device); err != nil {
 		return err
 	}
@@ -266,7 +266,7 @@ func (unitMounter) Unmount(ctx context.Context, m disk.Mount) error {
 	return units.RemoveMount(ctx, units.Local{}, m.Where)
 }
 
-// diskOperation is a step as a person reads it.
+// diskOperation describes a step for display.
 func diskOperation(s disk.Step) agentapi.Operation {
 	o := agentapi.Operation{Part: agentapi.PartDisks, Field: strings.TrimSuffix(s.Field, ".disk"), Text: s.String()}
 	if s.Do == disk.MakeDir {
@@ -275,7 +275,7 @@ func diskOperation(s disk.Step) agentapi.Operation {
 	return o
 }
 
-// diskOperations leaves out what is only a part of making and mounting a file system.
+// diskOperations describes steps for display, omitting the substeps of creating and mounting a file system.
 func diskOperations(steps []disk.Step) []agentapi.Operation {
 	var all []agentapi.Operation
 	for _, s := range steps {
@@ -286,10 +286,10 @@ func diskOperations(steps []disk.Step) []agentapi.Operation {
 	return all
 }
 
-// specFields are the names in a node spec of fields that package disk calls otherwise.
+// specFields translates the field names of package disk to those of the node spec.
 var specFields = strings.NewReplacer(".disk.fstype", ".disk.filesystem", ".disk.min_size", ".disk.min_size_bytes", ".disk.wipe_only", ".disk.wipe")
 
-// refusalOf is one refusal of package disk, or several, in the words of a node spec.
+// refusalOf combines refusals from package disk into one error that uses the node spec's field names.
 func refusalOf(refusals ...*disk.Refusal) *agentapi.Error {
 	var all *agentapi.Error
 	for _, r := range refusals {
@@ -311,7 +311,7 @@ func refusalOf(refusals ...*disk.Refusal) *agentapi.Error {
 	return all
 }
 
-// diskProblems is what keeps the disks from being what they should be.
+// diskProblems converts an error from package disk to status problems.
 func diskProblems(err error) []agentapi.Problem {
 	var problems []agentapi.Problem
 	for _, r := range disk.Refusals(err) {

@@ -1,59 +1,61 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package agent is the host agent: it takes a node spec, makes the node what
-// the spec says, keeps its engine running and tells what it observes.
+// Package agent implements the host agent, which reconciles a node with its spec, keeps the node's engine running and
+// reports the node's status.
 //
-// On disk, in the node's directory, each file replaced atomically:
+// The node directory contains these files, each of which is replaced atomically:
 //
-//	agent.lock            locked while an agent lives: there is one per directory
-//	agent-process.json    its pid, start time and boot id
-//	spec.json             the spec in force
-//	stores.json           the id of each store that was ever made, by path, and the
+//	agent.lock            locked while an agent runs; one agent per directory
+//	agent-process.json    the agent's PID, start time and boot ID
+//	spec.json             the current spec
+//	stores.json           the ID of every store created so far, by path, and the
 //	                      side directories that logs may be armed on
-//	rates.json            what the data disks and the side disk take, see rates.go
-//	provision/            which provisioning steps were done, see package provision
-//	engine.json           the engine's configuration, written from the spec
-//	logs.yaml, logs/      where the spec has log.buffering: the log's, and its files
-//	client/               a client's: the services that programs registered, and the nodes that it knows
-//	pki/                  the node's keyring, see package pki: what it trusts, the CA's
-//	                      key encrypted to host.key, its own certificate
-//	certs/                where the spec has tls: ca.crt, node.crt and node.key for the
-//	                      engine, copies of those in pki/
+//	rates.json            measured performance of the data and side disks; see rates.go
+//	provision/            the record of provisioning steps; see package provision
+//	engine.json           the engine's configuration, generated from the spec
+//	logs.yaml, logs/      with log.buffering: the logging configuration and log files
+//	client/               on a client node: registered services and known nodes
+//	pki/                  the keyring (see package pki): trusted CAs, the CA key
+//	                      encrypted to host.key, and the node's certificate
+//	certs/                with tls: the engine's copies of ca.crt, node.crt and
+//	                      node.key from pki/
 //	wanted.json, engine-process.json, engine.log   see package supervise
-//	agent.sock            the API, unless told otherwise
+//	agent.sock            the default API socket
 //
-// The agent of a whole machine (Options.Systemd) does more, in this order, each part only
-// where those before it are in place: the user of the engine; the disks of the spec
-// (layout/disk: found, formatted when blank, mounted by units of systemd); directories and
-// identities, which are the engine's user's; the engine's configuration, in /etc/holdfast;
-// units and the files around them (package units). systemd runs the engine, as a unit.
-// It has these besides:
+// In systemd mode (Options.Systemd), the agent manages a dedicated host and systemd runs the engine as a unit. The
+// agent sets up the following in order, and stops at the first part that fails:
 //
-//	configs.json          the last configurations by their hash, which is what an
-//	                      engine says that it runs with
-//	engine-unit.json      which engine was started from which text of its unit
-//	<mount>/holdfast-ca/  on each data disk: a copy of the CA, see cacopy.go
+//  1. The engine's user.
+//  2. The spec's disks, which are discovered, formatted if blank, and mounted by systemd units (package layout/disk).
+//  3. Directories and store identities, owned by the engine's user.
+//  4. The engine's configuration in /etc/holdfast.
+//  5. The units and their supporting files (package units).
+//
+// This mode uses additional files:
+//
+//	configs.json          recent configurations by hash; an engine reports only
+//	                      the hash of its configuration
+//	engine-unit.json      the unit file content that the engine was started with
+//	<mount>/holdfast-ca/  a copy of the CA on each data disk; see cacopy.go
 //	disk.lock             see package layout/disk
-//	/etc/holdfast         engine.json, logs.yaml: root's, readable for the engine's group
+//	/etc/holdfast         engine.json and logs.yaml, owned by root and readable
+//	                      by the engine's group
 //
-// Of what has effects beyond the node's own files nothing comes unannounced: GET
-// /v1/pending has the operations that the next PUT of the same spec would do, a dry run
-// those of another spec, and a file system grows only after a spec was sent.
+// Every operation that affects more than the node's own files can be previewed. GET /v1/pending lists what the next PUT
+// of the same spec would do, and a dry run does the same for a different spec. A file system is grown only in response
+// to a PUT.
 //
-// Remove is the way back: what a destroy does on the machine.
+// Remove undoes the agent's changes to the machine when the cluster is destroyed.
 //
-// A spec that is accepted is durable before anything is made from it. What
-// cannot be made becomes a problem in the status and is tried again, but for a
-// provisioning step that failed, see provision.go; an engine is not started before all
-// of its directories are in place. An engine that
-// runs is left alone: a changed configuration waits for a restart that
-// somebody asks for, and the status names the difference.
+// An accepted spec is durable before the agent acts on it. Any failure is reported as a problem in the status and
+// retried, except for a failed provisioning step (see provision.go). The engine does not start until all its
+// directories are ready. A running engine is not disturbed: a configuration change waits for an explicit restart, and
+// the status shows the difference until then.
 //
-// The agent makes the node's certificate itself, of the CA that it was given or told to
-// make, for the hosts of its spec, and again in the last third of its life; the engine
-// takes it over while it runs. In what order the nodes of a cluster do such things is
-// the matter of package rotation.
+// The agent issues the node's certificate for the hosts in its spec, using a CA that it has imported or created on
+// request. It renews the certificate in the last third of its lifetime, and the engine reloads it without a restart.
+// Package rotation orders these operations across a cluster.
 //
-// The agent's end, however it comes, leaves the engine as it is.
+// The engine keeps running when the agent exits or crashes.
 package agent

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// failoverProblems reports the disks of an engine that hang, and the logs that would not survive it.
+// failoverProblems reports the engine's hung disks, and the logs that could not fail over if their disk hung.
 func failoverProblems(engine *api.NodeStores) []agentapi.Problem {
 	var all []agentapi.Problem
 	now := time.Now()
@@ -26,8 +26,8 @@ func failoverProblems(engine *api.NodeStores) []agentapi.Problem {
 	return all
 }
 
-// sharedDevices are the stores of a status whose log would fail over to the
-// device that it is on. A directory whose disk is not mounted is on none that counts.
+// sharedDevices reports the stores whose log would fail over to its own device. It ignores directories whose disk is
+// not mounted.
 func sharedDevices(spec *agentapi.Spec, st *agentapi.Status, at time.Time) []agentapi.Problem {
 	dirs := st.Stores
 	if st.Side != nil {
@@ -47,7 +47,7 @@ func sharedDevices(spec *agentapi.Spec, st *agentapi.Status, at time.Time) []age
 	return all
 }
 
-// onItsMount reports whether a directory lies on the mount that its spec wants.
+// onItsMount reports whether a directory is on the mount that the spec requires.
 func onItsMount(spec *agentapi.Spec, d agentapi.StoreStatus) bool {
 	for _, w := range wants(spec, storesRecord{}, false) {
 		if w.Path == d.Path && w.Mount != "" {

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// What a person is told of a failover log, and that a healthy one is no problem.
+// TestFailoverProblems checks the problems reported for each state of a failover log. A healthy log has none.
 func TestFailoverProblems(t *testing.T) {
 	at := time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 	for name, tc := range map[string]struct {
@@ -66,7 +66,7 @@ func TestFailoverProblems(t *testing.T) {
 	}
 }
 
-// A side on the store's own device is told, once per store, with the device.
+// A side directory on the store's own device is reported once per store, with the device's name.
 func TestSharedDevice(t *testing.T) {
 	spec := twoStores()
 	spec.Stores, spec.SideDisk, spec.WALFailover.Mode = spec.Stores[:1], &agentapi.SideDisk{Path: "/side"}, agentapi.SideDiskMode
@@ -87,7 +87,7 @@ func TestSharedDevice(t *testing.T) {
 	if got := sharedDevices(spec, st, at); len(got) > 0 {
 		t.Errorf("on two devices: %+v", got)
 	}
-	// Before its disk is mounted, it lies on whatever is below.
+	// Until its disk is mounted, the directory is on the parent file system.
 	st.Side.MajMin, st.Side.Mountpoint, spec.SideDisk.Disk = "8:1", "/", &agentapi.Disk{Mount: "/"}
 	if got := sharedDevices(spec, st, at); len(got) != 1 {
 		t.Errorf("mounted: %+v", got)

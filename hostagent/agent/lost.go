@@ -15,20 +15,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
 )
 
-// A store that was here is lost when its disk is blank. Where the cluster has other
-// voters, they have what it acknowledged: a blank store is made in its place, of
-// which the identity says that a log was here. So the engine never begins one with
-// it, and joins as a new server without a vote.
+// A recorded store is lost if its disk is blank. If the cluster has other voters, they have everything that it
+// acknowledged, so the agent can create a blank store in its place. The new identity file records that a log existed,
+// so the engine never bootstraps from this store and instead joins as a new non-voter.
 //
-// That is done by a PUT which allows it (Spec.ReplaceLost), and by nothing else: a
-// plan shows it first, and whoever sends it sees that no other node is without its
-// log. In a directory of which nobody says on which disk it has to lie, a missing store
-// may only be one that is not mounted. There a person has to say it: ReplaceStore.
+// Only a PUT with Spec.ReplaceLost does this. A plan shows the replacement first, and the sender checks that no other
+// node has lost its log. If the spec names no disk for a directory, a missing store may merely be unmounted, so an
+// operator must confirm the loss with ReplaceStore.
 //
-// A local SSD is blank whenever its machine was stopped, and the spec says of each store whether it is on one. That is
-// a permission for good: the agent makes such a store anew by itself, on a device that is a local SSD and on no other.
+// A local SSD is blank after every machine stop. Marking a store's disk as a local SSD in the spec is a standing
+// permission: the agent recreates the store automatically, but only on a device that really is a local SSD.
 
-// identity is that of the i-th store, as it is on record.
+// identity returns the expected identity of the i-th store, based on the record.
 func identity(spec *agentapi.Spec, stores storesRecord, i int) *store.Identity {
 	st := spec.Stores[i]
 	id := &store.Identity{
@@ -43,8 +41,8 @@ func identity(spec *agentapi.Spec, stores storesRecord, i int) *store.Identity {
 	return id
 }
 
-// mayReplace tells whether the i-th store may be made anew where it is lost, and what
-// a person does about it otherwise. anew: who sent the spec allows it.
+// mayReplace reports whether the i-th store may be recreated if it is lost, and returns advice for the operator in case
+// it may not. anew indicates that the sender of the spec allows it.
 func mayReplace(spec *agentapi.Spec, i int, anew bool) (ok bool, otherwise string) {
 	st := spec.Stores[i]
 	switch {
@@ -58,18 +56,18 @@ func mayReplace(spec *agentapi.Spec, i int, anew bool) (ok bool, otherwise strin
 	return anew, "Attach its disk. If the disk is lost, apply the cluster again, one node at a time: the store is recreated, and the server joins its cluster as a new member."
 }
 
-// onLocalSSD tells whether a store is on a disk that is blank after a stop.
+// onLocalSSD reports whether a store is on a disk that is blank after a machine stop.
 func onLocalSSD(st agentapi.StoreSpec) bool { return st.Disk != nil && st.Disk.LocalSSD }
 
-// othersVote tells whether the cluster has another server that votes.
+// othersVote reports whether the cluster has a voter other than this node.
 func othersVote(spec *agentapi.Spec) bool {
 	return slices.ContainsFunc(spec.Servers, func(s agentapi.Server) bool { return s.Voter && s.Name != spec.Node })
 }
 
-// mayReplace tells whether the convergence is that of a PUT which allows to make lost stores anew.
+// mayReplace reports whether the convergence was requested by a PUT that allows lost stores to be recreated.
 func (c *convergence) mayReplace(spec *agentapi.Spec) bool { return c.asked && spec.ReplaceLost }
 
-// lostStore says that a store would be made anew.
+// lostStore returns the operation that recreates a lost store.
 func lostStore(spec *agentapi.Spec, field string) agentapi.Operation {
 	for i, st := range spec.Stores {
 		if field == fmt.Sprintf("stores.%d", i) && onLocalSSD(st) {
@@ -81,12 +79,12 @@ func lostStore(spec *agentapi.Spec, field string) agentapi.Operation {
 		Text: fmt.Sprintf("the store of %s is lost: an empty store is created, and the server rejoins the cluster", spec.Node)}
 }
 
-// lostDirectories are the lost stores among the directories that lie on no disk of the agent's.
-// The error is a refusal: a disk that does not answer is none.
+// lostDirectories returns operations for the lost stores that are not on a disk that the agent manages. It returns an
+// error only for a refusal, not for an unresponsive disk.
 func (a *Agent) lostDirectories(spec *agentapi.Spec, stores storesRecord, anew bool) (ops []agentapi.Operation, err error) {
 	for _, w := range wants(spec, stores, anew) {
 		if w.Mount != "" {
-			continue // seen with the disk, whether it is mounted already or not
+			continue // the disk plan covers it, whether mounted or not
 		}
 		step, err := bounded(&a.disks, w.Path, diskBound, func() (layout.Step, error) {
 			f, err := layout.Look(w)
@@ -105,9 +103,9 @@ func (a *Agent) lostDirectories(spec *agentapi.Spec, stores storesRecord, anew b
 	return ops, nil
 }
 
-// ReplaceStore makes a lost store anew in its directory, by the word of a person who
-// knows that its disk is lost and not only unmounted. The agent of dir, which may
-// run, goes on with it by itself. It returns the new store's ID.
+// ReplaceStore recreates a lost store in its directory and returns the new store's ID. It is for an operator who knows
+// that the disk is lost rather than unmounted. The node's agent, which may be running, picks up the new store
+// automatically.
 func ReplaceStore(opts Options, path string) (id string, err error) {
 	a := idle(opts)
 	if err := a.load(); err != nil {

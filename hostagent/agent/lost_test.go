@@ -19,9 +19,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// The directory of a store is gone, and nobody says on which disk it has to lie. It is
-// refused until a person says that it is lost. The new store knows that a log was here:
-// the engine begins none with it. Seen to fail without Bootstrapped.
+// If a store's directory disappears and the spec names no disk for it, the spec is rejected until an operator confirms
+// the loss. The new store records that a log existed, so the engine does not bootstrap from it. The test fails without
+// Bootstrapped.
 func TestReplaceStore(t *testing.T) {
 	n := newNode(t)
 	n.start()
@@ -42,7 +42,7 @@ func TestReplaceStore(t *testing.T) {
 	}
 	replace("no other voter")
 
-	// The others need not be there for this.
+	// The other servers do not need to run.
 	n.spec = n.changed(func(s *agentapi.Spec) {
 		s.Servers = append(s.Servers, agentapi.Server{Name: "b", Address: "127.0.0.1:1", Voter: true}, agentapi.Server{Name: "c", Address: "127.0.0.1:2", Voter: true})
 	})

@@ -24,7 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
 
-// machineSpec is the spec of a node with disks of its own.
+// machineSpec returns the spec of a node with dedicated disks.
 func machineSpec() *agentapi.Spec {
 	return (&agentapi.Spec{
 		Cluster: agentapi.Cluster{Name: "orders", ID: "6f2d1c9e-7a53-4c1e-9a55-0f5b3d1c2e4f"}, Node: "a", BindAddress: "127.0.0.1",
@@ -63,8 +63,8 @@ func TestDiskSpec(t *testing.T) {
 	}
 }
 
-// A side disk has no identity file: its label keeps one of another node, or of another
-// cluster's node of that name, from being used.
+// A side disk has no identity file, so its label must distinguish it from the side disks of other nodes, including
+// nodes with the same name in other clusters.
 func TestSideLabel(t *testing.T) {
 	seen := map[string]bool{}
 	for _, id := range []string{"6f2d1c9e-7a53-4c1e-9a55-0f5b3d1c2e4f", "7f2d1c9e-7a53-4c1e-9a55-0f5b3d1c2e4f"} {
@@ -100,7 +100,7 @@ func TestRefusalOf(t *testing.T) {
 	}
 }
 
-// What would be done is told without the parts of one thing, and without what is only said.
+// Operations omit substeps and purely informational actions.
 func TestOperations(t *testing.T) {
 	steps := []disk.Step{
 		{Do: disk.MakeFS, Field: "stores.0.disk", Device: "/dev/sdb", FSType: "xfs", Size: 2 << 30}, {Do: disk.Label, Field: "stores.0.disk"}, {Do: disk.MountPoint, Field: "stores.0.disk"},
@@ -127,7 +127,7 @@ func TestWaits(t *testing.T) {
 	}
 }
 
-// The host is made of the mounts that there are; a store without a disk is a directory.
+// The host description uses the actual mounts. A store without a disk is a plain directory.
 func TestHost(t *testing.T) {
 	a := idle(Options{Dir: units.DefaultDir, Binary: "/usr/local/bin/holdfast", LogFile: "/var/log/holdfast-agent.log", Systemd: true, Logger: hclog.NewNullLogger()})
 	spec := machineSpec()
@@ -146,7 +146,7 @@ func TestHost(t *testing.T) {
 	if h := a.host(spec, nil, 252); h.Stores[0] != (units.Disk{Path: "/srv/holdfast/data1/x/store"}) {
 		t.Errorf("%+v", h.Stores)
 	}
-	// The agent's unit is the same whether it is made with the spec or without.
+	// The agent's unit is the same whether it is generated with or without a spec.
 	whole, err := units.Make(h)
 	if err != nil {
 		t.Fatal(err)
@@ -166,8 +166,8 @@ func TestHost(t *testing.T) {
 	}
 }
 
-// The log may be on a side that the node has no more: until an engine has drained it, its
-// mount is kept, and engines may write there. Seen to fail with Previous left out.
+// The log may still be on a side disk that the spec no longer lists. It stays mounted and writable until an engine has
+// drained it. The test fails if Previous is omitted.
 func TestPreviousSides(t *testing.T) {
 	spec := machineSpec()
 	r := storesRecord{}.withSides(mayArm(nil, spec), spec)
@@ -195,7 +195,7 @@ func TestPreviousSides(t *testing.T) {
 	}
 }
 
-// Only a spec that was sent has file systems grown.
+// Only a convergence that a PUT requested grows file systems.
 func TestAsked(t *testing.T) {
 	a := idle(Options{Logger: hclog.NewNullLogger()})
 	if c := a.converge(false); c.asked {
@@ -206,7 +206,7 @@ func TestAsked(t *testing.T) {
 	}
 }
 
-// Engine and agent are started and stopped by others than the services.
+// The service plan does not start or stop the engine or the agent.
 func TestElsewhere(t *testing.T) {
 	for _, tc := range []struct {
 		act  units.Action
@@ -239,7 +239,7 @@ func TestConfigs(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	now := machineSpec()
-	now.Ports.HTTP = 9008 // that of a
+	now.Ports.HTTP = 9008 // the port of configuration "a"
 	if got := r.addresses(now); len(got) != configsKept || got[0] != "127.0.0.1:9008" || got[1] != "127.0.0.1:9009" {
 		t.Errorf("%v", got)
 	}
@@ -249,7 +249,7 @@ func TestConfigs(t *testing.T) {
 	}
 }
 
-// An engine of systemd says itself what it runs with; one that hangs has said it before.
+// In systemd mode, pending restarts are derived from the configuration hash that the engine last reported.
 func TestRestartRequired(t *testing.T) {
 	a := idle(Options{Systemd: true, Logger: hclog.NewNullLogger()})
 	old, now := machineSpec(), machineSpec()
@@ -274,7 +274,7 @@ func TestRestartRequired(t *testing.T) {
 	if got := attributes(run); got != nil {
 		t.Errorf("nothing is known and yet %v", got)
 	}
-	// Its unit was changed after it started; the next engine runs with the new one.
+	// The unit changed after the engine started. The next engine runs with the new unit.
 	run.id = supervise.Identity{PID: 7, StartTicks: 1}
 	a.mu.unit = unitRecord{Engine: run.id, Unit: "u1", Wanted: "u2", Why: "ReadWritePaths differs"}
 	if got := attributes(a.learn(run, "h2")); !cmp.Equal(got, []string{"unit"}) {
@@ -285,7 +285,7 @@ func TestRestartRequired(t *testing.T) {
 	}
 }
 
-// An agent that is not the one of a whole machine refuses disks.
+// Outside systemd mode, the agent rejects a spec with disks.
 func TestDisksNeedAMachine(t *testing.T) {
 	a := idle(Options{Dir: t.TempDir(), Logger: hclog.NewNullLogger()})
 	_, err := a.acceptLocked(t.Context(), machineSpec(), nil, true)
@@ -294,7 +294,7 @@ func TestDisksNeedAMachine(t *testing.T) {
 	}
 }
 
-// No store and no mount lies where the agent keeps its own, which a removal takes away.
+// Stores and mounts must not overlap the agent's own directories, which a removal deletes.
 func TestOwnDirectories(t *testing.T) {
 	a := idle(Options{Dir: "/var/lib/holdfast", Systemd: true, Logger: hclog.NewNullLogger()})
 	for field, edit := range map[string]func(*agentapi.Spec){
@@ -312,8 +312,8 @@ func TestOwnDirectories(t *testing.T) {
 	}
 }
 
-// What an engine reads is its group's to read, and nobody's but root's to write, at any
-// moment: replacing it leaves no other mode behind.
+// The engine's files are readable by its group and writable only by root, even if a leftover temporary file has another
+// mode.
 func TestPlaceWrite(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root gives files away")
@@ -323,7 +323,7 @@ func TestPlaceWrite(t *testing.T) {
 		if err := at.writeJSON("engine.json", map[string]int{"a": 1}); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(filepath.Join(at.dir, "engine.json.new"), nil, 0o666); err != nil { // a run that was killed
+		if err := os.WriteFile(filepath.Join(at.dir, "engine.json.new"), nil, 0o666); err != nil { // left by a killed agent
 			t.Fatal(err)
 		}
 	}
@@ -343,7 +343,7 @@ func ids(fi os.FileInfo) (uid, gid uint32) {
 	return st.Uid, st.Gid
 }
 
-// What was done is told in order, without what was only looked at.
+// Completed operations are listed in order, without the read-only ones.
 func TestConvergenceDone(t *testing.T) {
 	var c convergence
 	op := func(text string) agentapi.Operation { return agentapi.Operation{Part: agentapi.PartDisks, Text: text} }
@@ -361,7 +361,7 @@ func TestConvergenceDone(t *testing.T) {
 	}
 }
 
-// A dry run refuses what a PUT refuses, before an agent is installed for it.
+// Preview rejects what a PUT would reject, before an agent is installed.
 func TestPreviewChecksSteps(t *testing.T) {
 	spec := machineSpec()
 	spec.Stores, spec.SideDisk, spec.WALFailover = []agentapi.StoreSpec{{Path: filepath.Join(t.TempDir(), "data")}}, nil, agentapi.WALFailover{Mode: agentapi.DisabledMode}
@@ -378,8 +378,8 @@ func TestPreviewChecksSteps(t *testing.T) {
 	}
 }
 
-// Certificates are asked for where the engine listens that runs, and not where the spec in
-// force has the next one. Seen to fail with the spec of the process alone.
+// Certificates are probed at the running engine's address, not at the address in the current spec. The test fails if
+// only the spec in the process record is used.
 func TestRunning(t *testing.T) {
 	a := idle(Options{Systemd: true, Logger: hclog.NewNullLogger()})
 	sup := &heard{}
@@ -399,8 +399,8 @@ func TestRunning(t *testing.T) {
 	}
 }
 
-// Without the side's disk the stores' are mounted, and nothing is made: a blank disk beside them may
-// be the side's next one.
+// Without the side disk, the stores' disks are mounted but nothing is formatted, because a blank disk may be the side
+// disk's replacement.
 func TestWithoutSide(t *testing.T) {
 	s := diskSpec(machineSpec(), storesRecord{}, 1, 1, false)
 	rest, ok := withoutSide(s)

@@ -12,8 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// A server moves to another address: it restarts there, the others find it without a restart, and it is a full member
-// as before.
+// A server that moves to another address restarts there and becomes a full member again. The other servers find it
+// without a restart.
 func TestMove(t *testing.T) {
 	s := newSecured(t, "a", "b", "c")
 	s.up()
@@ -46,7 +46,7 @@ func TestMove(t *testing.T) {
 		e := st.Engine.Stores
 		return e != nil && len(st.Engine.RestartRequired) == 0 && e.Stores[0].Partitions[0].Waiting == "" && e.Stores[0].Partitions[0].Leader != ""
 	})
-	// Without a the other two are a majority only with b at its new address.
+	// With a stopped, the write needs b at its new address for a majority.
 	if _, err := s.nodes["a"].client.Stop(t.Context()); err != nil {
 		t.Fatal(err)
 	}

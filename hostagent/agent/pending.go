@@ -11,8 +11,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// Pending implements agentapi.Backend. An agent that only makes directories has
-// nothing to do that it has not done, but for lost stores.
+// Pending implements agentapi.Backend. Outside systemd mode, the agent has no pending disk operations other than
+// replacing lost stores.
 func (a *Agent) Pending(ctx context.Context) (agentapi.Pending, error) {
 	p := agentapi.Pending{Operations: []agentapi.Operation{}}
 	a.begun(ctx)
@@ -31,7 +31,7 @@ func (a *Agent) Pending(ctx context.Context) (agentapi.Pending, error) {
 	if err != nil && len(problems) == 0 {
 		return p, err
 	}
-	if lost, err := a.lostDirectories(spec, stores, true); err == nil { // what is refused, the convergence has said
+	if lost, err := a.lostDirectories(spec, stores, true); err == nil { // the convergence has already reported any refusal
 		ops = append(lost, ops...)
 	}
 	steps, due := a.pendingProvision(spec)
@@ -41,14 +41,13 @@ func (a *Agent) Pending(ctx context.Context) (agentapi.Pending, error) {
 	return p, nil
 }
 
-// begun waits, though not for long, for a convergence that is asked for: what that will
-// have done needs no PUT.
+// begun waits up to answerBound for a requested convergence, so that its work is not reported as needing a PUT.
 func (a *Agent) begun(ctx context.Context) {
 	a.mu.Lock()
 	c := a.mu.next
 	a.mu.Unlock()
 	if !a.opts.Systemd || c == nil {
-		return // an agent that only makes directories asks for none but with a spec
+		return // outside systemd mode, convergences are requested only with a spec
 	}
 	timer := time.NewTimer(answerBound)
 	defer timer.Stop()
@@ -59,9 +58,8 @@ func (a *Agent) begun(ctx context.Context) {
 	}
 }
 
-// Preview says what an agent on this machine would do for spec, without one that runs:
-// what an earlier one has recorded in opts.Dir counts, and nothing is changed. It refuses
-// what an agent would refuse.
+// Preview reports what an agent on this machine would do for spec, and rejects what an agent would reject. It needs no
+// running agent, uses the state recorded in opts.Dir, and changes nothing.
 func Preview(ctx context.Context, opts Options, spec *agentapi.Spec) (agentapi.SpecResult, error) {
 	spec = spec.WithDefaults()
 	if err := spec.Validate(); err != nil {

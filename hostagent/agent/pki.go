@@ -16,10 +16,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// pkiDir is the keyring's directory in the node's.
+// pkiDir is the keyring's directory within the node directory.
 const pkiDir = "pki"
 
-// PKI implements agentapi.Backend. It asks the engine what it uses.
+// PKI implements agentapi.Backend. It probes the engine for the certificates in use.
 func (a *Agent) PKI(ctx context.Context) (agentapi.PKI, error) {
 	p, held, err := a.lookPKI()
 	if err != nil {
@@ -95,9 +95,8 @@ func (a *Agent) IssueCertificate(ctx context.Context) (agentapi.PKI, error) {
 	})
 }
 
-// ForgetCAs implements agentapi.Backend. An engine that does not use the node's
-// certificate yet would not use a new ca.crt either, and an engine that starts would have
-// neither: such a node refuses, too.
+// ForgetCAs implements agentapi.Backend. It also refuses while the engine does not use the node's current certificate:
+// such an engine would not load a new ca.crt either, and would have neither after a restart.
 func (a *Agent) ForgetCAs(ctx context.Context) (agentapi.PKI, error) {
 	return a.changePKI(ctx, "no CA was retired", func() error {
 		var behind string
@@ -114,7 +113,7 @@ func (a *Agent) ForgetCAs(ctx context.Context) (agentapi.PKI, error) {
 	})
 }
 
-// changePKI makes a change in its turn and hands the engine what came of it.
+// changePKI runs change while holding the turn, and passes the resulting certificates to the engine.
 func (a *Agent) changePKI(ctx context.Context, what string, change func() error) (agentapi.PKI, error) {
 	give, err := a.takeTurn(ctx)
 	if err != nil {
@@ -129,7 +128,7 @@ func (a *Agent) changePKI(ctx context.Context, what string, change func() error)
 	if err != nil {
 		return agentapi.PKI{}, refusedPKI(what, err)
 	}
-	if retry || len(a.problemsNow()) > 0 { // the CA may be what it waits for
+	if retry || len(a.problemsNow()) > 0 { // the node may be waiting for the CA
 		a.converge(false)
 	}
 	p, err := a.PKI(ctx)
@@ -137,7 +136,7 @@ func (a *Agent) changePKI(ctx context.Context, what string, change func() error)
 	return p, err
 }
 
-// handAgain hands the engine what was changed, where it has certificates already.
+// handAgain passes changed certificates to the engine, if the node already has a certificate.
 func (a *Agent) handAgain(ctx context.Context) error {
 	a.mu.Lock()
 	spec := a.mu.spec
@@ -149,7 +148,7 @@ func (a *Agent) handAgain(ctx context.Context) error {
 	return a.handCertificates(ctx, spec)
 }
 
-// owner is whose the keyring is or will be, refused where the spec in force says otherwise.
+// owner returns the keyring's owner. It fails if the cluster or node contradicts the current spec.
 func (a *Agent) owner(c agentapi.Cluster, node string) (pki.Owner, error) {
 	a.mu.Lock()
 	spec := a.mu.spec
@@ -167,7 +166,7 @@ func (a *Agent) owner(c agentapi.Cluster, node string) (pki.Owner, error) {
 	return pki.Owner{ClusterName: c.Name, Cluster: c.ID, Node: node}, nil
 }
 
-// lookPKI reads what the node holds, and keeps it for the status.
+// lookPKI reads the node's certificates and caches them for the status.
 func (a *Agent) lookPKI() (agentapi.PKI, pki.Held, error) {
 	recipient, err := a.keyring.Recipient()
 	if err != nil {
@@ -198,19 +197,19 @@ func (a *Agent) lookPKI() (agentapi.PKI, pki.Held, error) {
 	return p, held, nil
 }
 
-// knownPKI is what the status says of them.
+// knownPKI returns the certificates that lookPKI last cached.
 func (a *Agent) knownPKI() *agentapi.PKI {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.mu.pki
 }
 
-// caWarning is for how long before its end a CA is told to be at it: a rotation wants a day on
-// which somebody has time, and the certificates of the nodes end with their CA.
+// caWarning is how long before a CA expires the status starts to warn. Operators need time to schedule a rotation, and
+// node certificates expire with their CA.
 const caWarning = 90 * 24 * time.Hour
 
-// endingCA is what is wrong with the CAs that the node needs, where one ends soon: the newest, and,
-// in the middle of a rotation, the one that its own certificate is of.
+// endingCA reports the approaching expiry of a CA that the node depends on: the newest CA or, during a rotation, the
+// issuer of the node's certificate.
 func endingCA(p *agentapi.PKI, now time.Time) []agentapi.Problem {
 	if p == nil || len(p.CAs) == 0 || p.External { // the engine reports the expiry of external CAs
 		return nil
@@ -244,7 +243,7 @@ func describe(c *x509.Certificate, cas []*x509.Certificate) agentapi.Certificate
 	return d
 }
 
-// hostsOf are the names and addresses that a certificate is for, sorted.
+// hostsOf returns a certificate's DNS names and IP addresses, sorted.
 func hostsOf(c *x509.Certificate) []string {
 	hosts := slices.Clone(c.DNSNames)
 	for _, ip := range c.IPAddresses {
@@ -269,7 +268,7 @@ func fingerprintOf(c *agentapi.Certificate) string {
 	return c.Fingerprint
 }
 
-// refusedPKI is an error of certificates as a person reads it.
+// refusedPKI converts a certificate error to an *agentapi.Error.
 func refusedPKI(what string, err error) error {
 	if _, ok := errors.AsType[*agentapi.Error](err); ok {
 		return err

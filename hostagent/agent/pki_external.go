@@ -49,13 +49,14 @@ func scopeOf(spec *agentapi.Spec) pki.Scope {
 	return pki.Scope{Datacenter: spec.Datacenter, Domain: spec.Domain}
 }
 
-// isExternal reports whether the node's certificates come from an external CA. They arrive before the spec that says so.
+// isExternal reports whether the node's certificates come from an external CA. The certificates arrive before the spec
+// that names the CA.
 func (a *Agent) isExternal(spec *agentapi.Spec) bool {
 	return a.keyring.IsExternal() || spec != nil && spec.TLS != nil && spec.TLS.ExternalCA != ""
 }
 
-// heldExternal describes the external certificates. Like Keyring.Held it omits what has expired, so that nobody waits
-// for the engine to use it.
+// heldExternal describes the external certificates. Like Keyring.Held, it omits expired ones, so that callers do not
+// wait for the engine to use them.
 func (a *Agent) heldExternal(now time.Time) (held pki.Held, err error) {
 	files, err := a.keyring.Files()
 	if err != nil {
@@ -81,7 +82,7 @@ func (a *Agent) held() (pki.Held, error) {
 	return a.keyring.Held(time.Now())
 }
 
-// certifyExternalLocked gives the engine the external certificates. The caller has the turn.
+// certifyExternalLocked gives the engine the external certificates. The caller holds the turn.
 func (a *Agent) certifyExternalLocked(ctx context.Context, spec *agentapi.Spec) error {
 	if !a.keyring.IsExternal() {
 		return &agentapi.Error{What: "the node has no certificate", Why: "its spec names an external CA, and it has received no certificate of that CA",

@@ -20,17 +20,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
 
-// place is where the files that an engine reads are, and whose they are.
+// A place is the location and ownership of the files that the engine reads.
 type place struct {
 	// dir holds engine.json, logs.yaml and certs/.
 	dir string
-	// uid and gid are of the user that the engine runs as; -1 where that is the agent's.
+	// uid and gid identify the engine's user. They are -1 if the engine runs as the agent's user.
 	uid, gid int
 }
 
-// place is the engine's on this node. A process of the agent's own has it in the
-// node's directory. That of a whole machine has its own user, which a convergence makes
-// before it needs one.
+// place returns the location of the engine's files. An engine that is a child process uses the node directory. In
+// systemd mode the engine has its own user, which the convergence creates before it is needed.
 func (a *Agent) place() (place, error) {
 	at := place{dir: a.engineDir(), uid: -1, gid: -1}
 	if !a.opts.Systemd {
@@ -47,7 +46,7 @@ func (a *Agent) place() (place, error) {
 	if err != nil {
 		return at, fmt.Errorf("look up the engine's user: %w", err)
 	}
-	// The unit names the group, which a user of before need not have as its own.
+	// The unit names the group explicitly, and it may not be the primary group of a pre-existing user.
 	g, err := user.LookupGroup(units.DefaultUser)
 	if _, unknown := errors.AsType[user.UnknownGroupError](err); unknown {
 		return at, nil
@@ -63,7 +62,7 @@ func (a *Agent) place() (place, error) {
 	return at, nil
 }
 
-// owner is whose the engine's directories are, nil for the agent's own user.
+// owner returns the owner of the engine's directories, or nil for the agent's user.
 func (p place) owner() *layout.Owner {
 	if p.uid < 0 {
 		return nil
@@ -71,14 +70,14 @@ func (p place) owner() *layout.Owner {
 	return &layout.Owner{UID: p.uid, GID: p.gid}
 }
 
-// modes of what an engine reads and does not write: root's, for its group.
+// Modes of the engine's read-only files, which root owns and the engine's group can read.
 const (
 	placeDirMode  = 0o750
 	placeFileMode = 0o640
 )
 
-// writeJSON replaces a file that the engine reads, atomically and durably. An engine that
-// starts meanwhile finds the old one or the new one, and may read either.
+// writeJSON atomically and durably replaces a file that the engine reads. An engine that starts concurrently finds
+// either the old or the new file, and has permission to read both.
 func (p place) writeJSON(name string, v any) error {
 	b, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {
@@ -91,8 +90,8 @@ func (p place) writeJSON(name string, v any) error {
 	return nil
 }
 
-// foreign refuses an engine.json that is there while the agent has no record of having
-// written one: somebody else's engine has it. known: there is such a record.
+// foreign returns an error if engine.json exists although the agent has no record of writing it, because the file then
+// belongs to another engine. known indicates that the agent has such a record.
 func (p place) foreign(known bool) error {
 	path := filepath.Join(p.dir, engineFile)
 	if _, err := os.Lstat(path); known || errors.Is(err, os.ErrNotExist) {
@@ -102,7 +101,7 @@ func (p place) foreign(known bool) error {
 		Next: "Find out which engine it belongs to, and rename it. Nothing was changed."}
 }
 
-// clear removes what an agent put there, and the directory where that leaves it empty.
+// clear removes the agent's files, and the directory if it is then empty.
 func (p place) clear() error {
 	var certs []string
 	n := pki.Dir(p.certs()).Node()

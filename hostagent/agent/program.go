@@ -14,8 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
-// programDir is where the engine's program is kept: beside the agent's own on a whole machine, where programs are
-// expected, and else in the node's directory.
+// programDir returns the directory of the engine's binary: that of the agent's binary in systemd mode, and the node
+// directory otherwise.
 func programDir(o Options) string {
 	if o.Systemd {
 		return filepath.Dir(o.Binary)
@@ -23,7 +23,7 @@ func programDir(o Options) string {
 	return o.Dir
 }
 
-// programLocked sees to it that there is a program for the engine. The caller has the turn.
+// programLocked ensures that the engine's binary is installed. The caller holds the turn.
 func (a *Agent) programLocked() []agentapi.Problem {
 	if err := a.program.Ensure(a.pid()); err != nil {
 		return []agentapi.Problem{problem("the engine binary is not installed", err, "The agent keeps retrying.")}
@@ -31,8 +31,8 @@ func (a *Agent) programLocked() []agentapi.Problem {
 	return nil
 }
 
-// programChange is the restart that an engine needs because its program is not the agent's. An upgrade is taken
-// over by a restart that is asked for, one node after the other, and not by the first crash.
+// programChange returns the pending restart of an engine whose binary differs from the agent's. An upgrade takes effect
+// through requested restarts, one node at a time, and not at the next crash.
 func (a *Agent) programChange(pid int, version string) []agentapi.Change {
 	exe := "/proc/" + strconv.Itoa(pid) + "/exe"
 	differs := a.otherProgram.get(exe, func() bool {
@@ -49,8 +49,8 @@ func (a *Agent) programChange(pid int, version string) []agentapi.Change {
 	return []agentapi.Change{c}
 }
 
-// judge ends the trial of a new program: it stays where its engine is well, and gives way to the one before where it
-// ended, or is not well in time. Then the error says so. The caller holds a.judging.
+// judge decides the trial of a new binary. It keeps the binary if the engine is healthy. If the engine has exited or is
+// not healthy in time, it rolls back and returns an error. The caller holds a.judging.
 func (a *Agent) judge(ctx context.Context) error {
 	began := a.program.Trial()
 	if began.IsZero() {
@@ -66,7 +66,7 @@ func (a *Agent) judge(ctx context.Context) error {
 		return a.program.Keep()
 	case why == "", !over && !a.trial.late(began, time.Now(), st):
 		return nil
-	case ctx.Err() != nil: // what was seen may be cut off
+	case ctx.Err() != nil: // the observation may be incomplete
 		return ctx.Err()
 	}
 	if err := a.needBootDisk(); err != nil {
@@ -76,7 +76,7 @@ func (a *Agent) judge(ctx context.Context) error {
 	return a.goBack(ctx, why)
 }
 
-// goBack has the engine run the program before the one on trial.
+// goBack restarts the engine with the binary that preceded the one on trial.
 func (a *Agent) goBack(ctx context.Context, why string) error {
 	if err := a.program.Back(); err != nil {
 		return err
@@ -91,7 +91,7 @@ func (a *Agent) goBack(ctx context.Context, why string) error {
 	converts := a.mu.convert
 	a.mu.Unlock()
 	var err error
-	if converts { // the previous program may not know the wish
+	if converts { // the previous binary may not support the conversion request
 		err = a.wishConversion(false)
 	}
 	before := a.pid()
@@ -104,7 +104,7 @@ func (a *Agent) goBack(ctx context.Context, why string) error {
 	return refused
 }
 
-// refused is what is known of a new program that was given up.
+// refused returns the problem of a binary that was rolled back, if any.
 func (a *Agent) refused() []agentapi.Problem {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -121,7 +121,7 @@ func (a *Agent) pid() int {
 	return 0
 }
 
-// take has the next engine run the agent's own program.
+// take makes the next engine run the agent's binary.
 func (a *Agent) take() error {
 	newer, err := a.program.Take()
 	if err != nil {
@@ -136,7 +136,8 @@ func (a *Agent) take() error {
 	return nil
 }
 
-// judgeAgain is judge for the loop: an agent that ended in a trial, or a request that did not wait for its end.
+// judgeAgain lets the loop decide a trial that is still open because the previous agent exited or a request stopped
+// waiting.
 func (a *Agent) judgeAgain(ctx context.Context) {
 	if !a.judging.TryLock() {
 		return
@@ -147,5 +148,5 @@ func (a *Agent) judgeAgain(ctx context.Context) {
 	}
 }
 
-// ownSum is the SHA-256 sum of the program that runs, whatever has its name now; empty where it cannot be read.
+// ownSum returns the SHA-256 of the running binary, even if its file has been replaced, or "" if it cannot be read.
 func ownSum() string { return build.Sum("/proc/self/exe") }

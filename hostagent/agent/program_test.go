@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// upgrade gives the node's next agent another program, and this agent that one's place.
+// upgrade restarts the node's agent with a different binary.
 func (n *node) upgrade(program []byte) {
 	n.t.Helper()
 	n.stop()
@@ -34,8 +34,8 @@ func due(st agentapi.Status) bool {
 	return false
 }
 
-// An engine gets a new program by a restart that is asked for and by no crash, and the one before again where the
-// new one does not come up.
+// The engine gets a new binary through a requested restart, never through a crash. It is rolled back if the new binary
+// does not come up.
 func TestUpgrade(t *testing.T) {
 	n := newNode(t)
 	n.start()
@@ -52,8 +52,8 @@ func TestUpgrade(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.upgrade(append(program, 0)) // another one, which does the same
-	engine := func() string {     // what the engine runs, by size
+	n.upgrade(append(program, 0)) // different bytes, same behavior
+	engine := func() string {     // identifies the engine's binary by its size
 		fi, err := os.Stat(filepath.Join(n.dir, "holdfast-engine"))
 		if err != nil {
 			t.Fatal(err)

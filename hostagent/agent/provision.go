@@ -17,36 +17,34 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/provision"
 )
 
-// A spec's steps are run once for each time that it is sent, until one fails. That one
-// and those after it wait for the next time, and the problem stays: nobody but its
-// author knows what a step does that is run for the second or the thousandth time, and
-// retries, with their backoff, are what the author allows. What a restart of the agent
-// interrupted is gone on with, as the package says that a step has to bear.
+// Provisioning steps run once each time the spec is received, and stop at the first failure. The failed step and those
+// after it wait for the next PUT, and the problem remains in the status. Only a step's author knows whether repeating
+// it is safe, so the agent makes only the retries that the step specifies. A run that an agent restart interrupted is
+// resumed, which package provision requires steps to tolerate.
 //
-// A node that was in place once keeps its engine whatever becomes of later steps: they
-// are a problem to look into, a replica that is down after a reboot would be a worse
-// one. On a new node the engine is not started before its steps are done.
+// Once a node has converged, failing steps no longer prevent its engine from starting: a replica that stays down after
+// a reboot would be the worse problem. On a new node, the engine does not start until all steps have completed.
 
 // provisionDir holds the record of provisioning steps.
 const provisionDir = "provision"
 
-// provisioning is where the steps of the spec in force stand.
+// provisioning is the state of the current spec's steps.
 type provisioning struct {
-	// secrets came with the spec. They are nowhere else.
+	// secrets were received with the spec, and are kept only in memory.
 	secrets agentapi.Secrets
-	// asked says that the spec was sent to this agent; ended, that nothing more is done
-	// before it is sent again, with the problem that ended it.
+	// asked is set if this agent process received the spec. ended is set if no more steps will run until the spec is
+	// sent again, and problem is the failure that stopped them.
 	asked, ended bool
 	problem      *agentapi.Problem
-	status       []agentapi.StepStatus // what is on record
+	status       []agentapi.StepStatus // the recorded state
 }
 
 func (a *Agent) provisionHost(node string) *provision.Host {
 	return provision.NewHost(filepath.Join(a.opts.Dir, provisionDir), node)
 }
 
-// provisionLocked runs the provisioning steps as far as they have to be run. The
-// problems it returns keep the node from going on; others are noted in c.
+// provisionLocked runs the provisioning steps that are due. It returns the problems that block the convergence, and
+// records the others in c.
 func (a *Agent) provisionLocked(ctx context.Context, c *convergence, spec *agentapi.Spec) []agentapi.Problem {
 	a.mu.Lock()
 	at, placed := a.mu.steps, len(a.mu.stores.Stores) > 0
@@ -71,8 +69,8 @@ func (a *Agent) provisionLocked(ctx context.Context, c *convergence, spec *agent
 	return nil
 }
 
-// runSteps runs the steps once. again says that nothing was done, and that it is worth
-// trying without being asked.
+// runSteps runs the steps once. again reports that they should be retried automatically, because the run was
+// interrupted or failed before any step started.
 func (a *Agent) runSteps(ctx context.Context, c *convergence, spec *agentapi.Spec, at provisioning) (p *agentapi.Problem, again bool) {
 	steps, err := provision.FromSpec(spec.Provision, at.secrets)
 	if err != nil {
@@ -101,7 +99,7 @@ func (a *Agent) runSteps(ctx context.Context, c *convergence, spec *agentapi.Spe
 	}
 	e, ok := errors.AsType[*provision.StepError](err)
 	switch {
-	case ctx.Err() != nil: // the agent's end; the next one goes on
+	case ctx.Err() != nil: // the agent is exiting; the next one resumes
 		return new(problem("provisioning was interrupted", err, "Provisioning resumes when the agent restarts.")), true
 	case !ok:
 		return new(problem("the provisioning steps cannot be run", err, "See the error, and send the spec again.")), !begun && !errors.Is(err, provision.ErrCorrupt) && !errors.Is(err, provision.ErrVersion)
@@ -115,11 +113,11 @@ func (a *Agent) runSteps(ctx context.Context, c *convergence, spec *agentapi.Spe
 	return new(problem("step "+e.Step+" failed", e.Err, "Fix it, and apply again: it is not retried until then.")), false
 }
 
-// readSteps keeps what is on record for the status, in the order of the spec.
+// readSteps caches the recorded state of the steps for the status, in the spec's order.
 func (a *Agent) readSteps(host *provision.Host, spec *agentapi.Spec) {
 	record, err := host.Record()
 	if err != nil {
-		a.log.Warn("the record of provisioning steps cannot be read", "error", err) // a run says so, too
+		a.log.Warn("the record of provisioning steps cannot be read", "error", err) // running the steps also reports this
 		return
 	}
 	place := func(name string) int {
@@ -140,8 +138,8 @@ func (a *Agent) readSteps(host *provision.Host, spec *agentapi.Spec) {
 	a.mu.steps.status = all
 }
 
-// pendingProvision is what the next PUT of the spec would do about its steps. It looks
-// at their files, and takes as long as those do, up to a bound.
+// pendingProvision returns the step operations that the next PUT of the spec would perform. It inspects the steps'
+// files, and blocks for at most diskBound.
 func (a *Agent) pendingProvision(spec *agentapi.Spec) ([]agentapi.Operation, []agentapi.Problem) {
 	a.mu.Lock()
 	secrets := a.mu.steps.secrets
@@ -155,7 +153,7 @@ func (a *Agent) planSteps(spec *agentapi.Spec, secrets agentapi.Secrets) ([]agen
 	if err != nil {
 		return nil, []agentapi.Problem{problem(what, err, "Correct the steps.")}
 	}
-	made := make(chan provision.Plan, 1) // a late answer is not raced with
+	made := make(chan provision.Plan, 1) // avoids a data race with a result that arrives after the timeout
 	err = a.disks.Do("the files of provisioning steps", diskBound, func() error {
 		plan, err := a.provisionHost(spec.Node).Plan(steps)
 		made <- plan
@@ -167,7 +165,7 @@ func (a *Agent) planSteps(spec *agentapi.Spec, secrets agentapi.Secrets) ([]agen
 	return operations(<-made, spec.Provision), nil
 }
 
-// operations are the decisions of a plan that come to something.
+// operations describes the decisions of a plan, except for skipped steps.
 func operations(plan provision.Plan, steps []agentapi.Step) []agentapi.Operation {
 	var ops []agentapi.Operation
 	for _, d := range plan {
@@ -180,7 +178,7 @@ func operations(plan provision.Plan, steps []agentapi.Step) []agentapi.Operation
 
 func stepField(name string) string { return agentapi.PartProvision + "." + name }
 
-// operation is one decision as a person reads it.
+// operation describes a decision for display.
 func operation(d provision.Decision, steps []agentapi.Step) agentapi.Operation {
 	o := agentapi.Operation{Part: agentapi.PartProvision, Field: stepField(d.Step)}
 	switch d.Action {
@@ -199,8 +197,8 @@ func operation(d provision.Decision, steps []agentapi.Step) agentapi.Operation {
 	return o
 }
 
-// differences names the attributes as the spec does. Their values are not told: any of them may be what
-// Terraform was told to hide.
+// differences lists the changed attributes by their names in the spec. It omits the values, because any of them may be
+// sensitive in Terraform.
 func differences(d provision.Decision, steps []agentapi.Step) string {
 	group := "shell."
 	if slices.ContainsFunc(steps, func(s agentapi.Step) bool { return s.Name == d.Step && s.File != nil }) {
@@ -217,7 +215,7 @@ func differences(d provision.Decision, steps []agentapi.Step) string {
 	return strings.Join(words, ", ")
 }
 
-// checkSteps refuses steps that make no sense.
+// checkSteps validates the spec's steps.
 func checkSteps(spec *agentapi.Spec, secrets agentapi.Secrets) error {
 	steps, err := provision.FromSpec(spec.Provision, secrets)
 	if err != nil {

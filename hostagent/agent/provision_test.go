@@ -24,12 +24,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enginebinary"
 )
 
-// shell is a step of the node's whose commands run in its directory.
+// shell returns a step that runs commands in the node directory.
 func (n *node) shell(name string, commands ...string) agentapi.Step {
 	return agentapi.Step{Name: name, Shell: &agentapi.ShellStep{Inline: commands, Dir: n.dir}}
 }
 
-// marks is what steps wrote to the file marks, a word each.
+// marks returns the words that steps have appended to the file "marks".
 func (n *node) marks() string {
 	n.t.Helper()
 	b, err := os.ReadFile(filepath.Join(n.dir, "marks"))
@@ -41,7 +41,7 @@ func (n *node) marks() string {
 
 func atRest(st agentapi.Status) bool { return st.Converging == nil }
 
-// planned is what a dry run says would be done.
+// planned returns the operations that a dry run reports.
 func (n *node) planned(spec *agentapi.Spec, secrets agentapi.Secrets) []string {
 	n.t.Helper()
 	res, err := n.client.DryRun(n.t.Context(), spec, secrets)
@@ -55,15 +55,14 @@ func (n *node) planned(spec *agentapi.Spec, secrets agentapi.Secrets) []string {
 	return texts
 }
 
-// Steps are done in their order before the engine is there, shown in the plan before
-// they are, and not again after.
+// Steps appear in the plan, run in order before the engine starts, and do not run again.
 func TestProvision(t *testing.T) {
 	n := newNode(t)
 	n.start()
 	motd := filepath.Join(n.dir, "etc", "motd")
 	n.spec.Provision = []agentapi.Step{
 		{Name: "motd", File: &agentapi.FileStep{Path: motd, Template: "hello {{.who}}\n", Vars: map[string]string{"who": "you"}, Mode: "0640"}},
-		n.shell("tune", "cat etc/motd", "ls data && exit 1", "echo tune >> marks"), // no store is there yet
+		n.shell("tune", "cat etc/motd", "ls data && exit 1", "echo tune >> marks"), // the store does not exist yet
 		{Name: "other", Only: []string{"z"}, Shell: &agentapi.ShellStep{Script: "exit 1"}},
 	}
 	check := func(when string, want ...string) {
@@ -90,7 +89,7 @@ func TestProvision(t *testing.T) {
 		t.Errorf("run: %s", got)
 	}
 
-	// Edited, and a file that somebody changed: a new agent leaves both for the next PUT.
+	// A new agent leaves an edited step and an externally modified file for the next PUT.
 	if err := os.WriteFile(motd, []byte("mine"), 0o640); err != nil {
 		t.Fatal(err)
 	}
@@ -117,7 +116,7 @@ func TestProvision(t *testing.T) {
 	}
 }
 
-// What makes no sense is refused with its field, dry or not, and nothing changes.
+// An invalid step is rejected with its field name, in a dry run too, and nothing changes.
 func TestProvisionRefused(t *testing.T) {
 	n := newNode(t)
 	n.start()
@@ -152,12 +151,10 @@ func TestProvisionRefused(t *testing.T) {
 	}
 }
 
-// On a new node the engine waits for its steps. One that failed is run again when the
-// spec is sent again, not before: not in the background, not by the next agent.
-// Where there was an engine, it is kept, also one that has to be started again.
+// On a new node, the engine waits for the steps. A failed step runs again only when the spec is sent again, not in the
+// background or by the next agent. A node that already had an engine keeps it, and restarts it after a crash.
 //
-// Seen to fail with provisionLocked returning the problem whatever is placed: the
-// killed engine stays away.
+// The test fails if provisionLocked always returns the problem as blocking: the killed engine is then not restarted.
 func TestFailedStep(t *testing.T) {
 	n := newNode(t)
 	n.start()
@@ -228,11 +225,10 @@ func (l *lines) String() string {
 	return l.b.String()
 }
 
-// A secret reaches the environment of its command and the file it is for, and nothing
-// else: no file of the agent's, argument, status, answer or log. A new agent does not
-// know it any more, and says so where it is needed.
+// A secret reaches only its command's environment and its target file. It never appears in the agent's files, command
+// arguments, status, responses or log. A new agent no longer has it, and reports that when a step needs it.
 //
-// Seen to fail with a spec.json that is the whole request, and with newOutput without secrets.
+// The test fails if spec.json stores the whole request, or if newOutput is not given the secrets.
 func TestSecretsAreNowhere(t *testing.T) {
 	const secret, second = "hunter2-of-the-database", "0ther-token"
 	n := newNode(t)
@@ -257,11 +253,11 @@ func TestSecretsAreNowhere(t *testing.T) {
 		load,
 	}
 	secrets := agentapi.Secrets{"db": secret, "ci": second}
-	var said []any // answers
+	var said []any // responses
 	planned := n.planned(n.spec, secrets)
 	said = append(said, planned)
 
-	put := make(chan any, 1) // one answer
+	put := make(chan any, 1)
 	go func() {
 		res, err := n.client.PutSpec(t.Context(), n.spec, secrets)
 		put <- []any{res, fmt.Sprint(err)}
@@ -272,7 +268,7 @@ func TestSecretsAreNowhere(t *testing.T) {
 	lines, err := filepath.Glob("/proc/[0-9]*/cmdline")
 	found := false
 	for _, path := range lines {
-		b, _ := os.ReadFile(path) // it may have ended
+		b, _ := os.ReadFile(path) // the process may have exited
 		found = found || strings.HasPrefix(string(b), "/bin/sh\x00-eu\x00/dev/fd/3")
 		said = append(said, string(b))
 	}
@@ -296,7 +292,7 @@ func TestSecretsAreNowhere(t *testing.T) {
 	said = append(said, st)
 
 	places := map[string]string{}
-	collect := func() { // the files of the agent's as they are
+	collect := func() { // records the current content of the agent's files
 		t.Helper()
 		err := filepath.WalkDir(n.dir, func(path string, d fs.DirEntry, err error) error {
 			if err != nil || !d.Type().IsRegular() || d.Name() == enginebinary.Name { // which has these tests in it
@@ -304,7 +300,7 @@ func TestSecretsAreNowhere(t *testing.T) {
 			}
 			b, err := os.ReadFile(path)
 			if errors.Is(err, os.ErrNotExist) {
-				return nil // a temporary file of the engine's
+				return nil // one of the engine's temporary files
 			}
 			places[path] += string(b)
 			return err
@@ -315,7 +311,7 @@ func TestSecretsAreNowhere(t *testing.T) {
 	}
 	collect()
 
-	// Another agent, another step: what was done stays done, what has to run cannot.
+	// After an agent restart, completed steps stay done, but a changed step lacks its secret.
 	n.stop()
 	n.spec.Provision[1].Shell.Inline = []string{`echo "$PW" | wc -c >> marks`}
 	n.spec.Provision[1].Shell.Dir = n.dir

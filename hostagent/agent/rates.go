@@ -24,39 +24,39 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout/rate"
 )
 
-// A side disk has to take a tenth of what the data disk does, or a log that fails over
-// is held back there. Both are measured once, before an engine uses them: later they
-// would take from it, and it from them. The record names devices by what stays the same
-// over boots. A side disk that is too slow is better than none, so that it is a problem
-// in the status and keeps no engine from starting; nor does a measurement that fails.
+// A side disk needs a tenth of the data disk's performance, or it throttles a log that has failed over. The agent
+// measures both once, before an engine uses them, because a measurement and a running engine would slow each other
+// down. The record identifies devices by attributes that are stable across reboots. A slow side disk is better than
+// none, so neither a slow disk nor a failed measurement prevents the engine from starting. Both are reported in the
+// status.
 
 // ratesFile is the record of a measurement.
 const ratesFile = "rates.json"
 
-// Bounds of a measurement.
+// Limits of a measurement.
 const (
-	ratesTime  = 1500 * time.Millisecond // of all disks, where each is fast
-	rateBound  = 5 * time.Second         // of one, before it is given up
+	ratesTime  = 1500 * time.Millisecond // total for all disks, if all are fast
+	rateBound  = 5 * time.Second         // timeout for one disk
 	rateBytes  = 16 << 20
-	askDevices = 5 * time.Second // which devices these are
+	askDevices = 5 * time.Second // timeout for identifying the devices
 )
 
 // ratesRecord is rates.json.
 type ratesRecord struct {
 	Format int        `json:"format"`
 	At     time.Time  `json:"at"`
-	Data   []measured `json:"data"` // of the stores, in their order
+	Data   []measured `json:"data"` // in the order of the stores
 	Side   measured   `json:"side"`
 }
 
-// measured is what one disk took.
+// measured is the result for one disk.
 type measured struct {
 	agentapi.DiskRate
 	Device deviceID `json:"device"`
 }
 
-// deviceID names a device over boots, which its number and often its name do not: by
-// its file system's UUID, or where none is known by its name and size.
+// deviceID identifies a device across reboots, which can change its number and name. It uses the file system's UUID or,
+// if that is unknown, the device's name and size.
 type deviceID struct {
 	UUID  string `json:"uuid,omitempty"`
 	Name  string `json:"name"`
@@ -70,23 +70,22 @@ func (d deviceID) same(o deviceID) bool {
 	return d == o
 }
 
-// rated is one directory on a disk of its own.
+// rated is a directory to measure, and its device.
 type rated struct {
 	path   string
 	device deviceID
 }
 
-// ratesState is what the agent knows of its disks' rates.
+// ratesState is the state of the disk measurements.
 type ratesState struct {
-	record *ratesRecord // replaced, never changed
-	// problem is why there is none; tried, that it is not tried again before the spec is
-	// sent again.
+	record *ratesRecord // replaced, never mutated
+	// problem explains a missing record. tried prevents another attempt until the spec is sent again.
 	problem *agentapi.Problem
 	tried   bool
 }
 
-// ownDisks are the directories of a spec that are to be compared: those of stores with
-// a disk of their own, where the side has one, too.
+// ownDisks returns the directories to compare: those of the stores with a dedicated disk, and the side directory. It
+// returns nothing unless the side directory has a dedicated disk too.
 func ownDisks(spec *agentapi.Spec) (data []string, side string) {
 	if spec.SideDisk == nil || spec.SideDisk.Device == "" && spec.SideDisk.Disk == nil {
 		return nil, ""
@@ -99,8 +98,8 @@ func ownDisks(spec *agentapi.Spec) (data []string, side string) {
 	return data, spec.SideDisk.Path
 }
 
-// of is the record with these directories for its devices, nil where it does not know
-// one of them.
+// of returns the recorded measurements for the given devices, with their current paths. It returns nil if any device
+// has not been measured.
 func (r *ratesRecord) of(data []rated, side rated) *ratesRecord {
 	if r == nil || !r.Side.Device.same(side.device) {
 		return nil
@@ -123,7 +122,7 @@ func (r *ratesRecord) of(data []rated, side rated) *ratesRecord {
 	return got
 }
 
-// rates is the record as the status shows it.
+// rates converts the record for the status.
 func (r *ratesRecord) rates() *agentapi.Rates {
 	out := &agentapi.Rates{At: r.At, Side: r.Side.DiskRate, Enough: true}
 	for _, m := range r.Data {
@@ -141,7 +140,7 @@ func rateOf(d agentapi.DiskRate) rate.Rate {
 	return rate.Rate{IOPS: d.IOPS, Bandwidth: d.BandwidthBytes}
 }
 
-// ratesNow is what the status says of the disks' rates.
+// ratesNow returns the measurements and their problems for the status.
 func (a *Agent) ratesNow(spec *agentapi.Spec) (*agentapi.Rates, []agentapi.Problem) {
 	a.mu.Lock()
 	at := a.mu.rates
@@ -156,7 +155,7 @@ func (a *Agent) ratesNow(spec *agentapi.Spec) (*agentapi.Rates, []agentapi.Probl
 		return nil, []agentapi.Problem{p}
 	}
 	if at.record.Side.Path != side {
-		return nil, nil // of a spec that is not converged yet
+		return nil, nil // the spec has not converged yet
 	}
 	rates := at.record.rates()
 	if rates.Enough || spec.WALFailover.Mode != agentapi.SideDiskMode {
@@ -166,7 +165,7 @@ func (a *Agent) ratesNow(spec *agentapi.Spec) (*agentapi.Rates, []agentapi.Probl
 		Next: "The engine runs regardless. Use a side disk with at least a tenth of the data disk's performance; more is not needed."}}
 }
 
-// ratesLocked measures the disks unless that was done, or an engine uses them.
+// ratesLocked measures the disks, unless they have been measured already or an engine is using them.
 func (a *Agent) ratesLocked(ctx context.Context, c *convergence, spec *agentapi.Spec) {
 	data, side := ownDisks(spec)
 	a.mu.Lock()
@@ -182,10 +181,10 @@ func (a *Agent) ratesLocked(ctx context.Context, c *convergence, spec *agentapi.
 		a.log.Warn("cannot identify the disks of the recorded measurements", "error", err)
 		return
 	case err == nil && len(disks) == 0:
-		return // all on one device, which the status tells
+		return // everything is on one device, which the status reports
 	case err == nil && next == nil:
-		// The agent asks for no engine meanwhile; the end of the convergence does. One that
-		// crashed systemd may start again, and what it takes is missing from what is measured.
+		// The agent starts no engine until the convergence finishes. systemd may still restart a crashed engine, whose
+		// I/O then lowers the result.
 		a.sup.SetReady(false)
 		c.doing(agentapi.Operation{Part: agentapi.PartDisks, Field: sideField, Text: "measure the disks of " + strings.Join(data, ", ") + " and " + side})
 		if next, err = a.measureTwice(ctx, disks, beside); err == nil {
@@ -222,8 +221,8 @@ func sameRecord(a, b *ratesRecord) bool {
 	return true
 }
 
-// measureTwice measures, and once more where the side is too slow: what else goes on
-// below a disk makes it slower, never faster, and the better of two counts.
+// measureTwice repeats the measurement if the side disk is too slow, and uses the better result. Other load can only
+// make a disk appear slower.
 func (a *Agent) measureTwice(ctx context.Context, data []rated, side rated) (*ratesRecord, error) {
 	rec, err := a.measure(ctx, data, side)
 	if err != nil || rec.rates().Enough {
@@ -236,7 +235,7 @@ func (a *Agent) measureTwice(ctx context.Context, data []rated, side rated) (*ra
 	return rec.best(again), nil
 }
 
-// best is the better of two measurements of the same disks.
+// best combines the better values of two measurements of the same disks.
 func (r *ratesRecord) best(o *ratesRecord) *ratesRecord {
 	better := func(x, y measured) measured {
 		x.IOPS, x.BandwidthBytes = max(x.IOPS, y.IOPS), max(x.BandwidthBytes, y.BandwidthBytes)
@@ -249,14 +248,14 @@ func (r *ratesRecord) best(o *ratesRecord) *ratesRecord {
 	return got
 }
 
-// measure measures one disk after the other: some share what is below them.
+// measure measures the disks sequentially, because they may share hardware.
 func (a *Agent) measure(ctx context.Context, data []rated, side rated) (*ratesRecord, error) {
 	rec := &ratesRecord{Format: format, At: time.Now()}
 	each := ratesTime / time.Duration(3*(len(data)+1)) // see rate.Options.Time
 	one := func(d rated) (measured, error) {
 		ctx, cancel := context.WithTimeout(ctx, rateBound)
 		defer cancel()
-		got := make(chan rate.Rate, 1) // a late answer is not raced with
+		got := make(chan rate.Rate, 1) // avoids a data race with a result that arrives after the timeout
 		err := a.disks.Do("rates of "+d.path, rateBound, func() error {
 			r, err := rate.Measure(ctx, d.path, rate.Options{Time: each, Bytes: rateBytes})
 			got <- r
@@ -282,8 +281,7 @@ func (a *Agent) measure(ctx context.Context, data []rated, side rated) (*ratesRe
 	return rec, nil
 }
 
-// ownDevices says on which devices the directories lie. Stores that share the side's
-// are left out.
+// ownDevices identifies the devices of the directories. It omits stores that are on the side disk's device.
 func (a *Agent) ownDevices(ctx context.Context, data []string, side string) ([]rated, rated, error) {
 	type answer struct {
 		data []rated
@@ -291,7 +289,7 @@ func (a *Agent) ownDevices(ctx context.Context, data []string, side string) ([]r
 	}
 	ctx, cancel := context.WithTimeout(ctx, askDevices)
 	defer cancel()
-	found := make(chan answer, 1) // a late answer is not raced with
+	found := make(chan answer, 1) // avoids a data race with a result that arrives after the timeout
 	err := a.disks.Do("the devices of the stores", askDevices, func() error {
 		devices, err := blockdev.Discover(ctx, blockdev.Host())
 		if err != nil {
@@ -322,7 +320,7 @@ func (a *Agent) ownDevices(ctx context.Context, data []string, side string) ([]r
 	return got.data, got.side, nil
 }
 
-// deviceOf is the number and the identity of the device that a path lies on.
+// deviceOf returns the number and identity of the device that holds path.
 func deviceOf(devices []blockdev.Device, path string) (string, deviceID, error) {
 	m, err := mountinfo.MountOf(path)
 	if err != nil {
@@ -336,8 +334,8 @@ func deviceOf(devices []blockdev.Device, path string) (string, deviceID, error) 
 	return "", deviceID{}, fmt.Errorf("%s is on %s (%s), which is not a known block device", path, m.MajMin(), m.FSType)
 }
 
-// engineUses reports whether an engine has one of the stores open, whoever started it.
-// Where that is not known it says yes.
+// engineUses reports whether any engine, supervised or not, has one of the stores open. It returns true if that cannot
+// be determined.
 func (a *Agent) engineUses(stores []string) bool {
 	if a.sup.State().Process != nil {
 		return true
@@ -362,8 +360,8 @@ func (a *Agent) engineUses(stores []string) bool {
 
 var errInUse = errors.New("an engine has the store open")
 
-// locked reports whether somebody holds a flock on the file. It takes none itself: an
-// engine that starts at this moment would be refused.
+// locked reports whether any process holds a flock on the file. It does not try to take the lock, because that could
+// make a starting engine fail.
 func locked(path string) (bool, error) {
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); errors.Is(err, os.ErrNotExist) {
@@ -379,7 +377,7 @@ func locked(path string) (bool, error) {
 	return heldIn(f, st.Dev, st.Ino)
 }
 
-// heldIn looks for a file in a table of locks, as /proc/locks is:
+// heldIn searches for a file in a lock table in the format of /proc/locks:
 //
 //	2: FLOCK  ADVISORY  WRITE 1417 fe:01:262405 0 EOF
 func heldIn(table io.Reader, dev, ino uint64) (bool, error) {

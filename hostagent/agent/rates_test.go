@@ -22,7 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// Which directories are compared: those of disks of their own.
+// Only directories on dedicated disks are compared.
 func TestOwnDisks(t *testing.T) {
 	disk := &agentapi.Disk{}
 	for _, tc := range []struct {
@@ -44,8 +44,7 @@ func TestOwnDisks(t *testing.T) {
 	}
 }
 
-// A record is for the devices it names, wherever they are mounted and whatever number
-// and name they have now.
+// A record applies to its devices regardless of their current mount points, numbers and names.
 func TestRatesRecordOf(t *testing.T) {
 	data, side := deviceID{UUID: "1", Name: "sda", Bytes: 10}, deviceID{Name: "sdb", Bytes: 5}
 	rec := &ratesRecord{Data: []measured{{agentapi.DiskRate{Path: "/d", IOPS: 1}, data}}, Side: measured{agentapi.DiskRate{Path: "/s", IOPS: 2}, side}}
@@ -70,7 +69,7 @@ func TestRatesRecordOf(t *testing.T) {
 	}
 }
 
-// A disturbance in one of two measurements does not count.
+// Interference during one of two measurements is ignored.
 func TestBestRates(t *testing.T) {
 	m := func(iops, bandwidth float64) measured {
 		return measured{DiskRate: agentapi.DiskRate{IOPS: iops, BandwidthBytes: bandwidth}}
@@ -81,7 +80,7 @@ func TestBestRates(t *testing.T) {
 	}
 }
 
-// A side disk that is too slow shows with both numbers, where logs would use it.
+// A slow side disk is reported with both rates, but only if logs fail over to it.
 func TestSlowSide(t *testing.T) {
 	spec := &agentapi.Spec{Stores: []agentapi.StoreSpec{{Path: "/d", Device: "/dev/a"}}, SideDisk: &agentapi.SideDisk{Path: "/s", Device: "/dev/b"}}
 	a := &Agent{}
@@ -108,7 +107,7 @@ func TestSlowSide(t *testing.T) {
 	}
 }
 
-// A lock that is held is seen, and is not taken to see it.
+// locked detects a held lock without acquiring it.
 func TestLocked(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "lock")
 	check := func(want bool) {
@@ -133,7 +132,7 @@ func TestLocked(t *testing.T) {
 	}
 }
 
-// loopDisk is an ext4 of 64 MiB on a loop device, mounted. It goes with the mount.
+// loopDisk mounts a 64 MiB ext4 file system on a loop device, which is released when it is unmounted.
 func loopDisk(t *testing.T, dir, name string) (device, point string) {
 	t.Helper()
 	run := func(name string, args ...string) string {
@@ -153,7 +152,7 @@ func loopDisk(t *testing.T, dir, name string) (device, point string) {
 	}
 	device = run("losetup", "--find", "--show", image)
 	_, err := exec.CommandContext(t.Context(), "mount", device, point).CombinedOutput()
-	run("losetup", "--detach", device) // once nobody has it mounted
+	run("losetup", "--detach", device) // takes effect at unmount
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,12 +161,12 @@ func loopDisk(t *testing.T, dir, name string) (device, point string) {
 }
 
 func unmount(t *testing.T, point string) {
-	if err := unix.Unmount(point, 0); err != nil && !errors.Is(err, unix.EINVAL) { // EINVAL: it was done
+	if err := unix.Unmount(point, 0); err != nil && !errors.Is(err, unix.EINVAL) { // EINVAL means already unmounted
 		t.Error(err)
 	}
 }
 
-// ratesRig is a node of two loop devices whose agents start no engine.
+// ratesRig is a node with two loop devices, whose agents start no engine.
 type ratesRig struct {
 	t          *testing.T
 	dir        string
@@ -230,11 +229,10 @@ func (r *ratesRig) converge(a *Agent) agentapi.Status {
 	return a.Status(r.t.Context())
 }
 
-// Two disks are measured before their first engine, and not again: not by the same
-// agent, not by the next, not under other names; and never while an engine has a store
-// open. Another side disk is measured.
+// The disks are measured once before the first engine starts. They are not measured again by the same or a later agent,
+// or after their device names change, and never while an engine has a store open. A replaced side disk is measured.
 //
-// Seen to fail without of (each convergence measures) and without engineUses.
+// The test fails without ratesRecord.of (every convergence measures) and without engineUses.
 func TestRates(t *testing.T) {
 	r := newRatesRig(t)
 	a := r.agent()
@@ -273,7 +271,7 @@ func TestRates(t *testing.T) {
 	}
 	unmount(t, r.dataPoint)
 	unmount(t, r.sidePoint)
-	r.side, _ = loopDisk(t, r.dir, "side") // the other way round
+	r.side, _ = loopDisk(t, r.dir, "side") // attach in reverse order to change the device names
 	r.data, _ = loopDisk(t, r.dir, "data")
 	if got := r.converge(r.agent()).Rates; !cmp.Equal(first, got) {
 		t.Errorf("measured again by another agent: %+v", got)
@@ -284,8 +282,8 @@ func TestRates(t *testing.T) {
 	}
 }
 
-// A disk that hangs while it is measured is given up: the engine may start, and the
-// status says what is not known until it is measured.
+// The measurement of a hung disk times out. The engine may start, and the status reports the missing measurement until
+// one succeeds.
 func TestRatesOfHungDisk(t *testing.T) {
 	t.Parallel()
 	r := newRatesRig(t)
@@ -305,7 +303,7 @@ func TestRatesOfHungDisk(t *testing.T) {
 		if err := errors.Join(unix.IoctlSetInt(int(point.Fd()), thaw, 0), point.Close()); err != nil {
 			t.Error(err)
 		}
-		// What was parked has left the disk when the next one gets its turn.
+		// Do returns only after the blocked measurement has finished.
 		if err := a.disks.Do("rates of "+r.spec().SideDisk.Path, time.Minute, func() error { return nil }); err != nil {
 			t.Error(err)
 		}

@@ -26,43 +26,41 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enginebinary"
 )
 
-// claimFile says whose a machine is. The provider writes it before there is an agent,
-// and takes it away after all nodes are removed; Remove only looks at it.
+// claimFile records which cluster owns the machine. The provider writes it before it installs the agent, and deletes it
+// after all nodes are removed. Remove only reads it.
 const claimFile = "node.json"
 
-// records are the names of all that an agent of a whole machine keeps in its directory,
-// see the package comment. The spec is the record of what there is to do: it goes last.
+// records lists everything that an agent in systemd mode keeps in its directory (see the package comment). The spec
+// determines what a removal has to do, so it is deleted last.
 var records = []string{
 	lockFile, processFile, applyFile, storesFile, ratesFile, configsFile, unitFile, provisionDir, engineFile, logsFile, logsDir, pkiDir, certsDir, agentapi.EngineTokenFile,
 	"wanted.json", "engine-process.json", "engine.log", "engine.log.1", disk.LockName, SocketName, specFile,
 }
 
-// unproven are the records that say nothing of a cluster: of an agent that never had a
-// spec, or of a removal that was interrupted at its end.
+// unproven lists the records that are not evidence of a cluster. An agent that never had a spec leaves them behind, and
+// so does a removal that is interrupted near its end.
 var unproven = []string{lockFile, processFile, applyFile, "wanted.json", disk.LockName}
 
-// removeStop is how long systemd may take to stop the engine, or a mount.
+// removeStop is the timeout for systemd to stop the engine or a mount.
 const removeStop = 2 * time.Minute
 
-// Removal is what Remove is told.
+// Removal holds the arguments of Remove.
 type Removal struct {
 	ClusterID string
-	Dir       string // the agent's
-	KeepData  bool   // the file systems stay as they are, unmounted
-	// Report is told each step before it is done, and what is left.
+	Dir       string // the agent's directory
+	KeepData  bool   // unmount the file systems, but do not erase them
+	// Report is called before each step, and for everything that is left behind.
 	Report func(string)
 }
 
-// Remove makes a machine one that is no node of the cluster any more: it stops agent and
-// engine, unmounts the disks of the node's spec, takes the signature from the file
-// systems that are proven to be this node's, and removes units, configuration, records
-// and the engine's own program. The binary stays, and so do the engine's user, its logs, mount points, directories
-// that lie on no disk of the spec, and the machine's claim.
+// Remove removes the node from this machine. It stops the agent and the engine, unmounts the spec's disks, and wipes
+// the signature of the file systems that provably belong to this node. It then deletes the units, configuration,
+// records and the engine's copy of the binary. It keeps the holdfast binary, the engine's user and logs, the mount
+// points, directories that are not on the spec's disks, and the machine's claim.
 //
-// Before it does anything, it looks at everything: a node of another cluster, a mount of
-// somebody else on one of our mount points, or a store of another cluster on one of our
-// disks ends it. It may be interrupted anywhere and be called again; where nothing is
-// left it does nothing.
+// Remove checks everything before it changes anything. It fails if the node belongs to another cluster, a foreign file
+// system is mounted on one of its mount points, or one of its disks holds another cluster's store. It is idempotent,
+// and can be called again after an interruption at any point.
 func Remove(ctx context.Context, r Removal) error {
 	spec, err := r.records()
 	if err != nil {
@@ -79,7 +77,7 @@ func Remove(ctx context.Context, r Removal) error {
 	if err := r.check(ctx, disks); err != nil {
 		return err
 	}
-	for _, unit := range []string{units.AgentUnit, units.EngineUnit} { // an agent would start the engine again
+	for _, unit := range []string{units.AgentUnit, units.EngineUnit} { // the agent first, or it would restart the engine
 		if err := r.stop(ctx, unit); err != nil {
 			return err
 		}
@@ -88,7 +86,7 @@ func Remove(ctx context.Context, r Removal) error {
 	if err != nil {
 		return err
 	}
-	defer held() // until the records are gone
+	defer held() // hold the lock until the records are deleted
 	for _, d := range disks {
 		if err := r.release(ctx, d); err != nil {
 			return err
@@ -122,14 +120,14 @@ func Remove(ctx context.Context, r Removal) error {
 	if err := r.forget(); err != nil {
 		return err
 	}
-	return r.units(ctx, true) // last: with it the machine is a node still
+	return r.units(ctx, true) // last, because the agent's unit marks the machine as a node
 }
 
 func (r Removal) refuse(why, next string) error {
 	return &agentapi.Error{What: "the node was not removed", Why: why, Next: next, Field: "cluster-id"}
 }
 
-// records returns the spec of the node, nil where there was none.
+// records checks that the node belongs to the cluster and returns its spec, or nil if it has no spec.
 func (r Removal) records() (*agentapi.Spec, error) {
 	const next = "Nothing was changed. Specify the ID of the cluster that the node belongs to."
 	var claim struct {
@@ -159,8 +157,8 @@ func (r Removal) records() (*agentapi.Spec, error) {
 	return rec.Spec, nil
 }
 
-// unknown refuses where neither claim nor spec say whose a node is and there is more than
-// what an agent leaves that never had a spec, or an interrupted removal.
+// unknown handles a node that has neither a claim nor a spec. It returns an error if the directory contains anything
+// other than the unproven records.
 func (r Removal) unknown() error {
 	entries, err := os.ReadDir(r.Dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -178,8 +176,8 @@ func (r Removal) unknown() error {
 	return nil
 }
 
-// configuration refuses an engine.json of another cluster's engine, and of somebody
-// else's. known: it is the node's own spec that the machine was made from.
+// configuration returns an error if engine.json belongs to another cluster or was not written by the agent. known
+// indicates that the node's spec exists, which proves ownership.
 func (r Removal) configuration(etc place, known bool) error {
 	path := filepath.Join(etc.dir, engineFile)
 	b, err := os.ReadFile(path)
@@ -204,7 +202,7 @@ func (r Removal) host() disk.Host {
 	return disk.Host{Roots: blockdev.Host(), StateDir: r.Dir, Note: func(s disk.Step) { r.Report(s.String()) }}
 }
 
-// check looks for what is not ours, and changes nothing.
+// check returns an error if a disk or mount does not belong to the node. It changes nothing.
 func (r Removal) check(ctx context.Context, disks []disk.Disk) error {
 	for _, d := range disks {
 		o, err := disk.Find(ctx, r.host(), d)
@@ -238,7 +236,7 @@ func mountOn(point string) (mountinfo.Mount, bool, error) {
 	return m, ok && m.Point == point, nil
 }
 
-// stop stops a service, and keeps it from starting at the next boot.
+// stop stops and disables a service.
 func (r Removal) stop(ctx context.Context, unit string) error {
 	ctx, cancel := context.WithTimeout(ctx, removeStop)
 	defer cancel()
@@ -268,7 +266,7 @@ func (r Removal) stop(ctx context.Context, unit string) error {
 	return nil
 }
 
-// alone keeps agents out. They are stopped; one that somebody runs by hand is not.
+// alone takes the agent lock. The agent's unit is already stopped, but an agent may have been started manually.
 func (r Removal) alone() (done func(), err error) {
 	if _, err := os.Stat(r.Dir); errors.Is(err, os.ErrNotExist) {
 		return func() {}, nil
@@ -280,7 +278,7 @@ func (r Removal) alone() (done func(), err error) {
 	return func() { _ = f.Close() }, nil
 }
 
-// release unmounts a disk and makes it blank.
+// release unmounts a disk and, unless KeepData is set, erases it.
 func (r Removal) release(ctx context.Context, d disk.Disk) error {
 	name := units.MountName(d.Mount)
 	_, mounted, err := mountOn(d.Mount)
@@ -302,7 +300,7 @@ func (r Removal) release(ctx context.Context, d disk.Disk) error {
 		if _, mounted, err = mountOn(d.Mount); err != nil {
 			return err
 		}
-		if mounted { // by hand: no unit of it is there
+		if mounted { // mounted manually, without a unit
 			if err := unix.Unmount(d.Mount, unix.UMOUNT_NOFOLLOW); err != nil {
 				return fmt.Errorf("unmount %s: %w", d.Mount, err)
 			}
@@ -324,7 +322,7 @@ func (r Removal) release(ctx context.Context, d disk.Disk) error {
 	return nil
 }
 
-// units removes our files, the agent's unit only at the end.
+// units removes the node's unit files. The agent's unit is removed only if agent is set.
 func (r Removal) units(ctx context.Context, agent bool) error {
 	var sys units.Local
 	set := units.Nothing(agent)
@@ -343,7 +341,7 @@ func (r Removal) units(ctx context.Context, agent bool) error {
 	})
 }
 
-// leftDirectories tells of directories that are on no disk of the spec.
+// leftDirectories reports the directories that remain because they are not on a disk of the spec.
 func (r Removal) leftDirectories(spec *agentapi.Spec) {
 	for _, w := range wants(spec, storesRecord{}, false) {
 		if _, err := os.Stat(w.Path); err == nil && w.Mount == "" {
@@ -352,8 +350,8 @@ func (r Removal) leftDirectories(spec *agentapi.Spec) {
 	}
 }
 
-// forget removes the agent's records, by their names, and the directory where that
-// leaves it empty: the claim stays in it, and so does what somebody else put there.
+// forget removes the agent's records by name, and the directory if it is then empty. The claim and any foreign files
+// remain.
 func (r Removal) forget() error {
 	entries, err := os.ReadDir(r.Dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -376,7 +374,7 @@ func (r Removal) forget() error {
 	return removeNamed(r.Dir)
 }
 
-// removeNamed removes files of a directory, and the directory where that leaves it empty.
+// removeNamed removes the named files from dir, and dir itself if it is then empty.
 func removeNamed(dir string, names ...string) error {
 	for _, name := range names {
 		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -16,8 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 )
 
-// A removal is of the cluster that the records say, or of none: where an earlier run was
-// interrupted after it had removed them. Damaged ones end it.
+// A removal requires the records to name the given cluster, or to be gone because an interrupted removal deleted them.
+// Corrupt records stop it.
 func TestRemovalRecords(t *testing.T) {
 	spec := machineSpec()
 	const other = "00000000-7a53-4c1e-9a55-0f5b3d1c2e4f"
@@ -28,7 +28,7 @@ func TestRemovalRecords(t *testing.T) {
 		name, claim string
 		spec        bool
 		id          string
-		says        string // of the refusal
+		says        string // expected in the error
 	}{
 		{"nothing is there", "", false, spec.Cluster.ID, ""},
 		{"ours", claim(spec.Cluster.ID), true, spec.Cluster.ID, ""},
@@ -51,7 +51,7 @@ func TestRemovalRecords(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if err := os.WriteFile(filepath.Join(dir, lockFile), nil, 0o600); err != nil { // of an interrupted removal
+			if err := os.WriteFile(filepath.Join(dir, lockFile), nil, 0o600); err != nil { // left by an interrupted removal
 				t.Fatal(err)
 			}
 			if tc.spec {
@@ -73,8 +73,8 @@ func TestRemovalRecords(t *testing.T) {
 	}
 }
 
-// The claim outlives the records: the provider takes it away when all nodes are removed.
-// So does whatever is not the agent's. Seen to fail with all of the directory removed.
+// The claim and foreign files outlive the records. The provider deletes the claim after all nodes are removed. The test
+// fails if the whole directory is removed.
 func TestRemovalForgets(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "holdfast")
 	theirs := filepath.Join(dir, "data", "store", "wal")
@@ -114,7 +114,7 @@ func TestRemovalForgets(t *testing.T) {
 	}
 }
 
-// A directory that lies on no disk of the spec is not the agent's to remove: it is named.
+// A directory that is not on a disk of the spec is reported instead of removed.
 func TestRemovalLeaves(t *testing.T) {
 	spec := machineSpec()
 	spec.Stores = append(spec.Stores, agentapi.StoreSpec{Path: t.TempDir()})
@@ -125,8 +125,8 @@ func TestRemovalLeaves(t *testing.T) {
 	}
 }
 
-// The engine's configuration is removed where it is the cluster's, with what else the agent
-// put there, and nothing else. Seen to fail with all of /etc/holdfast removed.
+// If the engine's configuration belongs to the cluster, it is removed with the agent's other files and nothing else.
+// The test fails if all of /etc/holdfast is removed.
 func TestRemovalConfiguration(t *testing.T) {
 	spec := machineSpec()
 	r := Removal{ClusterID: spec.Cluster.ID}

@@ -43,8 +43,8 @@ type secured struct {
 	names  []string
 	agents map[string]rotation.Agent
 	want   rotation.Want
-	said   bytes.Buffer // what agents logged and answered, where secrets must not be
-	mu     sync.Mutex   // for said
+	said   bytes.Buffer // agent output, which must not contain secrets
+	mu     sync.Mutex   // guards said
 }
 
 func (s *secured) Write(b []byte) (int, error) {
@@ -53,7 +53,7 @@ func (s *secured) Write(b []byte) (int, error) {
 	return s.said.Write(b)
 }
 
-// newSecured starts the agents; engines come with the specs.
+// newSecured starts the agents. Their engines start when they receive a spec.
 func newSecured(t *testing.T, names ...string) *secured {
 	t.Helper()
 	s := &secured{t: t, nodes: map[string]*node{}, names: names, agents: map[string]rotation.Agent{}}
@@ -73,7 +73,7 @@ func newSecured(t *testing.T, names ...string) *secured {
 	return s
 }
 
-// run runs a rotation to its end.
+// run runs a rotation to completion.
 func (s *secured) run(step func(string)) {
 	s.t.Helper()
 	err := rotation.Run(s.t.Context(), s.agents, s.want, func(format string, args ...any) {
@@ -86,7 +86,7 @@ func (s *secured) run(step func(string)) {
 	}
 }
 
-// up brings the cluster to where it serves.
+// up starts the engines and waits until the cluster serves.
 func (s *secured) up() {
 	s.t.Helper()
 	s.run(nil)
@@ -99,7 +99,7 @@ func (s *secured) up() {
 		s.nodes[name].running()
 	}
 	s.person("root", false)
-	// The servers begin their log together, and take what others forward from then on.
+	// The servers accept forwarded calls only after they have bootstrapped.
 	for end := time.Now().Add(bound); ; time.Sleep(time.Millisecond) {
 		err := s.mesh()
 		if err == nil {
@@ -115,7 +115,7 @@ func (s *secured) pki(name string) pki.Dir {
 	return pki.Dir(filepath.Join(s.nodes[name].dir, "pki"))
 }
 
-// person makes a client's certificate as a person does, on the first node.
+// person creates a client certificate on the first node with the CLI, as an operator would.
 func (s *secured) person(name string, again bool) {
 	s.t.Helper()
 	args := []string{"cert", "create-client", name, "--certs-dir", string(s.pki(s.names[0]))}
@@ -128,7 +128,7 @@ func (s *secured) person(name string, again bool) {
 	}
 }
 
-// client is a client that begins now, with the files on the first node.
+// client returns a new API client that uses the current files on the first node.
 func (s *secured) client() (*api.Client, error) {
 	b, err := pki.Load(s.pki(s.names[0]).Client("root"), pki.Identity{}, time.Now())
 	if err != nil {
@@ -143,13 +143,12 @@ func (s *secured) client() (*api.Client, error) {
 	}})
 }
 
-// dial makes a connection of server RPC as one node to another, with the files that the
-// engines have.
+// dial opens a server RPC connection from one node to another, using the engine's certificate files.
 func (s *secured) dial(from, to string) error {
 	n := s.nodes[from]
 	var certs *pki.Certs
 	var err error
-	for end := time.Now().Add(bound); time.Now().Before(end); { // between key and certificate a pair does not fit
+	for end := time.Now().Add(bound); time.Now().Before(end); { // the pair mismatches between the writes of key and certificate
 		certs, err = pki.Open(pki.Dir(filepath.Join(n.dir, "certs")).Node(), pki.Identity{Cluster: n.spec.Cluster.ID, Role: pki.Node, Name: from}, pki.Options{})
 		if r, ok := errors.AsType[*pki.Refusal](err); !ok || r.Field != "the key" {
 			break
@@ -163,7 +162,7 @@ func (s *secured) dial(from, to string) error {
 	if err != nil {
 		return fmt.Errorf("%s does not trust %s: %w", from, to, err)
 	}
-	defer func() { _ = conn.Close() }() // nothing more is said
+	defer func() { _ = conn.Close() }() // nothing is left to send
 	if err := conn.SetDeadline(time.Now().Add(bound)); err != nil {
 		return err
 	}
@@ -196,16 +195,15 @@ func (s *secured) mesh() (errs error) {
 	return errs
 }
 
-// TestRotation replaces certificates, and then the CA, of three agents' engines under
-// load: requests over HTTPS, each on a connection of its own, and connections of server
-// RPC between all pairs. None fails, no engine is restarted, and nothing secret is seen
-// anywhere.
+// TestRotation replaces the certificates and then the CA of three nodes under load. The load consists of HTTPS
+// requests, each on a new connection, and server RPC connections between all pairs. No request may fail, no engine may
+// restart, and no secret may leak.
 //
-// TestRotationOrder has the order of the steps wrong, and is seen to fail.
+// TestRotationOrder shows that these checks fail if the steps are in the wrong order.
 func TestRotation(t *testing.T) {
 	s := newSecured(t, "a", "b", "c")
 	s.up()
-	for end := time.Now().Add(bound); ; time.Sleep(10 * time.Millisecond) { // until they have begun their log, they take no calls for it
+	for end := time.Now().Add(bound); ; time.Sleep(10 * time.Millisecond) { // the servers accept calls only after bootstrapping
 		err := s.mesh()
 		if err == nil {
 			break
@@ -219,7 +217,7 @@ func TestRotation(t *testing.T) {
 	for _, name := range s.names {
 		pids[name] = s.nodes[name].status().Engine.PID
 	}
-	var files sync.RWMutex // the client's, which change as a whole
+	var files sync.RWMutex // makes updates of the client's files atomic
 	var stop atomic.Bool
 	var writes, rounds atomic.Int64
 	var wg sync.WaitGroup
@@ -283,7 +281,7 @@ func TestRotation(t *testing.T) {
 	s.want.Replace, s.want.CARotation = nil, "2"
 	renewed := false
 	s.run(func(step string) {
-		if strings.Contains(step, "regenerate the key and certificate") && !renewed { // all trust it by now
+		if strings.Contains(step, "regenerate the key and certificate") && !renewed { // all nodes trust the new CA by now
 			files.Lock()
 			s.person("root", true)
 			files.Unlock()
@@ -304,7 +302,7 @@ func TestRotation(t *testing.T) {
 	t.Logf("%d writes, %d rounds of connections, steps:\n%s", writes.Load(), rounds.Load(), strings.Join(steps, "\n"))
 	finish()
 	s.secrets()
-	// What is on disk is what engines start with.
+	// Restarted engines must work with the files on disk.
 	for _, name := range s.names {
 		if _, err := s.nodes[name].client.Restart(t.Context()); err != nil {
 			t.Fatal(err)
@@ -321,7 +319,7 @@ func TestRotation(t *testing.T) {
 	}
 }
 
-// collect is what each node says of its certificates.
+// collect returns the certificate state that each node reports.
 func (s *secured) collect() map[string]agentapi.PKI {
 	s.t.Helper()
 	said, silent, err := rotation.Ask(s.t.Context(), s.agents)
@@ -331,8 +329,8 @@ func (s *secured) collect() map[string]agentapi.PKI {
 	return said
 }
 
-// collectAnswered is collect, repeated while an engine does not answer its agent's probe,
-// which has less than a second. An engine that answers with old certificates is not waited for.
+// collectAnswered repeats collect while an engine misses its agent's probe, whose timeout is under a second. It does
+// not wait for an engine that responds with old certificates.
 func (s *secured) collectAnswered() map[string]agentapi.PKI {
 	s.t.Helper()
 	for end := time.Now().Add(bound); ; time.Sleep(10 * time.Millisecond) {
@@ -346,7 +344,7 @@ func (s *secured) collectAnswered() map[string]agentapi.PKI {
 	}
 }
 
-// secrets looks for the nodes' keys, and the CA's, where they must not be.
+// secrets checks that the keys of the nodes and the CA have not leaked.
 func (s *secured) secrets() {
 	s.t.Helper()
 	lines := s.caKey()
@@ -410,7 +408,7 @@ func (s *secured) secrets() {
 	for _, path := range lists {
 		b, err := os.ReadFile(path)
 		if err != nil {
-			continue // it has ended
+			continue // the process has exited
 		}
 		if bytes.Contains(b, []byte(scratch+"/")) {
 			seek(path, b)
@@ -425,7 +423,7 @@ func (s *secured) secrets() {
 	}
 }
 
-// caKey are the secret lines of the CA's key, which the test has handed to itself.
+// caKey exports the CA key to the test and returns its secret lines.
 func (s *secured) caKey() []string {
 	s.t.Helper()
 	id, err := age.GenerateX25519Identity()
@@ -447,8 +445,8 @@ func (s *secured) caKey() []string {
 	return strings.Split(string(text), "\n")[1:3]
 }
 
-// A certificate of a CA that others do not trust yet cuts its node off: what the order
-// of package rotation is for, and that TestRotation would see it.
+// A certificate from a CA that other nodes do not trust yet cuts its node off. This is the reason for the order in
+// package rotation, and shows that TestRotation would detect a wrong order.
 func TestRotationOrder(t *testing.T) {
 	s := newSecured(t, "a", "b")
 	s.up()
@@ -471,21 +469,21 @@ func TestRotationOrder(t *testing.T) {
 	if err := s.mesh(); err == nil || !strings.Contains(err.Error(), "b does not trust a") {
 		t.Errorf("nobody is cut off: %v", err)
 	}
-	s.want.CARotation = "2" // and it is brought in order
+	s.want.CARotation = "2" // a proper rotation repairs the cluster
 	s.run(nil)
 	if err := s.mesh(); err != nil {
 		t.Error(err)
 	}
 }
 
-// The life of a node's certificate.
+// TestCertificates follows the life cycle of a node's certificate.
 func TestCertificates(t *testing.T) {
 	s := newSecured(t, "a")
 	n := s.nodes["a"]
 	if st := n.status(); st.PKI != nil {
 		t.Errorf("%+v", st.PKI)
 	}
-	// Without a CA there is no engine, and a person is told what to do.
+	// Without a CA, the engine does not start and the problem advises the operator.
 	res := n.put(n.spec)
 	if len(res.Problems) != 1 || !strings.Contains(res.Problems[0].Why, "CA is not on this node") || !strings.Contains(res.Problems[0].Next, "holdfast tls rotate") {
 		t.Fatalf("%+v", res.Problems)
@@ -499,7 +497,7 @@ func TestCertificates(t *testing.T) {
 			t.Errorf("%s: %+v", name, err)
 		}
 	}
-	s.run(nil) // the CA: the agent goes on by itself
+	s.run(nil) // once it has a CA, the agent continues automatically
 	engine := n.running().Engine
 	if want := net.JoinHostPort("127.0.0.1", strconv.Itoa(n.spec.Ports.HTTP)); engine.HTTPAddress != want {
 		t.Errorf("the agent asks at %s", engine.HTTPAddress)
@@ -532,7 +530,7 @@ func TestCertificates(t *testing.T) {
 	again("another rotation", func(s *agentapi.Spec) { hosts(s); s.TLS.Rotation = "2" }, true)
 	again("the same again", func(s *agentapi.Spec) { hosts(s); s.TLS.Rotation = "2" }, false)
 
-	// A copy that was lost, and a pair that does not fit, are mended by the next agent.
+	// The next agent repairs a missing copy and a mismatched key pair.
 	n.stop()
 	key, err := pki.NewKey()
 	if err != nil {
@@ -549,7 +547,7 @@ func TestCertificates(t *testing.T) {
 		t.Errorf("%+v", st.PKI)
 	}
 	n.until("the engine has it", func(agentapi.Status) bool { return s.collect()["a"].Behind == "" })
-	// TLS off is another configuration, and possible on loopback.
+	// Disabling TLS is allowed on loopback, and requires a restart.
 	res = n.put(n.changed(func(s *agentapi.Spec) { s.TLS, s.Ports.HTTPS = nil, 0 }))
 	if st := n.running(); len(st.Engine.RestartRequired) == 0 || len(res.Problems) > 0 {
 		t.Errorf("%+v", st.Engine)

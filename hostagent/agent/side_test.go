@@ -15,8 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// sides is what the engine's configuration says of failover, and what the
-// agent has on record.
+// sides returns the failover setting in engine.json and the side directories in stores.json.
 func (n *node) sides() (walFailover string, recorded []string) {
 	n.t.Helper()
 	var engine struct {
@@ -32,13 +31,11 @@ func (n *node) sides() (walFailover string, recorded []string) {
 	return engine.WALFailover, stores.Sides
 }
 
-// A side that is taken from the spec is handed to the next engine as its prev_path,
-// also by a new agent, and forgotten once that engine has started: it does not
-// before it has drained it.
+// A side directory that is removed from the spec is passed to the next engine as prev_path, even by a new agent. It is
+// forgotten once that engine has started, which implies that it was drained.
 //
-// Seen to fail: with mayArm returning no more than the spec's own sides, the
-// second configuration has no prev_path, and an engine whose log is armed there
-// does not start.
+// The test fails if mayArm returns only the spec's own side directories: the second configuration then has no
+// prev_path, and an engine whose log is armed there does not start.
 func TestPreviousSide(t *testing.T) {
 	n := newNode(t)
 	n.start()
@@ -73,8 +70,7 @@ func TestPreviousSide(t *testing.T) {
 		t.Errorf("it waits for %+v", st.Engine.RestartRequired)
 	}
 
-	// Elsewhere, and the engine is killed instead of restarted: the agent starts
-	// the next one, and forgets by itself.
+	// Move the side directory. The previous one is forgotten after the next restart.
 	n.put(n.spec)
 	if _, err := n.client.Restart(t.Context()); err != nil {
 		t.Fatal(err)
@@ -87,8 +83,8 @@ func TestPreviousSide(t *testing.T) {
 	check("moved", "path="+side+"2", side+"2")
 }
 
-// Two stores that fail over to each other: a partition each, which the status
-// shows with its own backend, and a restart with failover off that names nothing.
+// Two stores fail over to each other. The status shows each with its own partition and backend, and disabling failover
+// needs no prev_path.
 func TestAmongStores(t *testing.T) {
 	n := newNode(t)
 	n.start()

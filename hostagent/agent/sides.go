@@ -14,23 +14,21 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
 
-// A log that is armed on a side may have acknowledged writes there that are
-// nowhere else, until the next engine drains it. Nobody is asked for the
-// previous side: the agent records each one before an engine may be started that
-// arms it, names it as prev_path to every engine whose configuration has another,
-// and forgets it once such an engine has started, which it does not do before
-// its logs are drained.
+// A log that is armed on a side directory may hold the only copy of acknowledged writes there until the next engine
+// drains it. The operator does not have to name the previous side directory. The agent records each one before an
+// engine can arm it, and passes it as prev_path to every engine that is configured with a different one. It forgets the
+// directory once such an engine has started, because an engine drains its logs before it starts.
 //
-//	spec in force     record      engine.json
+//	current spec      record      engine.json
 //	path=/side        /side       path=/side
 //	disabled          /side       disabled,prev_path=/side
 //	  … an engine has started with it
 //	disabled                      disabled
 //
-// The stores of a node that fail over among themselves need no record: they are
-// in every configuration, and an engine looks for its logs on all of them.
+// Stores that fail over to each other need no record: they appear in every configuration, and an engine searches all of
+// them for its logs.
 
-// mayArm adds the side that an engine of the spec arms to those on record.
+// mayArm returns the recorded side directories plus the one that an engine with this spec will arm.
 func mayArm(recorded []string, spec *agentapi.Spec) []string {
 	sides := slices.Clone(recorded)
 	for _, dir := range ownSides(spec) {
@@ -41,7 +39,7 @@ func mayArm(recorded []string, spec *agentapi.Spec) []string {
 	return sides
 }
 
-// withSides is the record with other sides, and what is known of where they lie.
+// withSides returns a copy of the record with the given side directories and their known mount points.
 func (r storesRecord) withSides(sides []string, spec *agentapi.Spec) storesRecord {
 	mounts := map[string]string{}
 	for _, dir := range sides {
@@ -57,8 +55,8 @@ func (r storesRecord) withSides(sides []string, spec *agentapi.Spec) storesRecor
 	return r
 }
 
-// previous are the recorded sides that a spec does not use any more. Until an engine has
-// drained them, their mounts stay, and an engine may write there.
+// previous returns the recorded side directories that the spec no longer uses. They stay mounted and writable until an
+// engine has drained them.
 func (r storesRecord) previous(spec *agentapi.Spec) []units.Previous {
 	var all []units.Previous
 	for _, dir := range r.Sides {
@@ -69,7 +67,7 @@ func (r storesRecord) previous(spec *agentapi.Spec) []units.Previous {
 	return all
 }
 
-// ownSides are the sides of a spec that are no stores.
+// ownSides returns the spec's side directories that are not stores.
 func ownSides(spec *agentapi.Spec) []string {
 	if spec.WALFailover.Mode == agentapi.AmongStoresMode {
 		return nil
@@ -77,8 +75,7 @@ func ownSides(spec *agentapi.Spec) []string {
 	return spec.Sides()
 }
 
-// withPrevious is the spec with the recorded sides that it does not use itself
-// among its previous ones.
+// withPrevious returns a copy of the spec whose PrevPaths include the recorded side directories that it does not use.
 func withPrevious(spec *agentapi.Spec, recorded []string) *agentapi.Spec {
 	s := *spec
 	s.WALFailover.PrevPaths = nil
@@ -90,8 +87,8 @@ func withPrevious(spec *agentapi.Spec, recorded []string) *agentapi.Spec {
 	return &s
 }
 
-// drained reports whether an engine of this configuration answers and none of
-// its logs is armed on a side that the spec does not use.
+// drained reports whether the engine runs the configuration with this hash, and has no log armed on a side directory
+// that the spec does not use.
 func drained(spec *agentapi.Spec, hash string, engine *api.NodeStores) bool {
 	if engine.ConfigHash != hash || !ours(spec, engine) || len(engine.Stores) != len(spec.Stores) {
 		return false
@@ -106,19 +103,18 @@ func drained(spec *agentapi.Spec, hash string, engine *api.NodeStores) bool {
 	return true
 }
 
-// forgetSides takes the sides from the record that the engine which runs has
-// drained. Where it fails, the record says too much, which costs nothing, and it
-// is tried again.
+// forgetSides removes the side directories that the running engine has drained from the record. A failure is harmless:
+// the record keeps an unneeded entry until the next attempt.
 func (a *Agent) forgetSides(ctx context.Context) {
-	give, err := a.takeTurn(ctx) // no other spec, and so no engine of another configuration, meanwhile
+	give, err := a.takeTurn(ctx) // prevents a new spec, and thus an engine with another configuration
 	if err != nil {
-		return // it is tried again
+		return // retried later
 	}
 	defer give()
 	a.mu.Lock()
 	spec, written, stores, hash := a.mu.spec, a.mu.written, a.mu.stores, a.mu.hash
 	a.mu.Unlock()
-	if spec == nil || spec != written { // what is in force is not in place yet
+	if spec == nil || spec != written { // the current spec is not installed yet
 		return
 	}
 	next := stores.withSides(ownSides(spec), spec)
@@ -133,7 +129,7 @@ func (a *Agent) forgetSides(ctx context.Context) {
 		a.log.Warn("cannot record the state of previous side directories", "file", filepath.Join(a.opts.Dir, storesFile), "error", err)
 		return
 	}
-	if a.opts.Systemd { // its mount and the engine's right to write there are not needed any more
+	if a.opts.Systemd { // remove the mount and the engine's permission to write there
 		a.converge(false)
 	}
 	a.log.Info("the log no longer uses its previous side directories", "were", stores.Sides, "are", next.Sides)

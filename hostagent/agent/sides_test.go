@@ -15,14 +15,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 )
 
-// TestSides tells what an agent remembers of sides. Commands:
+// TestSides checks which side directories the agent records. The commands are:
 //
-//	spec VALUE           a spec of that wal_failover, of one store (of two, with
-//	                     "two"), is put in place
-//	engine [armed=DIR]   an engine that was started with what is in place answers;
-//	                     DIR is what its log is armed on
+//	spec VALUE           installs a spec with this wal_failover and one store
+//	                     (two stores with the argument "two")
+//	engine [armed=DIR]   an engine started with the installed spec responds;
+//	                     its log is armed on DIR
 //
-// Each answers with the record and with what engine.json says.
+// Each command prints the record and the setting in engine.json.
 func TestSides(t *testing.T) {
 	var (
 		recorded []string
@@ -77,8 +77,8 @@ func TestSides(t *testing.T) {
 	})
 }
 
-// Only an engine of the configuration in place, on all of its stores, has drained
-// what that configuration does not use.
+// Previous side directories count as drained only if the engine runs the installed configuration and has opened all its
+// stores.
 func TestDrained(t *testing.T) {
 	spec := twoStores().WithDefaults()
 	good := func() *api.NodeStores {

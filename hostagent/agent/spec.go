@@ -19,8 +19,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
 
-// PutSpec implements agentapi.Backend. What it does to the machine goes on after an
-// answer that says so.
+// PutSpec implements agentapi.Backend. If the convergence takes longer than answerBound, it continues in the background
+// and the result has Converging set.
 func (a *Agent) PutSpec(ctx context.Context, spec *agentapi.Spec, secrets agentapi.Secrets, dryRun bool) (agentapi.SpecResult, error) {
 	spec = spec.WithDefaults()
 	if err := spec.Validate(); err != nil {
@@ -55,7 +55,7 @@ func (a *Agent) PutSpec(ctx context.Context, spec *agentapi.Spec, secrets agenta
 	return res, nil
 }
 
-// acceptLocked makes spec the one in force, unless it is refused. The caller has the turn.
+// acceptLocked checks spec and, unless dryRun is set, makes it the current spec. The caller holds the turn.
 func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets agentapi.Secrets, dryRun bool) (agentapi.SpecResult, error) {
 	a.mu.Lock()
 	current, stores, oldKey := a.mu.spec, a.mu.stores, a.mu.gossipKey
@@ -82,10 +82,10 @@ func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets a
 		if err := a.replaceDamaged(spec, stores); err != nil {
 			return agentapi.SpecResult{}, err
 		}
-		spec.ReplaceStore = "" // it is done
+		spec.ReplaceStore = "" // the replacement is done
 	}
-	// A directory or a disk that is somebody else's refuses the spec; a disk that does
-	// not answer does not: that is a problem of the node, not of the spec.
+	// A foreign directory or disk is a reason to reject the spec. An unresponsive disk is not, because that is a
+	// problem of the node.
 	anew := dryRun || spec.ReplaceLost
 	ops, problems, err := a.operations(ctx, spec, stores, anew)
 	if err != nil {
@@ -115,14 +115,14 @@ func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets a
 	a.mu.rates.tried = false
 	a.mu.steps = provisioning{secrets: secrets, asked: true, status: a.mu.steps.status}
 	if len(res.Changes) > 0 {
-		a.mu.problems = nil // of another spec
+		a.mu.problems = nil // they belong to the previous spec
 		a.mu.changed = true
 		a.mu.reload = a.mu.reload || reloads(current, res.Changes)
 	}
 	return res, nil
 }
 
-// mayHave refuses what this kind of agent cannot do.
+// mayHave rejects a spec that the agent's mode does not support.
 func (a *Agent) mayHave(spec *agentapi.Spec) error {
 	for _, w := range wants(spec, storesRecord{}, false) {
 		if w.Mount != "" && !a.opts.Systemd {
@@ -130,7 +130,7 @@ func (a *Agent) mayHave(spec *agentapi.Spec) error {
 				Next: "Omit disk, or install the agent with `holdfast agent install`.", Field: w.Field + ".disk"}
 		}
 		if !a.opts.Systemd {
-			continue // its stores may lie in the node's directory
+			continue // stores may be inside the node directory
 		}
 		for _, named := range [][2]string{{w.Field + ".path", w.Path}, {w.Field + ".disk.mount", w.Mount}} {
 			field, path := named[0], named[1]
@@ -150,7 +150,7 @@ func within(path, dir string) bool {
 	return path == dir || strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/")
 }
 
-// reloads reports whether a running engine has something to take over.
+// reloads reports whether any of the changes can be applied by reloading the engine.
 func reloads(current *agentapi.Spec, changes []agentapi.Change) bool {
 	return current != nil && slices.ContainsFunc(changes, func(c agentapi.Change) bool { return !c.Restart && !strings.HasPrefix(c.Attribute, "clients.") })
 }
@@ -163,8 +163,7 @@ func attributes(changes []agentapi.Change) string {
 	return strings.Join(names, ", ")
 }
 
-// compatible refuses a spec that would make this node another one, or would
-// move a store away from its log.
+// compatible rejects a spec that would change the node's identity or separate a store from its log.
 func compatible(current, spec *agentapi.Spec, stores storesRecord) error {
 	const what = "the node spec is refused"
 	if current != nil {
@@ -207,7 +206,7 @@ func compatible(current, spec *agentapi.Spec, stores storesRecord) error {
 // sideField is the attribute of a node's side disk.
 const sideField = "side_disk"
 
-// wants lists the directories of a spec. anew: lost stores may be made anew.
+// wants lists the directories of a spec. anew allows lost stores to be recreated.
 func wants(spec *agentapi.Spec, stores storesRecord, anew bool) []layout.Want {
 	var ws []layout.Want
 	mount := func(d *agentapi.Disk) string {
@@ -227,8 +226,8 @@ func wants(spec *agentapi.Spec, stores storesRecord, anew bool) []layout.Want {
 	return ws
 }
 
-// foreign refuses to take an engine.json for the agent's own that is not: on a whole
-// machine it lies where an engine has it that somebody runs by hand.
+// foreign returns an error if engine.json exists but the agent did not write it. In systemd mode, a manually managed
+// engine would use the same path.
 func (a *Agent) foreign() error {
 	if !a.opts.Systemd {
 		return nil
@@ -239,15 +238,14 @@ func (a *Agent) foreign() error {
 	return place{dir: filepath.Dir(units.DefaultConfig)}.foreign(known)
 }
 
-// install puts the records and the engine's configuration in place: the ids, and
-// the sides that logs may be armed on, before the configuration that an engine
-// starts from.
+// install writes the agent's records and the engine's configuration. The store IDs, and the side directories that logs
+// may be armed on, are durable before the configuration that an engine starts from.
 func (a *Agent) install(spec *agentapi.Spec, stores storesRecord) error {
 	at, err := a.place()
 	if err != nil {
 		return err
 	}
-	if err := a.foreign(); err != nil { // before there is a record of ours
+	if err := a.foreign(); err != nil { // check before writing the records that would prove ownership
 		return err
 	}
 	if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, storesFile), stores); err != nil {
@@ -265,7 +263,7 @@ func (a *Agent) install(spec *agentapi.Spec, stores storesRecord) error {
 	configs := a.mu.configs
 	file.ConvertLog = a.mu.convert
 	a.mu.Unlock()
-	if a.opts.Systemd { // before an engine may run with it
+	if a.opts.Systemd { // record the configuration before an engine can run with it
 		configs = configs.with(c.Hash(), spec)
 		if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, configsFile), configs); err != nil {
 			return err
@@ -280,7 +278,7 @@ func (a *Agent) install(spec *agentapi.Spec, stores storesRecord) error {
 	return nil
 }
 
-// clientDir is where the engine of a client keeps what programs registered with it, and which nodes it knows.
+// clientDir returns the directory where a client node's engine stores registered services and known nodes.
 func (a *Agent) clientDir() string {
 	if a.opts.Systemd {
 		return units.ClientDir
@@ -288,7 +286,7 @@ func (a *Agent) clientDir() string {
 	return filepath.Join(a.opts.Dir, clientDir)
 }
 
-// problem makes of an error what a person reads.
+// problem converts an error to a status problem.
 func problem(what string, err error, next string) agentapi.Problem {
 	if e, ok := errors.AsType[*agentapi.Error](err); ok {
 		return agentapi.Problem{What: e.What, Why: e.Why, Next: e.Next, At: time.Now()}
@@ -296,13 +294,13 @@ func problem(what string, err error, next string) agentapi.Problem {
 	return agentapi.Problem{What: what, Why: err.Error(), Next: next, At: time.Now()}
 }
 
-// passing is a problem that the agent tries again within seconds.
+// passing marks a problem as transient: the agent retries within seconds.
 func passing(p agentapi.Problem) agentapi.Problem {
 	p.Passing = true
 	return p
 }
 
-// since keeps the time at which a problem that persists began.
+// since carries over the start time of the problems that also occur in old.
 func since(old, problems []agentapi.Problem) []agentapi.Problem {
 	for i, p := range problems {
 		for _, o := range old {

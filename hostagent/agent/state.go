@@ -28,7 +28,7 @@ const (
 	logsFile    = "logs.yaml"
 	logsDir     = "logs"
 	clientDir   = "client"
-	// SocketName is the socket's where none was given.
+	// SocketName is the default name of the API socket.
 	SocketName = "agent.sock"
 )
 
@@ -42,15 +42,15 @@ type specRecord struct {
 	GossipKey string `json:"gossip_key,omitempty"`
 }
 
-// storesRecord is stores.json. The order is that of the spec: a store's place
-// decides which partition it holds.
+// storesRecord is the content of stores.json. Stores are in the spec's order, because a store's position determines its
+// partition.
 type storesRecord struct {
 	Format int           `json:"format"`
 	Stores []storeRecord `json:"stores"`
 	// Sides are the side directories that the stores' logs may be armed on, see
 	// sides.go.
 	Sides []string `json:"sides,omitempty"`
-	// SideMounts are the mount points of those that lie on a disk of the agent's.
+	// SideMounts maps each side directory on a managed disk to its mount point.
 	SideMounts map[string]string `json:"side_mounts,omitempty"`
 }
 
@@ -86,7 +86,8 @@ type processRecord struct {
 	Socket    string    `json:"socket"`
 }
 
-// readJSON reads a file of this agent into v; found is false where there is none.
+// readJSON reads one of the agent's records into v and checks its format version. found is false if the file does not
+// exist.
 func readJSON(path string, v any, version *int) (found bool, err error) {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -106,10 +107,10 @@ func readJSON(path string, v any, version *int) (found bool, err error) {
 	return true, nil
 }
 
-// errLocked is returned while another agent has the directory.
+// errLocked is returned while another agent holds the directory's lock.
 var errLocked = errors.New("another agent has locked it")
 
-// unlock releases the lock. Closing alone would not while a forked process has not executed its program yet.
+// unlock releases the lock explicitly. Closing the file is not enough while a forked child has not called exec yet.
 func unlock(f *os.File) error { return errors.Join(unix.Flock(int(f.Fd()), unix.LOCK_UN), f.Close()) }
 
 // lock keeps other agents out of dir until the file is closed.

@@ -33,7 +33,7 @@ func (a *Agent) observe(ctx context.Context) (_ agentapi.Status, stalled bool) {
 	a.mu.Lock()
 	spec, hash, record := a.mu.spec, a.mu.hash, a.mu.stores
 	problems := append([]agentapi.Problem{}, a.mu.problems...)
-	steps := a.mu.steps.status // replaced, never changed
+	steps := a.mu.steps.status // replaced, never mutated
 	a.mu.Unlock()
 	problems = append(problems, a.ownProblems()...)
 	st := agentapi.Status{
@@ -85,7 +85,7 @@ func (a *Agent) observe(ctx context.Context) (_ agentapi.Status, stalled bool) {
 	for _, err := range slices.Concat(errs, sideErrs) {
 		switch {
 		case err == nil, errors.Is(err, os.ErrNotExist) && (st.Converging != nil || len(a.problemsNow()) > 0):
-			// what is missing is being made, or told by the convergence
+			// The directory is being created, or the convergence has reported it.
 		case errors.Is(err, status.ErrNoAnswer):
 			stalled = true
 			problems = append(problems, problem("a disk is unresponsive", err, "Check the disk; the status shows its last known state."))
@@ -110,7 +110,7 @@ func wanted(s supervise.State) string {
 	return agentapi.EngineStopped
 }
 
-// engine observes the engine's process and asks its API.
+// engine observes the engine's process and queries its API.
 func (a *Agent) engine(ctx context.Context, spec *agentapi.Spec, hash string) (agentapi.Engine, []agentapi.Problem) {
 	sup := settled(ctx, a.sup)
 	e := agentapi.Engine{Wanted: wanted(sup), Restarts: sup.Restarts, LastExit: sup.LastExit, HTTPAddress: httpAddress(spec)}
@@ -160,28 +160,28 @@ func (a *Agent) engine(ctx context.Context, spec *agentapi.Spec, hash string) (a
 	return e, slices.Concat(problems, d.problems(), a.otherProgram.problems())
 }
 
-// endBound is for how long a process that has to end may take until it counts as held.
+// endBound is how long a killed process may take to exit before it is reported as held.
 const endBound = 200 * time.Millisecond
 
-// settled is the supervisor's state, looked at again where a process is on its way out: one
-// that exits by itself looks for a moment as one that was killed and is held, for the
-// kernel ends its threads by SIGKILL.
+// settled returns the supervisor's state, waiting briefly if the process appears killed. The kernel terminates the
+// threads of an exiting process with SIGKILL, so a normal exit briefly looks like a killed process that is stuck.
 func settled(ctx context.Context, sup supervisor) supervise.State {
 	if s := sup.State(); !s.Killed {
 		return s
 	}
 	ctx, cancel := context.WithTimeout(ctx, endBound)
 	defer cancel()
-	_ = sup.Until(ctx, func(s supervise.State) bool { return !s.Killed }) // what it is then, is told below
+	_ = sup.Until(ctx, func(s supervise.State) bool { return !s.Killed }) // after a timeout, report the state as it is
 	return sup.State()
 }
 
-// ours tells whether the engine is the node's. A client does not know its cluster before a server answers it.
+// ours reports whether the engine belongs to this node. A client node does not know its cluster ID until a server
+// responds.
 func ours(spec *agentapi.Spec, s *api.NodeStores) bool {
 	return s.Node == spec.Node && s.NodeID == config.NodeID(spec.Cluster.ID, spec.Node) && (s.ClusterID == spec.Cluster.ID || spec.IsClient() && s.ClusterID == "")
 }
 
-// absent is the state of an engine that has no process.
+// absent returns the state of an engine that has no process.
 func absent(s supervise.State) string {
 	switch {
 	case !s.Wanted:
@@ -193,6 +193,6 @@ func absent(s supervise.State) string {
 	}
 }
 
-// httpAddress is where the engine answers its agent: in the clear, and with TLS on
-// loopback alone.
+// httpAddress returns the address at which the agent reaches the engine over plain HTTP. With TLS enabled, it is a
+// loopback address.
 func httpAddress(spec *agentapi.Spec) string { return config.HTTPAddress(spec) }

@@ -17,10 +17,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/provision"
 )
 
-// The loop converges again and again while a step has failed; the step is not run
-// again. One that could not be begun is.
+// Repeated convergences do not rerun a failed step, but do retry steps that could not be started.
 //
-// Seen to fail without ended: a mark for each convergence.
+// Without the ended flag, the test fails with one mark per convergence.
 func TestFailedStepInBackground(t *testing.T) {
 	dir := t.TempDir()
 	a, err := open(t.Context(), Options{Dir: dir, Binary: "/bin/false", Logger: hclog.NewNullLogger()})
@@ -49,7 +48,7 @@ func TestFailedStepInBackground(t *testing.T) {
 		}
 	}
 	record := filepath.Join(dir, provisionDir)
-	if err := os.WriteFile(record, nil, 0o600); err != nil { // in the record's way
+	if err := os.WriteFile(record, nil, 0o600); err != nil { // a file blocks the record's directory
 		t.Fatal(err)
 	}
 	again("cannot be run", "")
@@ -65,11 +64,11 @@ func TestFailedStepInBackground(t *testing.T) {
 	}
 	a.converge(true)
 	again("step s failed", "x\nx\n")
-	a.converge(false) // asked for by somebody who sends no spec
+	a.converge(false) // requested without a new spec
 	again("step s failed", "x\nx\n")
 }
 
-// Every decision as a person reads it.
+// TestStepOperations checks the description of each kind of decision.
 func TestStepOperations(t *testing.T) {
 	steps := []agentapi.Step{{Name: "motd", File: &agentapi.FileStep{}}, {Name: "tune", Shell: &agentapi.ShellStep{}}}
 	var texts []string
@@ -96,7 +95,7 @@ func TestStepOperations(t *testing.T) {
 	}
 }
 
-// The agent that has the steps on record says what the next PUT does.
+// pendingProvision uses the recorded steps to report what the next PUT would do.
 func TestPendingProvision(t *testing.T) {
 	dir := t.TempDir()
 	a, err := open(t.Context(), Options{Dir: dir, Binary: "/bin/false", Logger: hclog.NewNullLogger()})

@@ -17,7 +17,7 @@ import (
 
 var _ agentapi.Owner = (*Agent)(nil)
 
-// EngineToken implements agentapi.Owner. The engine reads the file when somebody shows it the secret.
+// EngineToken implements agentapi.Owner. The engine reads the file when a request presents the token.
 func (a *Agent) EngineToken(context.Context) (agentapi.EngineToken, error) {
 	at, err := a.place()
 	if err != nil {

@@ -21,18 +21,18 @@ const trialBound = 3 * time.Minute
 // observationGap is the longest time between two observations of a trial by an agent that is not blocked.
 const observationGap = 2 * time.Minute
 
-// trialClock tells whether the engine of a new program has had its time.
+// A trialClock decides when the trial of a new binary has timed out.
 type trialClock struct {
-	read time.Time // when an engine was last seen to read its data, within the time for that, or a stall was noticed
+	read time.Time // when a stall, or an engine loading its data within the allowed time, was last seen
 	seen time.Time // the previous observation
 }
 
-// restart gives the engine its full time again. A stalled disk is no evidence against a program.
+// restart gives the engine its full time again. A stalled disk is not evidence against a binary.
 func (c *trialClock) restart(now time.Time) { c.read = now }
 
-// late takes note of the node as it is now, in a trial that began then.
+// late records an observation of the node, and reports whether the trial that started at began has timed out.
 func (c *trialClock) late(began, now time.Time, st agentapi.Status) bool {
-	blocked := c.seen.After(began) && now.Sub(c.seen) > observationGap // by the boot disk
+	blocked := c.seen.After(began) && now.Sub(c.seen) > observationGap // the agent was blocked on the boot disk
 	if blocked || reads(st.Engine) && now.Sub(began) <= st.ReadTime() {
 		c.restart(now)
 	}
@@ -40,7 +40,7 @@ func (c *trialClock) late(began, now time.Time, st agentapi.Status) bool {
 	return min(now.Sub(began), now.Sub(c.read)) > trialBound
 }
 
-// reads tells whether an engine is at its snapshots, or at the log that follows them.
+// reads reports whether the engine is still restoring snapshots or replaying its log.
 func reads(e agentapi.Engine) bool {
 	return e.State == agentapi.EngineStarting ||
 		e.Stores != nil && slices.ContainsFunc(e.Stores.Stores, func(s api.Store) bool { return slices.ContainsFunc(s.Partitions, behind) })
@@ -48,11 +48,12 @@ func reads(e agentapi.Engine) bool {
 
 func behind(p api.Partition) bool { return !health.CaughtUp(p.AppliedIndex, p.CommitIndex) }
 
-// doubt says why an engine is not well, empty where nothing speaks against its program; over: nor will it be.
+// doubt returns why the engine is unhealthy, or "" if there is no evidence against its binary. over indicates that
+// waiting will not help.
 func doubt(e agentapi.Engine, s supervise.State) (why string, over bool) {
 	switch e.State {
 	case agentapi.EngineRunning:
-		if len(e.Stores.Stores) == 0 && e.Leader == "" { // a client
+		if len(e.Stores.Stores) == 0 && e.Leader == "" { // a client node
 			return "it cannot reach a leader", false
 		}
 		return unwell(e.Stores), false
@@ -60,8 +61,8 @@ func doubt(e agentapi.Engine, s supervise.State) (why string, over bool) {
 		return "it does not respond", false
 	case agentapi.EngineFailed:
 		switch {
-		case s.Failures == 0, s.Idle: // the node keeps it back, or somebody stopped it by hand
-		case s.Err != nil: // it was not even started
+		case s.Failures == 0, s.Idle: // the node is not ready, or the engine was stopped manually
+		case s.Err != nil: // the process could not be started
 			return s.Err.Error(), true
 		default:
 			return cmp.Or(e.LastExit, "it exited"), true
@@ -70,7 +71,7 @@ func doubt(e agentapi.Engine, s supervise.State) (why string, over bool) {
 	return "", false
 }
 
-// unwell says why an engine is no full member of its cluster, empty where it is.
+// unwell returns why the engine is not a full member of its cluster, or "" if it is one.
 func unwell(s *api.NodeStores) string {
 	for _, st := range s.Stores {
 		for _, p := range st.Partitions {

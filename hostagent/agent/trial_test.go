@@ -44,11 +44,11 @@ func TestDoubt(t *testing.T) {
 	}
 }
 
-// TestTrialClock: reading the data does not count, for as long as so much data may take.
+// TestTrialClock checks that time spent loading data does not count, up to the limit for that amount of data.
 func TestTrialClock(t *testing.T) {
 	for name, tc := range map[string]struct {
 		data             []int64       // seconds that each store may take
-		starts, replayed time.Duration // until when; then it knows no leader
+		starts, replayed time.Duration // when each phase ends; afterwards the engine has no leader
 		want             time.Duration
 	}{
 		"no data, and no answer":    {starts: time.Hour, want: 3 * time.Minute},

@@ -14,23 +14,22 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
 
-// unitFile is in the directory of an agent whose engine systemd runs: which engine was
-// started from which text of its unit. Times would not tell: a clock that was far off is
-// set right while an engine runs.
+// unitFile records, in systemd mode, the unit file content that the engine was started with. Timestamps cannot
+// establish this, because a wrong clock may be corrected while the engine runs.
 const unitFile = "engine-unit.json"
 
 // unitRecord is engine-unit.json.
 type unitRecord struct {
 	Format int `json:"format"`
-	// Engine is the process that was there when its unit was last looked at, Unit what it
-	// was started from, Wanted what it should have been; Why is the difference in words.
+	// Engine is the process that was running when the unit was last checked. Unit is the hash of the unit that it was
+	// started with, and Wanted the hash of the desired unit. Why describes the difference.
 	Engine supervise.Identity `json:"engine"`
 	Unit   string             `json:"unit"`
 	Wanted string             `json:"wanted"`
 	Why    string             `json:"why,omitempty"`
 }
 
-// notRead is the hash of a unit that systemd had read before the one that is in its file.
+// notRead replaces the hash if systemd has loaded an older version of the unit than the file contains.
 const notRead = "unknown"
 
 func hashOf(text string) string {
@@ -38,9 +37,9 @@ func hashOf(text string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// next is the record before a unit is brought from its file's text to the one of a plan,
-// while p runs. An engine that is not on record was started from what is in the file: an
-// agent writes it, and has systemd read it, only after it has looked here.
+// next returns the record to persist before the plan rewrites the unit while p is running. An unrecorded engine must
+// have been started from the file's current content, because the agent always updates the record before it writes the
+// file and reloads systemd.
 func (r unitRecord) next(p *supervise.Info, plan servicePlan, why string) unitRecord {
 	n := unitRecord{Format: format, Wanted: hashOf(plan.unit)}
 	if p == nil {
@@ -66,7 +65,7 @@ func (r unitRecord) next(p *supervise.Info, plan servicePlan, why string) unitRe
 	return n
 }
 
-// change is the restart that a process needs for its unit.
+// change returns the restart that process p needs if its unit has changed.
 func (r unitRecord) change(p supervise.Identity) []agentapi.Change {
 	if r.Engine != p || r.Unit == r.Wanted {
 		return nil
@@ -85,7 +84,7 @@ func (a *Agent) restartsFor(plan servicePlan) bool {
 	return p != nil && len(a.mu.unit.next(p, plan, "").change(p.Identity)) > 0
 }
 
-// keepUnit brings the record up to date, durably, before anything is done.
+// keepUnit durably updates the record. It must be called before the plan is carried out.
 func (a *Agent) keepUnit(plan servicePlan) error {
 	p, why := a.sup.State().Process, ""
 	for _, act := range plan.actions {

@@ -9,7 +9,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 )
 
-// Which engine was started from which text of its unit is told whatever clocks say.
+// The record tracks which unit content each engine was started with, without relying on clocks.
 func TestUnitRecord(t *testing.T) {
 	first, second := supervise.Info{}, supervise.Info{}
 	first.Identity, second.Identity = supervise.Identity{PID: 7, StartTicks: 1, BootID: "b"}, supervise.Identity{PID: 7, StartTicks: 2, BootID: "b"}
@@ -26,7 +26,7 @@ func TestUnitRecord(t *testing.T) {
 		p    *supervise.Info
 		plan servicePlan
 		why  string
-		want string // for what a restart is due
+		want string // the reason for a pending restart
 	}{
 		{"no unit, no engine", nil, servicePlan{unit: "a"}, "", ""},
 		{"an engine", &first, same("a"), "", ""},

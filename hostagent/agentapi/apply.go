@@ -9,33 +9,34 @@ import (
 	"time"
 )
 
-// ApplySilence is for how long an apply that changes the cluster may say nothing until another one goes on in its place.
+// ApplySilence is how long an apply may go without a heartbeat before another apply can take its place.
 const ApplySilence = time.Minute
 
-// Apply is an apply that changes a cluster, as it tells it to the agents, again and again: two at once could stop two
-// servers.
+// Apply is the heartbeat that an apply sends to the agents while it changes a cluster. It excludes concurrent applies,
+// which could stop two servers at the same time.
 type Apply struct {
-	ID string `json:"id"` // any word of its own
-	By string `json:"by"` // who it is, for a person
-	// Host names what PID counts in; empty: nobody else can look for the process.
+	ID string `json:"id"` // an arbitrary string that is unique to the apply
+	By string `json:"by"` // who runs the apply, for display
+	// Host identifies the namespace of PID. If it is empty, other applies cannot check whether the process is alive.
 	Host string `json:"host"`
 	PID  int    `json:"pid"`
-	// Over says that it has ended.
+	// Over indicates that the apply has finished.
 	Over bool `json:"over,omitempty"`
-	// Instead is the ID of one that is known to have ended without a word.
+	// Instead is the ID of an apply that is known to have died without reporting it.
 	Instead string `json:"instead,omitempty"`
 }
 
-// Applying is the apply that an agent knows of.
+// Applying is the current apply, as recorded by an agent.
 type Applying struct {
-	ID       string `json:"id"` // empty: none
+	ID       string `json:"id"` // empty if no apply is in progress
 	By       string `json:"by"`
 	Host     string `json:"host"`
 	PID      int    `json:"pid"`
-	SilentMS int64  `json:"silent_ms"` // since it was heard
+	SilentMS int64  `json:"silent_ms"` // milliseconds since its last heartbeat
 }
 
-// Next is who is at work after a word of c, while now has been silent for a time; heard: it was the one that spoke.
+// Next returns the current apply after heartbeat c, given that the receiver's last heartbeat was silent ago. heard
+// reports whether c is that apply.
 func (now Applying) Next(silent time.Duration, c Apply) (next Applying, heard bool) {
 	free := now.ID == "" || now.ID == c.ID || now.ID == c.Instead || silent > ApplySilence
 	switch {
@@ -47,13 +48,13 @@ func (now Applying) Next(silent time.Duration, c Apply) (next Applying, heard bo
 	return Applying{ID: c.ID, By: c.By, Host: c.Host, PID: c.PID}, true
 }
 
-// Applies is a Backend that keeps applies apart.
+// Applies is a Backend that prevents concurrent applies.
 type Applies interface {
-	// Apply takes down that an apply is at work, unless another one is, and returns which is.
+	// Apply records c as the current apply unless another is in progress, and returns the current apply.
 	Apply(ctx context.Context, c Apply) (Applying, error)
 }
 
-// Apply tells the agent of an apply. It may go on where the answer has its ID.
+// Apply sends an apply's heartbeat. The apply may proceed if the response has its ID.
 func (c *Client) Apply(ctx context.Context, a Apply) (Applying, error) {
 	return call[Applying](ctx, c, http.MethodPost, "/v1/apply", a)
 }

@@ -16,20 +16,19 @@ import (
 	"time"
 )
 
-// ErrUnreachable is returned, wrapped, where no agent answered: no socket,
-// nobody listening, a connection that broke, or no answer in time. Whether a
-// request that was on its way took effect is then not known; every request of
-// this API may be repeated.
+// ErrUnreachable is wrapped in the error if no agent responded: the socket is missing or has no listener, the
+// connection broke, or the request timed out. The request may or may not have taken effect. Every request of this API
+// is safe to retry.
 var ErrUnreachable = errors.New("the host agent does not respond")
 
 // answerTimeout bounds a call whose context has no deadline.
 const answerTimeout = time.Minute
 
-// maxAnswer bounds what is read of an answer.
-const maxAnswer = 2 * MaxBody // a status has the spec, indented
+// maxAnswer limits the size of a response, in bytes.
+const maxAnswer = 2 * MaxBody // a status includes the spec, indented
 
-// Client speaks to one node's agent. It holds no connection between calls, so
-// an agent may come and go. Safe for concurrent use.
+// Client is a client for one node's agent. It keeps no connection between calls, so the agent may restart in between.
+// It is safe for concurrent use.
 type Client struct {
 	http  *http.Client
 	where string // for messages
@@ -57,9 +56,8 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 	return call[Status](ctx, c, http.MethodGet, "/v1/status", nil)
 }
 
-// PutSpec makes spec the node's spec and returns what it changed. A spec that
-// is refused changes nothing and gives an *Error. What takes long goes on after it:
-// SpecResult.Converging. secrets may be nil.
+// PutSpec makes spec the node's spec and returns the changes. A rejected spec changes nothing and yields an *Error.
+// Slow operations continue in the background; see SpecResult.Converging. secrets may be nil.
 func (c *Client) PutSpec(ctx context.Context, spec *Spec, secrets Secrets) (SpecResult, error) {
 	return call[SpecResult](ctx, c, http.MethodPut, "/v1/spec", SpecRequest{*spec, secrets})
 }
@@ -69,17 +67,17 @@ func (c *Client) DryRun(ctx context.Context, spec *Spec, secrets Secrets) (SpecR
 	return call[SpecResult](ctx, c, http.MethodPut, "/v1/spec?dry_run=1", SpecRequest{*spec, secrets})
 }
 
-// Pending returns what the next PutSpec of the spec in force would do.
+// Pending returns what the next PutSpec of the current spec would do.
 func (c *Client) Pending(ctx context.Context) (Pending, error) {
 	return call[Pending](ctx, c, http.MethodGet, "/v1/pending", nil)
 }
 
-// PKI returns what the node holds of the cluster's certificates.
+// PKI returns the state of the node's certificates.
 func (c *Client) PKI(ctx context.Context) (PKI, error) {
 	return call[PKI](ctx, c, http.MethodGet, "/v1/pki", nil)
 }
 
-// MakeCA has the node make a CA: see NewCA.
+// MakeCA creates a CA on the node. See NewCA.
 func (c *Client) MakeCA(ctx context.Context, ca NewCA) (PKI, error) {
 	return call[PKI](ctx, c, http.MethodPost, "/v1/pki/ca", ca)
 }
@@ -90,19 +88,17 @@ func (c *Client) ExportPKI(ctx context.Context, to ...string) (PKIBundle, error)
 	return call[PKIBundle](ctx, c, http.MethodPost, "/v1/pki/export", Recipients{to})
 }
 
-// ImportPKI gives the node the CA and its key. What it trusts already it goes on
-// trusting; its own certificate stays.
+// ImportPKI gives the node the CA and its key. The node keeps its own certificate and the CAs that it already trusts.
 func (c *Client) ImportPKI(ctx context.Context, b PKIBundle) (PKI, error) {
 	return call[PKI](ctx, c, http.MethodPost, "/v1/pki/import", b)
 }
 
-// IssueCertificate makes the node's key and certificate anew, signed by the newest CA.
+// IssueCertificate generates a new key for the node, and a certificate signed by the newest CA.
 func (c *Client) IssueCertificate(ctx context.Context) (PKI, error) {
 	return call[PKI](ctx, c, http.MethodPost, "/v1/pki/issue", nil)
 }
 
-// ForgetCAs has the node trust its newest CA alone. A node whose own certificate is
-// of an older one refuses.
+// ForgetCAs makes the node trust only its newest CA. It fails if the node's certificate was issued by an older CA.
 func (c *Client) ForgetCAs(ctx context.Context) (PKI, error) {
 	return call[PKI](ctx, c, http.MethodPost, "/v1/pki/forget", nil)
 }
@@ -112,24 +108,24 @@ func (c *Client) Devices(ctx context.Context) (json.RawMessage, error) {
 	return call[json.RawMessage](ctx, c, http.MethodGet, "/v1/devices", nil)
 }
 
-// Start wants the engine running and starts it if it is not.
+// Start sets the desired state to running, and starts the engine if necessary.
 func (c *Client) Start(ctx context.Context) (Status, error) {
 	return call[Status](ctx, c, http.MethodPost, "/v1/engine/start", nil)
 }
 
-// Stop wants the engine stopped, and stops it. That is remembered: neither a
-// new agent nor a new spec starts it again, only Start and Restart do.
+// Stop stops the engine and persists that as the desired state. Only Start and Restart start it again; a new agent or
+// spec does not.
 func (c *Client) Stop(ctx context.Context) (Status, error) {
 	return call[Status](ctx, c, http.MethodPost, "/v1/engine/stop", nil)
 }
 
-// Restart stops the engine if it runs and starts it with the configuration in force.
+// Restart stops the engine if it is running, and starts it with the current configuration.
 func (c *Client) Restart(ctx context.Context) (Status, error) {
 	return call[Status](ctx, c, http.MethodPost, "/v1/engine/restart", nil)
 }
 
-// ConvertLog restarts the engine and has it move its logs into the backend of the spec. Whether it could
-// the stores of the status say, and the engine's problems why not.
+// ConvertLog restarts the engine and makes it convert its logs to the spec's backend. The stores in the status show
+// whether it succeeded, and the engine's problems explain a failure.
 func (c *Client) ConvertLog(ctx context.Context) (Status, error) {
 	return call[Status](ctx, c, http.MethodPost, "/v1/engine/convert", nil)
 }
@@ -160,7 +156,7 @@ func call[T any](ctx context.Context, c *Client, method, path string, body any) 
 	if err != nil {
 		return answer, c.unreachable(ctx, err)
 	}
-	defer func() { _ = resp.Body.Close() }() // read to its end or given up
+	defer func() { _ = resp.Body.Close() }() // fully read or abandoned
 	b, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
 	if err != nil {
 		return answer, c.unreachable(ctx, err)
@@ -174,8 +170,8 @@ func call[T any](ctx context.Context, c *Client, method, path string, body any) 
 	return answer, nil
 }
 
-// unreachable classes a failure to get an answer. A call that the caller gave
-// up says nothing about the agent.
+// unreachable wraps err in ErrUnreachable, unless the caller canceled the request, which implies nothing about the
+// agent.
 func (c *Client) unreachable(ctx context.Context, err error) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return ctx.Err()

@@ -17,7 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// serve answers on a socket in a directory whose path alone exceeds sun_path.
+// serve serves h on a socket in a directory whose path alone exceeds sun_path.
 func serve(t *testing.T, h http.Handler) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), strings.Repeat("deep/", 30))

@@ -13,10 +13,9 @@ import (
 	"strings"
 )
 
-// Diff returns what to changes of from, sorted by attribute. Servers and steps are
-// compared by name, other lists by position; steps that are in both in another order
-// are a change of provision. Long texts of steps show as a hash. A nil from is a node
-// without a spec: everything is new, and nothing runs that had to restart.
+// Diff returns the changes between two specs, sorted by attribute. Servers and steps are compared by name, and other
+// lists by position. Reordered steps are reported as a change of "provision". The values of steps appear as Hidden. A
+// nil from stands for a node without a spec: every attribute is new, and none requires a restart.
 func Diff(from, to *Spec) []Change {
 	node := ""
 	if to != nil {
@@ -56,8 +55,7 @@ func Compare(from, to map[string]string, node string) []Change {
 
 func byAttribute(x, y Change) int { return strings.Compare(x.Attribute, y.Attribute) }
 
-// RestartRequired is the part of Diff that a running engine does not take over
-// until it restarts.
+// RestartRequired returns the changes in Diff that take effect only when the engine restarts.
 func RestartRequired(running, inForce *Spec) []Change {
 	if running == nil || inForce == nil {
 		return nil
@@ -65,23 +63,23 @@ func RestartRequired(running, inForce *Spec) []Change {
 	return slices.DeleteFunc(Diff(running, inForce), func(c Change) bool { return !c.Restart })
 }
 
-// needsRestart tells which attributes an engine reads only at its start. The
-// others it reads again on SIGHUP, or it never sees them, or they say nothing to
-// an engine that runs: it has drained every side of earlier configurations.
+// needsRestart reports whether the engine reads an attribute only at startup. Other attributes are reloaded on SIGHUP,
+// are not passed to the engine, or are irrelevant to a running engine, which has already drained all previous side
+// directories.
 func needsRestart(attr string) bool {
 	if attr == "wal_failover.prev_path" || slices.Contains(balancerRolloutOptions, attr) {
 		return false
 	}
 	if strings.HasPrefix(attr, "stores.") || strings.HasPrefix(attr, "side_disk.") {
-		// How a disk is found and made is the agent's; the directory is the engine's.
+		// Disk selection and formatting concern only the agent. The engine sees only the directory.
 		return !strings.Contains(attr, ".disk.")
 	}
 	group, _, _ := strings.Cut(attr, ".")
 	return !slices.Contains([]string{"version", "log", "log_sinks", "server", "tls", "provision", "backup", "clients", "leader_placement", "node_meta"}, group)
 }
 
-// reloaded tells what a running engine takes over of the list of servers: who joins, who leaves, who votes, and where
-// another one is. An engine that has another address itself has to restart.
+// reloaded reports whether a running engine can reload a change to the server list. It can reload membership, voting
+// status and the addresses of other servers, but not its own address.
 func reloaded(attr, node string) bool {
 	return strings.HasPrefix(attr, "servers.") && attr != "servers."+node+".address"
 }
@@ -107,7 +105,7 @@ func Flatten[T any](v *T) map[string]string {
 	}
 	var tree map[string]any
 	dec := json.NewDecoder(bytes.NewReader(b))
-	dec.UseNumber() // a size is told as it was written, not as 4.29e+10
+	dec.UseNumber() // show sizes as written, not as 4.29e+10
 	if err := dec.Decode(&tree); err != nil {
 		panic(fmt.Sprintf("agentapi: an encoded spec does not decode: %v", err))
 	}

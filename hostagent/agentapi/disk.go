@@ -9,30 +9,30 @@ import (
 	"strings"
 )
 
-// Disk is a disk that the agent finds among the node's devices, formats if it is
-// blank, and mounts. Nothing else is ever formatted, but for what Wipe names.
-// Package hostagent/layout/disk says by which rules.
+// Disk is a disk that the agent finds among the node's devices, formats if it is blank, and mounts. A disk that is not
+// blank is formatted only if Wipe names its content. Package hostagent/layout/disk documents the rules.
 type Disk struct {
 	Match DiskMatch `json:"match"`
 	// FileSystem is ext4 or xfs.
 	FileSystem string `json:"filesystem"`
-	// Mount is the mount point; the directory of the store, or of the side, lies below it.
+	// Mount is the mount point. The store or side directory must be inside it.
 	Mount string `json:"mount"`
-	// MinSizeBytes refuses a smaller device; 0 is any.
+	// MinSizeBytes is the minimum size of the device, or 0 for no minimum.
 	MinSizeBytes int64 `json:"min_size_bytes,omitempty"`
-	// Wipe names what the agent may destroy on the device to make the file system; nil is nothing.
+	// Wipe identifies existing content that the agent may destroy to create the file system. If it is nil, nothing is
+	// destroyed.
 	Wipe *DiskContent `json:"wipe,omitempty"`
-	// Made says that the file system was made before, by this machine or one in whose place it is:
-	// a blank device is not the disk that is meant, and is refused.
+	// Made indicates that this machine, or one that it replaces, has already created the file system. A blank device is
+	// then the wrong disk, and is rejected.
 	Made bool `json:"made,omitempty"`
-	// LocalSSD says that the device is a local SSD, which is blank after its machine was stopped. The agent then makes the
-	// store anew without being asked, and the server joins its cluster as a new one. Only a device that is one is taken.
+	// LocalSSD indicates that the device is a local SSD, which is blank after a machine stop. The agent then recreates
+	// the store automatically, and the server rejoins as a new member. Other kinds of device are rejected.
 	LocalSSD bool `json:"local_ssd,omitempty"`
 }
 
-// DiskMatch says which device: all that is set has to fit, and one device alone.
-// Nothing set is the only blank disk of MinSizeBytes or more that no other disk of
-// the spec names; the disk that has the file system already comes before it.
+// DiskMatch selects a device. Exactly one device must match all the fields that are set. The zero value selects the
+// disk that already has the file system or, failing that, the only blank disk of at least MinSizeBytes that no other
+// disk of the spec selects.
 type DiskMatch struct {
 	Name   string `json:"name,omitempty"` // the kernel's name, or its path in /dev
 	Serial string `json:"serial,omitempty"`
@@ -42,19 +42,19 @@ type DiskMatch struct {
 	SizeBytes int64 `json:"size_bytes,omitempty"`
 }
 
-// DiskContent is a file system, or what else blkid tells, by type and UUID.
+// DiskContent identifies a file system, or another signature that blkid reports, by type and UUID.
 type DiskContent struct {
 	Type string `json:"type"`
 	UUID string `json:"uuid"`
 }
 
-// FileSystems are those that a disk may have.
+// FileSystems lists the supported file systems.
 var FileSystems = []string{"ext4", "xfs"}
 
-// minFileSystem is the least that mkfs makes a file system on, in bytes.
+// minFileSystem is the smallest device size that mkfs accepts, in bytes.
 const minFileSystem = 300 << 20
 
-// checkDisks looks at the disks of the stores and the side.
+// checkDisks validates the disks of the stores and the side disk.
 func (s *Spec) checkDisks() *Error {
 	mounts := map[string]string{}
 	check := func(field, path, device string, d *Disk) *Error {

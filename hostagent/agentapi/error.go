@@ -9,19 +9,19 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// Error is a failure as a person reads it: what failed, why, and what to do next. It
-// is the body of every answer of 400 and above, and what the programs say among each other.
+// Error is a user-facing error that states what failed, why, and what to do next. It is the body of every response with
+// a status of 400 or above, and is also used within the provider and the command line.
 type Error struct {
 	What string `json:"what"`
 	Why  string `json:"why"`
 	Next string `json:"next"`
 	// Field is the field of a spec, or the attribute of a configuration, that the error is about.
 	Field string `json:"field,omitempty"`
-	// Err is the error behind it. Its text stands where Why is empty.
+	// Err is the underlying error. Its text is used if Why is empty.
 	Err error `json:"-"`
 }
 
-// Error reads as "What: why. Next", leaving out what is empty.
+// Error returns "What: why. Next", omitting empty parts.
 func (e *Error) Error() string {
 	s, why := e.What, e.cause()
 	if s != "" && why != "" {
@@ -37,7 +37,7 @@ func (e *Error) Error() string {
 // Problem returns the parts of the error.
 func (e *Error) Problem() api.Problem { return api.Problem{What: e.What, Why: e.cause(), Next: e.Next} }
 
-// cause is why, in words.
+// cause returns Why, or the text of Err if Why is empty.
 func (e *Error) cause() string {
 	if e.Why == "" && e.Err != nil {
 		return e.Err.Error()
@@ -45,5 +45,5 @@ func (e *Error) cause() string {
 	return e.Why
 }
 
-// Unwrap returns the error behind it.
+// Unwrap returns the underlying error.
 func (e *Error) Unwrap() error { return e.Err }

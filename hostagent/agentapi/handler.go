@@ -17,21 +17,21 @@ import (
 // MaxBody bounds the body of a request in bytes.
 const MaxBody = 16 << 20
 
-// What the body of a request is.
+// Descriptions of request bodies, for error messages.
 const (
 	aSpec    = "the node spec"
 	aRequest = "the request"
 )
 
-// Backend is what the handler needs of an agent. Safe for concurrent use. An
-// error that is no *Error is answered as a failure of the agent.
+// Backend is the agent as the handler uses it. It must be safe for concurrent use. An error other than an *Error is
+// reported as an internal failure of the agent.
 type Backend interface {
 	// Status never blocks on a disk.
 	Status(ctx context.Context) Status
-	// PutSpec makes the spec the node's, or with dryRun only says what would change.
+	// PutSpec sets the node's spec. With dryRun, it only reports what would change.
 	PutSpec(ctx context.Context, spec *Spec, secrets Secrets, dryRun bool) (SpecResult, error)
 	Pending(ctx context.Context) (Pending, error)
-	// Certificates: see the methods of Client.
+	// Client documents the certificate methods.
 	PKI(ctx context.Context) (PKI, error)
 	MakeCA(ctx context.Context, ca NewCA) (PKI, error)
 	ExportPKI(ctx context.Context, to []string) (PKIBundle, error)
@@ -39,15 +39,15 @@ type Backend interface {
 	IssueCertificate(ctx context.Context) (PKI, error)
 	ForgetCAs(ctx context.Context) (PKI, error)
 	Devices(ctx context.Context) (any, error)
-	// Start, Stop and Restart come back once it is done, or with what hinders it.
+	// Start, Stop and Restart block until the operation completes or fails.
 	Start(ctx context.Context) error
 	Stop(ctx context.Context) error
 	Restart(ctx context.Context) error
 }
 
-// Converter is a Backend that can move the logs of its engine into the backend that the spec names.
+// Converter is a Backend that can convert its engine's logs to the log backend in the spec.
 type Converter interface {
-	// ConvertLog restarts the engine, and has it convert its logs before it serves.
+	// ConvertLog restarts the engine, which converts its logs before it serves.
 	ConvertLog(ctx context.Context) error
 }
 
@@ -120,12 +120,12 @@ func dryRun(r *http.Request) (bool, error) {
 		return true, nil
 	case "0", "false":
 		return false, nil
-	default: // never take a change for granted
+	default: // never apply a change because of a mistyped value
 		return false, &Error{What: "the request is refused", Why: fmt.Sprintf("dry_run = %q: unknown value", v), Next: "Use dry_run=1 or omit it.", Field: "dry_run"}
 	}
 }
 
-// handlePKI serves what concerns certificates.
+// handlePKI registers the certificate routes.
 func handlePKI(mux *http.ServeMux, b Backend) {
 	mux.HandleFunc("GET /v1/pki", func(w http.ResponseWriter, r *http.Request) {
 		p, err := b.PKI(r.Context())
@@ -162,11 +162,11 @@ func with[T, A any](do func(context.Context, T) (A, error)) http.HandlerFunc {
 	}
 }
 
-// DecodeSpec reads one spec, refusing what it does not know.
+// DecodeSpec reads one spec, and rejects unknown fields.
 func DecodeSpec(r io.Reader) (*Spec, error) { return decode[Spec](r, aSpec) }
 
-// decode reads one T, refusing what it does not know. noun is what a person calls the text. One that does
-// not decode is not repeated in the error: it may hold secrets.
+// decode reads one T, and rejects unknown fields. noun describes the input in errors. The input is never quoted in an
+// error, because it may contain secrets.
 func decode[T any](r io.Reader, noun string) (*T, error) {
 	v := new(T)
 	text, err := io.ReadAll(r)
@@ -212,5 +212,5 @@ func answer(w http.ResponseWriter, v any, err error) {
 func write(w io.Writer, v any) {
 	enc := json.NewEncoder(w)
 	enc.SetIndent("", "  ")
-	_ = enc.Encode(v) // the caller has gone; there is nobody to tell
+	_ = enc.Encode(v) // fails only if the client has disconnected
 }

@@ -5,16 +5,15 @@ package agentapi
 
 import "time"
 
-// PKI is what a node holds of the cluster's certificates; nothing in it is secret.
+// PKI is the state of a node's certificates. It contains no secrets.
 type PKI struct {
-	Cluster Cluster `json:"cluster"` // whose certificates these are; empty where there are none
+	Cluster Cluster `json:"cluster"` // empty if the node has no certificates
 	Node    string  `json:"node"`
-	// Recipient is the node's own public key (age): what is sealed to it, this node
-	// alone can open.
+	// Recipient is the node's age public key. Only this node can decrypt what is sealed to it.
 	Recipient string `json:"recipient"`
-	// CAs are those that the node trusts, the newest first; two while a CA is replaced.
+	// CAs lists the trusted CAs, newest first. There are two during a CA rotation.
 	CAs []Certificate `json:"cas"`
-	// CAKey says that the node has the key of the newest CA, and can sign.
+	// CAKey indicates that the node has the key of the newest CA, and can sign.
 	CAKey bool `json:"ca_key"`
 	// Exposed means that this client node once had the key of one of CAs, which should therefore be rotated.
 	Exposed bool `json:"exposed,omitempty"`
@@ -24,15 +23,14 @@ type PKI struct {
 	SupportsRoles bool `json:"supports_roles,omitempty"`
 	// CACopy is the state of the CA's copies on the node's data disks. It is empty if the node keeps no copies.
 	CACopy CACopy `json:"ca_copy,omitempty"`
-	// CARotation is the word that the newest CA was asked for with.
+	// CARotation is the rotation value that the newest CA was created with.
 	CARotation string `json:"ca_rotation,omitempty"`
-	// Certificate is the node's own, nil before there is one, and Rotation the word
-	// that it was asked for with.
+	// Certificate is the node's certificate, or nil if it has not been issued. Rotation is the rotation value that it
+	// was issued with.
 	Certificate *Certificate `json:"certificate,omitempty"`
 	Rotation    string       `json:"rotation,omitempty"`
-	// Behind says, in words, what of these the engine that runs does not use yet. Nobody
-	// may count on what a node is behind with. Empty where nothing is, and in a Status,
-	// which does not ask.
+	// Behind describes which of these certificates the running engine does not use yet. Callers must not rely on them
+	// until it is empty. It is always empty in a Status, which does not probe the engine.
 	Behind string `json:"behind,omitempty"`
 }
 
@@ -46,12 +44,12 @@ const (
 	CACopyCurrent CACopy = "current" // every data disk has the node's CAs and the newest CA's key
 )
 
-// Certificate is one certificate.
+// Certificate describes an X.509 certificate.
 type Certificate struct {
 	// Fingerprint is SHA-256 of the whole certificate, in hexadecimal digits.
 	Fingerprint string `json:"fingerprint"`
-	// Issuer is the fingerprint of the CA that signed it, its own where it signed itself,
-	// empty where that is none of those that the node trusts.
+	// Issuer is the fingerprint of the signing CA, or the certificate's own if it is self-signed. It is empty if the
+	// node does not trust the issuer.
 	Issuer    string    `json:"issuer"`
 	NotBefore time.Time `json:"not_before"`
 	NotAfter  time.Time `json:"not_after"`
@@ -60,29 +58,27 @@ type Certificate struct {
 	ClientNode bool `json:"client_node,omitempty"`
 }
 
-// NewCA is the body of POST /v1/pki/ca. A node without a CA makes the cluster's first.
-// One whose newest CA has another rotation makes the next one, and from then on trusts
-// both; certificates stay until they are issued anew. Where it has this rotation
-// already, nothing happens. A node with a CA but without its key refuses.
+// NewCA is the body of POST /v1/pki/ca. A node without a CA creates the cluster's first CA. A node whose newest CA has
+// a different Rotation creates the next CA and then trusts both; existing certificates remain until they are reissued.
+// If Rotation is unchanged, nothing happens. A node that has a CA but not its key rejects the request.
 type NewCA struct {
 	Cluster  Cluster `json:"cluster"`
 	Node     string  `json:"node"`
 	Rotation string  `json:"rotation"`
 }
 
-// PKIBundle is what makes another node of the cluster one that signs, too. It is
-// readable for the recipients alone.
+// PKIBundle contains what another node needs to sign certificates. Only the recipients can decrypt its secrets.
 type PKIBundle struct {
 	Cluster  Cluster `json:"cluster"`
-	Node     string  `json:"node,omitempty"` // to whom it goes; set by whoever hands it over
+	Node     string  `json:"node,omitempty"` // the receiving node; set by the caller
 	Rotation string  `json:"rotation,omitempty"`
 	CAs      []byte  `json:"cas"` // PEM, the newest first
-	// Sealed are the secrets by their name, each encrypted (age) to the recipients:
-	// ca_key is the newest CA's; a gossip key has its place beside it.
+	// Sealed holds secrets by name, each encrypted to the recipients with age. "ca_key" is the key of the newest CA.
+	// The map leaves space for other secrets, such as a gossip key.
 	Sealed map[string][]byte `json:"sealed"`
 }
 
-// SealedCAKey is the newest CA's key among PKIBundle.Sealed.
+// SealedCAKey is the name of the newest CA's key in PKIBundle.Sealed.
 const SealedCAKey = "ca_key"
 
 // Recipients is the body of POST /v1/pki/export.

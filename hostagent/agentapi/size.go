@@ -19,8 +19,8 @@ var units = map[string]float64{
 
 var errSize = errors.New("not a size")
 
-// ParseSize reads a number of bytes: 256KiB, 1.5MiB, 10MB, 4096. KiB is 1024
-// bytes and KB is 1000; upper and lower case are the same.
+// ParseSize parses a size in bytes, such as 256KiB, 1.5MiB, 10MB or 4096. KiB is 1024 bytes and KB is 1000. Units are
+// case-insensitive.
 func ParseSize(s string) (int64, error) {
 	number := strings.TrimRightFunc(s, func(r rune) bool { return r < '0' || r > '9' })
 	unit, ok := units[strings.ToLower(strings.TrimSpace(s[len(number):]))]

@@ -12,11 +12,11 @@ import (
 	"path/filepath"
 )
 
-// maxSocketPath is what fits into sun_path beside the closing zero byte.
+// maxSocketPath is the capacity of sun_path without the terminating NUL.
 const maxSocketPath = 107
 
-// A path that does not fit is reached through a descriptor of its directory:
-// /proc/self/fd/N/agent.sock is short whatever the directory is called.
+// withShortPath calls use with a path that fits into sun_path. A longer path is replaced by /proc/self/fd/N/name, where
+// N is a descriptor of its directory.
 func withShortPath(path string, use func(path string) error) error {
 	if len(path) <= maxSocketPath {
 		return use(path)
@@ -38,16 +38,15 @@ func dialUnix(ctx context.Context, path string) (conn net.Conn, err error) {
 	})
 	if err != nil {
 		if op, ok := errors.AsType[*net.OpError](err); ok {
-			return nil, op.Err // the short path means nothing to a reader
+			return nil, op.Err // omit the short path, which would confuse the user
 		}
 		return nil, err
 	}
 	return conn, nil
 }
 
-// Listen makes the agent's socket at path, which only the owner may connect to.
-// A socket file that an earlier agent left is replaced: the caller holds the
-// lock that says no other agent lives. Closing the listener leaves the file.
+// Listen creates the agent's socket at path, accessible only to its owner. It replaces a socket left by a previous
+// agent, so the caller must hold the agent lock. Closing the listener does not remove the file.
 func Listen(path string) (net.Listener, error) {
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != os.ModeSocket {
 		return nil, fmt.Errorf("%s is not a socket, and is not replaced: %w", path, os.ErrExist)
@@ -62,12 +61,12 @@ func Listen(path string) (net.Listener, error) {
 		if err != nil {
 			return err
 		}
-		l.SetUnlinkOnClose(false) // the short path is another one by then
+		l.SetUnlinkOnClose(false) // by then, the short path may refer to another file
 		return os.Chmod(short, 0o600)
 	})
 	if err != nil {
 		if l != nil {
-			_ = l.Close() // the error before it is the one to tell
+			_ = l.Close() // the earlier error is more useful
 		}
 		return nil, fmt.Errorf("listen on %s: %w", path, err)
 	}

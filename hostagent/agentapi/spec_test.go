@@ -142,7 +142,7 @@ func TestDiff(t *testing.T) {
 	}
 }
 
-// Where logs fail over to, by store, in each mode.
+// TestSides checks where each store's log fails over to in each mode.
 func TestSides(t *testing.T) {
 	three := []StoreSpec{{Path: "/d/1"}, {Path: "/d/2"}, {Path: "/d/3"}}
 	for _, tc := range []struct {
@@ -169,7 +169,7 @@ func TestSides(t *testing.T) {
 	}
 }
 
-// prev_path is one path or several, and never restarts an engine that runs.
+// prev_path accepts one path or a list, and never requires a restart.
 func TestPrevPath(t *testing.T) {
 	for in, want := range map[string]Paths{`"/a"`: {"/a"}, `["/a","/b"]`: {"/a", "/b"}, `""`: nil, `null`: nil, `[]`: {}} {
 		s, err := DecodeSpec(strings.NewReader(`{"wal_failover": {"mode": "disabled", "prev_path": ` + in + `}}`))
@@ -200,7 +200,7 @@ func TestDecodeSpecRefuses(t *testing.T) {
 	}
 }
 
-// A body that does not decode is called by its name; one that is too large is said to be.
+// The error for an undecodable body names the kind of body, and reports an oversized body as such.
 func TestRefusedBodies(t *testing.T) {
 	large := `{"node":"` + strings.Repeat("a", MaxBody) + `"}`
 	for _, tc := range []struct{ method, path, body, what, why string }{
@@ -217,7 +217,7 @@ func TestRefusedBodies(t *testing.T) {
 	}
 }
 
-// A spec that is accepted stays the same through the wire, and equals itself.
+// A decoded spec is unchanged by a round trip through JSON.
 func FuzzDecodeSpec(f *testing.F) {
 	seed, err := json.Marshal(goodSpec())
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"unicode"
 )
 
-// Step is one provisioning step; package hostagent/provision says what it means and
-// checks it. Exactly one of File and Shell is set. Durations are Go's.
+// Step is a provisioning step, which package hostagent/provision defines and validates. Exactly one of File and Shell
+// is set. Durations use Go's syntax.
 type Step struct {
 	Name        string     `json:"name"`
 	Only        []string   `json:"only,omitempty"`
@@ -22,43 +22,43 @@ type Step struct {
 	Timeout     string     `json:"timeout,omitempty"`
 	Retries     int        `json:"retries,omitempty"`
 	Backoff     string     `json:"backoff,omitempty"`
-	Then        string     `json:"then,omitempty"` // all
+	Then        string     `json:"then,omitempty"` // "all" or empty
 	File        *FileStep  `json:"file,omitempty"`
 	Shell       *ShellStep `json:"shell,omitempty"`
 }
 
-// FileStep is a file with this content, or with that of a template.
+// FileStep writes a file from literal content or a template.
 type FileStep struct {
 	Path     string            `json:"path"`
 	Content  string            `json:"content,omitempty"`
 	Template string            `json:"template,omitempty"`
 	Vars     map[string]string `json:"vars,omitempty"`
-	// SecretVars are further variables: the name of a secret by that of the variable.
+	// SecretVars maps additional variables to the names of secrets.
 	SecretVars map[string]string `json:"secret_vars,omitempty"`
 	Owner      string            `json:"owner,omitempty"`
 	Group      string            `json:"group,omitempty"`
 	Mode       string            `json:"mode,omitempty"` // octal
 }
 
-// ShellStep is commands for /bin/sh -eu.
+// ShellStep runs commands with /bin/sh -eu.
 type ShellStep struct {
 	Inline []string          `json:"inline,omitempty"`
 	Script string            `json:"script,omitempty"`
 	Env    map[string]string `json:"env,omitempty"`
-	// SecretEnv are further variables: the name of a secret by that of the variable.
+	// SecretEnv maps additional environment variables to the names of secrets.
 	SecretEnv      map[string]string `json:"secret_env,omitempty"`
 	User           string            `json:"user,omitempty"`
 	Dir            string            `json:"dir,omitempty"`
 	ValidExitCodes []int             `json:"valid_exit_codes,omitempty"`
 }
 
-// maxShown is the longest text of a step that a change shows as it is.
+// maxShown is the length above which a step's value is replaced by its hash.
 const maxShown = 80
 
 const digestPrefix = "sha256:"
 
-// digests are the steps with their scripts and contents, and other values that do not
-// fit a line, as hashes. They are those that package provision shows.
+// digests returns a copy of steps in which scripts, contents and values that do not fit on a line are replaced by
+// hashes. The hashes match those that package provision shows.
 func digests(steps []Step) []Step {
 	steps = slices.Clone(steps)
 	for i := range steps {
@@ -80,7 +80,7 @@ func digests(steps []Step) []Step {
 	return steps
 }
 
-// values are variables as they may be shown. An empty one differs from none.
+// values returns variables in a printable form. An empty value is quoted to distinguish it from an unset variable.
 func values(vars map[string]string) map[string]string {
 	all := make(map[string]string, len(vars))
 	odd := func(r rune) bool { return !unicode.IsPrint(r) }
@@ -104,7 +104,7 @@ func digest(text string) string {
 	return digestPrefix + hex.EncodeToString(sum[:])
 }
 
-// Hidden stands for the values of steps in a Change: any of them may be what Terraform was told to hide.
+// Hidden replaces the values of steps in a Change, because any of them may be sensitive in Terraform.
 const Hidden = "(a value)"
 
 func hide(value string) string {
@@ -114,8 +114,8 @@ func hide(value string) string {
 	return Hidden
 }
 
-// reordered is the change of order among the steps that are in both specs: they are
-// done in it.
+// reordered returns a change if the steps common to both specs are in a different order, since that is their execution
+// order.
 func reordered(from, to *Spec) []Change {
 	if from == nil || to == nil {
 		return []Change{}
@@ -135,9 +135,9 @@ func reordered(from, to *Spec) []Change {
 	return []Change{{Attribute: "provision", From: strings.Join(was, ", "), To: strings.Join(is, ", ")}}
 }
 
-// Secrets are the values that a spec's steps name. They are sent beside the spec,
-// are held in the agent's memory alone, and are in no record, status, log or error.
-// An agent that was started anew has none until the next spec is sent.
+// Secrets holds the secret values that a spec's steps refer to. They are sent with the spec, kept only in the agent's
+// memory, and never appear in a record, status, log or error. A restarted agent has no secrets until it receives the
+// next spec.
 type Secrets map[string]string
 
 // String implements fmt.Stringer: no value is ever printed.

@@ -11,8 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// What a plan shows of steps: the attributes that differ, no value, and the order where that is what
-// changes. Seen to fail without hide (values show) and without reordered (no change).
+// A plan shows which attributes of steps differ, without their values, and shows a changed order. The test fails
+// without hide (values appear) and without reordered (no change is reported).
 func TestDiffSteps(t *testing.T) {
 	base := func() []Step {
 		return []Step{
@@ -59,7 +59,7 @@ func TestDiffSteps(t *testing.T) {
 	}
 }
 
-// Agents of 0.1.0 tell the values of steps.
+// Agents of version 0.1.0 include the values of steps, which String must remove.
 func TestOperationOfAnOlderAgent(t *testing.T) {
 	for text, want := range map[string]string{
 		"step enrol differs: shell.env.TOKEN one; 1 → two, shell.user a → b":            "provision: step enrol differs",

@@ -8,21 +8,21 @@ import (
 	"net/http"
 )
 
-// EngineTokenFile is beside the engine's configuration, and has the secret of who owns the machine.
+// EngineTokenFile is the file, next to the engine's configuration, that holds the token of the machine's owner.
 const EngineTokenFile = "acl-token"
 
-// EngineToken is a secret by which the engine of this node, and no other, lets somebody do everything.
+// EngineToken is a token that grants all permissions, but only on this node's engine.
 type EngineToken struct {
 	Token string `json:"token"`
 }
 
-// Owner is a Backend that knows the secret by which its engine lets its owner do everything.
+// Owner is a Backend that provides its engine's EngineToken.
 type Owner interface {
-	// EngineToken makes it where there is none.
+	// EngineToken returns the token, creating it if necessary.
 	EngineToken(ctx context.Context) (EngineToken, error)
 }
 
-// EngineToken asks for the secret by which the node's engine lets its owner do everything. It is in no status and no plan.
+// EngineToken returns the token that grants all permissions on the node's engine. It never appears in a status or plan.
 func (c *Client) EngineToken(ctx context.Context) (EngineToken, error) {
 	return call[EngineToken](ctx, c, http.MethodGet, "/v1/engine/token", nil)
 }

@@ -14,8 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
-// Spec is what a node should be. The provider sends it; a person may write it
-// by hand. Unknown fields are refused.
+// Spec is the desired state of a node. It is sent by the provider or written by hand. Unknown fields are rejected.
 type Spec struct {
 	Version int     `json:"version"` // 1
 	Cluster Cluster `json:"cluster"`
@@ -23,13 +22,12 @@ type Spec struct {
 	// BindAddress is the address that every listener of the node binds, without a port.
 	BindAddress string `json:"bind_address"`
 	Ports       Ports  `json:"ports"`
-	// HTTPHosts are names that clients may call the plain HTTP API by, beside IP
-	// addresses, localhost and what /etc/hosts has of loopback; "*" allows any.
+	// HTTPHosts lists additional host names that clients may use for the plain HTTP API. IP addresses, localhost and
+	// the loopback names in /etc/hosts are always allowed. "*" allows any name.
 	HTTPHosts []string `json:"http_hosts,omitempty"`
-	// Servers are all servers of the cluster, this one among them, by name.
+	// Servers lists all servers of the cluster by name, including this node if it is a server.
 	Servers []Server `json:"servers"`
-	// Clients are the nodes of the cluster that are no servers, this one among them where
-	// it is one: it has neither stores nor a side disk then.
+	// Clients lists the cluster's client nodes. If this node is among them, it has no stores and no side disk.
 	Clients      []ClientNode `json:"clients,omitempty"`
 	Stores       []StoreSpec  `json:"stores"`
 	SideDisk     *SideDisk    `json:"side_disk,omitempty"`
@@ -37,12 +35,12 @@ type Spec struct {
 	WALFailover  WALFailover  `json:"wal_failover"`
 	Log          Log          `json:"log"`
 	ServerRules  ServerRules  `json:"server"`
-	// Backup, where set, has the engines back the cluster up by themselves.
+	// Backup, if set, enables scheduled backups.
 	Backup *options.Backup `json:"backup,omitempty"`
-	// TLS, where set, gives the engine certificates of the cluster's CA, which the node
-	// has to hold: see PKI. Off loopback there is no engine without.
+	// TLS, if set, gives the engine certificates from the cluster's CA, which the node must hold (see PKI). It is
+	// required for any address other than loopback.
 	TLS *TLS `json:"tls,omitempty"`
-	// Provision are steps that are done in this order, before disks and engine.
+	// Provision lists steps that run in order, before the disks and the engine are set up.
 	Provision []Step `json:"provision,omitempty"`
 	// Locality is the server's location, such as region=us-east4,zone=us-east4-a.
 	Locality string `json:"locality,omitempty"`
@@ -53,45 +51,44 @@ type Spec struct {
 
 	Options
 
-	// What follows is said by one PUT of what it is to do. It is no part of what the node
-	// is, and of no difference between two specs.
+	// The remaining fields are instructions for a single PUT. They are not part of the node's desired state, and Diff
+	// ignores them.
 
-	// New says that no server of the cluster has ever run: a majority of them may begin
-	// its log. Without it all have to be there.
+	// New indicates that no server of the cluster has ever run, so a majority may bootstrap it. Otherwise bootstrapping
+	// requires all servers.
 	New bool `json:"new,omitempty"`
 	// AwaitSetup makes a store that is created for this spec refuse clients until the cluster's setup is complete. Send it
 	// only to an agent with Agent.SupportsSetup.
 	AwaitSetup bool `json:"await_setup,omitempty"`
-	// ReplaceLost allows to make a lost store anew: its disk is blank. The server joins its
-	// cluster as a new one then. Give it to one node at a time.
+	// ReplaceLost allows a store whose disk is blank to be recreated. The server then rejoins as a new member. Set it
+	// on one node at a time.
 	ReplaceLost bool `json:"replace_lost,omitempty"`
-	// ReplaceStore is the ID of a store that is damaged: it is put aside, and the server joins its
-	// cluster anew with a blank one. The engine has to be stopped. Of a store that the node does not
-	// have any more it says nothing.
+	// ReplaceStore is the ID of a corrupt store. Its directory is renamed, and the server rejoins with a blank store.
+	// The engine must be stopped. The field is ignored if the node no longer has that store.
 	ReplaceStore string `json:"replace_store,omitempty"`
 }
 
-// TLS is how a node's certificate is made.
+// TLS configures the node's certificate.
 type TLS struct {
-	// Hosts are names and addresses that it is for, beside the node's name, bind
-	// address and loopback.
+	// Hosts lists names and addresses for the certificate, in addition to the node's name, its bind address and
+	// loopback.
 	Hosts []string `json:"hosts,omitempty"`
-	// Rotation is any word: with another one, key and certificate are made anew.
+	// Rotation is an arbitrary string. Changing it regenerates the key and certificate.
 	Rotation string `json:"rotation,omitempty"`
 	// ExternalCA, if set, identifies the external CAs that the node's certificate comes from. The node then issues no
 	// certificates: it gets them through Client.SetExternalCertificates.
 	ExternalCA string `json:"external_ca,omitempty"`
 }
 
-// Cluster names a cluster. The ID is a UUID made once, at creation; no store
-// of another ID is ever opened.
+// Cluster identifies a cluster. ID is a UUID that is generated when the cluster is created. A store with another
+// cluster ID is never opened.
 type Cluster struct {
 	Name string `json:"name"`
 	ID   string `json:"id"`
 }
 
-// Ports are Consul's: 8300, 8500 and 8501 unless set otherwise. HTTPS is 0 without TLS;
-// with it, plain HTTP is on loopback alone.
+// Ports default to Consul's: 8300, 8500 and 8501. HTTPS is 0 without TLS. With TLS, plain HTTP listens only on
+// loopback.
 type Ports struct {
 	Server int `json:"server"`
 	HTTP   int `json:"http"`
@@ -106,13 +103,13 @@ type Server struct {
 	Voter   bool   `json:"voter"`
 }
 
-// ClientNode is a node that is no server. Address is host:port on which the other nodes find it.
+// ClientNode is a node that is not a server. Address is the host:port at which other nodes reach it.
 type ClientNode struct {
 	Name    string `json:"name"`
 	Address string `json:"address"`
 }
 
-// IsClient tells whether the node is no server; no where there is no spec.
+// IsClient reports whether the node is a client node. It returns false for a nil spec.
 func (s *Spec) IsClient() bool {
 	return s != nil && slices.ContainsFunc(s.Clients, func(c ClientNode) bool { return c.Name == s.Node })
 }
@@ -145,10 +142,9 @@ type (
 // WALFailover is the failover mode: side-disk | among-stores | disabled.
 type WALFailover struct {
 	Mode string `json:"mode"`
-	// PrevPaths are directories of earlier configurations that the node's logs
-	// may still be armed on. An engine drains them when it starts and uses them
-	// no more. The agent remembers them by itself: this is for a node whose
-	// records are lost. One path or a list of them.
+	// PrevPaths lists side directories of earlier configurations that the node's logs may still be armed on. The engine
+	// drains them at startup and then stops using them. The agent tracks them automatically, so the field is needed
+	// only if its records are lost. In JSON it is a single path or a list.
 	PrevPaths Paths `json:"prev_path,omitempty"`
 }
 
@@ -158,7 +154,7 @@ type Paths []string
 // UnmarshalJSON implements json.Unmarshaler.
 func (p *Paths) UnmarshalJSON(b []byte) error {
 	var one string
-	if json.Unmarshal(b, &one) == nil { // null, too
+	if json.Unmarshal(b, &one) == nil { // also matches null
 		*p = nil
 		if one != "" {
 			*p = Paths{one}
@@ -173,9 +169,8 @@ func (p *Paths) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// SideOf is the directory that the log of the i-th store fails over to: the side
-// disk's, or that of the next store, the first after the last. Empty where it
-// fails over to none.
+// SideOf returns the directory that the i-th store's log fails over to: the side disk, or the next store, wrapping
+// around after the last. It returns "" if the log does not fail over.
 func (s *Spec) SideOf(i int) string {
 	switch {
 	case s.WALFailover.Mode == SideDiskMode && s.SideDisk != nil:
@@ -186,7 +181,7 @@ func (s *Spec) SideOf(i int) string {
 	return ""
 }
 
-// Sides are the directories that the logs of the node fail over to, sorted.
+// Sides returns the sorted directories that the node's logs fail over to.
 func (s *Spec) Sides() []string {
 	dirs := []string{}
 	for i := range s.Stores {
@@ -201,15 +196,14 @@ func (s *Spec) Sides() []string {
 // Log is the engine's log: level is trace|debug|info|warn|error.
 type Log struct {
 	Level string `json:"level"`
-	// Buffering, where set, makes the agent write a logs.yaml: buffered files in
-	// logs/ of the node's directory, on a whole machine in /var/log/holdfast. Without it
-	// the log is engine.log alone, there the journal.
+	// Buffering, if set, makes the agent write a logs.yaml that configures buffered log files in logs/ of the node
+	// directory (/var/log/holdfast in systemd mode). Otherwise the engine logs only to engine.log (the journal in
+	// systemd mode).
 	Buffering *Buffering `json:"buffering,omitempty"`
 }
 
-// Buffering is CockroachDB's: how long and how much of a log is gathered before it
-// is written, and how much is kept while its disk hangs. A Go duration and sizes
-// such as 256KiB.
+// Buffering follows CockroachDB's log buffering. It sets how long and how much output is buffered before it is written,
+// and how much is retained while the disk hangs. The values are a Go duration and sizes such as 256KiB.
 type Buffering struct {
 	MaxStaleness     string `json:"max_staleness"`
 	FlushTriggerSize string `json:"flush_trigger_size"`
@@ -221,48 +215,48 @@ type ServerRules struct {
 	LeaveOnTerminate     bool `json:"leave_on_terminate"`
 	SkipLeaveOnInterrupt bool `json:"skip_leave_on_interrupt"`
 	RejoinAfterLeave     bool `json:"rejoin_after_leave"`
-	// LeaveOnInterrupt is what SkipLeaveOnInterrupt = false means where somebody wrote it: whoever leaves it out stays.
+	// LeaveOnInterrupt represents an explicit SkipLeaveOnInterrupt = false. If both are unset, the server stays in the
+	// cluster.
 	LeaveOnInterrupt bool `json:"leave_on_interrupt,omitempty"`
 }
 
-// Change is one difference between the spec in force and another one.
-// Attribute is the path in the JSON spec, "raft_logstore.backend".
+// Change is one difference between the current spec and another. Attribute is a path in the JSON spec, such as
+// "raft_logstore.backend".
 type Change struct {
 	Attribute string `json:"attribute"`
 	From      string `json:"from"`
 	To        string `json:"to"`
-	Restart   bool   `json:"restart"` // the engine has to restart for it
+	Restart   bool   `json:"restart"` // the change requires an engine restart
 }
 
-// SpecResult answers PUT /v1/spec, with ?dry_run=1 too.
+// SpecResult is the response to PUT /v1/spec, including dry runs.
 type SpecResult struct {
 	DryRun  bool     `json:"dry_run"`
 	Changes []Change `json:"changes"`
-	// Operations are what a dry run says would be done on the machine, in order; without
-	// one, what was done, where the agent is not at it still.
+	// Operations lists, in order, what a dry run would do on the machine, or what a real request did. It is empty while
+	// Converging is set.
 	Operations []Operation `json:"operations,omitempty"`
-	// Converging says that the agent is at it still: Status.Converging tells when it is
-	// not any more.
+	// Converging indicates that the agent is still applying the spec. Poll Status.Converging for completion.
 	Converging bool `json:"converging,omitempty"`
-	// Problems are what kept the agent from making the node what the spec
-	// says. The spec is in force all the same, and the agent goes on trying.
+	// Problems lists what prevented the agent from applying the spec. The spec is accepted regardless, and the agent
+	// keeps retrying.
 	Problems []Problem `json:"problems,omitempty"`
 }
 
-// Operation is one thing that an agent does to its machine, as a person reads it.
+// Operation describes one action of the agent on its machine, for display.
 type Operation struct {
-	// Part is what it is about: provision | disks | certificates | services | engine.
+	// Part is the area that it affects: provision | disks | certificates | services | engine.
 	Part string `json:"part"`
-	// Field is the attribute of the spec, where there is one: stores.0, provision.tune.
+	// Field is the related attribute of the spec, if any, such as stores.0 or provision.tune.
 	Field string `json:"field,omitempty"`
 	Text  string `json:"text"`
-	// Lost: it makes a lost store anew, which a PUT does only with Spec.ReplaceLost.
+	// Lost indicates that the operation recreates a lost store, which a PUT does only with Spec.ReplaceLost.
 	Lost bool `json:"lost,omitempty"`
 	// Restart is set if the running engine needs a restart afterwards, because its unit changes.
 	Restart bool `json:"restart,omitempty"`
 }
 
-// The parts of a machine that operations are about, in their order.
+// Values of Operation.Part, in execution order.
 const (
 	PartProvision    = "provision"
 	PartDisks        = "disks"
@@ -271,8 +265,8 @@ const (
 	PartEngine       = "engine"
 )
 
-// String reads as "disks: grow the ext4 of /dev/nvme0n1 from 10G to 12G". Agents of 0.1.0 tell the values of
-// steps that differ, any of which may be secret: they are left out.
+// String returns a text such as "disks: grow the ext4 of /dev/nvme0n1 from 10G to 12G". Agents of version 0.1.0 include
+// the changed values of steps, which may be secret, so String removes them.
 func (o Operation) String() string {
 	text := o.Text
 	if o.Part == PartProvision && strings.Contains(text, "→") {
@@ -285,43 +279,40 @@ func (o Operation) String() string {
 	return o.Part + ": " + text
 }
 
-// Pending answers GET /v1/pending: what the next PUT of the spec in force would do.
-// It looks at disks and files, and takes as long as they do.
+// Pending is the response to GET /v1/pending: what the next PUT of the current spec would do. The request inspects
+// disks and files, and blocks on them.
 type Pending struct {
 	Operations []Operation `json:"operations"`
-	// Problems are what would keep it from being done.
+	// Problems lists what would prevent the operations.
 	Problems []Problem `json:"problems,omitempty"`
 }
 
-// Status answers GET /v1/status: what the agent observes, in the terms of the
-// spec, plus measurements.
+// Status is the response to GET /v1/status: the node's observed state, in the terms of the spec, plus measurements.
 type Status struct {
 	Node  string `json:"node"`
 	Agent Agent  `json:"agent"`
-	// Spec is the spec in force, nil before the first one.
+	// Spec is the current spec, or nil if the agent has not received one.
 	Spec   *Spec         `json:"spec,omitempty"`
 	Engine Engine        `json:"engine"`
 	Stores []StoreStatus `json:"stores"`
 	Side   *StoreStatus  `json:"side_disk,omitempty"`
-	// Converging is what the agent is doing to make the node what its spec says, nil
-	// when it is at rest.
+	// Converging is the convergence in progress, or nil if the agent is idle.
 	Converging *Converging `json:"converging,omitempty"`
-	// Rates are how much the disks take, nil where that was not measured yet or there
-	// is no side disk.
+	// Rates is the measured disk performance. It is nil before the measurement, or without a side disk.
 	Rates *Rates `json:"rates,omitempty"`
-	// PKI are the node's certificates, nil where it has none.
+	// PKI is the state of the node's certificates, or nil if it has no certificates.
 	PKI *PKI `json:"pki,omitempty"`
-	// Provision are the provisioning steps on record.
+	// Provision lists the recorded provisioning steps.
 	Provision []StepStatus `json:"provision,omitempty"`
 	// Problems are failures of background work and of the last convergence,
 	// newest last. Empty on a healthy node.
 	Problems []Problem `json:"problems"`
 }
 
-// Converging is a convergence under way.
+// Converging is the progress of a convergence.
 type Converging struct {
 	Since time.Time `json:"since"`
-	// Doing is the operation under way, Done are those before it.
+	// Doing is the operation in progress, and Done lists the completed ones.
 	Doing Operation   `json:"doing"`
 	Done  []Operation `json:"done,omitempty"`
 }
@@ -329,24 +320,24 @@ type Converging struct {
 // Rates are measured once for each pair of disks, before an engine uses them.
 type Rates struct {
 	At   time.Time  `json:"at"`
-	Data []DiskRate `json:"data"` // of the stores, in their order
+	Data []DiskRate `json:"data"` // in the order of the stores
 	Side DiskRate   `json:"side"`
-	// Enough says that the side disk takes a tenth of what the data disk does; Verdict
-	// says so in words.
+	// Enough indicates that the side disk has at least a tenth of the data disk's performance. Verdict explains the
+	// result.
 	Enough  bool   `json:"enough"`
 	Verdict string `json:"verdict"`
 }
 
-// DiskRate is what a disk takes of what a log writes to it.
+// DiskRate is a disk's performance for log writes.
 type DiskRate struct {
 	Path string `json:"path"`
-	// IOPS are writes of 4 KiB a second, each durable before the next.
+	// IOPS is the number of 4 KiB writes per second, each synced before the next.
 	IOPS float64 `json:"iops"`
-	// BandwidthBytes is in bytes a second.
+	// BandwidthBytes is in bytes per second.
 	BandwidthBytes float64 `json:"bandwidth_bytes"`
 }
 
-// StepStatus is one provisioning step on record. Hash is of all that changes its effect.
+// StepStatus is the record of a provisioning step. Hash covers everything that affects the step's result.
 type StepStatus struct {
 	Name  string    `json:"name"`
 	State string    `json:"state"` // finished | failed | started | due
@@ -354,10 +345,10 @@ type StepStatus struct {
 	At    time.Time `json:"at"`
 }
 
-// Agent is the agent itself.
+// Agent describes the agent's process.
 type Agent struct {
 	Version   string    `json:"version"`
-	SHA256    string    `json:"sha256,omitempty"` // of its program
+	SHA256    string    `json:"sha256,omitempty"` // of its binary
 	PID       int       `json:"pid"`
 	StartedAt time.Time `json:"started_at"`
 	// AcceptsOptions is false for agents that refuse a spec with Options or a locality.
@@ -372,38 +363,37 @@ type Agent struct {
 
 // Engine states.
 const (
-	EngineRunning  = "running"  // its process is there and its API answers
-	EngineStarting = "starting" // its process is there, its API does not answer yet
-	EngineStopped  = "stopped"  // somebody asked for it
-	EngineFailed   = "failed"   // it exited, or systemd stopped it; it is started again unless it refuses its configuration
-	EngineHeld     = "held"     // killed, but held in the kernel by a disk
+	EngineRunning  = "running"  // the process exists and its API responds
+	EngineStarting = "starting" // the process exists, but its API does not respond yet
+	EngineStopped  = "stopped"  // stopped on request
+	EngineFailed   = "failed"   // exited or stopped by systemd; restarted unless it rejects its configuration
+	EngineHeld     = "held"     // killed, but blocked in the kernel on disk I/O
 	EngineNone     = "none"     // no spec yet
 )
 
-// Secondary is what api.Failover.Active says while a log writes to its side.
+// Secondary is the value of api.Failover.Active while a log writes to its side disk.
 const Secondary = "secondary"
 
 // Engine is the engine's process as the agent sees it.
 type Engine struct {
 	State string `json:"state"`
-	// Wanted is what was asked for: running | stopped.
+	// Wanted is the desired state: running | stopped.
 	Wanted    string    `json:"wanted"`
 	PID       int       `json:"pid,omitempty"`
 	StartedAt time.Time `json:"started_at,omitzero"`
 	Version   string    `json:"version,omitempty"`
-	// Restarts counts the starts that nobody asked for, since the agent started.
+	// Restarts counts the automatic restarts since the agent started.
 	Restarts int `json:"restarts"`
-	// LastExit says how the previous process ended, with the tail of its log.
+	// LastExit describes how the previous process exited, with the tail of its log.
 	LastExit string `json:"last_exit,omitempty"`
-	// RestartRequired lists the differences between the configuration that the
-	// process runs with and the one in force.
+	// RestartRequired lists the differences between the process's configuration and the current one.
 	RestartRequired []Change `json:"restart_required,omitempty"`
 	// Overridden lists the differences that a restart would not remove, because a systemd drop-in causes them.
 	Overridden  []Override `json:"overridden,omitempty"`
 	HTTPAddress string     `json:"http_address,omitempty"`
-	// Leader is, of a client alone, the address of the leader that it reaches, empty while it reaches none.
+	// Leader is set only on a client node. It is the address of the leader, or empty while no leader is reachable.
 	Leader string `json:"leader,omitempty"`
-	// Stores is the engine's own answer, nil when it did not answer in time.
+	// Stores is the engine's response, or nil if it did not respond in time.
 	Stores *api.NodeStores `json:"stores,omitempty"`
 }
 
@@ -416,7 +406,7 @@ type Override struct {
 	File string `json:"file" tfsdk:"file"`
 }
 
-// StoreStatus is one directory of the spec as it is on the node.
+// StoreStatus is the observed state of one of the spec's directories.
 type StoreStatus struct {
 	Path       string `json:"path"`
 	ID         string `json:"id,omitempty"`
@@ -426,9 +416,9 @@ type StoreStatus struct {
 	FSType     string `json:"fstype"`
 	SizeBytes  int64  `json:"size_bytes"`
 	FreeBytes  int64  `json:"free_bytes"`
-	// Backend is what the store's log on disk is kept in: wal | boltdb | "" before there is one.
+	// Backend is the format of the log on disk: wal | boltdb, or "" if no log exists yet.
 	Backend string `json:"backend"`
-	// ReadSeconds is how long an engine that starts may take to read what the store holds, on a slow disk.
+	// ReadSeconds is how long a starting engine may need to load the store from a slow disk.
 	ReadSeconds int64 `json:"read_seconds,omitempty"`
 	// Level is the format level that the store's engine last recorded, or 0 if none has.
 	Level uint64 `json:"level,omitempty"`
@@ -442,16 +432,16 @@ func (s Status) ReadTime() (d time.Duration) {
 	return d
 }
 
-// Problem is a failure as a person reads it.
+// Problem is a user-facing description of a failure.
 type Problem struct {
 	What string    `json:"what"`
 	Why  string    `json:"why"`
 	Next string    `json:"next"`
 	At   time.Time `json:"at"`
-	// Beside says that the engine can run all the same.
+	// Beside indicates that the problem does not prevent the engine from running.
 	Beside bool `json:"beside,omitempty"`
-	// Passing says that the agent tries again by itself within seconds: nothing has to be
-	// done unless it stays.
+	// Passing indicates that the agent retries automatically within seconds. No action is needed unless the problem
+	// persists.
 	Passing bool `json:"passing,omitempty"`
 	// Kind classifies the problem, as in api.Problem. It may be empty.
 	Kind string `json:"kind,omitempty"`

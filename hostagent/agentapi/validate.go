@@ -29,22 +29,20 @@ const (
 	DisabledMode    = options.Disabled
 )
 
-// What the fields that name one of several things may say.
+// Allowed values of the enumerated fields.
 var (
 	Backends  = options.Backends
 	Modes     = options.FailoverModes
 	LogLevels = []string{"trace", "debug", "info", "warn", "error"}
 )
 
-// DefaultInterval is raft_logstore.verification.interval where none is set.
+// DefaultInterval is the default of raft_logstore.verification.interval.
 const DefaultInterval = options.DefaultInterval
 
-// DefaultBuffering is what is left out of log.buffering: the values of CockroachDB's
-// guide to WAL failover.
+// DefaultBuffering holds the defaults of log.buffering, which come from CockroachDB's guide to WAL failover.
 var DefaultBuffering = Buffering{MaxStaleness: "1s", FlushTriggerSize: "256KiB", MaxBufferSize: "50MiB"}
 
-// WithDefaults returns a copy of s in which every field that was left out says
-// what it means.
+// WithDefaults returns a copy of s with all unset fields set to their defaults.
 func (s *Spec) WithDefaults() *Spec {
 	d := *s
 	setDefault(&d.Version, SpecVersion)
@@ -83,9 +81,8 @@ var (
 	uuidRE = regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$`)
 )
 
-// Validate reports the first field whose value makes no sense, what it says and
-// what to do. It looks at s alone, which has its defaults: not at the node, not at
-// the spec in force.
+// Validate returns an error for the first invalid field, with its value and a remedy. s must already have its defaults.
+// Validate considers only s, not the node or its current spec.
 func (s *Spec) Validate() error {
 	if e := s.checkIdentity(); e != nil {
 		return e
@@ -98,8 +95,8 @@ func (s *Spec) Validate() error {
 	return s.ValidateSecured()
 }
 
-// ValidateSecured is Validate for an engine that has certificates: it may bind
-// addresses that others reach.
+// ValidateSecured is like Validate, but for an engine that has certificates and may therefore bind addresses other than
+// loopback.
 func (s *Spec) ValidateSecured() error {
 	for _, check := range []func(*Spec) *Error{
 		(*Spec).checkIdentity, (*Spec).checkAddresses, (*Spec).checkHosts, (*Spec).checkServers, (*Spec).checkStores, (*Spec).checkDisks, (*Spec).checkLog, (*Spec).checkFailover, (*Spec).checkBackup,
@@ -136,7 +133,7 @@ func (s *Spec) checkIdentity() *Error {
 	return nil
 }
 
-// checkLoopback leaves what is no address to checkAddresses.
+// checkLoopback requires a loopback bind address. It leaves malformed addresses to checkAddresses.
 func (s *Spec) checkLoopback() *Error {
 	if ip, err := netip.ParseAddr(s.BindAddress); err == nil && !ip.IsLoopback() {
 		return bad("bind_address", s.BindAddress, "not a loopback address, and TLS is not enabled",
@@ -177,19 +174,20 @@ var hostRE = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9-]*[a-zA-Z0-9])?(\.[a-zA
 
 var errHost = errors.New("neither an address nor a DNS name")
 
-// CheckHost says why a certificate cannot be for a host: "… is neither …".
+// CheckHost returns an error if host cannot be used in a certificate. The error's text completes the sentence "host is
+// …".
 func CheckHost(host string) error {
 	if ip, err := netip.ParseAddr(host); err == nil && ip.Zone() == "" {
 		return nil
 	}
-	// What is all digits and dots is a mistaken address: no top-level domain is a number.
+	// A name of only digits and dots is a mistyped address, because no top-level domain is numeric.
 	if len(host) > 253 || !hostRE.MatchString(host) || strings.Trim(host, "0123456789.") == "" {
 		return errHost
 	}
 	return nil
 }
 
-// CheckHTTPHost says why clients cannot call the HTTP API by a name.
+// CheckHTTPHost returns an error if host is not a valid entry of http_hosts.
 func CheckHTTPHost(host string) error {
 	if host == "*" {
 		return nil

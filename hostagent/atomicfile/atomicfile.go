@@ -1,12 +1,12 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package atomicfile writes small files: the records that an agent and the local
-// platform keep, and what an agent writes for others. After a crash at any point a
-// file holds its old content or its new one, and once a write has returned, the new one.
+// Package atomicfile atomically replaces small files: the records of the agent and the local platform, and the files
+// that the agent writes for other processes. After a crash at any point, a file has either its old or its new content.
+// Once a write has returned, the new content is durable.
 //
-// On disk: the file, a record readable by its owner alone, and beside it path.new while
-// it is written, or after a crash; the next write replaces that.
+// Records are readable only by their owner. The temporary file path.new exists during a write and may remain after a
+// crash. The next write replaces it.
 package atomicfile
 
 import (
@@ -16,7 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// WriteJSON replaces the file at path by v. One writer of a path at a time.
+// WriteJSON replaces the file at path with the JSON encoding of v. A path must not be written concurrently.
 func WriteJSON(path string, v any) error { return write(vfs.OS{}, path, v) }
 
 func write(fsys vfs.FS, path string, v any) error {

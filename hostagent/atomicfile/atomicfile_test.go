@@ -20,7 +20,7 @@ import (
 
 const path = "/node/spec.json"
 
-// read returns the number in the file, 0 where there is none.
+// read returns the number in the file, or 0 if the file does not exist.
 func read(t *testing.T, fsys vfs.FS) int {
 	t.Helper()
 	f, err := fsys.Open(path)
@@ -46,8 +46,8 @@ func read(t *testing.T, fsys vfs.FS) int {
 	return n
 }
 
-// Whatever is cut, the file has the old record or the new one, and never an
-// older one than was acknowledged; the next write is hindered by nothing.
+// After a power cut at any point, the file holds the old or the new record, never one older than the last acknowledged.
+// The next write succeeds.
 func TestPowerCut(t *testing.T) {
 	mem := vfstest.NewMem("/node")
 	acked := 0
@@ -72,7 +72,7 @@ func TestPowerCut(t *testing.T) {
 	}
 }
 
-// A step that fails is told, the record stays whole, and the next write works.
+// A failure at any step is returned, leaves the record intact, and does not affect the next write.
 func TestFailure(t *testing.T) {
 	failed := 0
 	for step := 1; ; step++ {
@@ -102,7 +102,7 @@ func TestFailure(t *testing.T) {
 	}
 }
 
-// The real thing: owner only, also where the file was open to others before.
+// On a real file system, the record is accessible only to its owner, even if the previous file was not.
 func TestMode(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "record.json")
 	for range 2 {

@@ -12,19 +12,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// Owner is whose a file is, and who may read and write it. A number below 0 leaves user or
-// group to whoever writes the file.
+// Owner is the ownership and mode of a file. A negative UID or GID keeps that of the writing process.
 type Owner struct {
 	UID, GID int
 	Mode     fs.FileMode
 }
 
-// Mine is a file of whoever writes it.
+// Mine returns the Owner for a file that belongs to the writing process.
 func Mine(mode fs.FileMode) Owner { return Owner{-1, -1, mode} }
 
-// Write replaces the file at path, and gives it to its owner: nobody finds it under its
-// name with another content, owner or mode. A symbolic link in its place is replaced, not
-// followed. Durable when it returns. One writer of a path at a time.
+// Write atomically and durably replaces the file at path. The new file never appears under that name with partial
+// content or with another owner or mode. A symbolic link at path is replaced, not followed. A path must not be written
+// concurrently.
 func Write(path string, data []byte, o Owner) (err error) {
 	temp := path + ".new"
 	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -36,7 +35,7 @@ func Write(path string, data []byte, o Owner) (err error) {
 	}
 	defer func() {
 		if err != nil {
-			_ = os.Remove(temp) // the error that is returned counts
+			_ = os.Remove(temp) // the original error is more useful
 		}
 	}()
 	_, err = f.Write(data)
@@ -44,7 +43,7 @@ func Write(path string, data []byte, o Owner) (err error) {
 		err = f.Chown(o.UID, o.GID)
 	}
 	if err == nil {
-		err = f.Chmod(o.Mode) // after chown, which takes bits away
+		err = f.Chmod(o.Mode) // after chown, which clears the setuid and setgid bits
 	}
 	if err == nil {
 		err = f.Sync()

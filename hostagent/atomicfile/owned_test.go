@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// A file has its content, owner and mode, over what was there before: another one, one of
-// a write that was interrupted, or a link, which is not followed.
+// Write sets the content, owner and mode regardless of what existed before: an older file, the remains of an
+// interrupted write, or a symbolic link, which is not followed.
 func TestWrite(t *testing.T) {
 	dir := t.TempDir()
 	path, target := filepath.Join(dir, "file"), filepath.Join(dir, "target")
