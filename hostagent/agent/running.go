@@ -14,18 +14,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 )
 
-// engineRun is what is known of the configuration that an engine runs with. Of one that
-// the agent started itself that is on record; one of systemd's says it when it is asked.
+// engineRun is what is known about a running engine's configuration. The agent records it when it starts a child
+// process. In systemd mode, it learns it by querying the engine.
 type engineRun struct {
 	id      supervise.Identity
 	pid     int
 	started time.Time
-	hash    string             // empty where it is not known
-	spec    *agentapi.Spec     // nil where it is not known
+	hash    string             // empty if unknown
+	spec    *agentapi.Spec     // nil if unknown
 	config  *api.RunningConfig // as the engine reported it; nil for older versions
 }
 
-// runs is what is known of a process.
+// runs returns what is known about the configuration of process p.
 func (a *Agent) runs(p *supervise.Info) engineRun {
 	if !a.opts.Systemd {
 		return engineRun{pid: p.PID, started: p.StartedAt, hash: p.ConfigHash, spec: p.Spec}
@@ -33,12 +33,12 @@ func (a *Agent) runs(p *supervise.Info) engineRun {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.mu.ran.pid == p.PID && a.mu.ran.started.Equal(p.StartedAt) {
-		return a.mu.ran // what it said the last time: it may hang now
+		return a.mu.ran // its last report, since it may be unresponsive now
 	}
 	return engineRun{id: p.Identity, pid: p.PID, started: p.StartedAt}
 }
 
-// learn takes down what an engine says that it runs with.
+// learn records the configuration hash that an engine reported.
 func (a *Agent) learn(run engineRun, hash string) engineRun {
 	if !a.opts.Systemd {
 		return run
@@ -50,7 +50,8 @@ func (a *Agent) learn(run engineRun, hash string) engineRun {
 	return run
 }
 
-// ask asks the engine. It listens where the configuration says that it was started with.
+// ask queries the engine at the address of the configuration that it was started with. If that is unknown, it tries the
+// address of every known configuration.
 func (a *Agent) ask(ctx context.Context, run engineRun, spec *agentapi.Spec) (stores *api.NodeStores, address string, err error) {
 	addresses := []string{httpAddress(spec)}
 	if run.spec != nil {
@@ -75,7 +76,7 @@ func (a *Agent) deviates(run engineRun, spec *agentapi.Spec) bool {
 	})
 }
 
-// restartRequired are the differences between what an engine runs with and what is in force.
+// restartRequired returns the differences between the running engine and the current spec that require a restart.
 func (a *Agent) restartRequired(run engineRun, d drift, spec *agentapi.Spec, hash, version string) []agentapi.Change {
 	all := agentapi.RestartRequired(run.spec, spec)
 	switch {

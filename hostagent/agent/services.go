@@ -15,8 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
 
-// host is the machine of a spec as package units sees it. mounts are those of the
-// spec's disks.
+// host converts a spec, and the mounts of its disks, to a units.Host.
 func (a *Agent) host(spec *agentapi.Spec, mounts []disk.Mount, systemd int) units.Host {
 	of := func(field, path string, d *agentapi.Disk) units.Disk {
 		if d == nil {
@@ -47,7 +46,7 @@ func (a *Agent) host(spec *agentapi.Spec, mounts []disk.Mount, systemd int) unit
 	return h
 }
 
-// servicePlan compares the machine's units and the files around them with those of a spec.
+// servicePlan compares the installed units and supporting files with those that the spec requires.
 func (a *Agent) servicePlan(ctx context.Context, spec *agentapi.Spec, mounts []disk.Mount) (servicePlan, error) {
 	var sys units.Local
 	version, err := units.Version(ctx, sys)
@@ -69,16 +68,16 @@ func (a *Agent) servicePlan(ctx context.Context, spec *agentapi.Spec, mounts []d
 	return servicePlan{slices.DeleteFunc(actions, elsewhere), set.Text(units.EngineUnit), is.Text(units.EngineUnit), is.Units[units.EngineUnit].NeedDaemonReload}, nil
 }
 
-// servicePlan is what brings the services to a spec, and the engine's unit: as it shall be,
-// as it is in its file, and whether systemd has read another one than that.
+// A servicePlan holds the actions that reconcile the services with a spec. unit is the desired content of the engine's
+// unit, and file its content on disk. unread indicates that systemd has loaded a version other than the one on disk.
 type servicePlan struct {
 	actions    []units.Action
 	unit, file string
 	unread     bool
 }
 
-// elsewhere tells what the services leave to others: the engine starts and stops, now
-// and at boot, by its supervisor; and the agent runs, this is it.
+// elsewhere reports whether an action is left out of the service plan. The supervisor enables, disables and starts the
+// engine, and the agent is already running.
 func elsewhere(act units.Action) bool {
 	switch act.Target {
 	case units.EngineUnit:
@@ -89,7 +88,7 @@ func elsewhere(act units.Action) bool {
 	return false
 }
 
-// userLocked makes the user that the engine runs as.
+// userLocked creates the user that the engine runs as.
 func (a *Agent) userLocked(ctx context.Context) []agentapi.Problem {
 	if !a.opts.Systemd {
 		return nil
@@ -110,8 +109,8 @@ func (a *Agent) userLocked(ctx context.Context) []agentapi.Problem {
 	return nil
 }
 
-// servicesLocked writes the units and the files around them, and has them take effect. What
-// would need a restart is only said: of the engine in the status, of others in the log.
+// servicesLocked writes and activates the units and their supporting files. It only reports necessary restarts: the
+// engine's in the status, and others in the log.
 func (a *Agent) servicesLocked(ctx context.Context, c *convergence, spec *agentapi.Spec, mounts []disk.Mount) []agentapi.Problem {
 	if !a.opts.Systemd {
 		return nil
@@ -127,7 +126,7 @@ func (a *Agent) servicesLocked(ctx context.Context, c *convergence, spec *agenta
 			case act.Kind != units.NeedRestart:
 				a.log.Info("services", "action", act.String())
 				c.doing(serviceOperation(act))
-			case act.Target != units.EngineUnit: // that one is told by its record
+			case act.Target != units.EngineUnit: // the unit record reports the engine's restart
 				a.log.Info("a restart is needed for a changed file to take effect", "unit", act.Target, "why", act.Why)
 			}
 		})
@@ -142,7 +141,7 @@ func serviceOperation(act units.Action) agentapi.Operation {
 	return agentapi.Operation{Part: agentapi.PartServices, Text: act.String()}
 }
 
-// serviceOperations are what would be done; what would only be said is none.
+// serviceOperations describes the actions, omitting the purely informational ones.
 func serviceOperations(actions []units.Action) []agentapi.Operation {
 	var all []agentapi.Operation
 	for _, act := range actions {
@@ -153,8 +152,8 @@ func serviceOperations(actions []units.Action) []agentapi.Operation {
 	return all
 }
 
-// operations are what would be done on the machine for a spec, in order and after its
-// provisioning steps, and what would keep it from being done: the refusals among it are *agentapi.Errors, in err.
+// operations returns, in order, what would be done on the machine for a spec after its provisioning steps, and the
+// problems that would prevent it. If the spec must be rejected, err is an *agentapi.Error.
 func (a *Agent) operations(ctx context.Context, spec *agentapi.Spec, stores storesRecord, anew bool) (ops []agentapi.Operation, problems []agentapi.Problem, err error) {
 	var mounts []disk.Mount
 	if a.opts.Systemd {
@@ -162,7 +161,7 @@ func (a *Agent) operations(ctx context.Context, spec *agentapi.Spec, stores stor
 		if err != nil {
 			return nil, nil, err
 		}
-		// Whoever the user will be: its directories are made in any case then.
+		// If the user does not exist yet, any IDs will do: its directories have to be created in any case.
 		s := diskSpec(spec, stores, max(at.uid, 0), max(at.gid, 0), anew)
 		if len(s.Disks) > 0 {
 			plan, err := a.lookAtDisks(ctx, s)

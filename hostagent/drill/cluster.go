@@ -20,26 +20,26 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// agentBound is how long an agent may take to answer.
+// agentBound is the timeout for requests to an agent.
 const agentBound = 5 * time.Second
 
 // Cluster is a local cluster as its agents describe it.
 type Cluster struct {
 	Name      string
-	Directory string // absolute, without links
-	Nodes     []Node // by name
+	Directory string // absolute, with symbolic links resolved
+	Nodes     []Node // sorted by name
 }
 
 // Node is one node.
 type Node struct {
 	Name    string
 	Address string // of the engine's HTTP API
-	Disks   []Disk // its stores' in their order, then the side disk
-	Mode    string // of failover: side-disk | among-stores | disabled
+	Disks   []Disk // the stores' disks in order, then the side disk
+	Mode    string // the failover mode: side-disk | among-stores | disabled
 	pids    []int  // its agent and its engine
-	state   string // of the default partition
+	state   string // raft state of the default partition
 	term    uint64
-	secret  string // by which its engine lets the machine's owner do everything
+	secret  string // the engine's owner token
 }
 
 // Disk is a disk of a node.
@@ -65,7 +65,7 @@ const (
 	modePlain    = "plain directories"
 )
 
-// Find asks the agents of the cluster in dir.
+// Find discovers the cluster in dir by querying its agents.
 func Find(ctx context.Context, dir string) (*Cluster, error) {
 	full, rec, err := readRecord(dir)
 	if err != nil {
@@ -129,7 +129,7 @@ func readRecord(dir string) (full string, rec record, err error) {
 	return full, rec, nil
 }
 
-// quote takes the meaning from the characters that Glob knows.
+// quote escapes the metacharacters of filepath.Glob.
 func quote(path string) string {
 	var out []rune
 	for _, c := range path {
@@ -155,13 +155,13 @@ func askNode(ctx context.Context, socket string) (Node, error) {
 		return Node{}, fmt.Errorf("node %s: its engine is %s", name, st.Engine.State)
 	}
 	n := describe(st)
-	if token, err := agentapi.NewClient(socket).EngineToken(ctx); err == nil { // an agent of an older version has none, nor have its engines ACLs
+	if token, err := agentapi.NewClient(socket).EngineToken(ctx); err == nil { // older agents have no token, and their engines have no ACLs
 		n.secret = token.Token
 	}
 	return n, nil
 }
 
-// authorize gives a request the secret that is good at its node.
+// authorize adds the token of the node that the request is addressed to.
 func (c *Cluster) authorize(r *http.Request) {
 	for i := range c.Nodes {
 		if n := &c.Nodes[i]; n.Address == r.URL.Host && n.secret != "" {
@@ -170,7 +170,7 @@ func (c *Cluster) authorize(r *http.Request) {
 	}
 }
 
-// describe takes from an agent's status what a drill needs.
+// describe extracts a Node from an agent's status.
 func describe(st agentapi.Status) Node {
 	n := Node{Name: st.Node, Address: st.Engine.HTTPAddress, Mode: st.Spec.WALFailover.Mode, pids: []int{st.Agent.PID, st.Engine.PID}}
 	for i, s := range st.Stores {
@@ -189,8 +189,7 @@ func disk(name string, s agentapi.StoreStatus) Disk {
 	return Disk{Name: name, Path: s.Path, Mountpoint: s.Mountpoint, Device: s.Device, MajMin: s.MajMin}
 }
 
-// defaultPartition is the partition that a drill writes to; nil where the node
-// does not say.
+// defaultPartition returns the partition that a drill writes to, or nil if the node does not report it.
 func defaultPartition(n *api.NodeStores) *api.Partition {
 	if n == nil {
 		return nil
@@ -205,9 +204,8 @@ func defaultPartition(n *api.NodeStores) *api.Partition {
 	return nil
 }
 
-// Choose returns the node and the disks that are asked for: node is a name,
-// leader or follower; disk is data, data1 …, side or both (the first store's
-// and the side disk). An error names the flag.
+// Choose resolves the -node and -disk flags. node is a name, "leader" or "follower". disk is "data", "data1" and so on,
+// "side", or "both" (the first store's disk and the side disk). An error names the offending flag.
 func (c *Cluster) Choose(node, disk string) (Node, []Disk, error) {
 	n, err := c.node(node)
 	if err != nil {

@@ -23,7 +23,7 @@ func TestChoose(t *testing.T) {
 		return all
 	}
 	c := &Cluster{Name: "orders", Nodes: []Node{
-		{Name: "a", state: "Leader", term: 3, Disks: disks("data1", "side")}, // it has not heard of the next one yet
+		{Name: "a", state: "Leader", term: 3, Disks: disks("data1", "side")}, // a stale leader
 		{Name: "b", state: "Leader", term: 4, Disks: disks("data1", "data2", "side")},
 		{Name: "leader", state: "Follower", Disks: disks("data1")},
 	}}
@@ -38,7 +38,7 @@ func TestChoose(t *testing.T) {
 		{c, "b", "data2", "b: data2"},
 		{c, "b", "side", "b: side"},
 		{c, "b", "both", "b: data1 side"},
-		{c, "leader", "data", "leader: data1"}, // a name comes first
+		{c, "leader", "data", "leader: data1"}, // a node's name takes precedence
 		{c, "follower", "data", "a: data1"},
 		{single, "leader", "data", "a: data1"},
 		{c, "z", "data", "it has [a b leader]"},

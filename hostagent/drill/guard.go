@@ -21,16 +21,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// ErrUnsafe: the disk is one that a drill must not freeze. Nothing was done.
+// ErrUnsafe is returned for a disk that a drill must not freeze. Nothing has been changed.
 var ErrUnsafe = errors.New("refusing to freeze this disk")
 
-// facts are what this machine says of a disk; guard decides over them.
+// facts are the observations of a disk on which guard decides.
 type facts struct {
-	directory string // the cluster's
+	directory string // the cluster's directory
 	table     mountinfo.Table
-	backing   string   // the file below the device; "" where it is no loop device
-	nested    []string // files on the disk that are loop devices themselves
-	users     []user   // processes with something open on it, the node's own left out
+	backing   string   // the loop device's backing file; "" for other devices
+	nested    []string // files on the disk that back other loop devices
+	users     []user   // processes that use the disk, except the node's own
 }
 
 type user struct {
@@ -39,7 +39,7 @@ type user struct {
 	what string // a path
 }
 
-// guard refuses a disk whose hanging could harm anything but its node.
+// guard returns an error if hanging the disk could affect anything other than its node.
 func guard(d Disk, f facts) error {
 	refuse := func(format string, args ...any) error {
 		return fmt.Errorf("%w: "+format, append([]any{ErrUnsafe}, args...)...)
@@ -81,7 +81,7 @@ func guard(d Disk, f facts) error {
 
 func below(path, dir string) bool { return strings.HasPrefix(path, dir+"/") }
 
-// look gathers the facts about a disk of a node. It reads nothing of the disk.
+// look gathers the facts about a node's disk, without reading from the disk.
 func look(c *Cluster, n Node, d Disk) (facts, error) {
 	f := facts{directory: c.Directory}
 	var err error
@@ -105,13 +105,13 @@ func look(c *Cluster, n Node, d Disk) (facts, error) {
 func backingFile(path string) string {
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return "" // no loop device, or not any more
+		return "" // not a loop device, or detached
 	}
 	return strings.TrimSuffix(strings.TrimSuffix(string(b), "\n"), " (deleted)")
 }
 
-// usersOf returns the processes that have a working directory, a root or a file
-// open at or below point, this one among them.
+// usersOf returns the processes whose working directory, root, executable or open files are at or below point. The
+// calling process is included.
 func usersOf(point string, except []int) (all []user) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
@@ -124,7 +124,7 @@ func usersOf(point string, except []int) (all []user) {
 		}
 		dir := filepath.Join("/proc", e.Name())
 		links := []string{filepath.Join(dir, "cwd"), filepath.Join(dir, "root"), filepath.Join(dir, "exe")}
-		fds, _ := os.ReadDir(filepath.Join(dir, "fd")) // none of a process that is gone
+		fds, _ := os.ReadDir(filepath.Join(dir, "fd")) // empty if the process has exited
 		for _, fd := range fds {
 			links = append(links, filepath.Join(dir, "fd", fd.Name()))
 		}
@@ -139,11 +139,11 @@ func usersOf(point string, except []int) (all []user) {
 	return all
 }
 
-// leaving is how long somebody who uses a disk may take to leave: the thawer of a
-// drill that was killed a moment ago does.
+// leaving is how long to wait for other processes to stop using a disk, such as the thawer of a drill that has just
+// been killed.
 const leaving = 2 * time.Second
 
-// openDisk returns the root directory of a disk that a drill may freeze.
+// openDisk checks that a disk is safe to freeze, and opens its root directory.
 func openDisk(c *Cluster, n Node, d Disk) (*os.File, error) {
 	var err error
 	for until := time.Now().Add(leaving); ; time.Sleep(leaving / 20) {

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/stall/stalltest"
 )
 
-// well is a disk that may be frozen: a row of TestGuard changes one thing of it.
+// well returns a disk that is safe to freeze. Each case of TestGuard changes one property.
 func well() (Disk, facts) {
 	d := Disk{Name: "data1", Path: "/srv/c/nodes/a/data1/store", Mountpoint: "/srv/c/nodes/a/data1", Device: "/dev/loop3", MajMin: "7:3"}
 	return d, facts{
@@ -78,7 +78,7 @@ func TestGuard(t *testing.T) {
 	}
 }
 
-// On a real disk: what this machine says of it, and who uses it.
+// TestLook checks the facts about a real disk, including the processes that use it.
 func TestLook(t *testing.T) {
 	dir := t.TempDir()
 	point := dir + "/disk"
@@ -95,7 +95,7 @@ func TestLook(t *testing.T) {
 	}
 	_ = open.Close()
 
-	// This very process uses it.
+	// The test process itself uses the disk.
 	file, err := os.Create(point + "/output")
 	if err != nil {
 		t.Fatal(err)

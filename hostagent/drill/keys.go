@@ -21,12 +21,11 @@ const (
 	keyRoot   = "holdfast-drill/"
 	valueSize = 256
 
-	verifyBound = time.Minute            // for a node to catch up, and to be read
+	verifyBound = time.Minute            // for a node to catch up and be read
 	verifyPause = 200 * time.Millisecond // before a node is read again
 )
 
-// keys are those of one drill: each is written once, with a value that
-// follows from its name.
+// keys generates the keys of one drill. Each key is written once, with a value derived from its name.
 type keys struct{ prefix string }
 
 func newKeys() keys { return keys{keyRoot + strings.ToLower(rand.Text()[:10]) + "/"} }
@@ -39,11 +38,11 @@ func value(key string) []byte {
 	return bytes.Repeat([]byte(hex.EncodeToString(sum[:])), valueSize/64)
 }
 
-// list reads the keys below a prefix from one node, from its own memory.
+// list reads the keys under a prefix from one node's local state.
 type list func(ctx context.Context, prefix string) ([]api.KVPair, error)
 
-// verify reads the acknowledged operations from one node until it has caught up
-// with all, and fills in what it found.
+// verify reads the acknowledged writes from one node, retrying until none is missing or verifyBound expires, and stores
+// the outcome in n.
 func (k keys) verify(ctx context.Context, read list, acknowledged map[int][]pace.Op, n *NodeResult) {
 	ctx, cancel := context.WithTimeout(ctx, verifyBound)
 	defer cancel()
@@ -51,7 +50,7 @@ func (k keys) verify(ctx context.Context, read list, acknowledged map[int][]pace
 		found, err := k.check(ctx, read, acknowledged)
 		if err == nil {
 			n.Keys, n.Missing, n.Wrong, n.Twice, n.Error = found.Keys, found.Missing, found.Wrong, found.Twice, ""
-		} else if n.Error == "" && n.Keys == 0 { // what was read before counts more
+		} else if n.Error == "" && n.Keys == 0 { // an earlier result is more informative
 			n.Error = err.Error()
 		}
 		if err == nil && found.Missing == 0 || ctx.Err() != nil {
@@ -94,7 +93,7 @@ func (k keys) check(ctx context.Context, read list, acknowledged map[int][]pace.
 	return n, nil
 }
 
-// byClient sorts out what was acknowledged.
+// byClient groups the acknowledged operations by client.
 func byClient(ops []pace.Op) map[int][]pace.Op {
 	out := map[int][]pace.Op{}
 	for _, o := range ops {

@@ -9,28 +9,28 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/pace"
 )
 
-// Result is all of a drill, as -json prints it. Durations are nanoseconds.
+// Result is the outcome of a drill, as -json prints it. Durations are in nanoseconds.
 type Result struct {
 	Cluster   string    `json:"cluster"`
 	Directory string    `json:"directory"`
-	Node      string    `json:"node"` // whose disk hung
-	Role      string    `json:"role"` // leader | follower, when it began
+	Node      string    `json:"node"` // the node whose disk hung
+	Role      string    `json:"role"` // its role at the start: leader | follower
 	Disks     []Disk    `json:"disks"`
 	Failover  string    `json:"failover"` // the node's mode
 	StartedAt time.Time `json:"started_at"`
 	Load      Load      `json:"load"`
-	// Hung is how long the disk was frozen; Freezing how long it took to
-	// freeze it, when writes begin to wait.
+	// Hung is how long the disk was frozen. Freezing is how long the freeze took, during which writes may already
+	// block.
 	Hung     time.Duration `json:"hung_ns"`
 	Freezing time.Duration `json:"freezing_ns"`
 
-	// All operations; those that ended before the disk hung, those of which
-	// some part lay in the stall, and those that were due after it.
+	// All covers every operation. Before covers those that completed before the stall, During those that overlapped it,
+	// and After those that were scheduled after it.
 	All    pace.Summary `json:"all"`
 	Before pace.Summary `json:"before"`
 	During pace.Summary `json:"during"`
 	After  pace.Summary `json:"after"`
-	// Unsent operations were due and never begun, for others hung on.
+	// Unsent counts scheduled operations that never started because earlier ones were blocked.
 	Unsent     int    `json:"unsent"`
 	FirstError string `json:"first_error,omitempty"`
 	// Pause is the longest time between two acknowledged writes; Idle the
@@ -41,36 +41,35 @@ type Result struct {
 	Leader        string        `json:"leader"` // at the end
 
 	Nodes    []NodeResult `json:"nodes"`
-	Verified bool         `json:"verified"` // every acknowledged key is right on every node
+	Verified bool         `json:"verified"` // every acknowledged key is correct on every node
 	Seconds  []Second     `json:"seconds"`
 	Events   []Event      `json:"events"`
 }
 
-// Load is what the clients did.
+// Load describes the generated load.
 type Load struct {
 	Clients   int     `json:"clients"`
 	Rate      float64 `json:"writes_per_second"`
 	ValueSize int     `json:"value_size"`
 }
 
-// NodeResult is what became of one node.
+// NodeResult is the outcome for one node.
 type NodeResult struct {
 	Name string `json:"name"`
-	// Switches and Hedges are of all its stores, during the drill.
+	// Switches and Hedges are totals over the node's stores during the drill.
 	Switches  uint64        `json:"switches"`
 	Hedges    uint64        `json:"hedges"`
 	Secondary time.Duration `json:"secondary_duration_ns"`
-	// Failback is the time from the end of the stall until its logs wrote to
-	// their own disks again; 0 where they never left, or came back earlier; -1
-	// where they have not come back.
+	// Failback is the time from the end of the stall until the node's logs returned to their primary disks. It is 0 if
+	// they never failed over or returned earlier, and -1 if they have not returned.
 	Failback time.Duration `json:"failback_ns"`
-	// Keys that were acknowledged and are right here, missing, different, and
-	// applied more than once.
+	// Keys, Missing, Wrong and Twice count the acknowledged keys that are correct on this node, are absent, have
+	// another value, and were applied more than once.
 	Keys    int    `json:"keys"`
 	Missing int    `json:"missing"`
 	Wrong   int    `json:"wrong"`
 	Twice   int    `json:"applied_twice"`
-	Error   string `json:"error,omitempty"` // why it could not be read
+	Error   string `json:"error,omitempty"` // why the node could not be read
 }
 
 func (n NodeResult) right(acknowledged int) bool {
@@ -86,25 +85,23 @@ const (
 
 // Second is what clients saw in one second of the drill.
 type Second struct {
-	Second int    `json:"second"` // 1 is the first
-	Phase  string `json:"phase"`  // stall where the disk hung in any part of it
+	Second int    `json:"second"` // starts at 1
+	Phase  string `json:"phase"`  // stall if the disk hung during any part of the second
 	pace.Summary
-	// Waiting is how long the operation had waited at the end of the second
-	// that waited longest.
+	// Waiting is the age of the oldest pending operation at the end of the second.
 	Waiting time.Duration `json:"waiting_ns"`
 	Leader  string        `json:"leader"`
 	Nodes   []NodeSecond  `json:"nodes"`
 }
 
-// NodeSecond is what a node's logs did at the end of a second.
+// NodeSecond is the state of a node's logs at the end of a second.
 type NodeSecond struct {
 	Name string `json:"name"`
-	// Log is the directory that its logs write to: primary, secondary where
-	// one of them is there, or empty where the node does not answer.
+	// Log is primary, secondary if any of the node's logs has failed over, or empty if the node does not respond.
 	Log      string        `json:"log"`
 	Switches uint64        `json:"switches"` // since the drill began
 	Hedges   uint64        `json:"hedges"`
-	Hung     time.Duration `json:"hung_ns"` // how long its disk has not answered
+	Hung     time.Duration `json:"hung_ns"` // how long its disk has been unresponsive
 }
 
 // Event is a change that was seen while the drill ran.

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/stall"
 )
 
-// Options are what a drill does.
+// Options configures a drill.
 type Options struct {
 	Directory string // of the local cluster
 	Node      string // a name, leader or follower
@@ -26,13 +26,13 @@ type Options struct {
 	Warmup    time.Duration
 	After     time.Duration
 	Clients   int
-	Rate      float64 // writes per second of all clients
-	Keep      bool    // the keys
+	Rate      float64 // total writes per second
+	Keep      bool    // do not delete the keys afterwards
 	// Thawer is the command line of a process that calls stall.Serve.
 	Thawer []string
 }
 
-// Validate names the flag that makes no sense, and its value.
+// Validate returns an error that names the first invalid flag and its value.
 func (o Options) Validate() error {
 	for _, d := range []struct {
 		flag        string
@@ -51,31 +51,31 @@ func (o Options) Validate() error {
 	return nil
 }
 
-// answerBound is what a write may take beyond the stall: elections, retries.
+// answerBound is the time that a write may take beyond the stall, for elections and retries.
 const answerBound = 30 * time.Second
 
 func (o Options) plan() pace.Plan {
 	return pace.Plan{Clients: o.Clients, Rate: o.Rate, Timeout: o.Duration + answerBound}
 }
 
-// Progress gets what happens while a drill runs.
+// Progress receives updates while a drill runs.
 type Progress interface {
 	// Begin is called once, before the load begins.
 	Begin(c *Cluster, n Node, disks []Disk, o Options)
-	// Second is called for every second of it.
+	// Second is called for every second of the load.
 	Second(Second)
-	// Note is called for what takes a while after it.
+	// Note is called for slow steps after the load.
 	Note(text string)
 }
 
-// ErrLost: an acknowledged key is not on every node as it was written.
+// ErrLost is returned if an acknowledged key is missing or incorrect on any node.
 var ErrLost = errors.New("the drill found acknowledged writes that are not on every node")
 
-// homeBound is how long a drill waits, after its load, for logs to come back.
+// homeBound is how long a drill waits after the load for the logs to fail back.
 const homeBound = 30 * time.Second
 
-// Run runs a drill. The result is complete where the error is nil or ErrLost.
-// Where ctx ends, the disk is thawed and the keys are deleted before it returns.
+// Run runs a drill. The result is complete if the error is nil or ErrLost. If ctx is canceled, Run thaws the disk and
+// deletes the keys before it returns.
 func Run(ctx context.Context, o Options, p Progress) (*Result, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
@@ -118,24 +118,24 @@ func Run(ctx context.Context, o Options, p Progress) (*Result, error) {
 		r.Role = "leader"
 	}
 	err = s.run(ctx, thawer, dirs, p, r)
-	// Thawed in any case, before anything else.
+	// Always thaw first.
 	return r, errors.Join(thawer.Close(), s.close(ctx, p, r, err))
 }
 
-// session is a drill that runs.
+// A session is a running drill.
 //
-// Goroutines: those of load and watch, and one that tells of each second; all of
-// them are ended and waited for by run.
+// Its run method stops and waits for all goroutines: those of the load and the watch, and the one that reports each
+// second.
 type session struct {
 	cluster *Cluster
 	options Options
 	keys    keys
-	clients []*api.Client // each prefers another node
-	own     []*api.Client // each knows one node only
+	clients []*api.Client // each prefers a different node
+	own     []*api.Client // each is restricted to one node
 	mu      struct {
 		sync.Mutex
 		ops          []pace.Op
-		began, ended time.Time // of the stall, zero before
+		began, ended time.Time // of the stall; zero until then
 	}
 }
 
@@ -159,7 +159,7 @@ func newSession(c *Cluster, o Options) (*session, error) {
 	return s, nil
 }
 
-// run is the drill itself, from the load's begin to the last key's check.
+// run performs the drill, from starting the load to verifying the keys.
 func (s *session) run(ctx context.Context, thawer *stall.Thawer, dirs []*os.File, p Progress, r *Result) error {
 	watching, stopWatch := context.WithCancel(ctx)
 	began := time.Now()
@@ -171,7 +171,7 @@ func (s *session) run(ctx context.Context, thawer *stall.Thawer, dirs []*os.File
 		return err
 	}
 	telling, stopTelling := context.WithCancel(ctx)
-	told := make(chan []Second, 1) // from tell, once
+	told := make(chan []Second, 1) // receives the single result
 	go func() { told <- s.tell(telling, began, load, w, p) }()
 
 	err = s.stall(ctx, thawer, dirs, r)
@@ -204,7 +204,7 @@ func (s *session) run(ctx context.Context, thawer *stall.Thawer, dirs []*os.File
 	return err
 }
 
-// stall hangs the disks once the warm-up is over, and returns when all are back.
+// stall hangs the disks after the warm-up, and returns when all are thawed.
 func (s *session) stall(ctx context.Context, thawer *stall.Thawer, dirs []*os.File, r *Result) error {
 	if err := sleep(ctx, s.options.Warmup); err != nil {
 		return err
@@ -258,7 +258,7 @@ func (s *session) asks() (all []ask) {
 	return all
 }
 
-// tell tells of every whole second until ctx ends, and returns all of them.
+// tell reports every whole second until ctx is done, and returns all the reports.
 func (s *session) tell(ctx context.Context, began time.Time, load *pace.Load, w *watch, p Progress) (all []Second) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -271,7 +271,7 @@ func (s *session) tell(ctx context.Context, began time.Time, load *pace.Load, w 
 		}
 		until := time.Now()
 		s.mu.Lock()
-		ops := s.mu.ops[taken:len(s.mu.ops):len(s.mu.ops)] // what was written is not written again
+		ops := s.mu.ops[taken:len(s.mu.ops):len(s.mu.ops)] // safe without the lock, because ops is append-only
 		taken = len(s.mu.ops)
 		phase := phase(s.mu.began, s.mu.ended, from, until)
 		s.mu.Unlock()
@@ -282,7 +282,7 @@ func (s *session) tell(ctx context.Context, began time.Time, load *pace.Load, w 
 	}
 }
 
-// phase names the part of a drill that [from, until) lies in.
+// phase returns the phase of the drill that [from, until) belongs to.
 func phase(began, ended, from, until time.Time) string {
 	switch {
 	case began.IsZero() || !began.Before(until):
@@ -293,7 +293,7 @@ func phase(began, ended, from, until time.Time) string {
 	return PhaseAfter
 }
 
-// summarize is called when nothing is recorded any more.
+// summarize computes the latency summaries. The load must have stopped.
 func (s *session) summarize(r *Result) {
 	var before, during, after []pace.Op
 	for _, o := range s.mu.ops {
@@ -336,10 +336,10 @@ func (s *session) verify(ctx context.Context, r *Result) {
 	r.Verified = !slices.ContainsFunc(r.Nodes, func(n NodeResult) bool { return !n.right(r.All.Acknowledged) })
 }
 
-// deleteBound is how long the drill tries to take its keys away.
+// deleteBound is the timeout for deleting the drill's keys.
 const deleteBound = 15 * time.Second
 
-// close deletes the keys and says how the drill ended.
+// close deletes the keys and returns the drill's final error.
 func (s *session) close(ctx context.Context, p Progress, r *Result, err error) error {
 	defer func() {
 		for _, c := range slices.Concat(s.clients, s.own) {
@@ -347,7 +347,7 @@ func (s *session) close(ctx context.Context, p Progress, r *Result, err error) e
 		}
 	}()
 	if !s.options.Keep && len(s.mu.ops) > 0 {
-		// Also where the drill was interrupted.
+		// Delete them even if the drill was interrupted.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteBound)
 		defer cancel()
 		if derr := s.clients[0].DeleteTree(ctx, s.keys.prefix, api.Write{}); derr != nil {

@@ -16,8 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/pace"
 )
 
-// Text writes a drill for a person: what is about to happen, a line per second,
-// and, by Summary, how it ended. Columns are aligned without knowing what comes.
+// Text prints a drill in human-readable form: the plan, one line per second, and the summary. Column widths are fixed
+// in advance, so that lines can be printed as they occur.
 type Text struct {
 	W     io.Writer
 	nodes []string
@@ -42,7 +42,7 @@ func (t *Text) Begin(c *Cluster, n Node, disks []Disk, o Options) {
 			fmt.Fprintf(tw, "  %s\t%s\t%s\t%s\t%s%s\n", name, role, d.Name, d.Device, strings.TrimPrefix(d.Mountpoint, c.Directory+"/"), mark)
 		}
 	}
-	_ = tw.Flush() // as the others: a terminal that is gone ends the program by itself
+	_ = tw.Flush() // write errors are ignored throughout: a closed terminal terminates the process
 	fmt.Fprintf(t.W, "\nLog failover: %s.", cmp.Or(n.Mode, "unknown"))
 	if n.Mode == "disabled" {
 		fmt.Fprint(t.W, " Writes are expected to block for as long as the disk is stalled.")
@@ -54,7 +54,7 @@ func (t *Text) Begin(c *Cluster, n Node, disks []Disk, o Options) {
 	fmt.Fprintln(t.W, t.row("SECOND", "DISK", "WRITES", "ERRORS", "P50", "WORST", "WAITING", "LEADER", t.nodes, "SWITCHES", "HEDGES"))
 }
 
-// row is one line; the last columns are the nodes'.
+// row formats one line. The last columns are those of the nodes.
 func (t *Text) row(second, phase, writes, errs, p50, worst, waiting, leader string, nodes []string, switches, hedges string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%6s  %-5s  %6s  %6s  %6s  %6s  %7s", second, phase, writes, errs, p50, worst, waiting)
@@ -102,7 +102,7 @@ func (t *Text) Second(s Second) {
 // Note implements Progress.
 func (t *Text) Note(text string) { fmt.Fprintf(t.W, "        … %s\n", text) }
 
-// Summary writes how a drill ended.
+// Summary prints the outcome of a drill.
 func (t *Text) Summary(r *Result) error {
 	var names []string
 	for _, d := range r.Disks {
@@ -148,7 +148,7 @@ func (t *Text) Summary(r *Result) error {
 	return err
 }
 
-// latencies are the last four columns of a summary's line.
+// latencies formats the last four columns of a summary line.
 func latencies(s pace.Summary) string {
 	if s.Acknowledged == 0 {
 		return "-\t-\t-\t-"
@@ -180,7 +180,7 @@ func (n NodeResult) keys(acknowledged int) string {
 	return fmt.Sprintf("%d of %d: %d MISSING, %d WRONG, %d APPLIED TWICE", n.Keys, acknowledged, n.Missing, n.Wrong, n.Twice)
 }
 
-// Short prints a duration with three digits.
+// Short formats a duration with three significant digits.
 func Short(d time.Duration) string {
 	unit := time.Microsecond
 	for d >= 1000*unit && unit < time.Second {

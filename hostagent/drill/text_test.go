@@ -37,8 +37,7 @@ func golden(t *testing.T, name string, got []byte) {
 	}
 }
 
-// made is a drill that nobody made: a stall in which one write was lost and the
-// log went to the side.
+// made returns a fabricated drill in which one write was lost and the log failed over to the side disk.
 func made() (*Cluster, []Disk, Options, *Result) {
 	const ms = time.Millisecond
 	c := &Cluster{Name: "orders", Directory: "/srv/orders"}
@@ -133,7 +132,7 @@ func TestPhase(t *testing.T) {
 		{time.Time{}, time.Time{}, at(1), at(2), PhaseBefore},
 		{at(5), time.Time{}, at(1), at(2), PhaseBefore},
 		{at(5), at(9), at(4), at(5), PhaseBefore},
-		{at(5), time.Time{}, at(4), at(6), PhaseStall}, // due before the stall, answered in it
+		{at(5), time.Time{}, at(4), at(6), PhaseStall}, // scheduled before the stall, completed during it
 		{at(5), at(9), at(4), at(10), PhaseStall},
 		{at(5), at(9), at(8), at(10), PhaseStall},
 		{at(5), at(9), at(9), at(10), PhaseAfter},

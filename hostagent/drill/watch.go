@@ -13,15 +13,15 @@ import (
 
 const (
 	watchEvery = 100 * time.Millisecond
-	watchBound = time.Second // an engine answers from memory
+	watchBound = time.Second // an engine responds from memory
 )
 
-// ask returns what one engine knows of itself.
+// ask queries one engine for its status.
 type ask func(ctx context.Context) (api.NodeStores, error)
 
-// watch asks every engine what its logs do, again and again.
+// A watch polls every engine for the state of its logs.
 //
-// Goroutines: one per node, ended by the context of newWatch, waited for by wait.
+// It runs one goroutine per node until the context of newWatch is done. Its wait method waits for them.
 type watch struct {
 	began time.Time
 	wg    sync.WaitGroup
@@ -30,32 +30,32 @@ type watch struct {
 		nodes   []sight
 		leader  string
 		term    uint64 // of the leader
-		changes int    // of leaders
+		changes int    // leader changes
 		events  []Event
 	}
 }
 
-// sight is what is known of a node by now.
+// sight is the accumulated state of one node.
 type sight struct {
 	name    string
-	seen    bool      // it answered once
-	reached bool      // it answered last time
-	started time.Time // the engine that said it
-	last    counts    // what it said then
-	total   counts    // since the watch began, restarts of the engine included
-	log     string    // what it said last
+	seen    bool      // responded at least once
+	reached bool      // responded to the last poll
+	started time.Time // start time of the engine that last responded
+	last    counts    // counters in the last response
+	total   counts    // since the watch started, across engine restarts
+	log     string    // the active log in the last response
 	hung    time.Duration
-	back    time.Time // when its logs last came back to their own disks
+	back    time.Time // when its logs last failed back
 }
 
-// counts are of all stores of a node, since its engine started.
+// counts are totals over a node's stores since its engine started.
 type counts struct {
 	switches, hedges uint64
 	secondary        time.Duration
 }
 
-// add adds what happened between two answers of one engine. A duration that is
-// read while it runs may be a moment behind the last one.
+// add accumulates the difference between two responses of one engine. A duration that is still running may be reported
+// slightly lower than before.
 func (c *counts) add(last, now counts) {
 	c.switches += max(now.switches, last.switches) - last.switches
 	c.hedges += max(now.hedges, last.hedges) - last.hedges
@@ -64,7 +64,7 @@ func (c *counts) add(last, now counts) {
 
 func newWatch(ctx context.Context, began time.Time, names []string, asks []ask) *watch {
 	w := &watch{began: began}
-	w.mu.events = []Event{} // none is a list, too
+	w.mu.events = []Event{} // encode as [], not null
 	for _, n := range names {
 		w.mu.nodes = append(w.mu.nodes, sight{name: n})
 	}
@@ -93,14 +93,14 @@ func (w *watch) once(ctx context.Context, i int, a ask) {
 	defer cancel()
 	n, err := a(bounded)
 	if ctx.Err() != nil {
-		return // the watch is over, which says nothing of the node
+		return // the watch was stopped, which is not the node's failure
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.seeLocked(i, n, err, time.Now())
 }
 
-// seeLocked takes in one answer of a node.
+// seeLocked records one response of a node.
 func (w *watch) seeLocked(i int, n api.NodeStores, err error, now time.Time) {
 	s := &w.mu.nodes[i]
 	event := func(node, what, why string) {
@@ -121,10 +121,10 @@ func (w *watch) seeLocked(i int, n api.NodeStores, err error, now time.Time) {
 		event(s.name, "reachable", "")
 	}
 	if !s.started.IsZero() && !s.started.Equal(n.StartedAt) {
-		s.last = counts{} // another engine, which counts from zero
+		s.last = counts{} // a restarted engine counts from zero
 	}
 	s.started = n.StartedAt
-	// Two switches between two looks are there and back.
+	// Two switches between polls are a failover and a failback.
 	if s.log != "" && (s.log != log || log == api.Primary && c.switches > s.last.switches+1) {
 		event(s.name, log, why)
 		if log == api.Primary {
@@ -136,7 +136,7 @@ func (w *watch) seeLocked(i int, n api.NodeStores, err error, now time.Time) {
 	w.leaderLocked(n, event)
 }
 
-// leaderLocked believes the newest term in which a leader is known.
+// leaderLocked tracks the leader of the newest term that has one.
 func (w *watch) leaderLocked(n api.NodeStores, event func(node, what, why string)) {
 	p := defaultPartition(&n)
 	if p == nil || p.Leader == "" || p.Term <= w.mu.term {
@@ -149,7 +149,7 @@ func (w *watch) leaderLocked(n api.NodeStores, event func(node, what, why string
 	w.mu.leader, w.mu.term = p.Leader, p.Term
 }
 
-// logs sums up the stores of a node: secondary where one of them is there.
+// logs aggregates a node's stores. log is secondary if any of them has failed over.
 func logs(n api.NodeStores) (log, why string, c counts) {
 	log = api.Primary
 	for _, st := range n.Stores {
@@ -167,7 +167,7 @@ func logs(n api.NodeStores) (log, why string, c counts) {
 	return log, why, c
 }
 
-// hung is how long a disk of the node has not answered.
+// hung returns the longest time that any disk of the node has been unresponsive.
 func hung(n api.NodeStores) (longest time.Duration) {
 	for _, st := range n.Stores {
 		longest = max(longest, time.Duration(st.Failover.HungNS))
@@ -175,7 +175,7 @@ func hung(n api.NodeStores) (longest time.Duration) {
 	return longest
 }
 
-// nodes is the state by now.
+// nodes returns the current leader and state of all nodes.
 func (w *watch) nodes() (leader string, all []NodeSecond) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -189,7 +189,7 @@ func (w *watch) nodes() (leader string, all []NodeSecond) {
 	return w.mu.leader, all
 }
 
-// home tells whether every log writes to its own disk, as far as is known.
+// home reports whether every node responds and has all its logs on their primary disks.
 func (w *watch) home() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -201,7 +201,7 @@ func (w *watch) home() bool {
 	return true
 }
 
-// fill writes down what became of the nodes of a drill whose stall ended then.
+// fill adds the events and per-node results to r. ended is when the stall ended.
 func (w *watch) fill(r *Result, ended time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// TestWatchStories: what nodes answer, look by look, and what a drill makes of it.
+// TestWatchStories feeds scripted node responses to a watch, poll by poll, and checks the results.
 func TestWatchStories(t *testing.T) {
 	datadriven.Walk(t, "testdata/watch", func(t *testing.T, path string) {
 		began := time.Unix(0, 0)
@@ -117,8 +117,8 @@ func see(t *testing.T, w *watch, words []string, now time.Time) {
 	w.seeLocked(i, api.NodeStores{StartedAt: started, Stores: []api.Store{{Failover: f, Partitions: []api.Partition{p}}, {}}}, nil, now)
 }
 
-// A node that does not answer keeps nobody from being asked, and the watch
-// ends with its context while a question is open.
+// An unresponsive node does not delay the polling of others, and the watch stops with its context even while a request
+// is pending.
 func TestWatchAsks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())

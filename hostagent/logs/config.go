@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// Config is what every sink does: complete and valid.
+// Config is the complete, validated configuration of all sinks.
 type Config struct {
 	Stderr Sink
 	Files  []File
@@ -29,11 +29,11 @@ const (
 	JSON Format = "json" // one object a line, with every field
 )
 
-// Sink is what all kinds of sinks have.
+// Sink holds the settings that are common to all kinds of sinks.
 type Sink struct {
-	// Name is the place in logs.yaml without "sinks.": "file-groups.default".
+	// Name is the sink's path in logs.yaml without "sinks.", such as "file-groups.default".
 	Name string
-	// Filter is the lowest level that is taken; hclog.Off takes nothing.
+	// Filter is the lowest level that the sink accepts. hclog.Off accepts nothing.
 	Filter    hclog.Level
 	Format    Format
 	Buffering Buffering
@@ -41,10 +41,10 @@ type Sink struct {
 	AuditOnly bool
 }
 
-// Buffering says when lines are written and how many are kept till then.
+// Buffering controls when lines are written and how many bytes are queued until then.
 type Buffering struct {
-	MaxStaleness     time.Duration // 0: at once
-	FlushTriggerSize int64         // 0: at once
+	MaxStaleness     time.Duration // 0 writes immediately
+	FlushTriggerSize int64         // 0 writes immediately
 	MaxBufferSize    int64         // never 0
 }
 
@@ -52,8 +52,8 @@ type Buffering struct {
 type File struct {
 	Sink
 	Dir           string
-	MaxFileSize   int64 // 0: never put aside
-	MaxGroupSize  int64 // 0: never removed
+	MaxFileSize   int64 // 0 disables rotation
+	MaxGroupSize  int64 // 0 keeps all files
 	Permissions   os.FileMode
 	BufferedWrite bool
 }
@@ -66,7 +66,7 @@ type Syslog struct {
 	Facility     int
 }
 
-// HTTP is one element of http-servers: a POST per batch, one line of it per line.
+// HTTP is one element of http-servers. It sends one POST per batch, with newline-delimited records.
 type HTTP struct {
 	Sink
 	Address string
@@ -84,26 +84,26 @@ const (
 	kib = 1 << 10
 	mib = 1 << 20
 
-	// unbufferedSize is what a sink without buffering keeps while it cannot write.
+	// unbufferedSize is how much an unbuffered sink queues while it cannot write.
 	unbufferedSize = 10 * mib
 )
 
-// The defaults: those of CockroachDB's guide to WAL failover for files, of its logs
-// for servers.
+// Default buffering. The values for files come from CockroachDB's guide to WAL failover, and those for servers from its
+// logging defaults.
 var (
 	atOnce          = Buffering{MaxBufferSize: unbufferedSize}
 	fileBuffering   = Buffering{time.Second, 256 * kib, 50 * mib}
 	serverBuffering = Buffering{5 * time.Second, mib, 50 * mib}
 )
 
-// Default is what a process without a logs.yaml does: text to standard error.
+// Default returns the configuration of a process without a logs.yaml: text to standard error.
 func Default() *Config { return &Config{Stderr: defaultStderr()} }
 
 func defaultStderr() Sink {
 	return Sink{Name: "stderr", Filter: hclog.Trace, Format: Text, Buffering: atOnce}
 }
 
-// defaultFile is a file group of which nothing is said, beside a logs.yaml in base.
+// defaultFile returns the defaults of a file group, for a logs.yaml in the directory base.
 func defaultFile(base string) File {
 	return File{
 		Sink: Sink{Filter: hclog.Trace, Format: Text, Buffering: atOnce},
@@ -115,7 +115,7 @@ func defaultServer() Sink {
 	return Sink{Filter: hclog.Trace, Format: JSON, Buffering: serverBuffering}
 }
 
-// fileName is the name of a group's file without its ending.
+// fileName returns the name of a group's file without its extension.
 func fileName(group string) string {
 	if group == defaultGroup {
 		return "holdfast"

@@ -18,10 +18,10 @@ const serverTimeout = 2 * time.Second
 type conn struct {
 	networks []string // tried in order
 	address  string
-	c        net.Conn // nil where there is none
+	c        net.Conn // nil while disconnected
 }
 
-// use returns a connection that the other side has not closed, as far as is known.
+// use returns a connection, dialing if there is no open one or the server is known to have closed it.
 func (c *conn) use(ctx context.Context) (net.Conn, error) {
 	if c.c != nil && c.gone() {
 		c.reset()
@@ -44,8 +44,8 @@ func (c *conn) use(ctx context.Context) (net.Conn, error) {
 	return c.c, c.c.SetWriteDeadline(time.Now().Add(serverTimeout))
 }
 
-// gone looks whether a stream has ended. The first write after that would
-// succeed, and its lines would be lost.
+// gone reports whether the server has closed a stream connection. The first write after a close would succeed, but its
+// lines would be lost.
 func (c *conn) gone() bool {
 	if n := c.c.RemoteAddr().Network(); n != "tcp" && n != "unix" {
 		return false
@@ -53,14 +53,14 @@ func (c *conn) gone() bool {
 	if err := c.c.SetReadDeadline(time.Now().Add(time.Millisecond)); err != nil {
 		return true
 	}
-	_, err := c.c.Read(make([]byte, 512)) // what a server says is no news
+	_, err := c.c.Read(make([]byte, 512)) // discard anything that the server sends
 	return err != nil && !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // reset closes the connection; the next use dials.
 func (c *conn) reset() {
 	if c.c != nil {
-		_ = c.c.Close() // it was given up
+		_ = c.c.Close() // the connection is abandoned
 		c.c = nil
 	}
 }

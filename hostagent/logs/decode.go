@@ -15,7 +15,7 @@ import (
 
 var nameRE = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_-]{0,39}$`)
 
-// decode reads the document over the defaults.
+// decode applies the document on top of the defaults.
 func (c *Config) decode(root textfile.Value, base string) error {
 	file := defaultFile(base)
 	syslog := Syslog{Sink: defaultServer(), Net: "udp", Facility: facilities["daemon"]}
@@ -23,7 +23,7 @@ func (c *Config) decode(root textfile.Value, base string) error {
 	http := HTTP{Sink: defaultServer(), Timeout: serverTimeout}
 	fluent := Fluent{Sink: defaultServer(), Net: "tcp"}
 	var sinks textfile.Value
-	// The defaults come first, wherever in the file they are.
+	// Read the defaults first, regardless of their position in the file.
 	err := mapping("", root, keys{
 		"file-defaults":   func(at string, n textfile.Value) error { return file.read(at, n, base) },
 		"syslog-defaults": syslog.read,
@@ -86,14 +86,14 @@ func (c *Config) decode(root textfile.Value, base string) error {
 	if err != nil {
 		return err
 	}
-	if !groups { // as CockroachDB does; file-groups: {} is none
+	if !groups { // as in CockroachDB; "file-groups: {}" disables files
 		file.Name = "file-groups." + defaultGroup
 		c.Files = append(c.Files, file.settled())
 	}
 	return c.distinct()
 }
 
-// distinct refuses two groups that write one file.
+// distinct rejects two groups that write the same file.
 func (c *Config) distinct() error {
 	paths := map[string]string{}
 	for _, f := range c.Files {
@@ -111,8 +111,8 @@ func (f *File) path() string {
 	return filepath.Join(f.Dir, fileName(strings.TrimPrefix(f.Name, "file-groups."))+".log")
 }
 
-// keys are those that every sink has; buffering begins with what it inherits, or
-// with fallback.
+// keys returns the keys that every sink supports. A buffering block starts from the inherited values, or from fallback
+// if the sink is unbuffered.
 func (s *Sink) keys(fallback Buffering) keys {
 	return keys{
 		"filter":    filter(&s.Filter),
@@ -141,7 +141,7 @@ func (f *File) read(at string, n textfile.Value, base string) error {
 	return nil
 }
 
-// settled is a group that is complete.
+// settled returns the group with buffered-writes converted to Buffering.
 func (f File) settled() File {
 	if f.BufferedWrite {
 		f.Buffering = Buffering{fileBuffering.MaxStaleness, fileBuffering.FlushTriggerSize, unbufferedSize}

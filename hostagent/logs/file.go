@@ -17,17 +17,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// fileOutput writes one group's file and puts it aside when it is full.
+// fileOutput writes one group's file and rotates it when it is full.
 type fileOutput struct {
 	fsys vfs.FS
 	File
-	name string // without directory and ending
+	name string // without directory and extension
 
-	file   vfs.File // nil where none is open
+	file   vfs.File // nil while closed
 	size   int64
-	again  bool      // the path is to be opened again
-	last   time.Time // in the name of the last file that was put aside
-	buffer []byte    // of the last write, to be used again
+	again  bool      // reopen the path before the next write
+	last   time.Time // the timestamp in the name of the last rotated file
+	buffer []byte    // reused between writes
 }
 
 func newFileOutput(fsys vfs.FS, f File) *fileOutput {
@@ -36,12 +36,11 @@ func newFileOutput(fsys vfs.FS, f File) *fileOutput {
 
 const (
 	ending = ".log"
-	// asideFormat names the files that were put aside; their order by name is
-	// the order of their end.
+	// asideFormat is the timestamp in the names of rotated files. The names sort in order of rotation.
 	asideFormat = "20060102T150405.000000Z"
 )
 
-// open implements output. A file that is there is continued.
+// open implements output. It appends to an existing file.
 func (o *fileOutput) open(context.Context) error {
 	if o.file != nil {
 		return nil
@@ -69,7 +68,7 @@ func (o *fileOutput) create() (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Files of vfs are their owner's alone, which is what most groups want.
+	// vfs creates files with mode 0600, which suits most groups.
 	if c, ok := f.(interface{ Chmod(os.FileMode) error }); ok && o.Permissions != 0o600 {
 		if err := c.Chmod(o.Permissions); err != nil {
 			return nil, errors.Join(err, f.Close())
@@ -89,7 +88,7 @@ func (o *fileOutput) write(ctx context.Context, batch []record) (int, error) {
 	if err := o.open(ctx); err != nil {
 		return 0, err
 	}
-	// Somebody may have made it shorter; a hole of zeros would be left.
+	// If another process truncated the file, writing at the old offset would leave a hole.
 	if size, err := o.file.Size(); err == nil && size < o.size {
 		o.size = size
 	}
@@ -97,7 +96,7 @@ func (o *fileOutput) write(ctx context.Context, batch []record) (int, error) {
 	o.buffer = o.buffer[:0]
 	put := func() error {
 		if _, err := o.file.WriteAt(o.buffer, o.size); err != nil {
-			return err // the next try writes at the same place
+			return err // the next attempt writes at the same offset
 		}
 		o.size += int64(len(o.buffer))
 		o.buffer = o.buffer[:0]
@@ -122,7 +121,7 @@ func (o *fileOutput) write(ctx context.Context, batch []record) (int, error) {
 	return done, err
 }
 
-// rotate puts the file aside and begins a new one.
+// rotate renames the current file and starts a new one.
 func (o *fileOutput) rotate(ctx context.Context) error {
 	if err := o.close(); err != nil {
 		return err
@@ -131,7 +130,7 @@ func (o *fileOutput) rotate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Later than all others, also after a clock that was set back.
+	// The timestamp must be later than all others, even if the clock was set back.
 	at := time.Now().UTC().Truncate(time.Microsecond)
 	if len(files) > 0 {
 		last, _ := o.putAside(files[len(files)-1])
@@ -155,7 +154,7 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// asides lists the files of the group that were put aside, the oldest first.
+// asides lists the group's rotated files, oldest first.
 func (o *fileOutput) asides() ([]string, error) {
 	names, err := o.fsys.List(o.Dir) // sorted
 	return slices.DeleteFunc(names, func(name string) bool {
@@ -164,8 +163,7 @@ func (o *fileOutput) asides() ([]string, error) {
 	}), err
 }
 
-// putAside is when a file was put aside, if its name is one that rotate gives in
-// this group.
+// putAside returns the timestamp in name, and whether name is a rotated file of this group.
 func (o *fileOutput) putAside(name string) (time.Time, bool) {
 	stem, ok := strings.CutSuffix(name, ending)
 	stem, mine := strings.CutPrefix(stem, o.name+".")
@@ -178,7 +176,7 @@ func (o *fileOutput) prune(files []string) error {
 	if o.MaxGroupSize == 0 {
 		return nil
 	}
-	total := o.MaxFileSize // of the file that was begun
+	total := o.MaxFileSize // reserve space for the new file
 	sizes := make([]int64, len(files))
 	for i, name := range files {
 		var err error

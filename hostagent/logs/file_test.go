@@ -17,10 +17,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// Files are put aside when they are full, the oldest are removed, and what is left
-// together is the end of the log, within the size of the group. Other files, those
-// of a group with a longer name among them, are left alone. With names from the clock
-// alone, files that were put aside within a microsecond replaced each other.
+// Full files are rotated and the oldest are deleted. The remaining files hold the end of the log and fit the group's
+// size. Other files are untouched, including those of a group with a longer name. If names came only from the clock,
+// files rotated within one microsecond would overwrite each other.
 func TestRotation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfstest.NewMem("/d")
@@ -36,11 +35,11 @@ func TestRotation(t *testing.T) {
 			b.lines(i, 1)
 			b.flush()
 			if i%7 == 0 {
-				time.Sleep(time.Second) // some are put aside within one microsecond
+				time.Sleep(time.Second) // otherwise the clock stands still between rotations
 			}
 		}
 		b.close()
-		b = open(t, disk, 0, text) // it goes on with the file that is there
+		b = open(t, disk, 0, text) // appends to the existing file
 		b.lines(100, 100)
 		b.close()
 
@@ -77,8 +76,8 @@ func TestRotation(t *testing.T) {
 	})
 }
 
-// A rotation from outside: the old file gets lines until SIGHUP, the new one after.
-// A file that was cut gets no hole.
+// After an external rotation, lines go to the old file until SIGHUP, and then to the new one. A truncated file gets no
+// hole.
 func TestReopen(t *testing.T) {
 	dir := t.TempDir()
 	b := open(t, vfs.OS{}, 0, "file-defaults: {dir: "+filepath.Join(dir, "logs")+", file-permissions: 640}")

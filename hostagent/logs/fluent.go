@@ -23,8 +23,7 @@ const fluentTag = `{"tag":"holdfast",`
 // open implements output.
 func (o *fluentOutput) open(context.Context) error { return nil }
 
-// write implements output. A batch whose connection breaks is sent again whole:
-// a line may come twice.
+// write implements output. If the connection breaks, the whole batch is resent, so lines may be duplicated.
 func (o *fluentOutput) write(ctx context.Context, batch []record) (int, error) {
 	c, err := o.conn.use(ctx)
 	if err != nil {

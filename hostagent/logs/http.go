@@ -11,26 +11,26 @@ import (
 	"net/http"
 )
 
-// httpOutput posts a batch, line by line.
+// httpOutput posts each batch as newline-delimited records.
 type httpOutput struct {
 	HTTP
 	client *http.Client
 }
 
 func newHTTPOutput(h HTTP) *httpOutput {
-	// Its own transport: its connections end with the sink.
+	// Use a separate transport, so that its connections close with the sink.
 	t := http.DefaultTransport.(*http.Transport).Clone() //nolint:forcetypeassert // net/http says so
 	return &httpOutput{HTTP: h, client: &http.Client{
 		Transport: t, Timeout: h.Timeout,
-		// A redirect would take the headers, and what is secret in them, elsewhere.
+		// A redirect would send the headers, which may be secret, to another server.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 }
 
-// open implements output. A server that is away now may come.
+// open implements output. It does not connect, because the server may become reachable later.
 func (o *httpOutput) open(context.Context) error { return nil }
 
-// write implements output. Lines of a request without an answer may come twice.
+// write implements output. If a request gets no response, its lines may be duplicated.
 func (o *httpOutput) write(ctx context.Context, batch []record) (int, error) {
 	var body bytes.Buffer
 	for _, r := range batch {
@@ -52,7 +52,7 @@ func (o *httpOutput) write(ctx context.Context, batch []record) (int, error) {
 		return 0, err
 	}
 	defer func() { _ = resp.Body.Close() }()                      // it was read
-	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, 64*kib)) // so that the connection is used again
+	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, 64*kib)) // drain the body so that the connection is reused
 	switch code := resp.StatusCode; {
 	case code >= 200 && code < 300:
 		return len(batch), nil

@@ -17,8 +17,7 @@ type route struct {
 	auditOnly bool
 }
 
-// lines is where hclog writes, in one format. Its lock is held meanwhile, and
-// nothing here waits.
+// lines is the writer that hclog uses for one route. hclog holds its lock during a write, so a write must not block.
 type lines struct {
 	l     *Logs
 	route route
@@ -35,7 +34,7 @@ func (w *lines) LevelWrite(level hclog.Level, p []byte) (int, error) {
 		if !s.takes(level) {
 			continue
 		}
-		if r.line == nil { // hclog uses its own again
+		if r.line == nil { // hclog reuses its buffer
 			r = record{level: level, at: time.Now(), line: bytes.Clone(p)}
 		}
 		s.offer(r)
@@ -67,7 +66,7 @@ func (a *adapter) Accept(name string, level hclog.Level, msg string, args ...any
 	}
 }
 
-// stderr is standard error for what is not a line of the log.
+// stderr writes raw output, rather than log lines, to standard error.
 type stderr struct{ l *Logs }
 
 // Write implements io.Writer.

@@ -22,29 +22,28 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// Options are what a configuration does not say.
+// Options holds the settings that are not part of logs.yaml.
 type Options struct {
 	Name    string // of the logger
 	Level   hclog.Level
 	Stderr  io.Writer
-	FS      vfs.FS          // the operating system's where nil
-	Metrics *telemetry.Sink // one of its own where nil
-	// MaxSync is how long a file may take to take one write; 0 is for ever.
+	FS      vfs.FS          // defaults to the operating system's
+	Metrics *telemetry.Sink // defaults to a private sink
+	// MaxSync is the longest time that one write to a file may take, or 0 for no limit.
 	MaxSync time.Duration
-	// Fatal is to end the process because of a disk that took longer. It is called
-	// once, after the other sinks had lastWords to write why. Nothing happens
-	// where it is nil.
+	// Fatal is called once, to exit the process, if a write exceeds MaxSync. The other sinks first get up to lastWords
+	// to write the reason. It may be nil.
 	Fatal func(error)
 	// Tolerate, if set, is called when a write exceeds MaxSync. If it returns true, the stall is logged and Fatal is not called.
 	Tolerate func() bool
 }
 
 const (
-	openBound = 5 * time.Second // a disk that hangs does not keep a process from starting
-	lastWords = 2 * time.Second // of a process that ends because of a disk
+	openBound = 5 * time.Second // a hung disk delays startup by at most this long
+	lastWords = 2 * time.Second // for flushing the other sinks before a fatal exit
 )
 
-// ErrStalled is what Fatal gets.
+// ErrStalled is wrapped in the error that is passed to Fatal.
 var ErrStalled = errors.New("the disk of a log file is stalled")
 
 // Logs are the sinks of a process and the logger that feeds them. Its methods are
@@ -53,31 +52,30 @@ type Logs struct {
 	opts  Options
 	log   hclog.InterceptLogger
 	fatal sync.Once
-	// ctx ends the sinks' network calls, at the end of Close.
+	// ctx is canceled at the end of Close, which aborts the sinks' network calls.
 	ctx    context.Context //nolint:containedctx // that of the goroutines which this value owns
 	cancel context.CancelFunc
 
-	// change is held by Reload and Close: one at a time.
+	// change serializes Reload and Close.
 	change sync.Mutex
-	// mu is held for reading while a line is put into the queues, so that none
-	// goes to a sink that was replaced.
+	// mu is read-locked while a line is enqueued, so that no line goes to a replaced sink.
 	mu struct {
 		sync.RWMutex
 		routes
 	}
-	ending []*sink // replaced, and perhaps not done; guarded by change
+	ending []*sink // replaced sinks that may still be draining; guarded by change
 	closed bool    // guarded by change
 }
 
 // routes are the sinks of one configuration.
 type routes struct {
-	stderr *sink // also where it takes no lines of the log
+	stderr *sink // set even if it accepts no log lines
 	all    []*sink
-	by     map[route][]*sink // those of all that take lines
+	by     map[route][]*sink // the sinks that accept lines
 }
 
-// Open starts the sinks. A file that cannot be opened is an error; one whose disk
-// does not answer is not, its lines wait.
+// Open starts the sinks. It fails if a file cannot be opened. An unresponsive disk is not an error: its lines are
+// queued.
 func Open(c *Config, opts Options) (*Logs, error) {
 	if opts.FS == nil {
 		opts.FS = vfs.OS{}
@@ -115,7 +113,7 @@ func Open(c *Config, opts Options) (*Logs, error) {
 	return l, nil
 }
 
-// build makes the sinks of a configuration.
+// build creates the sinks of a configuration.
 func (l *Logs) build(c *Config) routes {
 	r := routes{by: map[route][]*sink{}}
 	add := func(s Sink, out output, attempts int) *sink {
@@ -132,7 +130,7 @@ func (l *Logs) build(c *Config) routes {
 	r.stderr.key = c.Stderr.Name
 	for _, f := range c.Files {
 		if f.Filter >= hclog.Off {
-			continue // not even its file is made
+			continue // do not even create its file
 		}
 		s := add(f.Sink, newFileOutput(l.opts.FS, f), fileAttempts)
 		s.key, s.limit, s.stalled = f.path(), l.opts.MaxSync, l.stalled
@@ -150,26 +148,26 @@ func (l *Logs) build(c *Config) routes {
 }
 
 func (l *Logs) start(s *sink, after []<-chan struct{}) {
-	go s.run(l.ctx, after) // owned by the sink: close ends it
+	go s.run(l.ctx, after) // exits after the sink is closed
 }
 
-// Logger feeds every sink.
+// Logger returns the logger that feeds all sinks.
 func (l *Logs) Logger() hclog.Logger { return l.log }
 
-// Stderr writes to standard error as it is, behind the lines that its sink has
-// queued, and does not wait for it either.
+// Stderr returns a writer for raw output to standard error. The output is queued after earlier log lines, and writes
+// never block.
 func (l *Logs) Stderr() io.Writer { return stderr{l} }
 
-// Capture makes the loggers of the process, which write to standard error
-// themselves, write here. They stay so.
+// Capture permanently redirects the standard library's logger and hclog's default logger, which would otherwise write
+// directly to standard error.
 func (l *Logs) Capture() {
 	log.SetFlags(0)
 	log.SetOutput(l.log.StandardWriter(&hclog.StandardLoggerOptions{InferLevels: true}))
 	hclog.SetDefault(l.log)
 }
 
-// Reload makes lines go to the sinks of c. Those of before write what they have and
-// end; one that writes where another did begins when that has ended.
+// Reload switches to the sinks of c. The previous sinks drain their queues and exit. A new sink with the same
+// destination as a previous one starts writing only after that sink has exited.
 func (l *Logs) Reload(c *Config) {
 	l.change.Lock()
 	defer l.change.Unlock()
@@ -196,7 +194,7 @@ func (l *Logs) Reload(c *Config) {
 	}
 }
 
-// Reopen makes files be opened again by name before the next write.
+// Reopen makes the sinks reopen their files by name before the next write.
 func (l *Logs) Reopen() {
 	for _, s := range l.routes().all {
 		s.reopen()
@@ -209,7 +207,7 @@ func (l *Logs) routes() routes {
 	return l.mu.routes
 }
 
-// Flush waits until every line of before has been written or given up.
+// Flush waits until all previously logged lines have been written or dropped.
 func (l *Logs) Flush(ctx context.Context) error { return flush(ctx, l.routes().all) }
 
 func flush(ctx context.Context, sinks []*sink) error {
@@ -226,8 +224,8 @@ func flush(ctx context.Context, sinks []*sink) error {
 	return errors.Join(errs...)
 }
 
-// Close writes what is queued and ends the sinks, as far as ctx lets them: a disk
-// that hangs is left to itself. Lines that come after it are dropped.
+// Close drains the queues and stops the sinks. It abandons sinks that are still blocked when ctx is done. Lines that
+// are logged afterwards are dropped.
 func (l *Logs) Close(ctx context.Context) error {
 	l.change.Lock()
 	defer l.change.Unlock()

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// TestParse: what a logs.yaml in /etc/holdfast means, or why it is refused.
+// TestParse checks the meaning of each logs.yaml in /etc/holdfast, or the reason for rejecting it.
 func TestParse(t *testing.T) {
 	datadriven.Walk(t, "testdata/parse", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(_ *testing.T, d *datadriven.TestData) string {
@@ -93,7 +93,7 @@ func TestAliases(t *testing.T) {
 	}
 }
 
-// The examples of the documentation are read by the program.
+// The examples in the documentation are valid.
 func TestExamples(t *testing.T) {
 	files, err := filepath.Glob("../../examples/logs/*.yaml")
 	if err != nil || len(files) < 2 {
@@ -129,8 +129,7 @@ func TestRead(t *testing.T) {
 	}
 }
 
-// Whatever a file holds, it is refused with words or gives a configuration that
-// is whole.
+// Any input is either rejected with an explanation or yields a complete configuration.
 func FuzzParse(f *testing.F) {
 	stories, err := filepath.Glob("testdata/parse/*")
 	if err != nil {

@@ -9,24 +9,25 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// record is one line, its newline included. Sinks share the bytes: nobody changes them.
+// A record is one line, including its newline. Sinks share the bytes, which must not be modified.
 type record struct {
 	level hclog.Level
 	at    time.Time
 	line  []byte
 }
 
-// queue holds what a sink has not written. It knows no lock and no clock.
-// Invariant: queued + inFlight <= MaxBufferSize; a note of dropped lines does not count.
+// A queue holds the lines that a sink has not written yet. It has no lock or clock.
+//
+// Invariant: queued + inFlight <= MaxBufferSize. The note about dropped lines is not counted.
 type queue struct {
 	Buffering
 	records  []record
 	queued   int64 // bytes of records
-	inFlight int64 // bytes that were taken and are not settled
-	untold   int64 // lines that were dropped since a note of it was written
+	inFlight int64 // bytes taken but not settled yet
+	untold   int64 // lines dropped since the last note was written
 }
 
-// put adds a line and returns how many were dropped for it, itself perhaps.
+// put adds a line and returns the number of lines dropped as a result, which may include the line itself.
 func (q *queue) put(r record) (dropped int64) {
 	size := int64(len(r.line))
 	for len(q.records) > 0 && q.queued+q.inFlight+size > q.MaxBufferSize {
@@ -36,7 +37,7 @@ func (q *queue) put(r record) (dropped int64) {
 		dropped++
 	}
 	if q.inFlight+size > q.MaxBufferSize {
-		dropped++ // nothing can make room for it
+		dropped++ // it does not fit even into an empty queue
 	} else {
 		q.records = append(q.records, r)
 		q.queued += size
@@ -45,7 +46,7 @@ func (q *queue) put(r record) (dropped int64) {
 	return dropped
 }
 
-// due reports whether lines are to be written now, and else when, 0 for not at all.
+// due reports whether lines should be written now and, if not, how long to wait. The wait is 0 for an empty queue.
 func (q *queue) due(now time.Time) (bool, time.Duration) {
 	if len(q.records) == 0 {
 		return false, 0
@@ -54,9 +55,8 @@ func (q *queue) due(now time.Time) (bool, time.Duration) {
 	return q.queued >= q.FlushTriggerSize || wait <= 0, wait
 }
 
-// take removes the lines of one write: about as many bytes as trigger one, so
-// that the end of a long hang is not one write of everything, and half of what
-// may be kept at most, so that there is room for new lines while it hangs.
+// take removes the lines for one write. A batch is about FlushTriggerSize, so that a long hang is not followed by one
+// huge write. It is at most half of MaxBufferSize, which leaves space for new lines if the write hangs.
 func (q *queue) take() []record {
 	most := min(max(q.FlushTriggerSize, 64*kib), q.MaxBufferSize/2)
 	n, bytes := 0, int64(0)
@@ -72,7 +72,7 @@ func (q *queue) take() []record {
 	return batch
 }
 
-// settle forgets lines that were taken.
+// settle releases the capacity of lines that were taken.
 func (q *queue) settle(batch []record) {
 	for _, r := range batch {
 		q.inFlight -= int64(len(r.line))

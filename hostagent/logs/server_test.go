@@ -25,7 +25,7 @@ import (
 
 const noFile = "sinks:\n  file-groups: {}\n  stderr: {filter: NONE}\n"
 
-// messages are what a server of a test got; who reads them waits for each.
+// messages carries what a test server has received.
 type messages chan string
 
 func (m messages) next(t *testing.T) string {
@@ -138,14 +138,13 @@ func serve(t *testing.T, network, address string, handle func(net.Conn)) string 
 	return l.Addr().String()
 }
 
-// A fluent server gets JSON with a tag, each line once and in order, also when it
-// closes the connection between them: without a look at it before each write, the
-// third line was written into a connection that had ended, and never came.
+// A Fluentd server receives tagged JSON, each line once and in order, even if it closes the connection between lines.
+// Without the check before each write, the third line is written to a closed connection and lost.
 func TestFluent(t *testing.T) {
 	got := make(messages, 100)
 	address := serve(t, "tcp", "", func(c net.Conn) {
 		r := bufio.NewReader(c)
-		for i := range 2 { // lines, and then it hangs up
+		for i := range 2 { // read two lines, then disconnect
 			line, err := r.ReadString('\n')
 			if err != nil {
 				return
@@ -206,11 +205,11 @@ func TestHTTP(t *testing.T) {
 	b.log.Info("below the filter")
 	b.log.Warn("a")
 	b.log.Error("b")
-	b.flush() // tried again till the server takes them
+	b.flush() // retried until the server accepts the lines
 	want("503 /in 2 false", "429 /in 2 false", "200 /in 2 false")
-	b.flush() // the line by which the sink told of its failure, which the server will never take: not tried again
+	b.flush() // the line about the sink's failure is rejected permanently, and not retried
 	want("400 /in 1 false")
-	b.flush() // the one of that failure, after a note; nobody follows a redirect
+	b.flush() // the line about that rejection, after a note; the redirect is not followed
 	want("302 /in 2 true")
 	b.log.Warn("c")
 	b.close()
@@ -220,7 +219,7 @@ func TestHTTP(t *testing.T) {
 	}
 }
 
-// A server that is away costs tries and lines, and no caller waits.
+// An unreachable server causes retries and dropped lines, but never blocks a caller.
 func TestServerAway(t *testing.T) {
 	b := open(t, vfstest.NewMem("/d"), 0, noFile+`
   http-servers: {h: {address: "http://127.0.0.1:1", buffering: {max-staleness: 1ms, flush-trigger-size: 100B, max-buffer-size: 1KiB}}}
@@ -229,7 +228,7 @@ func TestServerAway(t *testing.T) {
 	b.lines(0, 1000)
 	b.close()
 	for _, name := range []string{"http-servers.h", "fluent-servers.f", "syslog-servers.s"} {
-		// The lines, and those by which the sinks told of their failures.
+		// The count includes the lines that report the sinks' failures.
 		if n := b.metric("log_messages_dropped", name); n < 1000 || n > 1003 {
 			t.Errorf("%s: %d lines were dropped", name, n)
 		}

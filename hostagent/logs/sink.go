@@ -16,24 +16,22 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
-// output is where a sink's lines go. One goroutine calls its methods, and each of
-// them may hang.
+// An output is a sink's destination. Its methods are called from a single goroutine, and any of them may block.
 type output interface {
-	// open makes ready for the first write. A write does it where it failed.
+	// open prepares for the first write. If it fails, write tries again.
 	open(ctx context.Context) error
-	// write delivers lines in order. It returns how many it delivered for
-	// certain; after an error it is called again with the others, or never.
-	// An error that is errRejected will not go away with another try.
+	// write delivers lines in order, and returns how many were certainly delivered. After an error, it may be called
+	// again with the remaining lines. errRejected indicates that a retry would not help.
 	write(ctx context.Context, batch []record) (int, error)
-	// reopen makes the next write begin anew: SIGHUP after a rotation from outside.
+	// reopen makes the next write reopen the destination, as SIGHUP requires after an external rotation.
 	reopen()
 	close() error
 }
 
-// errRejected is returned by a server for lines that it will never take.
+// errRejected is returned for lines that a server will never accept.
 var errRejected = errors.New("the server rejected it")
 
-// Retries of one batch. Those of a server last for half a minute.
+// Retry limits for one batch. The attempts for a server span about half a minute.
 const (
 	fileAttempts   = 3
 	serverAttempts = 8
@@ -43,32 +41,30 @@ const (
 // sink is a queue and the goroutine that empties it.
 type sink struct {
 	Sink
-	// key names what it writes to where two sinks at once would spoil it.
+	// key identifies the destination if two sinks must not write to it concurrently.
 	key      string
 	out      output
 	attempts int
-	// limit is how long one write may take; stalled is called when it took
-	// longer. 0 is for ever.
+	// limit is the longest time that one write may take, or 0 for no limit. stalled is called when it is exceeded.
 	limit   time.Duration
 	stalled func(*sink)
 	// busySince is when the running call of the output started, or nil.
 	busySince atomic.Pointer[time.Time]
-	// failed is told of the first error after a success.
+	// failed is called for the first error after a success.
 	failed func(*sink, error)
 
 	dropped, errs, buffered *telemetry.Series
 
-	// wake tells the goroutine to look again. Whoever changes something sends;
-	// one waiting token is enough, so it is one deep. It is never closed.
+	// wake signals the goroutine after any state change. One buffered token is enough. It is never closed.
 	wake chan struct{}
-	// opened carries the result of the first open, one deep.
+	// opened receives the result of the first open.
 	opened chan error
-	done   chan struct{} // closed by the goroutine at its end
+	done   chan struct{} // closed when the goroutine exits
 
 	mu struct {
 		sync.Mutex
 		queue
-		flushes []chan struct{} // closed, each, when nothing is left
+		flushes []chan struct{} // closed when the queue is empty
 		closing bool
 		reopen  bool
 	}
@@ -95,8 +91,7 @@ func (s *sink) takes(level hclog.Level) bool {
 	return level >= s.Filter
 }
 
-// offer puts a line into the queue. It never waits for anything but the lock,
-// which nobody holds over I/O.
+// offer enqueues a line. It blocks only on the lock, which is never held during I/O.
 func (s *sink) offer(r record) {
 	s.mu.Lock()
 	if s.mu.closing {
@@ -106,7 +101,7 @@ func (s *sink) offer(r record) {
 	}
 	dropped := s.mu.put(r)
 	due, _ := s.mu.due(r.at)
-	first := len(s.mu.records) == 1 // from now on its age counts
+	first := len(s.mu.records) == 1 // the goroutine must start the staleness timer
 	s.measureLocked()
 	s.mu.Unlock()
 	if dropped > 0 {
@@ -126,7 +121,7 @@ func (s *sink) look() {
 
 func (s *sink) measureLocked() { s.buffered.Set(float64(s.mu.queued + s.mu.inFlight)) }
 
-// flush waits until everything that was offered has been written, or given up.
+// flush waits until all offered lines have been written or dropped.
 func (s *sink) flush(ctx context.Context) error {
 	done := make(chan struct{})
 	s.mu.Lock()
@@ -142,8 +137,8 @@ func (s *sink) flush(ctx context.Context) error {
 	return nil
 }
 
-// close takes no more lines; the goroutine writes what is left, tries nothing
-// twice, and ends. It does not wait for it.
+// close stops accepting lines and returns immediately. The goroutine writes the remaining lines without retries, and
+// exits.
 func (s *sink) close() {
 	s.mu.Lock()
 	s.mu.closing = true
@@ -166,8 +161,8 @@ func (s *sink) ended() bool {
 	}
 }
 
-// run is the sink's goroutine. It begins when everything in after is closed: sinks
-// that had the same files. It ends after close; cancelling ctx ends its network calls.
+// run is the sink's goroutine. It first waits for the channels in after, which belong to previous sinks with the same
+// destination. It exits after the sink is closed. Canceling ctx aborts its network calls.
 func (s *sink) run(ctx context.Context, after []<-chan struct{}) {
 	defer close(s.done)
 	s.busySince.Store(new(time.Now())) // a predecessor may be blocked
@@ -220,7 +215,7 @@ func (s *sink) next() (batch []record, ok bool) {
 	}
 }
 
-// pause waits for a wake, and no longer than d unless that is 0.
+// pause waits for a wake-up, or at most d if d is positive.
 func (s *sink) pause(d time.Duration) {
 	if d <= 0 {
 		<-s.wake
@@ -234,11 +229,10 @@ func (s *sink) pause(d time.Duration) {
 	}
 }
 
-// deliver writes a batch, the note of what was dropped before it ahead of it. It
-// returns whether the sink is well.
+// deliver writes a batch, preceded by a note about any lines dropped before it. It returns whether the sink is healthy.
 func (s *sink) deliver(ctx context.Context, batch []record, healthy bool) bool {
 	backoff := firstBackoff
-	// What is dropped from now on is newer than the batch: the next note's.
+	// Lines dropped after this point are newer than the batch, and belong to the next note.
 	note, told := s.note()
 	for attempt := 1; len(batch) > 0; attempt++ {
 		all := batch
@@ -270,14 +264,14 @@ func (s *sink) deliver(ctx context.Context, batch []record, healthy bool) bool {
 			return false
 		}
 		if !s.sleep(backoff) {
-			continue // it is being closed: one more try, now
+			continue // the sink is closing, so make one last attempt immediately
 		}
 		backoff *= 2
 	}
 	return healthy
 }
 
-// watched runs one call of the output and tells when it takes too long.
+// watched runs one call of the output, and reports a stall if it exceeds the limit.
 func (s *sink) watched(call func() error) error {
 	s.busySince.Store(new(time.Now()))
 	defer s.busySince.Store(nil)
@@ -287,7 +281,7 @@ func (s *sink) watched(call func() error) error {
 	return call()
 }
 
-// sleep waits for d; false where the sink was closed meanwhile.
+// sleep waits for d. It returns false early if the sink is closed.
 func (s *sink) sleep(d time.Duration) bool {
 	for end := time.Now().Add(d); ; {
 		left := time.Until(end)
@@ -323,7 +317,7 @@ func (s *sink) giveUp(batch []record) {
 	s.dropped.Add(float64(len(batch)))
 }
 
-// note is the line that tells of dropped ones, and how many it tells of.
+// note returns the line that reports dropped lines, and their number.
 func (s *sink) note() (record, int64) {
 	s.mu.Lock()
 	n := s.mu.untold

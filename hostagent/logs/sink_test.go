@@ -26,7 +26,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// standard error that can be looked at while it is written.
+// buffer is a standard error that can be read while it is being written.
 type buffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -44,13 +44,13 @@ func (b *buffer) String() string {
 	return b.b.String()
 }
 
-// bench is the sinks of one logs.yaml on a disk in memory, in /d.
+// bench runs the sinks of one logs.yaml on an in-memory disk, in /d.
 type bench struct {
 	t       *testing.T
 	fs      vfs.FS
 	metrics *telemetry.Sink
 	stderr  buffer
-	fatal   chan error // of Fatal, one deep
+	fatal   chan error // receives the error passed to Fatal
 	logs    *Logs
 	log     hclog.Logger
 }
@@ -117,7 +117,7 @@ func content(t *testing.T, fsys vfs.FS, name string) string {
 	return string(b)
 }
 
-// metric is a series of the sink as Prometheus gets it.
+// metric returns a sink's metric from the Prometheus endpoint.
 func (b *bench) metric(name, sink string) int {
 	b.t.Helper()
 	w := httptest.NewRecorder()
@@ -140,8 +140,7 @@ var (
 	noteRE   = regexp.MustCompile(`were dropped here.*dropped=(\d+)`)
 )
 
-// story is a log in short: the ranges of its numbers, and "-N" for a note of N
-// dropped lines.
+// story summarizes a log as the ranges of its line numbers, with "-N" for a note about N dropped lines.
 func story(log string) string {
 	var parts []string
 	first, last := -1, -1
@@ -173,12 +172,10 @@ func story(log string) string {
 
 const fileSink = "file-groups.default"
 
-// The disk hangs; a caller does not. What does not fit is the oldest, is counted
-// exactly and told at its place, and the order stays. A sink that hangs takes
-// nothing from another.
+// A hung disk does not block callers or other sinks. The oldest lines are dropped, counted exactly and noted at their
+// position, and the order is preserved.
 //
-// With s.out.write called by offer itself, the first call of the test never
-// returned: synctest told of a deadlock.
+// If offer calls s.out.write directly, the test fails with a deadlock.
 func TestStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfstest.NewStall(vfstest.NewMem("/d"))
@@ -190,7 +187,7 @@ file-defaults:
 		b.flush()
 		hang := disk.Hang(vfstest.Match{Kind: vfstest.Write}, vfstest.Before)
 		b.lines(5, 20)
-		synctest.Wait() // some of them are on their way
+		synctest.Wait() // some of them are now in flight
 		b.lines(25, 980)
 		synctest.Wait()
 		if len(hang.Blocked()) != 1 {
@@ -234,8 +231,8 @@ func expired(t *testing.T) context.Context {
 	return ctx
 }
 
-// Whatever of a file hangs, a caller does not wait, also without buffering, and
-// neither does the process's start (beyond its bound) or end.
+// No hung file operation blocks a caller, even without buffering. It delays startup and shutdown only up to their
+// timeouts.
 func TestStalledCalls(t *testing.T) {
 	for _, kind := range []vfstest.Kind{vfstest.MkdirAll, vfstest.Create, vfstest.Size, vfstest.Write, vfstest.Rename, vfstest.Close, vfstest.List, vfstest.Remove} {
 		t.Run(kind.String(), func(t *testing.T) {
@@ -264,7 +261,7 @@ func TestStalledCalls(t *testing.T) {
 	}
 }
 
-// Lines are written when there are enough, or when the first is old enough.
+// Lines are written when enough are queued, or when the oldest is stale.
 func TestBuffering(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfstest.NewMem("/d")
@@ -297,19 +294,19 @@ file-defaults:
 		b.flush()
 		all := fmt.Sprint("0..", 3+fit)
 		is(all)
-		if got := story(b.stderr.String()); got != all { // which is not buffered
+		if got := story(b.stderr.String()); got != all { // standard error is not buffered
 			t.Errorf("standard error: %s", got)
 		}
 	})
 }
 
-// start is the time at which a bubble of synctest begins.
+// start returns the time at which a synctest bubble starts.
 func start() time.Time { return time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC) }
 
-// A write that takes longer than allowed ends the process, once, after the other
-// sinks had a moment for its last words; standard error never does.
+// A file write that exceeds MaxSync calls Fatal once, after the other sinks have had time to write the reason. A
+// blocked standard error never does.
 //
-// Without the timer of watched, the bubble ended with nobody awake.
+// Without the timer in watched, the test fails with a deadlock.
 func TestFatal(t *testing.T) {
 	for _, buffering := range []string{"NONE", "{max-staleness: 1s}"} {
 		t.Run(buffering, func(t *testing.T) {
@@ -320,7 +317,7 @@ func TestFatal(t *testing.T) {
 				defer disk.Release()
 				hang := disk.Hang(vfstest.Match{Kind: vfstest.Write, Name: "holdfast.log"}, vfstest.Before)
 				b.lines(0, 1)
-				time.Sleep(time.Second) // it is written by now
+				time.Sleep(time.Second) // the write has started by now
 				hang.Wait(1)
 				began := time.Now()
 				time.Sleep(20*time.Second - 2*time.Second)
@@ -376,8 +373,7 @@ func (h hung) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// A full disk: lines are tried again, given up, counted and told; the other sinks
-// hear of it once.
+// On a full disk, lines are retried, dropped, counted and noted. The other sinks report the failure once.
 func TestFailing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfstest.NewFaults(vfstest.NewMem("/d"))
@@ -393,7 +389,7 @@ func TestFailing(t *testing.T) {
 		b.lines(8, 2)
 		b.close()
 		log := content(t, disk, "/d/holdfast.log")
-		if got := story(log); got != "0..2 -6 8..9" { // 3..7, and the line that told of the failure
+		if got := story(log); got != "0..2 -6 8..9" { // lines 3 to 7, and the line about the failure
 			t.Errorf("the file: %s\n%s", got, log)
 		}
 		if got := b.metric("log_messages_dropped", fileSink); got != 6 {
@@ -408,7 +404,7 @@ func TestFailing(t *testing.T) {
 	})
 }
 
-// A try that comes after a short one writes over what that one left.
+// A retry overwrites the remains of a short write.
 func TestTriedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfstest.NewFaults(vfstest.NewMem("/d"))
@@ -425,7 +421,7 @@ func TestTriedAgain(t *testing.T) {
 	})
 }
 
-// Text is as hclog writes it, and JSON has the fields; level and filter both count.
+// Text uses hclog's format, and JSON includes all fields. Both the level and the filter apply.
 func TestFormats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfstest.NewMem("/d")
@@ -469,9 +465,8 @@ sinks:
 	})
 }
 
-// A line after a new configuration goes to the new sinks, the ones before to the old,
-// and none is lost between: two on one file do not write at once, which they did
-// without the wait at the start of run.
+// Lines logged before a reload go to the old sinks, later lines go to the new sinks, and none is lost. Two sinks never
+// write the same file concurrently. The test fails without the wait at the start of run.
 func TestReload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfstest.NewStall(vfstest.NewMem("/d"))
@@ -490,7 +485,7 @@ func TestReload(t *testing.T) {
 		b.logs.Reload(b.parse("file-defaults: {dir: /d}"))
 		b.lines(30, 10)
 		b.close()
-		b.logs.Reload(b.parse("{}")) // of no effect now
+		b.logs.Reload(b.parse("{}")) // ignored after Close
 		for name, want := range map[string]string{"holdfast.log": "0..19 30..39", "holdfast-other.log": "20..29"} {
 			if got := story(content(t, disk, "/d/"+name)); got != want {
 				t.Errorf("%s: %s, want %s", name, got, want)
@@ -505,7 +500,7 @@ func TestReload(t *testing.T) {
 	})
 }
 
-// A file that cannot be opened is told at once, and by name.
+// Open fails immediately, naming the sink, if a file cannot be opened.
 func TestOpenFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfstest.NewFaults(vfstest.NewMem("/d"))
@@ -521,7 +516,7 @@ func TestOpenFails(t *testing.T) {
 	})
 }
 
-// Many callers at once, with reloads between: nothing is lost or torn.
+// Concurrent callers and reloads lose or tear no lines.
 func TestConcurrent(t *testing.T) {
 	disk := vfstest.NewMem("/d")
 	texts := []string{

@@ -70,7 +70,7 @@ func Render(b *agentapi.Buffering, sinks []agentapi.LogSink, dir string) ([]byte
 	}
 	text, err := yaml.Marshal(doc)
 	if err == nil {
-		_, err = Parse(text, dir) // an engine that cannot read it would not start
+		_, err = Parse(text, dir) // an invalid file would prevent the engine from starting
 	}
 	if err != nil {
 		return nil, fmt.Errorf("logs.yaml: %w", err)

@@ -8,7 +8,7 @@ import (
 	"io"
 )
 
-// streamOutput writes to what is open already: standard error.
+// streamOutput writes to an already open stream, namely standard error.
 type streamOutput struct {
 	w      io.Writer
 	buffer []byte
@@ -28,7 +28,7 @@ func (o *streamOutput) write(_ context.Context, batch []record) (int, error) {
 		return len(batch), nil
 	}
 	done := 0
-	for _, r := range batch { // those that went out whole
+	for _, r := range batch { // count the lines that were written completely
 		if n -= len(r.line); n < 0 {
 			break
 		}
@@ -40,5 +40,5 @@ func (o *streamOutput) write(_ context.Context, batch []record) (int, error) {
 // reopen implements output.
 func (o *streamOutput) reopen() {}
 
-// close implements output. Standard error stays the process's.
+// close implements output. It leaves standard error open.
 func (o *streamOutput) close() error { return nil }

@@ -17,7 +17,7 @@ import (
 //
 //	<PRI>1 TIMESTAMP HOST holdfast PID - - MSG
 //
-// one a datagram, or with its length ahead of it on a stream (RFC 6587, 3.4.1).
+// Each message is one datagram, or has a length prefix on a stream (RFC 6587, 3.4.1).
 type syslogOutput struct {
 	Syslog
 	conn conn
@@ -25,7 +25,7 @@ type syslogOutput struct {
 	pid  int
 }
 
-// maxDatagram is what fits into UDP; a longer message is cut.
+// maxDatagram is the largest message sent as a datagram. Longer ones are truncated.
 const maxDatagram = 60 * kib
 
 func newSyslogOutput(s Syslog) *syslogOutput {
@@ -40,7 +40,7 @@ func newSyslogOutput(s Syslog) *syslogOutput {
 	return &syslogOutput{Syslog: s, conn: conn{networks: networks, address: s.Address}, host: host, pid: os.Getpid()}
 }
 
-// open implements output. A server that is away now may come.
+// open implements output. It does not connect, because the server may become reachable later.
 func (o *syslogOutput) open(context.Context) error { return nil }
 
 // write implements output.
@@ -65,7 +65,7 @@ func (o *syslogOutput) write(ctx context.Context, batch []record) (int, error) {
 	return len(batch), nil
 }
 
-// severities of RFC 5424.
+// severity returns the RFC 5424 severity of a level.
 func severity(l hclog.Level) int {
 	switch {
 	case l >= hclog.Error:

@@ -22,7 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
-// scalar reads one plain value with parse, whose failure says why and what next.
+// scalar returns a reader for a single value. On failure, parse returns the reason and a remedy.
 func scalar(parse func(value string) (why, next string)) read1 {
 	return func(at string, n textfile.Value) error {
 		value, ok := n.Is.(string)
@@ -102,7 +102,7 @@ func boolean(field *bool) read1 {
 	})
 }
 
-// size reads a number of bytes, least or more.
+// size reads a size in bytes, which must not be below least.
 func size(field *int64, least int64) read1 {
 	return scalar(func(v string) (string, string) {
 		n, err := agentapi.ParseSize(v)
@@ -131,7 +131,7 @@ func duration(field *time.Duration) read1 {
 	})
 }
 
-// buffering reads NONE, or a mapping over what is inherited.
+// buffering reads NONE, or a mapping that overrides the inherited values.
 func buffering(field *Buffering, fallback Buffering) read1 {
 	return func(at string, n textfile.Value) error {
 		if strings.EqualFold(string(n.Raw), "NONE") {
@@ -183,7 +183,7 @@ func permissions(field *os.FileMode) read1 {
 	})
 }
 
-// headers reads names and values. A value is told in no error: it may be a key.
+// headers reads HTTP headers. Errors never include a value, because it may be a secret.
 func headers(field *map[string]string) read1 {
 	return func(at string, n textfile.Value) error {
 		all, err := pairs(at, n)
@@ -233,8 +233,7 @@ func hostPort(at string, n textfile.Value, address string) error {
 	return wrong(textfile.Value{Line: n.Line}, at, fmt.Sprintf("address %q is not host:port", address), "Use address: host:port.")
 }
 
-// serverURL says what is wrong with the address of an HTTP server, "" for nothing.
-// It tells no password.
+// serverURL returns why address is not a valid HTTP URL, or "" if it is valid. The text never includes a password.
 func serverURL(address string) string {
 	u, err := url.Parse(address)
 	switch {

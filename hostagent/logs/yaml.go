@@ -23,7 +23,7 @@ import (
 // maxDocument bounds what is read of a logs.yaml.
 const maxDocument = 1 << 20
 
-// Read reads a logs.yaml. Relative directories in it are beside the file.
+// Read reads a logs.yaml. Relative directories are resolved against the file's directory.
 func Read(path string) (*Config, error) {
 	refuse := func(err error, next string) error {
 		return &agentapi.Error{What: "the log configuration " + path + " is refused", Why: err.Error(), Next: next, Field: "log_config_file"}
@@ -44,8 +44,8 @@ func Read(path string) (*Config, error) {
 	return c, err
 }
 
-// Parse reads the text of a logs.yaml; base is the directory that relative ones
-// start from. An error is an *agentapi.Error that names line, key and value.
+// Parse parses a logs.yaml, resolving relative directories against base. An error is an *agentapi.Error that names the
+// line, key and value.
 func Parse(text []byte, base string) (*Config, error) {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {
@@ -111,19 +111,19 @@ func wrongKey(m textfile.Member, at, why, next string) error {
 	return wrong(textfile.Value{Line: m.Line}, textfile.Join(at, m.Key), why, next)
 }
 
-// read1 reads the value of one key; at is the key's place in the document.
+// read1 reads the value of one key. at is the key's path in the document.
 type read1 = func(at string, n textfile.Value) error
 
-// keys are what a mapping may hold.
+// keys maps the allowed keys of a mapping to their readers.
 type keys map[string]read1
 
-// foreign are keys of CockroachDB's that mean nothing here.
+// foreign lists CockroachDB's keys that are not supported.
 var foreign = []string{
 	"auditable", "capture-stray-errors", "compression", "disable-keep-alives", "exit-on-error", "file-based-headers",
 	"format-options", "max-in-flight", "no-color", "otlp-defaults", "otlp-servers", "redact", "redactable", "unsafe-tls",
 }
 
-// mapping reads a mapping with these keys and no others. Nothing is an empty one.
+// mapping reads a mapping and rejects unknown keys. Null counts as an empty mapping.
 func mapping(at string, n textfile.Value, known keys) error {
 	pairs, err := pairs(at, n)
 	if err != nil {

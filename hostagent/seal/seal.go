@@ -1,10 +1,9 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package seal takes from a machine what is its alone, so that an image can be made of
-// its disk: host keys, the machine's id, the seed of its random numbers, its journal,
-// and the keys of whoever logged in to prepare it. What a machine makes again at its
-// next start is removed; nothing else is touched. A machine that is a node is refused.
+// Package seal removes machine-specific state so that a disk can be used as an image: the SSH host keys, machine ID,
+// random seed and journal, and the authorized keys of the users who prepared the machine. It removes only those keys
+// and what the machine regenerates at its next boot. It refuses to seal a machine that is a node.
 //
 //	holdfast image seal ─▶ Seal(root, users)
 package seal
@@ -22,7 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// own are patterns of what a machine makes again, below its root.
+// own lists the patterns, relative to the root, of files that a machine regenerates.
 var own = []string{
 	"etc/ssh/ssh_host_*",
 	"var/lib/dbus/machine-id",
@@ -33,24 +32,24 @@ var own = []string{
 	"run/holdfast-image",
 }
 
-// machineID is emptied, as machine-id(5) says of an image: systemd fills it at the first start.
+// machineID is truncated, as machine-id(5) prescribes for images. systemd fills it at first boot.
 const machineID = "etc/machine-id"
 
-// nodes is where an agent has what makes a machine a node.
+// nodes lists the files that mark a machine as a node.
 var nodes = []string{"var/lib/holdfast/node.json", "var/lib/holdfast/spec.json", "etc/systemd/system/holdfast-agent.service"}
 
-// errNode: an image of a node would be that node again, twice.
+// errNode is the reason for refusing a node, whose image would duplicate its identity.
 var errNode = errors.New("this machine is a node")
 
-// Seal removes what is the machine's alone from the file system at root, and the keys of
-// the users, whose home directories are given relative to it. It returns what it
-// removed, sorted. It can be repeated; what is gone is no error. Durable once synced.
+// Seal removes machine-specific state from the file system at root, and the authorized keys in homes, which are
+// relative to root. It returns the sorted paths that it removed. It is idempotent. The caller must sync to make the
+// changes durable.
 func Seal(root string, homes []string) ([]string, error) {
 	at, err := os.OpenRoot(root)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = at.Close() }() // only looked through
+	defer func() { _ = at.Close() }() // only used for path resolution
 	for _, name := range nodes {
 		if _, err := at.Lstat(name); err == nil {
 			return nil, &agentapi.Error{What: "the machine was not sealed", Why: fmt.Sprintf("%v: /%s exists", errNode, name),

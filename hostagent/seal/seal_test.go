@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// machine makes a file system with files of these names.
+// machine creates a root directory with the named files.
 func machine(t *testing.T, names ...string) string {
 	t.Helper()
 	root := t.TempDir()
@@ -31,7 +31,7 @@ func machine(t *testing.T, names ...string) string {
 	return root
 }
 
-// files are all below a root, with an = behind those that are empty.
+// files lists all files under root, appending "=" to the empty ones.
 func files(t *testing.T, root string) []string {
 	t.Helper()
 	var all []string
@@ -57,7 +57,7 @@ func TestSeal(t *testing.T) {
 		"var/lib/systemd/random-seed", "var/log/journal/0123/system.journal", "var/log/dpkg.log", "run/holdfast-image/provision.record",
 		"home/ops/.ssh/authorized_keys", "home/ops/.ssh/known_hosts", "home/eve/.ssh/authorized_keys", "usr/local/bin/holdfast")
 	outside := machine(t, "etc/ssh/ssh_host_key")
-	if err := os.Symlink("/etc/machine-id", filepath.Join(root, "var/lib/dbus")); err != nil { // a link, of whatever kind, is not followed out
+	if err := os.Symlink("/etc/machine-id", filepath.Join(root, "var/lib/dbus")); err != nil { // links that leave the root must not be followed
 		t.Fatal(err)
 	}
 	if err := os.Symlink(outside, filepath.Join(root, "var/lib/dhcp")); err != nil {

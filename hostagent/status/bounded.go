@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// ErrNoAnswer is returned, wrapped, for what did not answer in time.
+// ErrNoAnswer is wrapped in the error of a call that timed out.
 var ErrNoAnswer = errors.New("timed out waiting for a response")
 
 // Bounded runs calls that may hang. The zero value is ready. Safe for
@@ -22,10 +22,9 @@ type Bounded struct {
 	}
 }
 
-// Do runs f and waits for it, bound at most. While an earlier call about the
-// same subject hangs, f is not started: at most one goroutine per subject is
-// ever parked. f goes on after its caller has left; what it returns then is
-// lost.
+// Do runs f and waits at most bound for its result. f does not start until any earlier call with the same subject has
+// returned, so at most one goroutine per subject is ever blocked. After a timeout, f keeps running and its result is
+// discarded.
 func (b *Bounded) Do(subject string, bound time.Duration, f func() error) error {
 	timer := time.NewTimer(bound)
 	defer timer.Stop()
@@ -51,8 +50,8 @@ func (b *Bounded) Do(subject string, bound time.Duration, f func() error) error 
 			return late()
 		}
 	}
-	result := make(chan error, 1) // one result, whether somebody waits or not
-	go func() {                   // ends when the disk answers
+	result := make(chan error, 1) // buffered, because the caller may have timed out
+	go func() {                   // exits when the disk responds
 		err := f()
 		b.mu.Lock()
 		delete(b.mu.busy, subject)

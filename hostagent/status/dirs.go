@@ -19,25 +19,24 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// Contents are what a directory holds, as far as this package does not know it
-// itself: the store's id and the backend of its log. It may hang with the disk.
+// Contents returns the ID and log backend of the store in a directory. It may block on the disk.
 type Contents func(path string) (storeID, backend string, err error)
 
 // Dirs observes directories. Safe for concurrent use.
 type Dirs struct {
 	Contents Contents
-	// Bound is how long all directories of one call get together.
+	// Bound is the timeout for one call of Look, which inspects all directories concurrently.
 	Bound time.Duration
 
 	work Bounded
 	mu   struct {
 		sync.Mutex
-		last map[string]agentapi.StoreStatus // the last good look
+		last map[string]agentapi.StoreStatus // the last successful observation
 	}
 }
 
-// Look returns the status of each directory, in order. Where one cannot be
-// looked at, its error says why and its status is the last one that was had.
+// Look returns the status of each directory, in order. For a directory that cannot be inspected, it returns an error
+// and the last known status.
 func (d *Dirs) Look(paths []string) ([]agentapi.StoreStatus, []error) {
 	mounts, merr := mountinfo.Read()
 	out, errs := make([]agentapi.StoreStatus, len(paths)), make([]error, len(paths))
@@ -53,7 +52,7 @@ func (d *Dirs) Look(paths []string) ([]agentapi.StoreStatus, []error) {
 }
 
 func (d *Dirs) look(mounts mountinfo.Table, path string) (agentapi.StoreStatus, error) {
-	fresh := make(chan agentapi.StoreStatus, 1) // one answer, whether somebody waits or not
+	fresh := make(chan agentapi.StoreStatus, 1) // buffered, because the caller may have timed out
 	err := d.work.Do(path, d.Bound, func() error {
 		st, err := d.read(mounts, path)
 		if err == nil {
@@ -80,7 +79,7 @@ func (d *Dirs) look(mounts mountinfo.Table, path string) (agentapi.StoreStatus, 
 	return st, err
 }
 
-// locate fills in what the mount table says, without touching the disk.
+// locate fills in the fields that come from the mount table, without touching the disk.
 func locate(st *agentapi.StoreStatus, mounts mountinfo.Table, path string) {
 	if m, ok := mounts.Of(path); ok {
 		st.Mountpoint, st.Device, st.MajMin, st.FSType = m.Point, m.Device(), m.MajMin(), m.FSType
@@ -101,7 +100,7 @@ func (d *Dirs) read(mounts mountinfo.Table, path string) (agentapi.StoreStatus, 
 	if err := unix.Statfs(resolved, &fs); err != nil {
 		return st, fmt.Errorf("statfs %s: %w", resolved, err)
 	}
-	// Free is what the engine may use: blocks reserved for root are not.
+	// Free space excludes the blocks reserved for root, which the engine cannot use.
 	st.SizeBytes, st.FreeBytes = int64(fs.Blocks)*fs.Frsize, int64(fs.Bavail)*fs.Frsize
 	st.ReadSeconds = int64(store.ReadTime(resolved).Seconds())
 	if id, err := store.Read(resolved); err == nil { // Contents reports an error

@@ -1,14 +1,12 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package status observes what an agent tells of its node: the directories of
-// the spec as they lie on their disks, and the engine's own answer.
+// Package status gathers the observations for an agent's status: the state of the spec's directories and their disks,
+// and the engine's own report.
 //
-// A call that touches a disk may hang for as long as the disk does. Each runs
-// in a goroutine of its own, at most one per directory, and the caller waits
-// a bounded time: a hung disk costs one parked goroutine and makes its own
-// directory's status old, nothing else. The mount table is the kernel's
-// memory and is read in place.
+// Any call that touches a disk may block for as long as the disk hangs. Each runs in its own goroutine, at most one per
+// directory, and the caller waits only for a bounded time. A hung disk therefore costs one blocked goroutine and makes
+// only its own directory's status stale. The mount table is in kernel memory and is read directly.
 //
 // The package writes nothing.
 package status

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// Ask returns the engine's own answer of itself, within bound.
+// Ask queries the engine at address for its status, with bound as the timeout.
 func Ask(ctx context.Context, address string, bound time.Duration) (*api.NodeStores, error) {
 	ctx, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
@@ -28,7 +28,7 @@ func Ask(ctx context.Context, address string, bound time.Duration) (*api.NodeSto
 	return &stores, nil
 }
 
-// Leader returns the address of the leader that a client reaches, within bound.
+// Leader returns the leader's address as reported by the client node at address, with bound as the timeout.
 func Leader(ctx context.Context, address string, bound time.Duration) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()

@@ -16,7 +16,7 @@ import (
 func TestBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b Bounded
-		hang := make(chan struct{}) // closed when the disk answers again
+		hang := make(chan struct{}) // closed when the disk recovers
 		var calls atomic.Int32
 		slow := func() error { calls.Add(1); <-hang; return nil }
 		for range 3 {
@@ -44,7 +44,7 @@ func TestBounded(t *testing.T) {
 
 func TestLook(t *testing.T) {
 	dir := t.TempDir()
-	hang := make(chan struct{}) // closed when the disk answers again
+	hang := make(chan struct{}) // closed when the disk recovers
 	hung := false
 	d := &Dirs{Bound: 50 * time.Millisecond, Contents: func(string) (string, string, error) {
 		if hung {
@@ -72,7 +72,7 @@ func TestLook(t *testing.T) {
 	close(hang)
 }
 
-// TestReadTime: logs and snapshots count, and nothing else that lies on the disk.
+// TestReadTime checks that only logs and snapshots count toward the read time.
 func TestReadTime(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"raft/default/wal/1", "raft/default/snapshots/1/state.bin", "backups/1"} {

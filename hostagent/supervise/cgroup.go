@@ -12,12 +12,12 @@ import (
 	"strings"
 )
 
-// hierarchies are where systemd's cgroups may be: the one of version 2, and with version 1
-// its own, with one of version 2 beside it or without.
+// hierarchies lists the possible roots of systemd's cgroups: cgroup v2, the v2 hierarchy in hybrid mode, and systemd's
+// v1 hierarchy.
 var hierarchies = []string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"}
 
-// Processes are those of a service, also such that systemd has given up: killed, and held
-// by a disk.
+// Processes returns the PIDs in a service's cgroup, including killed processes that systemd has abandoned because they
+// are blocked on disk I/O.
 func Processes(ctx context.Context, run Runner, name string) ([]int, error) {
 	out, err := run.Run(ctx, "systemctl", "show", "--property=ControlGroup", "--", name)
 	if err != nil {
@@ -30,7 +30,7 @@ func Processes(ctx context.Context, run Runner, name string) ([]int, error) {
 	return processesOf(hierarchies, groupOf(u, name)), nil
 }
 
-// groupOf is the cgroup of a unit. systemd may not name one that it has given up.
+// groupOf returns a unit's cgroup. systemd may no longer report the cgroup of an abandoned unit.
 func groupOf(u unitState, name string) string {
 	if u.group != "" {
 		return u.group
@@ -43,7 +43,7 @@ func processesOf(hierarchies []string, group string) []int {
 	for _, h := range hierarchies {
 		b, err := os.ReadFile(filepath.Join(h, group, "cgroup.procs"))
 		if err != nil {
-			continue // it has none there
+			continue // not in this hierarchy
 		}
 		for _, word := range strings.Fields(string(b)) {
 			if pid, err := strconv.Atoi(word); err == nil && !slices.Contains(pids, pid) {

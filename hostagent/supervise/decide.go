@@ -5,28 +5,28 @@ package supervise
 
 import "time"
 
-// Times of the supervision.
+// Restart backoff.
 const (
-	// FirstDelay is the wait before the first start after an exit that nobody asked for.
+	// FirstDelay is the delay before a restart after the first unexpected exit.
 	FirstDelay = 200 * time.Millisecond
-	// LastDelay is the longest such wait, reached by doubling.
+	// LastDelay is the maximum delay. The delay doubles with each consecutive exit.
 	LastDelay = 10 * time.Second
-	// Well is how long an engine has to run for its next exit to count as the first.
+	// Well is how long an engine must run to reset the backoff.
 	Well = 20 * time.Second
 )
 
-// facts are all that a decision rests on.
+// facts are the inputs of decide.
 type facts struct {
 	now     time.Time
-	wanted  bool // somebody wants an engine
-	ready   bool // its configuration and directories are in place
-	present bool // there is one, alive or held in the kernel
-	// replace is set while the present one shall give way to a new one.
+	wanted  bool // the desired state is running
+	ready   bool // its configuration and directories are ready
+	present bool // a process exists, alive or held in the kernel
+	// replace is set while the current process is to be replaced by a new one.
 	replace    bool
-	terminated time.Time // when it was asked to stop, zero before
+	terminated time.Time // when it was sent SIGTERM, or zero
 	killed     bool      // it was sent SIGKILL
-	failures   int       // exits in a row that nobody asked for
-	exited     time.Time // when the last of them was
+	failures   int       // consecutive unexpected exits
+	exited     time.Time // time of the last unexpected exit
 	stopBound  time.Duration
 }
 
@@ -39,8 +39,7 @@ const (
 	kill
 )
 
-// decide returns what to do now, and when to look again where nothing may
-// happen by itself; zero is never.
+// decide returns the action to take now, and when to decide again if no event occurs. The zero time means never.
 func decide(f facts) (action, time.Time) {
 	if f.present {
 		switch {
@@ -48,7 +47,7 @@ func decide(f facts) (action, time.Time) {
 			return rest, time.Time{}
 		case f.terminated.IsZero():
 			return terminate, f.now.Add(f.stopBound)
-		case f.killed: // the kernel has it; a second signal changes nothing
+		case f.killed: // blocked in the kernel, so another signal would not help
 			return rest, time.Time{}
 		case f.now.Before(f.terminated.Add(f.stopBound)):
 			return rest, f.terminated.Add(f.stopBound)
@@ -65,7 +64,7 @@ func decide(f facts) (action, time.Time) {
 	return launch, time.Time{}
 }
 
-// delay is the wait after the n-th exit in a row.
+// delay returns the backoff after the n-th consecutive exit.
 func delay(n int) time.Duration {
 	d := FirstDelay
 	for ; n > 1 && d < LastDelay; n-- {

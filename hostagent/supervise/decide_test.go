@@ -15,7 +15,7 @@ func TestDecide(t *testing.T) {
 		name string
 		f    facts
 		want action
-		in   time.Duration // from t0; 0 is never
+		in   time.Duration // from t0; 0 means never
 	}{
 		{"first start", facts{wanted: true, ready: true}, launch, 0},
 		{"no spec yet", facts{wanted: true}, rest, 0},

@@ -9,14 +9,14 @@ import (
 	"syscall"
 )
 
-// CloseOnExec keeps the descriptors that this process inherited to itself: what it starts outlives it, and would
-// hold a lock or a pipe of whoever started this one. Go does so with those that it opens.
+// CloseOnExec sets close-on-exec on the descriptors that this process inherited. Its children outlive it, and would
+// otherwise keep its parent's locks or pipes open. Go sets the flag only on descriptors that it opens itself.
 func CloseOnExec() error {
 	open, err := os.ReadDir("/proc/self/fd")
 	if err != nil {
 		return err
 	}
-	const standard = 2 // input, output and error are set for each program
+	const standard = 2 // the standard streams are set explicitly for each child
 	for _, entry := range open {
 		if fd, err := strconv.Atoi(entry.Name()); err == nil && fd > standard {
 			syscall.CloseOnExec(fd)

@@ -1,28 +1,23 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package supervise keeps one engine running on a node while somebody wants it
-// to, and never more than one.
+// Package supervise keeps a node's engine running while that is the desired state, and never runs more than one engine.
 //
-// The engine is a process of its own session with its log in a file: the
-// agent's death never touches it. A new agent finds it by pid, start time and
-// boot id, from engine-process.json, or from the process table where the agent
-// died before it could write that.
+// By default, the engine is a child process in its own session that logs to a file, so it survives the agent. A new
+// agent adopts it by the PID, start time and boot ID in engine-process.json. If the previous agent died before it wrote
+// that file, the new agent searches the process table.
 //
-// On a whole machine the engine is a unit of systemd ([Unit]): systemd starts it again
-// after a crash, and is asked to start, stop and restart it, by systemctl; what it says
-// of the unit is looked at every second, and the process is watched besides. A stop with
-// systemctl by hand lasts until the node's spec is sent again or a new agent comes.
+// In systemd mode, the engine is a unit ([Unit]). systemd restarts it after a crash, and the agent starts, stops and
+// restarts it with systemctl. The agent polls the unit's state every second, and also watches the process. A manual
+// systemctl stop lasts until the spec is sent again or the agent restarts.
 //
-// What to do is decided by a pure function of what is observed (decide.go, unitdecide.go);
-// what it takes from the operating system is behind Launcher, Process and Runner.
+// Decisions are pure functions of the observed state (decide.go and unitdecide.go). The operating system is accessed
+// through Launcher, Process and Runner.
 //
-// On disk, in the node's directory: wanted.json (running or stopped, what
-// somebody asked for, kept across agents), engine-process.json (the process),
-// engine.log and engine.log.1; with a unit wanted.json alone.
+// The node directory holds wanted.json (the desired state, running or stopped), engine-process.json (the process's
+// identity), engine.log and engine.log.1. In systemd mode, only wanted.json is used.
 //
-// It guarantees that no engine is started while its predecessor is there, even
-// killed but held in the kernel by a disk, and none after a stop that somebody
-// asked for. Where systemd gives up a killed engine that a disk holds, it may try another
-// one by itself; the lock of the store keeps that out. It does not know what an engine does, nor whether it does it well.
+// No engine is started after a requested stop, or while its predecessor exists, even if the predecessor is "held":
+// killed, but blocked in the kernel on disk I/O. systemd may abandon a held engine and start another, which the store's
+// lock then keeps out. The package does not check the engine's health.
 package supervise

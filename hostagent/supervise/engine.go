@@ -20,7 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
-// Info is what is remembered of an engine's process.
+// Info is the record of an engine's process.
 type Info struct {
 	Identity
 	Binary    string    `json:"binary"`
@@ -28,7 +28,7 @@ type Info struct {
 	// ConfigHash and Spec are the configuration that it was started with.
 	ConfigHash string         `json:"config_hash"`
 	Spec       *agentapi.Spec `json:"spec"`
-	// LogOffset is where its part of engine.log begins.
+	// LogOffset is where the process's output starts in engine.log.
 	LogOffset int64 `json:"log_offset"`
 }
 
@@ -39,7 +39,7 @@ const (
 	format      = 1
 )
 
-// maxLog is the size above which engine.log is put aside before a start.
+// maxLog is the size above which engine.log is rotated before a start.
 const maxLog = 32 << 20
 
 // Engine launches `holdfast engine` from a node's directory.
@@ -47,7 +47,7 @@ type Engine struct {
 	Dir        string
 	Binary     string
 	ConfigFile string
-	// Config returns the configuration in force, for the record.
+	// Config returns the current configuration, which is recorded with the process.
 	Config func() (hash string, spec *agentapi.Spec)
 }
 
@@ -58,9 +58,8 @@ type processRecord struct {
 
 func (e *Engine) args() []string { return []string{"engine", "-config-file", e.ConfigFile} }
 
-// Launch starts the engine in a session of its own, so that no signal to the
-// agent's group or terminal reaches it, and its output goes to a file, so that
-// nothing breaks when the agent goes.
+// Launch starts the engine in its own session, so that signals to the agent's process group or terminal do not reach
+// it. Its output goes to a file, so that it does not depend on the agent.
 func (e *Engine) Launch() (Process, error) {
 	log, offset, err := e.openLog()
 	if err != nil {
@@ -81,31 +80,31 @@ func (e *Engine) Launch() (Process, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", e.Binary, err)
 	}
-	// Our child keeps its pid until it is waited for below.
+	// The child's PID cannot be reused until it is waited for below.
 	info.Identity, err = Identify(cmd.Process.Pid)
 	if err == nil {
 		err = atomicfile.WriteJSON(filepath.Join(e.Dir, processFile), processRecord{format, info})
 	}
 	var pfd *Pidfd
 	if err == nil {
-		// A child that has ended already opens as gone: its handle is not needed then.
+		// If the child has already exited, no handle is needed.
 		if pfd, err = Open(info.Identity); errors.Is(err, ErrGone) {
 			err = nil
 		}
 	}
-	if err != nil { // an engine that no later agent would find must not run
-		_ = cmd.Process.Kill() // it may have ended by itself
+	if err != nil { // do not leave an engine that a later agent could not find
+		_ = cmd.Process.Kill() // it may have exited already
 		_ = cmd.Wait()
 		return nil, fmt.Errorf("record the engine's process: %w", err)
 	}
 	p := &process{info: info, pidfd: pfd, done: make(chan struct{}), tail: e.tail(offset)}
-	go func() { // owned by the child: it ends when the child does
+	go func() { // exits with the child
 		p.finish(exitOf(cmd.Wait(), cmd.ProcessState))
 	}()
 	return p, nil
 }
 
-// exitOf says how a child ended.
+// exitOf describes how a child exited.
 func exitOf(err error, st *os.ProcessState) string {
 	if st == nil {
 		return fmt.Sprintf("exit status unknown: %v", err)
@@ -138,7 +137,7 @@ func (e *Engine) openLog() (*os.File, int64, error) {
 	return f, fi.Size(), nil
 }
 
-// tail returns a function that reads the end of what one engine wrote.
+// tail returns a function that reads the last lines that one engine logged.
 func (e *Engine) tail(offset int64) func() string {
 	return func() string { return tail(filepath.Join(e.Dir, logFile), offset) }
 }
@@ -173,7 +172,7 @@ func (e *Engine) Adopt() (Process, string, error) {
 
 func (e *Engine) watch(info Info, pfd *Pidfd) Process {
 	p := &process{info: info, pidfd: pfd, done: make(chan struct{}), tail: e.tail(info.LogOffset)}
-	go func() { // owned by the process: it ends when that does
+	go func() { // exits with the process
 		if pfd.Wait() == nil {
 			p.finish("exited with unknown status, because a previous agent had started it")
 		}
@@ -181,7 +180,7 @@ func (e *Engine) watch(info Info, pfd *Pidfd) Process {
 	return p
 }
 
-// search looks for an engine of this node's configuration among all processes.
+// search scans the process table for an engine that uses this node's configuration file.
 func (e *Engine) search() (Info, *Pidfd, error) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
@@ -195,7 +194,7 @@ func (e *Engine) search() (Info, *Pidfd, error) {
 		}
 		b, err := os.ReadFile(filepath.Join("/proc", entry.Name(), "cmdline"))
 		if err != nil {
-			continue // it has ended, or it is not ours to read
+			continue // exited, or not readable
 		}
 		binary, args, _ := strings.Cut(string(b), "\x00")
 		if args != want {
@@ -214,7 +213,7 @@ func (e *Engine) search() (Info, *Pidfd, error) {
 	return Info{}, nil, nil
 }
 
-// record reads engine-process.json; nil where there is none.
+// record reads engine-process.json. It returns nil if the file does not exist.
 func (e *Engine) record() (*processRecord, error) {
 	path := filepath.Join(e.Dir, processFile)
 	b, err := os.ReadFile(path)
@@ -243,7 +242,7 @@ func (e *Engine) LoadWanted() (bool, error) { return record{e.Dir}.load() }
 // process implements Process.
 type process struct {
 	info  Info
-	pidfd *Pidfd // nil where it had ended before it could be opened
+	pidfd *Pidfd // nil if the process exited before it could be opened
 	tail  func() string
 	done  chan struct{} // closed by finish
 	exit  string        // set before done is closed

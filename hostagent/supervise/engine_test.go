@@ -20,8 +20,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// The test binary is the engine of these tests: it says a word and stays until
-// SIGTERM, or fails when its configuration file says so.
+// The test binary doubles as the engine. It prints a line and runs until SIGTERM, or fails if its configuration file
+// contains "fail".
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "held" {
 		leaveLeader()
@@ -84,7 +84,7 @@ func TestEngineOutlivesAgent(t *testing.T) {
 	s, end := run(t, e)
 	first := until(t, s, "first start", func(st State) bool { return st.Process != nil })
 	pid := first.Process.PID
-	defer func() { _ = syscall.Kill(pid, syscall.SIGKILL) }() // the last word if the test fails
+	defer func() { _ = syscall.Kill(pid, syscall.SIGKILL) }() // clean up if the test fails
 	end()
 
 	// A new agent finds it by its record.
@@ -94,7 +94,7 @@ func TestEngineOutlivesAgent(t *testing.T) {
 	}
 	end()
 
-	// Another one without a record finds it in the process table.
+	// Without the record, a new agent finds it in the process table.
 	if err := os.Remove(filepath.Join(e.Dir, processFile)); err != nil {
 		t.Fatal(err)
 	}
@@ -107,7 +107,7 @@ func TestEngineOutlivesAgent(t *testing.T) {
 		t.Fatalf("not found: %+v", st)
 	}
 
-	// Killed, it is replaced; stopped, it is not, nor by the next agent.
+	// A killed engine is replaced. A stopped one is not, even by the next agent.
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
@@ -151,7 +151,7 @@ func TestLastExit(t *testing.T) {
 	}
 }
 
-// A pid that now belongs to somebody else is not our engine.
+// A reused PID is not mistaken for the engine.
 func TestForeignPID(t *testing.T) {
 	id, err := Identify(os.Getpid())
 	if err != nil {
@@ -191,11 +191,11 @@ func FuzzParseStat(f *testing.F) {
 	f.Fuzz(func(_ *testing.T, b []byte) { _, _ = parseStat(b) })
 }
 
-// An agent that somebody started under a lock, as flock does it, gives the lock back when it ends: the engine,
-// which stays, does not have it. Seen to fail without CloseOnExec.
+// If the agent is started under a lock, as with flock(1), the engine must not inherit the lock and keep it after the
+// agent exits. The test fails without CloseOnExec.
 func TestNothingIsInherited(t *testing.T) {
 	lock := filepath.Join(t.TempDir(), "lock")
-	fd, err := syscall.Open(lock, syscall.O_CREAT|syscall.O_RDWR, 0o600) // os.Open would close it in children
+	fd, err := syscall.Open(lock, syscall.O_CREAT|syscall.O_RDWR, 0o600) // os.Open would set close-on-exec
 	if err != nil {
 		t.Fatal(err)
 	}

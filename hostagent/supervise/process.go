@@ -15,15 +15,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Identity names one process for good: pids are used again, pids with a start
-// time and a boot are not.
+// Identity identifies a process uniquely. A PID can be reused, but not together with its start time and boot ID.
 type Identity struct {
 	PID        int    `json:"pid"`
 	StartTicks uint64 `json:"start_ticks"` // field 22 of /proc/PID/stat, clock ticks since boot
 	BootID     string `json:"boot_id"`
 }
 
-// ErrGone is returned where the process that an Identity names is not there any more.
+// ErrGone is returned if the process with an Identity no longer exists.
 var ErrGone = errors.New("the process no longer exists")
 
 // Identify returns the identity of the process that has this pid now.
@@ -64,14 +63,14 @@ func readStat(pid int) (stat, error) {
 	return parseStat(b)
 }
 
-// parseStat reads a line of proc(5). The command in it may hold spaces and
-// parentheses, so counting starts behind the last one.
+// parseStat parses /proc/PID/stat (see proc(5)). The command may contain spaces and parentheses, so fields are counted
+// from the last closing parenthesis.
 func parseStat(b []byte) (stat, error) {
 	i := bytes.LastIndexByte(b, ')')
 	if i < 0 {
 		return stat{}, fmt.Errorf("not a line of /proc/PID/stat: %q", b)
 	}
-	fields := strings.Fields(string(b[i+1:])) // from field 3, the state, on
+	fields := strings.Fields(string(b[i+1:])) // starts at field 3, the state
 	if len(fields) < 20 || len(fields[0]) != 1 {
 		return stat{}, fmt.Errorf("not a line of /proc/PID/stat: %q", b)
 	}
@@ -82,15 +81,14 @@ func parseStat(b []byte) (stat, error) {
 	return stat{state: fields[0][0], startTicks: ticks}, nil
 }
 
-// Pidfd is a handle of one process that a reused pid cannot confuse.
+// Pidfd is a handle to a process that is immune to PID reuse.
 type Pidfd struct {
 	id   Identity
 	file *os.File
 }
 
-// Open returns a handle of the process that id names, ErrGone if it has ended.
-// A process counts as there until its last thread is gone: a killed one whose
-// thread sits in a hung disk keeps its files, locks and sockets.
+// Open returns a handle to the process with this identity, or ErrGone if it has exited. A process exists until its last
+// thread exits: a killed process with a thread blocked on disk I/O keeps its files, locks and sockets.
 func Open(id Identity) (*Pidfd, error) {
 	fd, err := unix.PidfdOpen(id.PID, unix.PIDFD_NONBLOCK)
 	if errors.Is(err, unix.ESRCH) {
@@ -100,7 +98,7 @@ func Open(id Identity) (*Pidfd, error) {
 		return nil, fmt.Errorf("pidfd_open %d: %w", id.PID, err)
 	}
 	p := &Pidfd{id: id, file: os.NewFile(uintptr(fd), fmt.Sprintf("pidfd %d", id.PID))}
-	// With the descriptor open the pid cannot change hands below the comparison.
+	// Compare the identity after opening the descriptor, so that PID reuse cannot go unnoticed.
 	now, err := Identify(id.PID)
 	if err == nil && now != id {
 		err = fmt.Errorf("pid %d now belongs to another process: %w", id.PID, ErrGone)
@@ -125,23 +123,23 @@ func (p *Pidfd) ended() bool {
 	return ended
 }
 
-// A pidfd is readable once the whole thread group has ended.
+// readable polls a pidfd, which becomes readable when the whole thread group has exited.
 func readable(fd uintptr) bool {
 	fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
 	n, err := unix.Poll(fds, 0)
 	return err == nil && n == 1
 }
 
-// Wait returns nil when the process has ended, an error when Close came first.
+// Wait returns nil when the process has exited, or an error if Close is called first.
 func (p *Pidfd) Wait() error {
 	conn, err := p.file.SyscallConn()
 	if err != nil {
 		return err
 	}
-	return conn.Read(readable) // parks in the runtime's poller, no thread waits
+	return conn.Read(readable) // waits in the runtime's poller, without blocking a thread
 }
 
-// Signal sends sig. A process that has ended, or a closed handle, is no error.
+// Signal sends sig. It returns nil if the process has exited or the handle is closed.
 func (p *Pidfd) Signal(sig syscall.Signal) error {
 	conn, err := p.file.SyscallConn()
 	if err != nil {
@@ -159,11 +157,11 @@ func (p *Pidfd) Signal(sig syscall.Signal) error {
 	return nil
 }
 
-// Close ends Wait. It does nothing to the process.
+// Close releases the handle and unblocks Wait. It does not affect the process.
 func (p *Pidfd) Close() error { return p.file.Close() }
 
-// Killed reports whether the process has been killed and has not ended yet:
-// SIGKILL is pending, or its first thread has gone while another has not.
+// Killed reports whether the process has been killed but has not exited: SIGKILL is pending, or its main thread has
+// exited while another remains.
 func (p *Pidfd) Killed() bool {
 	if p.ended() {
 		return false

@@ -11,25 +11,24 @@ import (
 	"time"
 )
 
-// shown are the properties of a unit that are asked for.
+// shown lists the unit properties that are requested from systemctl show.
 const shown = "LoadState,ActiveState,SubState,UnitFileState,Result,MainPID,NRestarts," +
 	"ExecMainPID,ExecMainCode,ExecMainStatus,ExecMainStartTimestamp,ExecMainExitTimestamp,Job,ControlGroup"
 
-// unitState is what systemd says of a unit. The last process is the one that runs, or
-// the one that ran last.
+// unitState is a unit's state as systemd reports it. last is the current or most recent main process.
 type unitState struct {
 	loaded, enabled     bool
 	active, sub, result string
-	mainPID             int    // 0 where there is none
-	restarts            int    // by systemd itself, since somebody started the unit
-	job                 bool   // something is about to happen to it
+	mainPID             int    // 0 if no main process is running
+	restarts            int    // automatic restarts since the unit was last started explicitly
+	job                 bool   // a job is pending
 	group               string // its cgroup
 	last                lastProcess
 }
 
 type lastProcess struct {
 	pid            int
-	code, status   int // as waitid(2) has them; 0 while it runs
+	code, status   int // as in waitid(2); 0 while the process runs
 	started, ended time.Time
 }
 
@@ -83,7 +82,7 @@ func number(s string) (int, error) {
 	return strconv.Atoi(s)
 }
 
-// seconds reads "@1764130000", empty for never.
+// seconds parses a timestamp such as "@1764130000". An empty value yields the zero time.
 func seconds(s string) (time.Time, error) {
 	digits, ok := strings.CutPrefix(s, "@")
 	if !ok {
@@ -93,8 +92,8 @@ func seconds(s string) (time.Time, error) {
 	return time.Unix(n, 0), err
 }
 
-// ended tells which process ended between two looks, 0 for none, and whether the later
-// one knows how.
+// ended returns the PID of a process that exited between two polls, or 0. known reports whether now has its exit
+// status.
 func ended(old, now lastProcess) (pid int, known bool) {
 	switch {
 	case now.code > 0 && (now.pid != old.pid || old.code == 0):
@@ -105,14 +104,14 @@ func ended(old, now lastProcess) (pid int, known bool) {
 	return 0, false
 }
 
-// How a process ended, CLD_ of waitid(2).
+// The CLD_* codes of waitid(2).
 const (
 	cldExited = 1
 	cldKilled = 2
 	cldDumped = 3
 )
 
-// how says how the last process ended, and why where systemd knows more.
+// how describes the exit of the last process, including systemd's reason if it has one.
 func (u *unitState) how() string {
 	s := "exited with unknown status"
 	switch sig := syscall.Signal(u.last.status); u.last.code {

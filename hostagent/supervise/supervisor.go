@@ -17,29 +17,28 @@ import (
 // Process is one engine, our child or an adopted one.
 type Process interface {
 	Info() Info
-	// Done is closed when the process has ended, its last thread included.
+	// Done is closed when all threads of the process have exited.
 	Done() <-chan struct{}
-	// Exit says how it ended, in words, once Done is closed.
+	// Exit describes how the process exited. It is valid once Done is closed.
 	Exit() string
 	Signal(sig syscall.Signal) error
 	// Killed reports whether it was killed but is still held in the kernel.
 	Killed() bool
 }
 
-// Launcher starts engines and remembers them on disk.
+// Launcher starts engines and records them on disk.
 type Launcher interface {
-	// Launch starts an engine with the configuration in place.
+	// Launch starts an engine with the installed configuration.
 	Launch() (Process, error)
-	// Adopt returns the engine that an earlier agent started. Where it has
-	// ended the process is nil, and exit says what is known of its end.
+	// Adopt returns the engine that an earlier agent started. If it has exited, p is nil and exit describes what is
+	// known about the exit.
 	Adopt() (p Process, exit string, err error)
-	// SaveWanted makes durable what somebody asked for, LoadWanted reads it;
-	// true where nobody asked yet.
+	// SaveWanted persists the desired state. LoadWanted reads it, and returns true if it was never saved.
 	SaveWanted(running bool) error
 	LoadWanted() (bool, error)
 }
 
-// ErrHeld is returned where an engine that was killed does not end.
+// ErrHeld is returned if a killed engine does not exit.
 var ErrHeld = errors.New("the engine was killed but is blocked in the kernel by an unresponsive disk")
 
 // Supervisor owns the engine of one node. Its methods are safe for concurrent use.
@@ -48,8 +47,7 @@ type Supervisor struct {
 	log       hclog.Logger
 	stopBound time.Duration
 
-	// wake tells the loop to decide again; one waiting token is enough, so it
-	// is one deep. It is never closed.
+	// wake makes the loop decide again. One buffered token is enough. It is never closed.
 	wake chan struct{}
 
 	mu struct {
@@ -63,24 +61,23 @@ type Supervisor struct {
 	}
 }
 
-// State is what the supervisor knows.
+// State is a snapshot of a supervisor's state.
 type State struct {
 	Wanted   bool
 	Ready    bool
-	Process  *Info // nil where there is none
-	Killed   bool  // it was killed but is still there
-	Failures int   // exits in a row that nobody asked for
+	Process  *Info // nil if no process exists
+	Killed   bool  // killed, but has not exited
+	Failures int   // consecutive unexpected exits
 	Restarts int
 	LastExit string
-	Err      error // why the last launch or signal failed, nil after a good one
-	// Idle: systemd has it stopped, which nobody asked the agent for, and starts it no
-	// more: somebody stopped it by hand, or a mount that it needs went away.
+	Err      error // why the last launch or signal failed; nil after a success
+	// Idle is set if systemd stopped the unit without a request to the agent and will not restart it, because it was
+	// stopped manually or a required mount disappeared.
 	Idle bool
 }
 
-// New reads what was asked for earlier, adopts an engine that is there, and
-// does nothing more before Run. stopBound is the time that an engine gets to
-// stop by itself before it is killed.
+// New loads the desired state and adopts a running engine. Supervision starts with Run. stopBound is how long an engine
+// may take to stop before it is killed.
 func New(l Launcher, log hclog.Logger, stopBound time.Duration) (*Supervisor, error) {
 	s := &Supervisor{launcher: l, log: log, stopBound: stopBound, wake: make(chan struct{}, 1)}
 	s.mu.changed = make(chan struct{})
@@ -102,14 +99,14 @@ func New(l Launcher, log hclog.Logger, stopBound time.Duration) (*Supervisor, er
 	return s, nil
 }
 
-// Run keeps the engine as wanted until ctx ends. The engine stays as it is then.
+// Run keeps the engine in its desired state until ctx is done. It leaves the engine running.
 func (s *Supervisor) Run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		next, done := s.step()
 		timer.Stop()
-		var expired <-chan time.Time // nil: nothing is due
+		var expired <-chan time.Time // nil if no deadline is set
 		if !next.IsZero() {
 			timer.Reset(time.Until(next))
 			expired = timer.C
@@ -125,8 +122,7 @@ func (s *Supervisor) Run(ctx context.Context) {
 	}
 }
 
-// step does what is to be done now. It returns when to come again and, where
-// there is a process, the channel that says that it ended.
+// step performs the action that is due. It returns when to run again and, if a process exists, its Done channel.
 func (s *Supervisor) step() (time.Time, <-chan struct{}) {
 	s.mu.Lock()
 	f := s.mu.f
@@ -202,7 +198,7 @@ func (s *Supervisor) signal(p Process, sig syscall.Signal) {
 	s.changedLocked()
 }
 
-// reap takes note of an engine that has ended.
+// reap records the exit of the engine.
 func (s *Supervisor) reap() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -226,8 +222,8 @@ func (s *Supervisor) reap() {
 	s.changedLocked()
 }
 
-// SetReady says whether the configuration and directories of an engine are in
-// place. None is started before; a running one is left alone.
+// SetReady records whether the engine's configuration and directories are ready. No engine starts until they are, but a
+// running engine is not affected.
 func (s *Supervisor) SetReady(ready bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -235,8 +231,7 @@ func (s *Supervisor) SetReady(ready bool) {
 	s.changedLocked()
 }
 
-// Retry forgets earlier failures: what made an engine fail may be mended, and
-// one that is wanted is started at once.
+// Retry resets the backoff, because the cause of the failures may have been fixed. A wanted engine starts immediately.
 func (s *Supervisor) Retry() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -244,13 +239,13 @@ func (s *Supervisor) Retry() {
 	s.changedLocked()
 }
 
-// Start wants an engine. One that failed is tried again at once.
+// Start sets the desired state to running. A failed engine is retried immediately.
 func (s *Supervisor) Start() error { return s.want(true, false) }
 
-// Restart wants an engine in place of the one that is there, if one is.
+// Restart sets the desired state to running, and replaces any running engine.
 func (s *Supervisor) Restart() error { return s.want(true, true) }
 
-// Stop wants none, until Start or Restart, and comes back when it has ended.
+// Stop sets the desired state to stopped until the next Start or Restart, and waits for the engine to exit.
 func (s *Supervisor) Stop(ctx context.Context) error {
 	if err := s.want(false, false); err != nil {
 		return err
@@ -282,7 +277,7 @@ func (s *Supervisor) gone(ctx context.Context) error {
 	return err
 }
 
-// Until waits until ok says yes of the state, which it is asked after every change.
+// Until waits until the state satisfies ok, which it calls after every change.
 func (s *Supervisor) Until(ctx context.Context, ok func(State) bool) error {
 	for {
 		s.mu.Lock()
@@ -299,7 +294,7 @@ func (s *Supervisor) Until(ctx context.Context, ok func(State) bool) error {
 	}
 }
 
-// Hangup makes a running engine read again what it takes over while it runs.
+// Hangup makes a running engine reload its configuration.
 func (s *Supervisor) Hangup() error {
 	s.mu.Lock()
 	p := s.mu.proc
@@ -310,7 +305,7 @@ func (s *Supervisor) Hangup() error {
 	return p.Signal(syscall.SIGHUP)
 }
 
-// State returns what is known now.
+// State returns the current state.
 func (s *Supervisor) State() State {
 	s.mu.Lock()
 	p := s.mu.proc

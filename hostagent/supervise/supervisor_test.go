@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// world is a node without processes: what was launched and what it was sent.
+// world is a fake Launcher that records launches and signals.
 type world struct {
 	mu      sync.Mutex
 	begin   time.Time
@@ -26,7 +26,7 @@ type world struct {
 	wanted  bool
 	launch  error
 	deaf    bool // engines ignore SIGTERM
-	held    bool // SIGKILL does not end them either
+	held    bool // engines do not exit on SIGKILL either
 	pids    int
 	adopted *fakeProcess
 }
@@ -75,7 +75,7 @@ func (w *world) Adopt() (Process, string, error) {
 func (w *world) SaveWanted(running bool) error { w.wanted = running; return nil }
 func (w *world) LoadWanted() (bool, error)     { return w.wanted, nil }
 
-// end ends the engine that runs.
+// end makes the running engine exit.
 func (w *world) end(how string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -109,7 +109,7 @@ func (p *fakeProcess) Signal(sig syscall.Signal) error {
 	return nil
 }
 
-// story runs a supervisor over w in a bubble of its own time.
+// story runs a supervisor over a fake world in virtual time, and compares the events with want.
 func story(t *testing.T, setup func(w *world), play func(t *testing.T, s *Supervisor, w *world), want []string) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -139,9 +139,9 @@ func story(t *testing.T, setup func(w *world), play func(t *testing.T, s *Superv
 func TestBackAfterDeath(t *testing.T) {
 	story(t, nil, func(t *testing.T, s *Supervisor, w *world) {
 		w.end("killed by signal 9")
-		time.Sleep(Well + time.Second) // the second one is well
+		time.Sleep(Well + time.Second) // the second engine runs long enough to reset the backoff
 		w.end("killed by signal 9")
-		for range 8 { // and then each of them fails at once
+		for range 8 { // the following engines all fail before that
 			time.Sleep(15 * time.Second)
 			w.mu.Lock()
 			running := w.now != nil
@@ -186,7 +186,7 @@ func TestHeldPredecessor(t *testing.T) {
 		if err := s.Start(); err != nil {
 			t.Error(err)
 		}
-		time.Sleep(time.Hour) // no engine beside it
+		time.Sleep(time.Hour) // no second engine may start meanwhile
 		w.end("killed by signal 9")
 	}, []string{"0s launch 1", "0s terminated to 1", "10s killed to 1", "1h0m15s launch 2"})
 }

@@ -10,13 +10,13 @@ import (
 	"strings"
 )
 
-// What of a log is shown.
+// Limits of the log excerpt.
 const (
 	tailBytes = 4096
 	tailLines = 8
 )
 
-// tail returns the last lines of a log from offset on, none where it cannot be read.
+// tail returns the last lines of a log after offset, or "" if it cannot be read.
 func tail(path string, offset int64) string {
 	f, err := os.Open(path)
 	if err != nil {
@@ -37,7 +37,7 @@ func tail(path string, offset int64) string {
 	}
 	lines := strings.Split(strings.TrimSpace(strings.ToValidUTF8(string(b), "?")), "\n")
 	if !whole && len(lines) > 1 {
-		lines = lines[1:] // its beginning is missing
+		lines = lines[1:] // the first line is incomplete
 	}
 	return strings.Join(lines[max(0, len(lines)-tailLines):], "\n")
 }

@@ -15,34 +15,32 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// Bounds of a unit's supervision.
+// Intervals and timeouts for supervising a unit.
 const (
-	// lookEvery is between two looks at a unit to which nothing seems to happen.
+	// lookEvery is the polling interval while no event occurs.
 	lookEvery = time.Second
-	// commandBound is for one call of systemctl, which waits for no job.
+	// commandBound is the timeout for one call of systemctl, which does not wait for jobs.
 	commandBound = 20 * time.Second
-	// unitStop is what systemd takes to stop an engine: TimeoutStopSec, twice with SIGKILL.
+	// unitStop is how long systemd may take to stop an engine: TimeoutStopSec after SIGTERM, and again after SIGKILL.
 	unitStop = 35 * time.Second
 )
 
-// Runner runs a command to its end and returns what it printed.
+// Runner runs a command to completion and returns its output.
 type Runner interface {
 	Run(ctx context.Context, argv ...string) (string, error)
 }
 
-// Unit is an engine that systemd runs as a unit. It asks systemd to start, stop and
-// restart it, and observes the rest: systemd starts a crashed engine by itself. Its
-// methods are safe for concurrent use.
+// Unit supervises an engine that runs as a systemd unit. It requests starts, stops and restarts, but only observes
+// crashes, because systemd restarts the engine automatically. Its methods are safe for concurrent use.
 type Unit struct {
 	name   string
 	wanted record
 	run    Runner
 	log    hclog.Logger
-	// cgroup lists the processes of a cgroup, also such that systemd has given up.
+	// cgroup lists the processes of a cgroup, including those that systemd has abandoned.
 	cgroup func(group string) []int
 
-	// wake tells the loop to look and decide again; one waiting token is enough, so it
-	// is one deep. It is never closed.
+	// wake makes the loop poll and decide again. One buffered token is enough. It is never closed.
 	wake chan struct{}
 
 	mu struct {
@@ -50,25 +48,24 @@ type Unit struct {
 		f        unitFacts // wanted, ready, due and replace; the rest is in unit
 		unit     unitState
 		proc     *watched // the process of the unit
-		left     *watched // a predecessor that was killed and does not end
-		asked    int      // requests so far
+		left     *watched // a predecessor that was killed but has not exited
+		asked    int      // number of requests so far
 		restarts int
 		lastExit string
-		err      error         // why the last look or command failed
+		err      error         // why the last poll or command failed
 		changed  chan struct{} // closed and replaced at every change
 	}
 }
 
-// watched is a process that is waited for. done is closed by the one goroutine that
-// waits, which ends with the process.
+// watched is a process whose exit is awaited by one goroutine, which then closes done.
 type watched struct {
 	info  Info
 	pidfd *Pidfd
 	done  chan struct{}
 }
 
-// NewUnit reads from dir what was asked for earlier, looks at the unit, and does nothing
-// more before Run. A unit that is not there is no error.
+// NewUnit loads the desired state from dir and polls the unit once. Supervision starts with Run. The unit does not have
+// to exist.
 func NewUnit(ctx context.Context, name, dir string, run Runner, log hclog.Logger) (*Unit, error) {
 	u := &Unit{name: name, wanted: record{dir}, run: run, log: log, wake: make(chan struct{}, 1), cgroup: func(group string) []int { return processesOf(hierarchies, group) }}
 	u.mu.changed = make(chan struct{})
@@ -86,7 +83,7 @@ func NewUnit(ctx context.Context, name, dir string, run Runner, log hclog.Logger
 	return u, nil
 }
 
-// Run keeps the engine as wanted until ctx ends. The engine stays as it is then.
+// Run keeps the engine in its desired state until ctx is done. It leaves the engine running.
 func (u *Unit) Run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -94,12 +91,12 @@ func (u *Unit) Run(ctx context.Context) {
 		ok := u.step(ctx)
 		timer.Reset(lookEvery)
 		u.mu.Lock()
-		if ok && u.mu.unit.mainPID > 0 && u.mu.proc == nil { // it has ended, and systemd is about to see it
+		if ok && u.mu.unit.mainPID > 0 && u.mu.proc == nil { // the process has exited, and systemd is about to notice
 			timer.Reset(lookEvery / 20)
 		}
-		var ended <-chan struct{} // nil: nothing to wait for
+		var ended <-chan struct{} // nil if no process is watched
 		switch {
-		case !ok: // who has ended is not known to have: it would be looked for without a pause
+		case !ok: // the process may have exited unnoticed, and its closed channel would cause a busy loop
 		case u.mu.left != nil:
 			ended = u.mu.left.done
 		case u.mu.proc != nil:
@@ -115,7 +112,7 @@ func (u *Unit) Run(ctx context.Context) {
 	}
 }
 
-// step looks, and asks of systemd what is to be asked. It says no where that fails.
+// step polls the unit and sends systemd any request that is due. It returns false on failure.
 func (u *Unit) step(ctx context.Context) bool {
 	if err := u.look(ctx); err != nil {
 		u.failed(ctx, err)
@@ -126,7 +123,7 @@ func (u *Unit) step(ctx context.Context) bool {
 	f.loaded, f.enabled, f.active, f.sub = s.loaded, s.enabled, s.active, s.sub
 	f.held = u.heldLocked()
 	if f.due && !f.replace && (s.active == active || s.active == reloading || s.active == activating && s.sub != autoRestart) {
-		u.mu.f.due, f.due = false, false // it is there
+		u.mu.f.due, f.due = false, false // the engine is already up or starting
 	}
 	u.mu.Unlock()
 	do := decideUnit(f)
@@ -136,7 +133,7 @@ func (u *Unit) step(ctx context.Context) bool {
 	}
 	argv := []string{"systemctl", string(do), u.name}
 	if do != enableUnit && do != disableUnit {
-		argv = []string{"systemctl", "--no-block", string(do), u.name} // a stop takes as long as a disk hangs
+		argv = []string{"systemctl", "--no-block", string(do), u.name} // a stop can block on a hung disk
 		u.log.Info("sending a request to systemd", "do", string(do), "unit", u.name)
 	}
 	err := u.command(ctx, argv...)
@@ -144,9 +141,9 @@ func (u *Unit) step(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
-	err = u.look(ctx) // with the job in it, or what came of it
+	err = u.look(ctx) // observe the job or its result
 	u.mu.Lock()
-	if (do == startUnit || do == restartUnit) && u.mu.asked == asked { // else somebody asked again meanwhile
+	if (do == startUnit || do == restartUnit) && u.mu.asked == asked { // unless a new request arrived meanwhile
 		u.mu.f.due, u.mu.f.replace = false, false
 		u.changedLocked()
 	}
@@ -165,7 +162,7 @@ func (u *Unit) command(ctx context.Context, argv ...string) error {
 	return err
 }
 
-// failed keeps why the last look or command failed.
+// failed records the error of the last poll or command, which may be nil.
 func (u *Unit) failed(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
@@ -181,7 +178,7 @@ func (u *Unit) failed(ctx context.Context, err error) {
 	u.mu.err = err
 }
 
-// look asks systemd for the state of the unit and watches its process.
+// look polls the unit's state and watches its process.
 func (u *Unit) look(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, commandBound)
 	defer cancel()
@@ -216,7 +213,7 @@ func (u *Unit) look(ctx context.Context) error {
 		u.mu.restarts += s.restarts - old.restarts
 	}
 	if was != nil && was != proc && !was.ended() && (u.mu.left == nil || u.mu.left.ended()) {
-		u.mu.left = was // systemd does not wait for it any more; we do
+		u.mu.left = was // systemd has abandoned it, but it must still be awaited
 	}
 	if u.mu.left == nil && proc == nil {
 		u.mu.left = u.leftoverLocked()
@@ -229,7 +226,7 @@ func (u *Unit) look(ctx context.Context) error {
 		u.mu.lastExit = exit
 		u.log.Warn("the engine exited", "exit", exit)
 	}
-	if s != old || was != proc || left != u.mu.left || u.heldLocked() { // a process comes to be held by itself
+	if s != old || was != proc || left != u.mu.left || u.heldLocked() { // a process can become held without a change in the unit
 		u.changedLocked()
 	}
 	return nil
@@ -239,20 +236,20 @@ func (u *Unit) describe(ctx context.Context, s unitState) string {
 	return describe(s.last.pid, s.how(), u.tail(ctx, s.last.pid))
 }
 
-// tail is the end of what a process of the unit wrote to the journal.
+// tail returns the last lines that a process of the unit wrote to the journal.
 func (u *Unit) tail(ctx context.Context, pid int) string {
 	ctx, cancel := context.WithTimeout(ctx, commandBound)
 	defer cancel()
 	out, err := u.run.Run(ctx, "journalctl", "--quiet", "--no-pager", "--output=cat", "--boot", fmt.Sprintf("--lines=%d", tailLines),
 		"_SYSTEMD_UNIT="+u.name, fmt.Sprintf("_PID=%d", pid))
 	if err != nil {
-		return "" // how it ended is what counts
+		return "" // the exit status is still reported
 	}
 	out = strings.TrimSpace(strings.ToValidUTF8(out, "?"))
 	return out[max(0, len(out)-tailBytes):]
 }
 
-// watch returns the main process of the unit, which may be the one that is watched already.
+// watch returns the unit's main process, reusing was if that is the same process.
 func (u *Unit) watch(was *watched, s unitState) (*watched, error) {
 	if s.mainPID == 0 {
 		return nil, nil
@@ -263,7 +260,7 @@ func (u *Unit) watch(was *watched, s unitState) (*watched, error) {
 	return u.open(s.mainPID, s.last.started)
 }
 
-// open watches a process; it is nil where that has ended.
+// open starts watching a process. It returns nil if the process has exited.
 func (u *Unit) open(pid int, started time.Time) (*watched, error) {
 	id, err := Identify(pid)
 	if errors.Is(err, ErrGone) {
@@ -282,11 +279,11 @@ func (u *Unit) open(pid int, started time.Time) (*watched, error) {
 	return u.wait(pfd, Info{Identity: id, StartedAt: started}), nil
 }
 
-// wait waits for a process.
+// wait starts a goroutine that waits for the process to exit.
 func (u *Unit) wait(pfd *Pidfd, info Info) *watched {
 	w := &watched{info: info, pidfd: pfd, done: make(chan struct{})}
-	go func() { // owned by the process: it ends when that does
-		_ = pfd.Wait() // nobody closes it before
+	go func() { // exits with the process
+		_ = pfd.Wait() // only this goroutine closes it
 		close(w.done)
 		_ = pfd.Close()
 	}()
@@ -302,7 +299,8 @@ func (w *watched) ended() bool {
 	}
 }
 
-// leftoverLocked is a process of the unit that systemd has given up: killed, and held by a disk.
+// leftoverLocked returns a killed process of the unit that systemd has abandoned because it is blocked on disk I/O, or
+// nil.
 func (u *Unit) leftoverLocked() *watched {
 	for _, pid := range u.cgroup(groupOf(u.mu.unit, u.name)) {
 		id, err := Identify(pid)
@@ -316,21 +314,20 @@ func (u *Unit) leftoverLocked() *watched {
 		if p.Killed() {
 			return u.wait(p, Info{Identity: id})
 		}
-		_ = p.Close() // nobody waits for it
+		_ = p.Close() // it will not be watched
 	}
 	return nil
 }
 
-// heldLocked reports whether a process of the unit was killed and is still there.
+// heldLocked reports whether a process of the unit was killed but has not exited.
 func (u *Unit) heldLocked() bool {
 	left, proc := u.mu.left, u.mu.proc
 	return left != nil && !left.ended() || proc != nil && !proc.ended() && proc.pidfd.Killed()
 }
 
-// SetReady says whether everything that an engine needs is in place. None is started
-// before; a running one is left alone, one that does not run is started when everything
-// has just come into place. Said again, it changes nothing: an engine that systemd waits
-// with, or that somebody stopped by hand, stays so.
+// SetReady records whether the engine's prerequisites are met. No engine starts until they are, but a running engine is
+// not affected. The transition to ready starts an engine that is not running. Repeating the same value has no effect,
+// so it overrides neither systemd's restart delay nor a manual stop.
 func (u *Unit) SetReady(ready bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -344,7 +341,7 @@ func (u *Unit) SetReady(ready bool) {
 	u.poke()
 }
 
-// Retry starts an engine that is wanted and waits after a failure, or failed for good.
+// Retry starts a wanted engine that is waiting for an automatic restart or has failed permanently.
 func (u *Unit) Retry() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -354,13 +351,13 @@ func (u *Unit) Retry() {
 	u.poke()
 }
 
-// Start wants an engine, now and at boot.
+// Start sets the desired state to running, now and at boot.
 func (u *Unit) Start() error { return u.want(true, false) }
 
-// Restart wants an engine in place of the one that is there, if one is.
+// Restart sets the desired state to running, and replaces any running engine.
 func (u *Unit) Restart() error { return u.want(true, true) }
 
-// Stop wants none, until Start or Restart, and comes back when it has ended.
+// Stop sets the desired state to stopped until the next Start or Restart, and waits for the engine to exit.
 func (u *Unit) Stop(ctx context.Context) error {
 	if err := u.want(false, false); err != nil {
 		return err
@@ -374,7 +371,7 @@ func (u *Unit) Stop(ctx context.Context) error {
 	return err
 }
 
-// stopped reports that systemd does nothing more for the unit.
+// stopped reports whether the unit is disabled and not active.
 func (u *Unit) stopped() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -395,7 +392,7 @@ func (u *Unit) want(running, replace bool) error {
 	return nil
 }
 
-// Hangup makes a running engine read again what it takes over while it runs.
+// Hangup makes a running engine reload its configuration.
 func (u *Unit) Hangup() error {
 	u.mu.Lock()
 	p := u.mu.proc
@@ -406,7 +403,7 @@ func (u *Unit) Hangup() error {
 	return p.pidfd.Signal(syscall.SIGHUP)
 }
 
-// Until waits until ok says yes of the state, which it is asked after every change.
+// Until waits until the state satisfies ok, which it calls after every change.
 func (u *Unit) Until(ctx context.Context, ok func(State) bool) error {
 	for {
 		u.mu.Lock()
@@ -423,8 +420,8 @@ func (u *Unit) Until(ctx context.Context, ok func(State) bool) error {
 	}
 }
 
-// State returns what is known now. A predecessor that is held comes before the engine
-// that systemd tries to start meanwhile: its store is locked.
+// State returns the current state. A held predecessor takes precedence over an engine that systemd starts meanwhile,
+// because the predecessor still locks the store.
 func (u *Unit) State() State {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -172,7 +172,7 @@ func (f *fakeSystemd) edit(do func(*unitState)) {
 	do(&f.mu.unit)
 }
 
-// looked waits until a unit has looked, and decided, since.
+// looked waits until u has completed another poll and decision.
 func (f *fakeSystemd) looked(u *Unit) {
 	looks := func() int {
 		f.mu.Lock()
@@ -184,7 +184,7 @@ func (f *fakeSystemd) looked(u *Unit) {
 	}
 }
 
-// asked returns what was asked since the last time.
+// asked returns the commands received since the previous call.
 func (f *fakeSystemd) asked() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -193,8 +193,8 @@ func (f *fakeSystemd) asked() string {
 	return s
 }
 
-// The story of a unit. Seen to fail with decideUnit starting whatever does not run: the
-// agent races with systemd after the crash, and after the stop by hand.
+// TestUnit follows the life cycle of a unit. It fails if decideUnit starts any engine that is not running: the agent
+// then races with systemd after the crash, and undoes the manual stop.
 func TestUnit(t *testing.T) {
 	sys := &fakeSystemd{t: t}
 	dir := t.TempDir()
@@ -218,7 +218,7 @@ func TestUnit(t *testing.T) {
 	pid := expect(t, u, "it starts", func(st State) bool { return st.Process != nil }).Process.PID
 	said("enable start")
 
-	// A crash is systemd's; it is told, and nothing is asked.
+	// A crash is reported, but the restart is left to systemd.
 	sys.mu.Lock()
 	sys.endLocked(syscall.SIGSEGV, activating, autoRestart)
 	sys.mu.Unlock()
@@ -233,7 +233,7 @@ func TestUnit(t *testing.T) {
 	expect(t, u, "systemd started it again", func(st State) bool { return st.Process != nil && st.Restarts == 1 && st.Failures == 0 })
 	said("")
 
-	// A restart, and one while systemd waits.
+	// Restart a running engine, and then one in systemd's restart delay.
 	pid = u.State().Process.PID
 	if err := u.Restart(); err != nil {
 		t.Fatal(err)
@@ -247,20 +247,20 @@ func TestUnit(t *testing.T) {
 	expect(t, u, "it does not wait", func(st State) bool { return st.Process != nil })
 	said("restart restart")
 
-	// Refused for good: one start for each time that somebody asks.
+	// After a permanent failure, each request causes exactly one start.
 	sys.mu.Lock()
 	sys.endLocked(syscall.SIGKILL, failed, failed)
 	sys.mu.Unlock()
 	expect(t, u, "failed", func(st State) bool { return st.Process == nil && st.Failures > 0 })
-	u.SetReady(true) // as every convergence says
+	u.SetReady(true) // as every convergence does
 	sys.looked(u)
 	said("")
 	u.Retry()
 	expect(t, u, "tried again", func(st State) bool { return st.Process != nil })
 	said("start")
 
-	// Stopped by hand, or with a mount: told, and left so. A mount that went away and came
-	// back makes it ready anew.
+	// An engine that was stopped manually or with its mount is reported and left stopped. It starts again when the
+	// mount disappears and returns.
 	sys.mu.Lock()
 	sys.endLocked(syscall.SIGTERM, inactive, "dead")
 	sys.mu.Unlock()
@@ -273,7 +273,7 @@ func TestUnit(t *testing.T) {
 	expect(t, u, "its mount is back", func(st State) bool { return st.Process != nil && !st.Idle })
 	said("start")
 
-	// An agent's end leaves it; the next one finds it.
+	// The engine survives the agent, and the next agent finds it.
 	pid = u.State().Process.PID
 	end()
 	u, end = runUnit(t, sys, dir)
@@ -326,21 +326,20 @@ func expect(t *testing.T, u *Unit, what string, ok func(State) bool) State {
 
 func init() {
 	if len(os.Args) > 1 && os.Args[1] == "held" {
-		runtime.LockOSThread() // of main: the process's first thread
+		runtime.LockOSThread() // pin main to the process's first thread
 	}
 }
 
-// leaveLeader ends the first thread of this process while others stay, which is how a
-// killed engine looks whose thread sits in a disk that hangs.
+// leaveLeader exits the main thread while other threads remain, which imitates a killed engine with a thread blocked on
+// a hung disk.
 func leaveLeader() {
 	go func() { select {} }()
 	fmt.Println("held")
 	_, _, _ = syscall.RawSyscall(syscall.SYS_EXIT, 0, 0, 0)
 }
 
-// A killed engine that systemd has given up is told as held, and no other is asked for
-// before it has ended; by the agent that saw it, and by the next, which finds it in the
-// cgroup.
+// A killed engine that systemd has abandoned is reported as held, and no other engine starts until it exits. This
+// applies both to the agent that saw the kill and to the next agent, which finds the process in the cgroup.
 func TestUnitHeld(t *testing.T) {
 	binary, err := os.Executable()
 	if err != nil {
@@ -359,7 +358,7 @@ func TestUnitHeld(t *testing.T) {
 	if _, err := out.Read(make([]byte, 4)); err != nil {
 		t.Fatal(err)
 	}
-	for began := time.Now(); ; runtime.Gosched() { // it said so just before its first thread ends
+	for began := time.Now(); ; runtime.Gosched() { // it prints just before its main thread exits
 		if st, err := readStat(pid); err != nil || st.state == 'Z' || time.Since(began) > 10*time.Second {
 			break
 		}
@@ -404,7 +403,7 @@ func TestUnitHeld(t *testing.T) {
 	expect(t, u, "a new one", func(st State) bool { return st.Process != nil && st.Process.PID != pid && !st.Killed })
 }
 
-// openPidfds counts the descriptors of processes that this one has.
+// openPidfds counts this process's open pidfds.
 func openPidfds(t *testing.T) int {
 	t.Helper()
 	links, err := os.ReadDir("/proc/self/fd")
@@ -420,8 +419,8 @@ func openPidfds(t *testing.T) int {
 	return n
 }
 
-// Where a process has ended and systemctl fails, systemd is not asked without a pause.
-// Seen to fail, by hundreds, with ended left as it is.
+// If the process has exited and systemctl fails, the loop must not spin. If it keeps waiting on the exited process's
+// channel, the test fails with hundreds of calls.
 func TestUnitAsksWithPauses(t *testing.T) {
 	sys := &fakeSystemd{t: t}
 	sys.edit(func(u *unitState) { *u = unitState{loaded: true, enabled: true} })
@@ -444,10 +443,10 @@ func TestUnitAsksWithPauses(t *testing.T) {
 	}
 }
 
-// The same where the last that systemd said names a process that has ended.
+// The loop must also not spin if systemd's last response names a process that has exited.
 func TestUnitAsksWithPausesAfterAnEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const nobody = 1<<22 + 1 // above every pid
+		const nobody = 1<<22 + 1 // above every valid PID
 		broken := &brokenSystemd{fakeSystemd: &fakeSystemd{t: t}}
 		broken.edit(func(u *unitState) { *u = unitState{loaded: true, enabled: true, active: active, mainPID: nobody} })
 		_, end := runUnit(t, broken, t.TempDir())

@@ -3,20 +3,20 @@
 
 package supervise
 
-// unitFacts are all that a decision about a unit of systemd rests on.
+// unitFacts are the inputs of decideUnit.
 type unitFacts struct {
-	wanted bool // somebody wants an engine
-	ready  bool // its configuration, directories and unit are in place
+	wanted bool // the desired state is running
+	ready  bool // its configuration, directories and unit are ready
 	loaded bool // systemd has the unit
-	// due is set while a start was asked for that was not made yet, replace while the
-	// engine that is there shall give way to a new one.
+	// due is set while a requested start is outstanding. replace is set while the current engine is to be replaced by a
+	// new one.
 	due, replace bool
-	held         bool // a process of it was killed and does not end
+	held         bool // a process was killed but has not exited
 	enabled      bool // it starts at boot
 	active, sub  string
 }
 
-// What systemd calls the states of a unit.
+// systemd's names for unit states.
 const (
 	active       = "active"
 	reloading    = "reloading"
@@ -24,10 +24,10 @@ const (
 	deactivating = "deactivating"
 	inactive     = "inactive"
 	failed       = "failed"
-	autoRestart  = "auto-restart" // activating: systemd waits before it starts it again
+	autoRestart  = "auto-restart" // substate of activating: systemd is waiting to restart the unit
 )
 
-// verb is what is asked of systemctl, empty for nothing.
+// verb is a systemctl command, or empty for no action.
 type verb string
 
 const (
@@ -38,15 +38,14 @@ const (
 	restartUnit verb = "restart"
 )
 
-// decideUnit returns what to ask of systemd now. An engine that crashed is started
-// again by systemd: it is not raced with, so there is a start only where one is due, and
-// none while a predecessor is held.
+// decideUnit returns the command to send to systemd now. systemd restarts a crashed engine, so to avoid racing with it,
+// decideUnit starts the engine only if a start is due. It never starts one while a predecessor is held.
 func decideUnit(f unitFacts) verb {
 	up := f.active == active || f.active == reloading || f.active == activating
 	switch {
 	case !f.loaded:
 		return ""
-	case !f.wanted && up: // before the symbolic link, which a full or damaged disk may keep
+	case !f.wanted && up: // stop before disabling, which can fail on a full or damaged disk
 		return stopUnit
 	case !f.wanted && f.enabled:
 		return disableUnit
@@ -55,8 +54,8 @@ func decideUnit(f unitFacts) verb {
 	case !f.enabled:
 		return enableUnit
 	case f.held || f.active == deactivating:
-		return "" // what is due stays due
-	case f.replace, f.due && f.sub == autoRestart: // systemd takes no start while it waits itself
+		return "" // a due start stays pending
+	case f.replace, f.due && f.sub == autoRestart: // systemd ignores a start during its restart delay
 		return restartUnit
 	case f.due && !up:
 		return startUnit

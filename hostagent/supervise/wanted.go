@@ -26,7 +26,7 @@ type record struct{ dir string }
 
 func (r record) path() string { return filepath.Join(r.dir, wantedFile) }
 
-// save makes durable what somebody asked for.
+// save persists the desired state.
 func (r record) save(running bool) error {
 	w := wantedRecord{format, agentapi.EngineRunning}
 	if !running {
@@ -35,7 +35,7 @@ func (r record) save(running bool) error {
 	return atomicfile.WriteJSON(r.path(), w)
 }
 
-// load reads it; true where nobody asked yet.
+// load returns the desired state, or true if it was never saved.
 func (r record) load() (bool, error) {
 	path := r.path()
 	b, err := os.ReadFile(path)

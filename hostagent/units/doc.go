@@ -1,29 +1,26 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package units makes the files by which systemd runs a node: services of agent and
-// engine, mount units, and the drop-ins around them; and it plans what brings an
-// installed set to the wanted one. The agent of a whole machine calls it for the spec
-// that is in force, `holdfast agent install` for the agent's own part.
+// Package units generates the files with which systemd runs a node: the agent's and engine's services, mount units and
+// supporting drop-ins. It also plans the actions that turn the installed files into the desired ones. An agent in
+// systemd mode uses it for the current spec, and `holdfast agent install` uses it for the agent's own unit.
 //
 //	Host ─▶ Make ─▶ Set ──┐
-//	                      ├─▶ MakePlan ─▶ actions ─▶ Apply ─▶ System
+//	                      ├─▶ MakePlan ─▶ actions ─▶ Do ─▶ System
 //	System ─▶ Observe ────┘
 //
-// Make and MakePlan are pure. No text that comes from outside can add a line, a word,
-// a specifier or a variable to a file: values are quoted by systemd's rules, and what
-// these cannot carry is refused (escape.go).
+// Make and MakePlan are pure. External input cannot inject a line, word, specifier or variable into a file: values are
+// quoted by systemd's rules, and values that cannot be quoted are rejected (escape.go).
 //
-// The plan never stops nor restarts anything that runs a node: an engine restarts
-// when the rollout wants it, a mount in use stays. What needs a restart is said, with
-// the reason. An installed file that does not bear our first line is somebody else's
-// and is refused, not overwritten; administrators' drop-ins (NAME.d) are not touched.
+// A plan never stops or restarts anything that a node depends on. The engine restarts during a rollout, and a mount
+// that is in use stays mounted. Necessary restarts are only reported, with their reason. An installed file without
+// Holdfast's marker line is foreign, and causes an error instead of being overwritten. Administrators' drop-ins
+// (NAME.d) are never touched.
 //
-// systemd is reached by its commands rather than over D-Bus: a person can repeat what
-// is in the log, systemctl works as root where the bus does not, their output by
-// property is stable, and no library is linked into the static binary.
+// The package runs systemd's commands instead of using D-Bus. An operator can repeat a logged command, systemctl works
+// for root even when the bus does not, its per-property output is stable, and the static binary needs no extra library.
 //
-// On disk: the files of a Set, each replaced atomically, owned by root. After a crash
-// between any two actions the next plan has the rest, because each action rests on
-// what is observed and none on what was done before.
+// The files of a Set are owned by root and replaced atomically. After a crash between any two actions, the next plan
+// contains the remaining ones, because every action is derived from the observed state rather than from earlier
+// actions.
 package units

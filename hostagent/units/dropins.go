@@ -10,7 +10,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
 )
 
-// Where the files around the units are.
+// Paths of the supporting files.
 const (
 	sysusersPath  = "/etc/sysusers.d/holdfast.conf"
 	tmpfilesPath  = "/etc/tmpfiles.d/holdfast.conf"
@@ -19,15 +19,15 @@ const (
 	logrotatePath = "/etc/logrotate.d/holdfast"
 )
 
-// sysusers makes the engine's user.
+// sysusers returns the file that creates the engine's user.
 func sysusers(h *Host) string {
 	return fmt.Sprintf("u %s - \"Holdfast engine\" /nonexistent /usr/sbin/nologin\n", h.User)
 }
 
-// tmpfiles makes the directory of the agent's socket at each boot.
+// tmpfiles returns the file that creates the directory of the agent's socket at each boot.
 func tmpfiles() string { return "d " + runDir + " 0700 root root -\n" }
 
-// sysctls are the kernel's settings for a log, by name.
+// sysctls are the kernel settings that suit a log, sorted by name.
 var sysctls = []struct{ name, value, why string }{
 	{"vm.dirty_background_bytes", "67108864", "Written back early and little at a time: a sync of the log does not wait behind\ngigabytes of somebody else's."},
 	{"vm.dirty_bytes", "268435456", ""},
@@ -45,7 +45,7 @@ func sysctl() string {
 	return u.b.String()
 }
 
-// journald keeps the journal over a reboot, bounded.
+// journald returns the drop-in that makes the journal persistent and limits its size.
 func journald() string {
 	var u unitText
 	u.section("Journal")
@@ -56,8 +56,8 @@ func journald() string {
 	return u.b.String()
 }
 
-// logrotate rotates the agent's log file. The engine's own files are put aside by the
-// engine (package logs), and two must not do that.
+// logrotate returns the configuration that rotates the agent's log file. It must not cover the engine's files, which
+// the engine rotates itself (package logs).
 func logrotate(h *Host) string {
 	options := []string{"weekly", "maxsize 50M", "rotate 8", "missingok", "notifempty", "compress", "delaycompress", "copytruncate"}
 	return h.AgentLog + " {\n\t" + strings.Join(options, "\n\t") + "\n}\n"

@@ -16,8 +16,8 @@ import (
 // maxUnitName is systemd's UNIT_NAME_MAX.
 const maxUnitName = 255
 
-// escapeName turns a text into a part of a unit's name as systemd-escape does: / is
-// -, and what is neither a letter, a digit, : _ nor . is \xNN, a leading . too.
+// escapeName escapes text for a unit name, as systemd-escape does. "/" becomes "-". A leading ".", and any byte other
+// than a letter, digit, ":", "_" or ".", becomes \xNN.
 func escapeName(s string) string {
 	var b strings.Builder
 	for i := range len(s) {
@@ -45,24 +45,24 @@ func escapePath(p string) string {
 	return escapeName(strings.Trim(p, "/"))
 }
 
-// The two ways in which a value stands in a file. systemd takes the lines apart, then
-// the words of those directives that have several, then specifiers.
+// A value appears in a unit file either as one of several words or as the rest of its line. systemd splits the file
+// into lines, splits the directives that take lists into words, and then expands specifiers.
 
-// word is a value among others: in quotes, so that spaces do not divide it.
+// word quotes one element of a list, so that spaces do not split it.
 func word(s string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, `%`, `%%`).Replace(s) + `"`
 }
 
-// argument is a word of a command line, where $ is a variable too; the program itself,
-// the first word, is taken as it is.
+// argument quotes a command-line argument, in which systemd also expands $. The first word, the executable, is not
+// expanded.
 func argument(s string) string { return strings.ReplaceAll(word(s), "$", "$$") }
 
-// line is a value that is the whole rest of its line, as of What= and Description=:
-// there are no quotes, a percent sign is the only one that means something.
+// line escapes a value that takes up the rest of its line, as in What= and Description=. Such values are not quoted,
+// and only the percent sign is special.
 func line(s string) string { return strings.ReplaceAll(s, "%", "%%") }
 
-// checkText refuses what no file can carry: no quoting of systemd's keeps a new line
-// or another control character in all directives alike.
+// checkText rejects text that a unit file cannot represent. No quoting preserves newlines or other control characters
+// in all directives.
 func checkText(field, s string) error {
 	odd := func(r rune) bool { return unicode.IsControl(r) || r == '\u2028' || r == '\u2029' }
 	switch {

@@ -33,7 +33,7 @@ func TestEscapePath(t *testing.T) {
 	}
 }
 
-// The same as systemd-escape, where that is installed.
+// escapePath agrees with systemd-escape, if that is installed.
 func TestEscapePathAsSystemd(t *testing.T) {
 	program, err := exec.LookPath("systemd-escape")
 	if err != nil {
@@ -44,7 +44,7 @@ func TestEscapePathAsSystemd(t *testing.T) {
 		paths = append(paths, tc.path)
 	}
 	for c := 1; c < 256; c++ {
-		if c != '/' && c != '.' && c < 128 { // a dot alone is no shortest form
+		if c != '/' && c != '.' && c < 128 { // "/." is not a clean path
 			paths = append(paths, fmt.Sprintf("/%c", c), fmt.Sprintf("/a%cb", c))
 		}
 	}
@@ -56,12 +56,11 @@ func TestEscapePathAsSystemd(t *testing.T) {
 	}
 }
 
-// readLine is what systemd makes of a value that is a whole line: specifiers.
+// readLine expands the specifiers in a whole-line value, as systemd does.
 func readLine(s string) string { return strings.ReplaceAll(s, "%%", "%") }
 
-// readWords takes a value apart as systemd does (extract_first_word with UNQUOTE), then
-// expands specifiers, and on a command line variables. It reports what is left alone:
-// a specifier or a variable that is not escaped.
+// readWords splits a value as systemd does (extract_first_word with UNQUOTE), and then expands specifiers and, in a
+// command line, variables. It fails the test on an unescaped specifier or variable.
 func readWords(t *testing.T, s string, command bool) []string {
 	var words []string
 	var w strings.Builder
@@ -99,7 +98,7 @@ func readWords(t *testing.T, s string, command bool) []string {
 		words = append(words, w.String())
 	}
 	for i, word := range words {
-		command := command && i > 0 // the program has no variables
+		command := command && i > 0 // variables are not expanded in the executable
 		for _, special := range []string{"%", "$"} {
 			if special == "$" && !command {
 				continue
@@ -113,7 +112,7 @@ func readWords(t *testing.T, s string, command bool) []string {
 	return words
 }
 
-// value is the only value of a directive in a text.
+// value returns the value of a directive that must occur exactly once.
 func value(t *testing.T, text, name string) string {
 	values := directives(text)[name]
 	if len(values) != 1 {
@@ -122,8 +121,8 @@ func value(t *testing.T, text, name string) string {
 	return values[0]
 }
 
-// Whatever a host says, its units have the lines of a harmless host and no others, and
-// systemd reads from each directive the value that was meant.
+// For any input, the units have the same lines as those of a harmless host, and systemd reads the intended value from
+// each directive.
 func FuzzInjection(f *testing.F) {
 	for _, h := range hosts() {
 		for _, d := range h.Stores {
@@ -183,7 +182,7 @@ func FuzzInjection(f *testing.F) {
 	})
 }
 
-// The name of a mount unit can be read back, so no two paths share one.
+// Escaping is reversible, so no two paths share a mount unit.
 func FuzzEscapePath(f *testing.F) {
 	for _, tc := range escapes {
 		f.Add(tc.path)

@@ -14,32 +14,32 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// Host is what the files of one host are made from. What is left out has a default,
-// except for Node and Stores.
+// Host is the input for generating a host's files. Node and Systemd are required, and so is Stores except on a client
+// node. Other fields have defaults.
 type Host struct {
 	Node   string
-	Binary string // the program, DefaultBinary
-	Engine string // that of the engine, Binary where it has none of its own
-	Dir    string // the agent's directory, DefaultDir
-	User   string // who the engine runs as, DefaultUser; its group has the same name
-	Config string // the engine's configuration, DefaultConfig
-	// LogConfig is its logs.yaml, DefaultLogConfig, made if Buffering or LogSinks is set.
+	Binary string // the agent's binary; defaults to DefaultBinary
+	Engine string // the engine's binary; defaults to Binary
+	Dir    string // the agent's directory; defaults to DefaultDir
+	User   string // the engine's user and group; defaults to DefaultUser
+	Config string // the engine's configuration; defaults to DefaultConfig
+	// LogConfig is the path of the engine's logs.yaml, which is generated if Buffering or LogSinks is set. It defaults
+	// to DefaultLogConfig.
 	LogConfig string
 	Buffering *agentapi.Buffering
 	LogSinks  []agentapi.LogSink
-	// AgentLog is a file for the agent's log, which is rotated then; empty is the journal.
+	// AgentLog is the agent's log file, which is rotated. If it is empty, the agent logs to the journal.
 	AgentLog string
 	Stores   []Disk
 	Side     *Disk
-	// Client: the engine is that of a client. It has no stores, and keeps what it has in ClientDir.
+	// Client is set on a client node, whose engine has no stores and keeps its state in ClientDir.
 	Client bool
-	// Previous are directories that the log may have left its newest entries in, of side
-	// disks that the node has no more: an engine drains them when it starts.
+	// Previous lists former side directories that may still hold the log's newest entries. The engine drains them when
+	// it starts.
 	Previous []Previous
-	// Backup is the directory that the engine keeps backups in, empty for none.
+	// Backup is the engine's backup directory, if any.
 	Backup string
-	// EngineWanted: the engine starts now and at boot. Without it neither; one that
-	// runs is not stopped by this.
+	// EngineWanted starts the engine now and at boot. Leaving it unset does not stop a running engine.
 	EngineWanted bool
 	// Systemd is the version of systemd, at least MinSystemd.
 	Systemd int
@@ -48,13 +48,13 @@ type Host struct {
 // Disk is a directory of the node.
 type Disk struct {
 	Path string
-	// UUID and FSType are of the file system that is mounted at Path; both empty where
-	// Path is a directory of a mount that somebody else cares for.
+	// UUID and FSType identify the file system to mount at Path. Both are empty if Path is on a mount that the agent
+	// does not manage.
 	UUID, FSType string
 }
 
-// Previous is a directory that an engine still needs once, and the mount point of ours
-// that it lies on, empty where that is somebody else's.
+// Previous is a former side directory that an engine must still drain. Mount is its mount point, or empty if the agent
+// does not manage the mount.
 type Previous struct{ Path, Mount string }
 
 // Defaults.
@@ -64,12 +64,12 @@ const (
 	DefaultUser      = "holdfast"
 	DefaultConfig    = "/etc/holdfast/engine.json"
 	DefaultLogConfig = "/etc/holdfast/logs.yaml"
-	DefaultSocket    = runDir + "/agent.sock" // the agent's
+	DefaultSocket    = runDir + "/agent.sock" // the agent's socket
 	ClientDir        = "/var/lib/" + clientState
 
 	// MinSystemd is Debian 12's, the oldest that the units are verified with.
 	MinSystemd = 252
-	// restartSteps came with this version.
+	// restartStepsSystemd is the first version that supports RestartSteps.
 	restartStepsSystemd = 254
 )
 
@@ -85,38 +85,37 @@ const (
 	logDir      = "/var/log/holdfast" // LogsDirectory=holdfast
 	runDir      = "/run/holdfast"
 	marker      = "# Written by holdfast; changes are lost. Use a drop-in.\n"
-	fileMode    = fs.FileMode(0o644) // nothing in them is secret, and systemctl cat works for everybody
+	fileMode    = fs.FileMode(0o644) // the files hold no secrets, and systemctl cat should work for all users
 )
 
-// File is one file as it should be, owned by root.
+// File is the desired content and mode of a file, which root owns.
 type File struct {
 	Path string
 	Mode fs.FileMode
 	Text string
 }
 
-// Unit is what should become of a unit: at boot and now.
+// Unit is the desired state of a unit, at boot and now.
 type Unit struct {
 	Name           string
 	Enabled, Start bool
 }
 
-// Set is everything that Make makes: files in the order of their writing, units in
-// the order of their start.
+// Set is the output of Make: files in the order in which they are written, and units in the order in which they start.
 type Set struct {
 	Files []File
 	Units []Unit
-	// User is the engine's.
+	// User is the engine's user.
 	User string
-	// optional are files that another set of the host may have had.
+	// optional lists files that an earlier set may have installed.
 	optional []string
-	// keep are files of earlier sets that stay as they are.
+	// keep lists files of earlier sets that must not be deleted.
 	keep []string
-	// part: there are more files of the host than those, which stay.
+	// part marks a partial set, whose plan deletes nothing.
 	part bool
 }
 
-// Text is the text of a unit in the set, empty where it has none.
+// Text returns the content of a unit, or "" if the set does not contain it.
 func (s Set) Text(unit string) string {
 	for _, f := range s.Files {
 		if f.Path == unitDir+unit {
@@ -126,7 +125,7 @@ func (s Set) Text(unit string) string {
 	return ""
 }
 
-// withDefaults returns a copy in which what was left out says what it means.
+// withDefaults returns a copy with unset fields set to their defaults.
 func (h Host) withDefaults() Host {
 	for _, d := range []struct {
 		field *string
@@ -150,13 +149,13 @@ var (
 	uuidRE = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
 )
 
-// closed are directories that the engine's service does not see as the host has them.
+// closed lists the directories that the engine's sandbox hides or replaces.
 var closed = []string{"/home", "/root", "/run/user", "/tmp", "/var/tmp", "/dev", "/proc", "/sys"}
 
-// fsTypes are the file systems that a store or a side may have.
+// fsTypes lists the supported file systems for stores and side disks.
 var fsTypes = []string{"ext4", "xfs"}
 
-// validateSelf checks what is not about disks.
+// validateSelf validates all fields except the disks.
 func (h *Host) validateSelf() error {
 	if h.Systemd < MinSystemd {
 		return bad("systemd", h.Systemd, fmt.Sprintf("older than %d", MinSystemd), "Upgrade the host to Debian 12, Ubuntu 23.04, RHEL 9.2 or later.")
@@ -167,8 +166,7 @@ func (h *Host) validateSelf() error {
 	if !userRE.MatchString(h.User) || h.User == "root" {
 		return bad("user", h.User, "not a valid user for the engine", "Use a name such as holdfast: up to 31 lowercase letters, digits and dashes, and not root.")
 	}
-	// In order: the engine's program is the agent's unless another one is asked for, and
-	// the field that is wrong is the one that was written.
+	// The order matters: Engine defaults to Binary, and an error must name the field that the user set.
 	for _, p := range []struct{ field, path string }{
 		{"binary", h.Binary}, {"engine", h.Engine}, {"dir", h.Dir}, {"config", h.Config}, {"log_config", h.LogConfig},
 	} {
@@ -245,7 +243,7 @@ func (h *Host) disks() []namedDisk {
 	return all
 }
 
-// checkOpen refuses a path that the engine would not find.
+// checkOpen rejects a path that the engine's sandbox hides.
 func checkOpen(field, p string) error {
 	for _, dir := range closed {
 		if p == dir || strings.HasPrefix(p, dir+"/") {
@@ -273,9 +271,8 @@ func (d namedDisk) validate() error {
 	return nil
 }
 
-// MakeAgent makes the part of a host's set that an agent needs before it has a spec:
-// its unit, and the engine's user. What is in a host beside Node, Binary, Dir, User,
-// AgentLog and Systemd does not matter. An error is an *agentapi.Error.
+// MakeAgent returns the partial set that an agent needs before it has a spec: its unit and the engine's user. It uses
+// only Node, Binary, Dir, User, AgentLog and Systemd. An error is an *agentapi.Error.
 func MakeAgent(h Host) (Set, error) {
 	h = h.withDefaults()
 	if err := h.validateSelf(); err != nil {
@@ -287,8 +284,7 @@ func MakeAgent(h Host) (Set, error) {
 	return set, nil
 }
 
-// MakeUser makes the part of a host's set that has the engine's user and the socket's
-// directory. h is one that Make takes.
+// MakeUser returns the partial set that creates the engine's user and the socket's directory. It does not validate h.
 func MakeUser(h Host) Set {
 	h = h.withDefaults()
 	return Set{
@@ -300,7 +296,7 @@ func MakeUser(h Host) Set {
 	}
 }
 
-// Make makes the files and units of a host. An error is an *agentapi.Error.
+// Make generates the files and units of a host. An error is an *agentapi.Error.
 func Make(h Host) (Set, error) {
 	h = h.withDefaults()
 	if err := h.validate(); err != nil {
@@ -324,7 +320,7 @@ func Make(h Host) (Set, error) {
 		}
 		add(h.LogConfig, text)
 	}
-	// The agent first: it tells where a disk of the others is missing.
+	// Start the agent first, so that it can report a missing disk.
 	add(unitDir+AgentUnit, agent(&h))
 	set.Units = append(set.Units, Unit{Name: AgentUnit, Enabled: true, Start: true})
 	for _, d := range h.disks() {

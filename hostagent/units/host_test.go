@@ -26,7 +26,7 @@ const (
 	uuidS = "2b0e3a0e-8a3c-4d5e-9f10-1234567890ab"
 )
 
-// hosts are those of the golden files.
+// hosts returns the inputs of the golden files.
 func hosts() map[string]Host {
 	return map[string]Host{
 		"plain":  {Node: "a", Stores: []Disk{{Path: "/var/lib/holdfast-store"}}, EngineWanted: true, Systemd: 252},
@@ -35,7 +35,7 @@ func hosts() map[string]Host {
 			Node: "db1", Engine: "/usr/local/bin/holdfast-engine", Stores: []Disk{{"/mnt/holdfast/1", uuidA, "ext4"}}, Side: &Disk{"/mnt/holdfast/side", uuidS, "xfs"},
 			Buffering: &agentapi.DefaultBuffering, AgentLog: "/var/log/holdfast-agent.log", EngineWanted: true, Systemd: 257,
 		},
-		"odd": { // what a person can write and systemd must not take for something else
+		"odd": { // valid input with characters that are special to systemd
 			Node: `50% of $HOME "x" \n`, Binary: "/opt/hold fast/$bin/100%/holdfast", Config: `/etc/hold\fast/%i.json`,
 			Stores: []Disk{{"/mnt/data disk/50%-a", uuidA, "xfs"}, {"/mnt/.ü/$x", uuidB, "ext4"}}, Systemd: 252,
 			Previous: []Previous{{"/mnt/the old/100%", "/mnt/the old"}, {Path: "/srv/side"}}, Backup: "/backup/of all/50%",
@@ -75,8 +75,8 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// systemd itself has no complaint about any unit, and finds the engine's well locked up.
-// Seen to fail with $ doubled in the path of a program.
+// systemd-analyze accepts every unit, and rates the engine's sandbox as secure. The test fails if $ is doubled in the
+// executable's path.
 func TestVerify(t *testing.T) {
 	analyze, err := exec.LookPath("systemd-analyze")
 	if err != nil {
@@ -85,12 +85,12 @@ func TestVerify(t *testing.T) {
 	for name, h := range hosts() {
 		t.Run(name, func(t *testing.T) {
 			root := t.TempDir()
-			h.Systemd = min(h.Systemd, installed(t, analyze)) // or it would not know all directives
+			h.Systemd = min(h.Systemd, installed(t, analyze)) // an older systemd would reject newer directives
 			set, err := Make(h)
 			if err != nil {
 				t.Fatal(err)
 			}
-			// systemd looks for the program, under the name that it reads in the unit.
+			// systemd checks that the executable in the unit exists.
 			for _, program := range []string{root + h.withDefaults().Binary, root + h.Engine} {
 				if err := errors.Join(os.MkdirAll(filepath.Dir(program), 0o755), os.Symlink("/bin/true", program)); err != nil && program != root {
 					t.Fatal(err)

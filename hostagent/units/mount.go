@@ -5,11 +5,11 @@ package units
 
 import "context"
 
-// MountName is the name that systemd demands of the mount unit of a path.
+// MountName returns the name that systemd requires for the mount unit of a path.
 func MountName(path string) string { return escapePath(path) + ".mount" }
 
-// RemoveMount takes back what MakeMount's set did, for a disk that turned out to be
-// somebody else's: it unmounts, and nothing mounts it again.
+// RemoveMount undoes the set of MakeMount, for a disk that turned out to be foreign. It unmounts the disk and removes
+// the unit, so that it is not mounted again.
 func RemoveMount(ctx context.Context, sys System, path string) error {
 	name := MountName(path)
 	for _, argv := range [][]string{{"systemctl", "stop", name}, {"systemctl", "disable", name}} {
@@ -24,8 +24,8 @@ func RemoveMount(ctx context.Context, sys System, path string) error {
 	return err
 }
 
-// MakeMount makes the mount unit of one disk, the same as in the set of its host. An
-// error is an *agentapi.Error.
+// MakeMount returns the partial set with one disk's mount unit, identical to the unit that Make generates. An error is
+// an *agentapi.Error.
 func MakeMount(field string, d Disk) (Set, error) {
 	if err := (namedDisk{d, field}).validate(); err != nil {
 		return Set{}, err
@@ -38,7 +38,7 @@ func MakeMount(field string, d Disk) (Set, error) {
 	}, nil
 }
 
-// mount is the mount unit of a disk.
+// mount returns the mount unit of a disk.
 func mount(d Disk) string {
 	device := "/dev/disk/by-uuid/" + d.UUID
 	var u unitText
@@ -66,9 +66,9 @@ func mount(d Disk) string {
 	return u.b.String()
 }
 
-// mountOptions suit a log: no write for a read, and no device, program or privilege
-// from a disk that only carries data. An ext4 that finds itself damaged takes no more
-// writes, whatever its superblock says; xfs shuts down by itself.
+// mountOptions returns options that suit a log: reads cause no writes, and device files, executables and setuid bits
+// are disabled. An ext4 file system that detects corruption becomes read-only regardless of its superblock's setting.
+// XFS shuts down automatically.
 func mountOptions(fsType string) string {
 	const options = "rw,noatime,nodev,nosuid,noexec,nofail"
 	if fsType == "ext4" {

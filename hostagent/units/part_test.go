@@ -16,8 +16,8 @@ func plan(t *testing.T, f *fake, set Set, err error) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// As Observe does: it looks at the files that the set knows, and at mount units; here
-	// at those for a part, too.
+	// Like Observe, expose only the set's files and the mount units. Unlike Observe, include the mount units for a
+	// partial set too.
 	is := f.state
 	is.Files = map[string]Installed{}
 	for path, file := range f.state.Files {
@@ -43,9 +43,8 @@ func plan(t *testing.T, f *fake, set Set, err error) string {
 	return b.String()
 }
 
-// A part of a host's set is the same in the whole one, takes nothing of the rest away,
-// and Nothing takes all of it. Seen to fail without Set.part in MakePlan: the agent's
-// part deletes the mount units.
+// A partial set agrees with the full set and deletes nothing, while Nothing deletes everything. If MakePlan ignores
+// Set.part, the test fails because the agent's partial set deletes the mount units.
 func TestParts(t *testing.T) {
 	f := newFake()
 	h := hosts()["disks"]
@@ -100,8 +99,8 @@ func TestParseVersion(t *testing.T) {
 	}
 }
 
-// A mount that was refused is not there at the next boot either. Seen to fail, as what a
-// mount's end alone does, without disable and Delete.
+// A rejected mount must not return at the next boot. The test fails if RemoveMount only stops the unit, without
+// disabling and deleting it.
 func TestRemoveMount(t *testing.T) {
 	f := newFake()
 	set, err := MakeMount("stores.0", Disk{"/mnt/a", uuidA, "xfs"})

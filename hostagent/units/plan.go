@@ -16,73 +16,72 @@ import (
 
 // State is what is observed on a host.
 type State struct {
-	// Files are those of the wanted set that are there, and others with our first line.
+	// Files holds the installed files of the desired set, and others that an earlier set may have left.
 	Files map[string]Installed
-	// Units are the wanted units that systemd knows, those of our files, and journald.
+	// Units holds the state of the desired units, of the units whose files Holdfast wrote, and of journald.
 	Units map[string]UnitState
-	// Sysctl are the kernel's values of our settings, Overridden those of them that
-	// somebody else's file sets after ours.
+	// Sysctl holds the kernel's current values of our settings. Overridden marks the settings that a later, foreign
+	// file also sets.
 	Sysctl     map[string]string
 	Overridden map[string]bool
-	// User and RunDir tell whether the engine's user, with its group, and the socket's
-	// directory are there.
+	// User reports whether the engine's user and group exist, and RunDir whether the socket's directory exists.
 	User, RunDir bool
 }
 
-// Text is the text of a unit as it is in its file, empty where there is none.
+// Text returns the installed content of a unit, or "" if its file does not exist.
 func (s State) Text(unit string) string { return s.Files[unitDir+unit].Text }
 
-// Installed is a file that is there.
+// Installed is a file that exists on the host.
 type Installed struct {
 	Text     string
 	Modified time.Time
 }
 
-// UnitState is what systemd says of a unit.
+// UnitState is a unit's state as systemd reports it.
 type UnitState struct {
 	Enabled, Active  bool
 	NeedDaemonReload bool
-	Since            time.Time // when it became active, zero where it is not
+	Since            time.Time // when it last became active, or zero
 }
 
 // Kind is what an action does.
 type Kind string
 
-// Kinds of actions, in the order in which they come.
+// Kinds of actions, in execution order.
 const (
 	Write       Kind = "write"
 	Disable     Kind = "disable"
 	Delete      Kind = "delete"
 	Reload      Kind = "daemon-reload"
-	Apply       Kind = "apply" // a drop-in that is not of a unit
+	Apply       Kind = "apply" // activates a drop-in that does not belong to a unit
 	Enable      Kind = "enable"
 	Start       Kind = "start"
-	NeedRestart Kind = "restart needed" // said, not done
+	NeedRestart Kind = "restart needed" // only reported, never performed
 )
 
-// Action is one step to the wanted set.
+// Action is one step toward the desired set.
 type Action struct {
 	Kind   Kind
 	Target string // a path or a unit
 	Why    string
-	// Command is what is run, nil for files and for what is only said.
+	// Command is the command to run. It is nil for file operations and for NeedRestart.
 	Command []string
 	file    File
 }
 
-// String is the action as a person reads it.
+// String describes the action for display.
 func (a Action) String() string {
 	return strings.TrimSpace(fmt.Sprintf("%s %s", a.Kind, a.Target)) + ": " + a.Why
 }
 
-// sysctlProgram is in no PATH; /lib is where it is with /usr merged and without.
+// sysctlProgram is not in PATH. The /lib path works with and without a merged /usr.
 const sysctlProgram = "/lib/systemd/systemd-sysctl"
 
 const journaldUnit = "systemd-journald.service"
 
-// MakePlan returns what brings a host from what it is to a set, in order; nothing
-// where it is there. A file that is not ours in the place of one of the set is an
-// *agentapi.Error. What needs a restart is said as long as it does.
+// MakePlan returns the ordered actions that bring a host from the observed state to the set, or none if it already
+// matches. It returns an *agentapi.Error if a foreign file occupies one of the set's paths. A necessary restart is
+// reported in every plan until it happens.
 func MakePlan(set Set, is State) ([]Action, error) {
 	p := &planner{is: is, wanted: map[string]bool{}, why: map[string]string{}}
 	for _, f := range set.Files {
@@ -113,7 +112,7 @@ type planner struct {
 	is      State
 	wanted  map[string]bool   // paths
 	why     map[string]string // why a path is written, by path
-	deleted bool              // a file of a unit is
+	deleted bool              // a unit file is deleted
 	actions []Action
 }
 
@@ -141,8 +140,8 @@ func (p *planner) file(f File) error {
 
 func ours(text string) bool { return strings.HasPrefix(text, marker) }
 
-// gone takes away files of ours that are not wanted any more. What such a unit does is
-// left running: stopping a mount would stop the engine that requires it.
+// gone deletes our files that are no longer wanted. It does not stop their units, because stopping a mount would stop
+// the engine that requires it.
 func (p *planner) gone(set Set) {
 	for _, path := range slices.Sorted(maps.Keys(p.is.Files)) {
 		if p.wanted[path] || slices.Contains(set.keep, path) || !ours(p.is.Files[path].Text) {
@@ -158,7 +157,7 @@ func (p *planner) gone(set Set) {
 	}
 }
 
-// unitOf is the unit that a file defines.
+// unitOf returns the unit that a file defines, if any.
 func unitOf(path string) (string, bool) {
 	name, ok := strings.CutPrefix(path, unitDir)
 	return name, ok && !strings.Contains(name, "/")
@@ -188,8 +187,8 @@ func (p *planner) reload(set Set) {
 	}
 }
 
-// apply puts drop-ins in force that are not of units: by what is in force, so that
-// nothing is lost where an earlier run ended after it had written the file.
+// apply activates the drop-ins that do not belong to units. It decides by the effective state rather than by the files,
+// so that it completes a run that was interrupted after writing them.
 func (p *planner) apply(set Set) {
 	if p.wanted[sysusersPath] && !p.is.User {
 		p.add(Apply, sysusersPath, "missing user "+set.User, "systemd-sysusers", sysusersPath)
@@ -243,8 +242,8 @@ func changed(from, to string) string {
 	return strings.Join(names, ", ") + " differs"
 }
 
-// directives are the lines of a file without comments, values by name. It is for
-// telling, not for understanding: a line without = is its own name.
+// directives returns a file's values by directive name, ignoring comments. It is an approximate parser for messages
+// only: a line without "=" counts as a name.
 func directives(text string) map[string][]string {
 	d := map[string][]string{}
 	for l := range strings.Lines(text) {

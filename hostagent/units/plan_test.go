@@ -21,13 +21,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// fake is a host in memory with systemd's part of it: what is done to it shows in the
-// next State. It writes down what is done.
+// fake is an in-memory host with a simulated systemd. It records each action and reflects it in its state.
 type fake struct {
 	state State
 	now   time.Time
 	done  []string
-	// after, where above 0, is how many more actions work before it breaks down.
+	// after is the number of actions that succeed before the host fails, or negative for no limit.
 	after int
 }
 
@@ -123,8 +122,8 @@ func (f *fake) Run(_ context.Context, argv ...string) (string, error) {
 	return "", nil
 }
 
-// Stories of a host that is brought to one set after the other. Rewritten by -rewrite;
-// only commit what you understand.
+// TestPlan applies a sequence of sets to one host. The -rewrite flag regenerates the expected output, which must be
+// reviewed before it is committed.
 func TestPlan(t *testing.T) {
 	f := newFake()
 	h := hosts()["disks"]
@@ -190,9 +189,8 @@ func edit(t *testing.T, f *fake, h *Host, words []string) {
 	}
 }
 
-// Broken down after any action, the next plan has the rest, in an order that systemd
-// takes, and ends where an unbroken one does. Seen to fail with NeedDaemonReload left
-// out of reload, and with drop-ins applied only when they are written.
+// After an interruption at any action, the next plan contains the remaining actions in a valid order, and reaches the
+// same state. The test fails if reload ignores NeedDaemonReload, or if drop-ins are applied only when they are written.
 func TestBrokenDownAnywhere(t *testing.T) {
 	first, second := hosts()["plain"], hosts()["disks"]
 	first.Previous = []Previous{{Path: "/mnt/old"}}
@@ -277,7 +275,7 @@ func TestParseShow(t *testing.T) {
 	}
 	want := map[string]UnitState{
 		"holdfast-engine.service":  {Enabled: true, Active: true, NeedDaemonReload: true, Since: time.Unix(1764115200, 0)},
-		"holdfast-agent.service":   {Active: true}, // it is about to start again
+		"holdfast-agent.service":   {Active: true}, // waiting for an automatic restart
 		`mnt-a\x2db.mount`:         {Enabled: true, Since: time.Unix(5, 0)},
 		"none.service":             {},
 		"systemd-journald.service": {Active: true, Since: time.Unix(7, 0)},
@@ -296,7 +294,7 @@ func FuzzParseShow(f *testing.F) {
 	f.Fuzz(func(_ *testing.T, s string) { _, _ = parseShow(s) })
 }
 
-// Files on a real file system: atomic, with their mode, and deleted twice.
+// On a real file system, files are replaced atomically with their mode, and Delete is idempotent.
 func TestLocalFiles(t *testing.T) {
 	l := Local{Root: t.TempDir()}
 	f := File{Path: "/etc/systemd/journald.conf.d/x.conf", Mode: 0o644, Text: "a"}
@@ -329,8 +327,8 @@ func TestLocalFiles(t *testing.T) {
 	}
 }
 
-// What is observed of a machine: its files, also those of disks that are gone, and
-// systemd's answer, which a program in its place gives here.
+// Observe finds the host's files, including the units of removed disks, and parses the output of systemctl, which a
+// script replaces here.
 func TestObserve(t *testing.T) {
 	set, err := Make(hosts()["plain"])
 	if err != nil {
@@ -382,7 +380,7 @@ func TestObserve(t *testing.T) {
 	}
 }
 
-// A file that is somebody else's is not overwritten.
+// A foreign file is not overwritten.
 func TestForeign(t *testing.T) {
 	set, err := Make(hosts()["plain"])
 	if err != nil {

@@ -3,9 +3,8 @@
 
 package units
 
-// Nothing is the set of a host that is no node any more: what MakePlan comes to for it
-// disables our units and deletes our files, whichever set they are of. The agent's own
-// unit is among them only where agent says so, for who has to do the rest before.
+// Nothing returns the set of a host that is no longer a node. Its plan disables our units and deletes our files,
+// whichever set installed them. The agent's unit is included only if agent is set, so that a caller can remove it last.
 func Nothing(agent bool) Set {
 	set := Set{User: DefaultUser, optional: []string{
 		sysusersPath, tmpfilesPath, sysctlPath, journaldPath, logrotatePath, DefaultLogConfig, unitDir + EngineUnit, previousPath,

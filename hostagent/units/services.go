@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// unitText is the text of a unit: sections, directives and comments in their order.
+// unitText builds the text of a unit from sections, directives and comments.
 type unitText struct{ b strings.Builder }
 
 func (u *unitText) section(name string) {
@@ -33,15 +33,14 @@ func (u *unitText) words(name string, values []string) {
 	}
 }
 
-// The exits of an engine, as holdfast engine has them: 0 is a stop that somebody asked
-// for, 1 a failure, 2 wrong usage. exitConfig is sysexits' EX_CONFIG, for a
-// configuration that is refused.
+// Exit codes of holdfast engine. 0 is a requested stop, 1 a failure and 2 a usage error. exitConfig is EX_CONFIG from
+// sysexits, for a rejected configuration.
 const (
 	exitUsage  = 2
 	exitConfig = 78
 )
 
-// engine is the unit of the engine.
+// engine returns the engine's unit.
 func engine(h *Host) string {
 	var u unitText
 	u.section("Unit")
@@ -68,8 +67,8 @@ func engine(h *Host) string {
 	u.set("Type", "exec")
 	u.set("User", h.User)
 	u.set("Group", h.User)
-	// Its logs.yaml is named in the configuration: what is in there, an engine takes over
-	// while it runs.
+	// logs.yaml is named in the configuration file rather than here, so that the engine can reload it without a
+	// restart.
 	u.words("ExecStart", []string{word(h.Engine), "engine", "-config-file", argument(h.Config)})
 	if h.Engine != h.Binary {
 		u.comment("Whoever restarts the engine by hand after an upgrade gets the new program; a crash brings the old one back.")
@@ -119,11 +118,11 @@ func engine(h *Host) string {
 	return u.b.String()
 }
 
-// previousPath is a drop-in of ours: it comes and goes while an engine runs, and the unit
-// stays what that was started with.
+// previousPath is our drop-in for previous side directories. Being separate, it can be added and removed without
+// changing the unit that a running engine was started with.
 const previousPath = unitDir + EngineUnit + ".d/50-holdfast-previous.conf"
 
-// previous lets an engine reach the directories that its log has not left yet.
+// previous returns the drop-in that gives the engine access to side directories that are not drained yet.
 func previous(h *Host) string {
 	var u unitText
 	u.comment("Until an engine has drained them: it does not start where it cannot.")
@@ -141,11 +140,11 @@ func previous(h *Host) string {
 	return u.b.String()
 }
 
-// optional is a path that may be missing.
+// optional quotes a path with the "-" prefix, which allows it to be missing.
 func optional(path string) string { return `"-` + strings.TrimPrefix(word(path), `"`) }
 
-// harden takes from the engine what it does not need. It reads /proc and /sys (mounts,
-// locks, its cgroup), so ProcSubset stays.
+// harden adds the engine's sandbox. ProcSubset is not restricted, because the engine reads its mounts, locks and cgroup
+// from /proc and /sys.
 func harden(u *unitText, h *Host) {
 	u.comment("The whole of the host is read-only but for these.")
 	u.set("ProtectSystem", "strict")
@@ -157,7 +156,7 @@ func harden(u *unitText, h *Host) {
 		writable = append(writable, optional(h.Side.Path))
 	}
 	if h.Backup != "" {
-		writable = append(writable, optional(h.Backup)) // a disk of others: the engine runs without
+		writable = append(writable, optional(h.Backup)) // an unmanaged disk; the engine runs without it
 	}
 	u.words("ReadWritePaths", writable)
 	for _, d := range []struct{ name, value string }{
@@ -189,9 +188,8 @@ func harden(u *unitText, h *Host) {
 	}
 }
 
-// agent is the unit of the host agent. It mounts, formats and runs provisioning steps,
-// and what it starts inherits what is taken from it: so it is root, whole, and in the
-// host's mount namespace, where its mounts are the host's.
+// agent returns the host agent's unit. The agent mounts, formats and runs provisioning steps, which would inherit any
+// restriction. It therefore runs as unrestricted root in the host's mount namespace.
 func agent(h *Host) string {
 	var u unitText
 	u.section("Unit")

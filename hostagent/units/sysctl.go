@@ -12,21 +12,21 @@ import (
 	"strings"
 )
 
-// sysctlDirs are where systemd-sysctl reads: of two files of one name the first counts,
-// and files are read in the order of their names, the last value counts.
+// sysctlDirs lists the directories that systemd-sysctl reads. Of two files with the same name, the one in the earlier
+// directory is used. Files are applied in name order, and the last value wins.
 var sysctlDirs = []string{"/etc/sysctl.d", "/run/sysctl.d", "/usr/local/lib/sysctl.d", "/usr/lib/sysctl.d", "/lib/sysctl.d"}
 
-// counterparts are settings that take one of ours back when they are set.
+// counterparts maps settings to the setting of ours that they reset.
 var counterparts = map[string]string{"vm.dirty_ratio": "vm.dirty_bytes", "vm.dirty_background_ratio": "vm.dirty_background_bytes"}
 
-// overridden are our settings that a file sets again that is read after ours: whoever
-// wrote it wants it so, and to set ours would hold until the next boot.
+// overridden returns our settings that a later file also sets. That file expresses the administrator's intent, and
+// applying our value would last only until the next boot.
 func overridden(root string) map[string]bool {
 	files := map[string]string{} // path by name
 	for _, dir := range sysctlDirs {
 		all, err := filepath.Glob(root + dir + "/*.conf")
 		if err != nil {
-			continue // a root with a pattern in it, as only tests could have
+			continue // only if root contains glob characters, in tests
 		}
 		for _, p := range all {
 			if name := filepath.Base(p); files[name] == "" {
@@ -41,7 +41,7 @@ func overridden(root string) map[string]bool {
 		}
 		b, err := os.ReadFile(files[name])
 		if err != nil {
-			continue // a link to nothing, with which a file is switched off
+			continue // a dangling link, which disables the file
 		}
 		for l := range strings.Lines(string(b)) {
 			for _, s := range sysctls {
@@ -54,8 +54,8 @@ func overridden(root string) map[string]bool {
 	return set
 }
 
-// sets reports whether a line of a file sets a value of the kernel, which it may name with
-// slashes, after a dash, or with a pattern.
+// sets reports whether a line sets the named kernel parameter. The line may use slashes, a leading dash or a glob
+// pattern.
 func sets(line, name string) bool {
 	line = strings.TrimSpace(line)
 	key, _, ok := strings.Cut(line, "=")

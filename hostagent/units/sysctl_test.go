@@ -12,8 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// What a later file sets is left to it: the plan would have the same to do after each boot.
-// Seen to fail without Overridden in apply.
+// A setting that a later file overrides is left alone, or the plan would repeat the same action after each boot. The
+// test fails if apply ignores Overridden.
 func TestOverridden(t *testing.T) {
 	root := t.TempDir()
 	for p, text := range map[string]string{

@@ -21,18 +21,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
-// System is a host on which actions are done.
+// System is a host on which actions are performed.
 type System interface {
-	// WriteFile replaces a file atomically and durably, with directories above it.
+	// WriteFile replaces a file atomically and durably, creating its parent directories.
 	WriteFile(f File) error
-	// Delete removes a file durably; that there is none is no error.
+	// Delete removes a file durably. A missing file is not an error.
 	Delete(path string) error
-	// Run runs a command to its end and returns its output. An error tells the output's end.
+	// Run runs a command to completion and returns its output. An error includes the end of the output.
 	Run(ctx context.Context, argv ...string) (string, error)
 }
 
-// Do does actions in order and ends at the first that fails. report, where not nil, is
-// told of each before it is done, and of what is only said.
+// Do performs the actions in order, and stops at the first failure. If report is not nil, it is called before each
+// action, including NeedRestart.
 func Do(ctx context.Context, sys System, actions []Action, report func(Action)) error {
 	for _, a := range actions {
 		if err := ctx.Err(); err != nil {
@@ -57,13 +57,13 @@ func Do(ctx context.Context, sys System, actions []Action, report func(Action)) 
 	return nil
 }
 
-// Local is this machine. The zero value is ready; Root, for tests, is put before paths.
+// Local is the local machine. The zero value is ready to use. Tests set Root as a prefix for all paths.
 type Local struct{ Root string }
 
 // WriteFile implements System.
 func (l Local) WriteFile(f File) error {
 	path := l.Root + f.Path
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil { // nobody but root writes below /etc
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil { // only root writes under /etc
 		return err
 	}
 	return atomicfile.Write(path, []byte(f.Text), atomicfile.Mine(f.Mode))
@@ -78,7 +78,7 @@ func (l Local) Delete(path string) error {
 		return err
 	}
 	dir := filepath.Dir(path)
-	if dir == l.Root+filepath.Dir(previousPath) { // its own drop-in; with those of others it is not empty
+	if dir == l.Root+filepath.Dir(previousPath) { // remove the drop-in directory too, unless it holds other drop-ins
 		if err := os.Remove(dir); err == nil {
 			dir = filepath.Dir(dir)
 		}
@@ -92,7 +92,7 @@ func (l Local) Run(ctx context.Context, argv ...string) (string, error) {
 	cmd.Env = append(os.Environ(), "LC_ALL=C", "SYSTEMD_COLORS=0", "SYSTEMD_PAGER=")
 	resident.Prefetch(cmd)
 	out, err := cmd.CombinedOutput()
-	if err != nil && ctx.Err() != nil { // and not "signal: killed", which it was by us
+	if err != nil && ctx.Err() != nil { // more useful than "signal: killed"
 		err = fmt.Errorf("it timed out: %w", context.Cause(ctx))
 	}
 	if err != nil {
@@ -103,7 +103,7 @@ func (l Local) Run(ctx context.Context, argv ...string) (string, error) {
 	return string(out), nil
 }
 
-// Observe looks at this machine for what a plan of the set needs.
+// Observe gathers the state that MakePlan needs for the set.
 func (l Local) Observe(ctx context.Context, set Set) (State, error) {
 	s := State{Files: map[string]Installed{}, Units: map[string]UnitState{}, Sysctl: map[string]string{}}
 	paths, names := []string{}, []string{journaldUnit}
@@ -111,7 +111,7 @@ func (l Local) Observe(ctx context.Context, set Set) (State, error) {
 		paths = append(paths, f.Path)
 	}
 	if !set.part {
-		mounts, err := filepath.Glob(l.Root + unitDir + "*.mount") // those of disks that are gone
+		mounts, err := filepath.Glob(l.Root + unitDir + "*.mount") // includes the units of removed disks
 		if err != nil {
 			return s, err
 		}
@@ -166,12 +166,11 @@ func (l Local) look(path string) (Installed, error) {
 	if err != nil {
 		return Installed{}, err
 	}
-	// systemd tells seconds: a file of the second of a start counts as read by it.
+	// systemd reports whole seconds, so a file written in the second that a unit started counts as loaded.
 	return Installed{Text: string(b), Modified: fi.ModTime().Truncate(time.Second)}, nil
 }
 
-// parseShow reads what systemctl show prints: a block for each unit, an empty line
-// between two.
+// parseShow parses the output of systemctl show: one block per unit, separated by empty lines.
 func parseShow(out string) (map[string]UnitState, error) {
 	units := map[string]UnitState{}
 	for block := range strings.SplitSeq(strings.TrimSpace(out), "\n\n") {
@@ -191,7 +190,7 @@ func parseShow(out string) (map[string]UnitState, error) {
 			case "ActiveEnterTimestamp":
 				seconds, ok := strings.CutPrefix(value, "@")
 				if !ok {
-					continue // it never was
+					continue // the unit was never active
 				}
 				n, err := strconv.ParseInt(seconds, 10, 64)
 				if err != nil {

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Version asks systemd for its version.
+// Version returns the version of systemd.
 func Version(ctx context.Context, sys System) (int, error) {
 	out, err := sys.Run(ctx, "systemctl", "--version")
 	if err != nil {

@@ -1,16 +1,15 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package pace does operations at a steady rate, whether they are answered or
-// not, and says how long each one took for who wanted it done.
+// Package pace issues operations at a steady rate, whether or not earlier ones have completed, and measures the latency
+// that a user would see.
 //
-// Every client has a schedule of its own, and a latency counts from the moment
-// that the schedule names. A client that hung for five seconds has everything
-// that was due meanwhile to do: all of it is late, and all of it counts. (A load
-// that sends the next operation when the last one was answered measures one
-// slow operation instead, and misses the stall that it was made to find.)
+// Every client has its own schedule, and latency is measured from the scheduled time. A client that was blocked for
+// five seconds still performs every operation that became due meanwhile, and each counts as late. This avoids
+// coordinated omission: a load that sends the next operation only after the previous response records a single slow
+// operation, and misses the stall that it is meant to measure.
 //
-// It keeps nothing on disk and knows no store.
+// The package does no disk I/O and is independent of the store.
 package pace
 
 import (
@@ -24,11 +23,11 @@ import (
 // Plan is a steady load.
 type Plan struct {
 	Clients int           // each does one operation at a time
-	Rate    float64       // operations per second of all of them
-	Timeout time.Duration // of one operation, from when it is sent; 0: none
+	Rate    float64       // total operations per second
+	Timeout time.Duration // per operation, from when it is sent; 0 for no timeout
 }
 
-// Validate names what makes no sense.
+// Validate returns an error for the first invalid field.
 func (p Plan) Validate() error {
 	switch {
 	case p.Clients < 1 || p.Clients > 10000:
@@ -46,35 +45,35 @@ func (p Plan) interval() time.Duration {
 	return time.Duration(float64(p.Clients) / p.Rate * float64(time.Second))
 }
 
-// Op is one operation that was done.
+// Op is a completed operation.
 type Op struct {
 	Client, Seq int
-	Due         time.Time // when the schedule has it
-	Sent        time.Time // when its client came to it
+	Due         time.Time // the scheduled time
+	Sent        time.Time // when the client started it
 	Ended       time.Time
 	Err         error
 }
 
-// Latency is what who wanted it done waited.
+// Latency returns the time from the scheduled start to completion.
 func (o Op) Latency() time.Duration { return o.Ended.Sub(o.Due) }
 
 // Load is a running load.
 //
-// Goroutines: one per client, ended by Stop or the context, waited for by Stop.
+// It runs one goroutine per client until Stop is called or the context is done. Stop waits for them.
 type Load struct {
 	plan   Plan
 	start  time.Time
-	cancel context.CancelFunc // of the operations
+	cancel context.CancelFunc // cancels the operations
 	do     func(ctx context.Context, client, seq int) error
 	done   func(Op)
 	stop   chan struct{}  // closed by Stop
-	end    atomic.Int64   // when: nothing that is due later is begun; offset from start
-	due    []atomic.Int64 // by client: what it has to do next, or does; offset from start
+	end    atomic.Int64   // when Stop was called, as an offset from start; later operations are skipped
+	due    []atomic.Int64 // per client, when its current or next operation is due, as an offset from start
 	wg     sync.WaitGroup
 }
 
-// Start starts a load. do is called by many goroutines, each with its client's
-// number and 0, 1, 2 …; done gets what was done, also by many.
+// Start starts a load. It calls do with the client's number and a sequence number that starts at 0, and then calls done
+// with the completed operation. Both are called concurrently.
 func Start(ctx context.Context, p Plan, do func(ctx context.Context, client, seq int) error, done func(Op)) (*Load, error) {
 	if err := p.Validate(); err != nil {
 		return nil, err
@@ -104,14 +103,14 @@ func (l *Load) client(ctx context.Context, i int, first time.Duration) {
 	}
 }
 
-// await waits until it is time, and tells whether the operation is to be done.
+// await waits for the scheduled time, and reports whether the operation should run.
 func (l *Load) await(ctx context.Context, offset time.Duration) bool {
 	if wait := time.Until(l.start.Add(offset)); wait > 0 {
 		timer := time.NewTimer(wait)
 		defer timer.Stop()
 		select {
 		case <-timer.C:
-		case <-l.stop: // what was due in that very moment is done, below
+		case <-l.stop: // an operation that was already due still runs; see below
 		case <-ctx.Done():
 			return false
 		}
@@ -133,7 +132,7 @@ func (l *Load) one(ctx context.Context, client, seq int) error {
 	return l.do(ctx, client, seq)
 }
 
-// Waiting is how long the operation waits by now that waits longest.
+// Waiting returns the age of the oldest pending operation.
 func (l *Load) Waiting() time.Duration {
 	oldest := l.due[0].Load()
 	for i := range l.due {
@@ -142,8 +141,8 @@ func (l *Load) Waiting() time.Duration {
 	return max(0, time.Since(l.start)-time.Duration(oldest))
 }
 
-// Stop ends the load once everything that is due by now was done, or after
-// grace, and returns how many operations were due and never sent. It is called once.
+// Stop stops the load after all operations that are already due have completed, or after grace. It returns the number
+// of operations that were due but never sent. It must be called only once.
 func (l *Load) Stop(grace time.Duration) (unsent int) {
 	end := time.Since(l.start)
 	l.end.Store(int64(end))

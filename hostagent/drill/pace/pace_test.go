@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// record keeps what was done.
+// record collects completed operations.
 type record struct {
 	mu struct {
 		sync.Mutex
@@ -65,9 +65,8 @@ func TestRateAndSchedule(t *testing.T) {
 	})
 }
 
-// A server that hangs for five seconds is five seconds late for whoever came at
-// its beginning, and a bit less for each who came later. Seen to fail with Due set
-// to the time of sending: one late operation per client, and a median of 1ms.
+// During a five-second hang, an operation scheduled at its start is five seconds late, and each later one slightly
+// less. The test fails if Due is the send time: each client then has one late operation, and the median is 1ms.
 func TestStallCountsFromTheSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		started := time.Now()
@@ -106,7 +105,7 @@ func TestStallCountsFromTheSchedule(t *testing.T) {
 	})
 }
 
-// Stop gives up what hangs on, and says what was never sent.
+// Stop cancels blocked operations after the grace period, and counts those never sent.
 func TestStopGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, r := begin(t, Plan{Clients: 2, Rate: 20}, func(ctx context.Context, _, _ int) error {

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// Summary is what the clients saw of some operations. Latencies are of those
-// that succeeded.
+// Summary holds statistics of a set of operations. Latencies cover only successful ones.
 type Summary struct {
 	Acknowledged int           `json:"acknowledged"`
 	Errors       int           `json:"errors"`
@@ -40,7 +39,7 @@ func Summarize(ops []Op) Summary {
 	return s
 }
 
-// quantile is the smallest latency that so many of a thousand do not exceed.
+// quantile returns the smallest latency that perMille thousandths of the values do not exceed.
 func quantile(sorted []time.Duration, perMille int) time.Duration {
 	rank := (len(sorted)*perMille + 999) / 1000
 	return sorted[max(rank, 1)-1]

@@ -1,13 +1,11 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package stall makes a mounted file system hang for a while, and sees to it
-// that it comes back whatever happens.
+// Package stall makes a mounted file system hang for a limited time, and ensures that it is thawed whatever happens.
 //
-// It freezes the file system (FIFREEZE, what fsfreeze does): every write and
-// every fsync blocks in the kernel, uninterruptible, as on a disk that does not
-// answer. Whoever leaves one frozen leaves processes that no signal ends. So
-// the freezing is done by a process that does nothing else, the thawer:
+// It freezes the file system with FIFREEZE, as fsfreeze does. Every write and fsync then blocks uninterruptibly in the
+// kernel, as on an unresponsive disk. A file system that stays frozen leaves processes that cannot be killed, so a
+// dedicated process, the thawer, does the freezing:
 //
 //	program ── socketpair ── thawer (own session, no terminal, cwd /)
 //	   │  freeze, descriptor of the mount ──▶ │ FIFREEZE
@@ -15,16 +13,14 @@
 //	   │                                      │ end of the socket, a signal
 //	   │ ◀─────────────────────────── thawed  │ FITHAW
 //
-// It guarantees, each tested with SIGKILL on a loop device:
+// The following guarantees are each tested with signals on a loop device:
 //
-//   - the program dies, however: the kernel closes its end, the thawer thaws;
-//   - the thawer dies: the program thaws through a descriptor of its own;
-//   - the thawer is stopped, or the program is: the other one thaws at the
-//     deadline, of which there always is one, [Most] at most.
+//   - If the calling program dies, the kernel closes its end of the socket and the thawer thaws.
+//   - If the thawer dies, the program thaws through its own descriptor.
+//   - If either process is stopped, the other thaws at the deadline. Every freeze has a deadline of at most [Most].
 //
-// What was frozen by somebody else is refused and never thawed. Both processes
-// killed in the same moment leave it frozen: `fsfreeze -u MOUNTPOINT` ends that.
+// A file system that another process has frozen is rejected and never thawed. If both processes are killed
+// simultaneously, the file system stays frozen until `fsfreeze -u MOUNTPOINT` is run.
 //
-// It writes nothing anywhere, and it does not choose what to freeze: whether a
-// file system may hang is for its caller to know.
+// The package writes no files. The caller is responsible for deciding whether a file system is safe to freeze.
 package stall

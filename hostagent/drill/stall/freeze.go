@@ -11,14 +11,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// _IOWR('X', 119, int) and _IOWR('X', 120, int), as amd64 and arm64 have them.
+// The values of _IOWR('X', 119, int) and _IOWR('X', 120, int) on amd64 and arm64.
 const (
 	fiFreeze = 0xC0045877
 	fiThaw   = 0xC0045878
 )
 
-// freeze returns when no write to the file system is under way any more and
-// none can begin. It waits for the disk to take what was written before.
+// freeze returns when all in-flight writes to the file system have completed and new ones are blocked. It waits for
+// earlier writes to be flushed to the disk.
 func freeze(dir *os.File) error {
 	for {
 		err := unix.IoctlSetInt(int(dir.Fd()), fiFreeze, 0)
@@ -28,19 +28,19 @@ func freeze(dir *os.File) error {
 	}
 }
 
-// errNotFrozen: the kernel knows of no freeze to end.
+// errNotFrozen is the kernel's error for thawing a file system that is not frozen.
 var errNotFrozen = unix.EINVAL
 
-// thaw ends a freeze. errNotFrozen is no failure of it: somebody was faster.
+// thaw unfreezes the file system. errNotFrozen is not a failure: it was already thawed.
 func thaw(dir *os.File) error { return unix.IoctlSetInt(int(dir.Fd()), fiThaw, 0) }
 
-// The file system's own part of thawing may fail (EIO), and it is frozen on.
+// Thawing can fail inside the file system (EIO), which then stays frozen, so it is retried.
 const (
 	thawPause = 100 * time.Millisecond
 	thawTries = 600
 )
 
-// thawForSure tries until the file system is not frozen.
+// thawForSure retries until the file system is not frozen, at most thawTries times.
 func thawForSure(dir *os.File) error {
 	var err error
 	for range thawTries {

@@ -14,27 +14,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Hang is one file system that hangs.
+// Hang is one frozen file system.
 type Hang struct {
 	thawer *Thawer
 	id     int
-	dir    *os.File // the program's own way to thaw; used and closed by watch
+	dir    *os.File // lets the caller thaw without the thawer; used and closed by watch
 	most   time.Duration
-	answer chan message  // from told: frozen or failed, one of them once
+	answer chan message  // receives one message: frozen or failed
 	hurry  chan struct{} // closed by Release
-	over   chan struct{} // closed by end
+	over   chan struct{} // closed when the hang is over
 	mu     struct {
 		sync.Mutex
 		began, frozen, ended time.Time
 		hurried              bool
-		byProgram            bool // the thawer did not do it
+		byProgram            bool // the caller thawed it, not the thawer
 		err                  error
 	}
 }
 
-// Hang freezes the file system that dir is the root of, for the time given
-// where nobody releases it before, and returns when it hangs. Where ctx ends first, it is thawed again.
-// dir may be closed afterwards.
+// Hang freezes the file system whose root is dir, and returns once it is frozen. It is thawed by Release, or after the
+// duration most. If ctx is done before Hang returns, the file system is thawed again. The caller may close dir
+// afterwards.
 func (t *Thawer) Hang(ctx context.Context, dir *os.File, most time.Duration) (*Hang, error) {
 	if most <= 0 || most > Most {
 		return nil, fmt.Errorf("stall %s for %v: %w: the duration must be positive and at most %v", dir.Name(), most, unix.EINVAL, Most)
@@ -60,15 +60,15 @@ func (t *Thawer) Hang(ctx context.Context, dir *os.File, most time.Duration) (*H
 		return nil, errors.Join(ctx.Err(), h.Release())
 	}
 	select {
-	case m := <-h.answer: // it was over before we looked
+	case m := <-h.answer: // the hang ended before its response was received
 		return h.begun(m)
 	default:
 		return nil, fmt.Errorf("hang %s: %w", dir.Name(), errors.Join(ErrNoThawer, h.Err()))
 	}
 }
 
-// ask sends the request. Only what was sent is watched: a thawer that never
-// got it froze nothing.
+// ask sends the freeze request. It starts the watchdog only if the send succeeds, because the thawer cannot have frozen
+// anything otherwise.
 func (t *Thawer) ask(h *Hang) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -98,7 +98,7 @@ func (h *Hang) begun(m message) (*Hang, error) {
 	return nil, fmt.Errorf("hang %s: %w", h.dir.Name(), err)
 }
 
-// Release thaws the file system, if it is not yet, and returns when it is.
+// Release thaws the file system if necessary, and waits until it is thawed.
 func (h *Hang) Release() error {
 	// A thawer that is gone is noticed by watch.
 	_ = h.thawer.send(message{Kind: kindRelease, ID: h.id})
@@ -112,25 +112,25 @@ func (h *Hang) Release() error {
 	return h.Err()
 }
 
-// Over is closed when the file system is thawed.
+// Over returns a channel that is closed when the file system is thawed.
 func (h *Hang) Over() <-chan struct{} { return h.over }
 
-// Err is set once the hang is over and the file system is frozen all the same.
+// Err returns an error if the hang is over but the file system could not be thawed.
 func (h *Hang) Err() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.mu.err
 }
 
-// Times returns when the freeze was asked for, when the file system was frozen
-// and when it was thawed; zero where that is to come. From the first on a write may wait.
+// Times returns when the freeze was requested, when it took effect, and when the file system was thawed. Times that
+// have not occurred yet are zero. Writes may block from began onwards.
 func (h *Hang) Times() (began, frozen, ended time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.mu.began, h.mu.frozen, h.mu.ended
 }
 
-// told takes what the thawer says.
+// told handles a message from the thawer.
 func (h *Hang) told(m message) {
 	switch m.Kind {
 	case kindFrozen:
@@ -154,7 +154,7 @@ func (h *Hang) stillFrozen(err error) error {
 	return fmt.Errorf("%s is still frozen: %w: try `fsfreeze -u %[1]s`", h.dir.Name(), err)
 }
 
-// watch thaws in the thawer's place where that is dead, or late.
+// watch is the watchdog that thaws the file system if the thawer is dead or late.
 func (h *Hang) watch() {
 	defer func() { _ = h.dir.Close() }() // nothing was written through it
 	late := time.NewTimer(h.most + grace)
@@ -168,18 +168,18 @@ func (h *Hang) watch() {
 			late.Reset(grace)
 			hurry = nil
 		case <-h.thawer.gone:
-			if _, _, ended := h.Times(); !ended.IsZero() { // before the thawer did: what is frozen is somebody else's
+			if _, _, ended := h.Times(); !ended.IsZero() { // the hang ended first, so any freeze belongs to another process
 				return
 			}
-			// Its last system call is over: what is frozen now stays so. Where it
-			// died before it could say that it froze, this may find nothing frozen.
+			// The thawer can make no more system calls, so nothing else will thaw. If it died before it reported the
+			// freeze, the file system may not be frozen.
 			if err := thawForSure(h.dir); err != nil {
 				h.end(true, h.stillFrozen(err))
 			}
 			h.end(true, nil)
 			return
 		case <-late.C:
-			if left := h.left(); left > 0 && hurry != nil { // freezing took its time
+			if left := h.left(); left > 0 && hurry != nil { // the freeze took effect late
 				late.Reset(left)
 				continue
 			}
@@ -187,12 +187,12 @@ func (h *Hang) watch() {
 				h.end(true, nil)
 				return
 			}
-			late.Reset(time.Second) // it is about to be frozen, or was thawed
+			late.Reset(time.Second) // it is about to be frozen, or already thawed
 		}
 	}
 }
 
-// left is the time until the thawer is late; 0 where it never said that it froze.
+// left returns the time until the thawer counts as late, or 0 if it never reported the freeze.
 func (h *Hang) left() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -202,7 +202,7 @@ func (h *Hang) left() time.Duration {
 	return time.Until(h.mu.frozen.Add(h.most + grace))
 }
 
-// end is the end of the hang; the first one counts.
+// end marks the hang as over. Only the first call has an effect.
 func (h *Hang) end(byProgram bool, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

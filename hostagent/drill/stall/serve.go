@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Most is the longest time that a file system is ever held.
+// Most is the longest time that a file system is ever frozen.
 const Most = 10 * time.Minute
 
 // serveFD is where the thawer finds its end of the socketpair.
@@ -22,26 +22,23 @@ const serveFD = 3
 
 // server is the thawer.
 //
-// Goroutines: Serve reads the socket's messages from receive, which ends when
-// the process does; each hang has one of its own, ended by stop and waited for
-// before Serve returns.
+// The receive goroutine passes the socket's messages to Serve, and runs until the process exits. Each hang has its own
+// goroutine, which Serve stops and waits for before it returns.
 type server struct {
 	wire wire
-	stop chan struct{} // closed by Serve: thaw everything
+	stop chan struct{} // closed by Serve to thaw everything
 	wg   sync.WaitGroup
 	mu   struct {
-		sync.Mutex                       // also around sending
-		release    map[int]chan struct{} // by hang; closed by Serve when asked
+		sync.Mutex                       // also serializes sends
+		release    map[int]chan struct{} // by hang ID; closed on a release request
 	}
 }
 
-// Serve is the main function of the thawer, in a process that [Start] or
-// [Spawn] made. It returns when the other end of the socket is gone, or on a
-// signal, with everything thawed.
+// Serve is the main function of the thawer, in a process started by [Start] or [Spawn]. When the other end of the
+// socket is closed or a signal arrives, it thaws everything and returns.
 func Serve() error {
-	// What the program's terminal or service manager sends to everybody must
-	// not end the one process that can thaw.
-	signals := make(chan os.Signal, 1) // from the runtime; one is enough
+	// A signal that a terminal or service manager sends to all processes must not kill the thawer before it has thawed.
+	signals := make(chan os.Signal, 1) // one pending signal is enough
 	signal.Notify(signals, unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT)
 	w, err := newWire(os.NewFile(serveFD, "thawer"))
 	if err != nil {
@@ -51,7 +48,7 @@ func Serve() error {
 	s.mu.release = map[int]chan struct{}{}
 	s.answer(message{Kind: kindReady})
 
-	requests := make(chan request) // from receive, closed by it at the end of the socket
+	requests := make(chan request) // closed when the socket is closed
 	go s.receive(requests)
 	for running := true; running; {
 		select {
@@ -78,7 +75,7 @@ func (s *server) receive(to chan<- request) {
 	for {
 		m, dir, err := s.wire.receive()
 		if err != nil {
-			return // whatever it is: without a socket nobody can release
+			return // after any error, no release request can arrive
 		}
 		to <- request{m, dir}
 	}
@@ -134,7 +131,7 @@ func failed(id int, err error) message {
 	return m
 }
 
-// answer tells the program, which may be gone.
+// answer sends m to the calling process, which may have exited.
 func (s *server) answer(m message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

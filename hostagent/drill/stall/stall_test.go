@@ -22,7 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/stall/stalltest"
 )
 
-// The test binary is the thawer, too, and a program that can be killed.
+// The test binary also acts as the thawer, and as a calling program that can be killed.
 const (
 	roleVariable = "HOLDFAST_STALL_TEST_ROLE"
 	roleThawer   = "thawer"
@@ -40,12 +40,11 @@ func TestMain(m *testing.M) {
 	case roleProgram:
 		program(os.Args[1])
 	}
-	_ = os.Setenv(roleVariable, roleThawer) // of every child from here on
+	_ = os.Setenv(roleVariable, roleThawer) // inherited by all child processes
 	os.Exit(m.Run())
 }
 
-// program hangs the file system at point, says so with its thawer's pid, and
-// waits to be killed.
+// program freezes the file system at point, prints its thawer's PID, and waits to be killed.
 func program(point string) {
 	_ = os.Setenv(roleVariable, roleThawer)
 	t, err := Start([]string{os.Args[0]})
@@ -88,7 +87,7 @@ func tryHang(t *testing.T, th *Thawer, point string, most time.Duration) (*Hang,
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = dir.Close() }() // the hang has its own
+	defer func() { _ = dir.Close() }() // the hang has its own descriptor
 	return th.Hang(t.Context(), dir, most)
 }
 
@@ -155,8 +154,8 @@ func TestTwoDisks(t *testing.T) {
 	awaitOver(t, hb, false)
 }
 
-// The program is killed: nobody but the thawer is left. Seen to fail: without
-// closing stop at the end of the socket, the write hangs on.
+// If the calling program is killed, the thawer thaws. If stop is not closed when the socket closes, the test fails
+// because the write stays blocked.
 func TestProgramKilled(t *testing.T) {
 	point := stalltest.Disk(t)
 	cmd := exec.Command(os.Args[0], point)
@@ -183,7 +182,7 @@ func TestProgramKilled(t *testing.T) {
 	gone(t, pid)
 }
 
-// gone waits until a process has ended.
+// gone waits until a process has exited.
 func gone(t *testing.T, pid string) {
 	t.Helper()
 	for end := time.Now().Add(stalltest.Bound); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
@@ -195,8 +194,8 @@ func gone(t *testing.T, pid string) {
 	t.Errorf("the thawer, pid %s, stays", pid)
 }
 
-// The thawer is killed: the program thaws. Seen to fail: without thawing in
-// watch where the thawer is gone, the write hangs on.
+// If the thawer is killed, the calling program thaws. If watch does not thaw after the thawer's exit, the test fails
+// because the write stays blocked.
 func TestThawerKilled(t *testing.T) {
 	point := stalltest.Disk(t)
 	th := start(t)
@@ -216,12 +215,11 @@ func TestThawerKilled(t *testing.T) {
 	}
 }
 
-// The thawer is stopped, as by a debugger: it is late, and the program thaws.
-// Seen to fail: without the timer in watch, the write hangs on.
+// If the thawer is stopped, for example by a debugger, the calling program thaws after the deadline. Without the timer
+// in watch, the test fails because the write stays blocked.
 func TestThawerStopped(t *testing.T) {
 	point := stalltest.Disk(t)
-	// A busy machine may deliver the signal after the deadline: once more then,
-	// with a later one.
+	// A busy machine may deliver the signal after the deadline. In that case, retry with a longer deadline.
 	for most := 100 * time.Millisecond; most < Most; most *= 4 {
 		th := start(t)
 		h := hang(t, th, point, most)
@@ -247,9 +245,8 @@ func TestThawerStopped(t *testing.T) {
 	t.Fatal("no thawer could be stopped before its deadline")
 }
 
-// What a terminal sends to everybody ends the thawer only after it has thawed.
-// Seen to fail: with the signals ignored, the first one; with their default, by
-// the program instead of the thawer.
+// On a terminal's signals, the thawer thaws before it exits. The test fails if the signals are ignored (nothing thaws),
+// and if they keep their default action (the calling program thaws instead).
 func TestThawerSignalled(t *testing.T) {
 	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT} {
 		t.Run(sig.String(), func(t *testing.T) {
@@ -265,7 +262,7 @@ func TestThawerSignalled(t *testing.T) {
 	}
 }
 
-// What somebody else froze is neither counted as ours nor thawed.
+// A file system that another process froze is rejected and not thawed.
 func TestFrozenByAnother(t *testing.T) {
 	point := stalltest.Disk(t)
 	hang(t, start(t), point, Most)
@@ -281,13 +278,14 @@ func TestFrozenByAnother(t *testing.T) {
 	}
 }
 
-// Nor is it by a watch that first looks when its hang was refused and its thawer has ended.
+// A watchdog that first runs after its hang was rejected and its thawer has exited must not thaw another process's
+// freeze.
 func TestLateWatch(t *testing.T) {
 	point := stalltest.Disk(t)
 	hang(t, start(t), point, Most)
 	th := &Thawer{gone: make(chan struct{})}
 	close(th.gone)
-	for range 50 { // it sees either of the two first
+	for range 50 { // select may pick either channel
 		dir, err := os.Open(point)
 		if err != nil {
 			t.Fatal(err)
@@ -311,7 +309,7 @@ func TestInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	th := start(t)
-	for range 20 { // the freeze or the end of ctx may be seen first
+	for range 20 { // the freeze or the cancellation may be seen first
 		if h, err := th.Hang(ctx, dir, Most); err == nil {
 			err = h.Release()
 			if err != nil {
@@ -326,7 +324,7 @@ func TestInterrupted(t *testing.T) {
 	}
 }
 
-// Without root or a disk: what is refused, and what is no thawer.
+// TestRefused checks invalid arguments and invalid thawers. It needs neither root nor a disk.
 func TestRefused(t *testing.T) {
 	th := start(t)
 	for _, most := range []time.Duration{0, -time.Second, Most + 1} {

@@ -13,36 +13,35 @@ import (
 	"time"
 )
 
-// Errors of a hang that did not begin: the file system is as it was.
+// Errors for a hang that did not start. The file system is unchanged.
 var (
-	// ErrFrozen: somebody else froze it and has not thawed it.
+	// ErrFrozen means that another process has frozen the file system.
 	ErrFrozen = errors.New("it is already frozen")
-	// ErrCannot: this kind of file system cannot be frozen.
+	// ErrCannot means that the file system does not support freezing.
 	ErrCannot = errors.New("it cannot be frozen")
-	// ErrNoThawer: the process that would thaw is gone.
+	// ErrNoThawer means that the thawer process has exited.
 	ErrNoThawer = errors.New("the thawer has exited")
 )
 
 const (
-	readyBound = 15 * time.Second // a new thawer's first word, on a busy machine
-	grace      = 2 * time.Second  // what the thawer may be late before the program thaws by itself
+	readyBound = 15 * time.Second // for a new thawer's first message, on a busy machine
+	grace      = 2 * time.Second  // how late the thawer may be before the caller thaws instead
 )
 
-// Thawer is the program's hold on the process that freezes and thaws. Safe for
-// concurrent use.
+// Thawer is a handle to the process that freezes and thaws. It is safe for concurrent use.
 //
-// Goroutines: receive, ended by the end of the socket; one watch per hang,
-// ended with its hang. Close waits for all.
+// It runs one goroutine that receives until the socket is closed, and one watchdog for the duration of each hang. Close
+// waits for all of them.
 type Thawer struct {
 	wire wire
-	cmd  *exec.Cmd     // nil where somebody else started it
+	cmd  *exec.Cmd     // nil if the thawer was attached, not started
 	gone chan struct{} // closed by receive
-	up   chan struct{} // closed by receive at the first word
+	up   chan struct{} // closed by receive at the first message
 	wg   sync.WaitGroup
 	mu   struct {
-		sync.Mutex // also around sending
+		sync.Mutex // also serializes sends
 		next       int
-		hangs      map[int]*Hang // that are not over
+		hangs      map[int]*Hang // active hangs by ID
 	}
 }
 
@@ -62,16 +61,16 @@ func Start(argv []string) (*Thawer, error) {
 	return t, nil
 }
 
-// Spawn starts a thawer for somebody else: who has conn says what to freeze,
-// by [Attach], and when no process has conn any more, the thawer thaws and ends.
+// Spawn starts a thawer for use by another process, which passes conn to [Attach]. When all copies of conn are closed,
+// the thawer thaws everything and exits.
 func Spawn(argv []string) (cmd *exec.Cmd, conn *os.File, err error) {
 	ours, theirs, err := pair()
 	if err != nil {
 		return nil, nil, err
 	}
-	defer func() { _ = theirs.Close() }() // the thawer has its own
+	defer func() { _ = theirs.Close() }() // the thawer has its own copy
 	cmd = exec.Command(argv[0], argv[1:]...)
-	cmd.Dir = "/" // not where something may be frozen
+	cmd.Dir = "/" // avoid a file system that may be frozen
 	cmd.ExtraFiles = []*os.File{theirs}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
@@ -81,7 +80,7 @@ func Spawn(argv []string) (cmd *exec.Cmd, conn *os.File, err error) {
 	return cmd, ours, nil
 }
 
-// Attach takes over conn and waits for the thawer at its other end.
+// Attach takes ownership of conn and waits until the thawer at its other end is ready.
 func Attach(conn *os.File) (*Thawer, error) {
 	w, err := newWire(conn)
 	if err != nil {
@@ -103,13 +102,13 @@ func Attach(conn *os.File) (*Thawer, error) {
 	return nil, errors.Join(err, t.Close())
 }
 
-// Close releases what hangs and ends the thawer.
+// Close releases all hangs and stops the thawer.
 func (t *Thawer) Close() error {
 	var errs []error
 	for _, h := range t.open() {
 		errs = append(errs, h.Release())
 	}
-	_ = t.wire.conn.Close() // nothing is on its way
+	_ = t.wire.conn.Close() // no message is in flight
 	t.wg.Wait()
 	if t.cmd != nil {
 		_ = t.cmd.Process.Kill() // it may be stopped; everything is thawed
@@ -135,7 +134,7 @@ func (t *Thawer) receive() {
 			return
 		}
 		if dir != nil {
-			_ = dir.Close() // a thawer sends none
+			_ = dir.Close() // the thawer never sends descriptors
 		}
 		if first {
 			close(t.up)

@@ -15,14 +15,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A message is one packet of JSON on a SOCK_SEQPACKET socketpair. A freeze
-// carries the descriptor of the mount's root beside it: the thawer looks up no
-// path, and may live in another mount namespace.
+// A message is one JSON packet on a SOCK_SEQPACKET socketpair. A freeze request also carries a descriptor of the
+// mount's root, so the thawer resolves no paths and may run in another mount namespace.
 type message struct {
 	Kind kind          `json:"kind"`
 	ID   int           `json:"id,omitempty"` // of the hang
 	Most time.Duration `json:"most_ns,omitempty"`
-	// Errno and Error say why it failed.
+	// Errno and Error describe a failure.
 	Errno unix.Errno `json:"errno,omitempty"`
 	Error string     `json:"error,omitempty"`
 }
@@ -33,20 +32,20 @@ const (
 	// To the thawer.
 	kindFreeze  kind = "freeze"
 	kindRelease kind = "release"
-	// From it.
-	kindReady  kind = "ready"  // once, first
-	kindFrozen kind = "frozen" // it hangs
-	kindThawed kind = "thawed" // and is back; or with an error: it is not
-	kindFailed kind = "failed" // it was not frozen and is left alone
+	// From the thawer.
+	kindReady  kind = "ready"  // sent once, as the first message
+	kindFrozen kind = "frozen" // the file system is frozen
+	kindThawed kind = "thawed" // thawed, or still frozen if Error is set
+	kindFailed kind = "failed" // the freeze failed, and nothing will be thawed
 )
 
 // maxMessage bounds a packet.
 const maxMessage = 4 << 10
 
-// wire is one end of the socketpair. Writers exclude each other by themselves.
+// wire is one end of the socketpair. Callers must serialize sends.
 type wire struct{ conn *net.UnixConn }
 
-// newWire takes over the socket f.
+// newWire takes ownership of the socket f.
 func newWire(f *os.File) (wire, error) {
 	defer func() { _ = f.Close() }() // the connection has its own descriptor
 	c, err := net.FileConn(f)
@@ -61,7 +60,7 @@ func newWire(f *os.File) (wire, error) {
 	return wire{u}, nil
 }
 
-// pair makes both ends of a socketpair.
+// pair creates a socketpair.
 func pair() (ours, theirs *os.File, err error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -83,12 +82,11 @@ func (w wire) send(m message, dir *os.File) error {
 	return err
 }
 
-// receive returns the next message, and the descriptor that came with it.
-// io.EOF: the other end is gone.
+// receive returns the next message and its descriptor, if any. It returns io.EOF if the peer has closed the socket.
 func (w wire) receive() (message, *os.File, error) {
 	b, oob := make([]byte, maxMessage), make([]byte, unix.CmsgSpace(4))
 	n, on, _, _, err := w.conn.ReadMsgUnix(b, oob)
-	if errors.Is(err, unix.ECONNRESET) { // it died with our last message unread
+	if errors.Is(err, unix.ECONNRESET) { // the peer died with our last message unread
 		err = io.EOF
 	}
 	if err != nil {

@@ -1,8 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package stalltest gives tests file systems that may hang, and writers that
-// hang on them. It takes away what it made, also where a test failed.
+// Package stalltest provides tests with file systems that can be frozen, and writers that block on them. It cleans up
+// even if a test fails.
 package stalltest
 
 import (
@@ -17,13 +17,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Bound is how long a test waits for something to become so.
+// Bound is how long a test waits for a condition.
 const Bound = 30 * time.Second
 
 const fiThaw = 0xC0045878 // see package stall
 
-// Disk mounts an ext4 of its own and returns where. The test is skipped where
-// that cannot be.
+// Disk mounts a new ext4 file system and returns its mount point. It skips the test if that is not possible.
 func Disk(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -31,7 +30,7 @@ func Disk(t *testing.T) string {
 	return filepath.Join(dir, "disk")
 }
 
-// Mount makes the image with an ext4 in it and mounts it at point.
+// Mount creates an ext4 image and mounts it at point.
 func Mount(t *testing.T, image, point string) {
 	t.Helper()
 	if os.Getuid() != 0 {
@@ -58,7 +57,7 @@ func Mount(t *testing.T, image, point string) {
 		t.Skipf("nothing can be mounted here: %v", err)
 	}
 	t.Cleanup(func() {
-		Thaw(point) // whatever the test did
+		Thaw(point) // in case the test left it frozen
 		var err error
 		for end := time.Now().Add(Bound); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 			if err = unix.Unmount(point, 0); err == nil {
@@ -80,7 +79,7 @@ func tool(name string, args ...string) error {
 	return nil
 }
 
-// Thaw thaws point, past the package under test, and tells whether it was frozen.
+// Thaw thaws point without using the package under test, and reports whether it was frozen.
 func Thaw(point string) bool {
 	d, err := os.Open(point)
 	if err != nil {
@@ -105,7 +104,7 @@ func Write(t *testing.T, point string) *Writer {
 	if err := w.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	go func() { // ends with the process, which the cleanup waits for
+	go func() { // exits with the process; the cleanup waits for it
 		_ = w.cmd.Wait()
 		close(w.done)
 	}()
@@ -116,7 +115,7 @@ func Write(t *testing.T, point string) *Writer {
 	return w
 }
 
-// Held waits until the process is in the kernel and no signal ends it.
+// Held waits until the process is in uninterruptible sleep.
 func (w *Writer) Held() {
 	w.t.Helper()
 	for end := time.Now().Add(Bound); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
@@ -133,7 +132,7 @@ func (w *Writer) Held() {
 	w.t.Fatal("the writer never came to hang")
 }
 
-// Done waits until the write came through.
+// Done waits until the write has completed.
 func (w *Writer) Done() {
 	w.t.Helper()
 	select {
