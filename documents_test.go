@@ -46,7 +46,7 @@ func TestDocuments(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(documents)) {
 		text := documents[name]
 		if strings.HasPrefix(name, "docs/") && !found[name] {
-			t.Errorf("%s is not found by whoever begins at README.md and follows links", name)
+			t.Errorf("%s is not reachable by links from README.md", name)
 		}
 		for _, m := range link.FindAllStringSubmatch(text, -1) {
 			if strings.Contains(m[1], ":") {
@@ -66,12 +66,12 @@ func TestDocuments(t *testing.T) {
 		}
 		for _, m := range makes.FindAllStringSubmatch(text, -1) {
 			if !slices.Contains(targets, m[1]) {
-				t.Errorf("%s names make %s, which is no target", name, m[1])
+				t.Errorf("%s names make %s, which is not a target", name, m[1])
 			}
 		}
 		for _, m := range testName.FindAllStringSubmatch(text, -1) {
 			if !tests[m[1]+"."+m[2]] {
-				t.Errorf("%s names the test %s.%s, which is not there", name, m[1], m[2])
+				t.Errorf("%s names the test %s.%s, which does not exist", name, m[1], m[2])
 			}
 		}
 	}

@@ -29,7 +29,7 @@ func TestElsewhere(t *testing.T) {
 		return !strings.HasPrefix(pkg, module+"/engine/") && !strings.HasPrefix(pkg, module+"/hostagent/")
 	})
 	if len(linked) == 0 {
-		t.Fatal("the provider links nothing of agent and engine: remove this test")
+		t.Fatal("the provider links no agent or engine package: remove this test")
 	}
 	run(append([]string{"build", "-trimpath"}, linked...)...)
 }

@@ -82,7 +82,7 @@ func TestReload(t *testing.T) {
 		sup.said = nil
 		a.converge(true)
 		if !a.convergeOnce(t.Context()) {
-			t.Fatal("the loop ends")
+			t.Fatal("convergeOnce returned false")
 		}
 		if diff := gocmp.Diff(want, sup.said); diff != "" {
 			t.Errorf("%s: %s", name, diff)
@@ -98,15 +98,15 @@ func TestReload(t *testing.T) {
 	a.mu.spec = spec
 	step("the engine starts", true, "ready true", "retry")
 	if !a.mu.again {
-		t.Error("nobody tries again")
+		t.Error("no retry is scheduled")
 	}
 	answers, sup.hangup = true, errors.New("no such signal")
-	step("it cannot be told", true, "hangup", "ready true")
+	step("the signal fails", true, "hangup", "ready true")
 	if p := a.problemsNow(); len(p) != 1 || p[0].What != "the reload signal was not sent to the engine" {
 		t.Errorf("%+v", p)
 	}
 	sup.hangup = nil
-	step("it answers", false, "hangup", "ready true")
+	step("the engine responds", false, "hangup", "ready true")
 	if len(a.problemsNow()) > 0 || a.mu.again {
 		t.Errorf("%+v", a.problemsNow())
 	}
@@ -133,7 +133,7 @@ func TestMissing(t *testing.T) {
 	plain := machineSpec()
 	plain.Stores, plain.SideDisk = []agentapi.StoreSpec{{Path: "/srv/a"}}, nil
 	if store, side := missing(mountinfo.Table{root}, plain); store || side {
-		t.Error("a directory on no disk of the spec")
+		t.Error("a plain directory is reported as a missing mount")
 	}
 }
 
@@ -160,14 +160,14 @@ func TestPause(t *testing.T) {
 	for range 3 {
 		a.endedLocked(&convergence{}, true)
 	}
-	due("it rests", false, false)
-	due("it rests, and the mount is away still", true, false)
+	due("during the backoff", false, false)
+	due("during the backoff, with a missing mount", true, false)
 	a.mu.ended = a.mu.ended.Add(-10 * time.Second)
-	due("it has rested", false, true)
+	due("after the backoff", false, true)
 	a.endedLocked(&convergence{asked: true}, true)
 	due("a spec was sent", false, true)
 	a.endedLocked(&convergence{}, false)
-	due("it is what it should be", false, false)
+	due("converged", false, false)
 }
 
 // A node that has converged before starts its engine without the side disk. A new node waits for the side disk.
@@ -179,9 +179,9 @@ func TestSideAlone(t *testing.T) {
 		store, side string
 		want        string
 	}{
-		"a new node without its side":             {side: "/proc/holdfast", want: "ready false"},
-		"a node that was whole, without its side": {known: true, side: "/proc/holdfast", want: "ready true"},
-		"a node that was whole, without anything": {known: true, store: "/proc/holdfast", side: "/proc/holdfast", want: "ready false"},
+		"a new node without its side disk":       {side: "/proc/holdfast", want: "ready false"},
+		"a converged node without its side disk": {known: true, side: "/proc/holdfast", want: "ready true"},
+		"a converged node without any disk":      {known: true, store: "/proc/holdfast", side: "/proc/holdfast", want: "ready false"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -208,10 +208,10 @@ func TestSideAlone(t *testing.T) {
 				t.Error(diff, a.problemsNow())
 			}
 			if p := a.problemsNow(); len(p) == 0 || p[0].Beside {
-				t.Errorf("nobody is told: %+v", p)
+				t.Errorf("no blocking problem is reported: %+v", p)
 			}
 			if !a.mu.again {
-				t.Error("nobody tries again")
+				t.Error("no retry is scheduled")
 			}
 		})
 	}

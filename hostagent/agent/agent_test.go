@@ -79,7 +79,7 @@ func release(dir string) error {
 			return err
 		}
 		if time.Now().After(give) {
-			return fmt.Errorf("%s: engines %v do not end", dir, pids)
+			return fmt.Errorf("%s: engines %v did not exit", dir, pids)
 		}
 		for _, pid := range pids {
 			_ = syscall.Kill(pid, syscall.SIGKILL) // it may have just exited
@@ -164,11 +164,11 @@ func (n *node) start() {
 		n.t.Helper()
 		cancel()
 		if err := <-ended; err != nil {
-			n.t.Errorf("the agent ended: %v", err)
+			n.t.Errorf("the agent exited: %v", err)
 		}
 		n.stop = func() {}
 	}
-	n.until("the agent answers", func(agentapi.Status) bool { return true })
+	n.until("the agent responds", func(agentapi.Status) bool { return true })
 }
 
 func (n *node) status() agentapi.Status {
@@ -191,7 +191,7 @@ func (n *node) until(what string, ok func(agentapi.Status) bool) agentapi.Status
 			return st
 		}
 		if ctx.Err() != nil {
-			n.t.Fatalf("%s: never; %+v %v", what, last, err)
+			n.t.Fatalf("%s: timed out; %+v %v", what, last, err)
 		}
 	}
 }
@@ -295,12 +295,12 @@ func TestSpecChanges(t *testing.T) {
 		{name: "failover", change: func(s *agentapi.Spec) { s.WALFailover.Mode = "side-disk" }, restarts: []string{"wal_failover.mode"}},
 
 		{name: "unknown backend", change: func(s *agentapi.Spec) { s.RaftLogStore.Backend = "rocks" }, refused: "raft_logstore.backend"},
-		{name: "a size that is none", change: func(s *agentapi.Spec) { s.Log.Buffering = &agentapi.Buffering{MaxBufferSize: "much"} }, refused: "log.buffering.max_buffer_size"},
+		{name: "an invalid size", change: func(s *agentapi.Spec) { s.Log.Buffering = &agentapi.Buffering{MaxBufferSize: "much"} }, refused: "log.buffering.max_buffer_size"},
 		{name: "another node", change: func(s *agentapi.Spec) { s.Node, s.Servers[0].Name = "b", "b" }, refused: "node"},
 		{name: "another cluster", change: func(s *agentapi.Spec) { s.Cluster.ID = "00000000-7a53-4c1e-9a55-0f5b3d1c2e4f" }, refused: "cluster.id"},
 		{name: "a store elsewhere", change: func(s *agentapi.Spec) { s.Stores[0].Path += "2" }, refused: "stores.0.path"},
 		{name: "a store on a device that it is not on", change: func(s *agentapi.Spec) { s.Stores[0].Device = "/dev/null" }, refused: "stores.0.device"},
-		{name: "a second store where somebody's files are", change: func(s *agentapi.Spec) {
+		{name: "a second store in a directory with foreign files", change: func(s *agentapi.Spec) {
 			s.Stores = append(s.Stores, agentapi.StoreSpec{Path: filepath.Join(n.dir, "theirs")})
 		}, refused: "stores.1.path"},
 	} {
@@ -354,11 +354,11 @@ func TestSpecChanges(t *testing.T) {
 				t.Errorf("pid %d (was %d) waits for a restart with %q, want %q", st.Engine.PID, engine.PID, waiting, tc.restarts)
 			}
 			if d := cmp.Diff(spec, st.Spec); d != "" {
-				t.Errorf("in force (-want +got): %s", d)
+				t.Errorf("current spec (-want +got): %s", d)
 			}
 			n.put(n.spec)
 			if st := n.running(); len(st.Engine.RestartRequired) > 0 || st.Engine.PID != engine.PID {
-				t.Errorf("taken back: %+v", st.Engine)
+				t.Errorf("after reverting the change: %+v", st.Engine)
 			}
 		})
 	}
@@ -440,7 +440,7 @@ func TestDamagedRecords(t *testing.T) {
 		err := agent.Run(t.Context(), n.options())
 		e, ok := errors.AsType[*agentapi.Error](err)
 		if !ok || !strings.Contains(e.Why, tc.says) || e.Next == "" {
-			t.Errorf("%s of %q: %+v, want an error for a person that says %q", tc.name, tc.text, err, tc.says)
+			t.Errorf("%s of %q: %+v, want an agentapi.Error that contains %q", tc.name, tc.text, err, tc.says)
 		}
 		if err := os.Remove(filepath.Join(n.dir, tc.name)); err != nil {
 			t.Fatal(err)
@@ -452,7 +452,7 @@ func TestDamagedRecords(t *testing.T) {
 	n.write("engine.json", "{")
 	n.write("agent-process.json", "{")
 	n.start()
-	n.until("engine.json is there again", func(agentapi.Status) bool { return n.records()["engine.json"] == whole["engine.json"] })
+	n.until("engine.json is regenerated", func(agentapi.Status) bool { return n.records()["engine.json"] == whole["engine.json"] })
 	if st := n.running(); st.Engine.PID != engine.PID {
 		t.Errorf("the engine is %d, was %d", st.Engine.PID, engine.PID)
 	}
@@ -467,13 +467,13 @@ func TestSilentEngine(t *testing.T) {
 	if err := syscall.Kill(engine.PID, syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	n.until("the engine is silent", func(st agentapi.Status) bool { return st.Engine.State == agentapi.EngineStarting }) // it may respond once more
+	n.until("the engine is unresponsive", func(st agentapi.Status) bool { return st.Engine.State == agentapi.EngineStarting }) // it may respond once more
 	st := n.status()
 	if st.Engine.State != agentapi.EngineStarting || st.Engine.PID != engine.PID || st.Engine.Stores != nil || st.Engine.Wanted != agentapi.EngineRunning {
 		t.Errorf("%+v", st.Engine)
 	}
 	if st.Stores[0].Backend != "wal" || st.Stores[0].ID == "" {
-		t.Errorf("its store is seen all the same: %+v", st.Stores[0])
+		t.Errorf("the store of an unresponsive engine is not reported: %+v", st.Stores[0])
 	}
 	if err := syscall.Kill(engine.PID, syscall.SIGCONT); err != nil {
 		t.Fatal(err)
@@ -502,10 +502,10 @@ func TestProblem(t *testing.T) {
 		t.Fatal(err)
 	}
 	if res := n.put(n.spec); len(res.Problems) > 0 {
-		t.Errorf("mended: %+v", res.Problems)
+		t.Errorf("after the fix: %+v", res.Problems)
 	}
 	if st := n.running(); len(st.Problems) > 0 {
-		t.Errorf("mended: %+v", st.Problems)
+		t.Errorf("after the fix: %+v", st.Problems)
 	}
 }
 
@@ -519,7 +519,7 @@ func TestStranger(t *testing.T) {
 	n.spec.Ports.HTTP = other.spec.Ports.HTTP
 	n.start()
 	n.put(n.spec)
-	st := n.until("the stranger is told", func(st agentapi.Status) bool {
+	st := n.until("the other engine is reported", func(st agentapi.Status) bool {
 		for _, p := range st.Problems {
 			if strings.Contains(p.What, "another engine responds") && strings.Contains(p.Why, `"x"`) {
 				return true

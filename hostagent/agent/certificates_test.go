@@ -61,7 +61,7 @@ func TestDue(t *testing.T) {
 		at   time.Time
 		says string
 	}{
-		{"as asked", same, fresh, now, ""},
+		{"up to date", same, fresh, now, ""},
 		{"another host", spec(func(s *agentapi.Spec) { s.TLS.Hosts = []string{"db2.example.com"} }), fresh, now, "localhost, but should be for 10.0.0.1, 127.0.0.1, ::1, a, a."},
 		{"another address", spec(func(s *agentapi.Spec) { s.BindAddress = "10.0.0.2" }), fresh, now, "10.0.0.2"},
 		{"another rotation", spec(func(s *agentapi.Spec) { s.TLS.Rotation = "s" }), fresh, now, `rotation is "r", but should be "s"`},
@@ -88,7 +88,7 @@ func TestEndingCA(t *testing.T) {
 	}{
 		"years are left":              {left: caWarning},
 		"weeks are left":              {left: caWarning - time.Hour, says: "it expires at 2026-05-30T11:00:00Z, in 89 days"},
-		"it has ended":                {left: -time.Hour, says: "it expired at 2026-03-01T11:00:00Z"},
+		"expired":                     {left: -time.Hour, says: "it expired at 2026-03-01T11:00:00Z"},
 		"in the middle of a rotation": {left: 2 * caWarning, issuer: "old", says: "it expires at 2026-03-06T12:00:00Z, in 5 days"},
 		"the old one is not needed":   {left: 2 * caWarning, issuer: "new"},
 	} {
@@ -135,7 +135,7 @@ func TestRenew(t *testing.T) {
 		t.Errorf("%+v", ops)
 	}
 	if a.mu.next != nil {
-		t.Error("a convergence was asked for")
+		t.Error("a convergence was requested")
 	}
 }
 
@@ -143,7 +143,7 @@ func TestRenew(t *testing.T) {
 // write to.
 func TestInstallForUser(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("only root gives files away")
+		t.Skip("requires root")
 	}
 	dir := t.TempDir()
 	a := &Agent{opts: Options{Dir: dir}, log: hclog.NewNullLogger(), keyring: pki.NewKeyring(vfs.OS{}, pki.Dir(filepath.Join(dir, pkiDir)))}

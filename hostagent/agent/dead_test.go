@@ -16,10 +16,10 @@ func TestDeadSide(t *testing.T) {
 		table, gone string
 		dead        bool
 	}{
-		"it is there":           {root + side, "", false},
-		"it is gone":            {root + side, "8:16", true},
-		"another one is gone":   {root + side, "8:32", false},
-		"none is mounted there": {root, "8:1", false},
+		"the device exists":   {root + side, "", false},
+		"it is gone":          {root + side, "8:16", true},
+		"another one is gone": {root + side, "8:32", false},
+		"not mounted":         {root, "8:1", false},
 	} {
 		table, err := mountinfo.Parse([]byte(tc.table))
 		if err != nil {

@@ -39,7 +39,7 @@ func TestCompatible(t *testing.T) {
 		{name: "the same", stores: both},
 		{name: "another log level", stores: both, change: func(s *agentapi.Spec) { s.Log.Level = "debug" }},
 		{name: "a third store", stores: both, change: func(s *agentapi.Spec) { s.Stores = append(s.Stores, agentapi.StoreSpec{Path: "/d3"}) }},
-		{name: "other stores before any was made", change: func(s *agentapi.Spec) { s.Stores = s.Stores[1:] }},
+		{name: "other stores before any was created", change: func(s *agentapi.Spec) { s.Stores = s.Stores[1:] }},
 		{name: "another cluster", change: func(s *agentapi.Spec) { s.Cluster.ID = "c2" }, field: "cluster.id", says: `"c2": this node has "c1"`},
 		{name: "another cluster's name", change: func(s *agentapi.Spec) { s.Cluster.Name = "bills" }, field: "cluster.name", says: "bills"},
 		{name: "another node", change: func(s *agentapi.Spec) { s.Node = "b" }, field: "node", says: `"b": this node has "a"`},
@@ -47,7 +47,7 @@ func TestCompatible(t *testing.T) {
 		{name: "a store moved", stores: both, change: func(s *agentapi.Spec) { s.Stores[1].Path = "/d9" }, field: "stores.1.path", says: "with ID s2 is at /d2"},
 		{name: "a store removed", stores: both, change: func(s *agentapi.Spec) { s.Stores = s.Stores[:1] }, field: "stores.1.path", says: "s2"},
 		{name: "a store's disk left out", stores: both, was: func(s *agentapi.Spec) { s.Stores[1].Disk = &agentapi.Disk{Mount: "/d2"} }, field: "stores.1.disk", says: "/d2"},
-		{name: "a disk for a store of before", stores: both, change: func(s *agentapi.Spec) { s.Stores[1].Disk = &agentapi.Disk{Mount: "/d2"} }},
+		{name: "a disk added to an existing store", stores: both, change: func(s *agentapi.Spec) { s.Stores[1].Disk = &agentapi.Disk{Mount: "/d2"} }},
 		{name: "the spec was lost, the stores are known", first: true, stores: both, change: func(s *agentapi.Spec) { s.Stores[0].Path = "/d9" }, field: "stores.0.path", says: "s1"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -67,7 +67,7 @@ func TestCompatible(t *testing.T) {
 			case tc.field == "" && err != nil:
 				t.Error(err)
 			case tc.field != "" && (!ok || e.Field != tc.field || !strings.Contains(e.Why, tc.says) || e.Next == ""):
-				t.Errorf("%+v, want a refusal of %s that says %q", err, tc.field, tc.says)
+				t.Errorf("%+v, want a refusal of %s that contains %q", err, tc.field, tc.says)
 			}
 		})
 	}
@@ -212,12 +212,12 @@ func TestMayReplace(t *testing.T) {
 		may    bool
 		marked bool // the plan marks it as lost, so an apply must allow the replacement
 	}{
-		"a disk":                      {store: agentapi.StoreSpec{Disk: &agentapi.Disk{}}, marked: true},
-		"a disk, allowed":             {store: agentapi.StoreSpec{Disk: &agentapi.Disk{}}, asked: true, may: true, marked: true},
-		"a directory, allowed":        {asked: true, marked: true},
-		"a local SSD":                 {store: local, may: true},
-		"a local SSD, of one server":  {store: local, alone: true},
-		"likewise, whatever is asked": {store: local, alone: true, asked: true},
+		"a disk":                              {store: agentapi.StoreSpec{Disk: &agentapi.Disk{}}, marked: true},
+		"a disk, allowed":                     {store: agentapi.StoreSpec{Disk: &agentapi.Disk{}}, asked: true, may: true, marked: true},
+		"a directory, allowed":                {asked: true, marked: true},
+		"a local SSD":                         {store: local, may: true},
+		"a local SSD, of one server":          {store: local, alone: true},
+		"a local SSD, of one server, allowed": {store: local, alone: true, asked: true},
 	} {
 		s := &agentapi.Spec{Node: "a", Stores: []agentapi.StoreSpec{tc.store}, Servers: []agentapi.Server{{Name: "a", Voter: true}, {Name: "b", Voter: !tc.alone}}}
 		may, otherwise := mayReplace(s, 0, tc.asked)

@@ -21,7 +21,7 @@ func TestFailoverProblems(t *testing.T) {
 		change func(*api.Failover)
 		want   []string // parts of "what: why"
 	}{
-		"well":     {change: func(*api.Failover) {}},
+		"healthy":  {change: func(*api.Failover) {}},
 		"disabled": {change: func(f *api.Failover) { *f = api.Failover{Mode: "disabled", Active: "primary", Sides: []api.Side{}} }},
 		"disabled, and the disk hangs": {
 			change: func(f *api.Failover) { *f = api.Failover{Mode: "disabled", Active: "primary", HungNS: 3e9} },
@@ -37,14 +37,14 @@ func TestFailoverProblems(t *testing.T) {
 		"the primary fails": {change: func(f *api.Failover) { f.PrimaryError = "input/output error" }, want: []string{"the data disk of /d1 is failing: input/output error"}},
 		"not armed": {change: func(f *api.Failover) { f.Sides[0].Armed, f.Sides[0].Error = false, "read-only file system" },
 			want: []string{"the log of /d1 cannot fail over to /side: read-only file system"}},
-		"not armed, and nobody knows why": {change: func(f *api.Failover) { f.Sides[0].Armed = false },
+		"not armed, without an error": {change: func(f *api.Failover) { f.Sides[0].Armed = false },
 			want: []string{"the log of /d1 cannot fail over to /side: the side disk is not armed"}},
 		"the side hangs": {change: func(f *api.Failover) { f.Sides[0].Healthy = false }, want: []string{"the side disk /side does not respond in time"}},
 		"the side fills": {change: func(f *api.Failover) {
 			f.Sides[0].Alarm, f.Sides[0].JournalBytes, f.Sides[0].BudgetBytes = true, 80, 100
 		}, want: []string{"the side disk /side is almost full: the log of /d1 uses 80 of 100 bytes"}},
-		"nowhere to go":      {change: func(f *api.Failover) { f.Sides = nil }, want: []string{"the log of /d1 has no side disk to fail over to"}},
-		"both disks at once": {change: func(f *api.Failover) { f.Active, f.Sides[0].Healthy = "secondary", false }, want: []string{"writes to the side disk", "the side disk /side does not respond"}},
+		"no side disk":    {change: func(f *api.Failover) { f.Sides = nil }, want: []string{"the log of /d1 has no side disk to fail over to"}},
+		"both disks hang": {change: func(f *api.Failover) { f.Active, f.Sides[0].Healthy = "secondary", false }, want: []string{"writes to the side disk", "the side disk /side does not respond"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := api.Store{Path: "/d1", Device: "/dev/sdb", MajMin: "8:16",

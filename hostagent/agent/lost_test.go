@@ -71,6 +71,6 @@ func TestReplaceStore(t *testing.T) {
 	}
 	n.put(n.spec)
 	if r := n.records()["stores.json"]; !strings.Contains(r, id) || strings.Contains(r, was.StoreID) {
-		t.Errorf("on record is %s", r)
+		t.Errorf("stores.json contains %s", r)
 	}
 }

@@ -272,7 +272,7 @@ func TestRestartRequired(t *testing.T) {
 		}
 	}
 	if got := attributes(run); got != nil {
-		t.Errorf("nothing is known and yet %v", got)
+		t.Errorf("unknown configuration: got %v, want no restarts", got)
 	}
 	// The unit changed after the engine started. The next engine runs with the new unit.
 	run.id = supervise.Identity{PID: 7, StartTicks: 1}
@@ -316,7 +316,7 @@ func TestOwnDirectories(t *testing.T) {
 // mode.
 func TestPlaceWrite(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("only root gives files away")
+		t.Skip("requires root")
 	}
 	at := place{dir: filepath.Join(t.TempDir(), "etc"), uid: 4711, gid: 4712}
 	for range 2 {
@@ -386,16 +386,16 @@ func TestRunning(t *testing.T) {
 	a.sup = sup
 	now, old := machineSpec(), machineSpec()
 	if a.running(now) != nil {
-		t.Error("there is no engine")
+		t.Error("got a spec although no engine is running")
 	}
 	sup.state.Process = &supervise.Info{}
 	if a.running(now) != now {
-		t.Error("one that has not said yet has the spec in force")
+		t.Error("engine that has not reported a configuration: want the current spec")
 	}
 	a.mu.configs = configsRecord{}.with("h1", old)
 	a.learn(a.runs(sup.state.Process), "h1")
 	if a.running(now) != old {
-		t.Error("it said with what it runs")
+		t.Error("want the spec that the engine reported")
 	}
 }
 
@@ -408,7 +408,7 @@ func TestWithoutSide(t *testing.T) {
 		t.Errorf("%v: %+v", ok, rest)
 	}
 	if rest, ok = withoutSide(rest); ok {
-		t.Errorf("no side is asked for: %+v", rest)
+		t.Errorf("got ok without a side disk: %+v", rest)
 	}
 	for name, tc := range map[string]struct {
 		steps []disk.Step

@@ -22,7 +22,7 @@ func (n *node) upgrade(program []byte) {
 		n.t.Fatal(err)
 	}
 	n.start()
-	n.until("the agent is at rest", func(st agentapi.Status) bool { return st.Converging == nil })
+	n.until("the agent is idle", func(st agentapi.Status) bool { return st.Converging == nil })
 }
 
 func due(st agentapi.Status) bool {
@@ -87,7 +87,7 @@ func TestUpgrade(t *testing.T) {
 	n.upgrade([]byte("#!/bin/sh\necho this is not it >&2\nexit 1\n"))
 	_, err = n.client.Restart(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "this is not it") || !strings.Contains(err.Error(), "previous binary is running again") {
-		t.Errorf("a program that does not come up: %v", err)
+		t.Errorf("a binary that does not come up: %v", err)
 	}
 	st = n.running()
 	if !due(st) || engine() != "new" {
@@ -98,6 +98,6 @@ func TestUpgrade(t *testing.T) {
 		said = said || p.Beside && strings.Contains(p.Why, "this is not it")
 	}
 	if !said {
-		t.Errorf("nobody says so: %+v", st.Problems)
+		t.Errorf("the rollback is not reported: %+v", st.Problems)
 	}
 }

@@ -101,7 +101,7 @@ func TestProvision(t *testing.T) {
 	n.start()
 	n.until("the next agent has converged", atRest)
 	if b, _ := os.ReadFile(motd); string(b) != "mine" || n.marks() != "tune" {
-		t.Errorf("a new agent did what nobody asked for: %q, %s", b, n.marks())
+		t.Errorf("a new agent ran steps without a PUT: %q, %s", b, n.marks())
 	}
 	n.put(n.spec)
 	if b, _ := os.ReadFile(motd); string(b) != "hello you\n" || n.marks() != "tune again" {
@@ -147,7 +147,7 @@ func TestProvisionRefused(t *testing.T) {
 		}
 	}
 	if st := n.status(); st.Spec != nil {
-		t.Error("a spec is in force")
+		t.Error("a spec was accepted")
 	}
 }
 

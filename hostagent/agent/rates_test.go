@@ -55,7 +55,7 @@ func TestRatesRecordOf(t *testing.T) {
 	}{
 		{"the same", data, side, true},
 		{"another name, grown", deviceID{UUID: "1", Name: "sdc", Bytes: 20}, side, true},
-		{"formatted anew", deviceID{UUID: "2", Name: "sda", Bytes: 10}, side, false},
+		{"reformatted", deviceID{UUID: "2", Name: "sda", Bytes: 10}, side, false},
 		{"another side", data, deviceID{Name: "sdb", Bytes: 6}, false},
 		{"a side that was formatted", data, deviceID{UUID: "3", Name: "sdb", Bytes: 5}, false},
 	} {
@@ -65,7 +65,7 @@ func TestRatesRecordOf(t *testing.T) {
 		}
 	}
 	if got := rec.of([]rated{{"/d", data}, {"/e", deviceID{UUID: "9"}}}, rated{"/s", side}); got != nil {
-		t.Errorf("with a store more: %+v", got)
+		t.Errorf("with an additional store: %+v", got)
 	}
 }
 
@@ -128,7 +128,7 @@ func TestLocked(t *testing.T) {
 	}
 	check(true)
 	if got, err := heldIn(strings.NewReader("1: POSIX  ADVISORY  WRITE 7 fe:01:99 0 EOF\n2: FLOCK  ADVISORY  WRITE 7 fe:01:98 0 EOF\n"), unix.Mkdev(0xfe, 1), 99); got || err != nil {
-		t.Errorf("somebody else's: %v, %v", got, err)
+		t.Errorf("unrelated locks: %v, %v", got, err)
 	}
 }
 
@@ -248,7 +248,7 @@ func TestRates(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := r.converge(a).Rates; got != nil {
-		t.Errorf("measured beside an engine: %+v", got)
+		t.Errorf("measured while an engine was running: %+v", got)
 	}
 	if err := lock.Close(); err != nil {
 		t.Fatal(err)
@@ -315,6 +315,6 @@ func TestRatesOfHungDisk(t *testing.T) {
 	}
 	released()
 	if st := r.converge(a); st.Rates == nil {
-		t.Errorf("not measured when it answers: %+v", st.Problems)
+		t.Errorf("not measured after the thaw: %+v", st.Problems)
 	}
 }

@@ -30,10 +30,10 @@ func TestRemovalRecords(t *testing.T) {
 		id          string
 		says        string // expected in the error
 	}{
-		{"nothing is there", "", false, spec.Cluster.ID, ""},
+		{"no records", "", false, spec.Cluster.ID, ""},
 		{"ours", claim(spec.Cluster.ID), true, spec.Cluster.ID, ""},
 		{"without a claim", "", true, spec.Cluster.ID, ""},
-		{"claimed, never made", claim(spec.Cluster.ID), false, spec.Cluster.ID, ""},
+		{"claimed, never set up", claim(spec.Cluster.ID), false, spec.Cluster.ID, ""},
 		{"a node of another cluster", "", true, other, "the node belongs to the cluster"},
 		{"claimed for another cluster", claim(spec.Cluster.ID), false, other, "claimed by the cluster"},
 		{"damaged", "{", true, spec.Cluster.ID, "node.json"},
@@ -99,7 +99,7 @@ func TestRemovalForgets(t *testing.T) {
 		}
 	}
 	if diff := cmp.Diff([]string{"remove the records in " + dir}, said); diff != "" {
-		t.Errorf("the second time there is nothing to say: %s", diff)
+		t.Errorf("want a report from the first call only: %s", diff)
 	}
 	if err := errors.Join(os.Remove(filepath.Join(dir, claimFile)), os.RemoveAll(filepath.Join(dir, "data"))); err != nil {
 		t.Fatal(err)
@@ -137,7 +137,7 @@ func TestRemovalConfiguration(t *testing.T) {
 	}{
 		{"none", "", false, ""},
 		{"ours", `{"cluster": {"name": "orders", "id": "` + spec.Cluster.ID + `"}}`, false, ""},
-		{"made from the spec", "{", true, ""},
+		{"generated from the spec", "{", true, ""},
 		{"another cluster's", `{"cluster": {"name": "other", "id": "1"}}`, false, `belongs to the cluster "other"`},
 		{"run by hand", `{"node_name": "a"}`, false, "belongs to the cluster"},
 		{"damaged", "{", false, "cannot be determined"},

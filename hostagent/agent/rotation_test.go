@@ -380,7 +380,7 @@ func (s *secured) secrets() {
 			if err != nil {
 				s.t.Fatal(err)
 			}
-			seek("an answer of "+name, b)
+			seek("a response of "+name, b)
 		}
 		err = filepath.WalkDir(n.dir, func(path string, d fs.DirEntry, err error) error {
 			rel, _ := filepath.Rel(n.dir, path)
@@ -467,7 +467,7 @@ func TestRotationOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := s.mesh(); err == nil || !strings.Contains(err.Error(), "b does not trust a") {
-		t.Errorf("nobody is cut off: %v", err)
+		t.Errorf("want node a to be cut off: %v", err)
 	}
 	s.want.CARotation = "2" // a proper rotation repairs the cluster
 	s.run(nil)
@@ -500,7 +500,7 @@ func TestCertificates(t *testing.T) {
 	s.run(nil) // once it has a CA, the agent continues automatically
 	engine := n.running().Engine
 	if want := net.JoinHostPort("127.0.0.1", strconv.Itoa(n.spec.Ports.HTTP)); engine.HTTPAddress != want {
-		t.Errorf("the agent asks at %s", engine.HTTPAddress)
+		t.Errorf("the agent queries the engine at %s", engine.HTTPAddress)
 	}
 	was := s.collectAnswered()["a"]
 	if was.Certificate == nil || !slices.Equal(was.Certificate.Hosts, []string{"127.0.0.1", "::1", "a", "a." + n.spec.Cluster.ID + ".holdfast", "localhost"}) || was.Rotation != "1" || was.Behind != "" {
@@ -540,7 +540,7 @@ func TestCertificates(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.start()
-	st := n.until("mended", func(st agentapi.Status) bool {
+	st := n.until("the files are repaired", func(st agentapi.Status) bool {
 		return st.Converging == nil && st.PKI != nil && st.PKI.Certificate != nil
 	})
 	if st.PKI.Certificate.Fingerprint == was.Certificate.Fingerprint || st.Engine.PID != engine.PID {

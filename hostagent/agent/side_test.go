@@ -44,7 +44,7 @@ func TestPreviousSide(t *testing.T) {
 		t.Helper()
 		got, sides := n.sides()
 		if got != walFailover || !cmp.Equal(recorded, sides) {
-			t.Errorf("%s: engine.json has %q, on record is %q; want %q and %q", when, got, sides, walFailover, recorded)
+			t.Errorf("%s: engine.json has %q, stores.json has %q; want %q and %q", when, got, sides, walFailover, recorded)
 		}
 	}
 	n.spec.WALFailover.Mode = agentapi.SideDiskMode
@@ -114,7 +114,7 @@ func TestAmongStores(t *testing.T) {
 
 	n.put(n.changed(func(s *agentapi.Spec) { s.WALFailover.Mode = agentapi.DisabledMode }))
 	if got, recorded := n.sides(); got != "disabled" || len(recorded) > 0 {
-		t.Errorf("engine.json has %q, on record is %q", got, recorded)
+		t.Errorf("engine.json has %q, stores.json has %q", got, recorded)
 	}
 	if _, err := n.client.Restart(t.Context()); err != nil {
 		t.Fatal(err)

@@ -85,7 +85,7 @@ func TestDrained(t *testing.T) {
 		return &api.NodeStores{Node: "a", NodeID: config.NodeID("c1", "a"), ClusterID: "c1", ConfigHash: "new", Stores: []api.Store{{Path: "/d1"}, {Path: "/d2"}}}
 	}
 	if !drained(spec, "new", good()) {
-		t.Error("an engine that has drained all is not believed")
+		t.Error("a fully drained engine does not count as drained")
 	}
 	for name, change := range map[string]func(*api.NodeStores){
 		"an earlier configuration": func(n *api.NodeStores) { n.ConfigHash = "old" },

@@ -38,7 +38,7 @@ func TestFailedStepInBackground(t *testing.T) {
 	again := func(what string, marks string) {
 		t.Helper()
 		if !a.convergeOnce(t.Context()) {
-			t.Fatal("the loop ends")
+			t.Fatal("convergeOnce returned false")
 		}
 		if len(a.problemsNow()) != 1 || !strings.Contains(a.problemsNow()[0].What, what) {
 			t.Errorf("%+v", a.problemsNow())

@@ -25,10 +25,10 @@ func TestDoubt(t *testing.T) {
 		why  string
 		over bool
 	}{
-		{"well", with(api.Partition{Leader: "a", AppliedIndex: 10, CommitIndex: 20}), supervise.State{}, "", false},
+		{"healthy", with(api.Partition{Leader: "a", AppliedIndex: 10, CommitIndex: 20}), supervise.State{}, "", false},
 		{"no leader", with(api.Partition{Name: "p2"}), supervise.State{}, "it has no leader for the partition p2", false},
 		{"far behind", with(api.Partition{Name: "default", Leader: "a", CommitIndex: 1000}), supervise.State{}, "it is 1000 entries behind in the partition default", false},
-		{"no member", with(api.Partition{Leader: "a", Waiting: "it joins"}), supervise.State{}, "it joins", false},
+		{"not a member", with(api.Partition{Leader: "a", Waiting: "it joins"}), supervise.State{}, "it joins", false},
 		{"broken", with(api.Partition{Leader: "a", Error: "its log is gone"}), supervise.State{}, "its log is gone", false},
 		{"quarantined", with(api.Partition{Error: "quarantined", StateHash: &api.StateHash{Quarantined: true}}), supervise.State{}, "", false},
 		{"it starts", agentapi.Engine{State: agentapi.EngineStarting}, supervise.State{}, "it does not respond", false},
@@ -51,11 +51,11 @@ func TestTrialClock(t *testing.T) {
 		starts, replayed time.Duration // when each phase ends; afterwards the engine has no leader
 		want             time.Duration
 	}{
-		"no data, and no answer":    {starts: time.Hour, want: 3 * time.Minute},
-		"much data, read at once":   {data: []int64{1200}, want: 3 * time.Minute},
-		"a long start":              {data: []int64{1200}, starts: 10 * time.Minute, want: 13 * time.Minute},
-		"a long log":                {data: []int64{1200}, starts: time.Minute, replayed: 5 * time.Minute, want: 8 * time.Minute},
-		"two stores, and no answer": {data: []int64{1200, 60}, starts: time.Hour, want: 24 * time.Minute},
+		"no data, and no response":    {starts: time.Hour, want: 3 * time.Minute},
+		"much data, read immediately": {data: []int64{1200}, want: 3 * time.Minute},
+		"a long start":                {data: []int64{1200}, starts: 10 * time.Minute, want: 13 * time.Minute},
+		"a long log":                  {data: []int64{1200}, starts: time.Minute, replayed: 5 * time.Minute, want: 8 * time.Minute},
+		"two stores, and no response": {data: []int64{1200, 60}, starts: time.Hour, want: 24 * time.Minute},
 	} {
 		at := func(d time.Duration) (st agentapi.Status) {
 			for _, s := range tc.data {

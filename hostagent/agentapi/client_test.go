@@ -83,10 +83,10 @@ func TestUnreachable(t *testing.T) {
 	_ = l.Close()
 	silent := serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	for name, path := range map[string]string{
-		"no socket":      filepath.Join(dir, "none.sock"),
-		"no directory":   filepath.Join(dir, strings.Repeat("x/", 80), "agent.sock"),
-		"nobody listens": closed,
-		"no answer":      silent,
+		"no socket":    filepath.Join(dir, "none.sock"),
+		"no directory": filepath.Join(dir, strings.Repeat("x/", 80), "agent.sock"),
+		"no listener":  closed,
+		"no response":  silent,
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)

@@ -32,13 +32,13 @@ func TestDiffSteps(t *testing.T) {
 			{"provision.tune.shell.inline", Hidden, Hidden, false}}},
 		{"a long value", func(s *Spec) { s.Provision[1].Shell.Env["A"] = strings.Repeat("x", 81) }, []Change{
 			{"provision.tune.shell.env.A", Hidden, Hidden, false}}},
-		{"an empty value more", func(s *Spec) { s.Provision[1].Shell.Env["B"] = "" }, []Change{
+		{"an added empty value", func(s *Spec) { s.Provision[1].Shell.Env["B"] = "" }, []Change{
 			{"provision.tune.shell.env.B", "", Hidden, false}}},
 		{"another secret", func(s *Spec) { s.Provision[1].Shell.SecretEnv["PW"] = "db2" }, []Change{
 			{"provision.tune.shell.secret_env.PW", Hidden, Hidden, false}}},
 		{"the order", func(s *Spec) { s.Provision[0], s.Provision[1] = s.Provision[1], s.Provision[0] }, []Change{
 			{"provision", "motd, tune", "tune, motd", false}}},
-		{"one less", func(s *Spec) { s.Provision = s.Provision[:1] }, []Change{
+		{"a removed step", func(s *Spec) { s.Provision = s.Provision[:1] }, []Change{
 			{"provision.tune.shell.env.A", Hidden, "", false},
 			{"provision.tune.shell.inline", Hidden, "", false},
 			{"provision.tune.shell.secret_env.PW", Hidden, "", false},

@@ -47,14 +47,14 @@ func TestGuard(t *testing.T) {
 			d.MajMin = "254:0"
 			f.table[1].Major, f.table[1].Minor = 254, 0
 		}, "root file system"},
-		{"mounted anew since the agent looked", func(_ *Disk, f *facts) { f.table[1].Minor = 9 }, "the agent sees"},
+		{"remounted since the agent's status", func(_ *Disk, f *facts) { f.table[1].Minor = 9 }, "the agent sees"},
 		{"unmounted since", func(_ *Disk, f *facts) { f.table = f.table[:1] }, "the agent sees"},
 		{"hidden by another mount", func(_ *Disk, f *facts) {
 			f.table = append(f.table, mountinfo.Mount{ID: 9, Parent: 2, Major: 7, Minor: 9, Root: "/", Point: "/srv/c/nodes/a/data1"})
 		}, "the agent sees"},
 		{"a real disk", func(_ *Disk, f *facts) { f.backing = "" }, "not a loop device"},
-		{"another's image", func(_ *Disk, f *facts) { f.backing = "/srv/other/disks/a-data1.img" }, "outside the cluster's directory"},
-		{"a directory that only begins alike", func(_ *Disk, f *facts) { f.backing = "/srv/c2/disks/a-data1.img" }, "outside the cluster's directory"},
+		{"another cluster's image", func(_ *Disk, f *facts) { f.backing = "/srv/other/disks/a-data1.img" }, "outside the cluster's directory"},
+		{"a directory with the same prefix", func(_ *Disk, f *facts) { f.backing = "/srv/c2/disks/a-data1.img" }, "outside the cluster's directory"},
 		{"mounted outside", func(d *Disk, f *facts) {
 			d.Path, d.Mountpoint, f.table[1].Point = "/mnt/store", "/mnt", "/mnt"
 		}, "outside the cluster's directory"},

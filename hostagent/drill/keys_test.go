@@ -31,7 +31,7 @@ func TestVerify(t *testing.T) {
 		want NodeResult
 	}{
 		{"right", func(_ int, p string) ([]api.KVPair, error) { return all[p], nil }, NodeResult{Keys: 3}},
-		{"what failed may be there", func(_ int, p string) ([]api.KVPair, error) { return append([]api.KVPair{pair(0, 2)}, all[p]...), nil }, NodeResult{Keys: 3}},
+		{"a failed write may exist", func(_ int, p string) ([]api.KVPair, error) { return append([]api.KVPair{pair(0, 2)}, all[p]...), nil }, NodeResult{Keys: 3}},
 		{"behind, then right", func(round int, p string) ([]api.KVPair, error) {
 			if round < 10 {
 				return nil, nil

@@ -141,7 +141,7 @@ func TestWatchAsks(t *testing.T) {
 		cancel()
 		w.wait()
 		if len(w.mu.events) != 0 {
-			t.Errorf("events %+v of a node that was never there", w.mu.events)
+			t.Errorf("events %+v of a node that never responded", w.mu.events)
 		}
 	})
 }

@@ -34,7 +34,7 @@ func (m messages) next(t *testing.T) string {
 	case got := <-m:
 		return got
 	case <-t.Context().Done():
-		t.Fatal("nothing came")
+		t.Fatal("no message was received")
 		return ""
 	}
 }

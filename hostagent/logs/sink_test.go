@@ -198,7 +198,7 @@ file-defaults:
 		}
 		dropped := b.metric("log_messages_dropped", fileSink)
 		if err := b.logs.Flush(expired(t)); err == nil {
-			t.Error("a flush came back while the disk hung")
+			t.Error("Flush succeeded while the disk hung")
 		}
 		hang.Release()
 		b.flush()
@@ -399,7 +399,7 @@ func TestFailing(t *testing.T) {
 			t.Errorf("%d errors were counted", got)
 		}
 		if n := strings.Count(b.stderr.String(), "a log sink is failing: sink=file-groups.default error=\"no space"); n != 1 {
-			t.Errorf("told %d times:\n%s", n, b.stderr.String())
+			t.Errorf("reported %d times:\n%s", n, b.stderr.String())
 		}
 	})
 }

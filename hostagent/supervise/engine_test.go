@@ -143,7 +143,7 @@ func TestLastExit(t *testing.T) {
 	st := until(t, s, "exit", func(st State) bool { return st.LastExit != "" })
 	for _, want := range []string{"exited with code 3", "bind: address already in use"} {
 		if !strings.Contains(st.LastExit, want) {
-			t.Errorf("%q does not say %q", st.LastExit, want)
+			t.Errorf("%q does not contain %q", st.LastExit, want)
 		}
 	}
 	if err := s.Stop(t.Context()); err != nil {

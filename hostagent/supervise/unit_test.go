@@ -42,7 +42,7 @@ func TestDecideUnit(t *testing.T) {
 		{"a new spec while systemd waits", with(func(f *unitFacts) { f.active, f.sub, f.due = activating, autoRestart, true }), restartUnit},
 		{"on its way", with(func(f *unitFacts) { f.active, f.sub, f.due = activating, "start", true }), ""},
 		{"its configuration is refused", with(func(f *unitFacts) { f.active = failed }), ""},
-		{"refused, and there is another one", with(func(f *unitFacts) { f.active, f.due = failed, true }), startUnit},
+		{"refused, and a new configuration arrived", with(func(f *unitFacts) { f.active, f.due = failed, true }), startUnit},
 		{"stopped by hand", with(func(f *unitFacts) { f.active = inactive }), ""},
 		{"restart", with(func(f *unitFacts) { f.replace = true }), restartUnit},
 		{"restart while it stops", with(func(f *unitFacts) { f.replace, f.active = true, deactivating }), ""},
@@ -71,10 +71,10 @@ func TestEnded(t *testing.T) {
 		{"never ran", lastProcess{}, lastProcess{}, 0, false},
 		{"started", lastProcess{}, lastProcess{pid: 7}, 0, false},
 		{"ended", lastProcess{pid: 7}, lastProcess{pid: 7, code: cldKilled}, 7, true},
-		{"told already", lastProcess{pid: 7, code: cldKilled}, lastProcess{pid: 7, code: cldKilled}, 0, false},
+		{"already reported", lastProcess{pid: 7, code: cldKilled}, lastProcess{pid: 7, code: cldKilled}, 0, false},
 		{"started again", lastProcess{pid: 7, code: cldKilled}, lastProcess{pid: 8}, 0, false},
-		{"ended and started between two looks", lastProcess{pid: 7}, lastProcess{pid: 8}, 7, false},
-		{"came and went between two looks", lastProcess{pid: 7, code: cldExited}, lastProcess{pid: 8, code: cldExited}, 8, true},
+		{"exited and restarted between two polls", lastProcess{pid: 7}, lastProcess{pid: 8}, 7, false},
+		{"started and exited between two polls", lastProcess{pid: 7, code: cldExited}, lastProcess{pid: 8, code: cldExited}, 8, true},
 	} {
 		if pid, known := ended(tc.old, tc.now); pid != tc.pid || known != tc.known {
 			t.Errorf("%s: %d %v, want %d %v", tc.name, pid, known, tc.pid, tc.known)
@@ -92,7 +92,7 @@ func TestParseUnit(t *testing.T) {
 		t.Errorf("%+v, %v", got, err)
 	}
 	if _, err := parseUnit("MainPID=x\n"); err == nil {
-		t.Error("a pid that is none")
+		t.Error("an invalid PID was accepted")
 	}
 }
 
@@ -392,12 +392,12 @@ func TestUnitHeld(t *testing.T) {
 	u.cgroup = func(string) []int { return []int{os.Getpid(), pid} }
 	u.mu.Unlock()
 	u.SetReady(true)
-	expect(t, u, "held, the next agent says", held)
+	expect(t, u, "the next agent reports it as held", held)
 	if more := openPidfds(t) - before; more != 1 {
 		t.Errorf("%d more processes are waited for, want the one that is held", more)
 	}
 	if asked := sys.asked(); asked != "" {
-		t.Errorf("asked for %s while the predecessor is held", asked)
+		t.Errorf("requested %s while the predecessor is held", asked)
 	}
 	_ = child.Process.Kill()
 	expect(t, u, "a new one", func(st State) bool { return st.Process != nil && st.Process.PID != pid && !st.Killed })
@@ -439,7 +439,7 @@ func TestUnitAsksWithPauses(t *testing.T) {
 	expect(t, u, "systemctl fails", func(st State) bool { return st.Err != nil })
 	time.Sleep(300 * time.Millisecond) // time in which a loop would spin
 	if n := broken.asked.Load(); n > 5 {
-		t.Errorf("asked %d times", n)
+		t.Errorf("systemctl was called %d times", n)
 	}
 }
 
@@ -455,7 +455,7 @@ func TestUnitAsksWithPausesAfterAnEnd(t *testing.T) {
 		broken.after.Store(1)
 		time.Sleep(10 * lookEvery)
 		if n := broken.asked.Load(); n != 10 {
-			t.Errorf("asked %d times", n)
+			t.Errorf("systemctl was called %d times", n)
 		}
 	})
 }

@@ -51,7 +51,7 @@ func TestEscapePathAsSystemd(t *testing.T) {
 	for _, p := range paths {
 		out, err := exec.CommandContext(t.Context(), program, "--path", "--", p).Output()
 		if got := escapePath(p); err != nil || strings.TrimSuffix(string(out), "\n") != got {
-			t.Errorf("%q: %q, systemd says %q %v", p, got, out, err)
+			t.Errorf("%q: got %q, systemd-escape returns %q %v", p, got, out, err)
 		}
 	}
 }
@@ -116,7 +116,7 @@ func readWords(t *testing.T, s string, command bool) []string {
 func value(t *testing.T, text, name string) string {
 	values := directives(text)[name]
 	if len(values) != 1 {
-		t.Fatalf("%s is there %d times in:\n%s", name, len(values), text)
+		t.Fatalf("%s occurs %d times in:\n%s", name, len(values), text)
 	}
 	return values[0]
 }
@@ -177,7 +177,7 @@ func FuzzInjection(f *testing.F) {
 		}
 		m, ok := files[unitDir+MountName(store)]
 		if !ok || readLine(value(t, m, "Where")) != store {
-			t.Fatalf("the mount unit of %q is not there: %q", store, m)
+			t.Fatalf("the mount unit of %q is missing or wrong: %q", store, m)
 		}
 	})
 }

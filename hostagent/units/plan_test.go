@@ -260,7 +260,7 @@ func TestDoEndsAtTheFirstFailure(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := Do(ctx, f, []Action{{Kind: Delete, Target: "/a"}}, nil); !errors.Is(err, context.Canceled) {
-		t.Errorf("called off: %v", err)
+		t.Errorf("canceled: %v", err)
 	}
 }
 
@@ -284,7 +284,7 @@ func TestParseShow(t *testing.T) {
 		t.Error(diff)
 	}
 	if _, err := parseShow("Id=a\nActiveEnterTimestamp=@soon\n"); err == nil {
-		t.Error("a time that is none")
+		t.Error("an invalid time was accepted")
 	}
 }
 

@@ -96,7 +96,7 @@ func awaitOver(t *testing.T, h *Hang, byProgram bool) {
 	select {
 	case <-h.Over():
 	case <-time.After(stalltest.Bound):
-		t.Fatal("it hangs on")
+		t.Fatal("the file system is still frozen")
 	}
 	if err := h.Err(); err != nil {
 		t.Error(err)
@@ -170,7 +170,7 @@ func TestProgramKilled(t *testing.T) {
 	said, err := bufio.NewReader(out).ReadString('\n')
 	pid, found := strings.CutPrefix(strings.TrimSpace(said), "hangs ")
 	if err != nil || !found {
-		t.Fatalf("the program says %q, %v", said, err)
+		t.Fatalf("the program printed %q, %v", said, err)
 	}
 	w := stalltest.Write(t, point)
 	w.Held()
@@ -191,7 +191,7 @@ func gone(t *testing.T, pid string) {
 			return
 		}
 	}
-	t.Errorf("the thawer, pid %s, stays", pid)
+	t.Errorf("the thawer, pid %s, did not exit", pid)
 }
 
 // If the thawer is killed, the calling program thaws. If watch does not thaw after the thawer's exit, the test fails
@@ -274,7 +274,7 @@ func TestFrozenByAnother(t *testing.T) {
 		t.Error(err)
 	}
 	if !stalltest.Thaw(point) {
-		t.Error("it was thawed by who did not freeze it")
+		t.Error("another process's freeze was thawed")
 	}
 }
 
@@ -295,7 +295,7 @@ func TestLateWatch(t *testing.T) {
 		h.watch()
 	}
 	if !stalltest.Thaw(point) {
-		t.Error("it was thawed by who did not freeze it")
+		t.Error("another process's freeze was thawed")
 	}
 }
 

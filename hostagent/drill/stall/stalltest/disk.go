@@ -34,7 +34,7 @@ func Disk(t *testing.T) string {
 func Mount(t *testing.T, image, point string) {
 	t.Helper()
 	if os.Getuid() != 0 {
-		t.Skip("freezing a file system needs root")
+		t.Skip("requires root")
 	}
 	if _, err := os.Stat("/dev/loop-control"); err != nil {
 		t.Skipf("no loop devices here: %v", err)
@@ -125,11 +125,11 @@ func (w *Writer) Held() {
 		}
 		select {
 		case <-w.done:
-			w.t.Fatal("the write came through: the file system does not hang")
+			w.t.Fatal("the write completed: the file system is not frozen")
 		default:
 		}
 	}
-	w.t.Fatal("the writer never came to hang")
+	w.t.Fatal("the writer never blocked")
 }
 
 // Done waits until the write has completed.
@@ -138,6 +138,6 @@ func (w *Writer) Done() {
 	select {
 	case <-w.done:
 	case <-time.After(Bound):
-		w.t.Fatal("the file system hangs on")
+		w.t.Fatal("the file system is still frozen")
 	}
 }
