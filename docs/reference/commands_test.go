@@ -27,7 +27,8 @@ var (
 // connectionFlags are shared by all commands that call a node.
 var connectionFlags = []string{"-ca-file", "-client-cert", "-client-key", "-datacenter", "-http-addr", "-tls-server-name", "-token-file"}
 
-// coveredElsewhere has the descriptions whose end, from a text on, repeats another page.
+// coveredElsewhere lists the commands whose description repeats another page. The text starting at from is replaced by
+// link.
 var coveredElsewhere = map[string]struct{ from, link string }{
 	"holdfast cert":      {"Host agents keep certificates", "[TLS and certificates](../guides/tls.md)"},
 	"holdfast engine":    {"Keys:", "[Engine configuration](configuration.md) for keys, signals and logging"},
@@ -40,7 +41,7 @@ type option struct{ flag, line string }
 
 // A helpText is the help of one command.
 type helpText struct {
-	name        string // with "holdfast"
+	name        string // including "holdfast"
 	description string // with the usage line and examples
 	options     []option
 }
@@ -101,7 +102,8 @@ func helpTexts(t *testing.T, name []string) []helpText {
 	return all
 }
 
-// sharedOptions returns the lines, by flag, that at least three commands have, and most of those with that flag.
+// sharedOptions returns the shared option lines, by flag. A line is shared if at least three commands have it, and they
+// are the majority of the commands with that flag.
 func sharedOptions(all []helpText) map[string]string {
 	uses, same := map[string]int{}, map[option]int{}
 	for _, c := range all {
@@ -119,8 +121,9 @@ func sharedOptions(all []helpText) map[string]string {
 	return shared
 }
 
-// paragraphs returns a description without what the heading or a subcommand says. A long paragraph
-// that is in printed refers to its first command; others are added to printed.
+// paragraphs returns a command's description, omitting what its heading or a subcommand already shows. A long paragraph
+// that is already in printed is replaced by a reference to the first command that has it. Other paragraphs are added to
+// printed.
 func paragraphs(c helpText, all []helpText, printed map[string]string) []string {
 	var kept []string
 	for p := range strings.SplitSeq(strings.TrimSpace(c.description), "\n\n") {

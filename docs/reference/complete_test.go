@@ -21,9 +21,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 )
 
-// TestEverythingIsOnAPage: whatever a user can write or ask for is on the page that it
-// belongs to. Seen to fail with one key, variable, route and field each taken out of
-// its page.
+// TestEverythingIsOnAPage checks that every key, variable, route and field is documented on its reference page. It
+// fails if any of them is removed from the page.
 func TestEverythingIsOnAPage(t *testing.T) {
 	variable := regexp.MustCompile(`^HOLDFAST_[A-Z_]+[A-Z]$`)
 	route := regexp.MustCompile(`^(?:GET |PUT |POST )?(/(?:v1|_status|ui)/?[\w/]*)$`)
@@ -68,7 +67,7 @@ func checks(t *testing.T) []string {
 	return all
 }
 
-// fields are the names that a type has in a file, those of blocks within it too.
+// fields returns the JSON field names of a type, including those of nested types.
 func fields(of reflect.Type) []string {
 	names := map[string]bool{}
 	var add func(reflect.Type)
@@ -90,8 +89,8 @@ func fields(of reflect.Type) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// literals are the strings of the program's source, below directories or in files, that
-// match; of an expression with a group, what is in the group.
+// literals returns the matching string literals in the given source files and directories. If match has a group, it
+// returns the group's text.
 func literals(t *testing.T, match *regexp.Regexp, places ...string) []string {
 	t.Helper()
 	found := map[string]bool{}

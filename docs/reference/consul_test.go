@@ -13,10 +13,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 )
 
-// An endpoint is one of Consul's, with its methods there. Lacks is what is served of it in part.
+// An endpoint is a Consul endpoint with the methods that Consul supports. For a partly supported endpoint, lacks
+// describes the difference.
 type endpoint struct{ path, methods, lacks string }
 
-// consulAPI are the endpoints of Consul's Community Edition, by its own chapters. Whether one is served is the router's to say.
+// consulAPI lists the endpoints of Consul's Community Edition by chapter. The router determines which of them are
+// served.
 var consulAPI = []struct {
 	chapter   string
 	endpoints []endpoint
@@ -159,7 +161,7 @@ var ours = map[string]bool{"/v1/agent/drain": true, "/v1/operator/level": true, 
 	"/v1/operator/migration/check": true, "/v1/operator/migration/changes": true, "/v1/operator/migration/complete": true,
 }
 
-// routed is an endpoint's path as the router has it: from a name on, all is below one path.
+// routed converts an endpoint's path to the router's form by cutting it at the first upper-case placeholder.
 func routed(path string) string {
 	before := ""
 	for part := range strings.SplitAfterSeq(path, "/") {
@@ -171,7 +173,8 @@ func routed(path string) string {
 	return path
 }
 
-// consulEndpoints says which endpoints are served, by the router's own table. Seen to fail with a route that has no line here.
+// consulEndpoints renders which endpoints are served, according to the route table. It fails the test if a route is
+// missing from consulAPI.
 func consulEndpoints(t *testing.T) string {
 	served, listed := map[string][]string{}, map[string]bool{}
 	for _, r := range httpapi.Routes() {

@@ -1,14 +1,14 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package reference holds the pages beside it to the code. What can be said by the
-// code is written into them between two markers, by `make generate`:
+// Package reference checks the pages in this directory against the code. `make generate` writes the parts that can be
+// derived from the code between two markers:
 //
 //	<!-- generated: NAME -->
 //	…
 //	<!-- end: NAME -->
 //
-// What people write there has to name every key, variable, route and file that exists.
+// The handwritten parts must mention every key, variable, route and file that exists.
 package reference
 
 import (
@@ -26,8 +26,8 @@ import (
 
 var update = flag.Bool("update", false, "write the generated parts of the pages")
 
-// TestGenerated compares the generated parts of the pages with what the code says.
-// Seen to fail with another default of a setting and with a word changed in a page.
+// TestGenerated checks that the generated parts of the pages are up to date. It fails if a setting's default changes or
+// a generated part is edited.
 func TestGenerated(t *testing.T) {
 	for _, part := range []struct {
 		page, name string

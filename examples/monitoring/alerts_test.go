@@ -11,8 +11,7 @@ import (
 	"testing"
 )
 
-// targetLabels come with every series from the scrape configuration; the
-// engine adds the others to some.
+// The scrape configuration adds targetLabels to every series. The engine adds engineLabels to some.
 var (
 	targetLabels = []string{"cluster", "node", "instance"}
 	engineLabels = []string{"partition", "store", "sink", "certificate"}
@@ -23,9 +22,8 @@ var (
 	byClause  = regexp.MustCompile(`^(?:sum|count) by \(([^)]*)\)`)
 )
 
-// TestAlerts: somebody who is woken finds what it is, what to do, and a
-// section of the runbook. Seen to fail with a renamed section, and with
-// $labels.node in an alert of a whole cluster.
+// TestAlerts checks that every alert has a summary, a description, a test and a runbook section. It fails if a section
+// is renamed, or if a cluster-wide alert uses $labels.node.
 func TestAlerts(t *testing.T) {
 	runbook, err := os.ReadFile("RUNBOOK.md")
 	if err != nil {

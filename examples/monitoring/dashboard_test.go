@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// TestDashboard: Grafana imports almost anything and shows it wrong; so what
-// it would not complain about is looked at here.
+// TestDashboard checks for mistakes that Grafana would import without an error and then display incorrectly.
 func TestDashboard(t *testing.T) {
 	d := readDashboard(t)
 	const grafana12 = 41
@@ -24,7 +23,7 @@ func TestDashboard(t *testing.T) {
 	if want := []string{"datasource", "cluster", "node"}; !slices.Equal(names, want) {
 		t.Errorf("variables %q, want %q", names, want)
 	}
-	for _, want := range []string{"Secondary duration", "Primary duration", "Switch count"} { // the charts that the seeds promise
+	for _, want := range []string{"Secondary duration", "Primary duration", "Switch count"} { // required charts
 		if !slices.ContainsFunc(d.Panels, func(p panel) bool { return p.Title == want }) {
 			t.Errorf("there is no chart %q", want)
 		}

@@ -1,10 +1,9 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package monitoring tests the files beside it: that they parse, that every
-// metric they name exists, that every alert is tested and explained. What
-// promtool thinks of them is asked where $PROMTOOL names one (`make monitoring`
-// builds it).
+// Package monitoring tests the files in this directory: they must parse, every metric that they use must exist, and
+// every alert must be tested and documented. If $PROMTOOL is set, promtool checks them too. `make monitoring` builds
+// promtool.
 package monitoring
 
 import (
@@ -46,7 +45,7 @@ func readRules(t *testing.T) (all []rule) {
 	return all
 }
 
-// decodeYAML refuses fields that out does not have.
+// decodeYAML decodes a file into out and rejects unknown fields.
 func decodeYAML(t *testing.T, name string, out any) {
 	t.Helper()
 	f, err := os.Open(name)
@@ -61,7 +60,7 @@ func decodeYAML(t *testing.T, name string, out any) {
 	}
 }
 
-// panel is what the tests look at in a panel of dashboard.json.
+// panel holds the fields of a dashboard.json panel that the tests check.
 type panel struct {
 	ID         int    `json:"id"`
 	Type       string `json:"type"`
@@ -111,7 +110,7 @@ func readDashboard(t *testing.T) (d dashboard) {
 	return d
 }
 
-// expressions are all of the dashboard by where they stand.
+// expressions returns all PromQL expressions of the dashboard, keyed by location.
 func (d *dashboard) expressions() map[string]string {
 	out := map[string]string{}
 	for _, p := range d.Panels {

@@ -25,10 +25,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// awaited are metrics that the rules and the dashboard use and that no part of
-// the program measures yet, by what their names begin with. A list counts only
-// while nothing of its kind is measured: with the first of them, all have to be
-// there under these names, and the list can go.
+// awaited lists, by prefix, the metrics that the rules or the dashboard use but that the test cluster does not export.
+// If the source contains any metric with a prefix, it must contain the listed metrics under exactly these names.
+// Otherwise they are exempt from the check.
 var awaited = map[string][]string{
 	"storage.wal.": {
 		"storage.wal.failover.active",
@@ -50,18 +49,18 @@ var awaited = map[string][]string{
 		"raft.logstore.verifier.repaired_failures",
 		"raft.logstore.verifier.write_checksum_failures",
 	},
-	"http.connections.": { // where there were too many
+	"http.connections.": { // only when the connection limit is reached
 		"http.connections.refused",
 	},
-	"security.certificate.": { // of a cluster that has them
+	"security.certificate.": { // only with TLS
 		"security.certificate.ending",
 	},
-	"backup.": { // of a cluster that has them
+	"backup.": { // only with scheduled backups
 		"backup.failing",
 		"backup.interval",
 		"backup.last.time",
 	},
-	"process.": { // of an engine that is a process of its own
+	"process.": { // only if the engine runs in its own process
 		"process.unlocked_bytes",
 	},
 	"log.messages.": {
@@ -72,10 +71,9 @@ var awaited = map[string][]string{
 // foreign are metrics of Prometheus itself.
 var foreign = []string{"up", "ALERTS"}
 
-// TestMetrics: every metric that rules and dashboard name is one that engines
-// show, under that name, and every one that they show is described. Renaming one breaks
-// this test: seen with kv.elected, with a letter changed in a rule, and with a line
-// taken out of the catalogue.
+// TestMetrics checks that the engines export every metric that the rules and the dashboard use, and that every exported
+// metric is in the catalogue. It fails if kv.elected is renamed, a name in a rule is misspelled, or a catalogue entry
+// is removed.
 func TestMetrics(t *testing.T) {
 	used := map[string]string{} // metric → where
 	for _, r := range readRules(t) {
@@ -105,8 +103,8 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-// described tells whether the catalogue has a metric of an engine's own. Those of the
-// Go runtime and the process come described.
+// described reports whether a metric is in the catalogue. Go runtime and process metrics have their own descriptions
+// and always pass.
 func described(name string) bool {
 	if strings.HasPrefix(name, "go_") || strings.HasPrefix(name, "process_") {
 		return true
@@ -118,7 +116,7 @@ func described(name string) bool {
 	})
 }
 
-// known tells whether the source measures the metric, or it is awaited.
+// known reports whether name is in awaited, and is either found in the source or exempt.
 func known(name string, source *literals) bool {
 	dotted := func(n string) bool {
 		return prometheusName(n) == name || prometheusName(n)+"_sum" == name || prometheusName(n)+"_count" == name
@@ -131,7 +129,7 @@ func known(name string, source *literals) bool {
 	return false
 }
 
-// shownByCluster are the names that three engines show after some writes.
+// shownByCluster returns the metric names that three engines export after some writes and a leader change.
 func shownByCluster(t *testing.T) map[string]bool {
 	t.Helper()
 	c := cluster.New(t, cluster.Options{})
@@ -142,8 +140,8 @@ func shownByCluster(t *testing.T) map[string]bool {
 	c.Stop(leader)
 	c.LeaderOther("default", leader)
 	names := map[string]bool{}
-	// A leader looks at its followers twice in its lease of 500 ms, and raft
-	// reports how busy its loops are once a second.
+	// A leader checks its followers twice per 500 ms lease, and raft reports the saturation of its loops once per
+	// second.
 	cluster.Eventually(t, "raft's own metrics", func() error {
 		w := httptest.NewRecorder()
 		telemetry.Process().Prometheus().ServeHTTP(w, httptest.NewRequest("GET", "/", nil))
@@ -163,10 +161,10 @@ func shownByCluster(t *testing.T) map[string]bool {
 	return names
 }
 
-// literals are the strings of the program's source that a name may be made of.
+// literals holds the string literals of the production code, from which metric names may be built.
 type literals struct{ all map[string]bool }
 
-// measures tells whether the name is there, whole or as a prefix and a rest.
+// measures reports whether name occurs as one literal, or as a prefix and a suffix.
 func (l *literals) measures(name string) bool {
 	if l.all[name] {
 		return true
@@ -179,7 +177,7 @@ func (l *literals) measures(name string) bool {
 	return false
 }
 
-// begins tells whether anything is measured whose name begins so.
+// begins reports whether any literal starts with prefix.
 func (l *literals) begins(prefix string) bool {
 	for s := range l.all {
 		if strings.HasPrefix(s, prefix) {
@@ -218,7 +216,7 @@ func measuredBySource(t *testing.T) *literals {
 	return l
 }
 
-// prometheusName is what engine/telemetry makes of a name.
+// prometheusName converts a dotted name as engine/telemetry does.
 func prometheusName(dotted string) string { return strings.ReplaceAll(dotted, ".", "_") }
 
 var (
@@ -227,9 +225,8 @@ var (
 	operators  = []string{"and", "or", "unless", "bool"}
 )
 
-// metricNames are the metrics of an expression of PromQL, as far as rules and
-// dashboard use the language: what is left once functions, operators, labels
-// and durations are taken away.
+// metricNames returns the metric names in a PromQL expression by removing functions, operators, labels and durations.
+// It supports only the subset of PromQL that the rules and the dashboard use.
 func metricNames(expr string) (names []string) {
 	for _, word := range identifier.FindAllString(noMetric.ReplaceAllString(expr, " "), -1) {
 		if !strings.HasSuffix(word, "(") && !slices.Contains(operators, word) {
@@ -252,7 +249,7 @@ func TestMetricNames(t *testing.T) {
 	}
 }
 
-// TestAwaited: an awaited metric is excused only until its kind is measured.
+// TestAwaited checks that an awaited metric is exempt only while the source has no metric with its prefix.
 func TestAwaited(t *testing.T) {
 	for _, tc := range []struct {
 		name   string

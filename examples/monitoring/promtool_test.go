@@ -16,7 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// promtool runs $PROMTOOL and returns what it said.
+// promtool runs $PROMTOOL and returns its output.
 func promtool(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	tool := os.Getenv("PROMTOOL")
@@ -41,7 +41,7 @@ func TestPromtool(t *testing.T) {
 	}
 }
 
-// TestPromtoolDashboard has the dashboard's expressions parsed, as rules.
+// TestPromtoolDashboard checks that the dashboard's expressions parse, by passing them to promtool as recording rules.
 func TestPromtoolDashboard(t *testing.T) {
 	d := readDashboard(t)
 	all := d.expressions()
@@ -58,8 +58,8 @@ func TestPromtoolDashboard(t *testing.T) {
 	}
 }
 
-// TestEveryAlertMatters takes each alert out, and then what it waits for, and
-// expects rules_test.yml to notice.
+// TestEveryAlertMatters disables each alert, and separately removes its "for" duration, and expects rules_test.yml to
+// fail.
 func TestEveryAlertMatters(t *testing.T) {
 	for i, r := range readRules(t) {
 		mutations := map[string]func(*rule){"never fires": func(r *rule) { r.Expr = "vector(0) > 1" }}

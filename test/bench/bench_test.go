@@ -126,7 +126,7 @@ func TestRawLoop(t *testing.T) {
 	}
 }
 
-// A node that ends is noticed, with the end of its log; stopping ends the others.
+// A node's exit is reported with the end of its log, and stop terminates the other nodes.
 func TestProcesses(t *testing.T) {
 	dir := t.TempDir()
 	s := &system{name: "shell"}
@@ -162,7 +162,7 @@ func TestProcesses(t *testing.T) {
 	}
 }
 
-// A node that is kept is started again until it is to end.
+// With keep set, a node is restarted until it is stopped.
 func TestKeptProcess(t *testing.T) {
 	dir := t.TempDir()
 	p, err := launch([]string{"sh", "-c", "if test -e " + dir + "/second; then exec sleep 60; fi; touch " + dir + "/second"}, filepath.Join(dir, "log"), true)

@@ -12,9 +12,8 @@ import (
 	"path/filepath"
 )
 
-// makeDisk makes the disk of one node and returns its directory: an ext4 on a
-// loop device over a sparse image in dir, mounted below work; without root,
-// a directory in dir.
+// makeDisk creates a node's disk and returns its directory. As root, the disk is an ext4 file system on a loop device,
+// backed by a sparse image in dir and mounted under work. Otherwise it is a directory in dir.
 func makeDisk(ctx context.Context, dir, work, name string, size int64) (string, error) {
 	if !inNamespace() {
 		return os.MkdirTemp(dir, name+"-")
@@ -27,7 +26,7 @@ func makeDisk(ctx context.Context, dir, work, name string, size int64) (string, 
 	if err != nil {
 		return "", err
 	}
-	// The loop device keeps the file; nobody else needs its name.
+	// The loop device keeps the file open, so it can be unlinked.
 	defer func() { _ = os.Remove(image.Name()) }()
 	if err := image.Truncate(size); err != nil {
 		return "", err
@@ -35,7 +34,7 @@ func makeDisk(ctx context.Context, dir, work, name string, size int64) (string, 
 	if err := image.Close(); err != nil {
 		return "", err
 	}
-	// Initialized at once: otherwise the kernel goes on with it for minutes.
+	// Disable lazy initialization, which would keep the kernel writing to the disk for minutes.
 	if err := tool(ctx, "mkfs.ext4", "-q", "-F", "-E", "lazy_itable_init=0,lazy_journal_init=0,nodiscard", image.Name()); err != nil {
 		return "", err
 	}

@@ -23,10 +23,10 @@ import (
 
 var errFailed = errors.New("failed")
 
-// errNoDisks: without root there is nothing to freeze.
+// errNoDisks is returned without root, because there are no file systems to freeze.
 var errNoDisks = errors.New("stalls need root, for disks of their own and to freeze them: run `sudo make bench-stall`")
 
-// measureStalls runs the scenarios, each system alone and from new disks.
+// measureStalls runs the scenarios, one system at a time and each on new disks.
 func measureStalls(ctx context.Context, o options) (*stallReport, error) {
 	if !inNamespace() {
 		return nil, errNoDisks
@@ -80,7 +80,7 @@ func measureStalls(ctx context.Context, o options) (*stallReport, error) {
 	return r, nil
 }
 
-// measure runs one system through one scenario, and watches the bare disk meanwhile.
+// measure runs one system through one scenario, and concurrently measures the latency of the bare disk.
 func (r *stallReport) measure(ctx context.Context, o options, s scenario, name string, thawer *stall.Thawer, work, spare string, seed uint64) error {
 	progress("%s: %s, about %v", s.name, name, s.length().Round(time.Second))
 	sys := systemOf(o, name)
@@ -122,7 +122,7 @@ func systemOf(o options, name string) *system {
 	return failingOver(o)
 }
 
-// warmUp is the part of a scenario before its measurements: connections are made in it.
+// warmUp is the unmeasured start of a scenario, during which clients connect.
 const warmUp = time.Second
 
 // runScenario runs a started system through one scenario.
@@ -156,7 +156,7 @@ func runScenario(ctx context.Context, o options, s scenario, sys *system, thawer
 		load.Result
 		error
 	}
-	done := make(chan loaded, 1) // from the load's goroutine, once; waited for
+	done := make(chan loaded, 1) // receives the result of the goroutine below
 	began := time.Now()
 	go func() {
 		r, err := load.Start(loading, cmd, spec)
@@ -181,7 +181,7 @@ func runScenario(ctx context.Context, o options, s scenario, sys *system, thawer
 	return out, nil
 }
 
-// hang makes the stalls, in their order.
+// hang injects the scenario's stalls in order.
 func (out *outcome) hang(ctx context.Context, s scenario, sys *system, thawer *stall.Thawer, began time.Time) error {
 	for _, h := range s.stalls {
 		if err := pause(ctx, time.Until(began.Add(h.at))); err != nil {
@@ -215,10 +215,10 @@ func (out *outcome) hang(ctx context.Context, s scenario, sys *system, thawer *s
 	return nil
 }
 
-// hangAll hangs disks together and returns when all are back.
+// hangAll freezes the disks concurrently and returns when all are thawed.
 func hangAll(ctx context.Context, thawer *stall.Thawer, disks []string, d time.Duration) (stallResult, error) {
 	r := stallResult{began: time.Now()}
-	results := make(chan error, len(disks)) // one each
+	results := make(chan error, len(disks)) // one result per disk
 	for _, disk := range disks {
 		go func() { results <- hangOne(ctx, thawer, disk, d) }()
 	}
@@ -248,7 +248,7 @@ func hangOne(ctx context.Context, thawer *stall.Thawer, disk string, d time.Dura
 	}
 }
 
-// leaderName waits a while for a leader.
+// leaderName returns the name of the leader, waiting up to 5 seconds for one.
 func (s *system) leaderName(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -263,8 +263,8 @@ func (s *system) leaderName(ctx context.Context) (string, error) {
 	}
 }
 
-// awaitArmed waits until every log would fail over: a benchmark of failover that
-// is off for some reason would only look bad.
+// awaitArmed waits until every log is ready to fail over. Otherwise a benchmark with failover accidentally off would
+// report poor results instead of an error.
 func (s *system) awaitArmed(ctx context.Context) error {
 	if !s.withSides {
 		return nil
@@ -290,7 +290,7 @@ func (s *system) awaitArmed(ctx context.Context) error {
 	return nil
 }
 
-// account asks the engines what their failover logs did; etcd has none.
+// account adds the engines' failover counters to out. It does nothing for etcd.
 func (s *system) account(ctx context.Context, out *outcome) {
 	if s.name == peers {
 		return

@@ -19,7 +19,7 @@ import (
 
 const etcdClient, etcdPeer = 2379, 2380
 
-// etcdSystem is a cluster of etcd, each node a process of etcdpeer.
+// etcdSystem returns an etcd cluster whose nodes are etcdpeer processes.
 func etcdSystem(o options) *system {
 	s := &system{name: "etcd", ports: []int{etcdClient, etcdPeer}}
 	var cluster []string
@@ -40,8 +40,8 @@ func etcdSystem(o options) *system {
 	return s
 }
 
-// etcdLeader asks each node for its own id and the leader's, over etcd's JSON
-// gateway: the harness links no etcd.
+// etcdLeader returns the index of the leader in endpoints. It uses etcd's JSON gateway, because the harness does not
+// link etcd.
 func etcdLeader(ctx context.Context, endpoints []string) (int, error) {
 	for i, e := range endpoints {
 		req, err := http.NewRequestWithContext(ctx, http.MethodPost, e+"/v3/maintenance/status", strings.NewReader("{}"))
@@ -53,7 +53,7 @@ func etcdLeader(ctx context.Context, endpoints []string) (int, error) {
 			return 0, err
 		}
 		body, err := io.ReadAll(resp.Body)
-		_ = resp.Body.Close() // read to its end
+		_ = resp.Body.Close() // already fully read
 		if err != nil {
 			return 0, err
 		}
@@ -73,7 +73,7 @@ func etcdLeader(ctx context.Context, endpoints []string) (int, error) {
 	return 0, fmt.Errorf("no leader among %v yet", endpoints)
 }
 
-// buildPeer builds etcdpeer from this module's etcd. It takes minutes once.
+// buildPeer builds etcdpeer with this module's version of etcd. The first build takes minutes.
 func buildPeer(ctx context.Context, to string) error {
 	if _, err := os.Stat("etcdpeer"); err != nil {
 		return fmt.Errorf("building etcd: %w: run this in test/bench (make bench PEERS=1 does), or name a built one with -etcd", err)

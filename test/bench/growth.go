@@ -16,16 +16,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baredisk"
 )
 
-// job is what one node is given to write.
+// job is a write workload for one node.
 type job struct {
 	Keys      int  `json:"keys"`
 	ValueSize int  `json:"value_size"`
 	Writes    int  `json:"writes"`
 	Clients   int  `json:"clients"`
-	Plain     bool `json:"net_http"` // each client has a connection
+	Plain     bool `json:"net_http"` // one connection per client
 }
 
-// A growth is one way in which a job gets larger. Of 1 it makes a tenth, of 10 the whole.
+// A growth is one dimension in which a job is scaled. job(1) returns a tenth of the job, and job(10) the full job.
 type growth struct {
 	name string
 	job  func(tenths int) job
@@ -35,32 +35,32 @@ var growths = []growth{
 	{"keys", func(n int) job { return job{Keys: n * 1e6, ValueSize: 256, Writes: n * 1.2e6, Clients: 256} }},
 	{"values", func(n int) job { return job{Keys: 1e4, ValueSize: n * 512 << 10 / 10, Writes: 1.5e4, Clients: 16} }},
 	{"connections", func(n int) job { return job{Keys: 1e4, ValueSize: 256, Writes: 3e5, Clients: n * 100, Plain: true} }},
-	// A tenth stays below the log's limit, and the whole is eight times that.
+	// A tenth stays below the log's size limit, and the full job writes eight times that limit.
 	{"log", func(n int) job { return job{Keys: 1e4, ValueSize: 4096, Writes: n * 5e4, Clients: 64} }},
 }
 
-// growthDisk has room for three snapshots of the largest state, and its log.
+// growthDisk is the disk size in bytes. It fits three snapshots of the largest state, plus the log.
 const growthDisk = 40 << 30
 
-// chosenGrowths are those that -growth names.
+// chosenGrowths parses the value of -growth.
 func chosenGrowths(list string) ([]growth, error) {
 	return choose("-growth", list, growths, func(g growth) string { return g.name })
 }
 
-// grown is what a job cost its node.
+// grown holds the resources that a node used for a job.
 type grown struct {
 	job
 	Write  cell  `json:"write"`
-	Memory int64 `json:"memory_bytes"` // the most, while it was written to
-	Disk   int64 `json:"disk_bytes"`   // afterwards
-	// Start is from the start of the process until it answers with the last key.
+	Memory int64 `json:"memory_bytes"` // peak during the writes
+	Disk   int64 `json:"disk_bytes"`   // after the writes
+	// Start is the time from starting the process until it returns the last key.
 	Start       time.Duration `json:"start_ns"`
 	StartMemory int64         `json:"start_memory_bytes"`
-	// Bare is an append of one value to the node's disk.
+	// Bare is the latency of appending one value directly to the node's disk.
 	Bare rawResult `json:"bare_disk"`
 }
 
-// measureGrowth has a new node do each job, and a tenth of it.
+// measureGrowth runs each job at a tenth and at full size, each time on a new node.
 func measureGrowth(ctx context.Context, o options) (*growthReport, error) {
 	work, remove, err := makeWork()
 	if err != nil {
@@ -127,7 +127,7 @@ func grow(ctx context.Context, o options, work string, j job) (g grown, err erro
 	return g, err
 }
 
-// awaitValue waits until a leader answers with a key, which it does once it has applied its whole log.
+// awaitValue waits until the leader returns a key, which implies that it has applied its whole log.
 func (s *system) awaitValue(ctx context.Context, key string, size int) error {
 	c, err := api.New(api.Config{Addresses: s.endpoints})
 	if err != nil {

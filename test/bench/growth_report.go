@@ -9,7 +9,7 @@ import (
 	"text/tabwriter"
 )
 
-// growthReport is what jobs cost beside a tenth of them.
+// growthReport compares the cost of each job with that of a tenth of it.
 type growthReport struct {
 	Machine machine     `json:"machine"`
 	Rows    []growthRow `json:"growths"`

@@ -20,7 +20,7 @@ import (
 
 const holdfastServer, holdfastHTTP = 8300, 8500
 
-// The systems' addresses end in 1 to 3 and so on.
+// The last byte of each system's first address. Its other nodes use the following addresses.
 const (
 	ourFirst      = 1
 	peersFirst    = 11
@@ -28,17 +28,17 @@ const (
 	atOnceFirst   = 31
 )
 
-// holdfastSystem is a cluster of engines, as an agent would start them, without
-// failover, as make bench measures it.
+// holdfastSystem returns the cluster that make bench measures: engines without failover, started as an agent would
+// start them.
 func holdfastSystem(o options) *system { return engines(o, ours, ourFirst, false) }
 
-// failingOver is one whose logs fail over to side disks.
+// failingOver returns a cluster whose logs fail over to side disks.
 func failingOver(o options) *system { return engines(o, ours, ourFirst, true) }
 
-// disabledSystem is one beside it that is told not to.
+// disabledSystem returns a cluster with failover disabled, for comparison with failingOver.
 func disabledSystem(o options) *system { return engines(o, disabled, disabledFirst, false) }
 
-// atOnceSystem is one that writes to data disk and side disk at once.
+// atOnceSystem returns a cluster that writes to the data disk and the side disk concurrently.
 func atOnceSystem(o options) *system {
 	s := engines(o, atOnce, atOnceFirst, true)
 	s.prepare = func(ctx context.Context) error {
@@ -98,7 +98,7 @@ func engines(o options, name string, first int, failover bool) *system {
 	return s
 }
 
-// clusterID is any; the cluster lives as long as the benchmark.
+// clusterID is arbitrary, because the cluster exists only during the benchmark.
 const clusterID = "0b0e4c1e-6d9b-4a52-9d0c-6b1f0c6e7a10"
 
 // holdfastLeader returns the position of the leader among the endpoints.
@@ -115,7 +115,7 @@ func holdfastLeader(ctx context.Context, endpoints []string) (int, error) {
 	return position(endpoints, leader)
 }
 
-// position finds the endpoint on the host of an address.
+// position returns the index of the endpoint that has the same host as address.
 func position(endpoints []string, address string) (int, error) {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -129,12 +129,11 @@ func position(endpoints []string, address string) (int, error) {
 	return 0, fmt.Errorf("the leader %s is none of %v", address, endpoints)
 }
 
-// kv is Holdfast as one of the load's clients sees it: its operations go to
-// the nodes in turn, as etcd's client sends them.
+// kv is one load client for Holdfast. Like etcd's client, it sends operations to the nodes round-robin.
 type kv struct {
-	nodes []*api.Client // each prefers another node
-	own   []*api.Client // each knows one node only
-	next  int           // whose turn it is; a client does one operation at a time
+	nodes []*api.Client // each prefers a different node
+	own   []*api.Client // each uses only one node
+	next  int           // round-robin position; a client runs one operation at a time
 }
 
 func (s *kv) client() *api.Client {
@@ -168,7 +167,7 @@ func (s *kv) List(ctx context.Context, endpoint int, prefix string) (map[string]
 	return all, err
 }
 
-// connect makes the clients of a cell, which share an api.Client for each endpoint.
+// connect creates the clients of a cell. They share one api.Client per endpoint.
 func connect(spec load.Spec) (func(int) load.Client, func(), error) {
 	config := func(addresses ...string) api.Config {
 		c := api.Config{Addresses: addresses}

@@ -1,15 +1,15 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Command bench measures a three-node cluster on this machine, beside the
-// bare disk and, with -peers, beside etcd. With -scenario it measures what
-// clients see while disks hang, beside the same engine without failover and etcd.
-// With -growth it measures one node with a large job, beside a tenth of it.
-// With -topology it measures servers in different zones or regions, with TLS.
+// Command bench measures a three-node cluster on the local machine and compares it with the bare disk and, with -peers,
+// with etcd. It has three other modes:
 //
-// As root each node of each system has an ext4 of its own on a loop device;
-// otherwise each has a directory. All of it lives in a mount and a PID
-// namespace: when the benchmark ends, be it by SIGKILL, the kernel ends its
+//   - -scenario measures client latency while disks hang, compared with etcd and with the engine without failover.
+//   - -growth compares a large job on one node with a tenth of that job.
+//   - -topology measures servers in different zones or regions, with TLS.
+//
+// As root, each node gets its own ext4 file system on a loop device. Otherwise it gets a directory. As root, everything
+// also runs in a mount and a PID namespace, so that when the benchmark exits, even on SIGKILL, the kernel kills the
 // nodes, unmounts their disks and frees the space.
 package main
 
@@ -33,11 +33,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
 )
 
-// options are the command line.
+// options holds the parsed command line.
 type options struct {
 	chart string // path of an SVG file
 
-	nodes       int // of each cluster
+	nodes       int // per cluster
 	holdfast    string
 	peers       bool
 	etcd        string
@@ -56,16 +56,16 @@ type options struct {
 	rounds      int
 	json        bool
 	diskSize    int64
-	scenarios   []scenario // of stalls
-	growths     []growth   // with neither: throughput and latency
+	scenarios   []scenario // stall scenarios
+	growths     []growth   // if both are empty, throughput and latency are measured
 	rate        float64
 	clients     int
-	systems     []string // of the scenarios
-	runs        int      // of each stall, and of each row of a topology
+	systems     []string // systems to run in the scenarios
+	runs        int      // per stall scenario and per topology row
 	topology    topologyOptions
 }
 
-// thawerArg is the command line of the process that freezes and thaws.
+// thawerArg is the argument that starts the process that freezes and thaws disks.
 const thawerArg = "thawer"
 
 func main() {
@@ -86,7 +86,7 @@ func exit(err error) {
 	case err == nil:
 		os.Exit(0)
 	case errors.As(err, &code):
-		os.Exit(int(code)) // the inner process said what was wrong
+		os.Exit(int(code)) // the inner process has printed the error
 	case errors.Is(err, flag.ErrHelp):
 		os.Exit(2)
 	}
@@ -231,7 +231,7 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	return o, nil
 }
 
-// choose returns what the value of a flag names: nothing, all, or some with commas between them.
+// choose parses a flag value that is empty, "all", or a comma-separated list of names, and returns the selected items.
 func choose[T any](option, list string, all []T, name func(T) string) (some []T, err error) {
 	switch list {
 	case "":
@@ -272,7 +272,7 @@ func address(o options, last int) string { return fmt.Sprintf("%s.%d", o.network
 
 func nodeName(i int) string { return fmt.Sprintf("n%d", i+1) }
 
-// progress goes to stderr; the result alone goes to stdout.
+// progress logs to stderr. Stdout is reserved for the result.
 func progress(format string, args ...any) {
 	fmt.Fprintf(os.Stderr, time.Now().Format("15:04:05 ")+format+"\n", args...)
 }

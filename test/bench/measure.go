@@ -20,14 +20,14 @@ type cell struct {
 	Consistency string `json:"consistency,omitempty"`
 	Clients     int    `json:"clients"`
 	load.Result
-	// Processor time per operation of all nodes and of the load generator.
+	// CPU time per operation, for all nodes together and for the load generator.
 	NodeCPU time.Duration `json:"node_cpu_per_op_ns"`
 	LoadCPU time.Duration `json:"load_cpu_per_op_ns"`
-	// WakeUps are those of the threads of all nodes, per operation.
+	// WakeUps is the number of thread wake-ups per operation, summed over all nodes.
 	WakeUps float64 `json:"wake_ups_per_op"`
 }
 
-// kind is what cells of several rounds and systems are compared by.
+// kind identifies the cells that are comparable across rounds and systems.
 type kind struct {
 	Operation, Consistency string
 	Clients                int
@@ -41,7 +41,7 @@ func (k kind) String() string {
 	return fmt.Sprintf("%s, %d clients", name, k.Clients)
 }
 
-// kinds are what one round measures, in its order.
+// kinds returns the measurements of one round, in order.
 func kinds(o options) []kind {
 	var all []kind
 	for _, n := range o.writers {
@@ -55,8 +55,8 @@ func kinds(o options) []kind {
 	return all
 }
 
-// order is the systems' order in the i-th pair: they take turns in going
-// first, so that neither always meets what the other one left behind.
+// order returns the order of the systems in the i-th pair. They alternate, so that neither always runs during the
+// other's leftover background work.
 func order(systems []*system, i int) []*system {
 	turned := slices.Clone(systems)
 	if i%2 == 1 {
@@ -65,10 +65,10 @@ func order(systems []*system, i int) []*system {
 	return turned
 }
 
-// rawDuration is spent on the bare disk in every round.
+// rawDuration is the time spent measuring the bare disk in every round.
 const rawDuration = 3 * time.Second
 
-// measure does all of it.
+// measure runs the throughput and latency benchmark.
 func measure(ctx context.Context, o options) (*report, error) {
 	systems := []*system{holdfastSystem(o)}
 	if o.peers {
@@ -126,7 +126,7 @@ func measure(ctx context.Context, o options) (*report, error) {
 	return r, nil
 }
 
-// interrupted says why, where the context knows better.
+// interrupted returns the cause of ctx's cancellation if it was canceled, and err otherwise.
 func interrupted(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
 		return fmt.Errorf("given up: %w", cause)

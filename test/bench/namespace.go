@@ -18,24 +18,21 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/stall"
 )
 
-// inside is set in the environment of the process in the namespaces, to its
-// work directory.
+// inside is the environment variable that marks the process in the namespaces. Its value is the work directory.
 const inside = "HOLDFAST_BENCH_INSIDE"
 
 func inNamespace() bool { return os.Getenv(inside) != "" }
 
-// exitCode ends this process like the inner one.
+// exitCode is an error that makes this process exit with the inner process's code.
 type exitCode int
 
 func (c exitCode) Error() string { return fmt.Sprintf("exit code %d", int(c)) }
 
-// enterNamespace runs this program again in a mount and a PID namespace of
-// its own and waits for it.
+// enterNamespace re-executes this binary in a new mount and PID namespace and waits for it.
 //
-// The inner process is the namespace's init: however it ends, the kernel
-// kills the nodes with it; with the last process the mounts go, and with the
-// mounts the loop devices, whose images were unlinked when they were mounted.
-// It dies itself when this process does.
+// The inner process is the namespace's init, so the kernel kills the nodes however it exits. The last exit releases the
+// mounts, and with them the loop devices, whose images were unlinked after mounting. The inner process is killed when
+// this process dies.
 func enterNamespace(ctx context.Context, o options, args []string) (err error) {
 	runtime.LockOSThread() // Pdeathsig watches the thread that started it
 	defer runtime.UnlockOSThread()
@@ -46,8 +43,8 @@ func enterNamespace(ctx context.Context, o options, args []string) (err error) {
 	if o.peers {
 		args = append(args, "-etcd", o.etcd)
 	}
-	// An empty directory outside; inside, a tmpfs is mounted there. It is all
-	// that a SIGKILL of this process leaves behind.
+	// The directory stays empty outside the namespace, and has a tmpfs mounted on it inside. It is the only thing left
+	// behind if this process receives SIGKILL.
 	work, err := os.MkdirTemp("", "holdfast-bench-")
 	if err != nil {
 		return err
@@ -65,13 +62,13 @@ func enterNamespace(ctx context.Context, o options, args []string) (err error) {
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags:   syscall.CLONE_NEWPID,
-		Unshareflags: syscall.CLONE_NEWNS, // and every mount made private
-		Setpgid:      true,                // ^C reaches it through this process, once
+		Unshareflags: syscall.CLONE_NEWNS, // also makes every mount private
+		Setpgid:      true,                // so that it receives ^C only once, from this process
 		Pdeathsig:    syscall.SIGKILL,
 	}
 	err = cmd.Start()
 	for _, f := range cmd.ExtraFiles {
-		_ = f.Close() // the inner process's alone from here on
+		_ = f.Close() // now owned by the inner process
 	}
 	if err != nil {
 		return fmt.Errorf("entering namespaces: %w: run it without root to use directories instead", err)
@@ -81,7 +78,7 @@ func enterNamespace(ctx context.Context, o options, args []string) (err error) {
 	select {
 	case err = <-done:
 	case <-ctx.Done():
-		_ = cmd.Process.Signal(syscall.SIGTERM) // it may be gone already
+		_ = cmd.Process.Signal(syscall.SIGTERM) // it may have exited already
 		err = <-done
 	}
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() > 0 {
@@ -90,31 +87,29 @@ func enterNamespace(ctx context.Context, o options, args []string) (err error) {
 	return err
 }
 
-// thawerFD is where the inner process finds the socket of its thawer.
+// thawerFD is the inner process's file descriptor for the thawer's socket.
 const thawerFD = 3
 
-// lendThawer gives the inner process a thawer. That one runs out here: the end of
-// the namespace would kill it, too, and leave processes in it that a frozen disk
-// holds, so that it never ended. Its socket is the inner process's alone; when
-// that dies, whatever hangs is thawed.
+// lendThawer starts a thawer and passes its socket to the inner process. The thawer must run outside the namespace.
+// Inside, it would be killed with the other processes, and those blocked on a frozen disk could never exit. Only the
+// inner process holds the socket, so all disks are thawed when it dies.
 func lendThawer(inner *exec.Cmd, self string) (done func(), err error) {
 	thawer, conn, err := stall.Spawn([]string{self, thawerArg})
 	if err != nil {
 		return nil, err
 	}
 	inner.ExtraFiles = []*os.File{conn}
-	return func() { _ = thawer.Wait() }, nil // when nobody has the socket any more
+	return func() { _ = thawer.Wait() }, nil // returns once the socket is closed
 }
 
 // attachThawer is called once, in the inner process.
 func attachThawer() (*stall.Thawer, error) {
-	syscall.CloseOnExec(thawerFD) // no node shall have it
+	syscall.CloseOnExec(thawerFD) // the nodes must not inherit it
 	return stall.Attach(os.NewFile(thawerFD, "thawer"))
 }
 
-// makeWork makes the directory of configurations, logs and mount points, and
-// what removes it. In the namespaces it is in memory and vanishes with them;
-// /proc is made to show their processes.
+// makeWork creates the directory for configurations, logs and mount points, and returns a function that removes it. In
+// the namespaces, the directory is a tmpfs that disappears with them, and /proc is remounted to show their processes.
 func makeWork() (work string, remove func(), err error) {
 	if !inNamespace() {
 		work, err = os.MkdirTemp("", "holdfast-bench-")
@@ -133,9 +128,8 @@ func makeWork() (work string, remove func(), err error) {
 	return work, func() {}, nil
 }
 
-// leaveDisks gives up, in this namespace, the disks of local clusters whose
-// mounts came with it: it would keep their loop devices from being detached when
-// such a cluster is destroyed meanwhile.
+// leaveDisks unmounts the disks of local clusters that this namespace inherited. Those mounts would prevent the loop
+// devices from being detached if such a cluster is destroyed during the benchmark.
 func leaveDisks() error {
 	mounts, err := mountinfo.Read()
 	if err != nil {

@@ -12,36 +12,36 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baredisk"
 )
 
-// outcome is what one system made of one run of a scenario.
+// outcome is the result of one run of a scenario on one system.
 type outcome struct {
 	Scenario string       `json:"scenario"`
 	System   string       `json:"system"`
 	All      pace.Summary `json:"all"`
-	During   pace.Summary `json:"during"`  // of what some part of lay in a stall
-	Healthy  pace.Summary `json:"healthy"` // of the rest
+	During   pace.Summary `json:"during"`  // writes that overlap a stall
+	Healthy  pace.Summary `json:"healthy"` // all other writes
 	Unsent   int          `json:"unsent"`
 	First    string       `json:"first_error,omitempty"`
-	// WorstAt is when the write of the worst latency was due, since the load began.
+	// WorstAt is when the slowest write was due, relative to the start of the load.
 	WorstAt time.Duration `json:"worst_at_ns"`
-	// Pause is the longest time without an acknowledged write, from PauseAt on.
+	// Pause is the longest interval without an acknowledged write. It starts at PauseAt.
 	Pause   time.Duration `json:"longest_pause_ns"`
 	PauseAt time.Duration `json:"longest_pause_at_ns"`
 	Stalls  []stallResult `json:"stalls,omitempty"`
-	// PerSecond counts what was acknowledged in each whole second; Lowest and
-	// Highest are its extremes by its mean.
+	// PerSecond counts the acknowledged writes in each full second. Lowest and Highest are its extremes divided by its
+	// mean.
 	PerSecond []int       `json:"per_second"`
 	Lowest    float64     `json:"lowest_second_by_mean"`
 	Highest   float64     `json:"highest_second_by_mean"`
 	Nodes     []load.Kept `json:"nodes"`
-	// Of the failover logs of all nodes; zero for etcd.
+	// Failover counters, summed over all nodes. They are zero for etcd.
 	Switches uint64 `json:"switches"`
 	Hedges   uint64 `json:"hedges"`
-	// Leader is the leader's node before the first stall and after the last.
+	// The leader before the first stall and after the last.
 	LeaderBefore string           `json:"leader_before"`
 	LeaderAfter  string           `json:"leader_after"`
 	Restarts     int              `json:"restarts"` // of nodes that exited unexpectedly
 	Control      baredisk.Latency `json:"bare_disk"`
-	// Victim is what the first stall's node is at the end: leader, follower …
+	// Victim is the final raft state of the node that stalled first, such as leader or follower.
 	Victim string `json:"victim_after,omitempty"`
 
 	timeline []moment
@@ -51,20 +51,19 @@ type outcome struct {
 type stallResult struct {
 	Node  string        `json:"node"`
 	Role  string        `json:"role"`
-	At    time.Duration `json:"at_ns"` // since the load began
+	At    time.Duration `json:"at_ns"` // relative to the start of the load
 	Time  time.Duration `json:"time_ns"`
-	Worst time.Duration `json:"worst_ns"` // latency of what some part of lay in it
-	// Next is the longest time without an acknowledged write that overlaps it:
-	// how long the cluster stood still.
+	Worst time.Duration `json:"worst_ns"` // highest latency of the writes that overlap the stall
+	// Pause is the longest interval without an acknowledged write that overlaps the stall.
 	Pause  time.Duration `json:"pause_ns"`
-	Leader string        `json:"leader"` // when it was over
+	Leader string        `json:"leader"` // at the end of the stall
 	began  time.Time
 	ended  time.Time
 }
 
 func (s stallResult) meets(op pace.Op) bool { return op.Due.Before(s.ended) && op.Ended.After(s.began) }
 
-// lost is the number of acknowledged keys that are not on some node as written.
+// lost returns the number of acknowledged keys that are missing or wrong, summed over all nodes.
 func (o outcome) lost() (n int) {
 	for _, k := range o.Nodes {
 		n += o.All.Acknowledged - k.Keys
@@ -72,7 +71,7 @@ func (o outcome) lost() (n int) {
 	return n
 }
 
-// analyse fills in what follows from the operations and the stalls' times.
+// analyse computes the statistics from the operations and the times of the stalls.
 func (o *outcome) analyse(r load.Result) {
 	o.First = r.FirstError
 	if r.Trace == nil || len(r.Trace.Ops) == 0 {
@@ -120,8 +119,7 @@ func (o *outcome) analyse(r load.Result) {
 	o.timeline = timeline(ops, began)
 }
 
-// pauseAround is the longest time without an acknowledgement of which some part
-// lies in [from, until).
+// pauseAround returns the longest interval without an acknowledgement that overlaps [from, until).
 func pauseAround(ops []pace.Op, from, until, end time.Time) (longest time.Duration) {
 	last := time.Time{}
 	var ends []time.Time
@@ -140,8 +138,8 @@ func pauseAround(ops []pace.Op, from, until, end time.Time) (longest time.Durati
 	return longest
 }
 
-// seconds counts the acknowledgements of the load's whole seconds, the first
-// left out, in which connections are made, and the last, which is cut.
+// seconds counts the acknowledgements in each second of the load. It omits the first second, in which clients connect,
+// and the last, which is incomplete.
 func (o *outcome) seconds(ops []pace.Op, began time.Time) {
 	var last time.Time
 	for _, op := range ops {

@@ -14,14 +14,14 @@ import (
 	"time"
 )
 
-// process is a running node. It dies with this program.
+// process is a running node. It is killed when the benchmark exits.
 //
-// Its goroutine starts it and waits for it; it ends when the process has ended
-// and is not to be started again.
+// One goroutine starts the process and waits for it. The goroutine returns when the process has exited and will not be
+// restarted.
 type process struct {
 	argv []string
 	log  string
-	done chan struct{} // closed by its goroutine when the last process ended
+	done chan struct{} // closed after the final exit
 	stop chan struct{} // closed by end
 	err  error         // set before done is closed
 	mu   struct {
@@ -34,11 +34,11 @@ type process struct {
 
 var errStopping = errors.New("it is to end")
 
-// restartPause is a host agent's, at first.
+// restartPause equals the host agent's initial restart delay.
 const restartPause = time.Second
 
-// launch starts a program. With keep it is started again when it ends, as a host
-// agent would: an engine whose disk hangs for too long ends by itself.
+// launch starts a process. If keep is set, the process is restarted when it exits, as under a host agent. An engine
+// exits if its disk hangs for too long.
 func launch(argv []string, logFile string, keep bool) (*process, error) {
 	out, err := os.Create(logFile)
 	if err != nil {
@@ -48,8 +48,8 @@ func launch(argv []string, logFile string, keep bool) (*process, error) {
 	started := make(chan error) // from the goroutine below, once
 	go func() {
 		defer func() { _ = out.Close() }() // the process has its own descriptor
-		// Pdeathsig watches the thread that starts the process: this
-		// goroutine keeps it to itself until the process ended.
+		// Pdeathsig fires when the thread that started the process exits, so this goroutine holds its thread until the
+		// process has exited.
 		runtime.LockOSThread()
 		cmd, err := p.start(out)
 		started <- err
@@ -86,7 +86,7 @@ func (p *process) start(out *os.File) (*exec.Cmd, error) {
 	return cmd, nil
 }
 
-// again waits before a restart, and tells whether there is to be one.
+// again waits for the restart delay and reports whether the process should be restarted.
 func (p *process) again() bool {
 	select {
 	case <-p.stop:
@@ -99,7 +99,7 @@ func (p *process) again() bool {
 	return true
 }
 
-// end asks the process to end, once and for all.
+// end sends SIGTERM to the process and prevents further restarts.
 func (p *process) end() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -107,13 +107,13 @@ func (p *process) end() {
 		p.mu.stopping = true
 		close(p.stop)
 	}
-	_ = p.mu.cmd.Process.Signal(syscall.SIGTERM) // it may be gone
+	_ = p.mu.cmd.Process.Signal(syscall.SIGTERM) // it may have exited already
 }
 
 func (p *process) kill() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	_ = p.mu.cmd.Process.Kill() // it may be gone
+	_ = p.mu.cmd.Process.Kill() // it may have exited already
 }
 
 func (p *process) pid() int {
@@ -128,7 +128,7 @@ func (p *process) restarts() int {
 	return p.mu.restarts
 }
 
-// tail is the end of a log.
+// tail returns the end of a log file.
 func tail(file string) string {
 	data, err := os.ReadFile(file)
 	if err != nil {

@@ -18,17 +18,16 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// raw is what a disk does under one writer that appends a value to a
-// preallocated file and waits for fdatasync, again and again: nothing durable
-// can be faster with one request at a time.
+// raw is the latency of a bare disk when one writer repeatedly appends a value to a preallocated file and calls
+// fdatasync. It is a lower bound for sequential durable writes.
 type raw struct {
-	// Zeroed: the file was written once, so that fdatasync has no metadata to
-	// commit. Allocated: it was fallocated only, as log segments usually are;
-	// the first write to each block converts it, and that is journaled.
+	// Zeroed uses a file that was filled with zeros, so fdatasync has no metadata to commit. Allocated uses a file that
+	// was only fallocated, as log segments usually are. There, the first write to each block converts the extent, which
+	// the file system must journal.
 	Zeroed    rawResult `json:"zeroed"`
 	Allocated rawResult `json:"allocated"`
-	// Together is Zeroed while the disks of all nodes are written to at once, as
-	// they are by a write: here they may be one.
+	// Together is like Zeroed, but writes to the disks of all nodes concurrently, as a replicated write does. They may
+	// share one physical disk.
 	Together rawResult `json:"together"`
 }
 
@@ -39,8 +38,7 @@ type rawResult struct {
 	Max     time.Duration `json:"max_ns"`
 }
 
-// rawFile is large enough for any disk and any duration; appends start over
-// at its end.
+// rawFile is the file size in bytes. Appends wrap around at the end, so it suffices for any disk and duration.
 const rawFile = 64 << 20
 
 func measureRaw(ctx context.Context, dirs []string, size int, duration time.Duration) (raw, error) {
@@ -58,7 +56,7 @@ func measureRaw(ctx context.Context, dirs []string, size int, duration time.Dura
 	return r, nil
 }
 
-// appendTogether appends to all disks at once, and returns what the median one did.
+// appendTogether appends to all disks concurrently and returns the result of the median disk.
 func appendTogether(ctx context.Context, dirs []string, size int, duration time.Duration) (rawResult, error) {
 	results, errs := make([]rawResult, len(dirs)), make([]error, len(dirs))
 	var wg sync.WaitGroup
@@ -80,7 +78,7 @@ func appendLoop(ctx context.Context, dir string, size int, duration time.Duratio
 		return result, fmt.Errorf("fallocate: %w", err)
 	}
 	if zeroed {
-		zeros := make([]byte, 16<<10) // as the log has them: see vfs.WriteZeros
+		zeros := make([]byte, 16<<10) // same chunk size as the log; see vfs.WriteZeros
 		for at := int64(0); at < rawFile; at += int64(len(zeros)) {
 			if _, err := f.WriteAt(zeros, at); err != nil {
 				return result, err
@@ -103,7 +101,7 @@ func appendLoop(ctx context.Context, dir string, size int, duration time.Duratio
 		if err := syscall.Fdatasync(fd); err != nil {
 			return result, err
 		}
-		_ = h.RecordValue(min(max(int64(time.Since(began)), 1000), int64(time.Minute))) // within its bounds
+		_ = h.RecordValue(min(max(int64(time.Since(began)), 1000), int64(time.Minute))) // clamped to the histogram's range
 		if at += int64(size); at+int64(size) > rawFile {
 			at = 0
 		}

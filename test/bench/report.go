@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// report is all that was measured.
+// report holds all results of the throughput and latency benchmark.
 type report struct {
 	Machine machine `json:"machine"`
 	Setup   setup   `json:"setup"`
@@ -65,8 +65,8 @@ func writeJSON(w io.Writer, r any) error {
 	return e.Encode(r)
 }
 
-// median of an even number of values is the lower one of the middle: a
-// measurement that happened.
+// median returns the median. For an even number of values it returns the lower middle one, so the result is always an
+// actual measurement.
 func median[T any, V cmp.Ordered](all []T, value func(T) V) V {
 	var values []V
 	for _, v := range all {
@@ -80,15 +80,14 @@ func median[T any, V cmp.Ordered](all []T, value func(T) V) V {
 	return values[(len(values)-1)/2]
 }
 
-// summary is one line of the table: medians over the rounds, the maximum of
-// the maxima.
+// summary is one row of the table. Its values are medians over the rounds, except for max, errors, lowest and highest.
 type summary struct {
 	throughput          float64
 	p50, p99, p999, max time.Duration
 	nodeCPU, loadCPU    time.Duration
 	wakeUps             float64
 	errors              int64
-	lowest, highest     float64 // throughput of a round
+	lowest, highest     float64 // range of the rounds' throughput
 }
 
 // of returns the cells of one kind and system, by round.
@@ -128,7 +127,7 @@ func (r *report) summarize(k kind, system string) (summary, bool) {
 const (
 	ours     = "holdfast"
 	disabled = "disabled" // holdfast without failover
-	atOnce   = "at-once"  // holdfast that writes to both disks at once
+	atOnce   = "at-once"  // holdfast writing to both disks concurrently
 	peers    = "etcd"
 )
 
@@ -172,7 +171,8 @@ func (r *report) writeText(w io.Writer) error {
 	return err
 }
 
-// byDisk is the p50 of a write by that of the bare append in a zeroed file, of each round: "" for reads.
+// byDisk formats the p50 of a write divided by the p50 of a bare append to a zeroed file, as the median over the
+// rounds. It returns "" for reads.
 func (r *report) byDisk(k kind, system string) string {
 	if k.Operation != "put" || slices.ContainsFunc(r.Raw, func(b raw) bool { return b.Zeroed.P50 == 0 }) {
 		return ""
@@ -196,7 +196,7 @@ func (s summary) line(w io.Writer, name string, clients int, system, byDisk stri
 		name, count, system, s.throughput, s.lowest, s.highest, short(s.p50), byDisk, short(s.p99), short(s.p999), short(s.max), short(s.nodeCPU), short(s.loadCPU), s.wakeUps, s.errors)
 }
 
-// theirName says how etcd was asked for the same.
+// theirName returns the label of etcd's equivalent operation.
 func theirName(k kind) string {
 	switch {
 	case k.Operation == "put":
@@ -207,9 +207,8 @@ func theirName(k kind) string {
 	return peers + " linearizable"
 }
 
-// ratioLine is ours by theirs: the median of the rounds' ratios. Both cells
-// of a pair ran one after the other; the rounds may be minutes apart, and what
-// else the machine did then differs.
+// ratioLine writes the Holdfast/etcd ratios, each as the median of the per-round ratios. The two cells of a pair ran
+// back to back, whereas rounds may be minutes apart and see different background load.
 func (r *report) ratioLine(w io.Writer, k kind) {
 	var pairs [][2]cell
 	for _, mine := range r.of(k, ours) {
@@ -236,7 +235,7 @@ func (r *report) ratioLine(w io.Writer, k kind) {
 		ratio(func(c cell) float64 { return c.WakeUps }))
 }
 
-// short prints a duration with three digits.
+// short formats a duration with three significant digits.
 func short(d time.Duration) string {
 	switch {
 	case d >= 10*time.Second:

@@ -8,21 +8,20 @@ import (
 	"time"
 )
 
-// A scenario is a steady load and disks that hang meanwhile, or, without any, two
-// systems side by side on disks that are well.
+// A scenario is a steady load during which disks hang. A scenario without stalls measures healthy disks.
 type scenario struct {
 	name  string
 	title string
-	// after is the load's time after the last stall.
+	// after is how long the load continues after the last stall.
 	stalls []hold
 	after  time.Duration
-	// Of whose disks.
-	victim string // leader | follower, when the stall begins | cluster
-	both   bool   // the side disk, too
-	// pairs, for the healthy path, and the time of each measurement.
+	// These fields select the disks that hang.
+	victim string // "leader" or "follower" at the start of the stall, or "cluster"
+	both   bool   // also hang the side disk
+	// pairs is the number of paired measurements on healthy disks, and window is the duration of each measurement.
 	pairs  int
 	window time.Duration
-	// variants are the systems; without -peers there is no etcd.
+	// variants are the systems to run. etcd runs only with -peers.
 	variants []string
 }
 
@@ -31,14 +30,14 @@ var stallSystems = []string{ours, atOnce, disabled, peers}
 
 // hold is one stall.
 type hold struct {
-	at   time.Duration // since the load began
+	at   time.Duration // relative to the start of the load
 	time time.Duration
 }
 
-// lead is the load's time before the first stall.
+// lead is how long the load runs before the first stall.
 const lead = 5 * time.Second
 
-// every makes n stalls.
+// every returns n stalls at a fixed interval.
 func every(n int, interval, each time.Duration) (all []hold) {
 	for i := range n {
 		all = append(all, hold{at: lead + time.Duration(i)*interval, time: each})
@@ -46,7 +45,7 @@ func every(n int, interval, each time.Duration) (all []hold) {
 	return all
 }
 
-// length is the load's time.
+// length returns the duration of the load.
 func (s scenario) length() time.Duration {
 	if len(s.stalls) == 0 {
 		return s.window
@@ -55,7 +54,7 @@ func (s scenario) length() time.Duration {
 	return last.at + last.time + s.after
 }
 
-// longest is the longest stall.
+// longest returns the duration of the longest stall.
 func (s scenario) longest() (d time.Duration) {
 	for _, h := range s.stalls {
 		d = max(d, h.time)
@@ -63,8 +62,8 @@ func (s scenario) longest() (d time.Duration) {
 	return d
 }
 
-// scenarios are all that there are, in the order in which they run; in their
-// short form each one takes less than a minute for a system.
+// scenarios returns all scenarios in the order in which they run. In the short form, each takes less than a minute per
+// system.
 func scenarios(short bool) []scenario {
 	pick := func(long, brief time.Duration) time.Duration {
 		if short {
@@ -101,7 +100,7 @@ func scenarios(short bool) []scenario {
 	}
 }
 
-// chosen are the scenarios that -scenario names, nil without it.
+// chosen parses the value of -scenario. It returns nil for an empty value.
 func chosen(list string, short bool) ([]scenario, error) {
 	return choose("-scenario", list, scenarios(short), func(s scenario) string { return s.name })
 }

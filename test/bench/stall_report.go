@@ -14,12 +14,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/load"
 )
 
-// stallReport is what all scenarios came to.
+// stallReport holds the results of all scenarios.
 type stallReport struct {
 	Machine  machine    `json:"machine"`
 	Setup    stallSetup `json:"setup"`
 	Outcomes []outcome  `json:"outcomes"`
-	Pairs    []pair     `json:"pairs,omitempty"` // of the healthy path
+	Pairs    []pair     `json:"pairs,omitempty"` // measured on healthy disks
 
 	scenarios []scenario
 }
@@ -36,7 +36,7 @@ type stallSetup struct {
 type pair struct {
 	On  cell `json:"on"`
 	Off cell `json:"off"`
-	// Hedges and Switches of the side with failover.
+	// Hedges and Switches are counted on the system with failover.
 	Hedges   uint64 `json:"hedges"`
 	Switches uint64 `json:"switches"`
 }
@@ -47,7 +47,7 @@ func newStallReport(o options) *stallReport {
 	}
 }
 
-// healthy measures two systems in turn, each time as fast as the clients can.
+// healthy alternately measures the maximum throughput with and without failover.
 func (r *stallReport) healthy(ctx context.Context, o options, s scenario, work string) error {
 	on, off := failingOver(o), disabledSystem(o)
 	for _, sys := range []*system{on, off} {
@@ -110,7 +110,7 @@ func (r *stallReport) writeText(w io.Writer) error {
 	return nil
 }
 
-// named is how a system is called in a table.
+// named returns a system's label in tables.
 func named(system string) string {
 	return map[string]string{ours: "holdfast", disabled: "holdfast, failover disabled", atOnce: "holdfast, both disks at once", peers: "etcd"}[system]
 }
@@ -160,7 +160,7 @@ func ratio[T ~int64 | float64](a, b T) string {
 	return fmt.Sprintf("x%.2f", float64(a)/float64(b))
 }
 
-// remarks are what the scenario is about, in words.
+// remarks returns the sentences that summarize a scenario's result.
 func (o outcome) remarks(s scenario) (lines []string) {
 	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	if o.First != "" {
@@ -200,7 +200,7 @@ func (o outcome) remarks(s scenario) (lines []string) {
 	return lines
 }
 
-// stalledAt says when the first stall was.
+// stalledAt formats the time of the first stall.
 func (o outcome) stalledAt() string {
 	if len(o.Stalls) == 0 {
 		return ""
@@ -209,7 +209,7 @@ func (o outcome) stalledAt() string {
 	return fmt.Sprintf("; the first stall was from %s to %s", short(st.At), short(st.At+st.Time))
 }
 
-// kept says what a node has of the acknowledged keys.
+// kept formats how many of the acknowledged keys a node has.
 func (o outcome) kept(node string) string {
 	for i, k := range o.Nodes {
 		if nodeName(i) == node {
@@ -220,7 +220,7 @@ func (o outcome) kept(node string) string {
 }
 
 func orBack(state string) string {
-	if state == "" { // etcd is not asked
+	if state == "" { // not queried for etcd
 		return "back"
 	}
 	return strings.ToLower(state)

@@ -60,8 +60,8 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
-// trace makes ten seconds of a hundred writes each, one every ten milliseconds.
-// What is due in [4s, 6s) is answered at 6s, as in a stall; one write fails.
+// trace returns ten seconds of writes, one every 10 ms. Writes that are due in [4s, 6s) complete at 6s, as in a stall.
+// One write fails.
 func trace(began time.Time) load.Result {
 	tr := &load.Trace{Nodes: []load.Kept{{Keys: 999}, {Keys: 990, Missing: 9}, {Keys: 999}}, Unsent: 1}
 	for i := range 1000 {

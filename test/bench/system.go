@@ -25,26 +25,26 @@ type system struct {
 	name      string
 	addresses []string
 	ports     []int
-	endpoints []string // as its client names the nodes
-	// command is what runs node i with its data in disk; work is for files
-	// that no measurement waits for.
+	endpoints []string // node addresses in the client's format
+	// command returns the command line of node i with its data in disk. work is for files that do not affect the
+	// measurements.
 	command func(i int, disk, work string) ([]string, error)
 	loader  func() ([]string, error)
 	leader  func(ctx context.Context, endpoints []string) (int, error)
 	// prepare, which may be nil, is called once the nodes serve.
 	prepare func(ctx context.Context) error
-	// withSides: each node has a side disk, too.
+	// withSides gives each node a side disk.
 	withSides bool
 
 	disks     []string
-	sides     []string // empty without them
+	sides     []string // empty unless withSides is set
 	processes []*process
 }
 
 // sideSize is plenty for the journals of one log.
 const sideSize = 1 << 30
 
-// start makes the disks, starts the nodes and waits for a leader.
+// start creates the disks, starts the nodes and waits for a leader.
 func (s *system) start(ctx context.Context, o options, work string) error {
 	for _, a := range s.addresses {
 		for _, p := range s.ports {
@@ -94,7 +94,7 @@ func (s *system) launch(o options, work string) error {
 	return nil
 }
 
-// awaitLeader waits until a leader answers, as long as every node runs.
+// awaitLeader waits for a leader. It fails early if a node exits.
 func (s *system) awaitLeader(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -118,7 +118,7 @@ func (s *system) awaitLeader(ctx context.Context) error {
 	}
 }
 
-// check returns an error when a node is gone.
+// check returns an error if a node has exited.
 func (s *system) check() error {
 	for i, p := range s.processes {
 		select {
@@ -138,7 +138,7 @@ func (s *system) logs() string {
 	return b.String()
 }
 
-// halt ends the nodes.
+// halt stops the nodes, and kills those that still run after 5 seconds.
 func (s *system) halt() {
 	for _, p := range s.processes {
 		p.end()
@@ -156,12 +156,12 @@ func (s *system) halt() {
 	s.processes = nil
 }
 
-// stop ends the nodes, and takes their disks away.
+// stop stops the nodes and removes their disks.
 func (s *system) stop() {
 	s.halt()
 	for _, d := range slices.Concat(s.disks, s.sides) {
 		if inNamespace() {
-			_, _ = syscall.Unmount(d, 0), os.Remove(d) // the namespace takes the rest along
+			_, _ = syscall.Unmount(d, 0), os.Remove(d) // anything left is released with the namespace
 			continue
 		}
 		if err := os.RemoveAll(d); err != nil {
@@ -170,7 +170,7 @@ func (s *system) stop() {
 	}
 }
 
-// run runs one cell and says what the nodes' processors did meanwhile.
+// run measures one cell, including the nodes' CPU usage.
 func (s *system) run(ctx context.Context, o options, spec load.Spec) (cell, error) {
 	spec.Endpoints = s.endpoints
 	if o.target == "leader" {
@@ -203,8 +203,7 @@ func (s *system) run(ctx context.Context, o options, spec load.Spec) (cell, erro
 		return cell{}, err
 	}
 	c := cell{System: s.name, Operation: spec.Operation, Consistency: spec.Consistency, Clients: spec.Clients, Result: r}
-	// Processor time is of the whole run, warm-up and all; so is this estimate
-	// of its operations.
+	// CPU time covers the whole run including the warm-up, so estimate the number of operations for the same period.
 	if total := r.Throughput * time.Since(began).Seconds(); total > 0 {
 		c.NodeCPU = time.Duration(float64(after.cpu-before.cpu) / total)
 		c.WakeUps = float64(after.sleeps-before.sleeps) / total

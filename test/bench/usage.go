@@ -13,11 +13,11 @@ import (
 	"time"
 )
 
-// usage is what the nodes of a system have used so far, as the kernel counts it.
+// usage is the cumulative resource usage of a system's nodes, as reported by the kernel.
 type usage struct {
 	cpu    time.Duration
-	sleeps int64 // times that a thread went to sleep, and had to be woken
-	peak   int64 // bytes of memory
+	sleeps int64 // voluntary context switches
+	peak   int64 // peak memory in bytes
 }
 
 func (s *system) usage() (u usage, err error) {
@@ -29,7 +29,7 @@ func (s *system) usage() (u usage, err error) {
 	return u, nil
 }
 
-// add adds the process of a directory in /proc.
+// add adds the usage of the process with the given /proc directory.
 func (u *usage) add(dir string) error {
 	stat, err := os.ReadFile(dir + "/stat")
 	if err != nil {
@@ -56,7 +56,7 @@ func (u *usage) add(dir string) error {
 	return err
 }
 
-// status is a number in the status of a process or thread; 0 where that has ended.
+// status returns a numeric field from the status file of a process or thread, or 0 if it has exited.
 func status(dir, name string) (n int64) {
 	all, _ := os.ReadFile(dir + "/status")
 	_, rest, _ := strings.Cut(string(all), "\n"+name+":")

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
-// effects are what -fault can do to a call.
+// effects maps the EFFECT names of -fault to faults.
 var effects = map[string]emulator.Fault{
 	"quota":           {HTTP: emulator.QuotaExceeded("CPUS", "us-east4", 8)},
 	"disabled":        {HTTP: emulator.AccessNotConfigured("holdfast-test")},
@@ -32,8 +32,7 @@ var effects = map[string]emulator.Fault{
 
 func effectNames() []string { return slices.Sorted(maps.Keys(effects)) }
 
-// parseFault reads METHOD:CALL:EFFECT. An empty METHOD is every method, and
-// CALL 0 every call.
+// parseFault parses METHOD:CALL:EFFECT. An empty METHOD matches every method, and CALL 0 matches every call.
 func parseFault(text string) (emulator.Fault, error) {
 	parts := strings.Split(text, ":")
 	if len(parts) != 3 {

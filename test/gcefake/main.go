@@ -1,13 +1,11 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Command gcefake serves an emulated Google Cloud project on a loopback port:
-// the part of Compute Engine's REST API that package emulator has. What is in
-// the project is gone when it ends. With -machines, instances are
-// containers or QEMU guests, in a network of their own that the program runs itself again in.
+// Command gcefake serves an emulated Google Cloud project on a loopback port, with the subset of Compute Engine's REST
+// API that package emulator implements. Nothing is persisted. With -machines, instances are containers or QEMU guests,
+// and gcefake re-executes itself in a new network namespace.
 //
-// It is run from within the repository, since it reads Google's discovery
-// document from the module cache that the repository's go.mod leads to.
+// It must be run inside the repository, because it uses go.mod to find Google's discovery document in the module cache.
 package main
 
 import (
@@ -51,12 +49,12 @@ func main() {
 	}
 }
 
-// exitCode is that of a command that was run, or of the program inside.
+// exitCode is the exit code of the user's command or of the re-executed process.
 type exitCode int
 
 func (e exitCode) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
-// run serves until the context ends, or the command that args end with. The endpoint is the only line on out.
+// run serves until ctx is done or the command after "--" in args exits. It writes only the endpoint to out.
 func run(ctx context.Context, args []string, out, messages io.Writer) error {
 	var c emulator.Config
 	var faults []emulator.Fault
@@ -141,13 +139,13 @@ func run(ctx context.Context, args []string, out, messages io.Writer) error {
 	return serve(ctx, server, *listen, c.Project, doc.Revision, argv, out, messages)
 }
 
-// machines are what stands behind instances.
+// machines is the implementation behind instances.
 type machines interface {
 	emulator.Machines
 	io.Closer
 }
 
-// backend is a kind of machines: what they need is built outside of the world that they are in.
+// backend is one kind of machines. prepare builds their prerequisites before the world's network namespace is entered.
 type backend struct {
 	prepare func(context.Context) error
 	open    func(context.Context, *world.World) (machines, error)
@@ -159,7 +157,7 @@ var backends = map[string]backend{
 	"guests":     {guests.Prepare, func(ctx context.Context, w *world.World) (machines, error) { return guests.New(ctx, w) }},
 }
 
-// open makes the world, and the machines in it.
+// open creates the world and its machines, and returns a function that closes both.
 func open(ctx context.Context, b backend) (machines, func() error, error) {
 	here, err := world.Open()
 	if err != nil {
@@ -172,7 +170,7 @@ func open(ctx context.Context, b backend) (machines, func() error, error) {
 	return m, func() error { return errors.Join(m.Close(), here.Close()) }, nil
 }
 
-// enter runs the program again in a network of its own.
+// enter re-executes the binary in a new network namespace.
 func enter(ctx context.Context, prepare func(context.Context) error, pidFile string) error {
 	if err := prepare(ctx); err != nil {
 		return err
@@ -189,7 +187,7 @@ func enter(ctx context.Context, prepare func(context.Context) error, pidFile str
 	return err
 }
 
-// command runs a command that finds the emulator, and is its exit code.
+// command runs argv with HOLDFAST_GCE_ENDPOINT set. A non-zero exit is returned as an exitCode.
 func command(ctx context.Context, argv []string, endpoint string) error {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // whoever starts the program says which
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
@@ -217,9 +215,9 @@ func serve(ctx context.Context, server *emulator.Server, listen, project, revisi
 	fmt.Fprintf(messages, usage, project, revision, endpoint)
 	fmt.Fprintln(out, endpoint)
 	web := &http.Server{Handler: server, ReadHeaderTimeout: 10 * time.Second}
-	served := make(chan error, 1) // one, when Serve returns
+	served := make(chan error, 1) // receives the result of Serve
 	go func() { served <- web.Serve(l) }()
-	ended := make(chan error, 1) // one, of the command
+	ended := make(chan error, 1) // receives the result of the command
 	if len(argv) > 0 {
 		go func() { ended <- command(ctx, argv, endpoint) }()
 	}
@@ -230,13 +228,13 @@ func serve(ctx context.Context, server *emulator.Server, listen, project, revisi
 	case code = <-ended:
 	case <-ctx.Done():
 	}
-	server.Close() // ends what requests may be waiting for
+	server.Close() // unblocks waiting requests
 	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	return errors.Join(code, web.Shutdown(stop))
 }
 
-// usage says how clients get here: project, revision, endpoint.
+// usage explains how to connect clients. Its arguments are the project, the revision and the endpoint.
 const usage = `Project %[1]s, checked against Google's document of %[2]s. Nothing is kept.
   Go:         option.WithEndpoint("%[3]s"), option.WithoutAuthentication()
   gcloud:     gcloud config set api_endpoint_overrides/compute %[3]s/compute/v1/

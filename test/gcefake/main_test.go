@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestRun serves, answers, fails the call that it was told to, and ends.
+// TestRun checks that run serves requests, injects the configured fault and shuts down.
 func TestRun(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

@@ -3,9 +3,8 @@
 
 //go:build peers
 
-// Command etcdpeer is etcd for the benchmark: a node as etcd itself would run
-// with the same flags, and a load generator over etcd's own client. It is
-// built with -tags peers only, because etcd takes minutes to compile.
+// Command etcdpeer provides etcd for the benchmark: an embedded server that behaves like etcd with the same flags, and
+// a load generator that uses etcd's client. It is built only with -tags peers, because etcd takes minutes to compile.
 //
 //	etcdpeer server NAME DIRECTORY CLIENT-URL PEER-URL INITIAL-CLUSTER [CERTS-DIR]
 //	etcdpeer load < cell
@@ -47,7 +46,7 @@ func run(ctx context.Context, args []string) error {
 	case len(args) == 7 && args[0] == "server":
 		return server(ctx, args[1], args[2], args[3], args[4], args[5], args[6])
 	case len(args) == 1 && args[0] == "load":
-		// Its client logs every retry otherwise, thousands while a disk hangs.
+		// By default etcd's client logs every retry, which produces thousands of lines while a disk hangs.
 		if err := os.Setenv("ETCD_CLIENT_DEBUG", "error"); err != nil {
 			return err
 		}
@@ -56,8 +55,7 @@ func run(ctx context.Context, args []string) error {
 	return errors.New("usage: etcdpeer server NAME DIRECTORY CLIENT-URL PEER-URL INITIAL-CLUSTER [CERTS-DIR] | etcdpeer load")
 }
 
-// server runs a node with etcd's defaults, except for the size at which its
-// backend refuses writes: the benchmark compacts nothing.
+// server runs a node with etcd's defaults, except for a larger backend quota, because the benchmark never compacts.
 func server(ctx context.Context, name, dir, client, peer, cluster, certs string) error {
 	c, err := url.Parse(client)
 	if err != nil {
@@ -91,10 +89,10 @@ func server(ctx context.Context, name, dir, client, peer, cluster, certs string)
 	}
 }
 
-// kv is etcd as the load sees it.
+// kv is a load client for etcd.
 type kv struct {
 	client *clientv3.Client
-	own    []*clientv3.Client // each knows one node only
+	own    []*clientv3.Client // each uses only one node
 }
 
 func (s kv) Put(ctx context.Context, key string, value []byte) error {
@@ -127,14 +125,14 @@ func (s kv) List(ctx context.Context, endpoint int, prefix string) (map[string][
 	return all, nil
 }
 
-// connect makes the clients of a cell. Each balances over all endpoints by
-// itself, one HTTP/2 connection to each; many goroutines share one.
+// connect creates the clients of a cell. Each etcd client balances over all endpoints with one HTTP/2 connection per
+// endpoint, and is shared by many goroutines.
 func connect(spec load.Spec) (func(int) load.Client, func(), error) {
 	n := min(max(spec.Connections, 1), spec.Clients)
 	var clients, own []*clientv3.Client
 	closeAll := func() {
 		for _, c := range slices.Concat(clients, own) {
-			_ = c.Close() // the connections go with the process anyway
+			_ = c.Close() // the process is about to exit
 		}
 	}
 	add := func(to *[]*clientv3.Client, endpoints []string) error {
@@ -148,7 +146,7 @@ func connect(spec load.Spec) (func(int) load.Client, func(), error) {
 	for range n {
 		err = errors.Join(err, add(&clients, spec.Endpoints))
 	}
-	if spec.Operation == load.Paced { // it is checked on every node
+	if spec.Operation == load.Paced { // a paced load verifies the keys on every node
 		for _, e := range spec.Endpoints {
 			err = errors.Join(err, add(&own, []string{e}))
 		}

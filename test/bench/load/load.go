@@ -1,18 +1,15 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package load drives a key-value store in a closed loop: so many clients,
-// each of which sends its next operation when the last one was answered. Paced
-// is another: it is for stalls.
+// Package load drives a key-value store in a closed loop: each client sends its next operation when the previous one
+// has completed. [Paced] is a fixed-rate alternative for measuring stalls.
 //
-// It knows no store. The program of each system links this package, so that
-// both systems meet the same clock, the same keys and the same histogram. It
-// runs in a process of its own, apart from the nodes and from the harness.
+// The package is independent of the store. Each system's load generator links it, so all systems use the same clock,
+// keys and histogram. The generator runs in its own process, separate from the nodes and the harness.
 //
-// A closed loop slows down with what it measures: while a node hangs, no new
-// operation comes, and the stall counts once per client. That is what max and
-// p99.9 are for; operations under way at the end of the window are waited
-// for and counted with their whole latency.
+// A closed loop slows down with the system under test. While a node hangs, no new operations start, so a stall counts
+// only once per client and shows only in max and p99.9. Operations in flight at the end of the window are awaited and
+// counted with their full latency.
 package load
 
 import (
@@ -46,22 +43,22 @@ type Spec struct {
 	Operation   string        `json:"operation"`
 	Consistency string        `json:"consistency,omitempty"`
 	Clients     int           `json:"clients"`
-	Connections int           `json:"connections,omitempty"` // client objects to share, where the system has such
-	Plain       bool          `json:"plain,omitempty"`       // holdfast: requests go by net/http
+	Connections int           `json:"connections,omitempty"` // number of shared client objects, if the system has them
+	Plain       bool          `json:"plain,omitempty"`       // Holdfast only: use net/http's transport
 	ValueSize   int           `json:"value_size"`
 	Keys        int           `json:"keys"`
-	Writes      int           `json:"writes,omitempty"` // of a fill, where they are more than Keys
+	Writes      int           `json:"writes,omitempty"` // writes of a fill, if more than Keys
 	Seed        uint64        `json:"seed"`
 	Warmup      time.Duration `json:"warmup"`
 	Duration    time.Duration `json:"duration"`
-	// Rate is that of a paced load, operations per second of all clients.
+	// Rate is the total number of operations per second of a paced load.
 	Rate float64 `json:"rate,omitempty"`
 	// Timeout bounds each operation.
 	Timeout time.Duration `json:"timeout"`
 }
 
-// Result is what a cell measured. Latencies are of the operations that began
-// in the window and succeeded; Throughput is of those that ended in it.
+// Result holds the measurements of a cell. Latencies cover the successful operations that started in the window, and
+// Throughput those that completed in it.
 type Result struct {
 	Operations int64         `json:"operations"`
 	Errors     int64         `json:"errors"`
@@ -72,19 +69,19 @@ type Result struct {
 	P99        time.Duration `json:"p99_ns"`
 	P999       time.Duration `json:"p999_ns"`
 	Max        time.Duration `json:"max_ns"`
-	// CPU is what the load generator itself used, in the window and around it.
+	// CPU is the CPU time of the load generator's whole process.
 	CPU time.Duration `json:"cpu_ns"`
-	// Trace is there for a paced load.
+	// Trace is set only for a paced load.
 	Trace *Trace `json:"trace,omitempty"`
 }
 
-// Client does one operation at a time.
+// Client runs one operation at a time.
 type Client interface {
 	Put(ctx context.Context, key string, value []byte) error
 	Get(ctx context.Context, key, consistency string) error
 }
 
-// Key is the i-th key.
+// Key returns the i-th key.
 func Key(i int) string { return fmt.Sprintf("bench/%08d", i) }
 
 // ErrSpec is returned for a cell that cannot be run.
@@ -107,7 +104,7 @@ func Run(ctx context.Context, spec Spec, client func(i int) Client) (Result, err
 	return Result{}, fmt.Errorf("%w: operation %q", ErrSpec, spec.Operation)
 }
 
-// fill writes every key once, and begins again while writes are left.
+// fill writes every key once, and starts over until spec.Writes is reached.
 func fill(ctx context.Context, spec Spec, client func(int) Client) (Result, error) {
 	m := newMeter(time.Now(), time.Now().Add(365*24*time.Hour))
 	var wg sync.WaitGroup
@@ -161,7 +158,7 @@ func one(ctx context.Context, timeout time.Duration, m *meter, operation func(co
 	m.record(began, time.Now(), err)
 }
 
-// randomValue is a value that does not compress, another one for each client.
+// randomValue returns an incompressible value that differs for each client.
 func randomValue(spec Spec, i int) []byte {
 	r := rand.NewChaCha8([32]byte{byte(spec.Seed), byte(i), byte(i >> 8)})
 	value := make([]byte, spec.ValueSize)
@@ -169,20 +166,20 @@ func randomValue(spec Spec, i int) []byte {
 	return value
 }
 
-// meter takes the measurements of all clients. One lock: it is held for some
-// hundred nanoseconds, some ten thousand times a second.
+// meter records the measurements of all clients. One lock suffices, because it is held for a few hundred nanoseconds at
+// tens of thousands of calls per second.
 type meter struct {
 	from, until time.Time
 	mu          struct {
 		sync.Mutex
 		histogram *hdrhistogram.Histogram // nanoseconds
-		ended     int64                   // in the window
+		ended     int64                   // operations completed in the window
 		failed    int64
 		first     error
 	}
 }
 
-// Latencies from a microsecond to five minutes, to three digits.
+// The histogram covers one microsecond to five minutes with three significant digits.
 const shortest, longest, digits = int64(time.Microsecond), int64(5 * time.Minute), 3
 
 func newMeter(from, until time.Time) *meter {
@@ -209,7 +206,7 @@ func (m *meter) record(began, ended time.Time, err error) {
 	}
 	if !began.Before(m.from) {
 		latency := min(max(int64(ended.Sub(began)), shortest), longest)
-		_ = m.mu.histogram.RecordValue(latency) // within its bounds
+		_ = m.mu.histogram.RecordValue(latency) // clamped to the histogram's range
 	}
 }
 

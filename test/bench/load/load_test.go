@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// store answers after a while that its test says.
+// store is a fake whose latency and errors are set by the test.
 type store struct {
 	puts, gets atomic.Int64
 	latency    func(n int64) time.Duration
@@ -60,7 +60,7 @@ func TestWindow(t *testing.T) {
 	})
 }
 
-// A stall that begins in the window and ends long after it is the maximum.
+// A stall that starts in the window and ends long after it is reported as the maximum latency.
 func TestStallAtTheEndCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()

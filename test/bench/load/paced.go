@@ -16,40 +16,38 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/pace"
 )
 
-// Paced writes at a steady rate, every key once, whatever the store does
-// meanwhile, and then reads what was acknowledged from every node. Writes of the
-// warm-up are measured only if they fail.
+// Paced is the operation that writes unique keys at a fixed rate, regardless of the store's latency, and then verifies
+// the acknowledged keys on every node. Writes during the warm-up are counted only if they fail.
 const Paced = "paced"
 
-// Lister reads the keys below a prefix from one node's own memory. A client
-// that can do that has it beside Client.
+// Lister reads the keys under a prefix from one node's local state. A Client must implement it to run a paced load.
 type Lister interface {
 	List(ctx context.Context, endpoint int, prefix string) (map[string][]byte, error)
 }
 
-// Trace is what a paced load saw, operation by operation.
+// Trace records every operation of a paced load.
 type Trace struct {
 	Ops    []Op   `json:"ops"`
-	Unsent int    `json:"unsent"` // due and never begun
+	Unsent int    `json:"unsent"` // due but never started
 	Nodes  []Kept `json:"nodes"`  // by endpoint
 }
 
-// Op is one operation; times are of the machine's clock, in nanoseconds of the epoch.
+// Op is one operation. Times are in nanoseconds since the Unix epoch.
 type Op struct {
 	Due    int64 `json:"due"`
 	Ended  int64 `json:"ended"`
 	Failed bool  `json:"failed,omitempty"`
 }
 
-// Kept says what a node has of the acknowledged keys.
+// Kept counts the acknowledged keys on one node.
 type Kept struct {
-	Keys    int    `json:"keys"` // without those of the warm-up
+	Keys    int    `json:"keys"` // excluding the warm-up
 	Missing int    `json:"missing"`
 	Wrong   int    `json:"wrong"`
 	Error   string `json:"error,omitempty"`
 }
 
-// Bounds of the reads.
+// Timing of the verification reads.
 const (
 	keptBound = 2 * time.Minute // for a node to catch up
 	keptPause = 200 * time.Millisecond
@@ -106,13 +104,13 @@ func runPaced(ctx context.Context, spec Spec, client func(int) Client) (Result, 
 	return r, ctx.Err()
 }
 
-// warms tells whether a write is one of the warm-up.
+// warms reports whether o is a successful write of the warm-up.
 func (p *paced) warms(o pace.Op) bool { return o.Due.Before(p.from) && o.Err == nil }
 
 func (p *paced) prefix(client int) string   { return fmt.Sprintf("paced/%d/%d/", p.spec.Seed, client) }
 func (p *paced) key(client, seq int) string { return fmt.Sprintf("%s%08d", p.prefix(client), seq) }
 
-// value follows from the key, and does not compress.
+// value returns an incompressible value derived from key.
 func (p *paced) value(key string) []byte {
 	var value []byte
 	for i := 0; len(value) < p.spec.ValueSize; i++ {
@@ -136,7 +134,7 @@ func (p *paced) record(o pace.Op) {
 	}
 }
 
-// kept reads from one node until it has caught up with what was acknowledged.
+// kept polls one node until it has all acknowledged keys or keptBound expires.
 func (p *paced) kept(ctx context.Context, from Lister, endpoint int) (k Kept) {
 	ctx, cancel := context.WithTimeout(ctx, keptBound)
 	defer cancel()
@@ -145,7 +143,7 @@ func (p *paced) kept(ctx context.Context, from Lister, endpoint int) (k Kept) {
 		switch {
 		case err == nil:
 			k = now
-		case k == Kept{}: // what was read before counts more
+		case k == Kept{}: // an earlier result takes precedence over the error
 			k.Error = err.Error()
 		}
 		if err == nil && now.Missing == 0 {

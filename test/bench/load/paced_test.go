@@ -14,11 +14,11 @@ import (
 	"time"
 )
 
-// nodes keep keys; a write takes a while, and one node may be behind.
+// nodes is a fake cluster that stores keys. Its last node can lag.
 type nodes struct {
 	store
 	behind time.Time // until then the last node has nothing
-	lose   string    // a key that no node keeps
+	lose   string    // suffix of a key that every node loses
 	mu     struct {
 		sync.Mutex
 		keys map[string][]byte
@@ -55,8 +55,7 @@ func pacedSpec() Spec {
 	return Spec{Operation: Paced, Endpoints: []string{"a", "b", "c"}, Clients: 4, Rate: 100, Keys: 1, ValueSize: 100, Seed: 7, Duration: 10*time.Second - time.Millisecond, Timeout: time.Minute}
 }
 
-// A store that hangs from the second to the fifth second: as many writes as in
-// any other second are due then, and all are late.
+// The store hangs from 2s to 5s. Writes remain due at the same rate, and all of them count as late.
 func TestPacedStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -88,7 +87,7 @@ func TestPacedStall(t *testing.T) {
 	})
 }
 
-// A slow beginning is the warm-up's.
+// Slow writes during the warm-up are not measured.
 func TestPacedWarmup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()

@@ -14,9 +14,8 @@ import (
 	"time"
 )
 
-// Main is the load generator of a system: it reads a Spec from in, runs it
-// and writes the Result to out. connect makes the clients of a cell and what
-// closes them.
+// Main implements a load generator: it reads a Spec from in, runs it and writes the Result to out. connect returns the
+// clients of a cell and a function that closes them.
 func Main(ctx context.Context, in io.Reader, out io.Writer, connect func(Spec) (func(i int) Client, func(), error)) error {
 	var spec Spec
 	if err := json.NewDecoder(in).Decode(&spec); err != nil {
@@ -39,7 +38,7 @@ func Main(ctx context.Context, in io.Reader, out io.Writer, connect func(Spec) (
 	return json.NewEncoder(out).Encode(r)
 }
 
-// Start runs a cell in a process of program and returns what it measured.
+// Start runs a cell in the load generator cmd and returns its result.
 func Start(ctx context.Context, cmd *exec.Cmd, spec Spec) (Result, error) {
 	in, err := json.Marshal(spec)
 	if err != nil {
@@ -59,7 +58,7 @@ func Start(ctx context.Context, cmd *exec.Cmd, spec Spec) (Result, error) {
 		return Result{}, fmt.Errorf("starting the load generator: %w", err)
 	}
 	_, writeErr := stdin.Write(in)
-	_ = stdin.Close() // a generator that is gone is reported by Wait
+	_ = stdin.Close() // Wait reports an early exit
 	var r Result
 	decodeErr := json.NewDecoder(stdout).Decode(&r)
 	for _, err := range []error{ctx.Err(), cmd.Wait(), writeErr, decodeErr} {

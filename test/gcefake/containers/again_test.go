@@ -11,8 +11,8 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// A machine that is made again under its name at once stays on. Seen to fail once in some 20 rounds with the machine's name
-// for the container: "Failed to add new veth interfaces: File exists".
+// A machine that is deleted and immediately recreated under the same name keeps running. Without unique container
+// names, about one round in 20 fails with "Failed to add new veth interfaces: File exists".
 func TestMadeAgain(t *testing.T) {
 	c := newCloud(t)
 	for range 5 {

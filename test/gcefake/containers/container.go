@@ -28,15 +28,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/world"
 )
 
-// container is a machine that has power.
+// container is a running machine.
 type container struct {
 	name    string
-	prefix  string // of its name for systemd-nspawn; unique
+	prefix  string // unique prefix of its systemd-nspawn machine name
 	address netip.Addr
-	root    string // its root file system, mounted
+	root    string // mount point of its root file system
 	world   *world.World
 	cmd     *exec.Cmd
-	done    chan struct{} // closed when it has ended
+	done    chan struct{} // closed when it has exited
 
 	mu struct {
 		sync.Mutex
@@ -56,13 +56,14 @@ var nspawn = []string{
 //go:embed init.sh
 var initScript string
 
-// powered counts how often a machine got power. systemd-nspawn names the network interface by the machine, and the kernel
-// takes the one before away a moment after its container: a name that comes again may meet it, and the machine is off.
+// powered counts machine starts, to make names unique. systemd-nspawn names the network interface after the machine,
+// and the kernel deletes an interface only shortly after its container exits. A reused name could collide with the old
+// interface, and the machine would fail to start.
 var powered atomic.Uint64
 
 var errBoot = errors.New("the first disk has no image to boot from")
 
-// start gives power to an instance.
+// start powers on an instance.
 func (c *Containers) start(ctx context.Context, m emulator.Machine) (_ *container, err error) {
 	if len(m.Disks) == 0 || m.Disks[0].Disk.Image == "" || len(m.Interfaces) == 0 {
 		return nil, errBoot
@@ -93,7 +94,7 @@ func (c *Containers) start(ctx context.Context, m emulator.Machine) (_ *containe
 			if file, err = c.files.Scratch(m, ssds, a); err != nil {
 				return nil, err
 			}
-			a.DeviceName = fmt.Sprintf(localSSDName, ssds) // whatever the API calls it
+			a.DeviceName = fmt.Sprintf(localSSDName, ssds) // regardless of its name in the API
 			ssds++
 		}
 		l, err := k.insert(file, a)
@@ -106,8 +107,8 @@ func (c *Containers) start(ctx context.Context, m emulator.Machine) (_ *containe
 	return k, k.power(ctx, m, append(argv, "--", "/bin/sh", "-euc", initScript))
 }
 
-// udev makes the directory that is to be /run/udev, blank but for a file where udev's socket will be: without it,
-// systemd takes the container for one without udev when it starts, and hears of no device.
+// udev creates the directory that becomes /run/udev. It contains only a placeholder for udev's socket. Without the
+// placeholder, systemd assumes at startup that the container has no udev, and never notices any device.
 func udev(dir string) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return err
@@ -118,7 +119,7 @@ func udev(dir string) error {
 	return os.WriteFile(filepath.Join(dir, "control"), nil, 0o600)
 }
 
-// configure writes what a machine learns from its host.
+// configure writes the host name, network configuration and udev rules into the root file system.
 func (k *container) configure(m emulator.Machine) error {
 	network := "[Match]\nName=host0\n\n[Network]\nLinkLocalAddressing=no\nIPv6AcceptRA=no\nAddress=" + k.address.String() + world.Internal + "\nGateway=" + metadata.Gateway + "\n"
 	if external := m.Interfaces[0].External; external != "" {
@@ -137,7 +138,7 @@ func (k *container) configure(m emulator.Machine) error {
 	return errors.Join(os.RemoveAll(disks), os.Mkdir(disks, 0o755)) //nolint:gosec // as above
 }
 
-// power starts the container in a control group of its own: its systemd takes the group for the machine's root.
+// power starts the container in its own cgroup, which its systemd treats as the root cgroup.
 func (k *container) power(ctx context.Context, m emulator.Machine, argv []string) error {
 	var enter strings.Builder
 	for _, h := range world.Hierarchies() {
@@ -157,13 +158,13 @@ func (k *container) power(ctx context.Context, m emulator.Machine, argv []string
 		return err
 	}
 	go func() {
-		_ = k.cmd.Wait() // how it ended, its console tells
+		_ = k.cmd.Wait() // the serial console shows why it exited
 		close(k.done)
 	}()
 	return nil
 }
 
-// shutDown presses the power button, and waits for as long as Compute Engine does.
+// shutDown requests a clean shutdown and waits for as long as Compute Engine does.
 func (k *container) shutDown(ctx context.Context) {
 	const patience = 90 * time.Second
 	if pid, err := k.leader(); err == nil {
@@ -178,10 +179,10 @@ func (k *container) shutDown(ctx context.Context) {
 	}
 }
 
-// end takes the power away.
+// end simulates a power cut by killing the container.
 func (k *container) end() {
 	for _, pid := range k.children() {
-		kill(pid) // the first process of its namespace: all others go with it
+		kill(pid) // killing the namespace's init kills all its processes
 	}
 	if k.cmd != nil && k.cmd.Process != nil {
 		_ = unix.Kill(-k.cmd.Process.Pid, unix.SIGKILL)
@@ -190,8 +191,8 @@ func (k *container) end() {
 	k.disconnect()
 }
 
-// disconnect deletes the machine's network interface. The network namespace of a killed container lasts until its sockets
-// time out, and would meanwhile claim the address from the next machine that has it.
+// disconnect deletes the machine's network interface. The network namespace of a killed container persists until its
+// sockets time out, and would conflict with the next machine that has the same address.
 func (k *container) disconnect() {
 	links, _ := net.Interfaces() // without a list, the kernel deletes it later
 	for _, link := range links {
@@ -201,7 +202,7 @@ func (k *container) disconnect() {
 	}
 }
 
-// release gives back what a machine without power has no use for.
+// release frees the metadata entry, root mount and loop devices of a stopped machine.
 func (k *container) release() error {
 	k.world.Metadata.Forget(k.address)
 	k.mu.Lock()
@@ -216,27 +217,27 @@ func (k *container) release() error {
 
 var errNoLeader = errors.New("its systemd does not run yet, or no more")
 
-// kill ends a process and returns when it has ended.
+// kill kills a process and waits up to 10 seconds for it to exit.
 func kill(pid int) {
 	const patience = 10 * time.Second
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
-		return // it has ended
+		return // already exited
 	}
 	defer func() { _ = unix.Close(fd) }()
 	if unix.PidfdSendSignal(fd, unix.SIGKILL, nil, 0) == nil {
-		_, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(patience.Milliseconds())) // what is left after that, nobody ends
+		_, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(patience.Milliseconds())) // nothing more can be done after a timeout
 	}
 }
 
-// children are the processes that systemd-nspawn has started: the container's first one.
+// children returns the child processes of systemd-nspawn, which include the container's init.
 func (k *container) children() (pids []int) {
 	if k.cmd == nil || k.cmd.Process == nil {
 		return nil
 	}
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%[1]d/task/%[1]d/children", k.cmd.Process.Pid))
 	if err != nil {
-		return nil // it has ended
+		return nil // already exited
 	}
 	for _, field := range strings.Fields(string(b)) {
 		if pid, err := strconv.Atoi(field); err == nil {
@@ -246,7 +247,7 @@ func (k *container) children() (pids []int) {
 	return pids
 }
 
-// leader is the container's first process: systemd-nspawn's child.
+// leader returns the PID of the container's systemd.
 func (k *container) leader() (int, error) {
 	for _, pid := range k.children() {
 		if comm, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid)); err == nil && strings.TrimSpace(string(comm)) == "systemd" {
@@ -256,7 +257,7 @@ func (k *container) leader() (int, error) {
 	return 0, errNoLeader
 }
 
-// exec runs a command inside.
+// exec runs a command in the container.
 func (k *container) exec(ctx context.Context, argv ...string) (string, error) {
 	pid, err := k.leader()
 	if err != nil {

@@ -23,7 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/vm"
 )
 
-// Containers are the machines of one world. Safe for concurrent use as emulator.Machines is called.
+// Containers runs the machines of one world. It is safe for the concurrent calls that emulator.Machines allows.
 type Containers struct {
 	world   *world.World
 	files   world.Files
@@ -33,14 +33,14 @@ type Containers struct {
 
 var _ emulator.Machines = (*Containers)(nil)
 
-// Prepare builds the image where the cache does not have it: outside of the world, which has no way to Debian's
-// packages. Its error is vm.ErrMissing where this machine lacks something.
+// Prepare builds the image unless it is cached. Call it before entering the world, which cannot reach Debian's mirrors.
+// It returns vm.ErrMissing if the host lacks a prerequisite.
 func Prepare(ctx context.Context) error {
 	_, err := Tree(ctx)
 	return err
 }
 
-// Tree returns the directory with the image's files, which nobody may change, and builds it as Prepare does.
+// Tree is like Prepare, but also returns the directory with the image's files. The caller must not modify them.
 func Tree(ctx context.Context) (string, error) {
 	if err := vm.Need("systemd-nspawn", "nsenter", "ip"); err != nil {
 		return "", err
@@ -61,7 +61,7 @@ func New(ctx context.Context, w *world.World) (*Containers, error) {
 	return &Containers{world: w, files: files, tree: t}, nil
 }
 
-// Close ends all machines. Nothing of them is left but files of the world.
+// Close kills all machines and releases their resources.
 func (c *Containers) Close() error {
 	var errs []error
 	for _, m := range c.powered.TakeAll() {
@@ -73,7 +73,7 @@ func (c *Containers) Close() error {
 
 var errImage = errors.New("machines of this kind begin as projects/debian-cloud/global/images/family/debian-12, or as an image of such a one's disk")
 
-// imagePath is where the content of an image is kept: what its disk had changed of the first image.
+// imagePath returns the directory of a custom image. It holds the source disk's changes to the base image.
 func (c *Containers) imagePath(link string) string {
 	sum := sha256.Sum256([]byte(link))
 	return c.files.Aside("image-" + hex.EncodeToString(sum[:8]))
@@ -92,7 +92,7 @@ func (c *Containers) DeleteImage(_ context.Context, image string) error {
 	return os.RemoveAll(c.imagePath(image))
 }
 
-// copyTree copies a directory with all that an overlay's has: owners, devices, attributes.
+// copyTree copies a directory, preserving the owners, device nodes and extended attributes that overlayfs needs.
 func copyTree(ctx context.Context, from, to string) error {
 	out, err := exec.CommandContext(ctx, "cp", "--archive", "--no-target-directory", from, to).CombinedOutput()
 	if err != nil {
@@ -125,7 +125,7 @@ func (c *Containers) CreateDisk(ctx context.Context, d emulator.Disk) error {
 // ResizeDisk implements emulator.Machines.
 func (c *Containers) ResizeDisk(_ context.Context, d emulator.Disk, m *emulator.Machine) error {
 	if d.Image != "" {
-		return nil // a directory is as large as what is in it
+		return nil // a boot disk is a directory and has no fixed size
 	}
 	if err := c.files.Grow(d); err != nil {
 		return err
@@ -145,7 +145,7 @@ func (c *Containers) DeleteDisk(_ context.Context, d emulator.Disk) error {
 	return c.files.Delete(d)
 }
 
-// Start implements emulator.Machines. It returns when the machine has power.
+// Start implements emulator.Machines. It returns once the machine is powered on.
 func (c *Containers) Start(ctx context.Context, m emulator.Machine) error {
 	if err := c.files.Discard(m); err != nil {
 		return err
@@ -153,7 +153,7 @@ func (c *Containers) Start(ctx context.Context, m emulator.Machine) error {
 	return c.boot(ctx, m)
 }
 
-// boot starts a machine with what it has on its local SSDs.
+// boot starts a machine without discarding its local SSDs.
 func (c *Containers) boot(ctx context.Context, m emulator.Machine) error {
 	k, err := c.start(ctx, m)
 	if err != nil {
@@ -167,7 +167,7 @@ func (c *Containers) boot(ctx context.Context, m emulator.Machine) error {
 func (c *Containers) Stop(ctx context.Context, m emulator.Machine) error {
 	k, ok := c.powered.Take(m)
 	if !ok {
-		return nil // it ended by itself
+		return nil // it has already shut itself down
 	}
 	k.shutDown(ctx)
 	k.end()
@@ -182,7 +182,7 @@ func (c *Containers) Reset(ctx context.Context, m emulator.Machine) error {
 	return c.boot(ctx, m)
 }
 
-// cut takes the power from a machine.
+// cut powers off a machine without a clean shutdown.
 func (c *Containers) cut(m emulator.Machine) error {
 	k, ok := c.powered.Take(m)
 	if !ok {
@@ -224,8 +224,7 @@ func (c *Containers) SetMetadata(_ context.Context, m emulator.Machine) error {
 	return err
 }
 
-// Exec runs a command as root in the machine of a name, as from its console, and returns what it said. It is for tests
-// that look at a machine, or do something to it.
+// Exec runs a command as root in the named machine and returns its output. Tests use it to inspect or modify a machine.
 func (c *Containers) Exec(ctx context.Context, name string, argv ...string) (string, error) {
 	k, err := c.powered.Any(func(k *container) bool { return k.name == name })
 	if err != nil {
@@ -234,7 +233,7 @@ func (c *Containers) Exec(ctx context.Context, name string, argv ...string) (str
 	return k.exec(ctx, argv...)
 }
 
-// unmount takes a mount away that may be gone.
+// unmount lazily unmounts path. It succeeds if nothing is mounted there.
 func unmount(path string) error {
 	if err := unix.Unmount(path, unix.MNT_DETACH); err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOENT) {
 		return fmt.Errorf("unmount %s: %w", path, err)

@@ -21,17 +21,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
-// disksDir has a file per disk of a machine, by the name of its device, with Google's name for it: for udev's rule.
+// disksDir contains one file per disk, for the udev rule. The file is named after the device and contains Google's name
+// for the disk.
 const disksDir = "etc/google-disks"
 
-// A local SSD has Google's name for the n-th one, and says by its model what it is.
+// Local SSDs have Google's numbered device names and are identified by their model.
 const (
 	localSSDName = "local-nvme-ssd-%d"
 	localSSDRule = `SUBSYSTEM=="block", KERNEL=="loop*", PROGRAM="/bin/cat /etc/google-disks/%k", RESULT=="local-nvme-ssd-*", ENV{ID_MODEL}="nvme_card"` + "\n"
 )
 
-// loop is a disk that is attached. The kernel detaches it once nobody has it open, and it is held open
-// for as long as it is attached: nothing is left where the program is killed.
+// loop is an attached disk. The device is held open while attached, and the kernel detaches it on the last close, so no
+// device leaks if the emulator is killed.
 type loop struct {
 	device *os.File
 	file   string
@@ -40,16 +41,16 @@ type loop struct {
 	name   string // file in disksDir
 }
 
-// freeLoop guards finding a free device and taking it.
+// freeLoop serializes finding and claiming a free loop device.
 var freeLoop sync.Mutex
 
-// attach makes a block device of a file.
+// attach creates a loop device backed by file.
 func attach(file string) (_ *loop, err error) {
 	backing, err := os.OpenFile(file, os.O_RDWR, 0)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = backing.Close() }() // the device has its own
+	defer func() { _ = backing.Close() }() // the device holds its own reference
 	control, err := os.OpenFile("/dev/loop-control", os.O_RDWR, 0)
 	if err != nil {
 		return nil, err
@@ -57,7 +58,7 @@ func attach(file string) (_ *loop, err error) {
 	defer func() { _ = control.Close() }() // nothing was written
 	freeLoop.Lock()
 	defer freeLoop.Unlock()
-	const attempts = 20 // somebody else on the host may take the same
+	const attempts = 20 // another process may claim the same device first
 	for range attempts {
 		n, err := unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE)
 		if err != nil {
@@ -73,7 +74,7 @@ func attach(file string) (_ *loop, err error) {
 		if err == nil {
 			return l, nil
 		}
-		_ = l.device.Close() // it is somebody else's
+		_ = l.device.Close() // not claimed by this process
 		if !errors.Is(err, unix.EBUSY) {
 			return nil, fmt.Errorf("attach %s: %w", file, err)
 		}
@@ -81,8 +82,8 @@ func attach(file string) (_ *loop, err error) {
 	return nil, fmt.Errorf("attach %s: %w", file, unix.EBUSY)
 }
 
-// detach gives the device back, and waits until nothing has it: a mount of a machine whose power was cut is
-// gone a moment after its processes, and until then writes to the file that another machine may get.
+// detach closes the device and waits until the kernel has released it. After a power cut, a machine's mounts briefly
+// outlive its processes, and can still write to a file that is about to be attached to another machine.
 func (l *loop) detach() error {
 	const patience = 20 * time.Second
 	if err := l.device.Close(); err != nil {
@@ -96,11 +97,11 @@ func (l *loop) detach() error {
 		if time.Now().After(give) {
 			return fmt.Errorf("%s is still in use: %w", l.path, unix.EBUSY)
 		}
-		time.Sleep(10 * time.Millisecond) // the kernel tells nobody when a device is free
+		time.Sleep(10 * time.Millisecond) // the kernel has no notification for this
 	}
 }
 
-// insert attaches a disk and tells udev its name.
+// insert attaches a disk and records its name for udev.
 func (k *container) insert(file string, a emulator.Attachment) (*loop, error) {
 	l, err := attach(file)
 	if err != nil {
@@ -116,13 +117,13 @@ func (k *container) insert(file string, a emulator.Attachment) (*loop, error) {
 	return l, nil
 }
 
-// tellUdev has a machine's udev know of a device that came or went. It waits for the event, which a machine that is busy
-// may lose, and then waits for ever: so it asks again.
+// tellUdev returns a script that notifies a machine's udev of an added or removed device and waits for the event. A
+// busy machine may lose the event, so the script times out and retries.
 func tellUdev(action string) string {
 	return `for attempt in 1 2 3; do timeout 20 udevadm trigger --settle --action=` + action + ` "/sys/block/${1#/dev/}" && break; done`
 }
 
-// plug attaches a disk to a machine that has power.
+// plug attaches a disk to a running machine.
 func (k *container) plug(ctx context.Context, file string, a emulator.Attachment) error {
 	l, err := k.insert(file, a)
 	if err != nil {
@@ -133,8 +134,8 @@ func (k *container) plug(ctx context.Context, file string, a emulator.Attachment
 	return err
 }
 
-// unplug takes a disk out of a machine that has power, in use or not. A loop device stays for as long as somebody has a
-// file on it open: whoever does is killed, where errors would have met it on a real machine.
+// unplug detaches a disk from a running machine, even if it is in use. A loop device persists while files on it are
+// open, so processes with open files are killed. On a real machine they would get I/O errors.
 func (k *container) unplug(ctx context.Context, id uint64) error {
 	k.mu.Lock()
 	l := k.mu.disks[id]
@@ -155,7 +156,7 @@ rm -f "$1"; ` + tellUdev("remove")
 	return errors.Join(err, os.Remove(l.name), l.detach())
 }
 
-// grown has a device see how large its file is now.
+// grown updates a loop device's capacity to the current size of its file.
 func (k *container) grown(id uint64) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -3,11 +3,14 @@
 
 //go:build linux
 
-// Package containers stands behind the instances of the emulator with processes of this machine: containers of systemd-nspawn,
-// in which a whole Debian runs from its systemd on, with udev, sshd and Google's own guest agent. They boot in seconds. Disks
-// are block devices: loop devices over sparse files, which the machine finds by Google's names.
+// Package containers runs the emulator's instances as systemd-nspawn containers. Each runs a full Debian with systemd,
+// udev, sshd and Google's guest agent, and boots in seconds. Disks are loop devices over sparse files, and appear under
+// Google's device names.
 //
-// What differs from a machine of its own: the kernel is the host's, with its clock, its boot id and its list of
-// block devices, of which only the machine's own can be opened; disks of all types are as fast as the host's; an external address
-// is one of the machine's own.
+// A container differs from a real machine in these ways:
+//
+//   - It shares the host's kernel, including the clock, the boot ID and the list of block devices. It can open only its
+//     own devices.
+//   - All disk types are as fast as the host's disk.
+//   - An external address is assigned directly to its interface.
 package containers

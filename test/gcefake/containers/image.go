@@ -8,7 +8,7 @@ package containers
 import (
 	"context"
 	"crypto/sha256"
-	_ "embed" // the script of the recipe
+	_ "embed" // for customizeScript
 	"encoding/hex"
 	"fmt"
 	"os"
@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/vm"
 )
 
-// The image's distribution, and what is in it: what Google's images of Debian have, as far as it matters here.
+// suite is the image's Debian release. packages lists the relevant packages of Google's Debian images.
 const suite = "bookworm"
 
 var packages = []string{
@@ -26,18 +26,19 @@ var packages = []string{
 	"util-linux", "fdisk", "e2fsprogs", "xfsprogs", "google-guest-agent",
 }
 
-// customizeScript runs in the end.
+// customizeScript is the last step of the image build.
 //
 //go:embed customize.sh
 var customizeScript string
 
-// recipeVersion counts changes of how an image is made of the rest.
+// recipeVersion is part of the cache key. Increment it when the build changes in a way that the other inputs do not
+// reflect.
 const recipeVersion = 1
 
-// families are the images that are this one, by the end of their link.
+// families are the substrings of image links that select this image.
 var families = []string{"family/debian-12", "debian-12-bookworm"}
 
-// isImage tells whether an image is the one that is built.
+// isImage reports whether link refers to the image that this package builds.
 func isImage(link string) bool {
 	for _, f := range families {
 		if strings.Contains(link, f) {
@@ -47,7 +48,7 @@ func isImage(link string) bool {
 	return false
 }
 
-// tree is the directory with the image's files, which nobody may change.
+// tree returns the directory with the image's files, building it if necessary. The caller must not modify them.
 func tree(ctx context.Context) (string, error) {
 	args := []string{
 		"--quiet", "--variant=minbase", "--format=directory", "--include=" + strings.Join(packages, ","),

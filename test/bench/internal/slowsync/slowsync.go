@@ -84,7 +84,7 @@ func Start(d time.Duration, start func() error) (release func(), err error) {
 	}, nil
 }
 
-// pending reports whether a sync waits. Receiving a notification blocks otherwise, regardless of O_NONBLOCK.
+// pending reports whether a sync is waiting. Without one, receiving a notification would block despite O_NONBLOCK.
 func pending(fd int) bool {
 	for {
 		fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}} //nolint:gosec // a descriptor
