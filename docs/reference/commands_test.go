@@ -191,7 +191,7 @@ func help(t *testing.T, name []string) string {
 		Stdin: strings.NewReader(""), Stdout: &out, Stderr: &messages, Getenv: func(string) string { return "" },
 	})
 	if out.Len() == 0 {
-		t.Fatalf("holdfast %s -help prints nothing; on standard error: %s", strings.Join(name, " "), messages.String())
+		t.Fatalf("holdfast %s -help printed nothing; stderr: %s", strings.Join(name, " "), messages.String())
 	}
 	return out.String()
 }

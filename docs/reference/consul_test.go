@@ -197,7 +197,7 @@ func consulEndpoints(t *testing.T) string {
 			item := fmt.Sprintf("- `%s %s`", strings.ReplaceAll(e.methods, " ", "|"), e.path)
 			switch {
 			case !here && lacks != "":
-				t.Errorf("%s is not served, and said to be served in part: %s", e.path, lacks)
+				t.Errorf("%s is listed as partly supported but is not served: %s", e.path, lacks)
 			case !here:
 				missing = append(missing, item)
 			case lacks != "":

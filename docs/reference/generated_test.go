@@ -54,7 +54,7 @@ func TestGenerated(t *testing.T) {
 				return
 			}
 			if diff := cmp.Diff(old, text); diff != "" {
-				t.Errorf("%s is not what the code says: run make generate (-page +code)\n%s", part.page, diff)
+				t.Errorf("%s is out of date: run make generate (-page +code)\n%s", part.page, diff)
 			}
 		})
 	}

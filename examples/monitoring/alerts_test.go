@@ -37,7 +37,7 @@ func TestAlerts(t *testing.T) {
 	seen := map[string]bool{}
 	for _, r := range readRules(t) {
 		if !strings.HasPrefix(r.Alert, "Holdfast") || seen[r.Alert] {
-			t.Errorf("alert %q: its name is there twice, or does not begin with Holdfast", r.Alert)
+			t.Errorf("alert %q: name is a duplicate or does not start with Holdfast", r.Alert)
 		}
 		seen[r.Alert] = true
 		if s := r.Labels["severity"]; s != "critical" && s != "warning" {
@@ -53,7 +53,7 @@ func TestAlerts(t *testing.T) {
 			t.Errorf("%s: RUNBOOK.md has no section", r.Alert)
 		}
 		if !strings.Contains(string(tests), `alertname="`+r.Alert+`"`) {
-			t.Errorf("%s: rules_test.yml does not see it fire", r.Alert)
+			t.Errorf("%s: rules_test.yml does not test that it fires", r.Alert)
 		}
 		labels := slices.Concat(targetLabels, engineLabels)
 		if m := byClause.FindStringSubmatch(r.Expr); m != nil {
@@ -62,14 +62,14 @@ func TestAlerts(t *testing.T) {
 		for _, text := range r.Annotations {
 			for _, m := range usedLabel.FindAllStringSubmatch(text, -1) {
 				if !slices.Contains(labels, m[1]) {
-					t.Errorf("%s: label %s is not one that it has: %q", r.Alert, m[1], labels)
+					t.Errorf("%s: label %s is not among the alert's labels %q", r.Alert, m[1], labels)
 				}
 			}
 		}
 	}
 	for _, m := range regexp.MustCompile(`(?m)^## (Holdfast\w+)$`).FindAllSubmatch(runbook, -1) {
 		if !seen[string(m[1])] {
-			t.Errorf("RUNBOOK.md explains %s, which is no alert", m[1])
+			t.Errorf("RUNBOOK.md explains %s, which is not an alert", m[1])
 		}
 	}
 }

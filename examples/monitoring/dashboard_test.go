@@ -25,14 +25,14 @@ func TestDashboard(t *testing.T) {
 	}
 	for _, want := range []string{"Secondary duration", "Primary duration", "Switch count"} { // required charts
 		if !slices.ContainsFunc(d.Panels, func(p panel) bool { return p.Title == want }) {
-			t.Errorf("there is no chart %q", want)
+			t.Errorf("chart %q is missing", want)
 		}
 	}
 	ids := map[int]bool{}
 	taken := map[[2]int]string{} // cells of the grid
 	for _, p := range d.Panels {
 		if ids[p.ID] || p.ID == 0 {
-			t.Errorf("panel %q: id %d is there twice, or 0", p.Title, p.ID)
+			t.Errorf("panel %q: id %d is a duplicate or 0", p.Title, p.ID)
 		}
 		ids[p.ID] = true
 		g := p.GridPos

@@ -90,7 +90,7 @@ func TestMetrics(t *testing.T) {
 	shown, source := shownByCluster(t), measuredBySource(t)
 	for _, name := range slices.Sorted(maps.Keys(shown)) {
 		if !described(name) {
-			t.Errorf("engines show %s, which nobody describes: add it to engine/telemetry/catalogue.go", name)
+			t.Errorf("engines export %s, which has no description: add it to engine/telemetry/catalogue.go", name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(used)) {
@@ -98,7 +98,7 @@ func TestMetrics(t *testing.T) {
 			continue
 		}
 		if !known(name, source) {
-			t.Errorf("%s uses %s, which no engine shows", used[name], name)
+			t.Errorf("%s uses %s, which no engine exports", used[name], name)
 		}
 	}
 }
@@ -153,7 +153,7 @@ func shownByCluster(t *testing.T) map[string]bool {
 		}
 		for _, late := range []string{"raft_leader_lastContact_sum", "raft_thread_main_saturation_sum"} {
 			if !names[late] {
-				return fmt.Errorf("%s is not there", late)
+				return fmt.Errorf("%s is missing", late)
 			}
 		}
 		return lines.Err()

@@ -80,9 +80,9 @@ func TestEveryAlertMatters(t *testing.T) {
 					t.Fatal(err)
 				}
 				if out, err := promtool(t, "test", "rules", copied); err == nil {
-					t.Errorf("rules_test.yml passes all the same\n%s", out)
+					t.Errorf("rules_test.yml still passes\n%s", out)
 				} else if !strings.Contains(out, r.Alert) {
-					t.Errorf("it fails for another reason: %v\n%s", err, out)
+					t.Errorf("promtool failed for an unrelated reason: %v\n%s", err, out)
 				}
 			})
 		}

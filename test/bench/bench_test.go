@@ -97,7 +97,7 @@ func TestReport(t *testing.T) {
 		t.Fatal(err)
 	}
 	if b.String() != string(want) {
-		t.Errorf("the report is not that of %s (UPDATE_GOLDEN=1 rewrites it):\n%s", golden, b.String())
+		t.Errorf("the report differs from %s (UPDATE_GOLDEN=1 rewrites it):\n%s", golden, b.String())
 	}
 	b.Reset()
 	if err := writeJSON(&b, r); err != nil || !strings.Contains(b.String(), `"ops_per_second": 2000`) {
@@ -139,7 +139,7 @@ func TestProcesses(t *testing.T) {
 	}
 	start("exec sleep 60")
 	if _, err := s.usage(); err != nil {
-		t.Errorf("what it used: %v", err)
+		t.Errorf("usage: %v", err)
 	}
 	var own usage
 	if err := own.add("/proc/self"); err != nil || own.peak < 1<<20 || own.sleeps == 0 {
@@ -148,7 +148,7 @@ func TestProcesses(t *testing.T) {
 	start("echo some last words; exit 3")
 	<-s.processes[1].done
 	if err := s.check(); err == nil || !strings.Contains(err.Error(), "n2") || !strings.Contains(err.Error(), "some last words") {
-		t.Errorf("a node that ended: %v", err)
+		t.Errorf("check after a node exited: %v", err)
 	}
 	first := s.processes[0]
 	s.stop()
@@ -158,7 +158,7 @@ func TestProcesses(t *testing.T) {
 		t.Error("stop left a process running")
 	}
 	if _, err := launch([]string{filepath.Join(dir, "missing")}, filepath.Join(dir, "x.log"), true); err == nil {
-		t.Error("a program that is not there was started")
+		t.Error("launching a missing binary succeeded")
 	}
 }
 
@@ -172,7 +172,7 @@ func TestKeptProcess(t *testing.T) {
 	first := p.pid()
 	for end := time.Now().Add(20 * time.Second); p.restarts() == 0 || p.pid() == first; time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatal("it was not started again")
+			t.Fatal("the process was not restarted")
 		}
 	}
 	p.end()
@@ -189,7 +189,7 @@ func TestPosition(t *testing.T) {
 	}
 	for _, bad := range []string{"", "127.0.35.3:8300"} {
 		if _, err := position(endpoints, bad); err == nil {
-			t.Errorf("%q is the leader, and no error", bad)
+			t.Errorf("position(%q) succeeded, want an error", bad)
 		}
 	}
 }

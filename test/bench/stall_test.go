@@ -45,7 +45,7 @@ func TestScenarios(t *testing.T) {
 			}
 		}
 		if slices.Sort(names); len(slices.Compact(names)) != len(scenarios(short)) {
-			t.Errorf("names are there twice: %v", names)
+			t.Errorf("duplicate names: %v", names)
 		}
 	}
 	for list, want := range map[string]int{"": 0, "all": len(scenarios(false)), "leader": 1, "both, repeat": 2} {
@@ -92,7 +92,7 @@ func TestAnalyse(t *testing.T) {
 		t.Errorf("the stall: %v, %+v; want a pause of %v", o.Pause, o.Stalls[0], want)
 	}
 	if o.Stalls[1].Worst != 2*time.Millisecond || o.Stalls[1].Pause != 10*time.Millisecond {
-		t.Errorf("the second stall: %+v; want nothing that was slow in it", o.Stalls[1])
+		t.Errorf("the second stall: %+v; want no slow writes", o.Stalls[1])
 	}
 	if o.During.Acknowledged != 199+10 {
 		t.Errorf("during the stalls: %+v", o.During)
@@ -169,7 +169,7 @@ func TestStallReport(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(string(want), b.String()); diff != "" {
-		t.Errorf("the report is not that of %s (UPDATE_GOLDEN=1 rewrites it):\n%s", golden, diff)
+		t.Errorf("the report differs from %s (UPDATE_GOLDEN=1 rewrites it):\n%s", golden, diff)
 	}
 	b.Reset()
 	if err := writeJSON(&b, r); err != nil || !strings.Contains(b.String(), `"longest_pause_ns": 50000000`) {

@@ -78,7 +78,7 @@ func TestStallAtTheEndCounts(t *testing.T) {
 			t.Errorf("max is %v, want the stall of 30s", r.Max)
 		}
 		if r.Throughput > 4*400+1 {
-			t.Errorf("%v per second: what ended after the window was counted", r.Throughput)
+			t.Errorf("%v per second: operations that completed after the window were counted", r.Throughput)
 		}
 	})
 }

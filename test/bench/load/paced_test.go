@@ -135,7 +135,7 @@ func TestPacedFindsWhatIsLost(t *testing.T) {
 func TestPacedRefused(t *testing.T) {
 	s := pacedSpec()
 	if _, err := Run(t.Context(), s, func(int) Client { return &store{} }); !errors.Is(err, ErrSpec) {
-		t.Errorf("a client that lists nothing: %v", err)
+		t.Errorf("client without List: %v", err)
 	}
 	s.Rate = 0
 	if _, err := Run(t.Context(), s, func(int) Client { return &nodes{} }); !errors.Is(err, ErrSpec) {
