@@ -29,7 +29,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/vm"
 )
 
-// here is the inside that all tests of this run share; nil where this machine has none, and missing says why.
+// here is the world that all tests share. It is nil if the host lacks a prerequisite, and missing then holds the
+// reason.
 var (
 	here    *world.World
 	missing error
@@ -45,7 +46,7 @@ func run(m *testing.M) int {
 		}
 		if errors.Is(err, world.ErrMissing) || errors.Is(err, vm.ErrMissing) {
 			missing = err
-			return m.Run() // they are skipped
+			return m.Run() // the tests skip themselves
 		}
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -136,7 +137,7 @@ func attached(name, device string) *computepb.AttachedDisk {
 	return &computepb.AttachedDisk{Source: new("projects/" + project + "/zones/" + zone + "/disks/" + name), DeviceName: &device}
 }
 
-// machine makes an instance with a data disk.
+// machine creates an instance with a data disk.
 func (c *cloud) machine(name, keys string) {
 	c.Helper()
 	c.disk(name + "-data")
@@ -166,7 +167,7 @@ func (c *cloud) get(name string) *computepb.Instance {
 	return i
 }
 
-// hostKey waits for what the guest agent says of the machine's key.
+// hostKey waits until the guest agent has published the machine's host key, and returns it.
 func (c *cloud) hostKey(name string) (key ssh.PublicKey) {
 	c.Helper()
 	c.eventually(func() error {
@@ -184,7 +185,7 @@ func (c *cloud) hostKey(name string) (key ssh.PublicKey) {
 	return key
 }
 
-// sh runs a command over SSH, once that is possible.
+// sh runs a command over SSH, retrying until it succeeds.
 func (c *cloud) sh(address string, key ssh.PublicKey, as sshdtest.Key, command string) (out string) {
 	c.Helper()
 	c.eventually(func() error {
@@ -225,7 +226,7 @@ func (c *cloud) eventually(ask func() error) {
 	}
 }
 
-// console is what machines said.
+// console returns the serial output of the instance "vm".
 func (c *cloud) console() string {
 	out, err := c.instances.GetSerialPortOutput(c.Context(), &computepb.GetSerialPortOutputInstanceRequest{Project: project, Zone: zone, Instance: "vm"})
 	if err != nil {
@@ -234,8 +235,8 @@ func (c *cloud) console() string {
 	return out.GetContents()
 }
 
-// TestMachine: an instance is a Debian that Google's guest agent makes users and host keys for, with its disks under
-// Google's names, plugged and grown while it runs; what is on disks stays over a stop.
+// TestMachine checks that an instance runs Debian, that Google's guest agent creates its users and host keys, that
+// disks appear under Google's names and can be attached and grown at run time, and that their contents survive a stop.
 func TestMachine(t *testing.T) {
 	c := newCloud(t)
 	first, second := sshdtest.NewKey(t), sshdtest.NewKey(t)
@@ -274,7 +275,7 @@ func TestMachine(t *testing.T) {
 		t.Errorf("stopped, it is %s", i.GetStatus())
 	}
 	c.done(c.instances.Start(c.Context(), &computepb.StartInstanceRequest{Project: project, Zone: zone, Instance: "vm"}))
-	c.sh(address, key, second, "systemctl is-active 'dev-disk-by\\x2dlabel-kept.device'") // as mount units wait for
+	c.sh(address, key, second, "systemctl is-active 'dev-disk-by\\x2dlabel-kept.device'") // mount units wait for this unit
 	if out := c.sh(address, key, second, "sudo mount -L kept /mnt && sudo cat /mnt/file /root/file"); out != "here\nhere\n" {
 		t.Errorf("after a stop: %q", out)
 	}

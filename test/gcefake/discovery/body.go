@@ -14,11 +14,11 @@ import (
 	"time"
 )
 
-// bodyCheck walks a JSON value beside its schema.
+// bodyCheck validates a JSON value against its schema.
 type bodyCheck struct {
 	doc        *Document
-	method     string // for what is required of this method
-	fromClient bool   // fields of the server's are not the client's to set
+	method     string // selects the required fields
+	fromClient bool   // reject output-only fields
 	found      []Violation
 }
 
@@ -57,7 +57,7 @@ func (c *bodyCheck) value(where string, value any, s *schema) {
 		for i, element := range array {
 			at := fmt.Sprintf("%s[%d]", where, i)
 			c.value(at, element, s.Items)
-			// The pattern of tags stands at the array and is meant for each.
+			// For tags, the document declares the pattern on the array, but it applies to each element.
 			if text, ok := element.(string); ok && s.Pattern != "" {
 				c.found = append(c.found, c.doc.checkString(at, s, text)...)
 			}
@@ -114,8 +114,7 @@ func (c *bodyCheck) object(where string, object map[string]any, s *schema) {
 	}
 }
 
-// checkString holds a text to the enum, pattern and format of a field or a
-// parameter.
+// checkString validates text against the enum, pattern and format of a field or parameter.
 func (d *Document) checkString(where string, s *schema, text string) []Violation {
 	if len(s.Enum) > 0 && !slices.Contains(s.Enum, text) {
 		return []Violation{{where, fmt.Sprintf("%q is none of %s", text, strings.Join(s.Enum, ", "))}}
@@ -152,7 +151,7 @@ func (d *Document) checkString(where string, s *schema, text string) []Violation
 	return nil
 }
 
-// suggest names the field that was likely meant.
+// suggest returns a hint if name differs from a known field only in case or underscores.
 func suggest(name string, fields map[string]*schema) string {
 	plain := func(s string) string { return strings.ToLower(strings.ReplaceAll(s, "_", "")) }
 	for _, field := range slices.Sorted(maps.Keys(fields)) {

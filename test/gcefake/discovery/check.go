@@ -12,26 +12,25 @@ import (
 	"strings"
 )
 
-// Violation is one thing that a request has and the document does not allow.
+// Violation is a part of a request that the document does not allow.
 type Violation struct {
-	// Where it is: "path.zone", "query.requestId", or a JSON path that begins
-	// at the body, as "body.disks[0].initializeParams.diskSizeGb".
+	// Where is the location: "path.zone", "query.requestId", or a JSON path from the body, such as
+	// "body.disks[0].initializeParams.diskSizeGb".
 	Where string
-	// What is wrong.
+	// What describes the problem.
 	What string
 }
 
 func (v Violation) String() string { return v.Where + ": " + v.What }
 
-// Request is a request that was found to be of one method.
+// Request is a request that has been matched to a method.
 type Request struct {
 	Method *Method
-	Params map[string]string // of the path, unescaped
+	Params map[string]string // unescaped path parameters
 }
 
-// Match finds the method of a request. The path is the URL's, with /compute/v1/
-// in front, and still escaped. Methods with a parameter that spans segments
-// (those of reservation blocks) are not found.
+// Match finds the method of a request. path is the escaped URL path, including the /compute/v1/ prefix. Methods with a
+// multi-segment parameter, such as those of reservation blocks, are never matched.
 func (d *Document) Match(httpMethod, path string) (Request, []Violation) {
 	rest, ok := strings.CutPrefix(path, d.base)
 	if !ok {
@@ -53,14 +52,12 @@ func (d *Document) Match(httpMethod, path string) (Request, []Violation) {
 	return Request{}, []Violation{{"path", fmt.Sprintf("no method %s %s in the document", httpMethod, rest)}}
 }
 
-// Check returns everything about the query and the body that the method does
-// not allow.
+// Check returns all violations in the query and the body of a request for m.
 func (d *Document) Check(m *Method, query url.Values, body []byte) []Violation {
 	return append(d.checkQuery(m, query), d.checkBody(m, body)...)
 }
 
-// CheckResponse holds a response's body to the method's answer. It is for those
-// who play the server.
+// CheckResponse validates a response body against the method's response schema. It is meant for fake servers.
 func (d *Document) CheckResponse(m *Method, body []byte) []Violation {
 	value, err := decode(body)
 	if err != nil {
@@ -90,7 +87,7 @@ func (d *Document) checkBody(m *Method, body []byte) []Violation {
 	return c.found
 }
 
-// decode reads one JSON value and keeps numbers as they are written.
+// decode parses a single JSON value, keeping numbers as json.Number.
 func decode(body []byte) (any, error) {
 	dec := json.NewDecoder(bytes.NewReader(body))
 	dec.UseNumber()

@@ -28,7 +28,7 @@ func TestMatch(t *testing.T) {
 		method, path string
 		id           string
 		params       map[string]string
-		violation    string // a part of the only one
+		violation    string // substring of the only expected violation
 	}{
 		{"POST", zone + "disks", "compute.disks.insert", map[string]string{"project": "p-1", "zone": "us-east4-a"}, ""},
 		{"GET", zone + "disks/data-1", "compute.disks.get", map[string]string{"project": "p-1", "zone": "us-east4-a", "disk": "data-1"}, ""},
@@ -63,8 +63,7 @@ func TestMatch(t *testing.T) {
 	}
 }
 
-// TestCheck proves that the check bites: each request is right but for one
-// thing, and that one is found, alone, at its place.
+// TestCheck checks that a request with one mistake produces exactly one violation, at the right location.
 func TestCheck(t *testing.T) {
 	doc := shared(t)
 	const id = "6a7ff1cc-1d3f-4b5a-9a55-111111111111"
@@ -132,8 +131,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// TestCheckResponse holds answers to the document: fields of the server's are
-// at home there, and nothing else is different.
+// TestCheckResponse checks that responses are validated like requests, except that output-only fields are allowed.
 func TestCheckResponse(t *testing.T) {
 	doc := shared(t)
 	m := doc.Method("compute.disks.get")
@@ -161,7 +159,7 @@ func TestParseRefuses(t *testing.T) {
 	}
 }
 
-// only fails unless there is one violation, which begins so; none for "".
+// only fails the test unless got is a single violation that contains want. If want is empty, got must be empty.
 func only(t *testing.T, got []Violation, want string) {
 	t.Helper()
 	switch {

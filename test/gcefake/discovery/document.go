@@ -1,21 +1,16 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package discovery checks requests against the document in which Google
-// describes the REST API of Compute Engine (its "discovery document").
+// Package discovery validates requests against Google's discovery document for the Compute Engine REST API.
 //
-// The module google.golang.org/api carries the document as
-// compute/v1/compute-api.json. It is read from the module cache, never copied:
-// the version that go.mod names is the version that requests are held to. What
-// the document knows is checked: methods, paths, parameters, names, types,
-// enums and patterns of fields, which of them are required, and which are for
-// the server alone. What it does not know (one boot disk, a size that is large
-// enough) is for the caller.
+// The module google.golang.org/api contains the document as compute/v1/compute-api.json. It is read from the module
+// cache rather than copied, so go.mod determines its version. The package checks everything that the document
+// specifies: methods, paths, parameters, the names, types, enums and patterns of fields, and which fields are required
+// or output-only. The caller must check all other rules, such as a single boot disk or a minimum size.
 //
-// The check is stricter than the service in two things, on purpose: a 64-bit
-// number that is not a string, and a field that only the server sets, are
-// violations. The service takes the one and ignores the other; a client that
-// sends them is mistaken about the API.
+// The check is deliberately stricter than the service in two cases: a 64-bit number that is not encoded as a string,
+// and an output-only field in a request. The service accepts the first and ignores the second, but both indicate a
+// mistake in the client.
 package discovery
 
 import (
@@ -27,11 +22,10 @@ import (
 	"sync"
 )
 
-// Document is a discovery document. It does not change once it is parsed, and
-// may be used by several goroutines.
+// Document is a parsed discovery document. It is immutable and safe for concurrent use.
 type Document struct {
-	Revision string // the day the document was made, as 20260306
-	base     string // what every path begins with: /compute/v1/
+	Revision string // publication date, such as 20260306
+	base     string // prefix of every path: /compute/v1/
 	global   map[string]*schema
 	methods  map[string]*Method
 	routes   map[string][]*Method // by HTTP method
@@ -50,17 +44,16 @@ type Method struct {
 	segments   []string
 }
 
-// Resource is the collection that the method belongs to: disks.
+// Resource returns the method's collection, such as "disks".
 func (m *Method) Resource() string { return strings.Split(m.ID, ".")[1] }
 
-// Verb is the last part of the method's name: insert.
+// Verb returns the last part of the method's ID, such as "insert".
 func (m *Method) Verb() string { return m.ID[strings.LastIndexByte(m.ID, '.')+1:] }
 
-// Mutates tells whether the method changes something.
+// Mutates reports whether the method modifies a resource.
 func (m *Method) Mutates() bool { return m.params["requestId"] != nil }
 
-// schema is the description of a value: JSON schema, draft 3, with Google's
-// additions. A parameter is described in the same words.
+// schema describes a value or a parameter in JSON Schema draft 3, with Google's extensions.
 type schema struct {
 	Ref         string             `json:"$ref"`
 	Type        string             `json:"type"`
@@ -82,9 +75,8 @@ type schema struct {
 	} `json:"annotations"`
 }
 
-// serverOnly tells whether a client has no business setting the field: either
-// it is marked, or its description begins with the words that stand for the
-// mark in older parts of the document.
+// serverOnly reports whether a field is output-only. Older parts of the document mark this in the description instead
+// of with readOnly.
 func (s *schema) serverOnly() bool {
 	return s.ReadOnly || strings.HasPrefix(s.Description, "[Output Only]") || strings.HasPrefix(s.Description, "Output only.")
 }
@@ -126,12 +118,12 @@ func Parse(data []byte) (*Document, error) {
 			}
 			d.methods[m.ID] = method
 			if strings.Contains(m.Path, "{+") {
-				continue // a parameter of several segments; Match does not know such methods
+				continue // Match does not support multi-segment parameters
 			}
 			d.routes[m.HTTPMethod] = append(d.routes[m.HTTPMethod], method)
 		}
 	}
-	// A literal segment wins over a parameter: backendServices/listUsable is no
+	// Literal segments take precedence over parameters, so that backendServices/listUsable is not read as the name of a
 	// backend service.
 	for _, routes := range d.routes {
 		slices.SortFunc(routes, func(a, b *Method) int {
@@ -144,11 +136,11 @@ func Parse(data []byte) (*Document, error) {
 	return d, nil
 }
 
-// Method returns the method of that name, nil when there is none.
+// Method returns the method with the given ID, or nil if it does not exist.
 func (d *Document) Method(id string) *Method { return d.methods[id] }
 
-// matches tells whether all of s matches the pattern. The document anchors
-// some of its patterns and means all of them to be.
+// matches reports whether all of s matches pattern. The document anchors only some of its patterns, but all must match
+// the whole string.
 func (d *Document) matches(pattern, s string) (bool, error) {
 	re, ok := d.patterns.Load(pattern)
 	if !ok {

@@ -14,15 +14,14 @@ import (
 	"sync"
 )
 
-// module carries the document, at path within it.
+// The module that contains the document, and the document's path in it.
 const (
 	module = "google.golang.org/api"
 	path   = "compute/v1/compute-api.json"
 )
 
-// Load reads the document of the version of google.golang.org/api that the
-// main module of the working directory requires. It asks the go command where
-// that is, which may download it.
+// Load reads the document from the version of google.golang.org/api that the working directory's main module requires.
+// It locates the module with the go command, which may download it.
 func Load(ctx context.Context) (*Document, error) {
 	cmd := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", module)
 	out, err := cmd.Output()
@@ -44,6 +43,5 @@ func Load(ctx context.Context) (*Document, error) {
 	return Parse(data)
 }
 
-// Shared is Load, once for a process: reading six megabytes of JSON takes a
-// tenth of a second.
+// Shared calls Load once per process and caches the result, because parsing the 6 MB of JSON takes about 100 ms.
 var Shared = sync.OnceValues(func() (*Document, error) { return Load(context.Background()) })

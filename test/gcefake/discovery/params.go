@@ -52,7 +52,7 @@ func (d *Document) checkQuery(m *Method, query url.Values) (found []Violation) {
 	return found
 }
 
-// checkParam holds a parameter's text to its type.
+// checkParam validates a parameter's text against its type.
 func (d *Document) checkParam(where string, p *schema, text string) []Violation {
 	switch p.Type {
 	case "boolean":
@@ -82,7 +82,7 @@ func (d *Document) checkParam(where string, p *schema, text string) []Violation 
 	return nil
 }
 
-// inRange tells whether n is a number of the format; one without a format is.
+// inRange reports whether n fits the integer format. Any number fits an empty or unknown format.
 func inRange(n *big.Int, format string) bool {
 	switch format {
 	case "int32":

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// insertAddress reserves an internal address of a subnetwork: a free one, or one that an instance has, which then
-// keeps it.
+// insertAddress reserves an internal address in a subnetwork. The address is either free or in use by an instance,
+// which keeps it.
 func insertAddress(s *Server, r *request) (answer, error) {
 	a := &computepb.Address{}
 	if err := r.decode(a); err != nil {
@@ -59,7 +59,7 @@ func insertAddress(s *Server, r *request) (answer, error) {
 	return s.beginLocked(r, work{verb: "insert", target: self, id: a.GetId(), undo: func() { s.mu.addresses.remove(self.scope, a.GetName()) }}), nil
 }
 
-// reservedLocked is the reservation of an address, nil for none.
+// reservedLocked returns the reservation of an address, or nil.
 func (s *Server) reservedLocked(subnetwork, ip string) *computepb.Address {
 	for _, a := range s.mu.addresses.in("") {
 		if a.GetSubnetwork() == subnetwork && a.GetAddress() == ip {
@@ -69,7 +69,7 @@ func (s *Server) reservedLocked(subnetwork, ip string) *computepb.Address {
 	return nil
 }
 
-// usersLocked are the instances that have an address.
+// usersLocked returns the links of the instances that use an address.
 func (s *Server) usersLocked(subnetwork, ip string) []string {
 	var users []string
 	for _, i := range s.mu.instances.in("") {
@@ -82,12 +82,12 @@ func (s *Server) usersLocked(subnetwork, ip string) []string {
 	return users
 }
 
-// keptLocked tells whether an address is reserved: nobody gets it unasked.
+// keptLocked reports whether an address is reserved, which excludes it from automatic assignment.
 func (s *Server) keptLocked(subnetwork string, a netip.Addr) bool {
 	return s.reservedLocked(subnetwork, a.String()) != nil
 }
 
-// shownLocked is a reservation with those who use it.
+// shownLocked returns a copy of a reservation with its users and status filled in.
 func (s *Server) shownLocked(a *computepb.Address) *computepb.Address {
 	out := &computepb.Address{}
 	proto.Merge(out, a)

@@ -19,11 +19,11 @@ type Call struct {
 	Name      string // of the resource: from the path, or from the body of an insert
 	RequestID string
 
-	Status    int    // 0 when the connection ended before an answer
-	Operation string // the name of the operation that the call began or repeated
-	Replayed  bool   // the request was one that had been carried out before
+	Status    int    // 0 if the connection was closed without a response
+	Operation string // name of the operation that the call started or replayed
+	Replayed  bool   // the request had already been executed
 	Fault     bool   // an injected fault hit the call
-	// Violations of the discovery document. A client that is right has none.
+	// Violations lists the violations of the discovery document. It is empty for a correct client.
 	Violations []discovery.Violation
 }
 
@@ -45,9 +45,8 @@ func (s *Server) ForgetCalls() {
 	s.mu.calls = nil
 }
 
-// Count returns how many calls are in the log, by what key makes of each; ""
-// is not counted. A test that wants the calls of each node maps the names of a
-// node's resources to the node.
+// Count counts the logged calls, grouped by key. Calls with an empty key are ignored. For example, to count calls per
+// node, map each resource name to its node.
 func (s *Server) Count(key func(Call) string) map[string]int {
 	counts := map[string]int{}
 	for _, c := range s.Calls() {

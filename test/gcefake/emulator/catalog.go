@@ -12,13 +12,13 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// machineType is a row of the catalogue. The figures are those of Google's
-// pages on machine families; only what the provider may ask for is here.
+// machineType is an entry of the catalogue. The figures come from Google's pages on machine families. Only types that
+// the provider may request are included.
 type machineType struct {
 	cpus, memoryMB int
 	arm            bool
 	sharedCore     bool
-	metal          bool // the host itself: it cannot be moved to another one
+	metal          bool // bare metal, which cannot be live-migrated
 	// bundledSSDs is how many local SSDs come with the type.
 	bundledSSDs int
 	// maxDisks is how many disks may be attached, the boot disk included.
@@ -27,18 +27,18 @@ type machineType struct {
 
 // machineSeries is what all types of a series share.
 type machineSeries struct {
-	generation int    // as Google counts them
-	quota      string // metric of its CPUs
+	generation int    // Google's machine generation
+	quota      string // quota metric for its CPUs
 	disks      []string
-	// localSSDs are the numbers of local SSDs that may be asked for; nil for none. leastSSDs are the fewest, from a number
-	// of CPUs on.
+	// localSSDs lists the allowed numbers of local SSDs, or is nil if the series has no such option. leastSSDs gives
+	// the minimum number for machines with at least a given number of CPUs.
 	localSSDs []int
 	leastSSDs []ssdLimit
 	nvme      bool // every disk is an NVMe namespace
-	// extremeCPUs is the least number of CPUs of a machine that takes a hyperdisk-extreme.
+	// extremeCPUs is the minimum number of CPUs for attaching a hyperdisk-extreme.
 	extremeCPUs int
-	// maxDisks are the disks that may be attached, the boot disk included, by the most CPUs that a machine has for that;
-	// machines with more have 128.
+	// maxDisks gives the maximum number of disks, including the boot disk, for machines with up to a given number of
+	// CPUs. Larger machines allow 128.
 	maxDisks []attachLimit
 }
 
@@ -108,7 +108,7 @@ func catalogue() map[string]machineType {
 	return types
 }
 
-// ssdCounts are the numbers of local SSDs that may be asked for with a machine type.
+// ssdCounts returns the numbers of local SSDs that a machine type allows.
 func ssdCounts(machineType string) []int {
 	of, least := seriesOf(machineType), 0
 	for _, l := range of.leastSSDs {
@@ -133,21 +133,21 @@ func seriesName(machineType string) string {
 // diskType is a row of the catalogue of disk types.
 type diskType struct {
 	minGB, maxGB, defaultGB int64
-	// quota is the metric that a size counts for.
+	// quota is the quota metric that the disk's size counts against.
 	quota string
-	// iops and throughput give the range in which a disk of a size may be
-	// provisioned, and what it gets unasked; nil where the type takes none.
+	// iops and throughput return the allowed range and the default for a disk of a given size. They are nil if the type
+	// does not support provisioning that value.
 	iops       func(sizeGB int64) provision
 	throughput func(sizeGB, iops int64) provision
 }
 
-// provision is a range of a provisioned figure.
+// provision holds the minimum, maximum and default of provisioned IOPS or throughput.
 type provision struct{ least, most, unasked int64 }
 
 const tib = 1024
 
-// The figures are those of Google's pages on each type, but for what Hyperdisk
-// Balanced gets unasked, which is what disks were seen to have.
+// The figures come from Google's pages on each type, except for the defaults of Hyperdisk Balanced, which were observed
+// on real disks.
 var diskTypes = map[string]diskType{
 	"pd-standard": {minGB: 10, maxGB: 64 * tib, defaultGB: 500, quota: "DISKS_TOTAL_GB"},
 	"pd-balanced": {minGB: 10, maxGB: 64 * tib, defaultGB: 100, quota: "SSD_TOTAL_GB"},
@@ -173,8 +173,8 @@ var diskTypes = map[string]diskType{
 		}},
 }
 
-// localSSD is the type of a scratch disk: 375 GB, attached for good when the
-// instance is made.
+// localSSD is the type of a scratch disk. It has 375 GB, is attached when the instance is created, and cannot be
+// detached.
 const (
 	localSSD   = "local-ssd"
 	localSSDGB = 375
@@ -211,10 +211,10 @@ func (s *Server) diskTypeMessage(zone, name string) *computepb.DiskType {
 	}
 }
 
-// beginning is when the parts of the catalogue were made.
+// beginning is the creation timestamp of catalogue entries.
 const beginning = "1969-12-31T16:00:00.000-08:00"
 
-// catalogueID is a stable number for a name.
+// catalogueID derives a stable ID from a name.
 func catalogueID(name string) uint64 {
 	var id uint64 = 14695981039346656037
 	for _, b := range []byte(name) {

@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// Clock is the time that operations and latency go by.
+// Clock is the time source for operations and latency.
 type Clock interface {
 	Now() time.Time
-	// AfterFunc calls f once, d from now, in a goroutine that may be a new one.
+	// AfterFunc calls f once after d, possibly in a new goroutine.
 	AfterFunc(d time.Duration, f func())
 }
 
@@ -21,12 +21,12 @@ type systemClock struct{}
 func (systemClock) Now() time.Time                      { return time.Now() }
 func (systemClock) AfterFunc(d time.Duration, f func()) { time.AfterFunc(d, f) }
 
-// Manual is a clock that stands still until Advance is called.
+// Manual is a Clock that moves only when Advance is called.
 type Manual struct {
 	mu struct {
 		sync.Mutex
 		now    time.Time
-		timers []timer // by time, then by the order in which they were set
+		timers []timer // sorted by time, then by creation order
 	}
 }
 
@@ -35,7 +35,7 @@ type timer struct {
 	f  func()
 }
 
-// NewManual returns a clock that stands at a time.
+// NewManual returns a clock set to now.
 func NewManual(now time.Time) *Manual {
 	m := &Manual{}
 	m.mu.now = now
@@ -57,9 +57,8 @@ func (m *Manual) AfterFunc(d time.Duration, f func()) {
 	slices.SortStableFunc(m.mu.timers, func(a, b timer) int { return a.at.Compare(b.at) })
 }
 
-// Advance moves the clock and calls what became due, in order, one after the
-// other, also what these calls set for a time within d. It returns when all
-// have returned.
+// Advance moves the clock forward by d and synchronously calls the due timers in order. This includes timers that the
+// callbacks set within d.
 func (m *Manual) Advance(d time.Duration) {
 	m.mu.Lock()
 	end := m.mu.now.Add(d)

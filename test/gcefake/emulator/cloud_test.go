@@ -42,10 +42,10 @@ type cloud struct {
 	addresses  *compute.AddressesClient
 	regionOps  *compute.RegionOperationsClient
 	globalOps  *compute.GlobalOperationsClient
-	violations bool // the test sends what the document does not allow
+	violations bool // the test deliberately violates the document
 }
 
-// newCloud starts a server. At its end, no call may have violated the document.
+// newCloud starts a server. At cleanup, it fails the test if any call violated the document.
 func newCloud(t *testing.T, c Config) *cloud {
 	t.Helper()
 	s, err := New(c)
@@ -89,7 +89,7 @@ func client[C any](t *testing.T, open func(context.Context, ...option.ClientOpti
 	return c
 }
 
-// done waits for an operation and returns what became of it.
+// done waits for an operation and returns its result.
 func (c *cloud) done(op *compute.Operation, err error) (*computepb.Operation, error) {
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func (c *cloud) done(op *compute.Operation, err error) (*computepb.Operation, er
 	return p, nil
 }
 
-// must is done for what has to succeed.
+// must is like done, but fails the test on error.
 func (c *cloud) must(op *compute.Operation, err error) *computepb.Operation {
 	c.t.Helper()
 	p, err := c.done(op, err)
@@ -129,8 +129,8 @@ func blankDisk(name string) *computepb.Disk {
 	return &computepb.Disk{Name: &name, SizeGb: new(int64(20)), Type: new("zones/" + zone + "/diskTypes/pd-ssd")}
 }
 
-// smallMachine is an instance with a boot disk of Debian's image, and disks
-// that exist, as data-1 and so on.
+// smallMachine returns an instance with a Debian boot disk. The given existing disks are attached as data-1, data-2 and
+// so on.
 func smallMachine(name string, disks ...string) *computepb.Instance {
 	i := &computepb.Instance{
 		Name: &name, MachineType: new("zones/" + zone + "/machineTypes/e2-medium"),
@@ -172,8 +172,7 @@ func (c *cloud) disk(name string) *computepb.Disk {
 	return d
 }
 
-// refused fails unless err is the API's, of this status and reason, and says
-// this.
+// refused fails the test unless err is an API error with the given status and reason, and its message contains says.
 func refused(t *testing.T, err error, status int, reason, says string) {
 	t.Helper()
 	g, ok := errors.AsType[*googleapi.Error](err)

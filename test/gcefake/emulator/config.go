@@ -14,10 +14,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/discovery"
 )
 
-// Config says what project is emulated. The zero value is a usable one.
+// Config describes the emulated project. The zero value is valid.
 type Config struct {
-	Project string   // holdfast-test
-	Zones   []string // two in each of three regions; a region is there when a zone of it is
+	Project string   // default: holdfast-test
+	Zones   []string // default: two in each of three regions; regions are derived from zones
 
 	// Host is the Shared VPC host project, if any. It has all networks, subnetworks and firewall rules.
 	Host string
@@ -28,40 +28,40 @@ type Config struct {
 	// WithoutIAM disables the IAM API, which tests the permissions on service accounts.
 	WithoutIAM bool
 
-	// WithoutDefaultNetwork leaves out the network "default", with one
-	// subnetwork in every region, that a new project has.
+	// WithoutDefaultNetwork omits the network "default", which a new project has with one subnetwork in every region.
 	WithoutDefaultNetwork bool
-	// Quota overrides limits, by metric (CPUS, SSD_TOTAL_GB, NETWORKS). A limit
-	// of a region holds in each of them.
+	// Quota overrides limits by metric, such as CPUS, SSD_TOTAL_GB or NETWORKS. A regional limit applies to each
+	// region.
 	Quota map[string]float64
-	// Images are there beside those that DefaultImages lists.
+	// Images exist in addition to DefaultImages.
 	Images []PublicImage
-	// ServiceAccounts may be given to instances, beside the project's default one.
+	// ServiceAccounts may be assigned to instances, in addition to the project's default account.
 	ServiceAccounts []string
-	// Policies are the constraints of the organisation that are in force; see policy.go.
+	// Policies lists the enforced organization policy constraints. See policy.go.
 	Policies []string
 	// Token, when set, is the bearer token that every request must carry.
 	Token string
 
 	Delay   time.Duration // from an operation's acceptance until it is DONE
-	Latency time.Duration // before every answer
-	Clock   Clock         // the system's
+	Latency time.Duration // added to every response
+	Clock   Clock         // default: the system clock
 
-	// OnCall, when set, is told of every call once it has been answered.
+	// OnCall, if set, is called after each call has been handled.
 	OnCall func(Call)
 
-	Machines Machines            // None
-	Document *discovery.Document // bootstrap.Shared
+	Machines Machines            // default: None
+	Document *discovery.Document // default: discovery.Shared
 }
 
-// PublicImage is an image that exists from the beginning.
+// PublicImage is an image that exists when the server starts.
 type PublicImage struct {
 	Project, Name, Family string
 	SizeGB                int64
 	Architecture          string // X86_64
-	// UEFI tells whether it boots by UEFI, which Shielded VMs need.
+	// UEFI is set if the image boots with UEFI, which Shielded VMs require.
 	UEFI bool
-	// WithoutGVNIC: it has no driver for the network card of machines from the third generation on.
+	// WithoutGVNIC is set if the image lacks the gVNIC driver, which machines of the third and later generations
+	// require.
 	WithoutGVNIC bool
 }
 
@@ -118,7 +118,7 @@ func validate(c Config) error {
 	return nil
 }
 
-// regionOf is the region of a zone: us-east4 of us-east4-a.
+// regionOf returns the region of a zone, such as us-east4 for us-east4-a.
 func regionOf(zone string) string {
 	if i := strings.LastIndexByte(zone, '-'); i >= 0 {
 		return zone[:i]

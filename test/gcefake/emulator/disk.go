@@ -42,8 +42,8 @@ func insertDisk(s *Server, r *request) (answer, error) {
 	}), nil
 }
 
-// prepareDiskLocked decides whether a disk can be made, and fills in what the
-// server fills in. The disk is CREATING, and in no table yet.
+// prepareDiskLocked validates a new disk and fills in its server-set fields. It leaves the disk in status CREATING and
+// does not add it to the table.
 func (s *Server) prepareDiskLocked(field string, d *computepb.Disk, self ref) error {
 	for name, set := range map[string]bool{
 		"sourceSnapshot": d.SourceSnapshot != nil, "sourceDisk": d.SourceDisk != nil, "sourceInstantSnapshot": d.SourceInstantSnapshot != nil,
@@ -111,8 +111,8 @@ func aggregatedDisks(s *Server, r *request) (answer, error) {
 	return aggregated(s, r, &computepb.DiskAggregatedList{Kind: new("compute#diskAggregatedList")}, s.mu.disks)
 }
 
-// changeDiskLocked returns the disk of a request, which must be READY and in nobody
-// else's hands, and what it is called.
+// changeDiskLocked returns the reference and the disk that a request targets. It fails if an operation on the disk is
+// in progress.
 func (s *Server) changeDiskLocked(r *request) (ref, *computepb.Disk, error) {
 	self := s.ref(r)
 	d, err := s.mu.disks.get(self)
@@ -167,8 +167,8 @@ func resizeDisk(s *Server, r *request) (answer, error) {
 	return s.replaceDiskLocked(r, "resizeDisk", self, d, next)
 }
 
-// updateDisk changes provisioned performance, and the size and labels, which
-// may come along. Only what the mask or the paths name is looked at.
+// updateDisk changes a disk's provisioned performance, size or labels. It reads only the fields named in updateMask or
+// paths.
 func updateDisk(s *Server, r *request) (answer, error) {
 	want := &computepb.Disk{}
 	if err := r.decode(want); err != nil {
@@ -178,7 +178,7 @@ func updateDisk(s *Server, r *request) (answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	// paths is repeated, and one of them is one field; updateMask is a list.
+	// Each paths parameter names one field, whereas updateMask is a comma-separated list.
 	names := append(slices.Clone(r.query["paths"]), strings.FieldsFunc(r.query.Get("updateMask"), func(c rune) bool { return c == ',' })...)
 	if len(names) == 0 {
 		return nil, required("paths")
@@ -211,7 +211,7 @@ func updateDisk(s *Server, r *request) (answer, error) {
 	return s.replaceDiskLocked(r, "update", self, d, next)
 }
 
-// replaceDiskLocked begins the operation that makes a disk what next is.
+// replaceDiskLocked starts the operation that updates d to next.
 func (s *Server) replaceDiskLocked(r *request, verb string, self ref, d, next *computepb.Disk) (answer, error) {
 	more := usage{}
 	for metric, n := range diskUsage(next) {
@@ -244,7 +244,7 @@ func (s *Server) replaceDiskLocked(r *request, verb string, self ref, d, next *c
 	return s.beginLocked(r, w), nil
 }
 
-// runsOnLocked is the running instance that has a disk, nil for none.
+// runsOnLocked returns the running instance that a disk is attached to, or nil.
 func (s *Server) runsOnLocked(d *computepb.Disk) *Machine {
 	for _, i := range s.mu.instances.in("") {
 		if i.GetStatus() == "RUNNING" && slices.Contains(d.GetUsers(), i.GetSelfLink()) {
@@ -254,7 +254,7 @@ func (s *Server) runsOnLocked(d *computepb.Disk) *Machine {
 	return nil
 }
 
-// showSizeLocked makes instances show the size of a disk that they have.
+// showSizeLocked copies a disk's size to its attachments.
 func (s *Server) showSizeLocked(d *computepb.Disk) {
 	for _, i := range s.mu.instances.in("") {
 		for _, a := range i.GetDisks() {
@@ -285,7 +285,7 @@ func setDiskLabels(s *Server, r *request) (answer, error) {
 	}}), nil
 }
 
-// diskLocked is a disk as Machines know it.
+// diskLocked converts a disk to the form that Machines uses.
 func (s *Server) diskLocked(d *computepb.Disk) Disk {
 	return Disk{
 		Project: s.config.Project, Zone: lastPart(d.GetZone()), Name: d.GetName(), ID: d.GetId(), Type: lastPart(d.GetType()), SizeGB: d.GetSizeGb(),

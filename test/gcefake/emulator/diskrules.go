@@ -9,8 +9,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// completeDisk decides what a new disk of a type becomes: it fills in what was
-// not asked for, and refuses what the type or the image does not allow.
+// completeDisk fills in a disk's defaults and validates it against its type and image.
 func completeDisk(field string, d *computepb.Disk, kind string, image *computepb.Image) error {
 	t, ok := diskTypes[kind]
 	if !ok {
@@ -37,8 +36,8 @@ func completeDisk(field string, d *computepb.Disk, kind string, image *computepb
 	return completePerformance(field, d, kind)
 }
 
-// completePerformance holds provisioned IOPS and throughput to the limits of
-// type and size, and fills in what a disk gets unasked.
+// completePerformance fills in the default IOPS and throughput, and validates them against the limits for the disk's
+// type and size.
 func completePerformance(field string, d *computepb.Disk, kind string) error {
 	t := diskTypes[kind]
 	switch {
@@ -73,7 +72,7 @@ func (p provision) check(field, what string, n int64, kind string, sizeGB int64)
 	return nil
 }
 
-// checkDiskOnMachine refuses a disk of a type that a machine type does not take.
+// checkDiskOnMachine rejects a disk type that the machine type does not support.
 func checkDiskOnMachine(kind, machineType string) error {
 	if least := seriesOf(machineType).extremeCPUs; kind == "hyperdisk-extreme" && machineTypes[machineType].cpus < least {
 		return badRequest("invalid", "[%s] features are not compatible for creating instance: a %s has less than %d vCPUs.", kind, machineType, least)

@@ -1,32 +1,25 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package emulator is a server that speaks the part of Compute Engine's REST
-// API (v1) that the provider needs, for tests and for trying the provider
-// without an account.
+// Package emulator implements the subset of the Compute Engine REST API (v1) that the provider needs, for tests and for
+// trying the provider without an account.
 //
-// A request passes four stages, and every stage may refuse it:
+// A request passes through four stages, each of which may reject it:
 //
-//   - the injected faults that end a connection or answer with an error;
-//   - Google's discovery document (package discovery): names, types, enums,
-//     parameters. A violation is answered with 400, and stays in the log of
-//     calls for the test to find;
-//   - decoding into the messages of cloud.google.com/go/compute, unknown fields
-//     forbidden;
-//   - rules written by hand for what the document does not say. The README names
-//     each with its source.
+//  1. Injected faults, which close the connection or return an error.
+//  2. Validation of names, types, enums and parameters against Google's discovery document (package discovery). A
+//     violation returns 400 and is recorded in the call log for tests to inspect.
+//  3. Decoding into the messages of cloud.google.com/go/compute, which rejects unknown fields.
+//  4. Handwritten rules for what the document does not specify. The README lists each rule with its source.
 //
-// What the server answers is held to the document as well: an answer that does
-// not fit it is a bug of this package, and is answered with 500.
+// Responses are also validated against the document. An invalid response is a bug in this package and returns 500.
 //
-// A mutation returns an operation. It is PENDING, RUNNING, DONE; half of
-// Config.Delay lies between two. The resource is there from the beginning, in
-// the status that Compute Engine gives it meanwhile (CREATING, PROVISIONING,
-// STOPPING, DELETING), refuses other operations, and disappears again when a
-// creation fails.
+// A mutation returns an operation, which moves from PENDING to RUNNING to DONE. Each transition takes half of
+// Config.Delay. The resource exists from the start, in the transitional status that Compute Engine uses (CREATING,
+// PROVISIONING, STOPPING or DELETING). It rejects other operations in the meantime, and is removed if its creation
+// fails.
 //
-// Behind an instance stands what Config.Machines makes of it: nothing, unless a
-// caller says otherwise.
+// By default, instances are only records. Config.Machines can back them with real machines.
 //
-// All state is in memory, in one project. Close ends what the server has begun.
+// The server emulates one project and keeps all state in memory. Close cancels the operations in progress.
 package emulator

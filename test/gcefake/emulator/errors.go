@@ -9,19 +9,19 @@ import (
 	"net/http"
 )
 
-// HTTPError is an answer that is an error, as Compute Engine writes it.
+// HTTPError is an error response in Compute Engine's format.
 type HTTPError struct {
 	Status  int
-	Reason  string // notFound: what clients tell errors apart by
-	Domain  string // global
+	Reason  string // identifies the error to clients, such as notFound
+	Domain  string // default: global
 	Message string
-	// Details is for what newer parts of the API add: google.rpc.ErrorInfo.
+	// Details holds the google.rpc.ErrorInfo that newer parts of the API add.
 	Details []map[string]any
 }
 
 func (e *HTTPError) Error() string { return fmt.Sprintf("%d %s: %s", e.Status, e.Reason, e.Message) }
 
-// MarshalJSON writes the body of the answer.
+// MarshalJSON returns the response body.
 func (e *HTTPError) MarshalJSON() ([]byte, error) {
 	domain := e.Domain
 	if domain == "" {
@@ -44,7 +44,7 @@ var statusNames = map[int]string{
 	http.StatusTooManyRequests: "RESOURCE_EXHAUSTED", http.StatusServiceUnavailable: "UNAVAILABLE",
 }
 
-// invalid is the answer to a value that cannot be.
+// invalid returns the error for an invalid field value.
 func invalid(field, value, format string, args ...any) error {
 	return &HTTPError{Status: http.StatusBadRequest, Reason: "invalid",
 		Message: fmt.Sprintf("Invalid value for field '%s': '%s'. %s", field, value, fmt.Sprintf(format, args...))}

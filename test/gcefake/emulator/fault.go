@@ -12,25 +12,24 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// Fault makes calls go wrong. Exactly one of HTTP, Operation, Lost and Reset
-// is its effect; Then may stand with any of them, or alone.
+// Fault makes matching calls fail. Set at most one of HTTP, Operation, Lost and Reset. Then may be combined with any of
+// them or used alone.
 //
-// Operation is for methods that begin one; others take no notice. Go's HTTP
-// client repeats a GET by itself when a connection that it had used before ends
-// without an answer, so that one Lost or Reset of a GET may go unseen.
+// Operation affects only methods that start an operation. Go's HTTP client automatically retries a GET when a reused
+// connection closes without a response, so the caller may not notice a single Lost or Reset on a GET.
 type Fault struct {
-	Method string // compute.instances.insert; "" is every method
-	Target string // a part of the target, as instances/orders-a; "" is every target
-	Call   int    // which of the calls that match, from 1; 0 is every one
+	Method string // such as compute.instances.insert; "" matches every method
+	Target string // substring of the target, such as instances/orders-a; "" matches all
+	Call   int    // which matching call fails, counting from 1; 0 means all
 
-	HTTP      *HTTPError      // answered; nothing is done
+	HTTP      *HTTPError      // returned without executing the request
 	Operation *OperationError // the request is accepted, and its operation fails
-	Lost      bool            // the request is carried out, and the connection ends before the answer
-	Reset     bool            // the connection ends before the request is looked at
-	Then      func()          // called once the effect is there, before the answer is: a client that dies just then
+	Lost      bool            // execute the request, then close the connection without responding
+	Reset     bool            // reset the connection without executing the request
+	Then      func()          // called just before the response, to simulate a client crash at that point
 }
 
-// OperationError is what an operation fails with.
+// OperationError is the error of a failed operation.
 type OperationError struct {
 	Code, Message string
 	Details       []*computepb.ErrorDetails
@@ -40,18 +39,17 @@ type OperationError struct {
 
 func (e *OperationError) Error() string { return e.Code + ": " + e.Message }
 
-// Injected is a fault that was handed to a server.
+// Injected is a fault that has been added to a server.
 type Injected struct {
 	fault   Fault
 	matched int // guarded by the server's mutex
 	fired   atomic.Int64
 }
 
-// Fired tells how many calls the fault has hit.
+// Fired returns the number of calls that the fault has affected.
 func (i *Injected) Fired() int { return int(i.fired.Load()) }
 
-// Inject adds a fault. Of several that hit a call, the one that was injected
-// first takes effect.
+// Inject adds a fault. If several faults apply to a call, the earliest injected takes effect.
 func (s *Server) Inject(f Fault) *Injected {
 	i := &Injected{fault: f}
 	s.mu.Lock()
@@ -60,15 +58,14 @@ func (s *Server) Inject(f Fault) *Injected {
 	return i
 }
 
-// ClearFaults takes all injected faults back.
+// ClearFaults removes all injected faults.
 func (s *Server) ClearFaults() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.faults = nil
 }
 
-// faultLocked counts the call for every fault that matches, and returns the one
-// that hits it.
+// faultLocked counts the call for every matching fault and returns the fault to apply, or an empty Fault.
 func (s *Server) faultLocked(method, target string) *Fault {
 	var hit *Injected
 	for _, i := range s.mu.faults {
@@ -87,15 +84,15 @@ func (s *Server) faultLocked(method, target string) *Fault {
 	return &hit.fault
 }
 
-// The errors below are those that a client of Compute Engine should know.
+// The following functions return errors that a Compute Engine client should handle.
 
-// QuotaExceeded is the answer to a request for more than a region's limit.
+// QuotaExceeded returns the error for a request that exceeds a regional quota.
 func QuotaExceeded(metric, region string, limit float64) *HTTPError {
 	return &HTTPError{Status: http.StatusForbidden, Reason: "quotaExceeded", Domain: "usageLimits",
 		Message: fmt.Sprintf("Quota '%s' exceeded.  Limit: %.1f in region %s.", metric, limit, region)}
 }
 
-// AccessNotConfigured is the answer while the API is not enabled.
+// AccessNotConfigured returns the error for a project in which the API is not enabled.
 func AccessNotConfigured(project string) *HTTPError {
 	link := "https://console.developers.google.com/apis/api/compute.googleapis.com/overview?project=" + project
 	return &HTTPError{Status: http.StatusForbidden, Reason: "accessNotConfigured", Domain: "usageLimits",
@@ -106,34 +103,33 @@ func AccessNotConfigured(project string) *HTTPError {
 		}}}
 }
 
-// Forbidden is the answer to somebody who lacks a permission.
+// Forbidden returns the error for a missing permission.
 func Forbidden(permission, path string) *HTTPError {
 	return &HTTPError{Status: http.StatusForbidden, Reason: "forbidden",
 		Message: fmt.Sprintf("Required '%s' permission for '%s'", permission, path)}
 }
 
-// AlreadyExists is the answer to a name that is taken.
+// AlreadyExists returns the error for a name that is in use.
 func AlreadyExists(path string) *HTTPError {
 	return &HTTPError{Status: http.StatusConflict, Reason: "alreadyExists", Message: fmt.Sprintf("The resource '%s' already exists", path)}
 }
 
-// ConditionNotMet is the answer to a fingerprint that is not current.
+// ConditionNotMet returns the error for a stale fingerprint.
 func ConditionNotMet() *HTTPError {
 	return &HTTPError{Status: http.StatusPreconditionFailed, Reason: "conditionNotMet", Message: "Supplied fingerprint does not match current fingerprint."}
 }
 
-// RateLimited is the answer to too many calls.
+// RateLimited returns the error for exceeding the rate limit.
 func RateLimited() *HTTPError {
 	return &HTTPError{Status: http.StatusTooManyRequests, Reason: "rateLimitExceeded", Domain: "usageLimits", Message: "Rate Limit Exceeded"}
 }
 
-// BackendError is the answer of a service that has trouble itself: 500 or 503.
+// BackendError returns a server-side error. status is 500 or 503.
 func BackendError(status int) *HTTPError {
 	return &HTTPError{Status: status, Reason: "backendError", Message: "Backend Error"}
 }
 
-// OperationQuotaExceeded is a quota that was found to be short only while the
-// operation ran.
+// OperationQuotaExceeded returns the error of an operation that exceeded a quota after it was accepted.
 func OperationQuotaExceeded(metric, region string, limit float64) *OperationError {
 	return &OperationError{
 		Code: "QUOTA_EXCEEDED", HTTPStatus: http.StatusForbidden, HTTPMessage: "FORBIDDEN",
@@ -145,7 +141,7 @@ func OperationQuotaExceeded(metric, region string, limit float64) *OperationErro
 	}
 }
 
-// ZoneExhausted is a zone that has no room for a machine; others may have.
+// ZoneExhausted returns the error for a zone without capacity for a machine. others lists the zones that have capacity.
 func ZoneExhausted(project, zone, machineType string, others []string) *OperationError {
 	detail := fmt.Sprintf("A %s VM instance is currently unavailable in the %s zone.", machineType, zone)
 	if len(others) > 0 {

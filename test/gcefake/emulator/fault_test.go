@@ -14,8 +14,7 @@ import (
 	"google.golang.org/api/googleapi"
 )
 
-// TestHTTPFaults hits the second disk that is made, by each error of the API,
-// and looks at it as the client does.
+// TestHTTPFaults injects each API error into the second disk insert, and checks what the client receives.
 func TestHTTPFaults(t *testing.T) {
 	for _, tc := range []struct {
 		fault  *HTTPError
@@ -49,9 +48,9 @@ func TestHTTPFaults(t *testing.T) {
 	}
 }
 
-// TestAccessNotConfigured has the structured detail that tells a disabled API
-// from a missing permission, and hits every call. (gax's APIError does not get
-// at the detail: it refuses bodies that have the list of errors beside it.)
+// TestAccessNotConfigured checks the structured detail that distinguishes a disabled API from a missing permission,
+// using a fault that matches every call. It cannot use gax's APIError, which rejects bodies that contain both the
+// detail and the list of errors.
 func TestAccessNotConfigured(t *testing.T) {
 	c := newCloud(t, Config{})
 	c.Inject(Fault{HTTP: AccessNotConfigured(project)})
@@ -69,7 +68,7 @@ func TestAccessNotConfigured(t *testing.T) {
 	}
 }
 
-// TestOperationFaults fails what was accepted.
+// TestOperationFaults checks operations that fail after they were accepted.
 func TestOperationFaults(t *testing.T) {
 	c := newCloud(t, Config{})
 	ctx := t.Context()
@@ -88,7 +87,7 @@ func TestOperationFaults(t *testing.T) {
 		t.Errorf("the second time: %v", err)
 	}
 
-	// The client's own Wait makes an error of an operation's.
+	// The client's Wait returns the operation's error.
 	c.Inject(Fault{Method: "compute.disks.delete", Operation: &OperationError{Code: "RESOURCE_IN_USE", Message: "later", HTTPStatus: 400, HTTPMessage: "BAD REQUEST"}})
 	if _, err := c.insertDisk(blankDisk("d")); err != nil {
 		t.Fatal(err)
@@ -105,7 +104,7 @@ func TestOperationFaults(t *testing.T) {
 	}
 }
 
-// TestExhausted finds no room in a zone, and the error names the other one.
+// TestExhausted checks that the error for a zone without capacity names the region's other zone.
 func TestExhausted(t *testing.T) {
 	c := newCloud(t, Config{})
 	ctx := t.Context()
@@ -136,8 +135,7 @@ func TestExhausted(t *testing.T) {
 	c.must(c.instances.Start(ctx, &computepb.StartInstanceRequest{Project: project, Zone: zone, Instance: "a"}))
 }
 
-// TestLostAnswers end connections: before a request was looked at, and after
-// it was carried out.
+// TestLostAnswers closes connections before and after a request is executed.
 func TestLostAnswers(t *testing.T) {
 	c := newCloud(t, Config{})
 	insert := func(name string, id *string) error {
@@ -179,7 +177,7 @@ func TestLostAnswers(t *testing.T) {
 	}
 }
 
-// TestToken wants credentials.
+// TestToken checks that Config.Token is required.
 func TestToken(t *testing.T) {
 	c := newCloud(t, Config{Token: "secret"})
 	_, err := c.projects.Get(t.Context(), &computepb.GetProjectRequest{Project: project})
@@ -199,8 +197,8 @@ func TestToken(t *testing.T) {
 	}
 }
 
-// TestViolations sends what Google's client cannot be made to send, and finds
-// it refused and in the log.
+// TestViolations sends invalid requests that Google's client cannot produce, and checks that they are rejected and
+// logged.
 func TestViolations(t *testing.T) {
 	c := newCloud(t, Config{})
 	c.violations = true

@@ -13,7 +13,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// rfc1035 is what most names must be.
+// rfc1035 is the pattern that most resource names must match.
 var rfc1035 = regexp.MustCompile(`^[a-z](?:[-a-z0-9]{0,61}[a-z0-9])?$`)
 
 var (
@@ -21,7 +21,7 @@ var (
 	labelValue = regexp.MustCompile(`^[\p{Ll}\p{Lo}\p{N}_-]{0,63}$`)
 )
 
-// checkLabels holds labels to "Labels overview" of Google's documentation.
+// checkLabels validates labels according to "Labels overview" in Google's documentation.
 func checkLabels(field string, labels map[string]string) error {
 	if len(labels) > 64 {
 		return invalid(field, fmt.Sprint(len(labels)), "At most 64 labels are allowed.")
@@ -37,7 +37,7 @@ func checkLabels(field string, labels map[string]string) error {
 	return nil
 }
 
-// checkMetadata holds metadata to the limits that its schema describes.
+// checkMetadata enforces the limits given in the description of the Metadata schema.
 func checkMetadata(m *computepb.Metadata) error {
 	total, seen := 0, map[string]bool{}
 	for _, item := range m.GetItems() {
@@ -58,7 +58,7 @@ func checkMetadata(m *computepb.Metadata) error {
 	return nil
 }
 
-// checkTags holds network tags to the rules of names.
+// checkTags validates network tags, which follow the rules for names.
 func checkTags(tags []string) error {
 	if len(tags) > 64 {
 		return invalid("resource.tags", fmt.Sprint(len(tags)), "At most 64 tags are allowed.")
@@ -74,7 +74,7 @@ func checkTags(tags []string) error {
 	return nil
 }
 
-// checkFingerprint refuses a change that was decided on what is no longer there.
+// checkFingerprint rejects a change whose fingerprint is missing or stale.
 func checkFingerprint(what, given, current string) error {
 	if given == "" || given != current {
 		return conditionNotMet("Supplied fingerprint does not match current %s fingerprint.", what)
@@ -82,7 +82,7 @@ func checkFingerprint(what, given, current string) error {
 	return nil
 }
 
-// fingerprint is one over the parts.
+// fingerprint returns a hash of parts.
 func fingerprint(parts ...string) string {
 	return hash([]byte(strings.Join(parts, "\x00")))
 }

@@ -15,16 +15,15 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// filter is a list's filter, of the part of AIP-160 that Compute Engine's
-// pages show: comparisons with =, !=, <, <=, >, >=, : and :*, joined by AND, by
-// OR or by standing beside each other, in parentheses, NOT before one. OR binds
-// tighter than AND, as AIP-160 has it. The older "field eq regexp" is there as
-// a single comparison. Anything else is an error and not silently everything.
+// filter is a list filter in the subset of AIP-160 that Compute Engine's pages show. It supports the comparisons =, !=,
+// <, <=, >, >=, : and :*, combined with AND, OR, juxtaposition, NOT and parentheses. As in AIP-160, OR binds tighter
+// than AND. The older form "field eq regexp" is supported as a single comparison. Any other syntax is an error, rather
+// than silently matching everything.
 type filter interface {
 	matches(resource any) (bool, error)
 }
 
-// every is the filter of those that have none.
+// every is the empty filter, which matches all resources.
 type every struct{}
 
 func (every) matches(any) (bool, error) { return true, nil }
@@ -33,7 +32,7 @@ type allOf []filter
 type anyOf []filter
 type not struct{ of filter }
 
-// comparison holds a field's value to a literal. A list's element may match.
+// comparison compares a field's value with a literal. A list matches if any of its elements does.
 type comparison struct {
 	field, op, literal string
 }
@@ -123,7 +122,7 @@ func (f comparison) compare(value any) (bool, error) {
 	return order >= 0, nil
 }
 
-// parsed is a filter that takes messages.
+// parsed applies a filter to protobuf messages.
 type parsed struct{ filter }
 
 func (p parsed) takes(m proto.Message) (bool, error) {
@@ -143,7 +142,7 @@ func (p parsed) takes(m proto.Message) (bool, error) {
 
 var filterToken = regexp.MustCompile(`^\s*("(?:[^"\\]|\\.)*"|'[^']*'|!=|<=|>=|[=<>:()]|[^\s"'=<>:()!]+)`)
 
-// parseFilter reads a filter; "" takes everything.
+// parseFilter parses a filter. The empty string matches everything.
 func parseFilter(text string) (parsed, error) {
 	var tokens []string
 	for rest := text; strings.TrimSpace(rest) != ""; {
@@ -181,7 +180,7 @@ func (p *filterParser) next() string {
 	return t
 }
 
-// all reads terms that are joined by AND, or stand beside each other.
+// all parses terms joined by AND or by juxtaposition.
 func (p *filterParser) all() (filter, error) {
 	var of allOf
 	for {

@@ -47,7 +47,7 @@ func insertFirewall(s *Server, r *request) (answer, error) {
 	return s.beginLocked(r, work{verb: "insert", target: self, id: f.GetId(), undo: func() { s.mu.firewalls.remove("global", f.GetName()) }}), nil
 }
 
-// fillFirewall sets what the server sets unasked.
+// fillFirewall fills in a rule's defaults.
 func fillFirewall(f *computepb.Firewall) {
 	if f.Priority == nil {
 		f.Priority = new(int32(1000))
@@ -66,10 +66,10 @@ func fillFirewall(f *computepb.Firewall) {
 	}
 }
 
-// protocols that a rule may name; numbers stand for the rest.
+// protocols are the protocol names that a rule may use. Other protocols are specified by number.
 var protocols = []string{"tcp", "udp", "icmp", "esp", "ah", "sctp", "ipip", "all"}
 
-// checkFirewall decides what a rule may be, by itself.
+// checkFirewall validates a rule independently of other resources.
 func checkFirewall(f *computepb.Firewall) error {
 	switch {
 	case len(f.GetAllowed()) == 0 && len(f.GetDenied()) == 0:
@@ -105,7 +105,7 @@ func checkFirewall(f *computepb.Firewall) error {
 	return nil
 }
 
-// checkRanges refuses what is no range, and ranges of both address families in one rule.
+// checkRanges rejects invalid CIDR ranges, and a mix of IPv4 and IPv6 ranges in one rule.
 func checkRanges(ranges []string) error {
 	families := map[bool]bool{}
 	for _, text := range ranges {
@@ -148,7 +148,7 @@ func checkPorts(field, protocol string, ports []string) error {
 	return nil
 }
 
-// patchFirewall sets the fields that the body has, and leaves the others.
+// patchFirewall updates the fields that are present in the body.
 func patchFirewall(s *Server, r *request) (answer, error) {
 	self := s.ref(r)
 	patch := &computepb.Firewall{}
@@ -190,8 +190,7 @@ func patchFirewall(s *Server, r *request) (answer, error) {
 	return s.beginLocked(r, work{verb: "patch", target: self, id: f.GetId(), commit: func() { s.mu.firewalls.put("global", next) }}), nil
 }
 
-// overwrite sets in a message the fields that a patch has. A list replaces the
-// list.
+// overwrite copies the populated fields of patch to m. Lists are replaced, not merged.
 func overwrite(m, patch proto.Message) {
 	patch.ProtoReflect().Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
 		m.ProtoReflect().Set(field, value)

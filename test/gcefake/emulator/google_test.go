@@ -42,7 +42,7 @@ func TestMachineTypeChanges(t *testing.T) {
 	}
 }
 
-// TestDisksOfMachines attaches what a machine type does not take, and more than it takes.
+// TestDisksOfMachines attaches unsupported disk types and too many disks.
 func TestDisksOfMachines(t *testing.T) {
 	c := newCloud(t, Config{Quota: map[string]float64{"HDB_TOTAL_IOPS": 1e6, "HDB_TOTAL_THROUGHPUT": 1e6, "C3_CPUS": 1000}})
 	machine := func(kind, boot string, disks ...string) error {
@@ -73,7 +73,8 @@ func TestDisksOfMachines(t *testing.T) {
 	}
 }
 
-// TestPolicies asks for what an organisation forbids: it is answered as a stale fingerprint is.
+// TestPolicies checks that violations of organization policies return the same status and reason as a stale
+// fingerprint.
 func TestPolicies(t *testing.T) {
 	c := newCloud(t, Config{Policies: []string{RequireOSLogin, NoExternalIP, TrustedImages}, Images: []PublicImage{{Project: project, Name: "own", SizeGB: 10, UEFI: true}}})
 	own := func() *computepb.Instance {
@@ -105,14 +106,14 @@ func TestPolicies(t *testing.T) {
 	refused(t, err, 412, "conditionNotMet", "constraints/compute.requireOsLogin")
 }
 
-// TestZoneOut asks for all instances while a zone does not answer.
+// TestZoneOut lists all instances while a zone is unavailable.
 func TestZoneOut(t *testing.T) {
 	c := newCloud(t, Config{})
 	if _, err := c.insert(smallMachine("a")); err != nil {
 		t.Fatal(err)
 	}
 	c.SetOut("us-west2-a", true)
-	// Google's client repeats a 503 for as long as the context lasts.
+	// By default, Google's client retries a 503 until the context is done.
 	once := gax.WithRetry(func() gax.Retryer { return nil })
 	seen := func(partial *bool) (names, unreachable []string, err error) {
 		rows := c.instances.AggregatedList(t.Context(), &computepb.AggregatedListInstancesRequest{Project: project, ReturnPartialSuccess: partial}, once)
@@ -143,7 +144,7 @@ func TestZoneOut(t *testing.T) {
 	refused(t, err, 503, "backendError", "")
 }
 
-// TestAddresses reserves addresses: one that is free, and one that an instance has.
+// TestAddresses reserves an instance's address and checks that it is no longer assigned automatically.
 func TestAddresses(t *testing.T) {
 	c := newCloud(t, Config{})
 	ctx := t.Context()
@@ -167,7 +168,7 @@ func TestAddresses(t *testing.T) {
 		t.Fatal(err)
 	}
 	was := ip("a")
-	// Without a reservation, the next instance gets the address of one that is gone.
+	// Without a reservation, the next instance gets the address of a deleted one.
 	remove("a")
 	if _, err := c.insert(smallMachine("b")); err != nil {
 		t.Fatal(err)

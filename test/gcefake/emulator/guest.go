@@ -17,8 +17,7 @@ import (
 // serialLimit is how much of a serial port's output is kept.
 const serialLimit = 1 << 20
 
-// guest is what the guest of one instance has made visible. What it holds is
-// guarded by the server's mutex.
+// guest holds the serial output and guest attributes of one instance. It is guarded by the server's mutex.
 type guest struct {
 	server     *Server
 	instance   ref
@@ -27,8 +26,7 @@ type guest struct {
 	attributes map[string]string // by namespace/key
 }
 
-// serialPort is the output of a port: its last bytes, and how many were
-// written before them.
+// serialPort holds the most recent output of a port, and the number of earlier bytes that were dropped.
 type serialPort struct {
 	dropped int64
 	text    []byte
@@ -36,8 +34,7 @@ type serialPort struct {
 
 var _ Guest = (*guest)(nil)
 
-// Guest returns the guest of an instance, nil when there is no such instance:
-// for tests that play the machine themselves.
+// Guest returns the guest of an instance, or nil if the instance does not exist. Tests use it to act as the machine.
 func (s *Server) Guest(zone, instance string) Guest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -97,8 +94,8 @@ func (g *guest) allowsAttributesLocked() bool {
 	return false
 }
 
-// PoweredOff implements Guest. While an operation is at work on the instance,
-// that decides what becomes of it.
+// PoweredOff implements Guest. It is ignored while an operation on the instance is in progress, because that operation
+// sets the status.
 func (g *guest) PoweredOff() {
 	s := g.server
 	s.mu.Lock()

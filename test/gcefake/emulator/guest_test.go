@@ -11,8 +11,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// TestGuest reads what a guest makes visible: serial output, guest attributes,
-// its end.
+// TestGuest checks that a guest's serial output, guest attributes and shutdown are visible in the API.
 func TestGuest(t *testing.T) {
 	c := newCloud(t, Config{})
 	ctx := t.Context()

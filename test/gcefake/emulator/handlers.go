@@ -3,14 +3,13 @@
 
 package emulator
 
-// handler carries out a request of one method, with the server's lock.
+// handler executes a request for one method. It is called with the server's mutex held.
 type handler func(*Server, *request) (answer, error)
 
-// handlers are the methods that are emulated. Any other one of the document is
-// answered with 501.
+// handlers lists the emulated methods. All other methods in the document return 501.
 var handlers map[string]handler
 
-// The table refers to functions that refer, by way of the server, to the table.
+// The table is filled in init to avoid an initialization cycle: the handlers refer to it through the server.
 func init() {
 	handlers = map[string]handler{
 		"compute.projects.get": getProject,

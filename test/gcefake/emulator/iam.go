@@ -13,8 +13,8 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// Deny replaces the permissions that callers lack in a project, such as compute.firewalls.create. A method needs only the
-// permission of its own name, but tests of permissions report all of them.
+// Deny sets the permissions that callers lack in a project, such as compute.firewalls.create. A method checks only the
+// permission named after it, but testIamPermissions reflects all denied permissions.
 func (s *Server) Deny(project string, permissions ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -73,8 +73,8 @@ const listImagesPermission = "compute.images.list"
 
 var projectPermissionsPath = regexp.MustCompile(`^/v1/projects/([^/]+)(?:/serviceAccounts/([^/]+))?:testIamPermissions$`)
 
-// serveProjectPermissions serves projects.testIamPermissions of the Cloud Resource Manager API and that of service
-// accounts in the IAM API, and reports whether the request was for them. They are not in the log of calls, and faults do not apply.
+// serveProjectPermissions serves testIamPermissions for projects (Cloud Resource Manager API) and service accounts (IAM
+// API), and reports whether it handled the request. These calls are not logged, and faults do not apply to them.
 func (s *Server) serveProjectPermissions(w http.ResponseWriter, r *http.Request, body []byte) bool {
 	m := projectPermissionsPath.FindStringSubmatch(r.URL.Path)
 	if m == nil || r.Method != http.MethodPost {

@@ -39,7 +39,7 @@ func (s *Server) publicProject(project string) bool {
 	})
 }
 
-// imagesLocked are the images of a project, the public ones among them.
+// imagesLocked returns the images of the emulated project or of a public project.
 func (s *Server) imagesLocked(project string) []*computepb.Image {
 	if project == s.config.Project {
 		return s.mu.images.in("")
@@ -53,8 +53,7 @@ func (s *Server) imagesLocked(project string) []*computepb.Image {
 	return images
 }
 
-// imageLocked is the image that a reference names, or the newest of the family
-// that it names.
+// imageLocked returns the image that r names. If r names a family, it returns the family's newest image.
 func (s *Server) imageLocked(r ref) (*computepb.Image, error) {
 	family, isFamily := strings.CutPrefix(r.name, "family/")
 	var found *computepb.Image
@@ -74,7 +73,7 @@ func (s *Server) imageLocked(r ref) (*computepb.Image, error) {
 	return found, nil
 }
 
-// sourceImageLocked is the image that a field names.
+// sourceImageLocked returns the image that a field refers to. The image must be READY.
 func (s *Server) sourceImageLocked(field, value string) (*computepb.Image, error) {
 	r, err := s.refField(field, value, "images")
 	if err != nil {
@@ -110,7 +109,7 @@ func listImages(s *Server, r *request) (answer, error) {
 	return list(r, &computepb.ImageList{Kind: new("compute#imageList")}, s.imagesLocked(r.params["project"]))
 }
 
-// insertImage makes an image of a disk. Other sources are not emulated.
+// insertImage creates an image from a disk. Other sources are not emulated.
 func insertImage(s *Server, r *request) (answer, error) {
 	i := &computepb.Image{}
 	if err := r.decode(i); err != nil {
@@ -191,7 +190,7 @@ func deleteImage(s *Server, r *request) (answer, error) {
 	}), nil
 }
 
-// patchImage changes the family and the description; nothing else of an image can be.
+// patchImage changes an image's family and description. Other fields are ignored.
 func patchImage(s *Server, r *request) (answer, error) {
 	want := &computepb.Image{}
 	if err := r.decode(want); err != nil {
@@ -234,7 +233,8 @@ func setImageLabels(s *Server, r *request) (answer, error) {
 	}}), nil
 }
 
-// changeImageLocked returns the image of a request, which must be in nobody else's hands, and what it is called.
+// changeImageLocked returns the reference and the image that a request targets. It fails if an operation on the image
+// is in progress.
 func (s *Server) changeImageLocked(r *request) (ref, *computepb.Image, error) {
 	self := s.ref(r)
 	i, err := s.mu.images.get(self)

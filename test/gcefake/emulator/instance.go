@@ -92,8 +92,7 @@ func insertInstance(s *Server, r *request) (answer, error) {
 	}), nil
 }
 
-// create makes an instance's new disks and boots it; after an error none of
-// them is left.
+// create creates an instance's new disks and boots it. On error, it deletes the disks that it created.
 func (s *Server) create(ctx context.Context, i *computepb.Instance, disks []*computepb.Disk) error {
 	s.mu.Lock()
 	machine := s.machineLocked(i)
@@ -122,7 +121,7 @@ func (s *Server) create(ctx context.Context, i *computepb.Instance, disks []*com
 	return err
 }
 
-// completeInstanceLocked fills in what the server fills in.
+// completeInstanceLocked fills in the defaults and server-set fields of a new instance.
 func (s *Server) completeInstanceLocked(i *computepb.Instance, self ref, kind string) {
 	now := timestamp(s.config.Clock.Now())
 	i.Kind, i.Id, i.SelfLink, i.CreationTimestamp = new("compute#instance"), new(s.nextIDLocked()), new(self.link()), &now
@@ -176,8 +175,8 @@ func aggregatedInstances(s *Server, r *request) (answer, error) {
 	return aggregated(s, r, &computepb.InstanceAggregatedList{Kind: new("compute#instanceAggregatedList")}, s.mu.instances)
 }
 
-// changeInstanceLocked returns the instance of a request, which must be in
-// nobody else's hands, and in one of the statuses.
+// changeInstanceLocked returns the reference and the instance that a request targets. It fails if an operation on the
+// instance is in progress, or if statuses are given and the instance has none of them.
 func (s *Server) changeInstanceLocked(r *request, statuses ...string) (ref, *computepb.Instance, error) {
 	self := s.ref(r)
 	i, err := s.mu.instances.get(self)
@@ -255,7 +254,7 @@ func deleteInstance(s *Server, r *request) (answer, error) {
 	}), nil
 }
 
-// on hands a Machines method the instance as it is when its operation runs.
+// on returns a work action that calls do with the state that the instance has when the action runs.
 func (s *Server) on(i *computepb.Instance, do func(context.Context, Machine) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		s.mu.Lock()
@@ -265,7 +264,7 @@ func (s *Server) on(i *computepb.Instance, do func(context.Context, Machine) err
 	}
 }
 
-// machineLocked is an instance as Machines know it.
+// machineLocked converts an instance to the form that Machines uses.
 func (s *Server) machineLocked(i *computepb.Instance) Machine {
 	kind := lastPart(i.GetMachineType())
 	m := Machine{
@@ -296,7 +295,7 @@ func (s *Server) machineLocked(i *computepb.Instance) Machine {
 	return m
 }
 
-// attachmentLocked is an attached disk as Machines know it.
+// attachmentLocked converts an attached disk to the form that Machines uses.
 func (s *Server) attachmentLocked(a *computepb.AttachedDisk) Attachment {
 	out := Attachment{
 		DeviceName: a.GetDeviceName(), Interface: a.GetInterface(), ReadOnly: a.GetMode() == "READ_ONLY",

@@ -12,15 +12,14 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// diskPlan is what a new instance does to disks.
+// diskPlan lists the disks of a new instance.
 type diskPlan struct {
 	boot *computepb.Disk
 	made []*computepb.Disk // new ones, not in the table yet
-	all  []*computepb.Disk // those and the ones that are attached
+	all  []*computepb.Disk // new and existing disks
 }
 
-// planDisksLocked decides a new instance's disks, and fills in the places in
-// which they are attached.
+// planDisksLocked validates the disks of a new instance and fills in their attachments.
 func (s *Server) planDisksLocked(i *computepb.Instance, self ref, kind string) (diskPlan, error) {
 	var plan diskPlan
 	if len(i.GetDisks()) == 0 || !i.GetDisks()[0].GetBoot() {
@@ -73,7 +72,7 @@ func (s *Server) planDisksLocked(i *computepb.Instance, self ref, kind string) (
 	return plan, nil
 }
 
-// planDiskLocked is the disk of a place: an existing one, or one to be made.
+// planDiskLocked returns the disk for an attachment, which either exists or must be created.
 func (s *Server) planDiskLocked(field string, a *computepb.AttachedDisk, n int, self ref) (d *computepb.Disk, isNew bool, err error) {
 	params := a.GetInitializeParams()
 	switch {
@@ -103,8 +102,8 @@ func (s *Server) planDiskLocked(field string, a *computepb.AttachedDisk, n int, 
 		}
 	}
 	at := ref{s.config.Project, self.scope, "disks", name}
-	// The document: "If a disk with the same name already exists in the given
-	// region, the existing disk is attached to the new instance".
+	// From the discovery document: "If a disk with the same name already exists in the given region, the existing disk
+	// is attached to the new instance".
 	if d, found := s.mu.disks.find(at); found && params.DiskName != nil {
 		return d, false, s.readyLocked(at)
 	}
@@ -119,7 +118,7 @@ func (s *Server) planDiskLocked(field string, a *computepb.AttachedDisk, n int, 
 	return d, true, s.prepareDiskLocked(field+".initializeParams", d, at)
 }
 
-// checkAttachLocked refuses a disk that is somebody else's or does not fit.
+// checkAttachLocked rejects a disk that is in use or that the machine type does not support.
 func (s *Server) checkAttachLocked(d *computepb.Disk, a *computepb.AttachedDisk, kind string) error {
 	if a.GetForceAttach() {
 		return invalid("forceAttach", "true", "Only regional disks can be attached by force.")
@@ -130,7 +129,7 @@ func (s *Server) checkAttachLocked(d *computepb.Disk, a *computepb.AttachedDisk,
 	return checkDiskOnMachine(lastPart(d.GetType()), kind)
 }
 
-// readOnlyLocked tells whether everybody who has a disk only reads it.
+// readOnlyLocked reports whether all attachments of a disk are read-only.
 func (s *Server) readOnlyLocked(d *computepb.Disk) bool {
 	for _, i := range s.mu.instances.in("") {
 		for _, a := range i.GetDisks() {
@@ -172,8 +171,7 @@ func checkDeviceName(field string, a *computepb.AttachedDisk, before []*computep
 	return nil
 }
 
-// planLocalSSDs holds the number of local SSDs to what a machine type takes,
-// and adds those that it comes with.
+// planLocalSSDs validates the number of requested local SSDs and adds those that are bundled with the machine type.
 func planLocalSSDs(i *computepb.Instance, kind string) error {
 	asked := 0
 	for _, a := range i.GetDisks() {
@@ -192,8 +190,8 @@ func planLocalSSDs(i *computepb.Instance, kind string) error {
 	return nil
 }
 
-// completeScratch holds a local SSD to its rules and fills in its place: the
-// n-th disk, with so many local SSDs before it.
+// completeScratch validates a local SSD and fills in its attachment. n is its index among all disks, and before is the
+// number of preceding local SSDs.
 func completeScratch(field string, a *computepb.AttachedDisk, n, before int) error {
 	params := a.GetInitializeParams()
 	switch {
@@ -307,8 +305,7 @@ func detachDisk(s *Server, r *request) (answer, error) {
 	return s.beginLocked(r, w), nil
 }
 
-// onDisk hands a Machines method the instance and the disk as they are when
-// the operation runs.
+// onDisk returns a work action that calls do with the state that the instance and the disk have when the action runs.
 func (s *Server) onDisk(i *computepb.Instance, a *computepb.AttachedDisk, do func(context.Context, Machine, Attachment) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		s.mu.Lock()
@@ -318,7 +315,7 @@ func (s *Server) onDisk(i *computepb.Instance, a *computepb.AttachedDisk, do fun
 	}
 }
 
-// attachedLocked is the disk in a place of an instance, nil for a local SSD.
+// attachedLocked returns the disk of an attachment, or nil for a local SSD.
 func (s *Server) attachedLocked(a *computepb.AttachedDisk) *computepb.Disk {
 	r, err := parseRef(s.config.Project, a.GetSource())
 	if err != nil {

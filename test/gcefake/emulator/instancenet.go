@@ -11,8 +11,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// planInterfacesLocked decides the network, subnetwork and addresses of a new
-// instance's interfaces, and fills them in.
+// planInterfacesLocked resolves and fills in the network, subnetwork and addresses of a new instance's interfaces.
 func (s *Server) planInterfacesLocked(i *computepb.Instance, self ref) error {
 	networks := map[string]bool{}
 	for n, nic := range i.GetNetworkInterfaces() {
@@ -58,8 +57,8 @@ func (s *Server) planInterfacesLocked(i *computepb.Instance, self ref) error {
 	return nil
 }
 
-// subnetworkLocked is the one that an interface is to be in: the one it names,
-// or the region's of a network in auto mode.
+// subnetworkLocked returns the subnetwork that an interface names. If it names only an auto mode network, the result is
+// that network's subnetwork in the instance's region.
 func (s *Server) subnetworkLocked(field string, nic *computepb.NetworkInterface, self ref) (*computepb.Subnetwork, error) {
 	region := regionOf(self.zone())
 	if nic.Subnetwork == nil {
@@ -105,8 +104,8 @@ func (s *Server) subnetworkLocked(field string, nic *computepb.NetworkInterface,
 	return sub, nil
 }
 
-// addressLocked is the wanted address of a subnetwork, or its first free one.
-// The first two and the last two are not for instances.
+// addressLocked returns the address want, or the subnetwork's first free address if want is empty. The first two and
+// the last two addresses of a subnetwork are reserved.
 func (s *Server) addressLocked(field string, sub *computepb.Subnetwork, want string) (netip.Addr, error) {
 	cidr, err := netip.ParsePrefix(sub.GetIpCidrRange())
 	if err != nil {
@@ -143,13 +142,12 @@ func (s *Server) addressLocked(field string, sub *computepb.Subnetwork, want str
 	return netip.Addr{}, badRequest("ipSpaceExhausted", "IP space of '%s' is exhausted.", sub.GetSelfLink())
 }
 
-// ipTaken is the answer to who wants an address that something else has.
+// ipTaken returns the error for an address that another resource uses.
 func ipTaken(ip, by string) error {
 	return &HTTPError{Status: 400, Reason: "invalid", Message: fmt.Sprintf("IP '%s' is already being used by another resource: %s", ip, by)}
 }
 
-// externalLocked is an external address that no instance has: of 198.18.0.0/15,
-// which no network routes.
+// externalLocked allocates an external address from 198.18.0.0/15, which is not routed on the internet.
 func (s *Server) externalLocked() string {
 	s.mu.serial++
 	return netip.AddrFrom4([4]byte(binary.BigEndian.AppendUint32(nil, 198<<24|18<<16+uint32(s.mu.serial%(1<<17))))).String()

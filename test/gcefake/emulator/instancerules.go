@@ -11,7 +11,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// checkInstance decides what can be decided about a new instance by itself.
+// checkInstance validates a new instance independently of other resources.
 func checkInstance(i *computepb.Instance, kind string) error {
 	for name, set := range map[string]bool{
 		"guestAccelerators": len(i.GetGuestAccelerators()) > 0, "resourcePolicies": len(i.GetResourcePolicies()) > 0,
@@ -40,7 +40,7 @@ func checkInstance(i *computepb.Instance, kind string) error {
 	return checkScheduling(i.GetScheduling())
 }
 
-// checkScheduling refuses a spot machine that would be moved or started again.
+// checkScheduling rejects a Spot VM with live migration or automatic restart.
 func checkScheduling(sch *computepb.Scheduling) error {
 	if !sch.GetPreemptible() && sch.GetProvisioningModel() != "SPOT" {
 		return nil
@@ -54,7 +54,8 @@ func checkScheduling(sch *computepb.Scheduling) error {
 	return nil
 }
 
-// checkBoot holds what the instance wants of its boot disk to what that has.
+// checkBoot checks that the boot disk has the features and architecture that the instance requires. It also fills in
+// the Shielded VM defaults.
 func checkBoot(i *computepb.Instance, boot *computepb.Disk, kind string) error {
 	has := func(feature string) bool {
 		return slices.ContainsFunc(boot.GetGuestOsFeatures(), func(f *computepb.GuestOsFeature) bool { return f.GetType() == feature })
@@ -118,8 +119,7 @@ func (s *Server) checkServiceAccounts(accounts []*computepb.ServiceAccount) erro
 	return nil
 }
 
-// machineTypeField is the name of the machine type that a field links to,
-// which must be in the instance's zone.
+// machineTypeField returns the name of the machine type that a field links to. The link must be in the instance's zone.
 func (s *Server) machineTypeField(field, value string, self ref) (string, error) {
 	if value == "" {
 		return "", required(field)

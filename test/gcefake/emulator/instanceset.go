@@ -85,8 +85,7 @@ func setDeletionProtection(s *Server, r *request) (answer, error) {
 	return s.beginLocked(r, work{verb: "setDeletionProtection", target: self, id: i.GetId(), commit: func() { i.DeletionProtection = &on }}), nil
 }
 
-// setScheduling replaces the maintenance policy. What kind of machine it is,
-// spot or standard, stays.
+// setScheduling replaces the maintenance policy. The provisioning model (Spot or standard) cannot be changed.
 func setScheduling(s *Server, r *request) (answer, error) {
 	want := &computepb.Scheduling{}
 	if err := r.decode(want); err != nil {
@@ -133,8 +132,7 @@ func setDiskAutoDelete(s *Server, r *request) (answer, error) {
 	return s.beginLocked(r, work{verb: "setDiskAutoDelete", target: self, id: i.GetId(), commit: func() { a.AutoDelete = &on }}), nil
 }
 
-// setServiceAccount replaces the account of a stopped instance; an empty
-// request takes it away.
+// setServiceAccount replaces the service account of a stopped instance. An empty request removes the account.
 func setServiceAccount(s *Server, r *request) (answer, error) {
 	want := &computepb.InstancesSetServiceAccountRequest{}
 	if err := r.decode(want); err != nil {

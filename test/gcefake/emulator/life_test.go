@@ -10,8 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestLife is a machine's life by Google's client: network, disk, machine,
-// another machine type, a larger disk, the disk out and in, the end.
+// TestLife runs an instance's life cycle through Google's client. It creates a network, a disk and an instance, changes
+// the machine type, grows, detaches and reattaches the disk, and deletes everything.
 func TestLife(t *testing.T) {
 	c := newCloud(t, Config{WithoutDefaultNetwork: true})
 	ctx := t.Context()
@@ -129,8 +129,7 @@ func TestLife(t *testing.T) {
 	c.must(c.subnets.Delete(ctx, &computepb.DeleteSubnetworkRequest{Project: project, Region: "us-east4", Subnetwork: "orders-east"}))
 	c.must(c.networks.Delete(ctx, &computepb.DeleteNetworkRequest{Project: project, Network: "orders"}))
 
-	// The log has one line for each call, with the machine's name where it is
-	// about the machine.
+	// The log has one entry per call, with the name of the targeted resource.
 	counts := c.Count(func(call Call) string {
 		if call.Name == "orders-a" {
 			return call.Method
@@ -142,7 +141,7 @@ func TestLife(t *testing.T) {
 	}
 }
 
-// TestImages bakes an image of a stopped machine's disk and boots one of it.
+// TestImages creates an image from a stopped instance's disk and boots an instance from it.
 func TestImages(t *testing.T) {
 	c := newCloud(t, Config{})
 	ctx := t.Context()

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// apiRoot begins every link to a resource.
+// apiRoot is the prefix of every resource link.
 const apiRoot = "https://www.googleapis.com/compute/v1/"
 
 // ref names a resource: projects/p/zones/z/disks/d.
@@ -17,10 +17,10 @@ type ref struct {
 	project    string
 	scope      string // zones/z, regions/r, global; "" for the project and for scopes themselves
 	collection string // disks; zones for the zone z itself
-	name       string // may hold a slash: images/family/debian-12
+	name       string // may contain a slash: images/family/debian-12
 }
 
-// path is the reference within the API: what errors and logs name.
+// path returns the resource's path relative to apiRoot, as used in errors and logs.
 func (r ref) path() string {
 	p := "projects/" + r.project
 	if r.scope != "" {
@@ -31,7 +31,7 @@ func (r ref) path() string {
 
 func (r ref) link() string { return apiRoot + r.path() }
 
-// zone is the zone's name, "" when the resource is in none.
+// zone returns the zone's name, or "" if the resource is not zonal.
 func (r ref) zone() string {
 	z, ok := strings.CutPrefix(r.scope, "zones/")
 	if !ok {
@@ -40,7 +40,7 @@ func (r ref) zone() string {
 	return z
 }
 
-// regionName is the name of the region it is in, directly or by its zone.
+// regionName returns the region of a regional or zonal resource.
 func (r ref) regionName() string {
 	if name, ok := strings.CutPrefix(r.scope, "regions/"); ok {
 		return name
@@ -48,9 +48,8 @@ func (r ref) regionName() string {
 	return regionOf(r.zone())
 }
 
-// parseRef reads a full or partial URL of a resource: what Compute Engine
-// accepts in a field. A partial one begins at projects/, at the scope, or, for
-// what exists once in a project, at global/; a bare name is not enough.
+// parseRef parses a full or partial resource URL, as Compute Engine accepts in a field. A partial URL starts with
+// projects/, zones/, regions/ or global/. A bare name is rejected.
 func parseRef(project, text string) (ref, error) {
 	path := text
 	if strings.Contains(text, "://") {
@@ -85,7 +84,7 @@ func parseRef(project, text string) (ref, error) {
 	return r, nil
 }
 
-// refField reads the URL that a field holds, of a resource of a collection.
+// refField parses the URL in a field, which must refer to a resource in collection.
 func (s *Server) refField(field, value, collection string) (ref, error) {
 	r, err := parseRef(s.config.Project, value)
 	if err != nil || r.collection != collection {

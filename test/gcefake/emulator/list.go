@@ -21,8 +21,7 @@ type listed[T resource] struct {
 	row   T
 }
 
-// page selects what a list request asks for: what the filter takes, in the
-// order it wants, one page of it; and the token for the next page.
+// page filters, sorts and paginates rows as the request specifies. It returns one page and the token for the next.
 func page[T resource](r *request, rows []listed[T]) ([]listed[T], string, error) {
 	keep, err := parseFilter(r.query.Get("filter"))
 	if err != nil {
@@ -75,8 +74,7 @@ func page[T resource](r *request, rows []listed[T]) ([]listed[T], string, error)
 	return kept[from:], next, nil
 }
 
-// list answers a list request: it fills items, id, selfLink and nextPageToken
-// of the message.
+// list responds to a list request by filling in items, id, selfLink and nextPageToken of into.
 func list[T resource](r *request, into proto.Message, rows []T) (answer, error) {
 	var all []listed[T]
 	for _, row := range rows {
@@ -97,8 +95,8 @@ func list[T resource](r *request, into proto.Message, rows []T) (answer, error) 
 	return into, nil
 }
 
-// Unlist replaces the resources that aggregated lists omit without a warning, such as disks/orders-a-data-1. Google's lists
-// are eventually consistent, whereas a request for the name finds the resource.
+// Unlist sets the resources that aggregated lists silently omit, such as disks/orders-a-data-1. This simulates Google's
+// eventually consistent lists. A request by name still finds the resource.
 func (s *Server) Unlist(resources ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,11 +106,11 @@ func (s *Server) Unlist(resources ...string) {
 	}
 }
 
-// aggregated answers an aggregated list: resources by scope, and a warning in
-// every scope without any. A zone that is out fails it all, unless partial answers are wanted.
+// aggregated responds to an aggregated list request with the resources by scope, and a warning for each empty scope. An
+// unavailable zone fails the whole request, unless returnPartialSuccess is set.
 func aggregated[T resource](s *Server, r *request, into proto.Message, t table[T]) (answer, error) {
 	var all []listed[T]
-	out := map[string]bool{} // scopes that do not answer
+	out := map[string]bool{} // unavailable scopes
 	for _, key := range slices.Concat(zoneScopes(s), regionScopes(s)) {
 		if out[key] = s.mu.out[strings.TrimPrefix(key, "zones/")] && t.zonal; out[key] {
 			if r.query.Get("returnPartialSuccess") != "true" {
@@ -160,7 +158,7 @@ func aggregated[T resource](s *Server, r *request, into proto.Message, t table[T
 	return into, nil
 }
 
-// describe fills what every kind of list has.
+// describe fills in the fields that all list types share.
 func describe(m protoreflect.Message, r *request, next string) {
 	set := func(name protoreflect.Name, value string) {
 		if field := m.Descriptor().Fields().ByName(name); field != nil && value != "" {

@@ -16,8 +16,7 @@ import (
 	"google.golang.org/api/iterator"
 )
 
-// TestLists lists a zone page by page, all zones at once, and what a filter
-// takes.
+// TestLists checks pagination, filters and aggregated lists.
 func TestLists(t *testing.T) {
 	c := newCloud(t, Config{})
 	ctx := t.Context()
@@ -91,8 +90,8 @@ func TestLists(t *testing.T) {
 	}
 }
 
-// TestEveryRead calls every method that reads, of what exists. The server
-// itself holds the answers to the document.
+// TestEveryRead calls every emulated GET method on an existing resource. The server validates its own responses against
+// the document.
 func TestEveryRead(t *testing.T) {
 	c := newCloud(t, Config{})
 	i := smallMachine("a")

@@ -8,75 +8,72 @@ import (
 	"io"
 )
 
-// Machines is what stands behind instances and disks. An operation calls it
-// once the request has passed every rule, without the server's lock, and is
-// DONE when the call returns; an error fails the operation, and what the
-// request changed is taken back. Calls for one instance or disk do not overlap,
-// those for different ones do.
+// Machines is the backend that implements instances and disks. An operation calls it after the request has been
+// validated, without holding the server's mutex, and becomes DONE when the call returns. An error fails the operation
+// and rolls back the request's changes. Calls for the same instance or disk are serialized, but calls for different
+// ones may be concurrent.
 //
-// The context ends when the server is closed.
+// The context is canceled when the server is closed.
 type Machines interface {
-	// CreateDisk makes the disk, blank or with its image's content.
+	// CreateDisk creates a disk, either blank or from its image.
 	CreateDisk(context.Context, Disk) error
-	// ResizeDisk makes the disk as large as it says; machine is the running
-	// instance that sees it grow, nil for none.
+	// ResizeDisk grows the disk to d.SizeGB. machine is the running instance that it is attached to, or nil.
 	ResizeDisk(ctx context.Context, d Disk, machine *Machine) error
 	DeleteDisk(context.Context, Disk) error
-	// CreateImage keeps the content of a disk, which no machine with power has. image is its link, as Disk.Image
-	// of the disks that begin as it.
+	// CreateImage saves the contents of a disk that is not attached to a running machine. image is the image's link, as
+	// it appears in Disk.Image of the disks created from it.
 	CreateImage(ctx context.Context, image string, of Disk) error
-	// DeleteImage forgets it. Disks that began as it stay what they are.
+	// DeleteImage deletes an image. Disks created from it are unaffected.
 	DeleteImage(ctx context.Context, image string) error
 
-	// Start boots an instance, a new one or one that was stopped.
+	// Start boots a new or stopped instance.
 	Start(context.Context, Machine) error
-	// Stop ends it as pressing the power button does, and then by force.
+	// Stop requests a clean shutdown, and powers the instance off after a timeout.
 	Stop(context.Context, Machine) error
-	// Reset boots it again without asking the guest.
+	// Reset reboots the instance without notifying the guest.
 	Reset(context.Context, Machine) error
-	// Delete ends it, running or not. Its disks remain.
+	// Delete removes a running or stopped instance. Its disks remain.
 	Delete(context.Context, Machine) error
-	// AttachDisk and DetachDisk plug a disk of a running instance.
+	// AttachDisk and DetachDisk hot-plug and unplug a disk of a running instance.
 	AttachDisk(context.Context, Machine, Attachment) error
 	DetachDisk(context.Context, Machine, Attachment) error
-	// SetMetadata tells a running instance's metadata server what is new.
+	// SetMetadata updates the metadata that a running instance sees.
 	SetMetadata(context.Context, Machine) error
 }
 
-// Machine is an instance as those behind it need to know it.
+// Machine describes an instance to the backend.
 type Machine struct {
 	Project, Zone, Name string
 	ID                  uint64
 	MachineType         string
 	CPUs                int
 	MemoryMB            int
-	// Disks in the order in which the guest finds them; the first boots.
+	// Disks are in the order in which the guest finds them. The first is the boot disk.
 	Disks      []Attachment
 	Metadata   map[string]string
 	Labels     map[string]string
 	Tags       []string
 	Interfaces []Interface
-	// ServiceAccount and Scopes are what the metadata server hands out tokens for.
+	// ServiceAccount and Scopes determine the tokens that the metadata server issues.
 	ServiceAccount string
 	Scopes         []string
-	// Guest is how the machine reports what becomes visible in the API.
+	// Guest receives the machine's reports to the API.
 	Guest Guest
 }
 
-// Attachment is a disk in its place in an instance.
+// Attachment is a disk attached to an instance.
 //
-// The guest must find it as /dev/disk/by-id/google-<DeviceName>: as a SCSI disk
-// the device name is its serial number; as an NVMe namespace it is in the
-// vendor's part of the namespace's identification, where Google's udev rules
-// look for it.
+// The guest must find it as /dev/disk/by-id/google-<DeviceName>. For a SCSI disk, the device name is the serial number.
+// For an NVMe namespace, it is in the vendor-specific part of the namespace's identify data, where Google's udev rules
+// read it.
 type Attachment struct {
 	DeviceName string
 	Interface  string // SCSI, NVME
 	ReadOnly   bool
 	Boot       bool
 	AutoDelete bool
-	// Scratch is a local SSD: the machine's own, blank at every Start after a
-	// Stop. Its Disk has no name.
+	// Scratch marks a local SSD, which belongs to the machine and is blank after each Stop and Start. Its Disk has no
+	// name.
 	Scratch bool
 	Disk    Disk
 }
@@ -87,8 +84,8 @@ type Disk struct {
 	ID                  uint64
 	Type                string // pd-ssd
 	SizeGB              int64
-	IOPS, ThroughputMB  int64  // provisioned; 0 where the type has none
-	Image               string // link of the image it began as; "" for a blank one
+	IOPS, ThroughputMB  int64  // provisioned values; 0 if the type does not support them
+	Image               string // link of the source image; "" for a blank disk
 }
 
 // Interface is a network interface of an instance.
@@ -98,19 +95,19 @@ type Interface struct {
 	External            string // "" for none
 }
 
-// Guest is the way from a machine to the API.
+// Guest lets a machine report its state to the API.
 type Guest interface {
-	// Serial returns the writer for a serial port, 1 to 4; the API returns the
-	// last MiB. What was written before a reset or stop stays.
+	// Serial returns the writer for serial port 1 to 4. The API returns the last MiB of output, which is preserved
+	// across resets and stops.
 	Serial(port int) io.Writer
-	// SetAttribute sets a guest attribute, as a guest does by its metadata
-	// server; false when the instance does not allow guest attributes.
+	// SetAttribute sets a guest attribute, as a guest does through its metadata server. It returns false if guest
+	// attributes are disabled for the instance.
 	SetAttribute(namespace, key, value string) bool
-	// PoweredOff says that the guest has shut itself down.
+	// PoweredOff reports that the guest has shut itself down.
 	PoweredOff()
 }
 
-// None stands behind instances that are records and nothing else.
+// None is a Machines that does nothing, so that instances are only records.
 type None struct{}
 
 var _ Machines = None{}

@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// recorder writes down what is asked of machines.
+// recorder is a Machines that records its calls.
 type recorder struct {
 	mu    sync.Mutex
 	lines []string
@@ -66,7 +66,7 @@ func (r *recorder) SetMetadata(_ context.Context, m Machine) error {
 	return r.note("metadata %s", m.Metadata["k"])
 }
 
-// TestMachines is what those behind the instances are told, and when.
+// TestMachines checks which calls the backend receives, and in what order.
 func TestMachines(t *testing.T) {
 	machines := &recorder{}
 	c := newCloud(t, Config{Machines: machines})
@@ -97,7 +97,7 @@ func TestMachines(t *testing.T) {
 	attach()
 	c.must(c.instances.Stop(ctx, &computepb.StopInstanceRequest{Project: p, Zone: z, Instance: a}))
 	c.must(c.instances.Stop(ctx, &computepb.StopInstanceRequest{Project: p, Zone: z, Instance: a})) // nothing to do
-	detach()                                                                                        // nobody to tell
+	detach()                                                                                        // the instance is stopped, so the backend is not called
 	attach()
 	resize(40)
 	c.must(c.instances.Start(ctx, &computepb.StartInstanceRequest{Project: p, Zone: z, Instance: a}))
@@ -122,7 +122,7 @@ func TestMachines(t *testing.T) {
 	}
 }
 
-// TestMany makes, changes and removes machines all at once; -race looks on.
+// TestMany creates, changes and deletes instances concurrently, for the race detector.
 func TestMany(t *testing.T) {
 	c := newCloud(t, Config{Machines: &recorder{}, Quota: map[string]float64{"CPUS": 1000, "SSD_TOTAL_GB": 10000}})
 	ctx := t.Context()

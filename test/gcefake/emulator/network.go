@@ -37,8 +37,8 @@ func insertNetwork(s *Server, r *request) (answer, error) {
 	return s.beginLocked(r, work{verb: "insert", target: self, id: n.GetId(), undo: func() { s.removeNetworkLocked(n) }}), nil
 }
 
-// addNetworkLocked fills what the server fills, and makes the subnetworks of a
-// network in auto mode: 10.128.0.0/20 and the ranges that follow.
+// addNetworkLocked fills in the server-set fields and stores the network. In auto mode, it also creates one subnetwork
+// per region, starting at 10.128.0.0/20.
 func (s *Server) addNetworkLocked(n *computepb.Network) {
 	self := ref{s.projectOf("networks"), "global", "networks", n.GetName()}
 	n.Kind, n.Id, n.SelfLink, n.CreationTimestamp = new("compute#network"), new(s.nextIDLocked()), new(self.link()), new(timestamp(s.config.Clock.Now()))
@@ -94,8 +94,7 @@ func deleteNetwork(s *Server, r *request) (answer, error) {
 	return s.beginLocked(r, work{verb: "delete", target: self, id: n.GetId(), commit: func() { s.removeNetworkLocked(n) }}), nil
 }
 
-// userOfLocked is the path of an instance with an interface that is meant, ""
-// for none.
+// userOfLocked returns the path of an instance with a matching interface, or "" if no instance matches.
 func (s *Server) userOfLocked(is func(*computepb.NetworkInterface) bool) string {
 	for _, i := range s.mu.instances.in("") {
 		if slices.ContainsFunc(i.GetNetworkInterfaces(), is) {
@@ -205,7 +204,7 @@ func aggregatedSubnetworks(s *Server, r *request) (answer, error) {
 	return aggregated(s, r, &computepb.SubnetworkAggregatedList{Kind: new("compute#subnetworkAggregatedList")}, s.mu.subnetworks)
 }
 
-// networkLocked is the network that a field names, when it can be used.
+// networkLocked returns the network that a field refers to. It fails if the network is not ready.
 func (s *Server) networkLocked(field, value string) (*computepb.Network, error) {
 	if value == "" {
 		return nil, required(field)

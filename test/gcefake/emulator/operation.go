@@ -12,23 +12,21 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// work is what an operation does. The resource that it is about has already
-// been changed, as far as others can see it, when the work begins.
+// work describes what an operation does. The handler applies the immediately visible changes to the resource before the
+// work starts.
 type work struct {
 	verb   string // operationType: insert
 	target ref
 	id     uint64
-	hold   []ref // beside the target: resources that nobody else may change meanwhile
-	// act does what takes place outside of this process's memory, without the
-	// lock. Nil for nothing.
+	hold   []ref // resources other than target that are locked during the operation
+	// act performs the external side effects, without the mutex held. It may be nil.
 	act func(context.Context) error
-	// commit makes the change final, and undo takes back what was done before
-	// the work began. Both run with the lock, one of them, once. Nil for nothing.
+	// commit finalizes the change, and undo reverts the handler's changes. Exactly one of them runs, once, with the
+	// mutex held. Either may be nil.
 	commit, undo func()
 }
 
-// operation is one that was accepted. Everything but done is guarded by the
-// server's mutex.
+// operation is an accepted operation. All fields except done are guarded by the server's mutex.
 type operation struct {
 	msg   *computepb.Operation
 	scope string
@@ -38,8 +36,8 @@ type operation struct {
 	done chan struct{}
 }
 
-// beginLocked accepts work and returns its operation, which is PENDING. It
-// refuses when somebody else is at work on one of the resources.
+// beginLocked starts work, marks its resources as busy, and returns the PENDING operation. The caller must have checked
+// that the resources are not already busy.
 func (s *Server) beginLocked(r *request, w work) *computepb.Operation {
 	now := s.config.Clock.Now()
 	s.mu.serial++
@@ -77,9 +75,9 @@ func (s *Server) beginLocked(r *request, w work) *computepb.Operation {
 	return op.msg
 }
 
-// finish does the work of an operation and makes it DONE.
+// finish executes an operation's work and marks it DONE.
 func (s *Server) finish(op *operation) {
-	// Only beginLocked writes work and fail.
+	// Only beginLocked writes work and fail, so they can be read without the mutex.
 	var err error
 	switch {
 	case op.fail != nil:
@@ -114,8 +112,7 @@ func (s *Server) finish(op *operation) {
 	close(op.done)
 }
 
-// later calls f after d, unless the server is closed by then. Close waits for
-// what runs.
+// later calls f after d, unless the server has been closed by then. Close waits for a running f.
 func (s *Server) later(d time.Duration, f func()) {
 	s.config.Clock.AfterFunc(d, func() {
 		s.mu.Lock()
@@ -130,7 +127,7 @@ func (s *Server) later(d time.Duration, f func()) {
 	})
 }
 
-// readyLocked refuses when an operation is at work on one of the resources.
+// readyLocked returns an error if an operation on any of the resources is in progress.
 func (s *Server) readyLocked(refs ...ref) error {
 	for _, r := range refs {
 		if s.mu.busy[r.path()] != nil {
@@ -140,12 +137,11 @@ func (s *Server) readyLocked(refs ...ref) error {
 	return nil
 }
 
-// waitLimit is the time after which operations.wait answers with an operation
-// that is not DONE.
+// waitLimit is the time after which operations.wait returns even if the operation is not DONE.
 const waitLimit = 2 * time.Minute
 
-// awaitOperation returns when the operation that the request names is DONE, or
-// the time for waiting is over. Without the lock.
+// awaitOperation blocks until the operation that the request names is DONE or waitLimit has passed. The caller must not
+// hold the mutex.
 func (s *Server) awaitOperation(ctx context.Context, r *request) {
 	s.mu.Lock()
 	op := s.operationLocked(r)
@@ -189,7 +185,7 @@ func listOperations(s *Server, r *request) (answer, error) {
 	return list(r, &computepb.OperationList{Kind: new("compute#operationList")}, rows)
 }
 
-// replay remembers which request an id stood for.
+// replay records the request and the operation that belong to a request ID.
 type replay struct {
 	fingerprint string
 	op          *operation
@@ -197,7 +193,7 @@ type replay struct {
 
 func timestamp(t time.Time) string { return t.Format("2006-01-02T15:04:05.000-07:00") }
 
-// nextIDLocked is a number that no resource has yet.
+// nextIDLocked returns an unused resource ID.
 func (s *Server) nextIDLocked() uint64 {
 	s.mu.serial++
 	return 1000000000000000000 + s.mu.serial

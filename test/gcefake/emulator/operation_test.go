@@ -12,7 +12,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// op asks for an operation of the zone.
+// op returns a zonal operation by name.
 func (c *cloud) op(name string) *computepb.Operation {
 	c.t.Helper()
 	p, err := c.zoneOps.Get(c.t.Context(), &computepb.GetZoneOperationRequest{Project: project, Zone: zone, Operation: name})
@@ -22,8 +22,7 @@ func (c *cloud) op(name string) *computepb.Operation {
 	return p
 }
 
-// TestOperation follows an operation through the statuses, and the resource
-// through its own.
+// TestOperation follows the statuses of an operation and of its resource.
 func TestOperation(t *testing.T) {
 	clock := NewManual(start())
 	c := newCloud(t, Config{Clock: clock, Delay: 10 * time.Second})
@@ -49,7 +48,7 @@ func TestOperation(t *testing.T) {
 			t.Errorf("at %s: operation %s, disk %s; want %s, %s", clock.Now(), p.GetStatus(), c.disk("d").GetStatus(), tc.status, tc.disk)
 		}
 		if tc.status != computepb.Operation_DONE {
-			// Nobody else may touch the disk meanwhile, nor take its name.
+			// During the operation, the disk cannot be modified and its name is in use.
 			_, err := c.disks.Delete(ctx, &computepb.DeleteDiskRequest{Project: project, Zone: zone, Disk: "d"})
 			refused(t, err, 400, "resourceNotReady", "disks/d' is not ready")
 			_, err = c.disks.Insert(ctx, &computepb.InsertDiskRequest{Project: project, Zone: zone, DiskResource: blankDisk("d")})
@@ -63,7 +62,7 @@ func TestOperation(t *testing.T) {
 	_, err = c.zoneOps.Get(ctx, &computepb.GetZoneOperationRequest{Project: project, Zone: zone, Operation: "operation-none"})
 	refused(t, err, 404, "notFound", "operation-none")
 
-	// wait answers when the clock says that it has waited long enough.
+	// Wait returns once the clock has advanced far enough.
 	op, err = c.disks.Delete(ctx, &computepb.DeleteDiskRequest{Project: project, Zone: zone, Disk: "d"})
 	if err != nil {
 		t.Fatal(err)
@@ -72,7 +71,7 @@ func TestOperation(t *testing.T) {
 		op  *computepb.Operation
 		err error
 	}
-	answers := make(chan waited) // one, by the goroutine below
+	answers := make(chan waited) // receives the result of the goroutine below
 	go func() {
 		p, err := c.zoneOps.Wait(ctx, &computepb.WaitZoneOperationRequest{Project: project, Zone: zone, Operation: op.Name()})
 		answers <- waited{p, err}
@@ -90,7 +89,7 @@ func TestOperation(t *testing.T) {
 	}
 }
 
-// TestNotReady uses a network, a machine and a disk that are still being made.
+// TestNotReady uses a network, an instance and a disk that are still being created.
 func TestNotReady(t *testing.T) {
 	clock := NewManual(start())
 	c := newCloud(t, Config{Clock: clock, Delay: time.Second})
@@ -128,7 +127,7 @@ func TestNotReady(t *testing.T) {
 	}
 }
 
-// TestRequestID repeats requests, as a client does that got no answer.
+// TestRequestID repeats requests, as a client does after a lost response.
 func TestRequestID(t *testing.T) {
 	c := newCloud(t, Config{})
 	ctx := t.Context()
@@ -155,12 +154,12 @@ func TestRequestID(t *testing.T) {
 	_, err = insert("once", "e")
 	refused(t, err, 400, "invalid", "nonzero UUID")
 
-	// A refusal is not remembered: the id may be used again.
+	// A rejected request is not recorded, so its ID may be reused.
 	c.must(c.disks.Delete(ctx, &computepb.DeleteDiskRequest{Project: project, Zone: zone, Disk: "d"}))
 	if _, err := insert(other, "d"); err != nil {
 		t.Error(err)
 	}
-	// A deletion that is repeated finds the operation and not a 404.
+	// A repeated deletion returns the original operation instead of a 404.
 	remove := &computepb.DeleteDiskRequest{Project: project, Zone: zone, Disk: "d", RequestId: new("6a7ff1cc-1d3f-4b5a-9a55-333333333333")}
 	c.must(c.disks.Delete(ctx, remove))
 	c.must(c.disks.Delete(ctx, remove))
@@ -178,7 +177,7 @@ func TestRequestID(t *testing.T) {
 	}
 }
 
-// failing are machines of which one thing does not work.
+// failing is a Machines whose Start, AttachDisk and Stop return the configured errors.
 type failing struct {
 	None
 	start, attach, stop error
@@ -193,8 +192,7 @@ func (f *failing) DeleteDisk(_ context.Context, d Disk) error {
 	return nil
 }
 
-// TestFailedWork takes back what a request changed when what stands behind the
-// machines fails.
+// TestFailedWork checks that a request's changes are rolled back when the backend fails.
 func TestFailedWork(t *testing.T) {
 	machines := &failing{start: errors.New("no /dev/kvm")}
 	c := newCloud(t, Config{Machines: machines})

@@ -11,7 +11,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// checkScope refuses projects, zones and regions that are not there.
+// checkScope rejects unknown projects, zones and regions.
 func (s *Server) checkScope(r *request) error {
 	if p := r.params["project"]; !s.serves(r) {
 		if r.method.Resource() == "images" && !r.method.Mutates() && s.publicProject(p) {
@@ -28,7 +28,7 @@ func (s *Server) checkScope(r *request) error {
 	return nil
 }
 
-// regions are those of the zones, in the order in which they first appear.
+// regions returns the regions of the configured zones, in order of first appearance.
 func (s *Server) regions() []string {
 	var regions []string
 	for _, z := range s.config.Zones {
@@ -117,30 +117,30 @@ func (s *Server) AddProjectMetadata(key, value string) {
 	s.mu.metadata = append(s.mu.metadata, &computepb.Items{Key: &key, Value: &value})
 }
 
-// projectNumber is the number of the project, which its service account bears.
+// projectNumber is the project's number, which appears in its default service account.
 const projectNumber = "123456789012"
 
 func (s *Server) defaultServiceAccount() string {
 	return projectNumber + "-compute@developer.gserviceaccount.com"
 }
 
-// SetExhausted says whether a zone has no room for machines: creating and
-// starting one fails there, and the error names the region's other zones.
+// SetExhausted sets whether a zone is out of capacity. Creating or starting an instance in such a zone fails with an
+// error that lists the region's other zones.
 func (s *Server) SetExhausted(zone string, exhausted bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.exhausted[zone] = exhausted
 }
 
-// SetOut says whether a zone is out: whoever asks it, or for all zones without wanting partial answers, gets an error. What
-// is in the zone goes on.
+// SetOut sets whether a zone's API is unavailable. Requests for such a zone fail, as do aggregated lists without
+// returnPartialSuccess. The zone's instances keep running.
 func (s *Server) SetOut(zone string, out bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.out[zone] = out
 }
 
-// exhaustedLocked is the error that a machine finds in the zone, nil for none.
+// exhaustedLocked returns the capacity error for a zone, or nil if the zone has capacity.
 func (s *Server) exhaustedLocked(zone, machineType string) *OperationError {
 	if !s.mu.exhausted[zone] {
 		return nil

@@ -11,16 +11,16 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// The constraints of an organisation that are emulated.
+// The emulated organization policy constraints.
 const (
 	RequireOSLogin = "compute.requireOsLogin"
-	NoExternalIP   = "compute.vmExternalIpAccess" // for no instance at all
+	NoExternalIP   = "compute.vmExternalIpAccess" // denies external addresses to all instances
 	TrustedImages  = "compute.trustedImageProjects"
 )
 
 var policies = []string{RequireOSLogin, NoExternalIP, TrustedImages}
 
-// violatedPolicy is the answer to what a constraint forbids. It has the reason of a stale fingerprint.
+// violatedPolicy returns the error for a violated constraint. Its reason is the same as for a stale fingerprint.
 func violatedPolicy(constraint, format string, args ...any) error {
 	return conditionNotMet("Constraint constraints/%s violated for project %s. %s", constraint, projectNumber, fmt.Sprintf(format, args...))
 }
@@ -29,7 +29,7 @@ func (s *Server) enforces(constraint string) bool {
 	return slices.Contains(s.config.Policies, constraint)
 }
 
-// checkMetadataPolicy refuses metadata that takes OS Login from a machine.
+// checkMetadataPolicy rejects metadata that disables OS Login while RequireOSLogin is enforced.
 func (s *Server) checkMetadataPolicy(m *computepb.Metadata) error {
 	for _, item := range m.GetItems() {
 		if s.enforces(RequireOSLogin) && item.GetKey() == "enable-oslogin" && !strings.EqualFold(item.GetValue(), "true") {
@@ -39,7 +39,7 @@ func (s *Server) checkMetadataPolicy(m *computepb.Metadata) error {
 	return nil
 }
 
-// checkPolicies refuses a new instance that the organisation does not want. Images of the project itself are trusted.
+// checkPolicies rejects a new instance that violates a constraint. The project's own images are always trusted.
 func (s *Server) checkPolicies(i *computepb.Instance, self ref) error {
 	if err := s.checkMetadataPolicy(i.GetMetadata()); err != nil {
 		return err

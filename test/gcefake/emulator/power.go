@@ -9,8 +9,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// startInstance boots a stopped instance. One that runs already is left alone,
-// and the operation is DONE as it would be after a start.
+// startInstance boots a stopped instance. For a running instance, the operation succeeds without any effect.
 func startInstance(s *Server, r *request) (answer, error) {
 	self, i, err := s.changeInstanceLocked(r, "TERMINATED", "RUNNING")
 	if err != nil {
@@ -19,7 +18,7 @@ func startInstance(s *Server, r *request) (answer, error) {
 	if i.GetStatus() == "RUNNING" {
 		return s.beginLocked(r, work{verb: "start", target: self, id: i.GetId()}), nil
 	}
-	i.Status = new("PROVISIONING") // counts for what follows
+	i.Status = new("PROVISIONING") // so that instanceUsage counts it as running
 	want := instanceUsage(i)
 	delete(want, "INSTANCES")
 	delete(want, "LOCAL_SSD_TOTAL_GB")
@@ -67,8 +66,7 @@ func stopInstance(s *Server, r *request) (answer, error) {
 	}), nil
 }
 
-// terminatedLocked makes an instance a stopped one, which has no external
-// address any more.
+// terminatedLocked marks an instance as stopped and releases its external addresses.
 func (s *Server) terminatedLocked(i *computepb.Instance) {
 	i.Status, i.LastStopTimestamp = new("TERMINATED"), new(timestamp(s.config.Clock.Now()))
 	for _, nic := range i.GetNetworkInterfaces() {
@@ -86,7 +84,7 @@ func resetInstance(s *Server, r *request) (answer, error) {
 	return s.beginLocked(r, work{verb: "reset", target: self, id: i.GetId(), act: s.on(i, s.config.Machines.Reset)}), nil
 }
 
-// suspendInstance and resumeInstance change what the API says of an instance: no machine is told.
+// suspendInstance and resumeInstance change only the status in the API. They do not call Machines.
 func suspendInstance(s *Server, r *request) (answer, error) {
 	return s.pausedLocked(r, "suspend", "RUNNING", "SUSPENDING", "SUSPENDED")
 }
@@ -105,8 +103,8 @@ func (s *Server) pausedLocked(r *request, verb, from, meanwhile, to string) (ans
 		commit: func() { i.Status = &to }, undo: func() { i.Status = &from }}), nil
 }
 
-// changesTo tells whether an instance can be changed from one machine type to another: within a series, and between
-// those of the first two generations.
+// changesTo reports whether an instance can change from one machine type to another. This is allowed within a series,
+// and among the series of the first two generations.
 func changesTo(from, to string) bool {
 	a, b := seriesOf(from), seriesOf(to)
 	return seriesName(from) == seriesName(to) || a.generation <= 2 && b.generation <= 2

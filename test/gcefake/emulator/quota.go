@@ -10,7 +10,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// Limits of a new project, in the order of magnitude that such projects have.
+// Default quotas, of the same order of magnitude as those of a real new project.
 var regionLimits = map[string]float64{
 	"CPUS": 72, "N2_CPUS": 64, "N2D_CPUS": 64, "C3_CPUS": 64, "INSTANCES": 72, "IN_USE_ADDRESSES": 16,
 	"DISKS_TOTAL_GB": 8192, "SSD_TOTAL_GB": 2048, "HDB_TOTAL_GB": 4096, "HDB_TOTAL_IOPS": 160000, "HDB_TOTAL_THROUGHPUT": 8192,
@@ -19,7 +19,7 @@ var regionLimits = map[string]float64{
 
 var projectLimits = map[string]float64{"NETWORKS": 5, "SUBNETWORKS": 100, "FIREWALLS": 100, "IMAGES": 100}
 
-// limit of a metric, in each region or in the project.
+// limit returns the per-region or per-project limit of a metric.
 func (s *Server) limit(metric string) float64 {
 	if n, ok := s.config.Quota[metric]; ok {
 		return n
@@ -30,12 +30,11 @@ func (s *Server) limit(metric string) float64 {
 	return projectLimits[metric]
 }
 
-// usage is an amount of each metric.
+// usage maps quota metrics to amounts.
 type usage map[string]float64
 
-// usageLocked counts what a region uses, or for "" what the project does. It is
-// counted from the resources each time, so there is no account to go wrong; but
-// for what a disk will be larger by once its operation is DONE.
+// usageLocked returns the usage of a region, or of the project if region is "". It is recomputed from the resources on
+// each call, so it cannot drift. Only the pending growth of disks is tracked separately.
 func (s *Server) usageLocked(region string) usage {
 	u := usage{}
 	if region == "" {
@@ -59,8 +58,7 @@ func (s *Server) usageLocked(region string) usage {
 	return u
 }
 
-// reserveLocked counts an amount as used until the function that it returns is
-// called.
+// reserveLocked counts more as used until the returned function is called.
 func (s *Server) reserveLocked(region string, more usage) func() {
 	if s.mu.reserved[region] == nil {
 		s.mu.reserved[region] = usage{}
@@ -89,8 +87,8 @@ func diskUsage(d *computepb.Disk) usage {
 	return u
 }
 
-// instanceUsage is what an instance uses beside its persistent disks. One that
-// is stopped keeps its place among the instances, and no CPUs or addresses.
+// instanceUsage returns an instance's usage, excluding its persistent disks. A stopped instance counts only against
+// INSTANCES.
 func instanceUsage(i *computepb.Instance) usage {
 	u := usage{"INSTANCES": 1}
 	if i.GetStatus() == "TERMINATED" {
@@ -109,8 +107,7 @@ func instanceUsage(i *computepb.Instance) usage {
 	return u
 }
 
-// affordLocked refuses what would exceed a limit, of a region or, for "", of
-// the project.
+// affordLocked returns an error if want would exceed a quota of the region, or of the project if region is "".
 func (s *Server) affordLocked(region string, want usage) error {
 	used := s.usageLocked(region)
 	for _, metric := range slices.Sorted(maps.Keys(want)) {

@@ -17,21 +17,21 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/discovery"
 )
 
-// request is one that has passed the discovery check.
+// request is an API request that has been matched against the discovery document.
 type request struct {
 	method    *discovery.Method
-	params    map[string]string // of the path
-	path      string            // within the API
+	params    map[string]string // path parameters
+	path      string            // relative to the API root
 	query     url.Values
 	body      []byte
-	fail      *OperationError // what its operation is to fail with
-	operation *operation      // the one it began
+	fail      *OperationError // injected error for its operation
+	operation *operation      // the operation that it started or replayed
 }
 
-// answer is the message that a request is answered with.
+// answer is a response message.
 type answer = proto.Message
 
-// scope is the part of the path that says where: zones/z, regions/r, global.
+// scope returns the location part of the path: zones/z, regions/r or global.
 func (r *request) scope() string {
 	switch {
 	case r.params["zone"] != "" && r.method.Resource() != "zones":
@@ -44,14 +44,14 @@ func (r *request) scope() string {
 	return ""
 }
 
-// name is the name of the resource that the request is about: the last
-// parameter of its path that is no project, zone or region.
+// name returns the name of the request's resource. For an insert it comes from the body, and otherwise from the last
+// path parameter other than the project.
 func (r *request) name() string {
 	if r.method.Verb() == "insert" {
 		var named struct {
 			Name string `json:"name"`
 		}
-		_ = json.Unmarshal(r.body, &named) // the discovery check tells
+		_ = json.Unmarshal(r.body, &named) // the discovery check reports invalid JSON
 		return named.Name
 	}
 	path := strings.Split(r.method.Path, "/")
@@ -65,7 +65,7 @@ func (r *request) name() string {
 	return ""
 }
 
-// target is what faults match: zones/z/disks/d.
+// target returns the string that Fault.Target is matched against, such as zones/z/disks/d.
 func (r *request) target(name string) string {
 	if r.method == nil {
 		return r.path
@@ -73,12 +73,12 @@ func (r *request) target(name string) string {
 	return strings.TrimPrefix(ref{"", r.scope(), r.method.Resource(), name}.path(), "projects//")
 }
 
-// ref names the resource of the request, in a collection.
+// ref returns the reference to the request's resource.
 func (s *Server) ref(r *request) ref {
 	return ref{s.projectOf(r.method.Resource()), r.scope(), r.method.Resource(), r.name()}
 }
 
-// fingerprint tells requests apart.
+// fingerprint identifies a request by everything except its request ID.
 func (r *request) fingerprint() string {
 	query := url.Values{}
 	for k, v := range r.query {

@@ -11,8 +11,8 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// rulesCloud has what the tables below refer to: a network in custom mode, a
-// free disk, a disk and a machine that has it.
+// rulesCloud creates the resources that the tables below refer to: a custom mode network, a free disk, and an instance
+// with an attached disk.
 func rulesCloud(t *testing.T) *cloud {
 	t.Helper()
 	c := newCloud(t, Config{
@@ -37,7 +37,7 @@ func rulesCloud(t *testing.T) *cloud {
 	return c
 }
 
-// TestInstanceRules changes one thing of an instance that is fine.
+// TestInstanceRules makes one invalid change to a valid instance in each case.
 func TestInstanceRules(t *testing.T) {
 	c := rulesCloud(t)
 	params := func(i *computepb.Instance) *computepb.AttachedDiskInitializeParams {
@@ -150,13 +150,13 @@ func TestInstanceRules(t *testing.T) {
 			refused(t, err, tc.status, tc.reason, tc.says)
 		})
 	}
-	// What was refused left nothing behind: the machine as it was is fine.
+	// The rejected requests left nothing behind, so the unmodified instance can be created.
 	if _, err := c.insert(smallMachine("second", "free")); err != nil {
 		t.Errorf("without any change: %v", err)
 	}
 }
 
-// TestLocalSSD is a machine that comes with local SSDs, and one that asked.
+// TestLocalSSD checks an instance whose machine type bundles local SSDs.
 func TestLocalSSD(t *testing.T) {
 	c := newCloud(t, Config{})
 	i := smallMachine("bundled")
@@ -178,7 +178,7 @@ func TestLocalSSD(t *testing.T) {
 	c.must(c.instances.Stop(ctx, stop))
 }
 
-// TestDiskRules changes one thing of a disk that is fine.
+// TestDiskRules makes one change to a valid disk in each case.
 func TestDiskRules(t *testing.T) {
 	c := rulesCloud(t)
 	kind := func(d *computepb.Disk, name string, gb int64) {
@@ -188,7 +188,7 @@ func TestDiskRules(t *testing.T) {
 		name   string
 		change func(*computepb.Disk)
 		status int
-		says   string // "" is accepted
+		says   string // expected error text; "" if the disk is valid
 	}{
 		{"IOPS of pd-ssd", func(d *computepb.Disk) { d.ProvisionedIops = new(int64(3000)) }, 400, "Cannot specify provisioned iops for disk type pd-ssd"},
 		{"throughput of pd-balanced", func(d *computepb.Disk) { kind(d, "pd-balanced", 10); d.ProvisionedThroughput = new(int64(200)) }, 400, "Cannot specify provisioned throughput"},
@@ -232,7 +232,7 @@ func TestDiskRules(t *testing.T) {
 	}
 }
 
-// TestProvisioned changes the provisioned performance of a disk in use.
+// TestProvisioned checks the default provisioned performance of a disk and updates it.
 func TestProvisioned(t *testing.T) {
 	c := newCloud(t, Config{})
 	d := blankDisk("fast")
@@ -263,8 +263,7 @@ func TestProvisioned(t *testing.T) {
 	refused(t, update(nil, new("provisionedIops,provisionedThroughput"), &computepb.Disk{}), 400, "invalid", "It cannot be updated") // a list as one path
 }
 
-// TestFingerprints changes labels, metadata and tags, each with a fingerprint
-// that is current, one that was, and none.
+// TestFingerprints sets labels, metadata and tags with a missing, a current and a stale fingerprint.
 func TestFingerprints(t *testing.T) {
 	c := rulesCloud(t)
 	ctx := t.Context()
@@ -311,7 +310,7 @@ func TestFingerprints(t *testing.T) {
 	}
 }
 
-// TestSharedDisk is a disk that several instances read, and none writes.
+// TestSharedDisk checks that a disk can be shared only if all attachments are read-only.
 func TestSharedDisk(t *testing.T) {
 	c := newCloud(t, Config{})
 	if _, err := c.insertDisk(blankDisk("shared")); err != nil {
@@ -332,11 +331,11 @@ func TestSharedDisk(t *testing.T) {
 	i := smallMachine("d")
 	i.Disks[0].InitializeParams, i.Disks[0].Source, i.Disks[0].Mode = nil, new("zones/"+zone+"/disks/a"), new("READ_ONLY")
 	_, err = c.insert(i)
-	refused(t, err, 400, "resourceInUseByAnotherResource", "instances/a") // which writes it
+	refused(t, err, 400, "resourceInUseByAnotherResource", "instances/a") // instance a has it attached read-write
 }
 
-// TestAdoptedDisk is the trap of diskName: a disk of that name that exists is
-// attached, whoever's it is.
+// TestAdoptedDisk checks a pitfall of diskName: an existing disk with that name is attached instead of a new one,
+// regardless of its owner.
 func TestAdoptedDisk(t *testing.T) {
 	c := newCloud(t, Config{})
 	if _, err := c.insertDisk(blankDisk("theirs")); err != nil {
@@ -354,7 +353,7 @@ func TestAdoptedDisk(t *testing.T) {
 	}
 }
 
-// TestSetters changes what else can be changed of an instance.
+// TestSetters checks the remaining setters of an instance.
 func TestSetters(t *testing.T) {
 	c := rulesCloud(t)
 	ctx := t.Context()
@@ -394,7 +393,7 @@ func TestSetters(t *testing.T) {
 	}
 }
 
-// TestFirewallRules changes one thing of a rule that is fine.
+// TestFirewallRules makes one invalid change to a valid rule in each case.
 func TestFirewallRules(t *testing.T) {
 	c := newCloud(t, Config{})
 	for _, tc := range []struct {
@@ -424,8 +423,7 @@ func TestFirewallRules(t *testing.T) {
 	}
 }
 
-// TestPlaces asks for projects and zones that are not there, and networks
-// that cannot be.
+// TestPlaces checks unknown projects, zones and regions, and invalid network operations.
 func TestPlaces(t *testing.T) {
 	c := newCloud(t, Config{})
 	ctx := t.Context()
@@ -463,7 +461,7 @@ func TestPlaces(t *testing.T) {
 	}
 }
 
-// TestQuota uses up a region's limits, and gives back what stops and goes.
+// TestQuota exhausts a region's quotas and checks that stopping an instance frees its CPUs.
 func TestQuota(t *testing.T) {
 	c := newCloud(t, Config{Quota: map[string]float64{"CPUS": 4, "SSD_TOTAL_GB": 60, "FIREWALLS": 0}})
 	ctx := t.Context()
@@ -501,7 +499,7 @@ func TestQuota(t *testing.T) {
 	refused(t, err, 403, "quotaExceeded", "Quota 'FIREWALLS' exceeded.  Limit: 0.0 globally.")
 }
 
-// TestQuotaOfGrowth grows two disks at once, where there is room for one.
+// TestQuotaOfGrowth grows two disks concurrently when the quota suffices for only one.
 func TestQuotaOfGrowth(t *testing.T) {
 	clock := NewManual(start())
 	c := newCloud(t, Config{Clock: clock, Delay: time.Second, Quota: map[string]float64{"SSD_TOTAL_GB": 50}})
@@ -521,7 +519,7 @@ func TestQuotaOfGrowth(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused(t, grow("b"), 403, "quotaExceeded", "SSD_TOTAL_GB")
-	clock.Advance(time.Second) // the first one fails, and gives back what it held
+	clock.Advance(time.Second) // the first resize fails and releases its reservation
 	if err := grow("b"); err != nil {
 		t.Errorf("once there is room: %v", err)
 	}

@@ -22,16 +22,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/discovery"
 )
 
-// Server is one project. It is an http.Handler for /compute/v1/.
+// Server emulates one project. It is an http.Handler for /compute/v1/.
 type Server struct {
 	config Config
-	ctx    context.Context // ended by Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
-	wg     sync.WaitGroup // what runs by the clock
+	wg     sync.WaitGroup // running timer callbacks
 	mu     struct {
 		sync.Mutex
 		closed bool
-		serial uint64 // of operations, ids, addresses
+		serial uint64 // counter for operation names, IDs and external addresses
 
 		networks    table[*computepb.Network]
 		subnetworks table[*computepb.Subnetwork]
@@ -45,7 +45,7 @@ type Server struct {
 		public      []*computepb.Image  // of other projects
 		guests      map[uint64]*guest   // by instance id
 		exhausted   map[string]bool     // by zone
-		out         map[string]bool     // zones that do not answer
+		out         map[string]bool     // unavailable zones
 		reserved    map[string]usage    // by region: what running operations will add
 
 		denied   map[string][]string // permissions, by project
@@ -53,14 +53,14 @@ type Server struct {
 		metadata []*computepb.Items  // of the project
 
 		operations []*operation
-		busy       map[string]*operation // by path of a resource: who is at work on it
+		busy       map[string]*operation // operation in progress, by resource path
 		replays    map[string]replay     // by requestId
 		faults     []*Injected
 		calls      []*Call
 	}
 }
 
-// New makes a project.
+// New returns a server for a new project.
 func New(c Config) (*Server, error) {
 	c, err := defaults(c)
 	if err != nil {
@@ -88,7 +88,7 @@ func New(c Config) (*Server, error) {
 	return s, nil
 }
 
-// seedLocked makes what a new project has.
+// seedLocked creates the initial images and the default network.
 func (s *Server) seedLocked() {
 	for _, p := range append(DefaultImages(), s.config.Images...) {
 		if p.Project == s.config.Project {
@@ -102,9 +102,8 @@ func (s *Server) seedLocked() {
 	}
 }
 
-// Close ends operations under way, what stands behind them, and waits for both.
-// Requests that come afterwards are answered, and nothing happens by the clock
-// any more.
+// Close cancels the operations in progress, including their calls to Machines, and waits for them. Later requests still
+// get a response, but their operations never advance.
 func (s *Server) Close() {
 	s.mu.Lock()
 	s.mu.closed = true
@@ -117,7 +116,7 @@ func (s *Server) Close() {
 func (s *Server) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, hr.Body, 10<<20))
 	if err != nil {
-		return // the client has gone, or sends what nobody sends
+		return // the client disconnected, or the body is too large
 	}
 	if s.serveProjectPermissions(w, hr, body) {
 		return
@@ -167,7 +166,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 	_, _ = w.Write(out) // the client may have gone
 }
 
-// tell hands a call to whoever follows them.
+// tell passes a copy of call to Config.OnCall.
 func (s *Server) tell(call *Call) {
 	if s.config.OnCall == nil {
 		return
@@ -178,7 +177,7 @@ func (s *Server) tell(call *Call) {
 	s.config.OnCall(told)
 }
 
-// answer carries a request out and returns the body of the answer.
+// answer executes a request and returns the response body.
 func (s *Server) answer(hr *http.Request, r *request, call *Call) ([]byte, error) {
 	if s.config.Token != "" && hr.Header.Get("Authorization") != "Bearer "+s.config.Token {
 		return nil, &HTTPError{Status: http.StatusUnauthorized, Reason: "authError",
@@ -229,8 +228,7 @@ func (s *Server) answer(hr *http.Request, r *request, call *Call) ([]byte, error
 
 var requestID = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
 
-// replayLocked returns the operation of the same request made before, nil for
-// none.
+// replayLocked returns the operation of an earlier request with the same request ID, or nil if the ID is new or absent.
 func (s *Server) replayLocked(r *request) (answer, error) {
 	id := r.query.Get("requestId")
 	if !r.query.Has("requestId") {
@@ -250,7 +248,7 @@ func (s *Server) replayLocked(r *request) (answer, error) {
 	return before.op.msg, nil
 }
 
-// pause lets Config.Latency pass.
+// pause waits for Config.Latency.
 func (s *Server) pause(ctx context.Context) {
 	if s.config.Latency <= 0 {
 		return
@@ -272,7 +270,7 @@ func violated(violations []discovery.Violation) error {
 	return badRequest("invalid", "Invalid request: %s", strings.Join(lines, "; "))
 }
 
-// failure is the answer to an error.
+// failure converts an error to an HTTP status and body.
 func failure(err error) (int, []byte) {
 	answer, ok := errors.AsType[*HTTPError](err)
 	if !ok {
@@ -285,7 +283,7 @@ func failure(err error) (int, []byte) {
 	return answer.Status, out.Bytes()
 }
 
-// reset ends the connection with RST.
+// reset closes the connection with a TCP RST.
 func reset(w http.ResponseWriter) {
 	if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
 		if tcp, ok := conn.(*net.TCPConn); ok {

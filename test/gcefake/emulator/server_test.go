@@ -11,8 +11,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// TestAnswersAreChecked has the emulator answer what the document does not
-// allow.
+// TestAnswersAreChecked checks that a response that violates the document is replaced by a 500.
 func TestAnswersAreChecked(t *testing.T) {
 	c := newCloud(t, Config{})
 	was := handlers["compute.projects.get"]
@@ -24,11 +23,11 @@ func TestAnswersAreChecked(t *testing.T) {
 	refused(t, err, 500, "internalError", `body.defaultNetworkTier: "FREE" is none of`)
 }
 
-// TestLatency answers only when the clock says so.
+// TestLatency checks that a response is delayed by Config.Latency.
 func TestLatency(t *testing.T) {
 	clock := NewManual(start())
 	c := newCloud(t, Config{Clock: clock, Latency: 50 * time.Millisecond})
-	answered := make(chan error) // one, by the goroutine below
+	answered := make(chan error) // receives the result of the goroutine below
 	go func() {
 		_, err := c.projects.Get(t.Context(), &computepb.GetProjectRequest{Project: project})
 		answered <- err
@@ -46,7 +45,7 @@ func TestLatency(t *testing.T) {
 	}
 }
 
-// hanging are machines that take until they are told to end.
+// hanging is a Machines whose Start blocks until its context is canceled.
 type hanging struct {
 	None
 	begun chan struct{} // closed by Start
@@ -60,8 +59,7 @@ func (h *hanging) Start(ctx context.Context, _ Machine) error {
 	return ctx.Err()
 }
 
-// TestClose ends what is under way, and waits for it; what has not begun never
-// does.
+// TestClose checks that Close cancels and awaits running operations, and that later operations never start.
 func TestClose(t *testing.T) {
 	machines := &hanging{begun: make(chan struct{})}
 	c := newCloud(t, Config{Machines: machines})
@@ -87,7 +85,7 @@ func TestClose(t *testing.T) {
 	}
 }
 
-// TestManual calls what is due in order, and what that sets as well.
+// TestManual checks that due timers run in order, including those set by other timers.
 func TestManual(t *testing.T) {
 	clock := NewManual(start())
 	var order []string

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// resource is what all kinds of resources have.
+// resource is the interface that all resource messages implement.
 type resource interface {
 	comparable
 	proto.Message
@@ -24,7 +24,7 @@ type resource interface {
 // table holds the resources of one kind, by scope and name.
 type table[T resource] struct {
 	collection string
-	zonal      bool // they are in zones
+	zonal      bool // the resources belong to zones
 	rows       map[string]T
 }
 
@@ -32,7 +32,7 @@ func newTable[T resource](collection string) table[T] {
 	return table[T]{collection, collection == "disks" || collection == "instances", map[string]T{}}
 }
 
-// find looks a resource up by its name, or by its number as the API allows.
+// find looks up a resource by name or, as the API allows, by numeric ID.
 func (t table[T]) find(r ref) (T, bool) {
 	if row, ok := t.rows[r.scope+"/"+r.name]; ok {
 		return row, true
@@ -48,7 +48,7 @@ func (t table[T]) find(r ref) (T, bool) {
 	return none, false
 }
 
-// get is find, with the error that a request for the resource is answered with.
+// get is like find, but returns a notFound error.
 func (t table[T]) get(r ref) (T, error) {
 	row, ok := t.find(r)
 	if !ok {
@@ -60,7 +60,7 @@ func (t table[T]) get(r ref) (T, error) {
 func (t table[T]) put(scope string, row T)   { t.rows[scope+"/"+row.GetName()] = row }
 func (t table[T]) remove(scope, name string) { delete(t.rows, scope+"/"+name) }
 
-// in lists the resources of a scope by name; "" is every scope.
+// in returns the resources of a scope, sorted by name. An empty scope selects all scopes.
 func (t table[T]) in(scope string) []T {
 	var rows []T
 	for _, key := range slices.Sorted(maps.Keys(t.rows)) {

@@ -3,11 +3,14 @@
 
 //go:build linux
 
-// Package guests stands behind the instances of the emulator with the test machines of test/vm: QEMU guests of Debian
-// with a kernel of their own, systemd and Google's guest agent, on emulated processors. They boot in less than a minute.
-// Disks are SCSI disks that name themselves as Google's do.
+// Package guests runs the emulator's instances as the QEMU guests of test/vm. Each runs Debian on an emulated CPU, with
+// its own kernel, systemd and Google's guest agent, and boots in less than a minute. Disks are SCSI disks that identify
+// themselves like Google's.
 //
-// What differs from a machine of Compute Engine: each has one processor and 768 MiB whatever its type; disks of all types
-// are as fast as the host's, and SCSI; there is one image, and of it a boot disk is the machine that first booted it; no
-// external addresses.
+// A guest differs from a Compute Engine instance in these ways:
+//
+//   - It has one CPU and 768 MiB of memory, regardless of its machine type.
+//   - All disk types use SCSI and are as fast as the host's disk.
+//   - Only one image is available, and a boot disk stays tied to the machine that first booted from it.
+//   - It has no external address.
 package guests

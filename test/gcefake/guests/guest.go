@@ -19,25 +19,25 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/vm"
 )
 
-// guest is one machine, for as long as its boot disk exists.
+// guest is one machine. It exists as long as its boot disk does.
 type guest struct {
 	*vm.Machine
 	cloud   *vm.Cloud
 	address netip.Addr
-	disks   sync.Mutex // held while one is plugged, unplugged or resized: two disks are two calls
+	disks   sync.Mutex // serializes plugging, unplugging and resizing of different disks
 }
 
-// Of every guest.
+// Settings common to all guests.
 const (
 	cpus      = 1
 	memoryMiB = 768
-	// length is of the network that they are all in.
+	// length is the prefix length of the guests' network.
 	length = 8
 )
 
 var errExternal = errors.New("machines of this kind have no external address")
 
-// build makes the guest of an instance that boots for the first time.
+// build creates the guest for an instance's first boot.
 func (g *Guests) build(ctx context.Context, m emulator.Machine) (*guest, error) {
 	card := m.Interfaces[0]
 	if card.External != "" {
@@ -63,18 +63,18 @@ func (g *Guests) build(ctx context.Context, m emulator.Machine) (*guest, error) 
 	return one, nil
 }
 
-// mac is the hardware address that Compute Engine gives to a card.
+// mac returns the MAC address that Compute Engine derives from an IP address.
 func mac(a netip.Addr) string {
 	b := a.As4()
 	return fmt.Sprintf("42:01:%02x:%02x:%02x:%02x", b[0], b[1], b[2], b[3])
 }
 
-// disk is an attached disk as QEMU takes it.
+// disk converts an attachment to a vm.Disk.
 func disk(files world.Files, a emulator.Attachment) vm.Disk {
 	return vm.Disk{Kind: vm.SCSI, Serial: a.DeviceName, Size: a.Disk.SizeGB << 30, File: files.Path(a.Disk)}
 }
 
-// start gives power to a guest with the disks that its instance has now.
+// start powers on a guest with its instance's current disks.
 func (o *guest) start(ctx context.Context, m emulator.Machine, files world.Files) error {
 	o.disks.Lock()
 	defer o.disks.Unlock()
@@ -87,12 +87,12 @@ func (o *guest) start(ctx context.Context, m emulator.Machine, files world.Files
 	return o.PowerOn(ctx)
 }
 
-// shutDown presses the power button, and takes the power away after as long as Compute Engine waits.
+// shutDown requests a clean shutdown, and powers off after the same timeout as Compute Engine.
 func (o *guest) shutDown(ctx context.Context) error {
 	const patience = 90 * time.Second
 	timer := time.NewTimer(patience)
 	defer timer.Stop()
-	if err := o.QMP().SystemPowerdown(ctx); err == nil { // else it has ended
+	if err := o.QMP().SystemPowerdown(ctx); err == nil { // an error means that it has already exited
 		select {
 		case <-o.Off():
 		case <-timer.C:
@@ -116,7 +116,7 @@ func (o *guest) unplug(ctx context.Context, serial string) error {
 
 var errNoDisk = errors.New("the machine does not have the disk")
 
-// resize grows the disk of a file.
+// resize grows the disk that is backed by file.
 func (o *guest) resize(ctx context.Context, file string, size int64) error {
 	o.disks.Lock()
 	defer o.disks.Unlock()

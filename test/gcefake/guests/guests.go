@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/vm"
 )
 
-// Guests are the machines of one world. Safe for concurrent use as emulator.Machines is called.
+// Guests runs the machines of one world. It is safe for the concurrent calls that emulator.Machines allows.
 type Guests struct {
 	world   *world.World
 	files   world.Files
@@ -27,14 +27,14 @@ type Guests struct {
 
 	mu struct {
 		sync.Mutex
-		made map[uint64]*guest // with power or without, by the boot disk's ID
+		made map[uint64]*guest // running or stopped, by boot disk ID
 	}
 }
 
 var _ emulator.Machines = (*Guests)(nil)
 
-// Prepare builds the image where the cache does not have it: outside of the world, which has no way to Debian's
-// packages. Its error is vm.ErrMissing where this machine lacks something.
+// Prepare builds the image unless it is cached. Call it before entering the world, which cannot reach Debian's mirrors.
+// It returns vm.ErrMissing if the host lacks a prerequisite.
 func Prepare(ctx context.Context) error {
 	_, err := vm.Build(ctx)
 	return err
@@ -55,7 +55,7 @@ func New(ctx context.Context, w *world.World) (*Guests, error) {
 	return g, nil
 }
 
-// Close ends all machines. Nothing of them is left.
+// Close kills all machines and deletes their files.
 func (g *Guests) Close() error {
 	g.powered.TakeAll()
 	g.mu.Lock()
@@ -70,7 +70,7 @@ func (g *Guests) Close() error {
 
 var errImage = errors.New("machines of this kind have one image: projects/debian-cloud/global/images/family/debian-12")
 
-// CreateDisk implements emulator.Machines. A disk with an image is made by its first boot.
+// CreateDisk implements emulator.Machines. A boot disk is created only when it first boots.
 func (g *Guests) CreateDisk(_ context.Context, d emulator.Disk) error {
 	if d.Image == "" {
 		return g.files.Create(d)
@@ -92,7 +92,7 @@ func (*Guests) DeleteImage(context.Context, string) error { return nil }
 // ResizeDisk implements emulator.Machines.
 func (g *Guests) ResizeDisk(ctx context.Context, d emulator.Disk, m *emulator.Machine) error {
 	if d.Image != "" {
-		return nil // it is as large as its file system
+		return nil // a boot disk keeps the size of its file system
 	}
 	if m == nil {
 		return g.files.Grow(d)
@@ -119,7 +119,7 @@ func (g *Guests) DeleteDisk(_ context.Context, d emulator.Disk) error {
 	return one.close()
 }
 
-// Start implements emulator.Machines. It returns when the machine has power.
+// Start implements emulator.Machines. It returns once the machine is powered on.
 func (g *Guests) Start(ctx context.Context, m emulator.Machine) error {
 	if slices.ContainsFunc(m.Disks, func(a emulator.Attachment) bool { return a.Scratch }) {
 		return errNoSSDs
@@ -142,7 +142,7 @@ var (
 	errNoSSDs = errors.New("machines of this kind have no local SSDs: containers have")
 )
 
-// get is the guest of an instance, which is made at its first start.
+// get returns an instance's guest, creating it on the first start.
 func (g *Guests) get(ctx context.Context, m emulator.Machine) (*guest, error) {
 	if len(m.Disks) == 0 || m.Disks[0].Disk.Image == "" || len(m.Interfaces) == 0 {
 		return nil, errBoot
@@ -168,7 +168,7 @@ func (g *Guests) get(ctx context.Context, m emulator.Machine) (*guest, error) {
 func (g *Guests) Stop(ctx context.Context, m emulator.Machine) error {
 	one, ok := g.powered.Take(m)
 	if !ok {
-		return nil // it ended by itself
+		return nil // it has already shut itself down
 	}
 	g.world.Metadata.Forget(one.address)
 	return one.shutDown(ctx)
@@ -220,7 +220,7 @@ func (g *Guests) SetMetadata(_ context.Context, m emulator.Machine) error {
 	return err
 }
 
-// Console is what the machine of a name said on its serial line.
+// Console returns the serial output of the named machine.
 func (g *Guests) Console(name string) string {
 	one, err := g.powered.Any(func(one *guest) bool { return one.Name == name })
 	if err != nil {

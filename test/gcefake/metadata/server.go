@@ -1,12 +1,12 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package metadata is Compute Engine's metadata server, for machines that an emulator plays: each instance is told
-// of by the address that asks.
+// Package metadata implements Compute Engine's metadata server for emulated machines. It identifies an instance by the
+// source address of the request.
 //
-// It has what Google's guest agent asks for: attributes, identity, disks, network interfaces and scheduling, one by one
-// or recursively as JSON, with wait_for_change; and guest attributes, which instances write. Google's page "About VM
-// metadata" is the source. Every service account has the same token, AccessToken.
+// It serves what Google's guest agent reads: attributes, identity, disks, network interfaces and scheduling,
+// individually or recursively as JSON, with support for wait_for_change. It also accepts writes of guest attributes.
+// The source is Google's page "About VM metadata". Every service account has the same token, AccessToken.
 package metadata
 
 import (
@@ -32,13 +32,13 @@ const (
 	root   = "/computeMetadata/v1/"
 	flavor = "Metadata-Flavor"
 	google = "Google"
-	// attributesBelow begins the paths of guest attributes.
+	// attributesBelow is the path prefix of guest attributes.
 	attributesBelow = "instance/guest-attributes/"
-	// longest is how long a client may wait for a change that does not say.
+	// longest is the timeout of wait_for_change if the client does not set timeout_sec.
 	longest = 5 * time.Minute
 )
 
-// Server serves the metadata of instances. The zero value is ready. Safe for concurrent use.
+// Server serves the metadata of instances. The zero value is ready to use, and it is safe for concurrent use.
 type Server struct {
 	mu struct {
 		sync.Mutex
@@ -46,7 +46,7 @@ type Server struct {
 	}
 }
 
-// instance is what is known of one. The server's mutex guards it.
+// instance holds the metadata of one instance. It is guarded by the server's mutex.
 type instance struct {
 	tree    map[string]any
 	changed chan struct{} // closed when tree was replaced, or the instance is gone
@@ -54,7 +54,7 @@ type instance struct {
 	written map[string]string // guest attributes, by namespace/key
 }
 
-// Set has the machine that asks from an address told what it is now.
+// Set sets the metadata for requests from address, and wakes the clients that wait for a change.
 func (s *Server) Set(address netip.Addr, m emulator.Machine) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -69,7 +69,7 @@ func (s *Server) Set(address netip.Addr, m emulator.Machine) {
 	s.mu.instances[address] = next
 }
 
-// Forget has nobody told anything from an address.
+// Forget removes the metadata for address.
 func (s *Server) Forget(address netip.Addr) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -129,7 +129,7 @@ func (s *Server) token(w http.ResponseWriter, r *http.Request, address netip.Add
 	_, _ = io.WriteString(w, toJSON(map[string]any{"access_token": AccessToken, "expires_in": 3600, "token_type": "Bearer"})) // the client reports a short response
 }
 
-// now is what an instance is told, and what is closed when that changes.
+// now returns an instance's metadata, and a channel that is closed when it changes.
 func (s *Server) now(address netip.Addr) (tree map[string]any, changed <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -157,7 +157,7 @@ func (s *Server) read(w http.ResponseWriter, r *http.Request, address netip.Addr
 			return
 		}
 		tag := etag(text)
-		// Without a tag, what is waited for is the next change; with one, whatever differs from it.
+		// Without last_etag, wait for the next change. With it, wait until the ETag differs.
 		if waiting && (q.Get("last_etag") == "" || q.Get("last_etag") == tag) && ctx.Err() == nil {
 			select {
 			case <-changed:
@@ -174,7 +174,7 @@ func (s *Server) read(w http.ResponseWriter, r *http.Request, address netip.Addr
 		if json {
 			w.Header().Set("Content-Type", "application/json")
 		}
-		_, _ = io.WriteString(w, text) // the client sees what comes
+		_, _ = io.WriteString(w, text) // the client reports a short response
 		return
 	}
 }
@@ -186,14 +186,14 @@ func etag(text string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// render is what is at a path.
+// render formats the value at path.
 func render(tree map[string]any, path string, recursive bool, alt string) (text string, isJSON, ok bool) {
 	var at any = tree
 	if tree == nil {
 		return "", false, false
 	}
 	whole := path == "" || strings.HasSuffix(path, "/")
-	below := false // attributes: keys are other people's
+	below := false // keys under attributes are user-defined and keep their spelling
 	for part := range strings.SplitSeq(strings.Trim(path, "/"), "/") {
 		if part == "" {
 			break
@@ -236,7 +236,7 @@ func render(tree map[string]any, path string, recursive bool, alt string) (text 
 	return fmt.Sprint(at), false, true
 }
 
-// listing names what is in a directory, a line each.
+// listing formats a directory's entries, one per line.
 func listing(names []string, at func(string) any) string {
 	var b strings.Builder
 	for _, n := range names {
@@ -253,12 +253,13 @@ func listing(names []string, at func(string) any) string {
 func toJSON(v any) string {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // a tree holds nothing that JSON does not know
+		panic(err) // a tree contains only JSON-encodable values
 	}
 	return string(b)
 }
 
-// camel has the keys as JSON answers have them: networkInterfaces.
+// camel converts keys to the camel case of JSON responses, such as networkInterfaces. If below is set, keys are
+// unchanged.
 func camel(v any, below bool) any {
 	switch v := v.(type) {
 	case map[string]any:
@@ -291,7 +292,7 @@ func camelKey(k string) string {
 	return strings.Join(parts, "")
 }
 
-// attributes reads and writes guest attributes: namespace/key.
+// attributes reads or writes the guest attribute at path, which has the form namespace/key.
 func (s *Server) attributes(w http.ResponseWriter, r *http.Request, address netip.Addr, path string) {
 	const most = 4 << 10
 	body, err := io.ReadAll(io.LimitReader(r.Body, most))
@@ -324,7 +325,7 @@ func (s *Server) attributes(w http.ResponseWriter, r *http.Request, address neti
 			http.NotFound(w, r)
 			return
 		}
-		_, _ = io.WriteString(w, value) // the client sees what comes
+		_, _ = io.WriteString(w, value) // the client reports a short response
 	default:
 		http.Error(w, "guest attributes are read and put", http.StatusMethodNotAllowed)
 	}

@@ -13,7 +13,7 @@ import (
 // projectNumber is the number of the emulated project: links in metadata have it instead of the name.
 const projectNumber = 123456789012
 
-// treeOf is what an instance is told of itself and its project.
+// treeOf builds the instance and project metadata for a machine.
 func treeOf(m emulator.Machine) map[string]any {
 	number := fmt.Sprintf("projects/%d", projectNumber)
 	attributes := map[string]any{}
@@ -64,10 +64,10 @@ func treeOf(m emulator.Machine) map[string]any {
 	}
 }
 
-// Gateway is the way out of the network that machines are in.
+// Gateway is the default gateway of the machines' network.
 const Gateway = "10.255.255.254"
 
-// MAC is the address of an instance's network card.
+// MAC returns the MAC address of an instance's network interface.
 func MAC(id uint64, card int) string {
 	return fmt.Sprintf("42:01:%02x:%02x:%02x:%02x", byte(id>>16), byte(id>>8), byte(id), card)
 }
