@@ -272,7 +272,7 @@ func TestMachine(t *testing.T) {
 
 	c.done(c.instances.Stop(c.Context(), &computepb.StopInstanceRequest{Project: project, Zone: zone, Instance: "vm"}))
 	if i := c.get("vm"); i.GetStatus() != "TERMINATED" {
-		t.Errorf("stopped, it is %s", i.GetStatus())
+		t.Errorf("status after stop: %s", i.GetStatus())
 	}
 	c.done(c.instances.Start(c.Context(), &computepb.StartInstanceRequest{Project: project, Zone: zone, Instance: "vm"}))
 	c.sh(address, key, second, "systemctl is-active 'dev-disk-by\\x2dlabel-kept.device'") // mount units wait for this unit
@@ -282,7 +282,7 @@ func TestMachine(t *testing.T) {
 	c.sh(address, key, second, "sudo systemctl --no-block poweroff")
 	c.eventually(func() error {
 		if i := c.get("vm"); i.GetStatus() != "TERMINATED" {
-			return fmt.Errorf("it is %s", i.GetStatus())
+			return fmt.Errorf("status is %s", i.GetStatus())
 		}
 		return nil
 	})

@@ -84,14 +84,14 @@ func TestCheck(t *testing.T) {
 		{"wrong enum", "instances.insert", "", `{"name":"a","scheduling":{"onHostMaintenance":"STAY"}}`, `body.scheduling.onHostMaintenance: "STAY" is none of MIGRATE, TERMINATE`},
 		{"enum in lower case", "firewalls.insert", "", `{"name":"f","direction":"ingress"}`, `body.direction: "ingress" is none of EGRESS, INGRESS`},
 		{"int64 as a number", "disks.insert", "", `{"name":"d","sizeGb":100}`, "body.sizeGb: wants a string (int64), is a number"},
-		{"int64 that is none", "disks.insert", "", `{"name":"d","sizeGb":"100GB"}`, `body.sizeGb: "100GB" is no int64`},
+		{"invalid int64", "disks.insert", "", `{"name":"d","sizeGb":"100GB"}`, `body.sizeGb: "100GB" is no int64`},
 		{"int32 as a string", "firewalls.insert", "", `{"name":"f","priority":"900"}`, "body.priority: wants a number (int32), is a string"},
 		{"int32 too large", "firewalls.insert", "", `{"name":"f","priority":4294967296}`, "body.priority: 4294967296 is no int32"},
 		{"fraction", "firewalls.insert", "", `{"name":"f","priority":1.5}`, "body.priority: 1.5 is no int32"},
 		{"boolean as a string", "instances.insert", "", `{"name":"a","deletionProtection":"true"}`, "body.deletionProtection: wants a boolean, is a string"},
 		{"object for a list", "instances.insert", "", `{"name":"a","disks":{}}`, "body.disks: wants an array, is an object"},
 		{"null", "disks.insert", "", `{"name":"d","type":null}`, "body.type: wants a string, is null"},
-		{"label that is no text", "disks.insert", "", `{"name":"d","labels":{"n":1}}`, "body.labels.n: wants a string, is a number"},
+		{"non-string label", "disks.insert", "", `{"name":"d","labels":{"n":1}}`, "body.labels.n: wants a string, is a number"},
 		{"base64", "instances.setTags", "", `{"fingerprint":"?"}`, `body.fingerprint: "?" is not base64`},
 		{"pattern of a list's element", "instances.setTags", "", `{"items":["ok","Not"]}`, `body.items[1]: "Not" does not match`},
 		{"name", "disks.insert", "", `{"name":"Data"}`, `body.name: "Data" does not match`},
@@ -100,8 +100,8 @@ func TestCheck(t *testing.T) {
 		{"required field deep within", "instances.insert", "", `{"name":"a","metadata":{"items":[{"key":"k"}]}}`, "body.metadata.items[0].value: compute.instances.insert requires it"},
 		{"read-only field", "disks.insert", "", `{"name":"d","status":"READY"}`, "body.status: is set by the server alone"},
 		{"read-only by its description", "firewalls.insert", "", `{"name":"f","selfLink":"x"}`, "body.selfLink: is set by the server alone"},
-		{"body where none is", "instances.stop", "", `{}`, "body: compute.instances.stop takes no body"},
-		{"no body where one is", "disks.insert", "", "", "body: compute.disks.insert takes a Disk, and the body is empty"},
+		{"unexpected body", "instances.stop", "", `{}`, "body: compute.instances.stop takes no body"},
+		{"missing body", "disks.insert", "", "", "body: compute.disks.insert takes a Disk, and the body is empty"},
 		{"not JSON", "disks.insert", "", `{"name":`, "body: not JSON"},
 		{"two values", "disks.insert", "", `{"name":"d"}{}`, "body: something follows the JSON value"},
 
@@ -166,6 +166,6 @@ func only(t *testing.T, got []Violation, want string) {
 	case want == "" && len(got) == 0:
 	case want != "" && len(got) == 1 && strings.Contains(got[0].String(), want):
 	default:
-		t.Errorf("violations %q, want %q alone", got, want)
+		t.Errorf("violations %q, want only %q", got, want)
 	}
 }

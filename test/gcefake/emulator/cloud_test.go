@@ -185,7 +185,7 @@ func refused(t *testing.T, err error, status int, reason, says string) {
 		got = g.Errors[0].Reason
 	}
 	if g.Code != status || got != reason || !strings.Contains(g.Message, says) {
-		t.Errorf("answered %d %s %q\nwant     %d %s %q", g.Code, got, g.Message, status, reason, says)
+		t.Errorf("got  %d %s %q\nwant %d %s %q", g.Code, got, g.Message, status, reason, says)
 	}
 }
 

@@ -125,7 +125,7 @@ func TestExhausted(t *testing.T) {
 			zones += d.GetErrorInfo().GetMetadatas()["zonesAvailable"]
 		}
 		if zones != "us-east4-b" {
-			t.Errorf("zones with room: %q", zones)
+			t.Errorf("zones with capacity: %q", zones)
 		}
 	}
 	if got := c.instance("a").GetStatus(); got != "TERMINATED" {
@@ -145,7 +145,7 @@ func TestLostAnswers(t *testing.T) {
 	broken := func(err error) {
 		t.Helper()
 		if _, answered := errors.AsType[*googleapi.Error](err); err == nil || answered {
-			t.Errorf("error %v, want one of the connection", err)
+			t.Errorf("error %v, want a connection error", err)
 		}
 	}
 	var died atomic.Bool

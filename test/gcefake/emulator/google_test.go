@@ -188,7 +188,7 @@ func TestAddresses(t *testing.T) {
 		t.Fatal(err)
 	}
 	if now := ip("c"); now == was {
-		t.Errorf("an instance got the reserved address %s unasked", now)
+		t.Errorf("the reserved address %s was assigned automatically", now)
 	}
 	i := smallMachine("d")
 	i.NetworkInterfaces[0].NetworkIP = &was

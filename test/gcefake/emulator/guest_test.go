@@ -33,18 +33,18 @@ func TestGuest(t *testing.T) {
 	guest := c.Guest(zone, "open")
 	_, _ = fmt.Fprint(guest.Serial(1), "booting\n")
 	if out := serial(1, 0); out.GetContents() != "booting\n" || out.GetNext() != 8 {
-		t.Errorf("the port says %v", out)
+		t.Errorf("serial output: %v", out)
 	}
 	_, _ = fmt.Fprint(guest.Serial(1), "login: ")
 	if out := serial(1, 8); out.GetContents() != "login: " || out.GetStart() != 8 || out.GetNext() != 15 {
-		t.Errorf("from 8 the port says %v", out)
+		t.Errorf("serial output from offset 8: %v", out)
 	}
 	_, _ = fmt.Fprint(guest.Serial(1), strings.Repeat("x", serialLimit))
 	if out := serial(1, 0); len(out.GetContents()) != serialLimit || out.GetStart() != 15 {
 		t.Errorf("%d bytes are kept, from %d", len(out.GetContents()), out.GetStart())
 	}
 	if out := serial(2, 0); out.GetContents() != "" {
-		t.Errorf("the second port says %q", out.GetContents())
+		t.Errorf("serial output of port 2: %q", out.GetContents())
 	}
 
 	attributes := func(instance, path string) (*computepb.GuestAttributes, error) {
@@ -53,7 +53,7 @@ func TestGuest(t *testing.T) {
 	_, err := attributes("open", "hostkeys/")
 	refused(t, err, 404, "notFound", "'hostkeys/' of type 'Guest Attribute' was not found")
 	if !guest.SetAttribute("hostkeys", "ssh-ed25519", "AAAA") || !guest.SetAttribute("hostkeys", "ssh-rsa", "BBBB") || !guest.SetAttribute("other", "k", "v") {
-		t.Error("an attribute was not taken")
+		t.Error("an attribute was rejected")
 	}
 	got, err := attributes("open", "hostkeys/")
 	if err != nil {
@@ -64,7 +64,7 @@ func TestGuest(t *testing.T) {
 		t.Errorf("attributes: %v", items)
 	}
 	if c.Guest(zone, "shut").SetAttribute("hostkeys", "ssh-rsa", "CCCC") {
-		t.Error("an instance without guest attributes took one")
+		t.Error("SetAttribute succeeded although guest attributes are disabled")
 	}
 	_, err = attributes("shut", "hostkeys/")
 	refused(t, err, 403, "forbidden", "disabled")

@@ -80,7 +80,7 @@ func TestOperation(t *testing.T) {
 		select {
 		case got := <-answers:
 			if got.err != nil || got.op.GetStatus() != computepb.Operation_DONE {
-				t.Errorf("wait answered %v, %v", got.op, got.err)
+				t.Errorf("Wait returned %v, %v", got.op, got.err)
 			}
 			return
 		default:
@@ -109,7 +109,7 @@ func TestNotReady(t *testing.T) {
 	refused(t, firewall(), 400, "resourceNotReady", "networks/n")
 	clock.Advance(time.Second)
 	if err := firewall(); err != nil {
-		t.Errorf("once the network is there: %v", err)
+		t.Errorf("after the network was created: %v", err)
 	}
 	if _, err := c.instances.Insert(ctx, &computepb.InsertInstanceRequest{Project: project, Zone: zone, InstanceResource: i}); err != nil {
 		t.Fatal(err)
@@ -123,7 +123,7 @@ func TestNotReady(t *testing.T) {
 	refused(t, resize(), 400, "resourceNotReady", "disks/a")
 	clock.Advance(time.Second)
 	if err := resize(); err != nil {
-		t.Errorf("once the disk is there: %v", err)
+		t.Errorf("after the disk was created: %v", err)
 	}
 }
 
@@ -224,13 +224,13 @@ func TestFailedWork(t *testing.T) {
 	}
 	if _, err := c.done(c.instances.AttachDisk(ctx, &computepb.AttachDiskInstanceRequest{Project: project, Zone: zone, Instance: "a",
 		AttachedDiskResource: &computepb.AttachedDisk{Source: new("zones/" + zone + "/disks/more")}})); err == nil {
-		t.Error("attaching went well")
+		t.Error("attach succeeded, want an error")
 	}
 	if got := c.instance("a"); len(got.GetDisks()) != 2 || len(c.disk("more").GetUsers()) != 0 {
 		t.Errorf("disks of the machine: %v", got.GetDisks())
 	}
 	if _, err := c.done(c.instances.Stop(ctx, &computepb.StopInstanceRequest{Project: project, Zone: zone, Instance: "a"})); err == nil {
-		t.Error("stopping went well")
+		t.Error("stop succeeded, want an error")
 	}
 	if got := c.instance("a").GetStatus(); got != "RUNNING" {
 		t.Errorf("the machine is %s", got)

@@ -62,7 +62,7 @@ func TestInstanceRules(t *testing.T) {
 		{"smaller than the image", func(i *computepb.Instance) {
 			params(i).DiskType, params(i).DiskSizeGb, i.MachineType = new("zones/"+zone+"/diskTypes/hyperdisk-balanced"), new(int64(9)), machine("c4-standard-2")
 		}, 400, "invalid", "cannot be smaller than the image size (10 GB)"},
-		{"image that is not there", func(i *computepb.Instance) {
+		{"unknown image", func(i *computepb.Instance) {
 			params(i).SourceImage = new("projects/debian-cloud/global/images/family/debian-1")
 		}, 404, "notFound", "family/debian-1"},
 		{"image by its bare name", func(i *computepb.Instance) { params(i).SourceImage = new("debian-12") }, 400, "invalid", "The URL is malformed"},
@@ -76,14 +76,14 @@ func TestInstanceRules(t *testing.T) {
 		{"third generation without gVNIC", func(i *computepb.Instance) {
 			i.MachineType, params(i).SourceImage = machine("c3-standard-4"), new("projects/old-cloud/global/images/plain")
 		}, 400, "invalid", "GVNIC"},
-		{"bare metal that is moved", func(i *computepb.Instance) {
+		{"bare metal with live migration", func(i *computepb.Instance) {
 			i.MachineType, i.Scheduling = machine("c3-standard-192-metal"), &computepb.Scheduling{OnHostMaintenance: new("MIGRATE")}
 		}, 400, "invalid", "cannot be migrated"},
 		{"no network interface", func(i *computepb.Instance) { i.NetworkInterfaces = nil }, 400, "invalid", "At least one network interface"},
 		{"two interfaces in a network", func(i *computepb.Instance) {
 			i.NetworkInterfaces = append(i.NetworkInterfaces, &computepb.NetworkInterface{})
 		}, 400, "invalid", "Networks must be distinct"},
-		{"network that is not there", func(i *computepb.Instance) { i.NetworkInterfaces[0].Network = new("global/networks/none") }, 404, "notFound", "networks/none"},
+		{"unknown network", func(i *computepb.Instance) { i.NetworkInterfaces[0].Network = new("global/networks/none") }, 404, "notFound", "networks/none"},
 		{"network of another project", func(i *computepb.Instance) { i.NetworkInterfaces[0].Network = new("projects/theirs/global/networks/n") }, 403, "forbidden", "projects/theirs/global/networks/n"},
 		{"custom network without a subnetwork", func(i *computepb.Instance) { i.NetworkInterfaces[0].Network = new("global/networks/custom") }, 400, "invalid", "Subnetwork should be specified"},
 		{"subnetwork of another region", func(i *computepb.Instance) {
@@ -100,14 +100,14 @@ func TestInstanceRules(t *testing.T) {
 		{"disk twice", func(i *computepb.Instance) {
 			i.Disks = append(i.Disks, &computepb.AttachedDisk{Source: i.Disks[1].Source, DeviceName: new("again")})
 		}, 400, "invalid", "attached twice"},
-		{"disk that is not there", func(i *computepb.Instance) { i.Disks[1].Source = new("zones/" + zone + "/disks/none") }, 404, "notFound", "disks/none"},
+		{"unknown disk", func(i *computepb.Instance) { i.Disks[1].Source = new("zones/" + zone + "/disks/none") }, 404, "notFound", "disks/none"},
 		{"disk of another zone", func(i *computepb.Instance) { i.Disks[1].Source = new("zones/us-east4-b/disks/free") }, 400, "invalid", "must be in the instance's zone"},
-		{"disk made and given", func(i *computepb.Instance) { i.Disks[1].InitializeParams = &computepb.AttachedDiskInitializeParams{} }, 400, "invalid", "one of source and initializeParams"},
+		{"both source and initializeParams", func(i *computepb.Instance) { i.Disks[1].InitializeParams = &computepb.AttachedDiskInitializeParams{} }, 400, "invalid", "one of source and initializeParams"},
 		{"device name twice", func(i *computepb.Instance) { i.Disks[1].DeviceName = new("boot") }, 400, "invalid", "Duplicate device name"},
-		{"device name that is none", func(i *computepb.Instance) { i.Disks[1].DeviceName = new("Data_1") }, 400, "invalid", "deviceName"},
-		{"disk type that the machine does not take", func(i *computepb.Instance) { i.MachineType = machine("c4-standard-4") }, 400, "invalid", "features are not compatible"},
+		{"invalid device name", func(i *computepb.Instance) { i.Disks[1].DeviceName = new("Data_1") }, 400, "invalid", "deviceName"},
+		{"unsupported disk type", func(i *computepb.Instance) { i.MachineType = machine("c4-standard-4") }, 400, "invalid", "features are not compatible"},
 		{"machine type of another zone", func(i *computepb.Instance) { i.MachineType = new("zones/us-east4-b/machineTypes/e2-medium") }, 400, "invalid", "does not exist in zone 'us-east4-a'"},
-		{"machine type that is none", func(i *computepb.Instance) { i.MachineType = machine("e2-huge") }, 400, "invalid", "'e2-huge' does not exist"},
+		{"unknown machine type", func(i *computepb.Instance) { i.MachineType = machine("e2-huge") }, 400, "invalid", "'e2-huge' does not exist"},
 		{"machine type by its bare name", func(i *computepb.Instance) { i.MachineType = new("e2-medium") }, 400, "invalid", "The URL is malformed"},
 		{"name that is taken", func(i *computepb.Instance) { i.Name = new("first") }, 409, "alreadyExists", "instances/first' already exists"},
 		{"label in upper case", func(i *computepb.Instance) { i.Labels = map[string]string{"Cluster": "orders"} }, 400, "invalid", "resource.labels"},
@@ -127,11 +127,11 @@ func TestInstanceRules(t *testing.T) {
 		{"spot machine that restarts", func(i *computepb.Instance) {
 			i.Scheduling = &computepb.Scheduling{ProvisioningModel: new("SPOT"), AutomaticRestart: new(true)}
 		}, 400, "invalid", "automaticRestart"},
-		{"local SSD on a machine without", func(i *computepb.Instance) { i.Disks = append(i.Disks, ssd()) }, 400, "invalid", "Number of local SSDs"},
+		{"local SSD on an unsupported machine type", func(i *computepb.Instance) { i.Disks = append(i.Disks, ssd()) }, 400, "invalid", "Number of local SSDs"},
 		{"three local SSDs", func(i *computepb.Instance) {
 			i.MachineType, i.Disks = machine("n2-standard-2"), append(i.Disks, ssd(), ssd(), ssd())
 		}, 400, "invalid", "while [3] is requested"},
-		{"local SSD that stays", func(i *computepb.Instance) {
+		{"local SSD without autoDelete", func(i *computepb.Instance) {
 			i.MachineType, i.Disks = machine("n2-standard-2"), append(i.Disks, ssd())
 			i.Disks[2].AutoDelete = new(false)
 		}, 400, "invalid", "deleted with its instance"},
@@ -201,7 +201,7 @@ func TestDiskRules(t *testing.T) {
 			kind(d, "hyperdisk-balanced", 100)
 			d.ProvisionedIops, d.ProvisionedThroughput = new(int64(3000)), new(int64(751))
 		}, 400, "between 140 and 750"},
-		{"seed's side disk", func(d *computepb.Disk) { kind(d, "hyperdisk-balanced", 25) }, 0, ""},
+		{"25 GB side disk", func(d *computepb.Disk) { kind(d, "hyperdisk-balanced", 25) }, 0, ""},
 		{"hyperdisk too small", func(d *computepb.Disk) { kind(d, "hyperdisk-balanced", 3) }, 400, "between 4 GB"},
 		{"throughput of hyperdisk-extreme", func(d *computepb.Disk) { kind(d, "hyperdisk-extreme", 64); d.ProvisionedThroughput = new(int64(140)) }, 400, "Cannot specify provisioned throughput"},
 		{"IOPS without a size", func(d *computepb.Disk) {
@@ -209,11 +209,11 @@ func TestDiskRules(t *testing.T) {
 			d.SizeGb, d.ProvisionedIops = nil, new(int64(3000))
 		}, 400, "A size must be specified"},
 		{"smaller than the image", func(d *computepb.Disk) { kind(d, "hyperdisk-balanced", 9); d.SourceImage = new(debian) }, 400, "image size (10 GB)"},
-		{"type that is none", func(d *computepb.Disk) { kind(d, "pd-fast", 10) }, 404, "diskTypes/pd-fast' was not found"},
+		{"unknown type", func(d *computepb.Disk) { kind(d, "pd-fast", 10) }, 404, "diskTypes/pd-fast' was not found"},
 		{"type of another zone", func(d *computepb.Disk) { d.Type = new("zones/us-east4-b/diskTypes/pd-ssd") }, 404, "zones/us-east4-b/diskTypes/pd-ssd"},
 		{"type by its bare name", func(d *computepb.Disk) { d.Type = new("pd-ssd") }, 400, "The URL is malformed"},
 		{"name that is taken", func(d *computepb.Disk) { d.Name = new("free") }, 409, "disks/free' already exists"},
-		{"of a snapshot", func(d *computepb.Disk) { d.SourceSnapshot = new("global/snapshots/s") }, 400, "not emulated"},
+		{"from a snapshot", func(d *computepb.Disk) { d.SourceSnapshot = new("global/snapshots/s") }, 400, "not emulated"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			d := blankDisk("another")
@@ -241,7 +241,7 @@ func TestProvisioned(t *testing.T) {
 		t.Fatal(err)
 	}
 	if d := c.disk("fast"); d.GetProvisionedIops() != 3600 || d.GetProvisionedThroughput() != 290 {
-		t.Errorf("unasked, a disk of 100 GB has %d IOPS, %d MiB/s", d.GetProvisionedIops(), d.GetProvisionedThroughput())
+		t.Errorf("defaults of a 100 GB disk: %d IOPS, %d MiB/s", d.GetProvisionedIops(), d.GetProvisionedThroughput())
 	}
 	update := func(mask *string, paths *string, want *computepb.Disk) error {
 		want.Name = new("fast")
@@ -405,9 +405,9 @@ func TestFirewallRules(t *testing.T) {
 		{"both", func(f *computepb.Firewall) { f.Denied = []*computepb.Denied{{IPProtocol: new("udp")}} }, "cannot both"},
 		{"ranges of both families", func(f *computepb.Firewall) { f.SourceRanges = []string{"10.0.0.0/24", "fd00::/8"} }, "IPv4 and IPv6"},
 		{"range with host bits", func(f *computepb.Firewall) { f.SourceRanges = []string{"10.0.0.1/24"} }, "valid CIDR"},
-		{"port that is none", func(f *computepb.Firewall) { f.Allowed[0].Ports = []string{"8300-8200"} }, "range of ports"},
+		{"invalid port range", func(f *computepb.Firewall) { f.Allowed[0].Ports = []string{"8300-8200"} }, "range of ports"},
 		{"ports of ICMP", func(f *computepb.Firewall) { f.Allowed[0].IPProtocol = new("icmp") }, "Only TCP, UDP and SCTP"},
-		{"protocol that is none", func(f *computepb.Firewall) { f.Allowed[0].IPProtocol = new("raft") }, "protocol's name or number"},
+		{"unknown protocol", func(f *computepb.Firewall) { f.Allowed[0].IPProtocol = new("raft") }, "protocol's name or number"},
 		{"tags and accounts", func(f *computepb.Firewall) { f.SourceServiceAccounts = []string{"a@b"} }, "Service accounts and tags"},
 		{"sources of egress", func(f *computepb.Firewall) { f.Direction = new("EGRESS") }, "direction INGRESS"},
 		{"priority", func(f *computepb.Firewall) { f.Priority = new(int32(65536)) }, "between 0 and 65535"},
@@ -521,7 +521,7 @@ func TestQuotaOfGrowth(t *testing.T) {
 	refused(t, grow("b"), 403, "quotaExceeded", "SSD_TOTAL_GB")
 	clock.Advance(time.Second) // the first resize fails and releases its reservation
 	if err := grow("b"); err != nil {
-		t.Errorf("once there is room: %v", err)
+		t.Errorf("after the quota was released: %v", err)
 	}
 	clock.Advance(time.Second)
 	refused(t, grow("a"), 403, "quotaExceeded", "SSD_TOTAL_GB")

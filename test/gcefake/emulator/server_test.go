@@ -101,6 +101,6 @@ func TestManual(t *testing.T) {
 		t.Errorf("called %q", order)
 	}
 	if got := clock.Now().Sub(start()); got != 3*time.Second {
-		t.Errorf("the clock stands at %s", got)
+		t.Errorf("the clock advanced by %s", got)
 	}
 }
