@@ -189,7 +189,7 @@ func enter(ctx context.Context, prepare func(context.Context) error, pidFile str
 
 // command runs argv with HOLDFAST_GCE_ENDPOINT set. A non-zero exit is returned as an exitCode.
 func command(ctx context.Context, argv []string, endpoint string) error {
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // whoever starts the program says which
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // the user supplies the command
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.Env = append(os.Environ(), "HOLDFAST_GCE_ENDPOINT="+endpoint)
 	err := cmd.Run()

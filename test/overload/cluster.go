@@ -23,10 +23,10 @@ import (
 
 const servers = 3
 
-// caps runs a command with the limits of a small server.
+// caps is a command prefix that applies the resource limits of a small server.
 var caps = []string{"prlimit", "--data=536870912", "--nofile=1024"}
 
-// A cluster is three servers with default-deny ACLs, and perhaps a client node.
+// A cluster is three servers with default-deny ACLs, and optionally a client node.
 type cluster struct {
 	binary, dir string
 	first       int // the last byte of the first node's IP address
@@ -45,7 +45,7 @@ type engine struct {
 func (c *cluster) ip(node int) string      { return fmt.Sprint("127.0.77.", c.first+node) }
 func (c *cluster) address(node int) string { return c.ip(node) + ":8500" }
 
-// start starts a cluster whose servers run behind a wrapper command. The caller must call stop, also after an error.
+// start starts a cluster whose servers run under a wrapper command. The caller must call stop, even after an error.
 func (c *cluster) start(ctx context.Context, wrapper []string, clientNode bool) (err error) {
 	if c.dir, err = os.MkdirTemp("", "holdfast-overload-"); err != nil {
 		return err
@@ -122,7 +122,7 @@ func (c *cluster) enableACLs(ctx context.Context, anonymous *client) error {
 	return nil
 }
 
-// await retries a step of the start until it succeeds.
+// await retries a startup step for up to a minute, until it succeeds.
 func (c *cluster) await(ctx context.Context, step func() error) error {
 	for deadline := time.Now().Add(time.Minute); ; pause(ctx, 100*time.Millisecond) {
 		if err := c.alive(); err != nil {
@@ -139,7 +139,7 @@ func (c *cluster) alive() error {
 	for i, e := range c.nodes {
 		select {
 		case <-e.exited:
-			log, _ := os.ReadFile(e.log) // the exit is the news
+			log, _ := os.ReadFile(e.log) // the exit is reported even without a log
 			text, _, _ := strings.Cut(string(log), "\ngoroutine ")
 			return fmt.Errorf("node %d exited (%v):\n%s", i, e.cmd.ProcessState, text[max(0, len(text)-2000):])
 		default:
@@ -189,7 +189,7 @@ func (c *cluster) status(ctx context.Context) error {
 	return nil
 }
 
-// peakMiB returns the most memory that any server has had resident.
+// peakMiB returns the highest peak resident memory of any server.
 func (c *cluster) peakMiB() (peak int) {
 	for _, e := range c.nodes[:servers] {
 		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", e.cmd.Process.Pid)) // alive reports an exit

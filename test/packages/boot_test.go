@@ -18,8 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/vm"
 )
 
-// TestBoot installs, upgrades and removes the .deb where systemd runs: in a container of Debian whose
-// changes are gone when it ends, and which has no network.
+// TestBoot installs, upgrades and removes the .deb under systemd, in an ephemeral Debian container without a network.
 func TestBoot(t *testing.T) {
 	deb := released(t, "holdfast_*.deb")
 	if os.Geteuid() != 0 {
@@ -44,11 +43,11 @@ func TestBoot(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	// systemd runs the script, and the container ends with its exit code.
+	// systemd runs the script, and the container exits with the script's exit code.
 	out, err := exec.CommandContext(ctx, "systemd-nspawn", "--quiet", "--register=no", "--keep-unit", "--boot", "--console=pipe", "--private-network",
 		"--volatile=overlay", "--directory="+tree, "--machine=holdfast-package", "--bind="+shared+":/shared", "--", "systemd.run=/shared/boot.sh").CombinedOutput()
 	if err != nil {
-		log, _ := os.ReadFile(filepath.Join(shared, "log")) // there is none where it did not boot
+		log, _ := os.ReadFile(filepath.Join(shared, "log")) // missing if the container did not boot
 		t.Fatalf("%v\n%s\n%s", err, log, out)
 	}
 }

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package packages tests the files of a release as those do who install them: .deb and .rpm
-// in a root directory of their own, and the provider's archive from a mirror, far from the
-// source. `make testpackage` builds the files and runs it.
+// Package packages tests the release artifacts the way users install them. It installs the .deb and .rpm into a
+// temporary root directory, and the provider's archive from a filesystem mirror outside the source tree. `make
+// testpackage` builds the artifacts and runs the tests.
 package packages

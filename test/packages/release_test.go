@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// folder is where the files of a release are.
+// folder returns the directory with the release artifacts.
 func folder(t *testing.T) string {
 	t.Helper()
 	dir := os.Getenv("HOLDFAST_RELEASE")
@@ -23,7 +23,7 @@ func folder(t *testing.T) string {
 	return dir
 }
 
-// released is the one file of the release whose name has a pattern.
+// released returns the only release artifact that matches pattern.
 func released(t *testing.T, pattern string) string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(folder(t), pattern))
@@ -33,14 +33,14 @@ func released(t *testing.T, pattern string) string {
 	return found[0]
 }
 
-// version is that of the release.
+// version returns the release's version.
 func version(t *testing.T) string {
 	t.Helper()
 	name := filepath.Base(released(t, "*_SHA256SUMS"))
 	return strings.TrimSuffix(strings.TrimPrefix(name, "terraform-provider-holdfast_"), "_SHA256SUMS")
 }
 
-// TestSums: the checksums are of all files, and right.
+// TestSums checks that every artifact has a correct checksum.
 func TestSums(t *testing.T) {
 	sums := released(t, "*_SHA256SUMS")
 	cmd := exec.CommandContext(t.Context(), "sha256sum", "--check", "--strict", sums)

@@ -30,8 +30,8 @@ var common = []string{
 	"/usr/share/man/man1/holdfast.1.gz",
 }
 
-// TestDeb: dpkg installs the package, keeps it while the machine is a node, and removes it
-// without a trace.
+// TestDeb checks that dpkg installs the package, refuses to remove it while the machine is a node, and otherwise
+// removes it completely.
 func TestDeb(t *testing.T) {
 	root := t.TempDir()
 	dpkg := installDeb(t, root)
@@ -55,7 +55,7 @@ func TestDeb(t *testing.T) {
 	}
 }
 
-// installDeb installs the .deb into a root directory of its own, and returns dpkg for it.
+// installDeb installs the .deb into root, and returns a function that runs dpkg on that root.
 func installDeb(t *testing.T, root string) (dpkg func(args ...string) (string, error)) {
 	t.Helper()
 	deb := released(t, "holdfast_*.deb")
@@ -69,7 +69,7 @@ func installDeb(t *testing.T, root string) (dpkg func(args ...string) (string, e
 		}
 	}
 	dpkg = func(args ...string) (string, error) {
-		// Scripts are told the root by DPKG_ROOT and run outside it, where a shell is.
+		// Maintainer scripts run outside the root, because it has no shell. They find it through DPKG_ROOT.
 		args = append([]string{"--root=" + root, "--log=/dev/null", "--force-not-root", "--force-script-chrootless"}, args...)
 		out, err := exec.CommandContext(t.Context(), "dpkg", args...).CombinedOutput()
 		return string(out), err
@@ -99,8 +99,8 @@ func TestRPM(t *testing.T) {
 		"/usr/share/zsh/site-functions/_holdfast"))
 }
 
-// check looks at what a package installed: the files, a program that runs, and the unit that
-// `holdfast agent install` writes too, but for the node's name.
+// check verifies an installed package: it has the expected files, the binary runs, and its units match those of
+// `holdfast agent install` except for the node's name.
 func check(t *testing.T, root string, want []string) {
 	t.Helper()
 	slices.Sort(want)
@@ -128,7 +128,7 @@ func check(t *testing.T, root string, want []string) {
 	}
 }
 
-// files are the files below a root that no package manager keeps for itself.
+// files lists the files under root, excluding the package managers' databases.
 func files(t *testing.T, root string) (all []string) {
 	t.Helper()
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {

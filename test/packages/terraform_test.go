@@ -19,9 +19,9 @@ import (
 	"time"
 )
 
-// TestCluster: with the packages and Terraform alone, in an empty folder, a cluster is made from
-// a mirror, a key written by one node is read from another, and nothing stays of it. The provider
-// finds the holdfast that its archive brings.
+// TestCluster uses only the packages and Terraform, in an empty directory, to create a cluster with the provider from a
+// mirror. It writes a key through one node, reads it from another, and checks that destroy leaves nothing behind. The
+// provider must find the holdfast binary in its own archive.
 func TestCluster(t *testing.T) {
 	archive := released(t, "terraform-provider-holdfast_*_linux_*.zip")
 	program, err := exec.LookPath(cmp.Or(os.Getenv("TF_ACC_TERRAFORM_PATH"), "terraform"))
@@ -66,7 +66,7 @@ output "endpoints" {
 		defer cancel()
 		cmd := exec.CommandContext(ctx, name, args...)
 		cmd.Dir = work
-		// As a new user's, with disks' programs, which are in sbin.
+		// Use a new user's environment, plus sbin for the disk tools.
 		cmd.Env = []string{"HOME=" + dir, "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "TF_CLI_CONFIG_FILE=" + filepath.Join(dir, "terraformrc"), "CHECKPOINT_DISABLE=1"}
 		out, err := cmd.CombinedOutput()
 		if err != nil {
@@ -85,7 +85,7 @@ output "endpoints" {
 	destroy := []string{"destroy", "-auto-approve", "-input=false", "-no-color"}
 	destroyed := false
 	t.Cleanup(func() {
-		if !destroyed { // the test failed; its context is over
+		if !destroyed { // the test failed, and its context is canceled
 			if _, err := run(context.Background(), program, destroy...); err != nil {
 				t.Log(err)
 			}

@@ -1,16 +1,16 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package scratch gives a program directories that are found and removed when it is killed.
+// Package scratch provides temporary directories that a later run removes if their process is killed.
 //
-// Whose a directory is, the lock on a file in it says. The kernel takes the lock from a program that ends, however
-// it ends: a directory whose lock is to be had is nobody's. The file gets its name when it is locked, not
-// before, so nobody meets a directory that is just being made and takes it for one that was left.
+// A process owns a directory by holding the lock on a file in it. The kernel releases the lock when the process exits
+// for any reason, so a directory whose lock can be acquired is abandoned. The lock file gets its final name only after
+// it is locked, so a directory that is still being created is never mistaken for an abandoned one.
 //
-//	<temporary files>/
+//	<temporary directory>/
 //	  <prefix><random>/
-//	    lock           held as long as the program has the directory
-//	    ...            the program's
+//	    lock           held while the process owns the directory
+//	    ...            the process's files
 package scratch
 
 import (
@@ -22,30 +22,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Of the file that is locked.
+// The lock file's names after and before it is locked.
 const (
 	lockName = "lock"
 	newLock  = "lock.new"
 )
 
-// Kind is one kind of directories. Its methods may be called from several goroutines, and from several programs at once.
+// Kind is a family of directories with a common prefix. Its methods are safe for concurrent use by multiple goroutines
+// and processes.
 type Kind struct {
-	// Prefix begins their names, in the directory for temporary files.
+	// Prefix is the prefix of the directories' names in os.TempDir.
 	Prefix string
-	// Release, where it is not nil, ends what belongs to a directory and lies outside of it. It is called before
-	// the directory is removed, and again where that failed.
+	// Release, if not nil, frees the external resources that belong to a directory. It is called before each attempt to
+	// remove the directory.
 	Release func(dir string) error
 }
 
-// Dir is a directory that this program has.
+// Dir is a directory that this process owns.
 type Dir struct {
 	Path string
 	kind Kind
 	lock *os.File
 }
 
-// Make makes a directory, whose path leads through no symbolic link. A program that is killed while it does may
-// leave an empty one.
+// Make creates a directory whose path contains no symbolic links. If the process is killed during the call, an empty
+// directory may be left behind.
 func (k Kind) Make() (*Dir, error) {
 	place, err := filepath.EvalSymlinks(os.TempDir())
 	if err != nil {
@@ -77,12 +78,13 @@ func lockNew(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// Remove removes the directory, with what belongs to it. What could not be removed, the next Sweep finds.
+// Remove removes the directory and releases its resources. If that fails, the next Sweep retries.
 func (d *Dir) Remove() error {
 	return errors.Join(d.kind.remove(d.Path), d.lock.Close())
 }
 
-// remove takes a directory away whose lock is held. The lock goes last: with it, what cannot be removed now is found again.
+// remove removes a directory whose lock is held. The lock file is removed last, so that Sweep finds the directory again
+// after a failure.
 func (k Kind) remove(dir string) error {
 	if k.Release != nil {
 		if err := k.Release(dir); err != nil {
@@ -101,7 +103,7 @@ func (k Kind) remove(dir string) error {
 	return os.RemoveAll(dir)
 }
 
-// Sweep removes what programs of this user left that were killed.
+// Sweep removes the current user's abandoned directories.
 func (k Kind) Sweep() error {
 	place, err := filepath.EvalSymlinks(os.TempDir())
 	if err != nil {
@@ -111,7 +113,7 @@ func (k Kind) Sweep() error {
 	for _, dir := range dirs {
 		held, lockErr := lockLeft(dir)
 		if lockErr != nil {
-			continue // its program lives, it is just being made, another sweeps it, or it is not ours
+			continue // in use, being created or swept, or owned by another user
 		}
 		err = errors.Join(err, k.remove(dir), held.Close())
 	}
@@ -121,7 +123,7 @@ func (k Kind) Sweep() error {
 	return nil
 }
 
-// lockLeft takes the lock of a directory that is nobody's.
+// lockLeft acquires the lock of an abandoned directory.
 func lockLeft(dir string) (*os.File, error) {
 	var st unix.Stat_t
 	if err := unix.Lstat(dir, &st); err != nil {
@@ -137,7 +139,7 @@ func lockLeft(dir string) (*os.File, error) {
 	}
 	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	if err == nil {
-		_, err = os.Stat(path) // who held it meanwhile may have removed all
+		_, err = os.Stat(path) // the previous holder may have removed the directory
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// TestSweep removes what a killed program left, and nothing that somebody has.
+// TestSweep checks that Sweep removes only abandoned directories.
 func TestSweep(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	var released []string
@@ -52,7 +52,7 @@ func TestSweep(t *testing.T) {
 	}
 }
 
-// TestSweepAgain finds what could not be removed.
+// TestSweepAgain checks that Sweep retries a failed removal.
 func TestSweepAgain(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	busy := errors.New("busy")
@@ -73,7 +73,7 @@ func TestSweepAgain(t *testing.T) {
 	}
 }
 
-// TestMakeWhileSwept makes directories while others sweep, as machines do that start at once.
+// TestMakeWhileSwept creates and sweeps directories concurrently, as happens when several machines start together.
 func TestMakeWhileSwept(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	kind := Kind{Prefix: "test-"}

@@ -1,9 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Command snapshots measures how long it takes to save and to restore many keys, and what
-// clients who write meanwhile see of it. Three engines run on this machine, in a directory
-// that is removed at the end.
+// Command snapshots measures how long it takes to save and restore many keys, and how that affects concurrent writes.
+// It runs three engines on the local machine, in a directory that it removes afterwards.
 package main
 
 import (
@@ -101,7 +100,7 @@ func run(ctx context.Context, o *options) (err error) {
 	return nil
 }
 
-// measure does something while clients write. It also reports the slowest sync of another file on the same disk.
+// measure calls do while clients write. It also reports the slowest sync of another file on the same disk.
 func (c *cluster) measure(ctx context.Context, name string, do func(context.Context) error) error {
 	if err := baredisk.Settle(ctx, c.dir); err != nil {
 		return err
@@ -159,7 +158,7 @@ type cluster struct {
 	dir              string
 	engines          []*exec.Cmd
 	http             []string
-	api              []*api.Client // each asks another engine first
+	api              []*api.Client // each prefers a different engine
 	leader, follower int
 }
 
@@ -174,11 +173,11 @@ func (c *cluster) start(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		cmd := exec.Command(c.holdfast, "start", "--store=path="+filepath.Join(c.dir, fmt.Sprint("store", i)), "--wal-failover=disabled", //nolint:gosec // the program to measure
+		cmd := exec.Command(c.holdfast, "start", "--store=path="+filepath.Join(c.dir, fmt.Sprint("store", i)), "--wal-failover=disabled", //nolint:gosec // the binary under test
 			"--listen-addr="+join[i], "--http-addr="+c.http[i], "--join="+strings.Join(join, ","))
 		cmd.Stdout, cmd.Stderr = log, log
 		err = cmd.Start()
-		_ = log.Close() // the engine has its own
+		_ = log.Close() // the engine has its own descriptor
 		if err != nil {
 			return err
 		}
@@ -205,15 +204,15 @@ func (c *cluster) start(ctx context.Context) error {
 	}
 }
 
-// stop ends the engines.
+// stop kills the engines.
 func (c *cluster) stop() {
 	for _, e := range c.engines {
-		_ = e.Process.Kill() // one that has ended is no news
+		_ = e.Process.Kill() // it may have exited already
 		_ = e.Wait()
 	}
 }
 
-// makeArchive saves the keys of an engine of its own, which nothing but this process writes to.
+// makeArchive fills a separate in-process engine with keys and saves its snapshot to file.
 func makeArchive(ctx context.Context, o *options, dir, file string) error {
 	path := filepath.Join(dir, "made")
 	id := store.Identity{Cluster: "made", ClusterID: "5f1d3c52-0000-4000-8000-000000000001", Node: "a", NodeID: "a", StoreID: "a", New: true}
@@ -228,7 +227,7 @@ func makeArchive(ctx context.Context, o *options, dir, file string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = n.Shutdown(context.Background()) }() // it is removed anyway
+	defer func() { _ = n.Shutdown(context.Background()) }() // its data is deleted anyway
 	if err := fill(ctx, n, o); err != nil {
 		return err
 	}
@@ -241,7 +240,7 @@ func makeArchive(ctx context.Context, o *options, dir, file string) error {
 		_, err = a.WriteTo(f)
 	}
 	if err == nil {
-		err = f.Sync() // or the disk is still busy with it when the first restore is measured
+		err = f.Sync() // otherwise writeback would distort the first restore
 	}
 	return errors.Join(err, f.Close())
 }
@@ -279,7 +278,7 @@ func fill(ctx context.Context, n *node.Node, o *options) error {
 
 // command runs holdfast against one engine.
 func (c *cluster) command(ctx context.Context, engine int, args ...string) error {
-	cmd := exec.CommandContext(ctx, c.holdfast, args...) //nolint:gosec // the program to measure
+	cmd := exec.CommandContext(ctx, c.holdfast, args...) //nolint:gosec // the binary under test
 	cmd.Env = append(os.Environ(), "HOLDFAST_HTTP_ADDR="+c.http[engine])
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, out)
@@ -287,7 +286,7 @@ func (c *cluster) command(ctx context.Context, engine int, args ...string) error
 	return nil
 }
 
-// memory is the resident memory of the engine that has most.
+// memory returns the largest resident memory of any engine, in bytes.
 func (c *cluster) memory() (most int64) {
 	for _, e := range c.engines {
 		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", e.Process.Pid))

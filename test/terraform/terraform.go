@@ -1,8 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package terraform runs a real terraform, with the provider that was built, in a copy of one of
-// the examples: for tests of whole clusters.
+// Package terraform runs a real terraform binary with the locally built provider, in a copy of one of the examples. It
+// is used by end-to-end tests of clusters.
 package terraform
 
 import (
@@ -23,19 +23,19 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/planned"
 )
 
-// Dir is a working directory with the configuration of an example, and the
-// provider that was built, as its users run it.
+// Dir is a Terraform working directory that contains an example's configuration and uses the locally built provider.
 type Dir struct {
 	Path string
 	Env  []string
-	// Record, if set, is called before each apply that is waited for. Its result is called afterwards, and returns what
-	// happened to each node meanwhile. That must match the plan.
+	// Record, if set, is called before each apply that Run executes. The function that it returns is called after the
+	// apply and reports the events on each node, which must match the plan.
 	Record   func() func() map[string]planned.Events
 	program  string
-	progress string // what HOLDFAST_PROGRESS names
+	progress string // the file named by HOLDFAST_PROGRESS
 }
 
-// Built is the holdfast binary that was built; the provider lies beside it.
+// Built returns the path of the locally built holdfast binary, and skips the test if it is missing. The provider is in
+// the same directory.
 func Built(t testing.TB) string {
 	t.Helper()
 	path, err := filepath.Abs(cmp.Or(os.Getenv("HOLDFAST_BINARY"), filepath.Join("..", "..", "bin", "holdfast")))
@@ -81,7 +81,7 @@ func New(t testing.TB, example string) *Dir {
 	return tf
 }
 
-// File writes a file of the working directory, for its owner alone.
+// File writes a file with mode 0600 in the working directory.
 func (tf *Dir) File(t testing.TB, name, text string) (path string) {
 	t.Helper()
 	path = filepath.Join(tf.Path, name)
@@ -91,7 +91,7 @@ func (tf *Dir) File(t testing.TB, name, text string) (path string) {
 	return path
 }
 
-// JSON is file of a value.
+// JSON writes value to a JSON file in the working directory.
 func (tf *Dir) JSON(t testing.TB, name string, value any) {
 	t.Helper()
 	b, err := json.MarshalIndent(value, "", "  ")
@@ -101,20 +101,19 @@ func (tf *Dir) JSON(t testing.TB, name string, value any) {
 	tf.File(t, name, string(b))
 }
 
-// terraformMax is what one command may take.
+// terraformMax is the timeout of one command.
 const terraformMax = 8 * time.Minute
 
-// Command is a command under way.
+// Command is a running terraform command.
 type Command struct {
 	args  []string
 	cmd   *exec.Cmd
-	out   bytes.Buffer  // read once Ended is closed
+	out   bytes.Buffer  // read only after Ended is closed
 	err   error         // likewise
-	Ended chan struct{} // closed when it has ended
+	Ended chan struct{} // closed when the command has exited
 }
 
-// Start starts a command. It does not survive this process, and neither does its
-// provider, which ends with it.
+// Start starts a command. The command is killed when this process exits, and its provider then exits too.
 func (tf *Dir) Start(t testing.TB, args ...string) *Command {
 	t.Helper()
 	if err := os.Remove(tf.progress); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -128,7 +127,7 @@ func (tf *Dir) Start(t testing.TB, args ...string) *Command {
 	began := make(chan error) // from the goroutine, once
 	go func() {
 		runtime.LockOSThread()         // Pdeathsig watches the thread
-		defer runtime.UnlockOSThread() // or it would end, and with it what others started there
+		defer runtime.UnlockOSThread() // otherwise the thread would exit and kill other processes started on it
 		defer close(b.Ended)
 		err := b.cmd.Start()
 		began <- err
@@ -142,7 +141,7 @@ func (tf *Dir) Start(t testing.TB, args ...string) *Command {
 	return b
 }
 
-// Wait is the exit code and what it said.
+// Wait waits for the command and returns its exit code and output.
 func (b *Command) Wait(t testing.TB) (code int, out string) {
 	t.Helper()
 	timer := time.NewTimer(terraformMax)
@@ -150,7 +149,7 @@ func (b *Command) Wait(t testing.TB) (code int, out string) {
 	select {
 	case <-b.Ended:
 	case <-timer.C:
-		_ = syscall.Kill(-b.cmd.Process.Pid, syscall.SIGKILL) // it is not waited for yet
+		_ = syscall.Kill(-b.cmd.Process.Pid, syscall.SIGKILL) // not yet reaped, so the PID is still valid
 		<-b.Ended
 		t.Fatalf("terraform %s: not after %s:\n%s", b.args[0], terraformMax, b.out.String())
 	}
@@ -163,16 +162,16 @@ func (b *Command) Wait(t testing.TB) (code int, out string) {
 	return 0, b.out.String()
 }
 
-// Kill ends it and its provider at once, wherever they are.
+// Kill immediately kills the command and its provider.
 func (b *Command) Kill() {
 	select {
 	case <-b.Ended:
 	default:
-		_ = syscall.Kill(-b.cmd.Process.Pid, syscall.SIGKILL) // it is not waited for yet, or it has just ended
+		_ = syscall.Kill(-b.cmd.Process.Pid, syscall.SIGKILL) // not yet reaped, or it has only just exited
 	}
 }
 
-// Run runs a command to its end.
+// Run runs a command and returns its exit code and output.
 func (tf *Dir) Run(t testing.TB, args ...string) (code int, out string) {
 	t.Helper()
 	began := time.Now()
@@ -194,7 +193,7 @@ func (tf *Dir) Run(t testing.TB, args ...string) (code int, out string) {
 	return code, out
 }
 
-// Must runs a command that has to end with the code.
+// Must runs a command and fails the test unless it exits with code.
 func (tf *Dir) Must(t testing.TB, code int, args ...string) string {
 	t.Helper()
 	got, out := tf.Run(t, args...)
@@ -204,7 +203,7 @@ func (tf *Dir) Must(t testing.TB, code int, args ...string) string {
 	return out
 }
 
-// Told is the progress of the newest command.
+// Told returns the progress log of the most recent command.
 func (tf *Dir) Told() string {
 	b, err := os.ReadFile(tf.progress)
 	if err != nil {
@@ -213,20 +212,20 @@ func (tf *Dir) Told() string {
 	return string(b)
 }
 
-// Apply has to get there.
+// Apply runs terraform apply, which must succeed.
 func (tf *Dir) Apply(t testing.TB) {
 	t.Helper()
 	tf.Must(t, 0, "apply", "-auto-approve", "-input=false")
 }
 
-// NothingDiffers plans, and nothing may differ.
+// NothingDiffers fails the test unless the plan is empty.
 func (tf *Dir) NothingDiffers(t testing.TB) {
 	t.Helper()
 	tf.Must(t, 0, "plan", "-detailed-exitcode", "-input=false")
 }
 
-// Settles plans until nothing differs: where machines started again, an engine on a busy
-// one may be asked too early.
+// Settles is like NothingDiffers, but tries up to three times, because an engine on a busy machine may not be ready
+// soon after a reboot.
 func (tf *Dir) Settles(t testing.TB) {
 	t.Helper()
 	const plans = 3
@@ -240,7 +239,7 @@ func (tf *Dir) Settles(t testing.TB) {
 	tf.NothingDiffers(t)
 }
 
-// Refused applies, and is to be told why not, in words that hold all of these.
+// Refused runs an apply that must fail with an error that contains all of words.
 func (tf *Dir) Refused(t testing.TB, words ...string) {
 	t.Helper()
 	code, out := tf.Run(t, "apply", "-auto-approve", "-input=false")
@@ -256,12 +255,12 @@ func (tf *Dir) Refused(t testing.TB, words ...string) {
 	t.Log(Tail(out, 25))
 }
 
-// Unwrap undoes the frame and the line breaks that terraform puts into an error.
+// Unwrap removes the box characters and line breaks that terraform adds to an error.
 func Unwrap(out string) string {
 	return strings.Join(strings.Fields(strings.NewReplacer("│", " ", "╷", " ", "╵", " ").Replace(out)), " ")
 }
 
-// Tail is the last lines of a text.
+// Tail returns the last lines of text.
 func Tail(text string, lines int) string {
 	all := strings.Split(strings.TrimRight(text, "\r\n "), "\n")
 	return strings.Join(all[max(0, len(all)-lines):], "\n")

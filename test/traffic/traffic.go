@@ -1,8 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package traffic is clients that write to a cluster while something is done to it: what was acknowledged has to be
-// there afterwards.
+// Package traffic writes to a cluster while a test disrupts it, and then verifies that no acknowledged write was lost.
 package traffic
 
 import (
@@ -17,11 +16,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
-// Node is one way to the cluster.
+// Node is a client for one node of the cluster.
 type Node struct {
 	Name string
 	API  *api.Client
-	// Unanswered is told when a question was given up without an answer; may be nil.
+	// Unanswered, if not nil, is called when a write times out or is canceled.
 	Unanswered func()
 }
 
@@ -36,8 +35,8 @@ func (n Node) put(ctx context.Context, key string) error {
 	return err
 }
 
-// Traffic is clients of a cluster that write one key after the other, each through a
-// node until that fails it, then through the next. Every acknowledged key is kept.
+// Traffic is a set of clients that each write keys sequentially. A client uses one node until a write fails, and then
+// moves to the next. All acknowledged keys are recorded.
 type Traffic struct {
 	prefix  string
 	nodes   []Node
@@ -47,18 +46,18 @@ type Traffic struct {
 		sync.Mutex
 		acked   map[string]bool
 		through map[string]int // acknowledged, by node
-		last    time.Time      // of the newest acknowledgment
-		gap     time.Duration  // the longest without one
+		last    time.Time      // time of the most recent acknowledgment
+		gap     time.Duration  // longest interval without an acknowledgment
 		failed  []error        // writes that were not acknowledged
 	}
 }
 
 const (
-	// paceOfWrites leaves the emulated processors something for the rest.
+	// paceOfWrites is the interval between a client's writes. It leaves the emulated CPUs time for other work.
 	paceOfWrites = 100 * time.Millisecond
-	// writeMax is what a client waits for one write: longer than an engine tries.
+	// writeMax is the timeout of one write. It exceeds the time for which an engine retries.
 	writeMax = 30 * time.Second
-	// askMax is for one question, driveMax until the first write through each node.
+	// askMax is the timeout of one read, and driveMax the timeout for the first write through every node.
 	askMax   = 15 * time.Second
 	driveMax = 2 * time.Minute
 )
@@ -116,14 +115,14 @@ func (l *Traffic) record(n Node, key string, err error) {
 	l.mu.gap, l.mu.last = max(l.mu.gap, now.Sub(l.mu.last)), now
 }
 
-// Arrived is how many writes were acknowledged.
+// Arrived returns the number of acknowledged writes.
 func (l *Traffic) Arrived() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.mu.acked)
 }
 
-// GoesOn waits until many more writes are acknowledged.
+// GoesOn waits until more than 30 further writes are acknowledged.
 func (l *Traffic) GoesOn(t *testing.T, when string) {
 	t.Helper()
 	const many = 30
@@ -131,13 +130,13 @@ func (l *Traffic) GoesOn(t *testing.T, when string) {
 	wait.Within(t, time.Minute, "writes go on "+when, func() bool { return l.Arrived() > before+many })
 }
 
-// Stop ends the writers.
+// Stop stops the writers and waits for them.
 func (l *Traffic) Stop() {
 	l.cancel()
 	l.writers.Wait()
 }
 
-// NothingLost stops the writers and looks for every acknowledged key on every node.
+// NothingLost stops the writers and checks that every node has every acknowledged key.
 func (l *Traffic) NothingLost(t *testing.T) {
 	t.Helper()
 	l.Stop()
@@ -172,7 +171,7 @@ func (l *Traffic) NothingLost(t *testing.T) {
 	}
 }
 
-// NoneFailed says that every write so far was acknowledged.
+// NoneFailed checks that every write so far was acknowledged.
 func (l *Traffic) NoneFailed(t *testing.T) {
 	t.Helper()
 	l.mu.Lock()

@@ -17,34 +17,34 @@ const program = "qemu-system-x86_64"
 // Descriptors that QEMU inherits.
 const (
 	qmpFD = 3 + iota
-	lanFD // only of a machine with a Network or a Tap
+	lanFD // only for a machine with a Network or a Tap
 )
 
-// consoleFD is what the console is written to beside the file, of a guest of Compute Engine.
+// consoleFD receives a copy of the console output of a Compute Engine guest.
 const consoleFD = lanFD + 1
 
 // spareSlots is how many more disks can be plugged in while a machine runs.
 const spareSlots = 4
 
-// scsiBus is where SCSI disks are; its controller is always there.
+// scsiBus is the bus of the SCSI disks. Its controller is always present.
 const scsiBus = "scsi.0"
 
-// launch is all that a start of QEMU depends on.
+// launch holds everything that determines QEMU's command line.
 type launch struct {
 	Config
 	dir     string
 	kvm     bool
-	sshPort int // of loopback; 0 lets the kernel choose
+	sshPort int // loopback port; 0 lets the kernel choose
 	mac     string
-	slots   []string // serial of the disk in each PCIe slot, "" where it is free
+	slots   []string // serial of the disk in each PCIe slot, or "" if the slot is free
 }
 
-// emulated is the processor of a guest without KVM: all that QEMU knows, but for what a kernel uses to be
-// faster or safer and an emulator is slow at. erms copies byte by byte, la57 is one more level of page tables, and smap
-// and smep end a block of translated code at each copy from and to a program.
+// emulated is the CPU model without KVM. It has all features that QEMU supports, except those that the kernel uses for
+// speed or security but that are slow to emulate: erms copies byte by byte, la57 adds a level of page tables, and smap
+// and smep end a translation block at every copy to or from user space.
 const emulated = "max,-erms,-la57,-smap,-smep"
 
-// args is the command line of QEMU, without the program.
+// args returns QEMU's arguments.
 func (l launch) args() []string {
 	accel, cpu := "tcg,thread=multi", emulated
 	if l.kvm {
@@ -58,8 +58,7 @@ func (l launch) args() []string {
 		"-chardev", fmt.Sprintf("socket,id=qmp,fd=%d", qmpFD), "-mon", "chardev=qmp,mode=control",
 		"-device", "virtio-rng-pci",
 		"-blockdev", text(object{"driver": "qcow2", "node-name": "root", "discard": "unmap", "file": object{
-			// Flushes of the root file system end in the host's page cache,
-			// which outlives a power cut of the guest.
+			// Flushes of the root file system stop at the host's page cache, which survives a power cut of the guest.
 			"driver": "file", "filename": l.file("root.qcow2"), "cache": object{"no-flush": true}}}),
 		"-device", "virtio-blk-pci,drive=root,serial=root",
 		"-device", "virtio-scsi-pci,id=scsi",
@@ -81,7 +80,7 @@ func (l launch) kernelLine() string {
 	return kernelLine
 }
 
-// lines are the console and the network cards.
+// lines returns the arguments for the console and the network interfaces.
 func (l launch) lines() []string {
 	console := "file,id=console,append=on,path=" + l.file("console.log")
 	card := func(id, other, mac string) []string {
@@ -92,7 +91,7 @@ func (l launch) lines() []string {
 		console = fmt.Sprintf("socket,id=console,fd=%d,logappend=on,logfile=%s", consoleFD, l.file("console.log"))
 		a = card("lan", fmt.Sprintf("tap,fd=%d", lanFD), l.Cloud.MAC)
 	} else {
-		// restrict: the guest reaches neither this machine nor what lies beyond.
+		// With restrict=on, the guest can reach neither the host nor the outside network.
 		a = card("ssh", fmt.Sprintf("user,restrict=on,hostfwd=tcp:127.0.0.1:%d-:22", l.sshPort), sshMAC)
 		if l.Network != nil {
 			a = append(a, card("lan", fmt.Sprintf("socket,fd=%d", lanFD), l.mac)...)
@@ -101,13 +100,13 @@ func (l launch) lines() []string {
 	return append(a, "-chardev", console, "-serial", "chardev:console")
 }
 
-// node is the block node of a disk, as -blockdev and blockdev-add take it.
+// node returns a disk's block node, for -blockdev and blockdev-add.
 func (l launch) node(d Disk) object {
 	return object{"driver": "raw", "node-name": nodeName(d.Serial), "discard": "unmap",
 		"file": object{"driver": "file", "filename": l.content(d)}}
 }
 
-// device is the disk as the guest sees it, as -device and device_add take it.
+// device returns a disk's guest device, for -device and device_add.
 func (l launch) device(d Disk) object {
 	o := object{"id": d.Serial, "serial": d.Serial, "drive": nodeName(d.Serial)}
 	switch d.Kind {
@@ -117,7 +116,7 @@ func (l launch) device(d Disk) object {
 		o["driver"] = "virtio-blk-pci"
 	case SCSI:
 		o["driver"], o["bus"] = "scsi-hd", scsiBus
-		if l.Cloud != nil { // as Google's disks say of themselves which device they are
+		if l.Cloud != nil { // identify the disk as Google's disks do
 			o["vendor"], o["product"], o["device_id"] = "Google", "PersistentDisk", d.Serial
 		}
 		return o
@@ -130,7 +129,7 @@ func (l launch) device(d Disk) object {
 	return o
 }
 
-// content is the file of a data disk.
+// content returns the path of a data disk's file.
 func (l launch) content(d Disk) string { return cmp.Or(d.File, l.file(d.Serial+".disk")) }
 
 func (l launch) file(name string) string { return filepath.Join(l.dir, name) }
@@ -141,8 +140,7 @@ func nodeName(serial string) string { return "disk-" + serial }
 
 type object = map[string]any
 
-// text is an object as QEMU's command line takes it. The objects here hold
-// nothing that JSON does not know.
+// text encodes an object as JSON for QEMU. It panics on error, because all objects in this package are encodable.
 func text(o object) string {
 	b, err := json.Marshal(o)
 	if err != nil {

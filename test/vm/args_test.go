@@ -11,8 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestArgs reads the disks of a command line back: each has its file, its
-// serial, and a bus that is there.
+// TestArgs parses the generated command line and checks that each disk has its file, its serial and an existing bus.
 func TestArgs(t *testing.T) {
 	l := launch{
 		Config: Config{Name: "a", CPUs: 2, MemoryMiB: 512, Network: &Network{}, Image: Image{dir: "/cache/x"}, Disks: []Disk{

@@ -20,13 +20,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
 
-// TestCluster makes three bare machines a cluster with examples/ssh, does to it what
-// happens to machines, and destroys it. Each part can be run alone
-// (-run 'TestCluster/reboot'): the cluster is made for it, and destroyed in the end.
+// TestCluster creates a cluster on three bare machines with examples/ssh, injects machine faults, and destroys it. Each
+// subtest can run individually (-run 'TestCluster/reboot'), with the cluster created before and destroyed after it.
 //
-// What is asked for before there is a cluster comes first, and each mistake is
-// followed by an apply that goes on. Every part leaves a cluster that is well, with
-// everything that was acknowledged, and a plan that is empty.
+// The subtests that need machines without a cluster come first, and a later apply must recover from their failures.
+// Every other subtest leaves a healthy cluster with all acknowledged writes and an empty plan.
 func TestCluster(t *testing.T) {
 	s := newSite(t)
 	s.admit(t)
@@ -72,7 +70,8 @@ type vars struct {
 	DeletionProtection bool                `json:"deletion_protection"`
 }
 
-// nodeVars leaves it to one of the machines what each disk is for, as far as the example can.
+// nodeVars are the variables of one node. One of the two serials may be omitted, in which case that disk is selected
+// automatically.
 type nodeVars struct {
 	Address        string   `json:"address"`
 	Port           int      `json:"port"`
@@ -82,8 +81,8 @@ type nodeVars struct {
 	Side           string   `json:"side_serial,omitempty"`
 }
 
-// admit lets one key in everywhere, beside each machine's own, which every boot writes anew: the
-// first machine's.
+// admit authorizes the first machine's key on all machines. It uses authorized_keys2, because every boot rewrites
+// authorized_keys.
 func (s *site) admit(t *testing.T) {
 	t.Helper()
 	for _, n := range s.nodes {
@@ -92,7 +91,7 @@ func (s *site) admit(t *testing.T) {
 	}
 }
 
-// configure writes the variables, as change leaves them.
+// configure writes the variables file, after applying change if it is not nil.
 func (s *site) configure(t *testing.T, change func(*vars)) {
 	t.Helper()
 	v := vars{Nodes: map[string]nodeVars{}, User: User, PrivateKey: s.tf.File(t, "key", string(s.nodes[0].Identity()))}
@@ -108,7 +107,7 @@ func (s *site) configure(t *testing.T, change func(*vars)) {
 		v.Nodes[n.Name] = nodeVars{Address: host, Port: port, ClusterAddress: n.Addr().String(),
 			HostKeys: []string{pin(n)}, Data: dataSerial, Side: sideSerial}
 	}
-	for name, forget := range map[string]func(*nodeVars){ // one of two says which the other is
+	for name, forget := range map[string]func(*nodeVars){ // one serial determines the other disk
 		"b": func(n *nodeVars) { n.Side = "" }, "c": func(n *nodeVars) { n.Data = "" }} {
 		n := v.Nodes[name]
 		forget(&n)
@@ -120,10 +119,11 @@ func (s *site) configure(t *testing.T, change func(*vars)) {
 	s.tf.JSON(t, "terraform.tfvars.json", v)
 }
 
-// pin is a host key as the configuration has it.
+// pin returns a node's host key in the configuration's format.
 func pin(n *node) string { return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(n.HostKey()))) }
 
-// override sets what the example leaves out. Emulated disks are slow: only stalls are to count.
+// override sets attributes that the example omits. Emulated disks are slow, so it raises the failover threshold to
+// detect only real stalls.
 func (s *site) override(t *testing.T, caRotation string) {
 	t.Helper()
 	s.tf.JSON(t, "test_override.tf.json", object{"resource": object{"holdfast_cluster": object{"this": object{
@@ -132,8 +132,8 @@ func (s *site) override(t *testing.T, caRotation string) {
 	}}}})
 }
 
-// ours are the places where something of a node may be. The engine's user, its logs and
-// the empty mount points stay after a destroy.
+// ours is a script that lists the traces of a node on a machine. It excludes the engine's user, its logs and the empty
+// mount points, which remain after a destroy.
 const ours = `sudo find / -xdev \( -path /proc -o -path /sys -o -path /var/log/journal -o -path /var/log/holdfast -o -path /srv/holdfast \) -prune -o -iname '*holdfast*' -print | sort
 systemctl list-units --all --plain --no-legend 'holdfast*' 'srv-*'
 systemctl list-unit-files --no-legend 'holdfast*' 'srv-*'
@@ -142,7 +142,7 @@ sudo find /srv -type f
 ls -d /run/*holdfast* 2>/dev/null
 true`
 
-// files is what of Holdfast is on each machine, and what is mounted.
+// files returns each machine's Holdfast files, units and mounts.
 func (s *site) files(t *testing.T) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -152,8 +152,7 @@ func (s *site) files(t *testing.T) map[string]string {
 	return all
 }
 
-// testDestroy destroys the cluster: the machines are what they were before it, and
-// their disks are blank.
+// testDestroy destroys the cluster, and checks that the machines are back in their original state with blank disks.
 func (s *site) testDestroy(t *testing.T, before map[string]string) {
 	s.tf.Must(t, 0, "destroy", "-auto-approve", "-input=false")
 	after := s.files(t)
@@ -172,7 +171,7 @@ func (s *site) testDestroy(t *testing.T, before map[string]string) {
 	}
 }
 
-// testRates looks at what the agents measured of each pair of disks.
+// testRates checks the disk rates that each agent measured.
 func (s *site) testRates(t *testing.T) {
 	for _, n := range s.nodes {
 		ctx, cancel := context.WithTimeout(t.Context(), waitMax)
@@ -189,8 +188,8 @@ func (s *site) testRates(t *testing.T) {
 	}
 }
 
-// testRotation replaces CA and certificates under load through the resource: no write
-// fails. Nothing secret is in state or plan, before or after it.
+// testRotation rotates the CA and the certificates through the resource under load. No write may fail, and neither the
+// state nor the plan may contain a secret.
 func (s *site) testRotation(t *testing.T) {
 	issuers := func() map[string]string {
 		all := map[string]string{}
@@ -227,7 +226,7 @@ func (s *site) testRotation(t *testing.T) {
 	s.noSecrets(t, s.tf.Told())
 }
 
-// noSecrets looks for keys in a text and in the state.
+// noSecrets checks that neither text nor the state contains a private key.
 func (s *site) noSecrets(t *testing.T, text string) {
 	t.Helper()
 	states, err := filepath.Glob(filepath.Join(s.tf.Path, "terraform.tfstate*"))
@@ -249,8 +248,8 @@ func (s *site) noSecrets(t *testing.T, text string) {
 	}
 }
 
-// testConnectionCut ends the SSH connections of one machine after another at each step of
-// an apply. However that ends, the next apply goes on from there.
+// testConnectionCut kills the SSH connections of a different machine at each step of an apply. Whether or not that
+// apply fails, the next one must complete the work.
 func (s *site) testConnectionCut(t *testing.T) {
 	b := s.tf.Start(t, "apply", "-auto-approve", "-input=false")
 	cuts := 0
@@ -275,7 +274,7 @@ func (s *site) testConnectionCut(t *testing.T) {
 	}
 }
 
-// cutSSH ends every SSH connection of a machine, its own among them.
+// cutSSH kills all SSH connections to a machine, including the one that it uses.
 func (n *node) cutSSH(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
@@ -284,7 +283,7 @@ func (n *node) cutSSH(t *testing.T) {
 	n.tunnel.Drop()
 }
 
-// foreignRecord is that of a node of another cluster.
+// foreignRecord returns the node record of a node in another cluster.
 func foreignRecord(t *testing.T) string {
 	t.Helper()
 	b, err := json.Marshal(object{"format": "holdfast-node", "version": 1, "node": "b",
@@ -295,8 +294,8 @@ func foreignRecord(t *testing.T) string {
 	return string(b)
 }
 
-// testBadInput spoils one thing after the other on machines without a cluster. Each is an error that
-// says what is wrong.
+// testBadInput introduces one mistake at a time on machines without a cluster. Each must produce an error that explains
+// the problem.
 func (s *site) testBadInput(t *testing.T) {
 	a, b := s.node("a"), s.node("b")
 	of := func(change func(n *nodeVars)) func(*vars) {
@@ -346,14 +345,14 @@ func (s *site) testBadInput(t *testing.T) {
 	s.configure(t, nil)
 }
 
-// arm is the binary with another architecture in its header.
+// arm returns a copy of the binary whose ELF header claims arm64.
 func arm(t *testing.T) string {
 	t.Helper()
 	b, err := os.ReadFile(terraform.Built(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	const machine, aarch64 = 18, 183 // e_machine of an ELF header, its value
+	const machine, aarch64 = 18, 183 // offset of e_machine in the ELF header, and its value for arm64
 	b[machine], b[machine+1] = aarch64, 0
 	path := filepath.Join(t.TempDir(), "holdfast")
 	if err := os.WriteFile(path, b, 0o755); err != nil {

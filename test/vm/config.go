@@ -16,7 +16,7 @@ import (
 // Kind is how a disk is attached.
 type Kind string
 
-// The kinds that clouds have.
+// The kinds of attachment that cloud providers use.
 const (
 	NVMe   Kind = "nvme"
 	SCSI   Kind = "scsi"   // virtio-scsi
@@ -26,41 +26,41 @@ const (
 // GiB is 1<<30 bytes.
 const GiB = int64(1) << 30
 
-// Disk is one data disk. It is a sparse file: a big one costs what is written.
+// Disk is a data disk. It is backed by a sparse file, so it occupies only the space that is written.
 type Disk struct {
 	Kind Kind
 	// Serial is what the guest sees, and the name of the disk in QMP.
 	Serial string
 	Size   int64 // bytes
-	// File is where its content is, for one that is there already and outlives the machine;
-	// empty: a new one in the machine's directory.
+	// File is an existing backing file that outlives the machine. If it is empty, a new file is created in the
+	// machine's directory.
 	File string
 }
 
-// Config is what a machine should be.
+// Config describes a machine.
 type Config struct {
 	Image Image
-	// Name is the host's name.
+	// Name is the guest's host name.
 	Name      string
-	CPUs      int // 2 where it is 0
-	MemoryMiB int // 1024 where it is 0
+	CPUs      int // default: 2
+	MemoryMiB int // default: 1024
 	Disks     []Disk
-	// Network joins the machine to others; nil leaves it alone.
+	// Network, if not nil, connects the machine to others.
 	Network *Network
-	// Cloud makes it a guest of Compute Engine, which somebody else plays.
+	// Cloud, if not nil, makes the machine a guest of an emulated Compute Engine.
 	Cloud *Cloud
 }
 
-// Cloud is what a guest of Compute Engine has instead of a port of loopback that leads to it and
-// of keys that are known: one network card, and Google's guest agent, which makes its
-// host keys and lets users in as the metadata server says.
+// Cloud configures a Compute Engine guest. Instead of a forwarded loopback port and pregenerated keys, such a guest has
+// one network interface and Google's guest agent, which generates the host keys and authorizes users according to the
+// metadata server.
 type Cloud struct {
-	// Tap is the card's other end, a TAP device that the machine inherits each time it is started.
+	// Tap is the host side of the network interface. QEMU inherits it at every start.
 	Tap     *os.File
 	MAC     string
-	Address netip.Prefix // of the card, with the network's length
-	Gateway netip.Addr   // and the way to the metadata server
-	// Serial gets what the guest writes to its console; nil: nobody.
+	Address netip.Prefix // the interface's address and prefix length
+	Gateway netip.Addr   // also the route to the metadata server
+	// Serial, if not nil, receives the guest's console output.
 	Serial io.Writer
 }
 
@@ -71,7 +71,7 @@ func (c Config) defaults() Config {
 	return c
 }
 
-// A name goes into a command line of QEMU, a path, the guest's hosts file.
+// Names are restricted because they appear in QEMU's command line, in paths and in the guest's hosts file.
 var nameLike = regexp.MustCompile(`^[a-z][a-z0-9-]{0,62}$`)
 
 func (c Config) validate() error {

@@ -13,7 +13,7 @@ func TestConfigRefused(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		c    Config
-		want string // in the error; "" is none
+		want string // substring of the error; "" for no error
 	}{
 		{"as it should be", Config{Name: "a", Disks: []Disk{disk}}, ""},
 		{"a name for QEMU's command line", Config{Name: "a,b=c"}, "a,b=c"},

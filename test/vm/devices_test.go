@@ -28,7 +28,7 @@ func uploadBinary(t *testing.T, m *Machine) {
 	}
 }
 
-// testDevices looks at disks of several kinds, mounted and divided.
+// testDevices checks holdfast devices on mounted and partitioned disks of several kinds.
 func testDevices(t *testing.T, m *Machine) {
 	uploadBinary(t, m)
 	mount(t, m, "side", "ext4", "/side")
@@ -55,10 +55,10 @@ func sameDevices(t *testing.T, m *Machine) {
 		for key, value := range mine {
 			want, ok := theirs[key]
 			if s, isText := want.(string); isText {
-				want = strings.TrimSpace(s) // lsblk keeps the blanks that SCSI fills names with
+				want = strings.TrimSpace(s) // lsblk keeps SCSI's space padding
 			}
 			switch {
-			case want == nil && key == "tran" && value == "virtio": // newer lsblk says so too
+			case want == nil && key == "tran" && value == "virtio": // newer versions of lsblk report this too
 			case key == "children" || !ok && slices.Contains([]string{"by-id", "by-path", "holders", "back-file", "disk-name"}, key):
 			case !ok:
 				t.Errorf("%s: lsblk has no field %q", name, key)
@@ -80,7 +80,7 @@ func sameDevices(t *testing.T, m *Machine) {
 	t.Log("\n" + sh(t, m, "holdfast devices"))
 }
 
-// flatten makes a map of the tree, by the way from the root: "sdb/sdb1".
+// flatten converts the device tree to a map keyed by path, such as "sdb/sdb1".
 func flatten(t *testing.T, data string) map[string]object {
 	t.Helper()
 	var doc struct{ BlockDevices []object }

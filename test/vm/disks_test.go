@@ -22,8 +22,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
-// digest is of what is on a disk, read on this host beneath the guest. Blocks of zeros
-// do not count, so that a sparse disk is read in no time.
+// digest hashes a disk's backing file on the host. It skips holes and blocks of zeros, so a sparse disk is hashed
+// quickly.
 func (n *node) digest(t *testing.T, serial string) string {
 	t.Helper()
 	sh(t, n.Machine, "sync; echo 1 | sudo tee /proc/sys/vm/drop_caches >/dev/null")
@@ -56,14 +56,14 @@ func (n *node) digest(t *testing.T, serial string) string {
 	}
 }
 
-// blank tells whether there is no signature of anything on a disk.
+// blank reports whether a disk has no file system or partition signature.
 func (n *node) blank(t *testing.T, serial string) bool {
 	t.Helper()
 	return sh(t, n.Machine, "sudo wipefs /dev/"+lsblkOf(t, n.Machine)[serial].Name) == ""
 }
 
-// testRefusedDisks asks the agent of one node for another side disk, which is not what it
-// should be: it is refused, with the field and both values, and nothing is written to it.
+// testRefusedDisks proposes unsuitable side disks to one node's agent. Each must be refused with the field and the
+// expected and actual values, and must not be written to.
 func (s *site) testRefusedDisks(t *testing.T) {
 	n := s.node("c")
 	for _, d := range []Disk{{Kind: SCSI, Serial: "odd", Size: 26 * GiB}, {Kind: SCSI, Serial: "tiny", Size: 2 * GiB}} {
@@ -127,7 +127,7 @@ func (s *site) testRefusedDisks(t *testing.T) {
 	s.tf.Settles(t)
 }
 
-// dryRun asks the agent what it would do for a changed spec, and returns why it would not.
+// dryRun submits a changed spec to the agent as a dry run, and returns the reasons for its refusal.
 func (n *node) dryRun(t *testing.T, change func(*agentapi.Spec)) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
@@ -154,8 +154,8 @@ func (n *node) dryRun(t *testing.T, change func(*agentapi.Spec)) string {
 	return string(b)
 }
 
-// testForeignDisk has a disk with somebody's file system where a blank one is expected:
-// the apply is refused and nothing is written. Once it is blank the next apply goes on.
+// testForeignDisk puts a foreign file system on a disk that should be blank. The apply must be refused without writing
+// to the disk. The test then wipes the disk for the next apply.
 func (s *site) testForeignDisk(t *testing.T) {
 	n := s.node("a")
 	dev := "/dev/" + lsblkOf(t, n.Machine)[dataSerial].Name
@@ -168,8 +168,8 @@ func (s *site) testForeignDisk(t *testing.T) {
 	}
 }
 
-// testSwappedDisks has two nodes start with each other's data disk: neither engine
-// starts, and nothing is written. With their own disks they are well again.
+// testSwappedDisks boots two nodes with each other's data disks. Neither engine may start, and nothing may be written.
+// The nodes recover once their own disks are back.
 func (s *site) testSwappedDisks(t *testing.T) {
 	a, c := s.node("a"), s.node("c")
 	l := drive(t, s, "swap/")
@@ -213,8 +213,8 @@ func (s *site) testSwappedDisks(t *testing.T) {
 	s.tf.Settles(t)
 }
 
-// testGrow has QEMU grow a data disk under a running engine: the plan says so, the apply
-// grows the file system, and the engine does not notice.
+// testGrow grows a data disk under a running engine. The plan must show the change, and the apply must grow the file
+// system without disturbing the engine.
 func (s *site) testGrow(t *testing.T) {
 	n := s.node("b") // its data disk is SCSI
 	engine := n.property(t, engineName, "MainPID")

@@ -1,27 +1,25 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package vm makes test machines: QEMU guests of Debian with systemd, for what
-// only a whole machine shows. Hot-plugged and growing disks of several kinds,
-// units and cgroups as systemd makes them, a power cut.
+// Package vm creates test machines: QEMU guests that run Debian with systemd. They test behavior that needs a whole
+// machine, such as hot-plugging and growing several kinds of disks, systemd units and cgroups, and power cuts.
 //
-// Build makes the image once per recipe, from Debian's packages (mmdebstrap),
-// into a cache directory: a root file system, its kernel and its initrd. It
-// needs root. Start makes a machine of it: an overlay over the root file
-// system, data disks as sparse files, keys of its own, and returns when the
-// guest answers over SSH at a port of loopback. A Network is the wire between
-// machines, a hub inside the test's process, which can cut it. With Cloud it is a guest of
-// Compute Engine instead: what plays the engine gives it a network card, a metadata server
-// and disks, and reaches it as it would reach the real one.
+// Build creates the image from Debian's packages with mmdebstrap, once per recipe, and caches it. An image consists of
+// a root file system, a kernel and an initrd. Building requires root. Start creates a machine from an image, with an
+// overlay on the root file system, sparse files as data disks and its own SSH keys. It returns when the guest is
+// reachable over SSH on a loopback port. A Network connects machines through a hub in the test process, which can
+// partition them. With Config.Cloud, the machine is a Compute Engine guest instead: the emulator provides its network
+// interface, metadata server and disks, and it is reached like a real instance.
 //
 // # The tests
 //
-// TestMachine and TestFailover are of machines and of an engine in one,
-// TestMachineAgent of the agent of a machine that nobody applies to. TestCluster is
-// the whole way: three machines, examples/ssh applied with the terraform of
-// $TF_ACC_TERRAFORM_PATH and the provider beside $HOLDFAST_BINARY, then what happens
-// to machines, and a destroy. Its parts can be run alone: -run 'TestCluster/reboot'
-// makes the cluster, boots one of its machines again, and destroys it. Where a part
+// TestMachine tests the machines themselves, TestFailover an engine on one machine, and TestMachineAgent the agent
+// without Terraform. TestCluster is the end-to-end test. It applies examples/ssh to three machines, using the terraform
+// in $TF_ACC_TERRAFORM_PATH and the provider next to $HOLDFAST_BINARY, injects machine faults, and destroys the
+// cluster. Its subtests can run individually: -run 'TestCluster/reboot' creates the cluster, reboots one machine and
+// destroys the cluster. After a failure, the test logs the machines' journals and consoles, and terraform's progress.
+// Package walkthrough contains the two scripts from CockroachDB's walkthrough of WAL failover.
+//
 // fails, the test ends with the journals and consoles of the machines and with
 // terraform's progress. Package walkthrough has the two scripts of CockroachDB's
 // walkthrough of WAL failover.
@@ -29,24 +27,18 @@
 // # On disk
 //
 //	$HOLDFAST_VM_CACHE or the user's cache directory, holdfast-vm/
-//	  <hash of the recipe>/{root.img,vmlinuz,initrd.img,packages}
-//	$TMPDIR/holdfast-vm-…/         one per machine, gone after Close
-//	  lock, root.qcow2, initrd.img, console.log, one .disk per data disk
 //
 // # Guarantees
 //
-// An image in the cache is whole: it is built beside its place and renamed.
-// Nothing outlives the test: QEMU dies with the process that started it, no
-// loop device, mount, interface or address of the host is used, and what a
-// killed test left in $TMPDIR is removed by the next Start. The keys of a
-// machine are of this machine only, and lie in files that only their owner
-// reads. The guest reaches no network but its Network. Errors end with what
-// the guest's console said last.
+// A cached image is always complete, because it is built in a temporary directory and then renamed. Nothing outlives
+// the test: QEMU is killed when the process that started it exits, no loop device, mount, interface or address of the
+// host is used, and the next Start removes what a killed test left in $TMPDIR. Each machine has its own keys, stored in
+// files that only their owner can read. The guest can reach only its Network. Errors include the last lines of the
+// guest's console.
 //
-// # What it does not do
+// # Limitations
 //
-// A power cut takes what the guest had in its memory, and nothing that reached
-// the disks of the guest: disks that lie about a flush are not played. An NVMe
-// disk does not grow while it is plugged in: QEMU 7.2 refuses that. A guest waits
-// 30 s for a disk that is missing, where systemd elsewhere waits 90.
+// A power cut loses the guest's memory, but nothing that has reached its disks, so disks that ignore flushes are not
+// simulated. An attached NVMe disk cannot grow, because QEMU 7.2 does not support that. A guest waits 30 s for a
+// missing disk instead of systemd's default of 90 s.
 package vm

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/vm"
 )
 
-// Two machines on one wire, with a data disk and a side disk each.
+// This example starts two machines on one network, each with a data disk and a side disk.
 func Example() {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()

@@ -14,8 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// engineUnit runs an engine as an operator would by hand: the unit's cgroup has
-// an io.max, which the walkthrough of WAL failover writes to.
+// engineUnit is a unit that an operator might write by hand. Its cgroup has the io.max file that the walkthrough of WAL
+// failover writes to.
 const engineUnit = `[Unit]
 Description=Holdfast engine
 RequiresMountsFor=/data /side
@@ -30,8 +30,8 @@ RestartSec=2
 WantedBy=multi-user.target
 `
 
-// TestFailover stalls the data disk of an engine in its own unit as the
-// walkthrough does: shorter and longer than the engine bears it.
+// TestFailover stalls the data disk of an engine in its own unit, as the walkthrough does, for less and for more than
+// max_sync_duration.
 func TestFailover(t *testing.T) {
 	m := start(t, Config{Image: image(t), Name: "engine", Disks: []Disk{
 		{Kind: NVMe, Serial: "data", Size: 10 * GiB},
@@ -56,7 +56,7 @@ func TestFailover(t *testing.T) {
 		}
 	})
 	until(t, "it leads", func() bool { return e.leads(t) })
-	// Emulated disks are slow: only the stall is to count.
+	// Emulated disks are slow, so raise the threshold to detect only the stall.
 	e.set(t, "storage.wal_failover.unhealthy_op_threshold", "1s")
 	until(t, "it writes to the data disk", func() bool { f := e.failover(t); return f.Active == "primary" && f.Off == "" })
 	t.Run("short", func(t *testing.T) { testShortStall(t, e) })
@@ -65,17 +65,17 @@ func TestFailover(t *testing.T) {
 
 const engineName = "holdfast-engine.service"
 
-// engine is the one in the guest, asked through SSH.
+// engine is a client for the engine in the guest, tunneled through SSH.
 type engine struct {
 	*api.Client
 	machine *Machine
 	majMin  string // of its data disk
 }
 
-// explain writes what the engine and then its machine say of a failure: each has
-// its time, for the engine may answer nothing.
+// explain logs diagnostics from the engine and from its machine. Each has its own timeout, because the engine may not
+// respond.
 func (e *engine) explain(t *testing.T) {
-	ctx, cancel := context.WithTimeout(context.Background(), askMax) // the test's is over
+	ctx, cancel := context.WithTimeout(context.Background(), askMax) // the test's context is canceled
 	defer cancel()
 	s, err := e.Stores(ctx)
 	t.Logf("the engine says %+v, %v", s.Stores, err)
@@ -106,7 +106,7 @@ func (e *engine) failover(t *testing.T) api.Failover {
 	return s.Stores[0].Failover
 }
 
-// all checks that every acknowledged key is there.
+// all checks that every acknowledged key exists.
 func (e *engine) all(t *testing.T, l *load) {
 	t.Helper()
 	keys, _, err := e.Keys(t.Context(), l.prefix, "", api.Read{})
@@ -115,9 +115,8 @@ func (e *engine) all(t *testing.T, l *load) {
 	}
 }
 
-// testShortStall has the log go to the side disk, and back once the disk
-// answers; writes go on all the while. Seen to fail with
-// --wal-failover=disabled: no write arrives during the stall.
+// testShortStall checks that the log fails over to the side disk, returns when the data disk recovers, and accepts
+// writes throughout. With --wal-failover=disabled, it fails because no write completes during the stall.
 func testShortStall(t *testing.T, e *engine) {
 	before := e.failover(t)
 	l := writes(t, e.Client, "short/")
@@ -146,9 +145,9 @@ func testShortStall(t *testing.T, e *engine) {
 	}
 }
 
-// testLongStall stalls for longer than max_sync_duration: the engine ends, and
-// comes back by itself, with all that it acknowledged, once the disk answers.
-// Seen to fail with the setting left at 40s: the engine goes on.
+// testLongStall stalls the disk for longer than max_sync_duration. The engine must exit, and restart automatically with
+// all acknowledged writes once the disk recovers. With the default of 40s, the test fails because the engine keeps
+// running.
 func testLongStall(t *testing.T, e *engine) {
 	e.set(t, "storage.max_sync_duration", "6s")
 	l := writes(t, e.Client, "long/")
@@ -173,11 +172,11 @@ func restarts(t *testing.T, m *Machine) string {
 	return sh(t, m, "systemctl show -P NRestarts "+engineName)
 }
 
-// load writes one key after the other, until stop or the first that fails.
+// load writes keys sequentially until it is stopped or a write fails.
 type load struct {
 	prefix  string
 	arrived atomic.Int64
-	longest time.Duration // read once done is closed
+	longest time.Duration // read only after done is closed
 	err     error         // likewise
 	cancel  context.CancelFunc
 	done    chan struct{} // closed by the goroutine
@@ -216,7 +215,7 @@ func (l *load) ended() bool {
 	}
 }
 
-// stop ends the load.
+// stop stops the load and waits for it.
 func (l *load) stop() {
 	l.cancel()
 	<-l.done

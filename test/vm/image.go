@@ -19,20 +19,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrMissing is returned where this machine cannot build an image or run a
-// guest: a program is not installed, or it is not root who builds.
+// ErrMissing is returned if the host cannot build an image or run a guest, because a tool is not installed or the build
+// is not run as root.
 var ErrMissing = errors.New("test machines need more")
 
-// Image is a root file system with its kernel, in the cache. It is read only.
+// Image is a cached, read-only root file system with its kernel.
 type Image struct{ dir string }
 
 func (i Image) root() string   { return filepath.Join(i.dir, "root.img") }
 func (i Image) kernel() string { return filepath.Join(i.dir, "vmlinuz") }
 func (i Image) initrd() string { return filepath.Join(i.dir, "initrd.img") }
 
-// Build returns the image of the recipe, which it makes where the cache does
-// not have it: about a minute, and 450 MB. Of several at once, one builds and
-// the others wait. Interrupted, it leaves a directory that the next one removes.
+// Build returns the recipe's image, building it unless it is cached. A build takes about a minute and 450 MB.
+// Concurrent callers wait for a single build. An interrupted build leaves a directory that the next build removes.
 func Build(ctx context.Context) (Image, error) {
 	if err := Need(program, "qemu-img"); err != nil {
 		return Image{}, err
@@ -46,12 +45,12 @@ func Build(ctx context.Context) (Image, error) {
 	return Image{dir: dir}, err
 }
 
-// made is what a build in the cache leaves in its directory.
+// made is the name of a build's result in its work directory.
 const made = "made"
 
-// Cached returns the directory that is in the cache by a key. Where there is none, root makes it: fill is given a
-// directory to work in, and leaves what is to be kept as "made" in it. Of several at once, one makes it and
-// the others wait. Interrupted, it leaves a directory that the next one removes.
+// Cached returns the cache directory for key. If it does not exist, Cached calls fill with a work directory, in which
+// fill must create the result under the name "made". This requires root. Concurrent callers wait for a single build. An
+// interrupted build leaves a directory that the next build removes.
 func Cached(ctx context.Context, key string, fill func(ctx context.Context, work string) error) (string, error) {
 	cache, err := cacheDir()
 	if err != nil {
@@ -92,7 +91,7 @@ func Cached(ctx context.Context, key string, fill func(ctx context.Context, work
 	return place, os.Rename(filepath.Join(work, made), place)
 }
 
-// Need is ErrMissing where a program is not installed.
+// Need returns ErrMissing if any of the programs is not installed.
 func Need(programs ...string) error {
 	for _, p := range programs {
 		if _, err := exec.LookPath(p); err != nil {
@@ -102,7 +101,7 @@ func Need(programs ...string) error {
 	return nil
 }
 
-// lockFile waits for the lock on a file, which it makes. Closing gives it back.
+// lockFile creates a file if necessary and waits for an exclusive lock on it. Closing the file releases the lock.
 func lockFile(ctx context.Context, path string) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -141,7 +140,7 @@ func cacheDir() (string, error) {
 	return dir, nil
 }
 
-// build makes the image.
+// build builds the image in work.
 func build(ctx context.Context, work string) error {
 	for name, text := range map[string]string{"essential.sh": essentialScript, "customize.sh": customizeScript} {
 		if err := os.WriteFile(filepath.Join(work, name), []byte(text), 0o700); err != nil {
@@ -188,7 +187,7 @@ func syncFile(path string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// Run runs a program and has the end of its output in the error.
+// Run runs a command. On failure, the error includes the end of its output.
 func Run(ctx context.Context, name string, args ...string) error {
 	// Pdeathsig watches the thread that starts the program.
 	runtime.LockOSThread()
@@ -204,7 +203,7 @@ func Run(ctx context.Context, name string, args ...string) error {
 	return nil
 }
 
-// tail is the last lines of a text.
+// tail returns the last lines of text.
 func tail(text string, lines int) string {
 	all := strings.Split(strings.TrimRight(text, "\r\n "), "\n")
 	return strings.Join(all[max(0, len(all)-lines):], "\n")

@@ -22,18 +22,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
 )
 
-// Machine is one guest with its disks. Its methods are for one goroutine at a
-// time; SSH and QMP may be used from several.
+// Machine is one guest with its disks. Its methods are not safe for concurrent use, but the values that SSH and QMP
+// return are.
 type Machine struct {
 	launch
 	own   *scratch.Dir
 	seed  seed
 	shell *Shell
-	run   *process // the newest
+	run   *process // the most recent QEMU process
 }
 
-// Start makes a machine and boots it; when it returns, the guest answers over
-// SSH. Close removes it.
+// Start creates and boots a machine, and returns when the guest is reachable over SSH. Close removes it.
 func Start(ctx context.Context, c Config) (*Machine, error) {
 	m, err := New(ctx, c)
 	if err != nil {
@@ -45,7 +44,7 @@ func Start(ctx context.Context, c Config) (*Machine, error) {
 	return m, nil
 }
 
-// New makes a machine that has no power yet. Close removes it.
+// New creates a machine that is powered off. Close removes it.
 func New(ctx context.Context, c Config) (*Machine, error) {
 	c = c.defaults()
 	if err := c.validate(); err != nil {
@@ -66,7 +65,7 @@ func New(ctx context.Context, c Config) (*Machine, error) {
 	return m, nil
 }
 
-// prepare writes what is the machine's own: seed, overlay and disks.
+// prepare creates the machine's seed, root overlay and disks.
 func (m *Machine) prepare(ctx context.Context) (err error) {
 	if m.seed, err = newSeed(m.Config); err != nil {
 		return err
@@ -87,8 +86,7 @@ func (m *Machine) prepare(ctx context.Context) (err error) {
 	return nil
 }
 
-// Insert has a machine without power find disks at its next start, and no others. They are where
-// their files say.
+// Insert replaces the disks that a powered-off machine has at its next start. Their backing files must exist.
 func (m *Machine) Insert(disks []Disk) {
 	m.Disks, m.slots = slices.Clone(disks), make([]string, spareSlots)
 	for _, d := range disks {
@@ -112,7 +110,7 @@ func (m *Machine) makeDisk(d Disk) error {
 	return nil
 }
 
-// PowerOn gives power to a machine that has none, and waits for nothing.
+// PowerOn starts a powered-off machine without waiting for it to boot.
 func (m *Machine) PowerOn(ctx context.Context) error {
 	if m.Runs() {
 		return fmt.Errorf("machine %s runs already", m.Name)
@@ -125,14 +123,14 @@ func (m *Machine) PowerOn(ctx context.Context) error {
 	return nil
 }
 
-// Runs tells whether it has power.
+// Runs reports whether the machine is powered on.
 func (m *Machine) Runs() bool { return m.run != nil && m.run.running() }
 
-// Off is closed when the machine that has power now has none any more, whoever took it.
+// Off returns a channel that is closed when the current QEMU process exits for any reason.
 func (m *Machine) Off() <-chan struct{} { return m.run.done }
 
-// Boot gives power to a machine that has none, and waits until the guest
-// answers over SSH. A guest of Compute Engine has no such way.
+// Boot powers on the machine and waits until the guest is reachable over SSH. It cannot be used for a Compute Engine
+// guest, which has no forwarded SSH port.
 func (m *Machine) Boot(ctx context.Context) (err error) {
 	if err := m.PowerOn(ctx); err != nil {
 		return err
@@ -146,14 +144,14 @@ func (m *Machine) Boot(ctx context.Context) (err error) {
 	return m.WaitBoot(ctx, "")
 }
 
-// WaitBoot waits until the guest answers over SSH, with another boot id than
-// the one given: "" takes any.
+// WaitBoot waits until the guest is reachable over SSH and has a boot ID other than before. If before is empty, any
+// boot is accepted.
 func (m *Machine) WaitBoot(ctx context.Context, before string) error {
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
 	on, off := context.WithCancel(ctx)
 	defer off()
-	go func(dead <-chan struct{}) { // it ends with off
+	go func(dead <-chan struct{}) { // returns at the latest when off is called
 		select {
 		case <-dead:
 			off()
@@ -166,12 +164,12 @@ func (m *Machine) WaitBoot(ctx context.Context, before string) error {
 		case err == nil && id != before:
 			return nil
 		case err == nil:
-			// Still the old boot: the next question gets a connection of its own.
+			// This is still the old boot, so use a new connection for the next attempt.
 			m.shell.Drop()
 		case errors.Is(err, ErrHostKey):
 			return m.wrap("waiting for SSH", err)
 		default:
-			patience = min(2*patience, answerMax) // it is slow, or it was a boot that has ended
+			patience = min(2*patience, answerMax) // the guest is slow, or the old boot has just shut down
 		}
 		select {
 		case <-tick.C:
@@ -184,13 +182,13 @@ func (m *Machine) WaitBoot(ctx context.Context, before string) error {
 	}
 }
 
-// How long a guest that boots may take to answer one question, at first and in the end.
+// The initial and maximum timeouts of one command on a booting guest.
 const (
 	answerMin = 4 * time.Second
 	answerMax = time.Minute
 )
 
-// bootID is the kernel's name for this boot. Patience begins when sshd answers.
+// bootID returns the kernel's boot ID. The timeout starts once sshd responds.
 func (m *Machine) bootID(ctx context.Context, patience time.Duration) (string, error) {
 	if err := greeting(ctx, m.SSHAddr()); err != nil {
 		return "", err
@@ -201,7 +199,7 @@ func (m *Machine) bootID(ctx context.Context, patience time.Duration) (string, e
 	return strings.TrimSpace(out), err
 }
 
-// forwardedPort asks QEMU which port of loopback the kernel chose.
+// forwardedPort queries QEMU for the loopback port that the kernel chose.
 func (m *Machine) forwardedPort(ctx context.Context) (int, error) {
 	table, err := m.run.qmp.Human(ctx, "info usernet")
 	if err != nil {
@@ -216,8 +214,8 @@ func (m *Machine) forwardedPort(ctx context.Context) (int, error) {
 	return 0, fmt.Errorf("no forwarded port in %q", table)
 }
 
-// PowerOff cuts the power: what the guest had not written to its disks is
-// gone. The disks stay for the next Boot.
+// PowerOff cuts the power, which loses all data that the guest has not written to its disks. The disks are kept for the
+// next Boot.
 func (m *Machine) PowerOff() error {
 	if m.run == nil {
 		return nil
@@ -242,34 +240,33 @@ func (m *Machine) Reset(ctx context.Context) error {
 	return m.WaitBoot(ctx, before)
 }
 
-// Close cuts the power and removes all that the machine has on this host.
+// Close cuts the power and removes the machine's files.
 func (m *Machine) Close() error {
 	return errors.Join(m.PowerOff(), m.own.Remove())
 }
 
-// SSH runs commands in the guest.
+// SSH returns the shell that runs commands in the guest.
 func (m *Machine) SSH() *Shell { return m.shell }
 
-// QMP is the monitor of the newest run of QEMU; while the power is off it
-// refuses everything.
+// QMP returns the monitor of the most recent QEMU process. All its commands fail while the power is off.
 func (m *Machine) QMP() *QMP { return m.run.qmp }
 
-// SSHAddr is where the guest's sshd answers this host: a port of loopback,
-// which stays for the machine's life.
+// SSHAddr returns the loopback address that is forwarded to the guest's sshd. It does not change during the machine's
+// lifetime.
 func (m *Machine) SSHAddr() string {
 	return net.JoinHostPort("127.0.0.1", strconv.Itoa(m.sshPort))
 }
 
-// HostKey is the guest's.
+// HostKey returns the guest's SSH host key.
 func (m *Machine) HostKey() ssh.PublicKey { return m.seed.hostKey.public }
 
-// Identity is the private key that lets User in, as OpenSSH writes it.
+// Identity returns User's private key in OpenSSH format.
 func (m *Machine) Identity() []byte { return m.seed.client.private }
 
-// Addr is the machine's address on its Network.
+// Addr returns the machine's address on its Network.
 func (m *Machine) Addr() netip.Addr { return m.seed.lan }
 
-// Disk is the disk with this serial as it is now.
+// Disk returns the current state of the disk with the given serial.
 func (m *Machine) Disk(serial string) (Disk, bool) {
 	i := slices.IndexFunc(m.Disks, func(d Disk) bool { return d.Serial == serial })
 	if i < 0 {
@@ -278,11 +275,10 @@ func (m *Machine) Disk(serial string) (Disk, bool) {
 	return m.Disks[i], true
 }
 
-// colour is what a terminal takes for colours and moves of the cursor.
+// colour matches terminal escape sequences for colors and cursor movement.
 var colour = regexp.MustCompile(`\x1b\[[0-9;?]*[A-Za-z]|\x1b[A-Z]|\r`)
 
-// Console is all that the guest said on its serial line, over all boots,
-// without its colours.
+// Console returns the guest's serial output from all boots, without escape sequences.
 func (m *Machine) Console() string {
 	b, err := os.ReadFile(filepath.Join(m.dir, "console.log"))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -291,7 +287,7 @@ func (m *Machine) Console() string {
 	return string(colour.ReplaceAll(b, nil))
 }
 
-// wrap adds to an error which machine, what was done, and the console's end.
+// wrap annotates an error with the machine's name, the action, and the end of the console output.
 func (m *Machine) wrap(doing string, err error) error {
 	said := tail(m.Console(), 15)
 	if said == "" {

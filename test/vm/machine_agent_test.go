@@ -15,11 +15,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// MiB is 1<<20 bytes.
+// mib is 1<<20 bytes.
 const mib = int64(1) << 20
 
-// nodeSpec is a node of its own, with a data disk of that serial and whatever side disk
-// is blank.
+// nodeSpec returns the spec of a single-node cluster. Its data disk has the given serial, and its side disk is any
+// blank disk.
 func nodeSpec(data string) *agentapi.Spec {
 	return (&agentapi.Spec{
 		Version: 1, Cluster: agentapi.Cluster{Name: "orders", ID: "6f2d1c9e-7a53-4c1e-9a55-0f5b3d1c2e4f"}, Node: "a", BindAddress: "127.0.0.1",
@@ -38,7 +38,7 @@ type guest struct {
 	t *testing.T
 }
 
-// run runs a command that may take long on emulated processors.
+// run runs a command with a timeout that suits emulated CPUs.
 func (g *guest) run(command string) (string, error) {
 	g.t.Helper()
 	ctx, cancel := context.WithTimeout(g.t.Context(), bootMax)
@@ -56,13 +56,13 @@ func (g *guest) must(command string) string {
 	return out
 }
 
-// diagnosis is what a person would look at.
+// diagnosis returns journals, failed units, mounts and disks for a failure message.
 func (g *guest) diagnosis() string {
 	out, _ := g.run("sudo journalctl --no-pager -n 60 -u holdfast-agent -u holdfast-engine; systemctl --no-pager --failed; findmnt --real; lsblk -o NAME,SERIAL,SIZE,FSTYPE,LABEL,MOUNTPOINTS")
 	return out
 }
 
-// spec puts a spec where commands find it.
+// spec uploads a spec to /root/node.json.
 func (g *guest) spec(s *agentapi.Spec) {
 	g.t.Helper()
 	b, err := json.Marshal(s)
@@ -74,10 +74,10 @@ func (g *guest) spec(s *agentapi.Spec) {
 	}
 }
 
-// agent asks the agent as the provider does through sudo.
+// agentAsk sends a request to the agent through sudo, as the provider does.
 func agentAsk[T any](g *guest, method, path string) T {
 	g.t.Helper()
-	// The input stays open: the agent gives up what a client waits for that has gone.
+	// Keep stdin open, because the agent cancels the request of a client that has disconnected.
 	request := fmt.Sprintf(`printf "%s %s HTTP/1.0\r\nContent-Length: 0\r\n\r\n"`, method, path)
 	out := g.must("bash -c 'sudo holdfast agent connect < <(" + request + "; exec sleep 120 2>/dev/null)'")
 	_, body, _ := strings.Cut(strings.ReplaceAll(out, "\r", ""), "\n\n")
@@ -93,15 +93,15 @@ func (g *guest) engine() agentapi.Engine {
 	return agentAsk[agentapi.Status](g, "GET", "/v1/status").Engine
 }
 
-// running is the engine once it answers: on emulated processors it may miss the time in
-// which the agent expects it.
+// running waits until the engine is running and returns its status. On emulated CPUs, it may start later than the agent
+// expects.
 func (g *guest) running() (e agentapi.Engine) {
 	g.t.Helper()
 	g.until("the engine answers", func() bool { e = g.engine(); return e.State == agentapi.EngineRunning })
 	return e
 }
 
-// unit is a property of the engine's unit.
+// unit returns a property of the engine's unit.
 func (g *guest) unit(property string) string {
 	g.t.Helper()
 	return g.must("systemctl show --value --property=" + property + " holdfast-engine.service")
@@ -121,9 +121,9 @@ func (g *guest) until(what string, yes func() bool) {
 	g.t.Logf("%s: after %s", what, time.Since(began).Round(100*time.Millisecond))
 }
 
-// TestMachineAgent makes a machine a node without Terraform, and no node again.
+// TestMachineAgent provisions a machine as a node without Terraform, and removes the node again.
 func TestMachineAgent(t *testing.T) {
-	t.Parallel() // beside TestMachine: one machine keeps one processor busy, and neither counts seconds
+	t.Parallel() // with TestMachine: each machine uses one CPU, and neither test is sensitive to timing
 	g := &guest{start(t, Config{Image: image(t), Name: "node", CPUs: 1, Disks: []Disk{
 		{Kind: SCSI, Serial: "data", Size: 2 * GiB},
 		{Kind: NVMe, Serial: "side", Size: 2 * GiB},
@@ -132,7 +132,7 @@ func TestMachineAgent(t *testing.T) {
 	}})[0], t}
 	uploadBinary(t, g.Machine)
 	story := func(name string, f func(*guest)) {
-		if !t.Failed() { // each begins where the one before ended
+		if !t.Failed() { // each step depends on the state that the previous one left
 			t.Run(name, func(t *testing.T) { f(&guest{g.Machine, t}) })
 		}
 	}
@@ -149,8 +149,7 @@ func TestMachineAgent(t *testing.T) {
 	story("remove", testRemove)
 }
 
-// testRefused gives a store disks that are somebody else's: nothing is written to them,
-// and nothing is installed.
+// testRefused assigns foreign disks to a store. Nothing may be written to them, and nothing may be installed.
 func testRefused(g *guest) {
 	disks := lsblkOf(g.t, g.Machine)
 	theirs, parts := "/dev/"+disks["theirs"].Name, "/dev/"+disks["parts"].Name
@@ -176,8 +175,8 @@ func testRefused(g *guest) {
 	g.must("! test -e /etc/systemd/system/holdfast-agent.service && ! test -e /run/holdfast && ! findmnt /srv/holdfast/data1")
 }
 
-// testProvision: the engine runs as a service of its own user on its own disks, and a
-// second run does nothing.
+// testProvision checks that the engine runs as a service under its own user on its own disks, and that a second run
+// changes nothing.
 func testProvision(g *guest) {
 	g.spec(nodeSpec("data"))
 	out := g.must("sudo holdfast provision -dry-run /root/node.json")
@@ -215,7 +214,7 @@ func testProvision(g *guest) {
 	if out := g.must("sudo holdfast provision -dry-run /root/node.json"); !strings.Contains(out, "Nothing to do") {
 		g.t.Errorf("again, it would do\n%s", out)
 	}
-	g.until("a second run finds nothing wrong", func() bool { // a disk of a busy machine hangs now and then
+	g.until("a second run finds nothing wrong", func() bool { // disks of a busy machine stall occasionally
 		var err error
 		out, err = g.run("sudo holdfast provision /root/node.json")
 		return err == nil
@@ -228,7 +227,7 @@ func testProvision(g *guest) {
 	}
 }
 
-// testAgentKilled: the engine does not notice, and the next agent finds it.
+// testAgentKilled checks that killing the agent does not affect the engine, and that the next agent adopts it.
 func testAgentKilled(g *guest) {
 	pid, before := g.unit("MainPID"), g.must("systemctl show --value --property=MainPID holdfast-agent")
 	g.must("sudo kill -9 " + before)
@@ -239,7 +238,7 @@ func testAgentKilled(g *guest) {
 	if e := g.running(); fmt.Sprint(e.PID) != pid || g.unit("MainPID") != pid {
 		g.t.Errorf("the engine was process %s, now %+v", pid, e)
 	}
-	// A crashed engine is systemd's to start again, unless the agent has just been at its disks.
+	// Wait for the agent to finish working on the disks, so that systemd and not the agent restarts the crashed engine.
 	g.until("the agent is at rest", g.rests)
 	g.must("sudo kill -9 " + pid)
 	g.until("another engine runs", func() bool {
@@ -251,9 +250,8 @@ func testAgentKilled(g *guest) {
 	}
 }
 
-// testReplugged: a disk that goes away takes the engine with it, and one that comes back
-// brings it back, without anybody's help: nothing but the agent's look at the mount table
-// does that, for systemd mounts by itself at boot alone.
+// testReplugged checks that the engine stops when its data disk is removed, and starts automatically when the disk
+// returns. This relies on the agent watching the mount table, because systemd mounts automatically only at boot.
 func testReplugged(g *guest) {
 	ctx, cancel := context.WithTimeout(g.t.Context(), bootMax)
 	defer cancel()
@@ -304,7 +302,7 @@ func testReplugged(g *guest) {
 		}
 	})
 	used()
-	// So does an engine that was started when there was none.
+	// An engine that started without its side disk also uses the disk when it returns.
 	replug("side", "/srv/holdfast/side", without, func() {
 		agentAsk[agentapi.Status](g, "POST", "/v1/engine/restart")
 		g.running()
@@ -318,14 +316,14 @@ func (g *guest) rests() bool {
 	return agentAsk[agentapi.Status](g, "GET", "/v1/status").Converging == nil
 }
 
-// armed reports whether the engine's log has its side.
+// armed reports whether the engine's log can fail over to its side disk.
 func (g *guest) armed() bool {
 	s := g.engine().Stores
 	return s != nil && len(s.Stores) == 1 && len(s.Stores[0].Failover.Sides) == 1 && s.Stores[0].Failover.Sides[0].Armed
 }
 
-// testOtherNumber: after a machine is installed anew its user may have another number; a
-// store that was kept is given to it, with all that is in it.
+// testOtherNumber checks that the agent changes the owner of an existing store recursively. After a machine is
+// reinstalled, the engine's user may have a different UID.
 func testOtherNumber(g *guest) {
 	const store = "/srv/holdfast/data1/store"
 	g.must("sudo systemctl stop holdfast-agent holdfast-engine && sudo chown -R 4711:4711 " + store + " /srv/holdfast/side/store && sudo systemctl start holdfast-agent && sudo holdfast agent install -node a")
@@ -338,7 +336,7 @@ func testOtherNumber(g *guest) {
 	}
 }
 
-// testOtherBinary: an upgrade is due for the engine, and done by its restart.
+// testOtherBinary checks that a new binary marks the engine as requiring a restart, and that the restart clears this.
 func testOtherBinary(g *guest) {
 	pid := g.unit("MainPID")
 	due := func() (all []string) {
@@ -361,7 +359,7 @@ func testOtherBinary(g *guest) {
 	}
 }
 
-// testStopped: neither the next agent nor the same spec starts an engine that somebody stopped.
+// testStopped checks that a restarted agent does not start an engine that an operator stopped.
 func testStopped(g *guest) {
 	if st := agentAsk[agentapi.Status](g, "POST", "/v1/engine/stop"); st.Engine.State != agentapi.EngineStopped || st.Engine.PID != 0 {
 		g.t.Fatalf("%+v", st.Engine)
@@ -377,8 +375,8 @@ func testStopped(g *guest) {
 	g.running()
 }
 
-// testGrow: a disk that grew is grown by the next spec that is sent, not before, and is
-// shown until then.
+// testGrow checks that the file system on a grown disk is reported as pending, and is grown only when the next spec is
+// sent.
 func testGrow(g *guest) {
 	ctx, cancel := context.WithTimeout(g.t.Context(), bootMax)
 	defer cancel()
@@ -408,15 +406,15 @@ func testGrow(g *guest) {
 	}
 }
 
-// testHeld: an engine that was killed while its disk hangs is told as held, by an agent
-// that starts then, too; when the disk is back, systemd has another one, with all that was
-// acknowledged meanwhile. fsfreeze is the disk that hangs.
+// testHeld checks that an engine that was killed while its disk hangs is reported as held, also by a newly started
+// agent. When the disk recovers, systemd must start a new engine that has all acknowledged writes. fsfreeze simulates
+// the hung disk.
 func testHeld(g *guest) {
 	g.running()
 	pid := g.unit("MainPID")
 	g.must("sudo fsfreeze -f /srv/holdfast/data1")
 	thaw := func() { _, _ = g.run("sudo fsfreeze -u /srv/holdfast/data1") }
-	defer thaw() // again is an error, and none that counts
+	defer thaw() // a second thaw fails harmlessly
 	g.must("holdfast kv put during freeze && sudo kill -9 " + pid)
 	held := func() bool { e := g.engine(); return e.State == agentapi.EngineHeld && fmt.Sprint(e.PID) == pid }
 	g.until("it is held", held)
@@ -427,7 +425,7 @@ func testHeld(g *guest) {
 	g.until("it has what was written meanwhile", func() bool { out, err := g.run("holdfast kv get during"); return err == nil && out == "freeze" })
 }
 
-// testReboot: everything is back, by itself.
+// testReboot checks that the node recovers automatically after a reboot.
 func testReboot(g *guest) {
 	g.must("holdfast kv put before reboot && sync")
 	ctx, cancel := context.WithTimeout(g.t.Context(), bootMax)
@@ -458,8 +456,8 @@ func testReboot(g *guest) {
 	}
 }
 
-// testRemove: another cluster's id changes nothing; its own leaves blank disks and no
-// trace but the binary; foreign disks stay as they are.
+// testRemove checks that removal with another cluster's ID changes nothing. With the right ID, it leaves blank disks
+// and only the binary. Foreign disks are untouched.
 func testRemove(g *guest) {
 	disks := lsblkOf(g.t, g.Machine)
 	sums := "sudo sync; sudo sha256sum /dev/" + disks["theirs"].Name + " /dev/" + disks["parts"].Name

@@ -19,8 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
-// image builds the image, and skips where nobody asked for machines or there
-// is nothing to make them with.
+// image builds the image. It skips the test unless HOLDFAST_TEST_VM is set and the prerequisites are installed.
 func image(t *testing.T) Image {
 	t.Helper()
 	if os.Getenv("HOLDFAST_TEST_VM") == "" {
@@ -38,13 +37,13 @@ func image(t *testing.T) Image {
 	return i
 }
 
-// bootMax is what a boot may take on a machine that is busy with others.
+// bootMax is the timeout of a boot on a host that is busy with other guests.
 const bootMax = 6 * time.Minute
 
-// waitMax is for everything else.
+// waitMax is the timeout of everything else.
 const waitMax = time.Minute
 
-// start starts machines at once.
+// start starts machines concurrently.
 func start(t *testing.T, configs ...Config) []*Machine {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), bootMax)
@@ -91,13 +90,13 @@ func sh(t *testing.T, m *Machine, command string) string {
 	return strings.TrimSpace(out)
 }
 
-// until asks again and again until the answer is yes.
+// until polls yes until it returns true, for up to waitMax.
 func until(t *testing.T, what string, yes func() bool) {
 	t.Helper()
 	wait.Within(t, waitMax, what, yes)
 }
 
-// TestMachine is what the other tests on machines rest on.
+// TestMachine tests the machine features that the other tests depend on.
 func TestMachine(t *testing.T) {
 	t.Parallel()
 	i := image(t)
@@ -141,7 +140,7 @@ func testSystemd(t *testing.T, a, b *Machine) {
 	t.Logf("%s", sh(t, a, "uname -sr; systemd-analyze time; systemd-analyze blame --no-pager | head -8"))
 }
 
-// lsblkOf is the guest's view of its disks, by serial.
+// lsblkOf returns the guest's view of its disks, by serial.
 func lsblkOf(t *testing.T, m *Machine) map[string]lsblkDisk {
 	t.Helper()
 	var report struct{ BlockDevices []lsblkDisk }
@@ -189,7 +188,7 @@ func testNetwork(t *testing.T, n *Network, a, b *Machine) {
 	})
 }
 
-// testResize grows a disk of each kind under what is on it.
+// testResize grows a disk of each kind and checks that its contents are preserved.
 func testResize(t *testing.T, m *Machine) {
 	const mark = "what was written before"
 	for _, serial := range []string{"bulk", "data"} {
@@ -212,7 +211,7 @@ func testResize(t *testing.T, m *Machine) {
 	}
 }
 
-// mount makes a file system on a disk and mounts it.
+// mount creates a file system on a disk and mounts it.
 func mount(t *testing.T, m *Machine, serial, fs, at string) {
 	t.Helper()
 	path := "/dev/" + lsblkOf(t, m)[serial].Name
@@ -220,14 +219,12 @@ func mount(t *testing.T, m *Machine, serial, fs, at string) {
 	sh(t, m, fmt.Sprintf("sudo wipefs -qa %[1]s && sudo mkfs.%[2]s -q %[3]s -L %[4]s %[1]s && sudo mkdir -p %[5]s && sudo mount %[1]s %[5]s", path, fs, force, serial, at))
 }
 
-// writer is a unit that writes to a disk and counts, where no disk is, what
-// arrived there.
+// writer starts a unit that writes to a disk in a loop and counts the completed writes in a file on tmpfs.
 const writer = `sudo systemd-run --quiet --unit=writer --property=IOAccounting=yes sh -c '
 n=0; while dd if=/dev/zero of=%s/f bs=4k count=1 oflag=dsync conv=notrunc status=none; do n=$((n+1)); echo $n >/run/written.new; mv /run/written.new /run/written; done'`
 
-// testStall stalls the disk of one unit as the walkthrough of WAL failover
-// does: the unit's writes hang, others' on the same disk do not, and they go
-// on afterwards. Seen to fail with the limit written to another disk's number.
+// testStall stalls a disk for one unit, as the walkthrough of WAL failover does. The unit's writes must hang and later
+// resume, while other writes to the disk complete. It fails if the limit is set for the wrong device.
 func testStall(t *testing.T, m *Machine) {
 	mount(t, m, "data", "ext4", "/data")
 	majMin := lsblkOf(t, m)["data"].MajMin
@@ -244,7 +241,7 @@ func testStall(t *testing.T, m *Machine) {
 	at := written()
 	sh(t, m, "for i in 1 2 3 4 5 6 7 8 9 10; do sudo dd if=/dev/zero of=/data/g bs=4k count=1 oflag=dsync conv=notrunc status=none; done")
 	during := written()
-	if during > at+1 { // one may have been on its way
+	if during > at+1 { // one write may have been in flight
 		t.Errorf("%d writes arrived while the disk was stalled and others wrote 10", during-at)
 	}
 	stall(t, m, "writer.service", majMin, false)
@@ -252,8 +249,8 @@ func testStall(t *testing.T, m *Machine) {
 	sh(t, m, "sudo systemctl stop writer && sudo umount /data")
 }
 
-// stall is one line of the walkthrough's script. A limit is gone, too, where
-// the unit ended and its cgroup with it.
+// stall sets or clears a unit's I/O limit, as the walkthrough's script does. Clearing also succeeds if the unit has
+// exited and its cgroup is gone.
 func stall(t *testing.T, m *Machine, unit, majMin string, on bool) {
 	t.Helper()
 	file := "/sys/fs/cgroup/system.slice/" + unit + "/io.max"
@@ -264,9 +261,8 @@ func stall(t *testing.T, m *Machine, unit, majMin string, on bool) {
 	sh(t, m, fmt.Sprintf("echo '%[1]s rbps=max wbps=max' | sudo tee %[2]s || ! test -e %[2]s", majMin, file))
 }
 
-// testThrottle limits a disk beneath the guest: of two writes, the one to the
-// limited disk is the later, although it began first. Seen to fail without a
-// limit.
+// testThrottle throttles a disk in QEMU. A write to that disk must finish after a write to another disk that started
+// later. It fails without the limit.
 func testThrottle(t *testing.T, m *Machine) {
 	disks := lsblkOf(t, m)
 	if err := m.QMP().Throttle(t.Context(), "side", Limits{WriteBytes: 4096}); err != nil {
@@ -285,7 +281,7 @@ func testThrottle(t *testing.T, m *Machine) {
 	})
 }
 
-// testReset boots again in the same QEMU, at the same port.
+// testReset reboots the guest in the same QEMU process, with the same SSH port.
 func testReset(t *testing.T, m *Machine) {
 	addr, state := m.SSHAddr(), "cat /proc/sys/kernel/random/boot_id; cat /run/memory 2>/dev/null || true"
 	sh(t, m, "echo memory | sudo tee /run/memory")
@@ -302,7 +298,7 @@ func testReset(t *testing.T, m *Machine) {
 	}
 }
 
-// testPowerCut loses the guest's memory, and nothing that was synced.
+// testPowerCut checks that a power cut loses the guest's memory but no synced data.
 func testPowerCut(t *testing.T, m *Machine) {
 	mount(t, m, "bulk", "xfs", "/bulk")
 	ids := "cat /etc/machine-id; ls -l /etc/ssh/ssh_host_ed25519_key"

@@ -11,14 +11,13 @@ import (
 	"slices"
 )
 
-// Limits are of one disk, per second; zero is no limit.
+// Limits are per-second limits of one disk. Zero means unlimited.
 type Limits struct {
 	ReadBytes, WriteBytes int64
 	ReadIOPS, WriteIOPS   int64
 }
 
-// Throttle limits a disk in QEMU, beneath the guest's kernel: the guest knows
-// only that its disk is slow.
+// Throttle limits a disk in QEMU, below the guest's kernel, so the guest sees only a slow disk.
 func (q *QMP) Throttle(ctx context.Context, serial string, l Limits) error {
 	return q.Execute(ctx, "block_set_io_throttle", object{"id": serial,
 		"bps": 0, "bps_rd": l.ReadBytes, "bps_wr": l.WriteBytes,
@@ -30,12 +29,12 @@ func (q *QMP) SystemReset(ctx context.Context) error {
 	return q.Execute(ctx, "system_reset", nil, nil)
 }
 
-// SystemPowerdown presses the power button: the guest shuts down if it will.
+// SystemPowerdown presses the power button, which the guest may ignore.
 func (q *QMP) SystemPowerdown(ctx context.Context) error {
 	return q.Execute(ctx, "system_powerdown", nil, nil)
 }
 
-// Status is QEMU's word for how the guest does: running, paused, internal-error.
+// Status returns QEMU's run state, such as running, paused or internal-error.
 func (q *QMP) Status(ctx context.Context) (string, error) {
 	var answer struct {
 		Status string `json:"status"`
@@ -44,14 +43,14 @@ func (q *QMP) Status(ctx context.Context) (string, error) {
 	return answer.Status, err
 }
 
-// Human gives a command of the monitor for people, where QMP has none.
+// Human runs a command of the human monitor, for features that QMP lacks.
 func (q *QMP) Human(ctx context.Context, line string) (string, error) {
 	var answer string
 	err := q.Execute(ctx, "human-monitor-command", object{"command-line": line}, &answer)
 	return answer, err
 }
 
-// Plug attaches a disk: a new one, blank, or one that was unplugged.
+// Plug attaches a new blank disk, or a disk that was unplugged earlier.
 func (m *Machine) Plug(ctx context.Context, d Disk) error {
 	c := m.Config
 	c.Disks = append(slices.Clone(c.Disks), d)
@@ -83,8 +82,7 @@ func (m *Machine) Plug(ctx context.Context, d Disk) error {
 	return nil
 }
 
-// Unplug takes a disk out, and waits until the guest let go of it. What is on
-// it stays, for a Plug.
+// Unplug detaches a disk and waits until the guest has released it. Its contents are kept for a later Plug.
 func (m *Machine) Unplug(ctx context.Context, serial string) error {
 	mark := m.QMP().Mark()
 	err := m.QMP().Execute(ctx, "device_del", object{"id": serial}, nil)
@@ -109,9 +107,8 @@ func (m *Machine) Unplug(ctx context.Context, serial string) error {
 	return nil
 }
 
-// Resize grows a disk, and the guest sees it. QEMU grows no NVMe disk that is
-// plugged in, so that such a disk is taken out and put in again: nothing of it
-// may be mounted.
+// Resize grows a disk of a running guest. QEMU cannot grow an attached NVMe disk, so such a disk is unplugged and
+// plugged in again, and must not be mounted.
 func (m *Machine) Resize(ctx context.Context, serial string, size int64) error {
 	d, ok := m.Disk(serial)
 	if !ok {

@@ -16,34 +16,32 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Network is one Ethernet segment: a hub in this process, with a socket pair
-// to each QEMU. No interface, port or address of the host takes part, so there
-// is nothing to clean up, and cutting it needs no firewall. The zero Network
-// is ready.
+// Network is one Ethernet segment, implemented as a hub in this process with a socket pair to each QEMU. It uses no
+// interface, port or address of the host, so it needs no cleanup, and partitions need no firewall. The zero value is
+// ready to use.
 //
-// Each port has two goroutines, one that reads and one that writes. Both end
-// when their QEMU does.
+// Each port has a reader and a writer goroutine. Both return when their QEMU exits.
 type Network struct {
 	mu struct {
 		sync.Mutex
-		hosts []string // in the order of their first start; places stay
+		hosts []string // in order of first use, which determines their addresses
 		ports map[string]*port
 		cut   map[[2]string]bool
 	}
 }
 
-// queueDepth is how many frames wait for a guest that does not listen. More
-// are lost, as on a real wire.
+// queueDepth is the number of frames buffered for a guest that is not reading. Further frames are dropped, as on a real
+// network.
 const queueDepth = 1024
 
-// frameMax is more than the largest frame that virtio-net joins together.
+// frameMax exceeds the size of the largest frame that virtio-net coalesces.
 const frameMax = 68 << 10
 
 type port struct {
 	host  string
 	conn  net.Conn
-	queue chan []byte   // queueDepth frames; the other ports' readers send and never wait; never closed
-	done  chan struct{} // closed by this port's reader at its end
+	queue chan []byte   // other ports' readers send without blocking; never closed
+	done  chan struct{} // closed when this port's reader returns
 }
 
 // Addr is the address that a host has, or will have, on this network.
@@ -70,10 +68,10 @@ func (n *Network) placeLocked(host string) int {
 	return first + len(n.mu.hosts) - 1
 }
 
-// Cut loses every frame between two hosts, until Join.
+// Cut drops all frames between two hosts until Join is called.
 func (n *Network) Cut(a, b string) { n.set(a, b, true) }
 
-// Join ends a Cut.
+// Join reverts a Cut.
 func (n *Network) Join(a, b string) { n.set(a, b, false) }
 
 func (n *Network) set(a, b string, cut bool) {
@@ -109,7 +107,7 @@ func (n *Network) read(p *port) {
 		_ = p.conn.Close()
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		if n.mu.ports[p.host] == p { // not that of a machine that was started again
+		if n.mu.ports[p.host] == p { // a restarted machine may have replaced the port
 			delete(n.mu.ports, p.host)
 		}
 	}()
@@ -123,8 +121,8 @@ func (n *Network) read(p *port) {
 	}
 }
 
-// readFrame reads a frame with its length before it, as QEMU's socket netdev
-// sends it: four bytes, big-endian.
+// readFrame reads a frame with the four-byte big-endian length prefix that QEMU's socket netdev uses. The result
+// includes the prefix.
 func readFrame(r io.Reader) ([]byte, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -167,7 +165,7 @@ func (p *port) write() {
 	}
 }
 
-// socketPair is two ends of a stream: one for this process, one to inherit.
+// socketPair returns a connected pair of stream sockets: one for this process, and one for QEMU to inherit.
 func socketPair() (net.Conn, *os.File, error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

@@ -11,9 +11,8 @@ import (
 	"testing"
 )
 
-// TestNetwork has three machines on a wire: each hears the others, not itself,
-// and not whom it is cut from. Seen to fail with the look at cut taken out of
-// forward, and with the comparison to the sender.
+// TestNetwork checks that a frame reaches every machine except the sender and those that are cut off from it. It fails
+// if either condition is removed from forward.
 func TestNetwork(t *testing.T) {
 	var n Network
 	ends := map[string]net.Conn{}
@@ -47,13 +46,13 @@ func TestNetwork(t *testing.T) {
 	hear("c", "one")
 	n.Cut("a", "b")
 	say("a", "two")
-	hear("c", "two") // and so it was not forwarded to b
+	hear("c", "two") // so the hub has already decided not to forward it to b
 	n.Join("b", "a")
 	say("a", "three")
 	hear("b", "three")
 	hear("c", "three")
 	say("c", "four")
-	hear("a", "four") // nothing of its own before
+	hear("a", "four") // a received none of its own frames first
 	hear("b", "four")
 }
 
@@ -67,7 +66,7 @@ func TestNetworkPlaces(t *testing.T) {
 	}
 }
 
-// TestNetworkOverlong ends the port of a QEMU that speaks something else.
+// TestNetworkOverlong checks that a port is closed after an oversized frame.
 func TestNetworkOverlong(t *testing.T) {
 	var n Network
 	file, err := n.connect("a")

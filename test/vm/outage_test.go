@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// testAgentKilled kills the agent of the leader: its engine does not notice, and systemd
-// starts another agent, which adopts it.
+// testAgentKilled kills the leader's agent. The engine must keep running, and systemd must start a new agent that
+// adopts it.
 func (s *site) testAgentKilled(t *testing.T) {
 	const agent = "holdfast-agent.service"
 	n := s.leader(t)
@@ -28,7 +28,7 @@ func (s *site) testAgentKilled(t *testing.T) {
 	s.tf.Settles(t)
 }
 
-// testReboot boots the leader again, in order.
+// testReboot reboots the leader cleanly.
 func (s *site) testReboot(t *testing.T) {
 	n := s.leader(t)
 	l := drive(t, s, "reboot/")
@@ -63,7 +63,7 @@ func (s *site) testPowerCutOfOne(t *testing.T) {
 	s.tf.Settles(t)
 }
 
-// testPowerCutOfAll cuts the power of all machines at once, under load.
+// testPowerCutOfAll cuts the power of all machines simultaneously, under load.
 func (s *site) testPowerCutOfAll(t *testing.T) {
 	l := drive(t, s, "dark/")
 	l.GoesOn(t, "before it")

@@ -17,13 +17,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
 )
 
-// dirs are the machines' directories. What killed tests left, the next machine removes: the directories,
-// and a QEMU that works in one, should there be any.
+// dirs manages the machines' directories. Creating a machine removes the directories that killed tests left behind, and
+// kills any QEMU that still uses one.
 var dirs = scratch.Kind{Prefix: "holdfast-vm-", Release: killUsers}
 
-// killUsers ends each QEMU whose command line has files of the directory. A
-// process is held by a descriptor before its command line is read, so that it
-// is no other by the time of the signal.
+// killUsers kills every QEMU whose command line refers to dir. It opens a pidfd before reading the command line, so the
+// signal cannot reach another process that reuses the PID.
 func killUsers(dir string) error {
 	found, err := filepath.Glob("/proc/[0-9]*")
 	if err != nil {
@@ -36,7 +35,7 @@ func killUsers(dir string) error {
 		}
 		fd, err := unix.PidfdOpen(pid, 0)
 		if err != nil {
-			continue // ended meanwhile
+			continue // already exited
 		}
 		line, err := os.ReadFile(filepath.Join(proc, "cmdline"))
 		if err == nil && filepath.Base(first(line)) == program && strings.Contains(string(line), dir+"/") {

@@ -16,15 +16,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// process is one run of QEMU. Its goroutine starts it and waits for it, and
-// ends when it has ended.
+// process is one run of QEMU. A goroutine starts QEMU and returns when it has exited.
 type process struct {
 	cmd  *exec.Cmd
 	qmp  *QMP
-	done chan struct{} // closed by the goroutine when QEMU has ended
+	done chan struct{} // closed when QEMU has exited
 }
 
-// begin starts QEMU, which does not survive this process.
+// begin starts QEMU, which is killed when this process exits.
 func begin(ctx context.Context, l launch, log string) (*process, error) {
 	out, err := os.OpenFile(log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
@@ -37,19 +36,19 @@ func begin(ctx context.Context, l launch, log string) (*process, error) {
 	}
 	cmd := exec.Command(program, l.args()...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = l.dir, out, out, inherited
-	// Its own group: it ends by this process, or with it, and by no terminal.
+	// A separate process group keeps terminal signals from reaching QEMU.
 	cmd.SysProcAttr = &unix.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGKILL}
 	p := &process{cmd: cmd, done: make(chan struct{})}
 	started := make(chan error) // from the goroutine, once
 	go func() {
-		// Pdeathsig watches the thread that starts the process: this goroutine
-		// keeps it to itself, and takes it along when it ends.
+		// Pdeathsig fires when the thread that started the process exits, so this goroutine holds its thread for as
+		// long as QEMU runs.
 		runtime.LockOSThread()
 		err := cmd.Start()
 		closeAll(given)
 		started <- err
 		if err == nil {
-			_ = cmd.Wait() // how it ended is in its ProcessState
+			_ = cmd.Wait() // the result is in ProcessState
 			close(p.done)
 		}
 	}()
@@ -64,8 +63,8 @@ func begin(ctx context.Context, l launch, log string) (*process, error) {
 	return p, nil
 }
 
-// inherit makes the descriptors that QEMU gets, from qmpFD on; given are those among them that
-// nobody needs once it has them.
+// inherit creates the descriptors that QEMU inherits, starting at qmpFD. given is the subset that the caller must close
+// after starting QEMU.
 func inherit(l launch) (monitor net.Conn, inherited, given []*os.File, err error) {
 	defer func() {
 		if err != nil {
@@ -108,17 +107,17 @@ func closeAll(files []*os.File) {
 	}
 }
 
-// listen hands on what the guest writes to its console. It ends with QEMU.
+// listen copies the guest's console output to c.Serial until QEMU exits.
 func (c *Cloud) listen(console net.Conn) {
 	to := c.Serial
 	if to == nil {
 		to = io.Discard
 	}
-	_, _ = io.Copy(to, console) // the end of QEMU ends it
+	_, _ = io.Copy(to, console) // returns when QEMU exits
 	_ = console.Close()
 }
 
-// kill ends QEMU at once and waits for that: to the guest, a power cut.
+// kill kills QEMU and waits for it to exit. For the guest, this is a power cut.
 func (p *process) kill() error {
 	if err := p.cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("ending QEMU: %w", err)

@@ -13,31 +13,30 @@ import (
 	"sync"
 )
 
-// QMP is QEMU's monitor: one JSON object per line, commands with an id, and
-// events between the answers. It is written here because the one library for
-// it brings a reconnecting monitor, code generated for another version of QEMU
-// and no timeouts. Its methods may be called from anywhere.
+// QMP is a client for QEMU's monitor. The protocol has one JSON object per line: commands and responses with an ID,
+// interleaved with events. It is implemented here because the only library has a reconnecting monitor, code generated
+// for another QEMU version, and no timeouts. Its methods are safe for concurrent use.
 //
-// Its goroutine reads until the connection ends, which the end of QEMU does.
+// A goroutine reads from the connection until QEMU exits.
 type QMP struct {
 	conn io.ReadWriteCloser
 	mu   struct {
 		sync.Mutex
 		id      int
-		pending map[int]chan answer // each takes one answer, which the reader sends; never closed
+		pending map[int]chan answer // each receives one response from the reader; never closed
 		events  []Event
-		changed chan struct{} // closed by the reader when an event came or the connection ended
-		err     error         // why the connection ended
+		changed chan struct{} // closed by the reader on an event or on disconnection
+		err     error         // why the connection was closed
 	}
 }
 
-// Event is what QEMU says by itself.
+// Event is an asynchronous notification from QEMU.
 type Event struct {
 	Name string          `json:"event"`
 	Data json.RawMessage `json:"data"`
 }
 
-// Refusal is QEMU's answer to a command that it does not carry out.
+// Refusal is QEMU's error response to a command.
 type Refusal struct {
 	Class string `json:"class"`
 	Desc  string `json:"desc"`
@@ -45,7 +44,7 @@ type Refusal struct {
 
 func (r *Refusal) Error() string { return r.Desc }
 
-// errOver is why nothing is asked any more.
+// errOver is returned once the connection to QEMU is closed.
 var errOver = errors.New("QEMU has ended")
 
 type answer struct {
@@ -55,7 +54,7 @@ type answer struct {
 	Error  *Refusal        `json:"error"`
 }
 
-// monitor begins a conversation, and ends with the connection.
+// monitor starts a QMP session on conn. The session lasts until the connection is closed.
 func monitor(ctx context.Context, conn io.ReadWriteCloser) (*QMP, error) {
 	q := &QMP{conn: conn}
 	q.mu.pending = map[int]chan answer{}
@@ -92,7 +91,7 @@ func (q *QMP) take(a answer) {
 		q.announceLocked()
 		return
 	}
-	// The greeting has no id, and nobody waits for it.
+	// QEMU's greeting has no ID and is ignored.
 	if c := q.mu.pending[a.ID]; c != nil {
 		delete(q.mu.pending, a.ID)
 		c <- a
@@ -115,8 +114,8 @@ func (q *QMP) announceLocked() {
 	q.mu.changed = make(chan struct{})
 }
 
-// Execute gives a command and waits for its answer, which it decodes into
-// result unless that is nil. A refusal is a *Refusal.
+// Execute sends a command and waits for the response, which it decodes into result unless that is nil. An error from
+// QEMU is a *Refusal.
 func (q *QMP) Execute(ctx context.Context, command string, arguments object, result any) error {
 	a, err := q.ask(ctx, command, arguments)
 	if err == nil && a.Error != nil {
@@ -172,14 +171,14 @@ func (q *QMP) ask(ctx context.Context, command string, arguments object) (answer
 	}
 }
 
-// Mark is how many events there were so far, for Await.
+// Mark returns the number of events so far, for use with Await.
 func (q *QMP) Mark() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.mu.events)
 }
 
-// Await waits for an event that matches, among those that came since a Mark.
+// Await waits for a matching event that arrived after mark.
 func (q *QMP) Await(ctx context.Context, mark int, matches func(Event) bool) (Event, error) {
 	for {
 		q.mu.Lock()

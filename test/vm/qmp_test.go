@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// fakeQEMU answers on a monitor until the test ends: answer gives the lines
-// for a command; nil ends the connection.
+// fakeQEMU serves a fake monitor until the test finishes. answer returns the response lines for a command, or nil to
+// close the connection.
 func fakeQEMU(t *testing.T, answer func(command string, id int) []string) *QMP {
 	t.Helper()
 	mine, theirs := net.Pipe()
@@ -53,7 +53,7 @@ func TestQMP(t *testing.T) {
 		switch command {
 		case "query-status":
 			return []string{fmt.Sprintf(`{"return": {"status": "running"}, "id": %d}`, id)}
-		case "device_del": // the event comes before the answer
+		case "device_del": // the event precedes the response
 			return []string{`{"event": "DEVICE_DELETED", "data": {"device": "data"}}`, fmt.Sprintf(`{"return": {}, "id": %d}`, id)}
 		case "system_reset":
 			return []string{fmt.Sprintf(`{"error": {"class": "GenericError", "desc": "not now"}, "id": %d}`, id)}
@@ -76,8 +76,7 @@ func TestQMP(t *testing.T) {
 	if _, err := q.Await(ctx, mark, deleted); err != nil {
 		t.Errorf("an event that came already: %v", err)
 	}
-	// The end of QEMU reaches who waits for an answer, for an event, and who
-	// asks later.
+	// After QEMU exits, a pending command, Await and later commands all return errOver.
 	if err := q.Execute(ctx, "end", nil, nil); !errors.Is(err, errOver) {
 		t.Errorf("error %v, want %v", err, errOver)
 	}

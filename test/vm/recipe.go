@@ -5,13 +5,13 @@ package vm
 
 import (
 	"crypto/sha256"
-	_ "embed" // the scripts of the recipe
+	_ "embed" // for the recipe's scripts
 	"encoding/hex"
 	"fmt"
 	"strings"
 )
 
-// The image's distribution, and what is in it beside its essential packages.
+// suite is the image's Debian release. packages are installed in addition to the essential packages.
 const suite = "bookworm"
 
 var packages = []string{
@@ -20,27 +20,28 @@ var packages = []string{
 	"util-linux", "fdisk", "e2fsprogs", "xfsprogs", "dmsetup", "google-guest-agent",
 }
 
-// essentialScript runs before the packages are there: the kernel's package
-// makes the initrd, and finds its configuration.
+// essentialScript runs before the packages are installed, so that the initrd's configuration exists when the kernel
+// package builds the initrd.
 //
 //go:embed recipe/essential.sh
 var essentialScript string
 
-// customizeScript runs in the end.
+// customizeScript is the last step of the image build.
 //
 //go:embed recipe/customize.sh
 var customizeScript string
 
-// Of the root file system.
+// The label and size of the root file system.
 const (
 	rootLabel = "root"
 	rootSize  = 4 * GiB // sparse
 )
 
-// recipeVersion counts changes of how an image is made of the rest.
+// recipeVersion is part of the cache key. Increment it when the build changes in a way that the other inputs do not
+// reflect.
 const recipeVersion = 2
 
-// bootstrap is the command line of mmdebstrap that fills a directory.
+// bootstrap returns the arguments with which mmdebstrap fills the directory root.
 func bootstrap(scripts, root string) []string {
 	return []string{
 		"--quiet", "--variant=apt", "--format=directory",
@@ -53,7 +54,7 @@ func bootstrap(scripts, root string) []string {
 	}
 }
 
-// recipeHash names the image.
+// recipeHash returns the image's cache key.
 func recipeHash() string {
 	h := sha256.New()
 	fmt.Fprintf(h, "%d\n%q\n%q\n%q\n%q\n%d\n", recipeVersion, bootstrap("", ""), essentialScript, customizeScript, rootLabel, rootSize)

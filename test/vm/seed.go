@@ -18,26 +18,25 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// User is who logs in: without a password, in by key only, and sudo asks for none.
+// User is the guest's login user. It authenticates by key only and has passwordless sudo.
 const User = "ops"
 
 // userID is User's uid and gid in the image.
 const userID = 1000
 
-// The guest's side of the wire that only SSH from the test comes in by.
+// The guest's interface for SSH connections from the test.
 const (
 	sshMAC  = "52:54:00:4d:01:01"
 	sshAddr = "10.0.2.15/24" // what QEMU's user networking expects
 )
 
-// kernelLine: MODULES in the initrd find the root file system by its label;
-// the console is the serial line.
+// kernelLine is the kernel's command line. The initrd finds the root file system by its label, and the console is on
+// the serial port.
 const kernelLine = "root=LABEL=" + rootLabel + " rw console=ttyS0 loglevel=4 net.ifnames=0 mitigations=off panic=-1 systemd.show_status=1"
 
-// seed is what tells one machine from another of the same image. It gets there
-// in the initrd, as /seed.tar, and is unpacked over the root file system
-// before systemd starts: no further disk that a guest could take for data, and
-// no agent inside.
+// seed holds what distinguishes a machine from others with the same image. It is delivered as /seed.tar in the initrd
+// and unpacked over the root file system before systemd starts. This needs no agent in the guest, and no extra disk
+// that could be mistaken for a data disk.
 type seed struct {
 	name      string
 	machineID string
@@ -48,9 +47,9 @@ type seed struct {
 	cloud     *Cloud
 }
 
-// key is one pair of keys for SSH.
+// key is an SSH key pair.
 type key struct {
-	private []byte // PEM, OpenSSH's
+	private []byte // PEM in OpenSSH format
 	public  ssh.PublicKey
 	signer  ssh.Signer
 }
@@ -93,7 +92,7 @@ func newSeed(c Config) (seed, error) {
 }
 
 type seedFile struct {
-	name string // a directory where it ends with a slash
+	name string // a trailing slash denotes a directory
 	mode int64
 	user int
 	text string
@@ -122,10 +121,10 @@ func (s seed) files() []seedFile {
 	return append(files, seedFile{"etc/hosts", 0o644, 0, hosts})
 }
 
-// cloudLine is on the kernel's command line of a guest of Compute Engine: Google's agent runs there alone.
+// cloudLine is the kernel parameter that marks a Compute Engine guest. Google's guest agent runs only if it is present.
 const cloudLine = "holdfast.cloud"
 
-// files are those of a guest of Compute Engine. Google's agent makes users and host keys itself.
+// files returns the seed files of a Compute Engine guest. Google's guest agent creates the users and host keys.
 func (c *Cloud) files(name string) []seedFile {
 	return []seedFile{
 		{"etc/systemd/network/20-lan.network", 0o644, 0, networkUnit(c.MAC, c.Address.String()) + "Gateway=" + c.Gateway.String() + "\n"},
@@ -137,7 +136,7 @@ func networkUnit(mac, addr string) string {
 	return "[Match]\nMACAddress=" + mac + "\n\n[Network]\nAddress=" + addr + "\nLinkLocalAddressing=no\nIPv6AcceptRA=no\n"
 }
 
-// archive is the tar of the files.
+// archive returns the seed files as a tar archive.
 func (s seed) archive() ([]byte, error) {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
@@ -159,8 +158,8 @@ func (s seed) archive() ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// writeInitrd writes the image's initrd with the seed before it: the kernel
-// unpacks one cpio archive after the other. There is a private key in it.
+// writeInitrd writes the seed followed by the image's initrd, since the kernel unpacks concatenated cpio archives in
+// order. The file contains a private key.
 func (s seed) writeInitrd(path, image string) error {
 	archive, err := s.archive()
 	if err != nil {
@@ -179,9 +178,8 @@ func (s seed) writeInitrd(path, image string) error {
 	return nil
 }
 
-// cpio writes an archive of one file in the format "newc", the kernel's: a
-// magic, then thirteen numbers of eight hexadecimal digits, then name and
-// content, each filled up to a multiple of four.
+// cpio writes a single-file archive in the kernel's "newc" format. Each entry has a magic number, thirteen numbers of
+// eight hexadecimal digits, and then the name and the content, each padded to a multiple of four bytes.
 //
 //	070701 inode mode uid gid links mtime size major minor rmajor rminor namesize check
 func cpio(b *bytes.Buffer, name string, content []byte) {

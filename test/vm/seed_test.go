@@ -15,8 +15,8 @@ import (
 	"testing"
 )
 
-// TestSeed unpacks an initrd as the kernel does, and looks at what a machine
-// gets: secrets that only their owner reads, and nothing that another has too.
+// TestSeed unpacks an initrd as the kernel does. It checks that private keys are readable only by their owner, and that
+// two machines get different identities.
 func TestSeed(t *testing.T) {
 	var n Network
 	a, err := newSeed(Config{Name: "a", Network: &n})

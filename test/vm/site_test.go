@@ -23,24 +23,24 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
-// site is three machines on one network, each with a data disk of another kind and a
-// side disk, and the working directory whose configuration makes them a cluster.
+// site is three machines on one network, each with a side disk and a different kind of data disk, and the Terraform
+// working directory that configures them as a cluster.
 type site struct {
 	network Network
 	nodes   []*node // a, b, c
 	tf      *terraform.Dir
 }
 
-// node is one machine, and the ways from the test to what runs on it.
+// node is one machine, with clients for its engine and its agent.
 type node struct {
 	*Machine
-	// tunnel carries requests: a command that is given up does not cut it.
+	// tunnel carries API requests. It is a separate connection, so canceling a command does not close it.
 	tunnel *Shell
 	api    *api.Client
 	agent  *agentapi.Client
 }
 
-// Of the disks of every machine.
+// The disks of every machine.
 const (
 	dataSerial = "data"
 	sideSerial = "side"
@@ -48,7 +48,7 @@ const (
 	sideSize   = 25 * GiB
 )
 
-// newSite starts the machines. What they did last is shown where the test fails.
+// newSite starts the machines. If the test fails, their recent logs are printed.
 func newSite(t *testing.T) *site {
 	t.Helper()
 	s := &site{}
@@ -87,10 +87,10 @@ func newNode(t *testing.T, m *Machine) *node {
 	return n
 }
 
-// askMax is for one question.
+// askMax is the timeout of one request.
 const askMax = 15 * time.Second
 
-// store is what the engine says of the node's one store.
+// store returns the engine's status of the node's only store.
 func (n *node) store(ctx context.Context) (api.Store, error) {
 	ctx, cancel := context.WithTimeout(ctx, askMax)
 	defer cancel()
@@ -107,7 +107,7 @@ func (n *node) store(ctx context.Context) (api.Store, error) {
 	return s.Stores[0], nil
 }
 
-// dialAgent connects to the agent's socket, which is root's, as the provider does.
+// dialAgent connects to the agent's root-owned socket through sudo, as the provider does.
 func (n *node) dialAgent(ctx context.Context) (net.Conn, error) {
 	session, err := n.tunnel.session(ctx)
 	if err != nil {
@@ -172,7 +172,7 @@ func (s *site) leader(t *testing.T) *node {
 	return found
 }
 
-// follower is a node that does not lead.
+// follower returns a node that is not the leader.
 func (s *site) follower(t *testing.T) *node {
 	t.Helper()
 	l := s.leader(t)
@@ -184,12 +184,12 @@ func (s *site) follower(t *testing.T) *node {
 	return nil
 }
 
-// node is the one of this name.
+// node returns the node with the given name.
 func (s *site) node(name string) *node {
 	return s.nodes[slices.IndexFunc(s.nodes, func(n *node) bool { return n.Name == name })]
 }
 
-// well waits until one node leads, the others follow it, and every log is written to
+// well waits until the cluster is healthy: one node is the leader, the others are followers, and every log writes to
 // its data disk.
 func (s *site) well(t *testing.T) {
 	t.Helper()
@@ -217,7 +217,7 @@ func (s *site) well(t *testing.T) {
 	}, &why)
 }
 
-// all does the same with every machine at once.
+// all calls do for every node concurrently and waits for the calls.
 func (s *site) all(do func(n *node)) {
 	var wg sync.WaitGroup
 	for _, n := range s.nodes {
@@ -226,7 +226,7 @@ func (s *site) all(do func(n *node)) {
 	wg.Wait()
 }
 
-// boot gives a machine its power back.
+// boot powers on a machine and waits for SSH.
 func (n *node) boot(t *testing.T) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), bootMax)
@@ -239,7 +239,7 @@ func (n *node) boot(t *testing.T) {
 	t.Logf("%s boots in %s", n.Name, time.Since(began).Round(time.Second))
 }
 
-// cutPower cuts it.
+// cutPower powers off a machine and closes its tunnel.
 func (n *node) cutPower(t *testing.T) {
 	t.Helper()
 	if err := n.PowerOff(); err != nil {
@@ -248,13 +248,13 @@ func (n *node) cutPower(t *testing.T) {
 	n.tunnel.Drop()
 }
 
-// property is one of systemd's of a unit.
+// property returns a property of a systemd unit.
 func (n *node) property(t *testing.T, unit, name string) string {
 	t.Helper()
 	return sh(t, n.Machine, "systemctl show -P "+name+" "+unit)
 }
 
-// tell shows what the machines did last.
+// tell logs the machines' units, mounts, journals and consoles, and terraform's progress.
 func (s *site) tell(t *testing.T) {
 	const last = `sudo systemctl --no-pager --plain --no-legend list-units 'holdfast*' 'srv-*'
 findmnt -rn -t ext4,xfs

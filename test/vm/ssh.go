@@ -19,19 +19,19 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// ErrHostKey is returned where another host than the guest answers.
+// ErrHostKey is returned if the server's host key is not the expected one.
 var ErrHostKey = errors.New("the host key is not the machine's")
 
-// Login is what a Shell logs in with.
+// Login holds the connection settings of a Shell.
 type Login struct {
 	Address string // host and port
 	// Current, if set, returns the address for each new connection. An empty result means Address.
 	Current func(context.Context) string
 	User    string
 	Signer  ssh.Signer
-	// HostKey is the only one that is trusted; nil trusts whoever answers.
+	// HostKey is the only trusted host key. If it is nil, any key is accepted.
 	HostKey ssh.PublicKey
-	// Explain adds to an error what else is known; nil adds what was done.
+	// Explain adds context to an error. If it is nil, errors include only the address and the action.
 	Explain func(doing string, err error) error
 }
 
@@ -42,17 +42,17 @@ func (l Login) address(ctx context.Context) string {
 	return cmp.Or(l.Current(ctx), l.Address)
 }
 
-// Shell runs commands in a machine, over one connection that is made
-// again where it broke. A command is never run again by itself.
+// Shell runs commands on a machine over a single SSH connection, and reconnects when the connection breaks. It never
+// retries a command.
 type Shell struct {
 	login Login
 	mu    struct {
 		sync.Mutex
-		client *ssh.Client // nil until asked, and after a Drop
+		client *ssh.Client // nil before the first use and after Drop
 	}
 }
 
-// NewShell returns a shell that has asked nothing yet.
+// NewShell returns a shell that connects on first use.
 func NewShell(l Login) *Shell {
 	if l.Explain == nil {
 		l.Explain = func(doing string, err error) error { return fmt.Errorf("%s: %s: %w", l.Address, doing, err) }
@@ -60,22 +60,23 @@ func NewShell(l Login) *Shell {
 	return &Shell{login: l}
 }
 
-// newShell is one of User.
+// newShell returns a shell that logs in to m as User.
 func newShell(m *Machine) *Shell {
 	return NewShell(Login{Address: m.SSHAddr(), User: User, Signer: m.seed.client.signer, HostKey: m.HostKey(), Explain: m.wrap})
 }
 
-// handshakeMax is for emulated processors that boot meanwhile.
+// handshakeMax is long enough for a booting guest on an emulated CPU.
 const handshakeMax = 20 * time.Second
 
-// greeting waits until an sshd says its name. QEMU accepts a connection before the guest does, and asks a guest that
-// boots for it again after longer and longer times: what was begun later is answered earlier.
+// greeting waits until sshd sends its banner. QEMU accepts a connection before the guest does, and retries towards a
+// booting guest with growing delays. A later connection may therefore succeed sooner, so greeting opens a new one every
+// second.
 func greeting(ctx context.Context, addr string) error {
 	var asked sync.WaitGroup
 	defer asked.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	heard := make(chan struct{}, 1) // the first
+	heard := make(chan struct{}, 1) // signals the first success
 	ask := func() {
 		dialer := net.Dialer{Timeout: handshakeMax}
 		conn, err := dialer.DialContext(ctx, "tcp", addr)
@@ -84,7 +85,7 @@ func greeting(ctx context.Context, addr string) error {
 		}
 		defer func() { _ = conn.Close() }()
 		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-		_ = conn.SetReadDeadline(time.Now().Add(handshakeMax)) // without one it is closed in the end
+		_ = conn.SetReadDeadline(time.Now().Add(handshakeMax)) // if this fails, cancellation still closes the connection
 		if n, _ := conn.Read(make([]byte, 1)); n == 0 {
 			return
 		}
@@ -107,13 +108,13 @@ func greeting(ctx context.Context, addr string) error {
 	}
 }
 
-// Run runs a command of the user's shell and returns its standard output. What it
-// said on standard error is in the error.
+// Run runs a command in the user's shell and returns its standard output. On failure, the error includes its standard
+// error.
 func (s *Shell) Run(ctx context.Context, command string) (string, error) {
 	return s.RunInput(ctx, command, nil)
 }
 
-// RunInput is Run with something on standard input.
+// RunInput is like Run, with input as the command's standard input.
 func (s *Shell) RunInput(ctx context.Context, command string, input io.Reader) (string, error) {
 	out, err := s.run(ctx, command, input)
 	if err != nil {
@@ -130,7 +131,7 @@ func (s *Shell) run(ctx context.Context, command string, input io.Reader) (strin
 	defer func() { _ = session.Close() }()
 	var stdout, stderr bytes.Buffer
 	session.Stdin, session.Stdout, session.Stderr = input, &stdout, &stderr
-	// A guest that hangs answers nothing: only the connection can be closed.
+	// A hung guest does not respond, so the only way to cancel is to close the connection.
 	stop := context.AfterFunc(ctx, s.Drop)
 	err = session.Run(command)
 	if !stop() && err != nil {
@@ -145,7 +146,7 @@ func (s *Shell) run(ctx context.Context, command string, input io.Reader) (strin
 	return stdout.String(), fmt.Errorf("%w: %s", err, cmp.Or(tail(stderr.String(), 20), tail(stdout.String(), 5)))
 }
 
-// Upload writes a file of the guest, whole or not at all, as root.
+// Upload atomically writes a file in the guest, as root.
 func (s *Shell) Upload(ctx context.Context, name string, mode uint32, content io.Reader) error {
 	temp := path.Join(path.Dir(name), "."+path.Base(name)+".new")
 	_, err := s.RunInput(ctx, fmt.Sprintf("sudo sh -c %s", Quote(fmt.Sprintf(
@@ -153,8 +154,7 @@ func (s *Shell) Upload(ctx context.Context, name string, mode uint32, content io
 	return err
 }
 
-// Dial connects from inside the guest: to an address of its loopback, or of
-// its Network.
+// Dial connects from inside the guest to an address on its loopback interface or its Network.
 func (s *Shell) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	client, err := s.connect(ctx)
 	if err != nil {
@@ -162,7 +162,7 @@ func (s *Shell) Dial(ctx context.Context, network, addr string) (net.Conn, error
 	}
 	conn, err := client.DialContext(ctx, network, addr)
 	if err != nil {
-		if _, ok := errors.AsType[*ssh.OpenChannelError](err); !ok { // not the machine's word: the connection is broken
+		if _, ok := errors.AsType[*ssh.OpenChannelError](err); !ok { // not a rejection by the guest, so the connection is broken
 			s.Drop()
 		}
 		return nil, s.login.Explain("connecting to "+addr, err)
@@ -181,7 +181,7 @@ func (s *Shell) session(ctx context.Context) (*ssh.Session, error) {
 	if err == nil {
 		return session, nil
 	}
-	// The guest was started again, or its sshd: nothing of the command ran yet.
+	// The guest or its sshd has restarted. The command has not started yet, so it is safe to reconnect.
 	s.Drop()
 	if client, err = s.connect(ctx); err != nil {
 		return nil, err
@@ -200,7 +200,7 @@ func (s *Shell) connect(ctx context.Context) (*ssh.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	// QEMU accepts before the guest does: the handshake is what counts.
+	// QEMU accepts connections before the guest does, so the handshake needs its own deadline.
 	if err := conn.SetDeadline(time.Now().Add(handshakeMax)); err != nil {
 		_ = conn.Close()
 		return nil, err
@@ -225,7 +225,7 @@ func (s *Shell) config() *ssh.ClientConfig {
 	c := &ssh.ClientConfig{
 		User:            s.login.User,
 		Auth:            []ssh.AuthMethod{ssh.PublicKeys(s.login.Signer)},
-		HostKeyCallback: ssh.InsecureIgnoreHostKey(), //nolint:gosec // where nobody pins a key
+		HostKeyCallback: ssh.InsecureIgnoreHostKey(), //nolint:gosec // only if no host key is pinned
 	}
 	if pinned != nil {
 		c.HostKeyAlgorithms = []string{pinned.Type()}
@@ -239,7 +239,7 @@ func (s *Shell) config() *ssh.ClientConfig {
 	return c
 }
 
-// Drop ends the connection, and with it whatever runs over it.
+// Drop closes the connection, which aborts all commands and tunnels on it.
 func (s *Shell) Drop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -249,5 +249,5 @@ func (s *Shell) Drop() {
 	}
 }
 
-// Quote makes one word of the shell out of any text.
+// Quote quotes text as a single shell word.
 func Quote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// fakeGuest is an sshd that answers each command with its name and what came
-// in, and fails those that begin with "false". It ends with the test.
+// fakeGuest starts an SSH server that echoes each command and its input, and fails commands that start with "false". It
+// stops when the test finishes.
 func fakeGuest(t *testing.T, hostKey, client key) (port int) {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -74,8 +74,8 @@ func serve(conn net.Conn, config *ssh.ServerConfig) {
 	}
 }
 
-// TestShell pins the host key. Seen to fail with the comparison in config
-// taken out.
+// TestShell checks that Shell runs commands and pins the host key. It fails if the comparison in Shell.config is
+// removed.
 func TestShell(t *testing.T) {
 	s, err := newSeed(Config{Name: "a"})
 	if err != nil {

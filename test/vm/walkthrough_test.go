@@ -14,15 +14,14 @@ import (
 // stalls runs a script of the walkthrough on a node.
 func (n *node) stalls(t *testing.T, script string, l *traffic.Traffic) ([]walkthrough.Interval, []walkthrough.Sample) {
 	t.Helper()
-	shell := newShell(n.Machine) // its own connection, which lasts for as long as the script
+	shell := newShell(n.Machine) // a separate connection for the duration of the script
 	defer shell.Drop()
 	return walkthrough.Node{Name: n.Name, Shell: shell, Numbers: lsblkOf(t, n.Machine)[dataSerial].MajMin, Store: n.store}.Run(t, script, l)
 }
 
-// testTransientStalls runs wal-flip.sh on the leader: of each stall that is shorter than
-// max_sync_duration the log goes to the side disk and comes back, counted, for about
-// as long as the stall; writes go on all the while. The last one is just as long as
-// max_sync_duration, and may end either way.
+// testTransientStalls runs wal-flip.sh on the leader. For each stall shorter than max_sync_duration, the log must
+// switch to the side disk for about the length of the stall and switch back, and writes must continue. The last stall
+// lasts exactly max_sync_duration, so the engine may or may not exit.
 func (s *site) testTransientStalls(t *testing.T) {
 	n := s.leader(t)
 	l := drive(t, s, "flip/")
@@ -36,11 +35,11 @@ func (s *site) testTransientStalls(t *testing.T) {
 	s.tf.Settles(t)
 }
 
-// testLongStall100 runs long-stall.sh on a follower: after max_sync_duration the node
-// goes down, the cluster goes on, and the node comes back by itself.
+// testLongStall100 runs long-stall.sh on a follower. The node must go down after max_sync_duration and recover
+// automatically, while the cluster keeps serving.
 //
-// Its engine is one that found a log. Seen to fail, on a node whose engine the last stall had ended, before
-// logstore.Open dropped the pages of the engine before: what was written to its segments was not held up.
+// The engine is restarted first, so that it opens an existing log. The test fails if logstore.Open does not drop the
+// previous engine's cached pages, because the stall then does not delay writes to the existing segments.
 func (s *site) testLongStall100(t *testing.T) {
 	n := s.follower(t)
 	sh(t, n.Machine, "sudo systemctl restart "+engineName)

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package wait waits in tests for what happens outside of the process: on machines, in programs.
+// Package wait polls in tests for conditions outside the test process, such as on machines or in other processes.
 package wait
 
 import (
@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Within asks until the answer is yes, and ends the test when it is not after a bound. why, where it is given, says
-// in the end why the answer is still no.
+// Within polls yes until it returns true, and fails the test if that takes longer than bound. On timeout, it logs the
+// strings that why points to, which yes may update to explain the failure.
 func Within(t *testing.T, bound time.Duration, what string, yes func() bool, why ...*string) {
 	t.Helper()
 	began := time.Now()

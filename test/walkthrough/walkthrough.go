@@ -1,8 +1,9 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package walkthrough runs on machines what CockroachDB's walkthrough of WAL failover does there. Its two scripts are here
-// with another unit's name, and ended after the last "Unstalling"; when they run they get the disk's numbers, too.
+// Package walkthrough runs CockroachDB's walkthrough of WAL failover on test machines. It contains the walkthrough's
+// two scripts, changed to use another unit name and to exit after the last "Unstalling". The data disk's device numbers
+// are substituted at run time.
 package walkthrough
 
 import (
@@ -30,7 +31,7 @@ const (
 	Long = "long-stall.sh"
 )
 
-// numbersInScript are the data disk's in the scripts.
+// numbersInScript is the data disk's major:minor as it appears in the scripts.
 const numbersInScript = "259:0"
 
 // Interval is one stall of a script.
@@ -38,8 +39,8 @@ type Interval struct{ From, To time.Time }
 
 func (i Interval) Length() time.Duration { return i.To.Sub(i.From) }
 
-// intervals reads what a script printed, by its dates. A line without one before it
-// was printed just before the end.
+// intervals parses a script's output into stalls, using the dates that it printed. An "Unstalling" line without a
+// preceding date gets the time end.
 func intervals(out string, end time.Time) ([]Interval, error) {
 	var all []Interval
 	var at time.Time
@@ -72,14 +73,14 @@ func intervals(out string, end time.Time) ([]Interval, error) {
 	return all, nil
 }
 
-// Sample is what a node said of its log at one time.
+// Sample is a node's failover status at one point in time.
 type Sample struct {
 	At       time.Time
-	Failover *api.Failover // nil where it did not answer
-	writes   int           // of the cluster's clients, acknowledged by then
+	Failover *api.Failover // nil if the node did not respond
+	writes   int           // writes acknowledged to the cluster's clients so far
 }
 
-// Shell is a way to a machine, a test/vm.Shell.
+// Shell runs commands on a machine. It is implemented by vm.Shell.
 type Shell interface {
 	Run(ctx context.Context, command string) (string, error)
 	Upload(ctx context.Context, name string, mode uint32, content io.Reader) error
@@ -88,7 +89,7 @@ type Shell interface {
 // Node is a machine whose data disk hangs.
 type Node struct {
 	Name    string
-	Shell   Shell  // for this alone: the script runs in it to its end
+	Shell   Shell  // a dedicated connection, which the script occupies until it exits
 	Numbers string // major:minor of the data disk
 	Store   func(context.Context) (api.Store, error)
 }
@@ -102,11 +103,12 @@ func (n Node) sample(ctx context.Context, l *traffic.Traffic) Sample {
 	return s
 }
 
-// forgets is how long a relapse is remembered: a log that fails over again within it stays on the side for
-// twice as long as the last time.
+// forgets is how long a log remembers a failover. If it fails over again within this time, it stays on the side disk
+// twice as long as before.
 const forgets = time.Minute
 
-// settle waits until what the log met before is forgotten: how long it stays on the side after a stall is the stall's alone then.
+// settle waits until the log has forgotten earlier failovers, so that its time on the side disk depends only on the
+// next stall.
 func (n Node) settle(t *testing.T) {
 	t.Helper()
 	wait.Within(t, 5*time.Minute, n.Name+" has not switched for "+forgets.String(), func() bool {
@@ -114,7 +116,7 @@ func (n Node) settle(t *testing.T) {
 		if err != nil || st.Failover.LastSwitch == nil {
 			return err == nil
 		}
-		out, err := n.Shell.Run(t.Context(), "date +%s") // its clock is not the test's
+		out, err := n.Shell.Run(t.Context(), "date +%s") // the node's clock differs from the test's
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -126,9 +128,8 @@ func (n Node) settle(t *testing.T) {
 	})
 }
 
-// Run runs a script on a node, as root, to its end, and asks the node
-// all the while how its log does. The last sample is of a log that has gone back to its
-// data disk, or of an engine that was started again.
+// Run runs a script on a node as root, and samples the node's failover status until the script exits. The last sample
+// is taken after the log has returned to its data disk or the engine has restarted.
 func (n Node) Run(t *testing.T, script string, l *traffic.Traffic) ([]Interval, []Sample) {
 	t.Helper()
 	b, err := scripts.ReadFile(script)
@@ -142,7 +143,7 @@ func (n Node) Run(t *testing.T, script string, l *traffic.Traffic) ([]Interval, 
 	n.settle(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	samples := []Sample{n.sample(ctx, l)} // before any stall, whatever the two clocks say
+	samples := []Sample{n.sample(ctx, l)} // precedes every stall, regardless of clock skew
 	var asking sync.WaitGroup
 	asking.Go(func() {
 		tick := time.NewTicker(500 * time.Millisecond)
@@ -176,7 +177,7 @@ func lastSwitch(f *api.Failover) string {
 	return "; " + f.LastSwitch.Reason
 }
 
-// WritesIn is how many writes arrived in an Interval.
+// WritesIn returns the number of writes acknowledged during i.
 func WritesIn(samples []Sample, i Interval) int {
 	first, last := -1, 0
 	for _, s := range samples {
@@ -190,7 +191,8 @@ func WritesIn(samples []Sample, i Interval) int {
 	return last - max(first, 0)
 }
 
-// failoverBefore is the last answer before a time; the first sample is before any. nil where there was none.
+// failoverBefore returns the last status sampled before t, or nil if the node had not responded. The first sample
+// always counts as before t.
 func failoverBefore(samples []Sample, t time.Time) *api.Failover {
 	found := samples[0].Failover
 	for _, s := range samples[1:] {
@@ -201,9 +203,9 @@ func failoverBefore(samples []Sample, t time.Time) *api.Failover {
 	return found
 }
 
-// Flips says of each stall of Flip, which was shorter than max_sync_duration, that the log went to the side disk and came back,
-// counted, for about as long as the stall, and that writes went on all the while. The last one is just as long as
-// max_sync_duration, and may end either way: survived is whether the engine is the same as before.
+// Flips checks the result of the Flip script. For each stall shorter than max_sync_duration, the log must have switched
+// to the side disk for about the length of the stall and switched back, and writes must have continued. The last stall
+// lasts exactly max_sync_duration, so the engine may have exited. survived is true if it did not.
 func Flips(t *testing.T, stalls []Interval, samples []Sample, survived bool) {
 	t.Helper()
 	if len(stalls) != 3 {
@@ -224,7 +226,7 @@ func Flips(t *testing.T, stalls []Interval, samples []Sample, survived bool) {
 		}
 		if i == len(stalls)-1 && !survived {
 			t.Logf("stall of %s: the engine was started again, %d writes meanwhile", stall.Length(), writes)
-			break // its counters began anew
+			break // the restart reset its counters
 		}
 		switches := int(after.SwitchCount) - int(before.SwitchCount)
 		aside := time.Duration(after.SecondaryDurationNS - before.SecondaryDurationNS)

@@ -22,16 +22,17 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// released is one package as it was declared.
+// released holds the declarations of one package at the time of the release.
 type released struct {
 	path string
 	file *ast.File
 }
 
-// compare lists what the packages of the module in dir no longer offer of what text declares.
+// compare returns the incompatible changes between the declarations in text and the module in dir, and the number of
+// packages compared.
 //
-// Each declaration is checked against today's other packages, as a program that was written for
-// the release would be: a type that has moved and left an alias is the same type.
+// Each released package is type-checked against the current versions of the other packages, as a program written for
+// the release would be. A type that has moved and left an alias therefore counts as the same type.
 func compare(dir, text string) (gone []string, count int, err error) {
 	fset := token.NewFileSet()
 	old, imports, err := parse(fset, text)
@@ -59,7 +60,7 @@ func compare(dir, text string) (gone []string, count int, err error) {
 	return gone, len(old), nil
 }
 
-// parse reads what declare wrote. imports are those outside the packages that it declares.
+// parse parses the output of declare. imports lists the imported packages that the text does not declare itself.
 func parse(fset *token.FileSet, text string) (all []released, imports []string, err error) {
 	outside := map[string]bool{}
 	for i, section := range strings.Split("\n"+text, "\n"+header) {
@@ -89,7 +90,7 @@ func parse(fset *token.FileSet, text string) (all []released, imports []string, 
 	return all, slices.Sorted(maps.Keys(outside)), nil
 }
 
-// today gives a released package the present ones of the others.
+// today is a types.Importer that returns the current version of each package.
 type today map[string]*packages.Package
 
 func (i today) Import(path string) (*types.Package, error) {
@@ -103,7 +104,7 @@ func changes(fset *token.FileSet, r released, now *types.Package, all map[string
 	conf := types.Config{
 		Importer:         today(all),
 		IgnoreFuncBodies: true,
-		Error: func(err error) { // a name of another package that it was written with
+		Error: func(err error) { // the release refers to a name that another package has lost
 			if e, ok := errors.AsType[types.Error](err); ok && !e.Soft { // a generic function without a body is a soft error
 				gone = append(gone, e.Msg)
 			}
@@ -126,8 +127,7 @@ func changes(fset *token.FileSet, r released, now *types.Package, all map[string
 	return append(gone, keys(old, now)...)
 }
 
-// grown reports whether a constant that is a set of bits has got more of them: for apidiff it
-// has another value.
+// grown reports whether a bit mask constant has only gained bits, which apidiff reports as a changed value.
 func grown(old, now types.Object) bool {
 	before, ok1 := old.(*types.Const)
 	after, ok2 := now.(*types.Const)
@@ -142,8 +142,8 @@ func grown(old, now types.Object) bool {
 	return ok1 && ok2 && bits.OnesCount64(a) > 1 && a&b == a
 }
 
-// movedTypes are the types that old declares and of which now has an alias alone, with their names
-// here.
+// movedTypes returns the types that old declares and that now only aliases. It maps each type in its new package to its
+// name in this one.
 func movedTypes(old, now *types.Package) map[*types.TypeName]string {
 	moved := map[*types.TypeName]string{}
 	for _, name := range old.Scope().Names() {
@@ -159,8 +159,8 @@ func movedTypes(old, now *types.Package) map[*types.TypeName]string {
 	return moved
 }
 
-// rehoused is a package as if the types that moved were declared in it: apidiff takes a type of another
-// package for another type.
+// rehoused returns a copy of now that declares the moved types itself, because apidiff treats types from different
+// packages as different.
 func rehoused(now *types.Package, moved map[*types.TypeName]string, all map[string]*packages.Package) (*types.Package, error) {
 	src, err := declaration(now, moved)
 	if err != nil {
@@ -181,18 +181,18 @@ func rehoused(now *types.Package, moved map[*types.TypeName]string, all map[stri
 	return p, errors.Join(hard...)
 }
 
-// formats are the struct tags with names that people and programs write. Which of them a name is in does
-// not matter: it may be read by another library.
+// formats are the struct tag keys that define external field names. A name may move between them, because another
+// library may read it.
 var formats = []string{"json", "mapstructure", "yaml"}
 
-// keys lists the names in JSON and configuration files that exported types have lost: for
-// apidiff a field that is called otherwise there is the same field.
+// keys lists the JSON and configuration keys that exported types have lost. apidiff does not detect changed struct
+// tags.
 func keys(old, now *types.Package) (gone []string) {
 	for _, name := range old.Scope().Names() {
 		before, ok1 := fieldsOf(old.Scope().Lookup(name))
 		after, ok2 := fieldsOf(now.Scope().Lookup(name))
 		if !ok1 || !ok2 {
-			continue // apidiff names a type that is gone, or is no struct any more
+			continue // apidiff reports types that were removed or are no longer structs
 		}
 		have := tagged(after)
 		for _, key := range slices.Sorted(maps.Keys(tagged(before))) {
@@ -212,8 +212,7 @@ func fieldsOf(obj types.Object) (*types.Struct, bool) {
 	return s, ok
 }
 
-// tagged are the names that a struct's fields have in files and answers. Those of an embedded struct
-// without a name of its own are the struct's.
+// tagged returns the external names of a struct's fields, including those of untagged embedded structs.
 func tagged(s *types.Struct) map[string]bool {
 	found := map[string]bool{}
 	for i := range s.NumFields() {

@@ -56,7 +56,7 @@ func TestChanges(t *testing.T) {
 	}
 	for _, tc := range []struct {
 		name, from, to string
-		want           string // the one change; empty: none
+		want           string // the expected change; empty if the change is compatible
 	}{
 		{name: "nothing"},
 		{name: "a function more", from: "type Kind", to: "func More() {}\ntype Kind"},
@@ -97,7 +97,7 @@ func TestChanges(t *testing.T) {
 	}
 }
 
-// A type may move to another package and leave an alias. What it has is compared there.
+// A type may move to another package and leave an alias. Its fields and methods are then compared at the new location.
 func TestMoved(t *testing.T) {
 	const (
 		before = "package p; type U struct{ A int }; type T struct{ N int; Us []U }; func (T) M(U) {}; func F(T) U { return U{} }"

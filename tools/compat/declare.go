@@ -16,12 +16,11 @@ import (
 	"strings"
 )
 
-// header begins the declarations of a package in the file.
+// header is the prefix of the line that starts each package in the file.
 const header = "-- "
 
-// declare writes, for each package that is promised, Go source that declares what it exports:
-// functions without bodies, variables without values, and one blank field for all fields that
-// are not exported.
+// declare writes Go source that declares the exported API of each public package. Functions have no bodies, variables
+// have no values, and one blank field replaces all unexported fields of a struct.
 func declare(w io.Writer, dir string) error {
 	module, all, err := load(dir)
 	if err != nil {
@@ -48,17 +47,17 @@ func declare(w io.Writer, dir string) error {
 type declarer struct {
 	pkg     *types.Package
 	moved   map[*types.TypeName]string
-	imports map[string]string        // path to the name in this file
-	todo    []*types.TypeName        // types that are not exported and can be reached
-	seen    map[*types.TypeName]bool // what was in todo
+	imports map[string]string        // import path to local name
+	todo    []*types.TypeName        // reachable unexported types that remain to be declared
+	seen    map[*types.TypeName]bool // types that have been added to todo
 	out     bytes.Buffer
 }
 
-// declaration is the source. The types that moved are those of other packages that it declares too, under
-// these names.
+// declaration returns the source for one package. The types in moved belong to other packages, but are declared in this
+// one under the given names.
 func declaration(pkg *types.Package, moved map[*types.TypeName]string) ([]byte, error) {
 	d := &declarer{pkg: pkg, moved: moved, imports: map[string]string{}, seen: map[*types.TypeName]bool{}}
-	if pkg.Name() != "main" { // of a program its path is promised
+	if pkg.Name() != "main" { // for a command, only its path is part of the API
 		for _, name := range pkg.Scope().Names() {
 			if obj := pkg.Scope().Lookup(name); obj.Exported() {
 				d.object(obj)
@@ -83,7 +82,7 @@ func declaration(pkg *types.Package, moved map[*types.TypeName]string) ([]byte, 
 	return format.Source(src.Bytes())
 }
 
-// imported is the name of another package in this file.
+// imported returns the local name of an imported package, choosing one on first use.
 func (d *declarer) imported(p *types.Package) string {
 	name, ok := d.imports[p.Path()]
 	if !ok {
@@ -96,11 +95,11 @@ func (d *declarer) imported(p *types.Package) string {
 	return name
 }
 
-// qualified is a name of another package while a type is written: only then it is known whether
-// the type has moved.
+// qualified matches the placeholder for a qualified name in a formatted type. Whether the type has moved depends on its
+// name, which a types.Qualifier does not see.
 var qualified = regexp.MustCompile("\x00([^\x00]+)\x00\\.(\\w+)")
 
-// text is a type as source. Types of this package that are not exported are declared too.
+// text formats a type as source, and queues the package's unexported types that it refers to.
 func (d *declarer) text(t types.Type) string {
 	d.reach(t, map[types.Type]bool{})
 	others := map[string]*types.Package{}
@@ -213,8 +212,8 @@ func (d *declarer) typeName(obj *types.TypeName) {
 	d.out.WriteString(strings.Join(methods, ""))
 }
 
-// fields are the exported fields and all embedded ones, which may lend others. What else there
-// is shows in a blank one, which can be compared where the struct can.
+// fields formats a struct with its exported fields and all embedded fields, which may promote others. The remaining
+// fields are replaced by one blank field that preserves whether the struct is comparable.
 func (d *declarer) fields(s *types.Struct) string {
 	var b strings.Builder
 	b.WriteString("struct {\n")
@@ -245,7 +244,7 @@ func (d *declarer) fields(s *types.Struct) string {
 	return b.String()
 }
 
-// relative is a package's path in its module, for a person.
+// relative returns a package's path relative to its module, for messages.
 func relative(module, name string) string {
 	if name == module {
 		return path.Base(name)

@@ -47,7 +47,7 @@ func load(dir string, others ...string) (module string, all map[string]*packages
 	return module, all, err
 }
 
-// promised reports whether a package of the module is for others.
+// promised reports whether a package is part of the module's public API.
 func promised(module, path string) bool {
 	rest, ok := strings.CutPrefix(path, module)
 	if !ok || rest != "" && rest[0] != '/' {

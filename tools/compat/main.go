@@ -1,13 +1,12 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Command compat compares what the packages of a module export with what they exported when
-// it was released:
+// Command compat compares the exported API of a module with that of a release:
 //
-//	compat -write -dir CHECKOUT > api.txt   declares what the released packages export
-//	compat -dir . api.txt                   names what was taken away since
+//	compat -write -dir CHECKOUT > api.txt   records the API of the release
+//	compat -dir . api.txt                   lists the incompatible changes since then
 //
-// Packages below an internal or a test folder are no part of it.
+// Packages under an internal directory or the top-level test directory are excluded.
 package main
 
 import (

@@ -119,7 +119,7 @@ func TestZoneOut(t *testing.T) {
 		rows := c.instances.AggregatedList(t.Context(), &computepb.AggregatedListInstancesRequest{Project: project, ReturnPartialSuccess: partial}, once)
 		for {
 			row, err := rows.Next()
-			if err == iterator.Done { //nolint:errorlint // as the library says
+			if err == iterator.Done { //nolint:errorlint // as the library documents
 				return names, unreachable, nil
 			}
 			if err != nil {

@@ -14,10 +14,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
-// guest takes guest attributes, or refuses them.
+// guest is a fake emulator.Guest that records guest attributes.
 type guest struct {
 	emulator.Guest
-	attributes map[string]string // nil refuses
+	attributes map[string]string // nil disables guest attributes
 }
 
 func (g guest) SetAttribute(namespace, key, value string) bool {
@@ -92,7 +92,8 @@ func TestRead(t *testing.T) {
 	}
 }
 
-// TestWait: who has what is there is answered when that changes, and who has something older at once.
+// TestWait checks that a request with the current ETag blocks until the metadata changes, and that one with an older
+// ETag returns immediately.
 func TestWait(t *testing.T) {
 	var s Server
 	s.Set(loopback, machine(guest{}, "ops:one"))
@@ -103,12 +104,12 @@ func TestWait(t *testing.T) {
 	if !strings.Contains(text, "ops:one") {
 		t.Fatal(text)
 	}
-	answers := make(chan string, 1) // one
+	answers := make(chan string, 1) // receives the response from the goroutine below
 	go func() {
 		_, text, _ := ask(t, url+tag, "GET", "", true)
 		answers <- text
 	}()
-	s.Set(loopback, machine(guest{}, "ops:one")) // nothing differs
+	s.Set(loopback, machine(guest{}, "ops:one")) // same content, so the request keeps waiting
 	s.Set(loopback, machine(guest{}, "ops:two"))
 	if text := <-answers; !strings.Contains(text, "ops:two") {
 		t.Error(text)

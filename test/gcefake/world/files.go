@@ -15,24 +15,25 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
-// Files are the disks of one project, sparse.
+// Files stores the disks of one project as sparse files.
 type Files struct{ dir string }
 
-// Files makes the place for a project's disks: two projects have disks of the same ID.
+// Files creates a directory for a project's disks. Each project needs its own, because disk IDs are unique only within
+// a project.
 func (w *World) Files() (Files, error) {
 	dir, err := os.MkdirTemp(w.Dir, "project-")
 	return Files{dir}, err
 }
 
-// Path is the file of a disk.
+// Path returns the path of a disk's file.
 func (f Files) Path(d emulator.Disk) string {
 	return filepath.Join(f.dir, "disk-"+strconv.FormatUint(d.ID, 10))
 }
 
-// Aside is the path of something else that belongs to the project's disks.
+// Aside returns the path of an auxiliary file in the project's directory.
 func (f Files) Aside(name string) string { return filepath.Join(f.dir, name) }
 
-// Create makes a blank disk.
+// Create creates a blank disk.
 func (f Files) Create(d emulator.Disk) error {
 	file, err := os.OpenFile(f.Path(d), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
@@ -41,7 +42,7 @@ func (f Files) Create(d emulator.Disk) error {
 	return errors.Join(file.Truncate(d.SizeGB<<30), file.Close())
 }
 
-// Scratch is the file of the n-th local SSD of a machine. It is made blank where there is none.
+// Scratch returns the file of a machine's n-th local SSD, creating a blank one if it does not exist.
 func (f Files) Scratch(m emulator.Machine, n int, a emulator.Attachment) (string, error) {
 	path := filepath.Join(f.dir, fmt.Sprintf("ssd-%d-%d", m.ID, n))
 	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
@@ -51,7 +52,7 @@ func (f Files) Scratch(m emulator.Machine, n int, a emulator.Attachment) (string
 	return path, errors.Join(file.Truncate(a.Disk.SizeGB<<30), file.Close())
 }
 
-// Discard forgets what a machine had on its local SSDs.
+// Discard deletes the contents of a machine's local SSDs.
 func (f Files) Discard(m emulator.Machine) error {
 	all, err := filepath.Glob(filepath.Join(f.dir, fmt.Sprintf("ssd-%d-*", m.ID)))
 	for _, path := range all {
@@ -60,11 +61,11 @@ func (f Files) Discard(m emulator.Machine) error {
 	return err
 }
 
-// Grow makes a disk as large as it says.
+// Grow extends a disk's file to d.SizeGB.
 func (f Files) Grow(d emulator.Disk) error { return os.Truncate(f.Path(d), d.SizeGB<<30) }
 
-// Delete removes a disk, or a directory that is one.
+// Delete removes a disk's file or directory.
 func (f Files) Delete(d emulator.Disk) error { return os.RemoveAll(f.Path(d)) }
 
-// Close removes all of them.
+// Close removes all disks of the project.
 func (f Files) Close() error { return os.RemoveAll(f.dir) }

@@ -16,14 +16,15 @@ import (
 // ErrNoPower is returned for a machine that is off.
 var ErrNoPower = errors.New("the machine has no power")
 
-// Powered are the machines that have power. Whoever takes one ends it, and nobody else. The zero value has none.
-// Safe for concurrent use.
+// Powered is the set of running machines. Only the caller that takes a machine from the set may stop it. The zero value
+// is an empty set, and it is safe for concurrent use.
 type Powered[M comparable] struct {
 	mu  sync.Mutex
 	all map[uint64]M // by the instance's ID
 }
 
-// Add tells of a machine that has power. When off is closed and nobody has taken it, the guest has powered itself off.
+// Add registers a running machine. If off is closed before the machine is taken, the guest has shut itself down, which
+// is reported to m.Guest.
 func (p *Powered[M]) Add(m emulator.Machine, machine M, off <-chan struct{}) {
 	p.mu.Lock()
 	if p.all == nil {
@@ -31,7 +32,7 @@ func (p *Powered[M]) Add(m emulator.Machine, machine M, off <-chan struct{}) {
 	}
 	p.all[m.ID] = machine
 	p.mu.Unlock()
-	go func() { // ends with the machine
+	go func() { // returns when the machine stops
 		<-off
 		p.mu.Lock()
 		itself := p.all[m.ID] == machine
@@ -42,7 +43,7 @@ func (p *Powered[M]) Add(m emulator.Machine, machine M, off <-chan struct{}) {
 	}()
 }
 
-// Find is the machine of an instance that has power.
+// Find returns the running machine of an instance, or ErrNoPower.
 func (p *Powered[M]) Find(m emulator.Machine) (M, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -53,7 +54,8 @@ func (p *Powered[M]) Find(m emulator.Machine) (M, error) {
 	return machine, nil
 }
 
-// Take is Find for whoever ends the machine; false where it has no power.
+// Take removes and returns an instance's machine, which the caller must then stop. It returns false if the machine is
+// not in the set.
 func (p *Powered[M]) Take(m emulator.Machine) (M, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -62,7 +64,7 @@ func (p *Powered[M]) Take(m emulator.Machine) (M, bool) {
 	return machine, ok
 }
 
-// TakeAll is Take for all.
+// TakeAll removes and returns all machines.
 func (p *Powered[M]) TakeAll() []M {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -74,7 +76,7 @@ func (p *Powered[M]) TakeAll() []M {
 	return all
 }
 
-// Any is a machine with power that matches.
+// Any returns a running machine that matches, or ErrNoPower.
 func (p *Powered[M]) Any(matches func(M) bool) (M, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// serve ends with its listener.
+// serve serves h until l is closed.
 func serve(l net.Listener, h http.Handler) {
 	s := &http.Server{Handler: h, ReadHeaderTimeout: 10 * time.Second}
-	_ = s.Serve(l) // whoever closed it knows
+	_ = s.Serve(l) // returns an error when the listener is closed
 }

@@ -14,13 +14,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Tap plugs a network card of a program into the bridge. It is gone when all who have it have closed it.
+// Tap creates a TAP device and adds it to the bridge. The device is deleted when its last descriptor is closed.
 func (w *World) Tap() (*os.File, error) {
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("/dev/net/tun: %w", err)
 	}
-	tap := os.NewFile(uintptr(fd), "tap") // not for Go to read: the poller never gets it
+	tap := os.NewFile(uintptr(fd), "tap") // only passed to a child process, never read or polled here
 	request, err := unix.NewIfreq("hftap%d")
 	if err == nil {
 		request.SetUint16(unix.IFF_TAP | unix.IFF_NO_PI)
@@ -28,7 +28,7 @@ func (w *World) Tap() (*os.File, error) {
 	}
 	if err == nil {
 		var out []byte
-		if out, err = exec.Command("ip", "link", "set", request.Name(), "master", Bridge, "up").CombinedOutput(); err != nil { //nolint:noctx // it does not wait
+		if out, err = exec.Command("ip", "link", "set", request.Name(), "master", Bridge, "up").CombinedOutput(); err != nil { //nolint:noctx // it does not block
 			err = fmt.Errorf("%w: %s", err, strings.TrimSpace(string(out)))
 		}
 	}

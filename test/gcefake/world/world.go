@@ -3,14 +3,13 @@
 
 //go:build linux
 
-// Package world gives a program that plays a cloud a place of its own on this machine: namespaces for network, mounts
-// and processes. Addresses like 10.128.0.2 and 169.254.169.254 meet nothing of the host there, and runs beside each
-// other do not meet.
+// Package world isolates a cloud emulator in its own network, mount and PID namespaces. Addresses such as 10.128.0.2
+// and 169.254.169.254 then conflict neither with the host nor with concurrent runs.
 //
-// A program enters by running itself again as the first process of new namespaces. All that is started inside
-// ends with it, and it ends with the program that entered, however that ends: no process, mount or interface is
-// left. What the kernel does not take along, a directory and control groups, the next Open removes; a lock says
-// whose they are.
+// A process enters the world by re-executing itself as the init process of the new namespaces. Everything started
+// inside is killed when that process exits, and it is killed in turn when the outer process exits for any reason, so no
+// process, mount or interface is left behind. The kernel does not remove the world's directory and cgroups. The next
+// Open removes them, using a lock to detect that their owner has exited.
 package world
 
 import (
@@ -33,27 +32,28 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
 )
 
-// inside marks the environment of a program that has entered.
+// inside is the environment variable that marks the inner process.
 const inside = "HOLDFAST_GCE_WORLD"
 
-// Of the network: a bridge that all machines are on.
+// The world's network is one bridge to which all machines are attached.
 const (
 	Bridge = "hfgce0"
-	// Internal and External are the prefixes that machines have their addresses with.
+	// Internal and External are the prefix lengths of the machines' internal and external addresses.
 	Internal = "/8"
 	External = "/15"
-	// MetadataAddress is where the metadata server is.
+	// MetadataAddress is the address of the metadata server.
 	MetadataAddress = "169.254.169.254:80"
 )
 
-// ErrMissing is returned where this machine cannot do that: it is not root who asks, or a program is not installed.
+// ErrMissing is returned if the host lacks a prerequisite, such as root privileges.
 var ErrMissing = errors.New("machines of an emulated cloud need more")
 
-// Inside tells whether the program has entered.
+// Inside reports whether this process runs inside a world.
 func Inside() bool { return os.Getenv(inside) != "" && os.Getpid() == 1 }
 
-// Enter runs the program again inside and returns its exit code. The program looks at Inside first. began, which may be nil, is
-// told the process: others join its network by "nsenter --net --target PID".
+// Enter re-executes the binary inside a new world and returns its exit code. The binary must check Inside first. If
+// began is not nil, it receives the inner process's PID, which other processes can use to join the network with
+// "nsenter --net --target PID".
 func Enter(ctx context.Context, began func(pid int) error) (code int, err error) {
 	if os.Geteuid() != 0 {
 		return 1, fmt.Errorf("%w: root", ErrMissing)
@@ -64,17 +64,17 @@ func Enter(ctx context.Context, began func(pid int) error) (code int, err error)
 	}
 	runtime.LockOSThread() // Pdeathsig watches the thread
 	defer runtime.UnlockOSThread()
-	cmd := exec.Command(self, os.Args[1:]...) //nolint:noctx // it is told to end, and given time
+	cmd := exec.Command(self, os.Args[1:]...) //nolint:noctx // it gets SIGTERM and time to exit
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.Env = append(os.Environ(), inside+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID, Pdeathsig: unix.SIGKILL}
-	signals := make(chan os.Signal, 4) // those that are not read meanwhile are lost, which nobody minds
+	signals := make(chan os.Signal, 4) // signals beyond the buffer may safely be dropped
 	signal.Notify(signals, unix.SIGTERM, unix.SIGINT)
 	defer signal.Stop(signals)
 	if err := cmd.Start(); err != nil {
 		return 1, fmt.Errorf("entering namespaces: %w", err)
 	}
-	done := make(chan error, 1) // one, at the end
+	done := make(chan error, 1) // receives the result of Wait
 	go func() { done <- cmd.Wait() }()
 	if began != nil {
 		if err := began(cmd.Process.Pid); err != nil {
@@ -84,7 +84,7 @@ func Enter(ctx context.Context, began func(pid int) error) (code int, err error)
 	for {
 		select {
 		case s := <-signals:
-			_ = cmd.Process.Signal(s) // it may have ended
+			_ = cmd.Process.Signal(s) // it may have exited already
 		case <-ctx.Done():
 			_ = cmd.Process.Signal(unix.SIGTERM)
 			ctx = context.WithoutCancel(ctx)
@@ -97,9 +97,9 @@ func Enter(ctx context.Context, began func(pid int) error) (code int, err error)
 	}
 }
 
-// World is the inside.
+// World holds the resources inside the namespaces.
 type World struct {
-	// Dir is for files. It is gone after Close.
+	// Dir is a scratch directory that Close removes.
 	Dir string
 	// Metadata is served at its real address.
 	Metadata *metadata.Server
@@ -110,7 +110,7 @@ type World struct {
 
 const groupsRoot = "/sys/fs/cgroup"
 
-// dirs are the worlds' directories, each with control groups that have its name.
+// dirs manages the worlds' directories. Each world's cgroups are named after its directory.
 var dirs = scratch.Kind{Prefix: "holdfast-gce-", Release: func(dir string) (err error) {
 	for _, root := range Hierarchies() {
 		err = errors.Join(err, removeGroups(filepath.Join(root, filepath.Base(dir))))
@@ -118,7 +118,7 @@ var dirs = scratch.Kind{Prefix: "holdfast-gce-", Release: func(dir string) (err 
 	return err
 }}
 
-// Open sets the inside up: mounts that are its own, the network, the metadata server. Once per program.
+// Open sets up the world's mounts, network and metadata server. Call it once, in the inner process.
 func Open() (*World, error) {
 	if !Inside() {
 		return nil, errors.New("the program has not entered")
@@ -154,11 +154,11 @@ func (w *World) network() error {
 		"addr add 169.254.169.254/32 dev " + Bridge,
 		"link set " + Bridge + " up",
 	} {
-		if out, err := exec.Command("ip", strings.Fields(line)...).CombinedOutput(); err != nil { //nolint:noctx // it does not wait
+		if out, err := exec.Command("ip", strings.Fields(line)...).CombinedOutput(); err != nil { //nolint:noctx // it does not block
 			return fmt.Errorf("ip %s: %w: %s", line, err, strings.TrimSpace(string(out)))
 		}
 	}
-	l, err := net.Listen("tcp", MetadataAddress) //nolint:noctx // it does not wait
+	l, err := net.Listen("tcp", MetadataAddress) //nolint:noctx // it does not block
 	if err != nil {
 		return fmt.Errorf("the metadata server: %w", err)
 	}
@@ -167,18 +167,18 @@ func (w *World) network() error {
 	return nil
 }
 
-// Close removes what the end of the program would leave. Machines must have ended.
+// Close removes what would outlive the process. All machines must have been stopped.
 func (w *World) Close() error {
 	if w.web != nil {
-		_ = w.web.Close() // who asks is gone
+		_ = w.web.Close() // its clients have been stopped
 	}
 	return w.own.Remove()
 }
 
-// Group is the name of the control groups of this world, in each of Hierarchies.
+// Group returns the name of this world's cgroup in each of Hierarchies.
 func (w *World) Group() string { return filepath.Base(w.Dir) }
 
-// Hierarchies are the directories of the control groups that systemd manages.
+// Hierarchies returns the roots of the cgroup hierarchies that systemd manages.
 func Hierarchies() []string {
 	if _, err := os.Stat(groupsRoot + "/cgroup.controllers"); err == nil {
 		return []string{groupsRoot}
@@ -192,7 +192,8 @@ func Hierarchies() []string {
 	return all
 }
 
-// removeGroups removes a tree of control groups. Their processes have been killed, and are gone in a moment.
+// removeGroups removes a tree of cgroups. Their processes have been killed but may not have exited yet, so it retries
+// for up to 5 seconds.
 func removeGroups(root string) error {
 	const patience = 5 * time.Second
 	for give := time.Now().Add(patience); ; {
@@ -201,7 +202,7 @@ func removeGroups(root string) error {
 			if err == nil && d.IsDir() {
 				dirs = append(dirs, path)
 			}
-			return nil //nolint:nilerr // what went meanwhile is gone
+			return nil //nolint:nilerr // skip groups that were removed concurrently
 		})
 		for i := len(dirs) - 1; i >= 0; i-- {
 			if rmErr := unix.Rmdir(dirs[i]); rmErr != nil && !errors.Is(rmErr, unix.ENOENT) {
@@ -211,6 +212,6 @@ func removeGroups(root string) error {
 		if err == nil || time.Now().After(give) {
 			return err
 		}
-		time.Sleep(50 * time.Millisecond) // the kernel tells nobody when a group is empty
+		time.Sleep(50 * time.Millisecond) // poll until the groups are empty
 	}
 }

@@ -41,7 +41,7 @@ func Watch(ctx context.Context, dir string) (done <-chan Latency, err error) {
 	}
 	out := make(chan Latency, 1) // from the goroutine below, once
 	go func() {
-		defer func() { _ = f.Close() }() // nobody reads it
+		defer func() { _ = f.Close() }() // the file is never read
 		var all []time.Duration
 		tick := time.NewTicker(interval)
 		defer tick.Stop()
@@ -57,7 +57,7 @@ func Watch(ctx context.Context, dir string) (done <-chan Latency, err error) {
 			if err == nil {
 				err = syscall.Fdatasync(int(f.Fd()))
 			}
-			if err == nil { // a disk that fails is noticed by its nodes
+			if err == nil { // the nodes report disk errors
 				all = append(all, time.Since(began))
 			}
 		}

@@ -18,24 +18,24 @@ type stream struct {
 	f      *Network
 	way    Way
 	dialed Way           // from the machine that opened the connection
-	wake   chan struct{} // depth 1; never closed
+	wake   chan struct{} // capacity 1; never closed
 
 	mu struct {
 		sync.Mutex
 		parts    []part
-		err      error     // ends both sides at once
-		closed   bool      // by the reader: what comes is thrown away
-		muted    bool      // the writer's machine is gone
-		deadline time.Time // of the reader
+		err      error     // returned to both the reader and the writer
+		closed   bool      // closed by the reader; further data is discarded
+		muted    bool      // the writer's machine is down
+		deadline time.Time // read deadline
 	}
 }
 
-// part is what one Write sent, or the end.
+// part is the data of one Write, or the end of the stream.
 type part struct {
 	at      time.Time     // when it arrives
 	bytes   []byte        // nil: the writer closed
-	arrived bool          // the reader has taken some of it
-	timeout time.Duration // after which it was last retransmitted
+	arrived bool          // the reader has consumed some of it
+	timeout time.Duration // most recent retransmission timeout
 }
 
 func newStream(f *Network, w, dialed Way) *stream {
@@ -115,7 +115,7 @@ func (s *stream) read(b []byte) (int, error) {
 	}
 }
 
-// take returns what has arrived, or how long to wait for what may come; -1 for ever.
+// take copies the data that has arrived to b. If none has, it returns how long to wait, or -1 to wait indefinitely.
 func (s *stream) take(b []byte, cut bool, largest int) (n int, wait time.Duration, err error) {
 	now := time.Now()
 	s.mu.Lock()
@@ -184,7 +184,7 @@ func (c *conn) Write(b []byte) (int, error) {
 }
 
 func (c *conn) Close() error {
-	_ = c.out.send(nil) // the other end may be gone
+	_ = c.out.send(nil) // the peer may have closed already
 	c.in.mu.Lock()
 	c.in.mu.closed = true
 	c.in.mu.parts = nil
@@ -209,5 +209,5 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 	return nil
 }
 
-// SetWriteDeadline does nothing: no Write waits.
+// SetWriteDeadline does nothing, because Write never blocks.
 func (c *conn) SetWriteDeadline(time.Time) error { return nil }

@@ -16,25 +16,24 @@ import (
 	"time"
 )
 
-// Network is a network in memory. It promises what TCP does: a stream arrives
-// whole and in order, or ends. Where a way is cut nothing arrives, and nobody is told; what
-// was sent meanwhile arrives when the way is whole again. Nobody waits for anything but
-// channels, so virtual time passes.
+// Network is an in-memory network with TCP's guarantees: a stream is delivered completely and in order, or fails. While
+// a direction is cut, nothing is delivered and no error is reported. The pending data arrives when the cut heals. All
+// waiting is on channels, so virtual time can advance.
 type Network struct {
-	hop time.Duration     // between two machines that have addresses
+	hop time.Duration     // one-way delay between machines that have addresses
 	ips map[string]string // by machine
 
 	mu        sync.Mutex
 	listeners map[string]*listener // by address
-	cuts      map[Way]int          // how many faults cut it
-	firewalls map[Way]int          // how many faults block the connections that are opened this way
+	cuts      map[Way]int          // number of faults that cut the direction
+	firewalls map[Way]int          // number of faults that block connections opened in this direction
 	limits    map[Way][]int        // for each fault, the largest packet that passes
-	disturbed map[Way]time.Time    // when one of these last started or ended
+	disturbed map[Way]time.Time    // when such a fault last started or ended
 	healed    chan struct{}        // closed and replaced when a fault starts or ends
 	links     map[string]link      // by machine
 	streams   map[*stream]struct{}
 	extra     func(Way) time.Duration // set by Delay; may be nil
-	lastPort  int                     // that Listen has picked
+	lastPort  int                     // last port that Listen picked
 }
 
 // Way is one direction between two machines.
@@ -61,7 +60,7 @@ func NewNetwork(hop time.Duration, ips map[string]string) *Network {
 	}
 }
 
-// Cut cuts ways, or takes a cut back.
+// Cut cuts the given directions, or reverts one cut of each if undo is set.
 func (f *Network) Cut(undo bool, ways ...Way) {
 	f.disturb(ways, func(w Way) {
 		if undo {
@@ -132,7 +131,7 @@ func (f *Network) speed(w Way) (delay, perByte time.Duration) {
 	return delay + from.delay + to.delay, max(from.perByte, to.perByte)
 }
 
-// streamsOf are those of a server, to a peer or to all.
+// streamsOf returns the streams between a machine and peer, or all of its streams if peer is empty.
 func (f *Network) streamsOf(name, peer string) []*stream {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -145,18 +144,18 @@ func (f *Network) streamsOf(name, peer string) []*stream {
 	return all
 }
 
-// Reset ends the streams between two servers, or all of one, as a firewall does that
-// forgets them, or the kernel of a machine whose process is dead.
+// Reset resets the streams between a machine and peer, or all of its streams if peer is empty. This simulates a
+// firewall that loses its state, or the kernel closing the connections of a dead process.
 func (f *Network) Reset(name, peer string) {
 	for _, s := range f.streamsOf(name, peer) {
 		s.fail(syscall.ECONNRESET)
 	}
 }
 
-// silent is how long it takes until a peer notices that a machine is gone.
+// silent is how long a peer takes to notice that a machine is down.
 const silent = 11 * time.Second
 
-// Port is the network as one process has it. It implements node.Network.
+// Port is one process's access to the network. It implements node.Network.
 type Port struct {
 	f    *Network
 	name string
@@ -166,8 +165,8 @@ type Port struct {
 // Attach gives a new process on a machine access to the network.
 func (f *Network) Attach(machine string) *Port { return &Port{f: f, name: machine} }
 
-// Die takes the network from the process. Where the machine is gone too, its
-// peers hear nothing of it.
+// Die disconnects the process as if it had been killed. If machine is true, the whole machine is down, so its peers get
+// a timeout instead of a reset.
 func (p *Port) Die(machine bool) {
 	p.dead.Store(true)
 	p.f.mu.Lock()
@@ -192,7 +191,7 @@ func (p *Port) Die(machine bool) {
 	})
 }
 
-// machineAt is the machine with an IP address, or empty if there is none.
+// machineAt returns the name of the machine with an IP address, or "" if the address is unknown.
 func (f *Network) machineAt(ip string) string {
 	for name, its := range f.ips {
 		if its == ip {
@@ -226,11 +225,11 @@ func (p *Port) Listen(addr string) (net.Listener, error) {
 	return l, nil
 }
 
-// bound is what a server binds for an address that is in its name.
+// bound returns the loopback address that a server binds for a port number.
 func bound(number string) string { return net.JoinHostPort("127.0.0.1", number) }
 
-// Dial implements node.Network. Packets to a machine that is cut off are lost, so
-// the caller waits for as long as it likes.
+// Dial implements node.Network. Packets to a machine that is cut off are lost, so Dial blocks until the cut heals or
+// ctx is done.
 func (p *Port) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	ip, number, err := net.SplitHostPort(addr)
 	if err != nil {
