@@ -22,7 +22,7 @@ import (
 func TestBoot(t *testing.T) {
 	deb := released(t, "holdfast_*.deb")
 	if os.Geteuid() != 0 {
-		t.Skip("a container is root's")
+		t.Skip("requires root to run a container")
 	}
 	tree, err := containers.Tree(t.Context())
 	if errors.Is(err, vm.ErrMissing) {

@@ -18,7 +18,7 @@ func folder(t *testing.T) string {
 	t.Helper()
 	dir := os.Getenv("HOLDFAST_RELEASE")
 	if dir == "" {
-		t.Skip("make testpackage builds the files that this needs")
+		t.Skip("requires the release artifacts; run make testpackage")
 	}
 	return dir
 }
@@ -28,7 +28,7 @@ func released(t *testing.T, pattern string) string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(folder(t), pattern))
 	if err != nil || len(found) != 1 {
-		t.Fatalf("%s in %s: %v, %v; one is needed", pattern, folder(t), found, err)
+		t.Fatalf("%s in %s: %v, %v; want exactly one file", pattern, folder(t), found, err)
 	}
 	return found[0]
 }

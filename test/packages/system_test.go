@@ -42,7 +42,7 @@ func TestDeb(t *testing.T) {
 	write(t, engine, "[Service]\nExecStart=\"/usr/bin/holdfast\" engine\n")
 	out, err := dpkg("--remove", "holdfast")
 	if err == nil || !strings.Contains(out, "Run holdfast agent remove first") {
-		t.Errorf("a package is removed from under a node: %v\n%s", err, out)
+		t.Errorf("removal from a node was not refused: %v\n%s", err, out)
 	}
 	if err := os.Remove(engine); err != nil {
 		t.Fatal(err)
@@ -60,7 +60,7 @@ func installDeb(t *testing.T, root string) (dpkg func(args ...string) (string, e
 	t.Helper()
 	deb := released(t, "holdfast_*.deb")
 	if _, err := exec.LookPath("dpkg"); err != nil {
-		t.Skip("no dpkg here: ", err)
+		t.Skip("requires dpkg: ", err)
 	}
 	write(t, filepath.Join(root, "var/lib/dpkg/status"), "")
 	for _, dir := range []string{"updates", "info", "triggers"} {
@@ -84,10 +84,10 @@ func installDeb(t *testing.T, root string) (dpkg func(args ...string) (string, e
 func TestRPM(t *testing.T) {
 	rpm := released(t, "holdfast_*.rpm")
 	if _, err := exec.LookPath("rpm"); err != nil {
-		t.Skip("no rpm here; scripts/deps.sh tests installs it: ", err)
+		t.Skip("requires rpm (scripts/deps.sh tests installs it): ", err)
 	}
 	if os.Geteuid() != 0 {
-		t.Skip("rpm installs into another root for root alone")
+		t.Skip("requires root for rpm --root")
 	}
 	root := t.TempDir()
 	// Scripts would run inside the root, which has no shell.

@@ -26,7 +26,7 @@ func TestCluster(t *testing.T) {
 	archive := released(t, "terraform-provider-holdfast_*_linux_*.zip")
 	program, err := exec.LookPath(cmp.Or(os.Getenv("TF_ACC_TERRAFORM_PATH"), "terraform"))
 	if err != nil {
-		t.Skip("make testpackage names the terraform that this needs: ", err)
+		t.Skip("requires terraform; run make testpackage: ", err)
 	}
 	system := t.TempDir()
 	installDeb(t, system)

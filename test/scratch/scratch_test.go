@@ -41,7 +41,7 @@ func TestSweep(t *testing.T) {
 	}
 	for dir, want := range map[string]bool{alive.Path: true, killed.Path: false, making.Path: true, foreign: true, link: true, filepath.Join(elsewhere, lockName): true} {
 		if _, err := os.Stat(dir); (err == nil) != want {
-			t.Errorf("%s is there: %v, want %v", dir, err == nil, want)
+			t.Errorf("%s exists: %v, want %v", dir, err == nil, want)
 		}
 	}
 	if err := alive.Remove(); err != nil {
@@ -69,7 +69,7 @@ func TestSweepAgain(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := os.Stat(d.Path); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("it stayed: %v", err)
+		t.Errorf("the directory was not removed: %v", err)
 	}
 }
 

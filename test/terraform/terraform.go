@@ -43,7 +43,7 @@ func Built(t testing.TB) string {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(path); err != nil {
-		t.Skip("make build makes the binary that this needs: ", err)
+		t.Skip("requires the holdfast binary; run make build: ", err)
 	}
 	return path
 }
@@ -54,11 +54,11 @@ func New(t testing.TB, example string) *Dir {
 	tf := &Dir{Path: t.TempDir()}
 	var err error
 	if tf.program, err = exec.LookPath(cmp.Or(os.Getenv("TF_ACC_TERRAFORM_PATH"), "terraform")); err != nil {
-		t.Skip("make testvm names the terraform that this needs: ", err)
+		t.Skip("requires terraform; run make testvm: ", err)
 	}
 	holdfast := Built(t)
 	if _, err := os.Stat(filepath.Join(filepath.Dir(holdfast), "terraform-provider-holdfast")); err != nil {
-		t.Skip("make build makes the provider that this needs: ", err)
+		t.Skip("requires the provider binary; run make build: ", err)
 	}
 	if err := os.CopyFS(tf.Path, os.DirFS(filepath.Join("..", "..", "examples", example))); err != nil {
 		t.Fatal(err)
@@ -151,7 +151,7 @@ func (b *Command) Wait(t testing.TB) (code int, out string) {
 	case <-timer.C:
 		_ = syscall.Kill(-b.cmd.Process.Pid, syscall.SIGKILL) // not yet reaped, so the PID is still valid
 		<-b.Ended
-		t.Fatalf("terraform %s: not after %s:\n%s", b.args[0], terraformMax, b.out.String())
+		t.Fatalf("terraform %s: timed out after %s:\n%s", b.args[0], terraformMax, b.out.String())
 	}
 	if exit, ok := errors.AsType[*exec.ExitError](b.err); ok {
 		return exit.ExitCode(), b.out.String()
@@ -249,7 +249,7 @@ func (tf *Dir) Refused(t testing.TB, words ...string) {
 	plain := Unwrap(out)
 	for _, w := range words {
 		if !strings.Contains(plain, w) {
-			t.Errorf("it does not say %q", w)
+			t.Errorf("the output does not contain %q", w)
 		}
 	}
 	t.Log(Tail(out, 25))

@@ -127,7 +127,7 @@ func (l *Traffic) GoesOn(t *testing.T, when string) {
 	t.Helper()
 	const many = 30
 	before := l.Arrived()
-	wait.Within(t, time.Minute, "writes go on "+when, func() bool { return l.Arrived() > before+many })
+	wait.Within(t, time.Minute, "writes continue "+when, func() bool { return l.Arrived() > before+many })
 }
 
 // Stop stops the writers and waits for them.

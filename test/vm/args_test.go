@@ -71,7 +71,7 @@ func TestArgs(t *testing.T) {
 	l.kvm, l.Network = true, nil
 	all = strings.Join(l.args(), " ")
 	if !strings.Contains(all, "-accel kvm -cpu host") || strings.Contains(all, "lan") {
-		t.Errorf("with KVM and alone: %s", all)
+		t.Errorf("with KVM and no network: %s", all)
 	}
 	l.Cloud = &Cloud{MAC: "42:01:0a:80:00:02"}
 	l.Disks[0].File = "/disks/7"
@@ -82,6 +82,6 @@ func TestArgs(t *testing.T) {
 		}
 	}
 	if strings.Contains(all, "hostfwd") {
-		t.Errorf("a way around the cloud: %s", all)
+		t.Errorf("a Compute Engine guest has a forwarded port: %s", all)
 	}
 }

@@ -217,7 +217,7 @@ func (s *site) testRotation(t *testing.T) {
 	l.GoesOn(t, "after the rotation")
 	for name, after := range issuers() {
 		if after == before[name] || after == "" {
-			t.Errorf("%s has the CA of before the rotation: %s", name, after)
+			t.Errorf("%s still has the old CA: %s", name, after)
 		}
 	}
 	l.NoneFailed(t)
@@ -243,7 +243,7 @@ func (s *site) noSecrets(t *testing.T, text string) {
 	body := strings.Split(string(s.nodes[0].Identity()), "\n")[1]
 	for _, secret := range []string{"PRIVATE KEY", "AGE-SECRET-KEY", "age-encryption.org", body} {
 		if strings.Contains(text, secret) {
-			t.Errorf("there is %q in the state or the plan", secret)
+			t.Errorf("the state or the plan contains %q", secret)
 		}
 	}
 }

@@ -15,8 +15,8 @@ func TestConfigRefused(t *testing.T) {
 		c    Config
 		want string // substring of the error; "" for no error
 	}{
-		{"as it should be", Config{Name: "a", Disks: []Disk{disk}}, ""},
-		{"a name for QEMU's command line", Config{Name: "a,b=c"}, "a,b=c"},
+		{"valid", Config{Name: "a", Disks: []Disk{disk}}, ""},
+		{"a name with QEMU option syntax", Config{Name: "a,b=c"}, "a,b=c"},
 		{"a serial that leaves the directory", Config{Disks: []Disk{{Kind: SCSI, Serial: "../x", Size: GiB}}}, "../x"},
 		{"the root disk's serial", Config{Disks: []Disk{{Kind: SCSI, Serial: "root", Size: GiB}}}, "not root"},
 		{"a serial twice", Config{Disks: []Disk{disk, disk}}, "there twice"},

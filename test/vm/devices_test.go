@@ -49,7 +49,7 @@ func sameDevices(t *testing.T, m *Machine) {
 	for name, mine := range ours {
 		theirs, later := before[name], after[name]
 		if theirs == nil {
-			t.Errorf("%s is not among lsblk's", name)
+			t.Errorf("%s is not listed by lsblk", name)
 			continue
 		}
 		for key, value := range mine {
@@ -73,7 +73,7 @@ func sameDevices(t *testing.T, m *Machine) {
 	}
 	for name := range before {
 		if ours[name] == nil {
-			t.Errorf("%s is lsblk's alone", name)
+			t.Errorf("%s is listed only by lsblk", name)
 		}
 	}
 	t.Logf("%d devices, %d fields are the same", len(ours), compared)

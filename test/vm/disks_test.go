@@ -108,7 +108,7 @@ func (s *site) testRefusedDisks(t *testing.T) {
 			})
 			for _, w := range tc.words {
 				if !strings.Contains(said, w) {
-					t.Errorf("it does not say %q: %s", w, said)
+					t.Errorf("the error does not contain %q: %s", w, said)
 				}
 			}
 			t.Log(said)
@@ -145,7 +145,7 @@ func (n *node) dryRun(t *testing.T, change func(*agentapi.Spec)) string {
 		t.Fatal(err)
 	}
 	if len(result.Problems) == 0 {
-		t.Errorf("nothing is refused: %+v", result)
+		t.Errorf("the dry run was not refused: %+v", result)
 	}
 	b, err := json.Marshal(result.Problems)
 	if err != nil {
@@ -235,7 +235,7 @@ func (s *site) testGrow(t *testing.T) {
 		t.Errorf("the file system has %d bytes of %d, %v", size, grown, err)
 	}
 	if now := n.property(t, engineName, "MainPID"); now != engine {
-		t.Errorf("the engine was process %s, and is %s", engine, now)
+		t.Errorf("the engine's PID changed from %s to %s", engine, now)
 	}
 	l.NoneFailed(t)
 	l.NothingLost(t)

@@ -78,7 +78,7 @@ func (e *engine) explain(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), askMax) // the test's context is canceled
 	defer cancel()
 	s, err := e.Stores(ctx)
-	t.Logf("the engine says %+v, %v", s.Stores, err)
+	t.Logf("the engine's stores: %+v, %v", s.Stores, err)
 	ctx, cancel = context.WithTimeout(context.Background(), askMax)
 	defer cancel()
 	out, err := e.machine.SSH().Run(ctx, "sudo journalctl -u "+engineName+" --no-pager | tail -30; grep . /sys/fs/cgroup/system.slice/"+engineName+"/io.*")
@@ -111,7 +111,7 @@ func (e *engine) all(t *testing.T, l *load) {
 	t.Helper()
 	keys, _, err := e.Keys(t.Context(), l.prefix, "", api.Read{})
 	if err != nil || int64(len(keys)) < l.arrived.Load() {
-		t.Errorf("%d of %d acknowledged keys are there, %v", len(keys), l.arrived.Load(), err)
+		t.Errorf("%d of %d acknowledged keys exist, %v", len(keys), l.arrived.Load(), err)
 	}
 }
 
@@ -126,7 +126,7 @@ func testShortStall(t *testing.T, e *engine) {
 	during := l.arrived.Load()
 	until(t, "writes arrive while the data disk is stalled", func() bool { return l.arrived.Load() > during+10 })
 	if f := e.failover(t); f.Active != "secondary" {
-		t.Errorf("the data disk was to be stalled all the while: %+v", f)
+		t.Errorf("the log left the side disk during the stall: %+v", f)
 	}
 	stall(t, e.machine, engineName, e.majMin, false)
 	until(t, "it writes to the data disk again", func() bool { return e.failover(t).Active == "primary" })
@@ -141,7 +141,7 @@ func testShortStall(t *testing.T, e *engine) {
 		after.SwitchCount-before.SwitchCount, time.Duration(after.SecondaryDurationNS-before.SecondaryDurationNS).Round(time.Millisecond))
 	e.all(t, l)
 	if n := restarts(t, e.machine); n != "0" {
-		t.Errorf("the engine was started again %s times:\n%s", n, sh(t, e.machine, "sudo journalctl -u holdfast-engine --no-pager | tail -30"))
+		t.Errorf("the engine was restarted %s times:\n%s", n, sh(t, e.machine, "sudo journalctl -u holdfast-engine --no-pager | tail -30"))
 	}
 }
 
@@ -157,12 +157,12 @@ func testLongStall(t *testing.T, e *engine) {
 	during := l.arrived.Load()
 	until(t, "writes arrive while the data disk is stalled", func() bool { return l.arrived.Load() > during })
 	ended := time.Now()
-	until(t, "the engine ends", l.ended)
-	t.Logf("%d writes, the last %s before the engine ended: %v", l.arrived.Load(), time.Since(ended).Round(time.Millisecond), l.err)
+	until(t, "the engine exits", l.ended)
+	t.Logf("%d writes, the last %s before the engine exited: %v", l.arrived.Load(), time.Since(ended).Round(time.Millisecond), l.err)
 	stall(t, e.machine, engineName, e.majMin, false)
 	until(t, "it leads again", func() bool { return e.leads(t) })
 	if n := restarts(t, e.machine); n == "0" {
-		t.Error("the engine bore a stall that is too long")
+		t.Error("the engine did not exit during a stall longer than max_sync_duration")
 	}
 	e.all(t, l)
 }

@@ -97,7 +97,7 @@ func (g *guest) engine() agentapi.Engine {
 // expects.
 func (g *guest) running() (e agentapi.Engine) {
 	g.t.Helper()
-	g.until("the engine answers", func() bool { e = g.engine(); return e.State == agentapi.EngineRunning })
+	g.until("the engine responds", func() bool { e = g.engine(); return e.State == agentapi.EngineRunning })
 	return e
 }
 
@@ -114,7 +114,7 @@ func (g *guest) until(what string, yes func() bool) {
 	defer tick.Stop()
 	for !yes() {
 		if time.Since(began) > bootMax/3 {
-			g.t.Fatalf("%s: never\n%s", what, g.diagnosis())
+			g.t.Fatalf("%s: timed out\n%s", what, g.diagnosis())
 		}
 		<-tick.C
 	}
@@ -207,12 +207,12 @@ func testProvision(g *guest) {
 			g.t.Errorf("%s: %v\n%s", check, err, out)
 		}
 	}
-	g.until("its side is armed", g.armed)
+	g.until("the side disk is armed", g.armed)
 
 	units := "sudo find /etc/systemd /etc/holdfast /etc/sysctl.d /etc/sysusers.d -newermt @%s -type f"
 	at := g.must("date +%s")
 	if out := g.must("sudo holdfast provision -dry-run /root/node.json"); !strings.Contains(out, "Nothing to do") {
-		g.t.Errorf("again, it would do\n%s", out)
+		g.t.Errorf("the second dry run is not empty:\n%s", out)
 	}
 	g.until("a second run finds nothing wrong", func() bool { // disks of a busy machine stall occasionally
 		var err error
@@ -231,7 +231,7 @@ func testProvision(g *guest) {
 func testAgentKilled(g *guest) {
 	pid, before := g.unit("MainPID"), g.must("systemctl show --value --property=MainPID holdfast-agent")
 	g.must("sudo kill -9 " + before)
-	g.until("another agent answers", func() bool {
+	g.until("a new agent responds", func() bool {
 		out, err := g.run("systemctl show --value --property=MainPID holdfast-agent; sudo holdfast agent install -node a")
 		return err == nil && !strings.HasPrefix(out, before+"\n") && !strings.HasPrefix(out, "0\n")
 	})
@@ -239,7 +239,7 @@ func testAgentKilled(g *guest) {
 		g.t.Errorf("the engine was process %s, now %+v", pid, e)
 	}
 	// Wait for the agent to finish working on the disks, so that systemd and not the agent restarts the crashed engine.
-	g.until("the agent is at rest", g.rests)
+	g.until("the agent is idle", g.rests)
 	g.must("sudo kill -9 " + pid)
 	g.until("another engine runs", func() bool {
 		e := g.engine()
@@ -266,7 +266,7 @@ func testReplugged(g *guest) {
 			g.t.Fatal(err)
 		}
 		g.until("its mount is gone", func() bool { _, err := g.run("findmnt " + point); return err != nil })
-		g.until("the agent says so", gone)
+		g.until("the agent reports the missing disk", gone)
 		meanwhile()
 		if err := g.Plug(ctx, disk); err != nil {
 			g.t.Fatal(err)
@@ -278,10 +278,10 @@ func testReplugged(g *guest) {
 		return st.Engine.State == agentapi.EngineFailed && len(st.Problems) > 0
 	}, func() {})
 	if e := g.running(); fmt.Sprint(e.PID) == pid {
-		g.t.Errorf("the engine is process %s still", pid)
+		g.t.Errorf("the engine still has PID %s", pid)
 	}
 	if got := g.must("holdfast kv get greeting"); got != "hello" {
-		g.t.Errorf("before, now %q", got)
+		g.t.Errorf("greeting is %q, want hello", got)
 	}
 	pid = g.unit("MainPID")
 	without := func() bool { return len(agentAsk[agentapi.Status](g, "GET", "/v1/status").Problems) > 0 }
@@ -292,13 +292,13 @@ func testReplugged(g *guest) {
 			return err == nil && g.armed()
 		})
 		if got := g.unit("MainPID"); got != pid {
-			g.t.Errorf("the engine was process %s, now %s: it uses a side that comes back", pid, got)
+			g.t.Errorf("the engine's PID changed from %s to %s when the side disk returned", pid, got)
 		}
 		g.until("nothing is wrong", func() bool { return !without() })
 	}
 	replug("side", "/srv/holdfast/side", without, func() {
 		if got := g.unit("MainPID"); got != pid {
-			g.t.Errorf("the engine was process %s, now %s: it serves without a side", pid, got)
+			g.t.Errorf("the engine's PID changed from %s to %s when the side disk was removed", pid, got)
 		}
 	})
 	used()
@@ -329,10 +329,10 @@ func testOtherNumber(g *guest) {
 	g.must("sudo systemctl stop holdfast-agent holdfast-engine && sudo chown -R 4711:4711 " + store + " /srv/holdfast/side/store && sudo systemctl start holdfast-agent && sudo holdfast agent install -node a")
 	g.running()
 	if out := g.must("sudo find " + store + " /srv/holdfast/side/store -uid 4711 -o -gid 4711"); out != "" {
-		g.t.Errorf("left to the number of before:\n%s", out)
+		g.t.Errorf("files still owned by the old UID or GID:\n%s", out)
 	}
 	if got := g.must("holdfast kv get greeting"); got != "hello" {
-		g.t.Errorf("before, now %q", got)
+		g.t.Errorf("greeting is %q, want hello", got)
 	}
 }
 
@@ -349,7 +349,7 @@ func testOtherBinary(g *guest) {
 		g.t.Errorf("before: %v", got)
 	}
 	g.must("sudo cp /usr/local/bin/holdfast /usr/local/bin/holdfast.new && sudo mv /usr/local/bin/holdfast.new /usr/local/bin/holdfast && sudo holdfast agent install -node a")
-	g.until("the next agent is at rest", g.rests)
+	g.until("the new agent is idle", g.rests)
 	if got := due(); len(got) != 1 || got[0] != "binary" || g.unit("MainPID") != pid {
 		g.t.Errorf("a restart is due for %v; process %s, before %s", got, g.unit("MainPID"), pid)
 	}
@@ -365,7 +365,7 @@ func testStopped(g *guest) {
 		g.t.Fatalf("%+v", st.Engine)
 	}
 	g.must("sudo systemctl restart holdfast-agent && sudo holdfast agent install -node a")
-	g.until("the next agent is at rest", g.rests)
+	g.until("the new agent is idle", g.rests)
 	if out := g.must("systemctl is-active holdfast-engine; systemctl is-enabled holdfast-engine; true"); out != "inactive\ndisabled" {
 		g.t.Errorf("the unit is %q", out)
 	}
@@ -387,16 +387,16 @@ func testGrow(g *guest) {
 	size, pid := "findmnt -bno SIZE /srv/holdfast/data1", g.unit("MainPID")
 	before := g.must(size)
 	g.must("sudo systemctl restart holdfast-agent && sudo holdfast agent install -node a")
-	g.until("the next agent is at rest", g.rests)
+	g.until("the new agent is idle", g.rests)
 	p := agentAsk[agentapi.Pending](g, "GET", "/v1/pending")
 	if len(p.Operations) != 1 || p.Operations[0].Field != "stores.0" || !strings.HasPrefix(p.Operations[0].String(), "disks: grow the xfs of /dev/sd") || len(p.Problems) > 0 {
 		g.t.Errorf("pending: %+v", p)
 	}
 	if now := g.must(size); now != before {
-		g.t.Errorf("grown from %s to %s before anybody was asked", before, now)
+		g.t.Errorf("grown from %s to %s before a spec was sent", before, now)
 	}
 	if out := g.must("sudo holdfast provision /root/node.json"); !strings.Contains(out, "disks: grow the xfs") {
-		g.t.Errorf("it does not say that it grows:\n%s", out)
+		g.t.Errorf("the output does not mention growing the file system:\n%s", out)
 	}
 	if now := g.must(size); now == before || g.unit("MainPID") != pid {
 		g.t.Errorf("size %s, before %s; process %s, before %s", now, before, g.unit("MainPID"), pid)
@@ -419,9 +419,9 @@ func testHeld(g *guest) {
 	held := func() bool { e := g.engine(); return e.State == agentapi.EngineHeld && fmt.Sprint(e.PID) == pid }
 	g.until("it is held", held)
 	g.must("sudo systemctl restart holdfast-agent && sudo holdfast agent install -node a")
-	g.until("it is held, the next agent says", held)
+	g.until("the new agent reports it as held", held)
 	thaw()
-	g.until("there is another one", func() bool { e := g.engine(); return e.PID != 0 && fmt.Sprint(e.PID) != pid })
+	g.until("a new engine runs", func() bool { e := g.engine(); return e.PID != 0 && fmt.Sprint(e.PID) != pid })
 	g.until("it has what was written meanwhile", func() bool { out, err := g.run("holdfast kv get during"); return err == nil && out == "freeze" })
 }
 
@@ -440,9 +440,9 @@ func testReboot(g *guest) {
 	defer client.Close()
 	g.until("it leads", func() bool { leader, err := client.StatusLeader(g.t.Context(), ""); return err == nil && leader != "" })
 	if got := g.must("holdfast kv get before"); got != "reboot" {
-		g.t.Errorf("before the reboot, now %q", got)
+		g.t.Errorf("the key written before the reboot is %q", got)
 	}
-	g.until("the agent is at rest", func() bool {
+	g.until("the agent is idle", func() bool {
 		out, err := g.run("test -S /run/holdfast/agent.sock || sudo test -S /run/holdfast/agent.sock")
 		return err == nil && out == "" && agentAsk[agentapi.Status](g, "GET", "/v1/status").Converging == nil
 	})
@@ -480,7 +480,7 @@ func testRemove(g *guest) {
 		g.t.Errorf("something was written:\n%s\n%s", before, after)
 	}
 	if out := g.must(remove); out != "" {
-		g.t.Errorf("again, it did\n%s", out)
+		g.t.Errorf("the second removal made changes:\n%s", out)
 	}
 	g.must("sudo holdfast provision /root/node.json") // a new node on the same disks
 }

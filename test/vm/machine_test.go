@@ -23,7 +23,7 @@ import (
 func image(t *testing.T) Image {
 	t.Helper()
 	if os.Getenv("HOLDFAST_TEST_VM") == "" {
-		t.Skip("whole machines are started by make testvm only (HOLDFAST_TEST_VM=1)")
+		t.Skip("requires virtual machines; run make testvm or set HOLDFAST_TEST_VM=1")
 	}
 	began := time.Now()
 	i, err := Build(t.Context())
@@ -67,14 +67,14 @@ func start(t *testing.T, configs ...Config) []*Machine {
 				t.Error(err)
 			}
 			if _, err := os.Stat(m.dir); !errors.Is(err, os.ErrNotExist) {
-				t.Errorf("%s stayed behind: %v", m.dir, err)
+				t.Errorf("%s was not removed: %v", m.dir, err)
 			}
 		})
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("%d machines answer after %s", len(machines), time.Since(began).Round(time.Second))
+	t.Logf("%d machines reachable after %s", len(machines), time.Since(began).Round(time.Second))
 	return machines
 }
 
@@ -170,7 +170,7 @@ func testDisks(t *testing.T, m *Machine) {
 		}
 	}
 	if len(there) != len(m.Disks)+1 {
-		t.Errorf("beside the root disk there are to be %d disks: %+v", len(m.Disks), there)
+		t.Errorf("want %d disks in addition to the root disk: %+v", len(m.Disks), there)
 	}
 }
 
@@ -179,10 +179,10 @@ func testNetwork(t *testing.T, n *Network, a, b *Machine) {
 	sh(t, a, ping)
 	n.Cut("a", "b")
 	if out, err := a.SSH().Run(t.Context(), ping); err == nil {
-		t.Errorf("cut off, and yet %s", out)
+		t.Errorf("ping succeeded across a cut: %s", out)
 	}
 	n.Join("a", "b")
-	until(t, "they hear each other again", func() bool {
+	until(t, "ping succeeds again", func() bool {
 		_, err := a.SSH().Run(t.Context(), ping)
 		return err == nil
 	})
@@ -308,7 +308,7 @@ func testPowerCut(t *testing.T, m *Machine) {
 		t.Fatal(err)
 	}
 	if _, err := m.QMP().Status(t.Context()); !errors.Is(err, errOver) {
-		t.Errorf("without power, QEMU says %v", err)
+		t.Errorf("QMP status after the power cut: %v, want errOver", err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), bootMax)
 	defer cancel()
@@ -318,7 +318,7 @@ func testPowerCut(t *testing.T, m *Machine) {
 	}
 	t.Logf("back after %s", time.Since(began).Round(time.Second))
 	if sh(t, m, ids) != before || sh(t, m, "cat /proc/sys/kernel/random/boot_id") == boot {
-		t.Error("it is another machine, or the same boot")
+		t.Error("the machine's identity changed, or its boot ID did not")
 	}
 	if got := sh(t, m, "sudo mount LABEL=bulk /bulk; cat /bulk/f; cat /run/memory 2>/dev/null || true"); got != "kept" {
 		t.Errorf("after the power cut: %q", got)

@@ -37,7 +37,7 @@ func TestNetwork(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !bytes.Equal(got, frame(w)) {
-				t.Fatalf("%s heard %q, want %q", at, got, w)
+				t.Fatalf("%s received %q, want %q", at, got, w)
 			}
 		}
 	}
@@ -78,7 +78,7 @@ func TestNetworkOverlong(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := readFrame(end); err == nil {
-		t.Errorf("heard %q, want the end", got)
+		t.Errorf("received %q, want a closed connection", got)
 	}
 }
 

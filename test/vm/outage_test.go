@@ -16,14 +16,14 @@ func (s *site) testAgentKilled(t *testing.T) {
 	n := s.leader(t)
 	engine, killed := n.property(t, engineName, "MainPID"), n.property(t, agent, "MainPID")
 	sh(t, n.Machine, "sudo kill -9 "+killed)
-	until(t, "another agent answers", func() bool {
+	until(t, "a new agent responds", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), askMax)
 		defer cancel()
 		st, err := n.agent.Status(ctx)
 		return err == nil && n.property(t, agent, "MainPID") != killed && st.Converging == nil
 	})
 	if now := n.property(t, engineName, "MainPID"); now != engine {
-		t.Errorf("the engine was process %s, and is %s", engine, now)
+		t.Errorf("the engine's PID changed from %s to %s", engine, now)
 	}
 	s.tf.Settles(t)
 }

@@ -74,7 +74,7 @@ func TestQMP(t *testing.T) {
 	}
 	deleted := func(e Event) bool { return e.Name == "DEVICE_DELETED" }
 	if _, err := q.Await(ctx, mark, deleted); err != nil {
-		t.Errorf("an event that came already: %v", err)
+		t.Errorf("waiting for an event that has already arrived: %v", err)
 	}
 	// After QEMU exits, a pending command, Await and later commands all return errOver.
 	if err := q.Execute(ctx, "end", nil, nil); !errors.Is(err, errOver) {

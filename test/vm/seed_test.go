@@ -34,7 +34,7 @@ func TestSeed(t *testing.T) {
 		}
 		ssh := name == "etc/systemd/network/10-ssh.network" || strings.HasSuffix(name, "/")
 		if same := f.text == filesB[name].text; same != ssh {
-			t.Errorf("%s: both machines have the same: %v", name, same)
+			t.Errorf("%s: identical on both machines: %v", name, same)
 		}
 	}
 	if got := filesA["home/ops/.ssh/authorized_keys"].header; got.Uid != userID || got.Gid != userID {
@@ -54,7 +54,7 @@ func unpack(t *testing.T, s seed) map[string]unpacked {
 	t.Helper()
 	program, err := exec.LookPath("cpio")
 	if err != nil {
-		t.Skip("no cpio to unpack with: ", err)
+		t.Skip("requires cpio: ", err)
 	}
 	dir := t.TempDir()
 	system, initrd := filepath.Join(dir, "system"), filepath.Join(dir, "initrd")

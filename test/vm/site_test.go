@@ -194,7 +194,7 @@ func (s *site) node(name string) *node {
 func (s *site) well(t *testing.T) {
 	t.Helper()
 	why := ""
-	wait.Within(t, 3*time.Minute, "the cluster is well", func() bool {
+	wait.Within(t, 3*time.Minute, "the cluster is healthy", func() bool {
 		why = ""
 		leaders := map[string]int{}
 		for _, n := range s.nodes {

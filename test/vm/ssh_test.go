@@ -91,14 +91,14 @@ func TestShell(t *testing.T) {
 	for range 2 { // on the same connection
 		out, err := m.SSH().RunInput(t.Context(), "echo", strings.NewReader("in"))
 		if err != nil || out != "echo in" {
-			t.Errorf("said %q, %v", out, err)
+			t.Errorf("output %q, %v", out, err)
 		}
 	}
 	_, err = m.SSH().Run(t.Context(), "false")
 	if exit, ok := errors.AsType[*ssh.ExitError](err); !ok || exit.ExitStatus() != 1 {
 		t.Errorf("error %v, want exit status 1", err)
 	} else if text := err.Error(); !strings.Contains(text, "it is false") || !strings.HasSuffix(text, "\nkernel panic") {
-		t.Errorf("the error lacks what was said: %q", text)
+		t.Errorf("the error lacks stderr or the console output: %q", text)
 	}
 
 	other, err := newKey()

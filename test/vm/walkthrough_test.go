@@ -52,7 +52,7 @@ func (s *site) testLongStall100(t *testing.T) {
 	}
 	stall := stalls[0]
 	if after := n.property(t, engineName, "NRestarts"); after == before {
-		t.Errorf("%s bore a stall of %s", n.Name, stall.Length())
+		t.Errorf("%s did not exit during a stall of %s", n.Name, stall.Length())
 	}
 	silent := walkthrough.Interval{From: stall.To, To: stall.From}
 	for _, x := range samples {

@@ -21,7 +21,7 @@ func Within(t *testing.T, bound time.Duration, what string, yes func() bool, why
 			for _, w := range why {
 				t.Log(*w)
 			}
-			t.Fatalf("%s: not after %s", what, bound)
+			t.Fatalf("%s: timed out after %s", what, bound)
 		}
 		<-tick.C
 	}

@@ -218,21 +218,21 @@ func Flips(t *testing.T, stalls []Interval, samples []Sample, survived bool) {
 		}
 		before, after := failoverBefore(samples, stall.From), failoverBefore(samples, end)
 		if before == nil || after == nil {
-			t.Fatalf("the node did not answer before the stall of %s, or after it", stall.Length())
+			t.Fatalf("the node did not respond before or after the stall of %s", stall.Length())
 		}
 		writes := WritesIn(samples, stall)
 		if writes == 0 {
 			t.Errorf("in the stall of %s no write arrived", stall.Length())
 		}
 		if i == len(stalls)-1 && !survived {
-			t.Logf("stall of %s: the engine was started again, %d writes meanwhile", stall.Length(), writes)
+			t.Logf("stall of %s: the engine was restarted, %d writes meanwhile", stall.Length(), writes)
 			break // the restart reset its counters
 		}
 		switches := int(after.SwitchCount) - int(before.SwitchCount)
 		aside := time.Duration(after.SecondaryDurationNS - before.SecondaryDurationNS)
 		t.Logf("stall of %s: %d switches, %s on the side disk, %d writes meanwhile%s", stall.Length(), switches, aside.Round(time.Millisecond), writes, lastSwitch(after))
 		if switches != 2 {
-			t.Errorf("the stall of %s makes %d switches, want one there and one back", stall.Length(), switches)
+			t.Errorf("the stall of %s caused %d switches, want 2", stall.Length(), switches)
 		}
 		if aside < stall.Length()-3*time.Second || aside > stall.Length()+15*time.Second {
 			t.Errorf("in the stall of %s the log was on the side disk for %s", stall.Length(), aside)

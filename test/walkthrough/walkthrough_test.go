@@ -16,6 +16,6 @@ func TestIntervals(t *testing.T) {
 		t.Errorf("%v, %v", got, err)
 	}
 	if got, err := intervals("bash: line 3: date: command not found\nStalling\n", at(1)); err == nil {
-		t.Errorf("no date, and %v", got)
+		t.Errorf("output without a date: got %v, want an error", got)
 	}
 }

@@ -59,11 +59,11 @@ func TestChanges(t *testing.T) {
 		want           string // the expected change; empty if the change is compatible
 	}{
 		{name: "nothing"},
-		{name: "a function more", from: "type Kind", to: "func More() {}\ntype Kind"},
-		{name: "a field more", from: "n    int", to: "n    int\nMore int"},
-		{name: "a bit more", from: "B\n\tBoth = A | B", to: "B\n\tC\n\tBoth = A | B | C"},
+		{name: "added function", from: "type Kind", to: "func More() {}\ntype Kind"},
+		{name: "added field", from: "n    int", to: "n    int\nMore int"},
+		{name: "added bit", from: "B\n\tBoth = A | B", to: "B\n\tC\n\tBoth = A | B | C"},
 		{name: "an alias", from: "type Kind uint8", to: "type other uint8\ntype Kind = other"},
-		{name: "a bit less", from: "Both = A | B", to: "Both = A", want: "Both: value changed from 3 to 1"},
+		{name: "removed bit", from: "Both = A | B", to: "Both = A", want: "Both: value changed from 3 to 1"},
 		{name: "another value", from: "0.1", to: "0.2", want: "Tenth: value changed from 0.1 to 0.2"},
 		{name: "no function", from: "func Open", to: "func open", want: "Open: removed"},
 		{name: "no generic function", from: "func Clone", to: "func clone", want: "Clone: removed"},

@@ -88,7 +88,7 @@ func TestRead(t *testing.T) {
 	}
 	s.Forget(loopback)
 	if code, _, _ := ask(t, web.URL+root+"instance/name", "GET", "", true); code != http.StatusNotFound {
-		t.Errorf("to a stranger: %d", code)
+		t.Errorf("unknown address: got %d, want 404", code)
 	}
 }
 
@@ -135,6 +135,6 @@ func TestGuestAttributes(t *testing.T) {
 	}
 	s.Set(loopback, machine(guest{}, ""))
 	if code, _, _ := ask(t, at, "PUT", "AAAA", true); code != http.StatusForbidden {
-		t.Errorf("where they are not enabled: %d", code)
+		t.Errorf("guest attributes disabled: got %d, want 403", code)
 	}
 }
