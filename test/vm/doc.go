@@ -20,13 +20,12 @@
 // destroys the cluster. After a failure, the test logs the machines' journals and consoles, and terraform's progress.
 // Package walkthrough contains the two scripts from CockroachDB's walkthrough of WAL failover.
 //
-// fails, the test ends with the journals and consoles of the machines and with
-// terraform's progress. Package walkthrough has the two scripts of CockroachDB's
-// walkthrough of WAL failover.
-//
 // # On disk
 //
 //	$HOLDFAST_VM_CACHE or the user's cache directory, holdfast-vm/
+//	  <hash of the recipe>/{root.img,vmlinuz,initrd.img,packages}
+//	$TMPDIR/holdfast-vm-…/         one per machine, removed by Close
+//	  lock, root.qcow2, initrd.img, console.log, one .disk per data disk
 //
 // # Guarantees
 //
