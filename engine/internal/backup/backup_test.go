@@ -26,7 +26,7 @@ import (
 
 var update = flag.Bool("update", false, "write testdata anew")
 
-// sample is an archive of two partitions.
+// sample returns an archive of two partitions.
 func sample(tb testing.TB) []byte {
 	tb.Helper()
 	var exports []*kv.Export
@@ -49,7 +49,7 @@ func sample(tb testing.TB) []byte {
 	return b.Bytes()
 }
 
-// contents is what a reader makes of an archive.
+// contents reads an archive and renders it as text.
 func contents(b []byte) (string, error) {
 	var out strings.Builder
 	m, err := Read(bytes.NewReader(b), Visitor{Key: func(p *Partition, e *kv.Entry, _ []byte) error {
@@ -63,7 +63,8 @@ func contents(b []byte) (string, error) {
 	return string(meta) + "\n" + out.String(), err
 }
 
-// Every later release reads the archives of earlier ones. Each was written once, with -update, by the program of its time.
+// Every release must read the archives of earlier ones. Each fixture was written once, with -update, by the version
+// that introduced its format.
 func TestVersions(t *testing.T) {
 	for v := firstVersion; v <= version; v++ {
 		name, current := fmt.Sprintf("testdata/archive.v%d", v), v == version
@@ -98,8 +99,8 @@ func TestVersions(t *testing.T) {
 	}
 }
 
-// No bit can be turned, and nothing taken away or added. Seen to fail without the seal: gzip
-// passes over what its header says of the time, and over bits that fill up a byte.
+// Any flipped bit, truncation or appended data is detected. Without the seal this test fails, because gzip ignores the
+// timestamp in its header and padding bits.
 func TestEveryBitCounts(t *testing.T) {
 	whole := withState(t, nil, Partition{Name: "p"})
 	for i := range whole {
@@ -128,7 +129,7 @@ type file struct {
 	contents []byte
 }
 
-// pack makes an archive of any files, with all sums right.
+// pack returns a correctly sealed archive of arbitrary files.
 func pack(tb testing.TB, files ...file) []byte {
 	tb.Helper()
 	var b bytes.Buffer
@@ -150,7 +151,7 @@ func pack(tb testing.TB, files ...file) []byte {
 	return append(b.Bytes(), checksum.Of(sum[:])...)
 }
 
-// withState is an archive of state.bin for which meta.json claims a partition.
+// withState returns an archive with the given state.bin, whose meta.json declares partition p.
 func withState(tb testing.TB, state []byte, p Partition) []byte {
 	tb.Helper()
 	m := Meta{Created: time.UnixMilli(1), Partitions: []Partition{p}}
@@ -163,8 +164,7 @@ func withState(tb testing.TB, state []byte, p Partition) []byte {
 	return pack(tb, file{metaName, meta}, file{stateName, state}, file{sumsName, []byte(sums)})
 }
 
-// What is no archive, or one that is made to do harm, is refused for what it is, soon and
-// without taking memory.
+// Foreign and malicious files are rejected with the right error and without large allocations.
 func TestRefuses(t *testing.T) {
 	const gb = 1 << 30
 	consul := []byte(`{"Version":1,"ID":"2-12426-1604593650375","Index":12426,"Term":2,"Size":4}`)
@@ -202,8 +202,8 @@ func TestRefuses(t *testing.T) {
 	}
 }
 
-// FuzzRead: no bytes make the reader panic, and none but an archive that was written are taken
-// for one. What is behind the sums is fuzzed by FuzzState.
+// FuzzRead checks that the reader never panics and accepts only sealed archives. FuzzState covers the contents that the
+// checksums protect.
 func FuzzRead(f *testing.F) {
 	whole := sample(f)
 	f.Add(whole)
@@ -213,7 +213,7 @@ func FuzzRead(f *testing.F) {
 		if _, err := contents(b); err != nil {
 			return
 		}
-		// The seal is a hash: whoever finds another that fits has made it on purpose.
+		// The seal is a hash, so random mutations cannot produce a valid one.
 		if end := len(b) - checksum.Size; !bytes.Equal(b[end:], checksum.Of(sum(b[:end]))) {
 			t.Error("bytes without a seal are taken for an archive")
 		}
@@ -225,8 +225,8 @@ func sum(b []byte) []byte {
 	return s[:]
 }
 
-// FuzzState: whatever state.bin and meta.json are, with all sums right, the keys are those that
-// are said, in order.
+// FuzzState checks that, for any state.bin and meta.json with valid checksums, an accepted archive has the declared
+// number of keys in sorted order.
 func FuzzState(f *testing.F) {
 	m := kv.New()
 	if _, err := m.Apply(kv.AppendBatch(nil, kv.Command{Op: kv.OpPut, Key: "a", Value: []byte("v")}, kv.Command{Op: kv.OpPut, Key: "b"})); err != nil {

@@ -17,7 +17,7 @@ import (
 
 const benchKeys = 1_000_000
 
-// full is a machine with many keys of 256 bytes at random.
+// full returns a state machine with benchKeys random values of 256 bytes.
 func full(b *testing.B) *kv.StateMachine {
 	b.Helper()
 	m := kv.New()
@@ -39,7 +39,7 @@ func full(b *testing.B) *kv.StateMachine {
 	return m
 }
 
-// live is how much memory is in use.
+// live returns the size of the live heap in bytes.
 func live() int64 {
 	runtime.GC()
 	var s runtime.MemStats
@@ -47,7 +47,7 @@ func live() int64 {
 	return int64(s.HeapAlloc) //nolint:gosec // memory
 }
 
-// sampler is a writer that looks at the memory in use now and then.
+// sampler is a writer that samples the live heap every 64 MiB.
 type sampler struct{ n, next, most int64 }
 
 func (s *sampler) Write(b []byte) (int, error) {
@@ -58,7 +58,7 @@ func (s *sampler) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// BenchmarkWrite says how much memory an archive takes while it is written, too.
+// BenchmarkWrite also reports the peak memory used while an archive is written.
 func BenchmarkWrite(b *testing.B) {
 	m := full(b)
 	before := live()

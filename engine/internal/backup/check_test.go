@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// A client without the store's code tells a whole archive from one that is not.
+// The API client detects a damaged archive without importing the engine.
 func TestClientChecks(t *testing.T) {
 	whole := sample(t)
 	info, err := api.CheckSnapshot(bytes.NewReader(whole))

@@ -1,33 +1,31 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package backup writes and reads archives: all keys of a cluster, or of one
-// partition, in a file that stands alone.
+// Package backup writes and reads archives. An archive is a self-contained file with all keys of a cluster or of one
+// partition.
 //
-// An archive is a tar in gzip, in the shape of Consul's: tar and sha256sum unpack
-// and check it without Holdfast. Consul refuses to restore it, because of its version.
+// It is a gzipped tar file with the layout of a Consul snapshot, so tar and sha256sum can unpack and verify it without
+// Holdfast. Consul refuses to restore it because of its version number.
 //
-//	gzip ┌───────────┐ what the archive is of: Meta as JSON, 1 MiB at most
+//	gzip ┌───────────┐ description of the archive: Meta as JSON, at most 1 MiB
 //	     │ meta.json │
 //	     ├───────────┤ the keys of each partition in the order of Meta.Partitions, as
 //	     │ state.bin │ package kv exports them; Meta.Size bytes
 //	     ├───────────┤
-//	     │SHA256SUMS │ a line for each of the two: hex, two spaces, name
+//	     │SHA256SUMS │ one line for each file above: hex, two spaces, name
 //	     └───────────┘
-//	gzip  the seal: a member without contents, which says in its header what the
-//	      SHA-256 of all bytes before it is (package seal)
+//	gzip  the seal: an empty gzip member whose header holds the SHA-256 of all
+//	      preceding bytes (package seal)
 //
-// # What it guarantees
+// # Guarantees
 //
-// Reading an archive to its end without an error means that every bit of it is as
-// it was written: the sums cover the contents, and the seal what a decoder passes over. A file that
-// was cut off has no seal. Until the end nothing is certain: who changes something
-// by an archive does so afterwards.
+// If an archive is read to the end without an error, every bit of it is intact: the checksums cover the contents, and
+// the seal also covers the bytes that a decoder skips. A truncated file has no seal. Nothing is verified before the
+// end, so callers must not act on the contents until then.
 //
-// Memory is bounded, whatever an archive claims: the largest thing that is held is
-// one key and its value.
+// Memory use is bounded by one key and its value, whatever sizes an archive declares.
 //
-// # What it does not do
+// # Scope
 //
-// It opens no file and knows no cluster. It does not encrypt: package backupcrypt wraps an archive.
+// The package does not open files, access a cluster or encrypt. Package backupcrypt adds encryption.
 package backup

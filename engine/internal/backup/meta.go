@@ -12,13 +12,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checksum"
 )
 
-// Errors of reading, wrapped.
+// Errors that Read wraps.
 var (
-	// ErrDamaged: the file is not as it was written, or not whole.
+	// ErrDamaged means that the file is corrupt or truncated.
 	ErrDamaged = checksum.ErrDamaged
-	// ErrForeign: the file is no archive of Holdfast.
+	// ErrForeign means that the file is not a Holdfast archive.
 	ErrForeign = errors.New("not a Holdfast archive")
-	// ErrVersion: a newer Holdfast wrote the archive.
+	// ErrVersion means that a newer version of Holdfast wrote the archive.
 	ErrVersion = errors.New("the archive was written by a newer version")
 )
 
@@ -29,12 +29,12 @@ const (
 	firstVersion = 1
 )
 
-// Meta is what an archive says of itself. The first five are as in Consul's.
+// Meta describes an archive. The first five fields match Consul's.
 type Meta struct {
 	Version int
-	// ID is term, index and time in milliseconds.
+	// ID consists of the term, the index and the time in milliseconds.
 	ID string
-	// Index and Term are those of the first partition, Size the bytes of all keys.
+	// Index and Term are those of the first partition. Size is the length of state.bin in bytes.
 	Index uint64
 	Term  uint64
 	Size  int64
@@ -42,15 +42,15 @@ type Meta struct {
 	Format     string // "holdfast"
 	Cluster    string
 	ClusterID  string
-	Node       string // that wrote it
+	Node       string // the node that wrote the archive
 	Created    time.Time
 	Partitions []Partition
 	// DataQuota is that of the node, in bytes. It is 0 if there is no quota, and in archives of 0.2.0 and earlier.
 	DataQuota int64 `json:",omitempty"`
 
-	// Stale: nobody was asked whether there is anything newer. The node had last heard of
-	// a leader LastContact milliseconds before. Where it knew of none, Unapplied is how many
-	// entries of its log are not in the archive, since nobody could say whether they count.
+	// Stale means that the archive was taken without confirming with a leader that the state is current. LastContact is
+	// the time since the node last heard from a leader, in milliseconds. If no leader was known, Unapplied is the
+	// number of log entries that were omitted because they were not known to be committed.
 	Stale       bool   `json:",omitempty"`
 	LastContact int64  `json:",omitempty"`
 	Unapplied   uint64 `json:",omitempty"`
@@ -58,27 +58,28 @@ type Meta struct {
 	Replayed uint64 `json:",omitempty"`
 }
 
-// Partition is the part of one partition.
+// Partition describes one partition's section of an archive.
 type Partition struct {
 	Name  string
-	Index uint64 // the partition's
+	Index uint64 // the partition's index
 	Term  uint64
 	Keys  int64
 	Size  int64 // bytes in state.bin
-	// Rows are sessions, locks and the catalog, which are before the keys, with an empty key each. RowBytes of Size are theirs.
-	// The catalog has CatalogRows and CatalogBytes of them.
+	// Rows counts the records for sessions, locks and the catalog. They precede the keys, each has an empty key, and
+	// they take up RowBytes of Size. CatalogRows and CatalogBytes are the catalog's share.
 	Rows         int64 `json:",omitempty"`
 	RowBytes     int64 `json:",omitempty"`
 	CatalogRows  int64 `json:",omitempty"`
 	CatalogBytes int64 `json:",omitempty"`
-	// Of the catalog's, tokens, policies and roles have ACLRows and ACLBytes, and prepared queries QueryRows and QueryBytes.
+	// Within the catalog's share, ACLRows and ACLBytes count tokens, policies and roles, and QueryRows and QueryBytes
+	// count prepared queries.
 	ACLRows    int64 `json:",omitempty"`
 	ACLBytes   int64 `json:",omitempty"`
 	QueryRows  int64 `json:",omitempty"`
 	QueryBytes int64 `json:",omitempty"`
 }
 
-// complete fills in what follows from the rest.
+// complete fills in the derived fields.
 func (m *Meta) complete() {
 	m.Version, m.Format, m.Size = version, format, 0
 	for _, p := range m.Partitions {

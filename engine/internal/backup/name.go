@@ -12,22 +12,24 @@ import (
 	"time"
 )
 
-// Archives that engines make by themselves lie beside each other, those of several clusters too, and have names that
+// Scheduled backups of several clusters may share a destination, so an archive's name identifies its cluster and its
+// start time:
 // say what they are of and when they were begun:
 //
 //	orders-6f2d1c9e-91b04c7a-r5e8d2f10-20261222T134830Z.snap
 //	cluster  its ID  bootstrap recovery UTC
 //
-// The bootstrap is omitted if a version without lineages created the cluster, and the recovery if there was none.
+// The bootstrap is omitted if a version without lineages created the cluster, and the recovery if the cluster was never
+// recovered.
 const (
-	// Suffix is what their names end with.
+	// Suffix is the file extension of an archive.
 	Suffix = ".snap"
 	// EncryptedSuffix follows Suffix if the archive is encrypted.
 	EncryptedSuffix = ".age"
 	timeInName      = "20060102T150405Z"
 )
 
-// NamePrefix is what the names of a cluster's archives begin with, and those of no other's.
+// NamePrefix returns the prefix that distinguishes a cluster's archives from those of other clusters.
 func NamePrefix(cluster, clusterID string) string {
 	id, _, _ := strings.Cut(clusterID, "-")
 	return url.PathEscape(cluster) + "-" + url.PathEscape(id) + "-"
@@ -47,7 +49,7 @@ func LineagePrefix(prefix, bootstrap, recovery string) string {
 
 var lineageInName = regexp.MustCompile(`^([0-9a-f]{8}-)?(r[0-9a-f]{8}-)?`)
 
-// BegunInAnyLineage is Begun for all lineages of a NamePrefix.
+// BegunInAnyLineage is like Begun, but accepts every lineage of a NamePrefix.
 func BegunInAnyLineage(prefix, name string) (begun time.Time, ok bool) {
 	if rest, ok := strings.CutPrefix(name, prefix); ok && prefix != "" {
 		prefix += lineageInName.FindString(rest)
@@ -55,13 +57,13 @@ func BegunInAnyLineage(prefix, name string) (begun time.Time, ok bool) {
 	return Begun(prefix, name)
 }
 
-// Name is the name of an archive that is begun at a time.
+// Name returns the name of an archive that is started at the given time.
 func Name(prefix string, begun time.Time) string {
 	return prefix + begun.UTC().Format(timeInName) + Suffix
 }
 
-// Begun is when the archive of a name was begun; ok is false where it is none of prefix. Where prefix is empty it is any
-// cluster's.
+// Begun returns the start time in an archive's name. ok is false if name is not that of an archive with the given
+// prefix. An empty prefix matches any cluster.
 func Begun(prefix, name string) (begun time.Time, ok bool) {
 	at, ok := strings.CutSuffix(strings.TrimSuffix(name, EncryptedSuffix), Suffix)
 	if !ok || !strings.HasPrefix(at, prefix) {

@@ -19,19 +19,18 @@ import (
 // maxSmallFile bounds meta.json and SHA256SUMS.
 const maxSmallFile = 1 << 20
 
-// A Visitor takes what is in an archive as it is read, before it is certain that all
-// of it is as it was written. An error of its functions ends the reading and is
-// returned as it is. Both may be nil.
+// A Visitor receives an archive's contents as they are read, before the archive has been verified. If one of its
+// functions returns an error, Read stops and returns that error unwrapped. Either function may be nil.
 type Visitor struct {
 	// Meta is called once, first.
 	Meta func(*Meta) error
-	// Key is called for every key, in order of partition and key. Entry and its
-	// encoding, as kv exports it, are valid until it returns. An entry with an empty key is a session or a lock.
+	// Key is called for every key, ordered by partition and key. The entry and its kv export encoding are valid only
+	// during the call. An entry with an empty key is one of Partition.Rows.
 	Key func(p *Partition, e *kv.Entry, encoded []byte) error
 }
 
-// Read reads an archive to its end and checks all of it. Its errors, but for those of
-// r and v, are ErrForeign, ErrVersion and ErrDamaged.
+// Read reads and verifies a whole archive. Except for errors from r and v, its errors wrap ErrForeign, ErrVersion or
+// ErrDamaged.
 func Read(r io.Reader, v Visitor) (*Meta, error) {
 	switch encrypted, whole, err := backupcrypt.Detect(r); {
 	case err != nil:
@@ -51,7 +50,7 @@ func Read(r io.Reader, v Visitor) (*Meta, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Nothing may follow the tar, and here the seal is looked at.
+	// No data may follow the tar stream. Reading to EOF also verifies the seal.
 	switch n, err := io.ReadFull(zip, make([]byte, 1)); {
 	case n > 0:
 		return nil, fmt.Errorf("%w: unexpected data after its last file", ErrDamaged)
@@ -64,8 +63,7 @@ func Read(r io.Reader, v Visitor) (*Meta, error) {
 // Verify is Read without a visitor.
 func Verify(r io.Reader) (*Meta, error) { return Read(r, Visitor{}) }
 
-// ReadFile is Read for a file, of which it looks at the end first: one that was cut off is
-// refused at once, however long it is.
+// ReadFile is like Read, but checks for the seal first, so that it rejects a truncated file without reading all of it.
 func ReadFile(f io.ReadSeeker, v Visitor) (*Meta, error) {
 	var end [checksum.Size]byte
 	if at, err := f.Seek(-int64(checksum.Size), io.SeekEnd); err == nil && at > 0 {
@@ -79,13 +77,13 @@ func ReadFile(f io.ReadSeeker, v Visitor) (*Meta, error) {
 	if checksum.Is(end[:]) {
 		return Read(f, v)
 	}
-	// A foreign or newer one may end as it likes, and is better called what it is.
+	// A foreign or newer archive need not have a seal. Read the metadata to report those cases instead of truncation.
 	_, err := Read(f, Visitor{Meta: func(*Meta) error { return checksum.ErrCut }})
 	return nil, err
 }
 
-// why is the error to tell of one that decoding what u returns ended with. class is what it
-// means where nothing else is known.
+// why converts an error from decoding u to the error that Read returns. class is the error to wrap if no more specific
+// cause is known.
 func why(u *checksum.Reader, err, class error) error {
 	switch {
 	case errors.Is(err, ErrDamaged), u.Failed() != nil:
@@ -136,8 +134,7 @@ func (a *unarchiver) all(v Visitor) (*Meta, error) {
 	return &m, nil
 }
 
-// next goes to the next file, which has to be the one of a name. No name is ever taken for
-// a path.
+// next advances to the next file, which must have the given name, and returns its size. Names are never used as paths.
 func (a *unarchiver) next(name string, class error) (int64, error) {
 	h, err := a.tar.Next()
 	switch {

@@ -23,12 +23,11 @@ const (
 	sumsName  = "SHA256SUMS"
 )
 
-// step is how much is exported at a time.
+// step is the number of bytes exported at a time.
 const step = 256 << 10
 
-// Write writes an archive of exports, one for each of m.Partitions, of which the
-// caller has filled in names and terms. It needs no memory to speak of. The archive is whole when Write returns
-// nil, and not before; nothing is durable by it.
+// Write streams an archive with one export for each of m.Partitions, whose names and terms the caller must set. The
+// archive is complete only if Write returns nil. The caller is responsible for syncing it.
 func Write(w io.Writer, m Meta, exports []*kv.Export) error {
 	for i, e := range exports {
 		p := &m.Partitions[i]
@@ -42,7 +41,7 @@ func Write(w io.Writer, m Meta, exports []*kv.Export) error {
 		return err
 	}
 	all := sha256.New()
-	// The values are somebody else's, and often compressed already.
+	// Values are opaque and often already compressed, so favor speed.
 	zip, err := gzip.NewWriterLevel(io.MultiWriter(w, all), gzip.BestSpeed)
 	if err != nil {
 		return err

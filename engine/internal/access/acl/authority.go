@@ -16,48 +16,49 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Names of objects, before their IDs.
+// Prefixes of ACL object names. The object's ID follows the prefix.
 const (
 	TokenPrefix  = "token/"
 	PolicyPrefix = "policy/"
 	RolePrefix   = "role/"
 	MethodPrefix = "method/"
 	RulePrefix   = "rule/"
-	// BootstrapName is the object that says when the first token was made.
+	// BootstrapName is the object that records the ACL bootstrap.
 	BootstrapName = kv.BootstrapName
 )
 
-// HashSecret is what is kept of a token's secret, and what the token is found by. A secret is a UUID, which some programs write in capitals.
+// HashSecret returns the hash under which a token's secret is stored and looked up. It ignores case, because some
+// clients write UUIDs in upper case.
 func HashSecret(secret string) string {
 	sum := sha256.Sum256([]byte(strings.ToLower(secret)))
 	return hex.EncodeToString(sum[:])
 }
 
-// Authority knows who has which rights, from a partition's objects. Safe for concurrent use.
+// Authority resolves tokens to identities from a partition's ACL objects. It is safe for concurrent use.
 type Authority struct {
-	// Datacenter is where it decides: a policy may be for others alone.
+	// Datacenter is the local datacenter. Policies that are scoped to other datacenters do not apply.
 	Datacenter string
-	// KeyList enables Mode.KeyList whatever the cluster's settings are.
+	// KeyList enables Mode.KeyList regardless of the cluster's settings.
 	KeyList bool
 
 	mu struct {
 		sync.Mutex
-		at     uint64 // index of the objects that known is of
+		at     uint64 // ACL index at which known is valid
 		mode   Mode
 		known  map[string]*Identity // by the hash of the secret
 		parsed map[string][]Rule    // by ID and hash of the policy
-		merged map[string]*Set      // by the names and indexes of policies
+		merged map[string]*Set      // by the IDs and hashes of the policies
 	}
 }
 
-// Bounds of what is remembered: beyond, all of it is forgotten and made anew.
+// Cache size limits. A cache that exceeds its limit is cleared.
 const (
 	maxKnown  = 100_000
 	maxMerged = 10_000
 )
 
-// Who is the identity of a secret, the anonymous one for none, as a state has it. allows says whether what no rule is about is allowed.
-// ErrUnknown: there is no such token, or not any more.
+// Who resolves a secret in the given state. An empty secret selects the anonymous token. allows is the default policy.
+// It returns ErrUnknown if the token does not exist or has expired.
 func (a *Authority) Who(c kv.Catalog, secret string, allows bool) (*Identity, error) {
 	return a.Holder(c, AliasOf(secret), allows)
 }
@@ -70,7 +71,7 @@ func AliasOf(secret string) string {
 	return HashSecret(secret)
 }
 
-// Holder is Who for the hash of a secret.
+// Holder is like Who, but takes the hash of the secret.
 func (a *Authority) Holder(c kv.Catalog, alias string, allows bool) (*Identity, error) {
 	at, mode := c.Index(kv.Query{Kind: kv.QueryACL}), modeOf(c.Settings(), allows)
 	mode.KeyList = mode.KeyList || a.KeyList
@@ -100,7 +101,7 @@ func (a *Authority) Holder(c kv.Catalog, alias string, allows bool) (*Identity, 
 // Expired reports whether the identity's token has expired.
 func (i *Identity) Expired(now time.Time) bool { return !i.Expires.IsZero() && !now.Before(i.Expires) }
 
-// TokenOf is the token of a secret's hash; an empty one is that of the anonymous token, which is always there.
+// TokenOf looks up a token by the hash of its secret. An empty hash selects the anonymous token, which always exists.
 func TokenOf(c kv.Catalog, alias string) (api.ACLToken, bool) {
 	if alias == "" {
 		if o, ok := c.Object(kv.ACL, TokenPrefix+AnonymousID); ok {
@@ -115,10 +116,10 @@ func TokenOf(c kv.Catalog, alias string) (api.ACLToken, bool) {
 	return Decode[api.ACLToken](&o), true
 }
 
-// Decode reads an object. It was written by this program or by a newer one, whose fields are passed over.
+// Decode unmarshals an object. It ignores unknown fields, which a newer version may have written.
 func Decode[T any](o *kv.Object) T {
 	var v T
-	_ = json.Unmarshal(o.JSON, &v) // what does not fit stays empty
+	_ = json.Unmarshal(o.JSON, &v) // fields that fail to decode stay zero
 	return v
 }
 
@@ -158,8 +159,8 @@ func (a *Authority) mergeLocked(policies []api.ACLPolicy) *Set {
 	return set
 }
 
-// rulesLocked are a policy's. What does not parse, which only a newer program can have written, gives nothing, and denies everything that it
-// may be about.
+// rulesLocked returns the parsed rules of a policy. A policy that fails to parse, which only a newer version can have
+// written, denies access to every resource.
 func (a *Authority) rulesLocked(p *api.ACLPolicy) []Rule {
 	if known, ok := a.mu.parsed[p.ID+p.Hash]; ok {
 		return known
@@ -183,8 +184,8 @@ func nothing() []Rule {
 	return all
 }
 
-// PoliciesOf are all policies that a token has in a datacenter, by itself, by its roles and by what it stands for. Those
-// that are gone give nothing.
+// PoliciesOf returns the policies that apply to a token in a datacenter: its own, those of its roles, and those of its
+// service and node identities. Links to deleted policies and roles are skipped.
 func PoliciesOf(c kv.Catalog, t *api.ACLToken, datacenter string) []api.ACLPolicy {
 	links, services, nodes := slices.Clone(t.Policies), slices.Clone(t.ServiceIdentities), slices.Clone(t.NodeIdentities)
 	for _, l := range t.Roles {
@@ -220,7 +221,7 @@ func PoliciesOf(c kv.Catalog, t *api.ACLToken, datacenter string) []api.ACLPolic
 	return all
 }
 
-// Policy is the policy of an ID. The builtin ones always exist.
+// Policy looks up a policy by ID. The builtin policies always exist.
 func Policy(c kv.Catalog, id string) (api.ACLPolicy, bool) {
 	for _, p := range builtin {
 		if p.ID == id {
@@ -236,7 +237,7 @@ func Policy(c kv.Catalog, id string) (api.ACLPolicy, bool) {
 	return p, true
 }
 
-// Role is the role of an ID.
+// Role looks up a role by ID.
 func Role(c kv.Catalog, id string) (api.ACLRole, bool) {
 	o, ok := c.Object(kv.ACL, RolePrefix+id)
 	if !ok {
@@ -247,16 +248,16 @@ func Role(c kv.Catalog, id string) (api.ACLRole, bool) {
 	return r, true
 }
 
-// servicePolicy is for a service that registers itself and finds others.
+// servicePolicy returns the policy of a service identity, which may register the service and discover others.
 func servicePolicy(name string) api.ACLPolicy {
-	rules, _ := json.Marshal(map[string]any{ // it has nothing that JSON cannot have
+	rules, _ := json.Marshal(map[string]any{ // maps of strings always marshal
 		"service": map[string]any{name: policy("write"), name + "-sidecar-proxy": policy("write")}, "service_prefix": map[string]any{"": policy("read")}, "node_prefix": map[string]any{"": policy("read")}})
 	return api.ACLPolicy{ID: "service " + name, Name: "service identity of " + name, Rules: string(rules), Hash: name}
 }
 
-// nodePolicy is for a node that registers itself.
+// nodePolicy returns the policy of a node identity, which may register the node and discover services.
 func nodePolicy(name string) api.ACLPolicy {
-	rules, _ := json.Marshal(map[string]any{"node": map[string]any{name: policy("write")}, "service_prefix": map[string]any{"": policy("read")}}) // likewise
+	rules, _ := json.Marshal(map[string]any{"node": map[string]any{name: policy("write")}, "service_prefix": map[string]any{"": policy("read")}}) // maps of strings always marshal
 	return api.ACLPolicy{ID: "node " + name, Name: "node identity of " + name, Rules: string(rules), Hash: name}
 }
 

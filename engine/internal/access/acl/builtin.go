@@ -31,6 +31,6 @@ func uniformPolicy(id, name, description string, access Access) api.ACLPolicy {
 			fmt.Fprintf(&b, "%v = %q\n", r, access)
 		}
 	}
-	// Clients decode a hash as base64, which hexadecimal digits are in groups of four.
+	// Clients decode the hash as base64. Hexadecimal digits are valid base64 if their number is a multiple of four.
 	return api.ACLPolicy{ID: id, Name: name, Description: description, Rules: b.String(), Hash: HashSecret(b.String())[:32]}
 }

@@ -1,9 +1,10 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package acl decides who may do what, by Consul's rules.
+// Package acl evaluates Consul's ACL rules.
 //
-// A token is found by its secret, of which the cluster keeps the SHA-256 alone. It has policies, by itself and by its roles; Parse reads
-// their rules, Merge makes one Set of them, and an Identity is asked: May it write this key? An Authority remembers the answers as long as
-// no object changes. Where a request is asked for its token, and what each route needs, is the business of engine/httpapi.
+// A token is looked up by the SHA-256 of its secret; the cluster does not store the secret. A token has policies,
+// directly or through roles. Parse reads their rules, Merge combines them into a Set, and an Identity performs
+// permission checks against it. An Authority caches identities until an ACL object changes. Package engine/httpapi
+// extracts tokens from requests and defines the permissions that each route requires.
 package acl

@@ -20,25 +20,27 @@ const (
 	AnonymousSecret = "anonymous"
 )
 
-// Identity is who asks for something, and what that may. The nil Identity may everything: nobody is asked who it is.
+// Identity is a caller and its permissions. A nil Identity has every permission, and stands for a caller that is not
+// subject to ACLs.
 type Identity struct {
-	Accessor string // the token's, or a word for who has none
+	Accessor string // the token's accessor ID, or a label for a caller without a token
 	Expires  time.Time
 	rules    *Set
-	manages  bool // everything
-	allows   bool // what no rule is about
+	manages  bool // has every permission
+	allows   bool // the default policy is allow
 	confined bool // it needs access to a node for that node's services and checks
 }
 
-// Manager may everything.
+// Manager returns an identity with every permission.
 func Manager(accessor string) *Identity { return &Identity{Accessor: accessor, manages: true} }
 
-// NewIdentity is who has rules. allows says whether it may what none of them is about.
+// NewIdentity returns an identity with the given rules. allows is the default policy, which applies if no rule matches.
 func NewIdentity(accessor string, rules *Set, allows bool) *Identity {
 	return &Identity{Accessor: accessor, rules: rules, allows: allows}
 }
 
-// otherwise is what no rule is about. Nobody gets the rights to give rights by chance.
+// otherwise returns the access that applies if no rule matches. The default policy never grants ACL or Enroll, because
+// those allow granting further permissions.
 func (i *Identity) otherwise(r Resource) Access {
 	if i.allows && r != ACL && r != Enroll {
 		return Write
@@ -46,7 +48,7 @@ func (i *Identity) otherwise(r Resource) Access {
 	return Deny
 }
 
-// May tells whether the identity has an access to something.
+// May reports whether the identity has access a to the named resource.
 func (i *Identity) May(r Resource, name string, a Access) bool {
 	if i == nil || i.manages {
 		return true
@@ -58,12 +60,12 @@ func (i *Identity) May(r Resource, name string, a Access) bool {
 	return is >= a
 }
 
-// MayAll tells whether the identity has an access to everything whose name begins with prefix.
+// MayAll reports whether the identity has access a to every resource whose name starts with prefix.
 func (i *Identity) MayAll(r Resource, prefix string, a Access) bool {
 	return i == nil || i.manages || i.rules.below(r, prefix, a, i.otherwise(r))
 }
 
-// Check is May with the error that says why not.
+// Check is like May, but returns an error that names the missing permission.
 func (i *Identity) Check(r Resource, name string, a Access) error {
 	if i.May(r, name, a) {
 		return nil
@@ -71,15 +73,15 @@ func (i *Identity) Check(r Resource, name string, a Access) error {
 	return i.Denied(r, name, a)
 }
 
-// ErrDenied: the identity lacks a right. Clients look for the text.
+// ErrDenied means that the identity lacks a permission. Clients match its text.
 var ErrDenied = errors.New("Permission denied") //nolint:staticcheck // Consul's text, capital and all
 
-// ErrUnknown: there is no such token, or it has expired. Clients look for the text.
+// ErrUnknown means that the token does not exist or has expired. Clients match its text.
 var ErrUnknown = errors.New("ACL not found") //nolint:staticcheck // likewise
 
 var errNotBootstrapped = fmt.Errorf("ACL system must be bootstrapped before making any requests that require authorization: %w", ErrUnknown)
 
-// Denied says what the identity lacks.
+// Denied returns an ErrDenied that names the missing permission.
 func (i *Identity) Denied(r Resource, name string, a Access) error {
 	on := ""
 	if r.Named() {
@@ -113,5 +115,5 @@ func (i *Identity) CheckEntriesOf(node string, a Access) error {
 	return i.Check(Node, node, a)
 }
 
-// OwnerName is the accessor of who owns the machine of a node (Authority does not know it).
+// OwnerName is the accessor of the owner of a node's machine. Authority does not resolve the owner's token.
 const OwnerName = "owner of the machine"

@@ -5,14 +5,15 @@ package acl
 
 import "github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 
-// What rules say. Package aclrules reads them, also for who plans a policy and has no engine.
+// Rule types. They are defined in package aclrules so that the provider can validate a policy without importing the
+// engine.
 type (
 	Access   = aclrules.Access
 	Resource = aclrules.Resource
 	Rule     = aclrules.Rule
 )
 
-// What rules give.
+// Access levels.
 const (
 	Unsaid = aclrules.Unsaid
 	Deny   = aclrules.Deny
@@ -21,7 +22,7 @@ const (
 	Write  = aclrules.Write
 )
 
-// What rules are about.
+// Resources that rules apply to.
 const (
 	Key      = aclrules.Key
 	Node     = aclrules.Node

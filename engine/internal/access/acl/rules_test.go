@@ -26,7 +26,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// Each row is asked of an identity that may else nothing, and of one that may else everything.
+// Each row is checked with both default policies, deny and allow.
 func TestMay(t *testing.T) {
 	parse := func(text string) []Rule {
 		rules, err := Parse(text)
@@ -74,7 +74,7 @@ func TestMay(t *testing.T) {
 	}
 }
 
-// The price of a check.
+// BenchmarkMay measures one permission check against 1,000 rules.
 func BenchmarkMay(b *testing.B) {
 	var rules []Rule
 	for i := range 1000 {

@@ -11,15 +11,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// View is what an identity may see of the catalog. Its methods are kv.Catalog's.
+// View is a kv.Catalog that is filtered by an identity's read permissions.
 type View struct {
 	All kv.Catalog
 	ID  *Identity
-	// Hidden, which may be nil, is called when something is left out.
+	// Hidden, if not nil, is called when a result is filtered out.
 	Hidden func()
 }
 
-// Visible leaves out of a list what may not be seen, and says that there was something.
+// Visible returns the elements of all that may accepts, without modifying all. It calls hidden, if not nil, when it
+// omits an element.
 func Visible[T any](all []T, hidden func(), may func(*T) bool) []T {
 	if !slices.ContainsFunc(all, func(one T) bool { return !may(&one) }) {
 		return all
@@ -36,7 +37,7 @@ func (v View) hide() {
 	}
 }
 
-// Index is kv.Catalog's.
+// Index implements kv.Catalog.
 func (v View) Index(q kv.Query) uint64 { return v.All.Index(q) }
 
 func (v View) seesNode(name string) bool    { return v.ID.May(Node, name, Read) }
@@ -46,12 +47,12 @@ func (v View) seesCheck(c *api.HealthCheck) bool {
 	return v.seesNode(c.Node) && (c.ServiceID == "" || v.seesService(c.ServiceName))
 }
 
-// Nodes are those that may be seen.
+// Nodes returns the visible nodes.
 func (v View) Nodes() []api.Node {
 	return Visible(v.All.Nodes(), v.Hidden, func(n *api.Node) bool { return v.seesNode(n.Node) })
 }
 
-// Node is the node of a name or ID, if it may be seen.
+// Node looks up a visible node by name or ID.
 func (v View) Node(name string) (api.Node, bool) {
 	n, ok := v.All.Node(name)
 	if ok && !v.seesNode(n.Node) {
@@ -78,13 +79,13 @@ func (v View) seesRegistered(node string) bool {
 	return v.seesNode(node)
 }
 
-// ServicesOf are the services of a node that may be seen.
+// ServicesOf returns the visible services of a node.
 func (v View) ServicesOf(node string) []api.NodeService {
 	seen := v.seesRegistered(node)
 	return Visible(v.All.ServicesOf(node), v.Hidden, func(s *api.NodeService) bool { return seen && v.seesService(s.Service) })
 }
 
-// Services calls fn with every service that may be seen. With Mode.Exact, its node must be visible too.
+// Services calls fn for every visible service. With Mode.Exact, its node must be visible too.
 func (v View) Services(fn func(node string, s *api.NodeService)) {
 	byNode := v.ID.Mode().Exact && !v.ID.MayAll(Node, "", Read)
 	last, seen := "", !byNode
@@ -100,15 +101,15 @@ func (v View) Services(fn func(node string, s *api.NodeService)) {
 	})
 }
 
-// ChecksOf are the checks of a node that may be seen.
+// ChecksOf returns the visible checks of a node.
 func (v View) ChecksOf(node string) []api.HealthCheck {
 	return Visible(v.All.ChecksOf(node), v.Hidden, v.seesCheck)
 }
 
-// Checks are all that may be seen.
+// Checks returns all visible checks.
 func (v View) Checks() []api.HealthCheck { return Visible(v.All.Checks(), v.Hidden, v.seesCheck) }
 
-// Service are the instances of a service on nodes that may be seen.
+// Service returns the visible instances of a service on visible nodes.
 func (v View) Service(name string) []api.ServiceEntry {
 	return Visible(v.All.Service(name), v.Hidden, func(e *api.ServiceEntry) bool { return v.seesService(e.Service.Service) && v.seesNode(e.Node.Node) })
 }
@@ -140,7 +141,7 @@ func (v View) seesObject(of kv.ObjectTable, o *kv.Object) bool {
 	return !ruled || v.ID.May(Query, name, Read)
 }
 
-// Object is the object of a name, if it may be seen.
+// Object looks up a visible object by name.
 func (v View) Object(of kv.ObjectTable, name string) (kv.Object, bool) {
 	o, ok := v.All.Object(of, name)
 	if !ok || !v.seesObject(of, &o) {
@@ -149,7 +150,7 @@ func (v View) Object(of kv.ObjectTable, name string) (kv.Object, bool) {
 	return o, true
 }
 
-// Aliased is the object of an alias, if it may be seen.
+// Aliased looks up a visible object by alias.
 func (v View) Aliased(of kv.ObjectTable, alias string) (kv.Object, bool) {
 	o, ok := v.All.Aliased(of, alias)
 	if !ok || !v.seesObject(of, &o) {
@@ -158,7 +159,7 @@ func (v View) Aliased(of kv.ObjectTable, alias string) (kv.Object, bool) {
 	return o, true
 }
 
-// Objects are those that may be listed.
+// Objects returns the objects that the identity may list.
 func (v View) Objects(of kv.ObjectTable, prefix string) []kv.Object {
 	return Visible(v.All.Objects(of, prefix), v.Hidden, func(o *kv.Object) bool {
 		return v.seesObject(of, o) && (of == kv.ACL || o.Alias != "" || v.ListsUnnamedQueries())

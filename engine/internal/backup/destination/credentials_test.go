@@ -12,8 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
-// Credentials that are missing are told when a destination is opened, with what to do, and never repeated. The libraries do
-// not come to ask the machine for them: its service is switched off, or a file is named that has none.
+// Open reports missing credentials with a remedy, and never quotes secrets. The environment keeps the libraries from
+// querying a metadata service: it disables the service, or names a nonexistent file.
 func TestCredentialsAreMissing(t *testing.T) {
 	none := filepath.Join(t.TempDir(), "none")
 	wrong := filepath.Join(t.TempDir(), "wrong")

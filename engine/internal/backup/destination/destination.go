@@ -1,16 +1,13 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package destination keeps the archives of clusters in directories and buckets.
+// Package destination stores archives in directories and buckets.
 //
-// # What it guarantees
+// A file appears under its name only after it was written completely, so List never shows an interrupted write. Every
+// file is read back, and removed if it fails verification.
 //
-// A file has its name only once all of it was written: whatever is cut off, at any byte, leaves nothing that List
-// shows. What was written is read back, and removed where it is not what it should be.
-//
-// # What it does not do
-//
-// It does not look into files, and never makes a directory or a bucket: where a disk is not mounted, there is none.
+// The package does not interpret files. It never creates a directory or bucket, because a missing directory may mean
+// that a disk is not mounted.
 package destination
 
 import (
@@ -20,18 +17,20 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
-// Store holds files under names without a slash. Its errors have the destination's own words. Safe for concurrent use.
+// Store holds files under names without a slash. Its errors include the destination's own messages. It is safe for
+// concurrent use.
 type Store interface {
 	// List returns the files in order of name.
 	List(ctx context.Context) ([]File, error)
-	// Write makes a file of what fill writes, and has check read it back. If either fails there is no file, unless
-	// the error says so: a bucket keeps an upload whose checksum it has accepted if it cannot be read back (ErrUnverified).
+	// Write creates a file from the output of fill, and verifies it by passing its contents to check. If either fails,
+	// no file remains unless the error reports otherwise: a bucket keeps an upload whose checksum it accepted but that
+	// cannot be read back (ErrUnverified).
 	Write(ctx context.Context, name string, fill func(io.Writer) error, check func(io.Reader) error) error
-	// Read has take read a file from its beginning.
+	// Read passes the contents of a file to take.
 	Read(ctx context.Context, name string, take func(io.Reader) error) error
-	// Remove removes a file; one that is not there is no error.
+	// Remove deletes a file. A missing file is not an error.
 	Remove(ctx context.Context, name string) error
-	// Close lets go of connections.
+	// Close releases connections.
 	Close() error
 }
 
@@ -41,7 +40,7 @@ type File struct {
 	Size int64
 }
 
-// Open returns the store that b describes, with the credentials that this machine has for it now.
+// Open returns the store that b describes, using the machine's current credentials.
 func Open(ctx context.Context, b options.Backup) (Store, error) {
 	d, refused := options.ParseDestination(b.Destination)
 	if refused != nil {

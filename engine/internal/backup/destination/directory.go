@@ -19,12 +19,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/reclaim"
 )
 
-// partial is what the name of a file ends with, before digits, while it is written.
+// partial, followed by digits, is appended to a file's name while the file is being written.
 const partial = ".partial-"
 
 var partialName = regexp.MustCompile(regexp.QuoteMeta(partial) + `[0-9]+$`)
 
-// directory is a Store in a directory that somebody made, usually on another machine's disk.
+// directory is a Store in an existing directory, usually a network mount.
 type directory string
 
 // List implements Store.
@@ -40,7 +40,7 @@ func (d directory) List(context.Context) ([]File, error) {
 		}
 		info, err := e.Info()
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // removed meanwhile
+			continue // removed concurrently
 		}
 		if err != nil {
 			return nil, err
@@ -82,8 +82,8 @@ func (d directory) Remove(_ context.Context, name string) error {
 // Close implements Store.
 func (d directory) Close() error { return nil }
 
-// WriteFile puts a file in the place of another once fill has written all of it, it is on the disk, and check has read it
-// from there. Until then it has another name, which a process that is killed leaves behind, for the next one to remove.
+// WriteFile atomically replaces the named file after fill has written the contents, they have been synced, and check
+// has read them back. If the process is killed, it leaves a temporary file that the next call removes.
 func WriteFile(ctx context.Context, name string, fill func(io.Writer) error, check func(io.Reader) error) (err error) {
 	dir, prefix := filepath.Dir(name), filepath.Base(name)+partial
 	removeAbandoned(dir, func(name string) bool { return strings.HasPrefix(name, prefix) })
@@ -91,11 +91,11 @@ func WriteFile(ctx context.Context, name string, fill func(io.Writer) error, che
 	if err != nil {
 		return err
 	}
-	_ = syscall.Flock(int(f.Fd()), syscall.LOCK_EX) // where there are no locks nothing is removed either
+	_ = syscall.Flock(int(f.Fd()), syscall.LOCK_EX) // without lock support, removeAbandoned removes nothing
 	defer func() {
-		_ = f.Close() // synced, or to be removed
+		_ = f.Close() // already synced, or about to be removed
 		if err != nil {
-			_ = os.Remove(f.Name()) // the error to tell is the first
+			_ = os.Remove(f.Name()) // report the original error
 		}
 	}()
 	if err := fill(&writer{ctx, f, vfs.NewPacer(f)}); err != nil {
@@ -118,11 +118,11 @@ func WriteFile(ctx context.Context, name string, fill func(io.Writer) error, che
 	}, name)
 }
 
-// removeAbandoned removes files whose names say that they are not whole, and that nobody has locked.
+// removeAbandoned removes the partial files that ours accepts and that no process has locked.
 func removeAbandoned(dir string, ours func(name string) bool) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return // what is wrong with the directory shows when a file is made there
+		return // creating the file will report the problem
 	}
 	for _, e := range entries {
 		if !e.Type().IsRegular() || !partialName.MatchString(e.Name()) || !ours(e.Name()) {
@@ -133,17 +133,17 @@ func removeAbandoned(dir string, ours func(name string) bool) {
 			continue
 		}
 		if syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) == nil {
-			_ = os.Remove(f.Name()) // it only takes room
+			_ = os.Remove(f.Name()) // best effort: a leftover only wastes space
 		}
 		_ = f.Close() // it was not written to
 	}
 }
 
-// writer and reader end with a context.
+// writer and reader fail once their context is canceled.
 type writer struct {
 	ctx   context.Context //nolint:containedctx // of the one call that writes
 	f     *os.File
-	pacer *vfs.Pacer // the disk may be that of an engine
+	pacer *vfs.Pacer // the disk may be shared with an engine
 }
 
 func (w *writer) Write(b []byte) (int, error) {

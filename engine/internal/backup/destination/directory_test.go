@@ -35,7 +35,7 @@ func TestDirectory(t *testing.T) {
 	s := open(t, options.Backup{Destination: "file://" + dir})
 	destinationtest.Keeps(t, s)
 
-	// What an agent that was killed left behind goes with the next file, and nobody else's.
+	// The next write removes the partial file of a killed agent, and leaves unrelated files alone.
 	for _, name := range []string{"x.snap.partial-1", "x.partial-1", "x.snap.partial-notes"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte("x"), 0o600); err != nil {
 			t.Fatal(err)
@@ -49,7 +49,7 @@ func TestDirectory(t *testing.T) {
 	}
 }
 
-// A disk that is not mounted, and one without room, are told in the system's own words.
+// A missing directory and a full disk are reported with the operating system's errors.
 func TestDirectoryRefuses(t *testing.T) {
 	none := open(t, options.Backup{Destination: "file://" + filepath.Join(t.TempDir(), "none")})
 	if _, err := none.List(t.Context()); !errors.Is(err, fs.ErrNotExist) {

@@ -29,18 +29,18 @@ import (
 const (
 	gsEndpoint = "https://storage.googleapis.com"
 	gsScope    = "https://www.googleapis.com/auth/devstorage.read_write"
-	// maxAnswer bounds what is read of an answer that is no file, and of credentials.
+	// maxAnswer limits the size of API responses and credentials files, but not of objects.
 	maxAnswer = 4 << 20
 )
 
-// gsBucket is a Store in Google Cloud Storage. It shows an object only once all of it is there.
+// gsBucket is a Store in Google Cloud Storage, where an object becomes visible only when it is complete.
 //
-// It speaks the JSON API itself, of which it needs four calls: Google's library for them would double the size of the
-// program.
+// It calls the JSON API directly. Only four calls are needed, and Google's client library would double the size of the
+// binary.
 type gsBucket struct {
 	endpoint, bucket, prefix string
 	http                     *http.Client // adds the credentials
-	plain                    *http.Client // below it
+	plain                    *http.Client // the client that http wraps
 }
 
 func openGS(ctx context.Context, d options.Destination, credentialsFile string) (Store, error) {
@@ -56,8 +56,8 @@ func openGS(ctx context.Context, d options.Destination, credentialsFile string) 
 	}, nil
 }
 
-// gsCredentials are those of a file, or without one what Google's own programs would find: a file that the environment
-// names, or the machine's service account.
+// gsCredentials loads credentials from file. If file is empty, it uses Google's Application Default Credentials: a file
+// named in the environment, or the machine's service account.
 func gsCredentials(ctx context.Context, file string) (*google.Credentials, error) {
 	if file == "" {
 		found, err := google.FindDefaultCredentials(ctx, gsScope)
@@ -74,7 +74,7 @@ func gsCredentials(ctx context.Context, file string) (*google.Credentials, error
 		Type google.CredentialsType `json:"type"`
 	}
 	if err := json.Unmarshal(b, &head); err != nil {
-		return nil, fmt.Errorf("the credentials in %s are not valid JSON", file) // whose error may quote them
+		return nil, fmt.Errorf("the credentials in %s are not valid JSON", file) // err may quote the secret
 	}
 	found, err := google.CredentialsFromJSONWithType(ctx, b, head.Type, gsScope)
 	if err != nil {
@@ -172,7 +172,7 @@ func (g *gsBucket) Close() error {
 	return nil
 }
 
-// url is that of the bucket's objects, or of one of them.
+// url returns the URL of the named object, or of the bucket's object collection if name is empty.
 func (g *gsBucket) url(api, name string, q url.Values) string {
 	u := g.endpoint + api + "/b/" + url.PathEscape(g.bucket) + "/o"
 	if name != "" {
@@ -214,7 +214,7 @@ func (g *gsBucket) do(ctx context.Context, method, target string, header http.He
 	return nil, err
 }
 
-// gsError is an answer of Cloud Storage that is an error.
+// gsError is an error response from Cloud Storage.
 type gsError struct {
 	bucket  string
 	status  int
@@ -227,7 +227,7 @@ func newGSError(bucket string, status int, text []byte) *gsError {
 			Message string `json:"message"`
 		} `json:"error"`
 	}
-	_ = json.Unmarshal(text, &answer) // else it is a text
+	_ = json.Unmarshal(text, &answer) // fall back to plain text
 	return &gsError{bucket, status, cmp.Or(answer.Error.Message, strings.TrimSpace(string(text[:min(len(text), 300)])), http.StatusText(status))}
 }
 
@@ -235,7 +235,7 @@ func (e *gsError) Error() string {
 	return "the bucket " + e.bucket + " returned " + strconv.Itoa(e.status) + ": " + e.message
 }
 
-// Is makes a file that is not there fs.ErrNotExist.
+// Is maps status 404 to fs.ErrNotExist.
 func (e *gsError) Is(target error) bool {
 	return target == fs.ErrNotExist && e.status == http.StatusNotFound
 }

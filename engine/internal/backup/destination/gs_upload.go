@@ -18,13 +18,12 @@ import (
 	"strings"
 )
 
-// upload is one upload to Cloud Storage, in parts: a session that the server gives an address, and which takes a part
-// after the other. With the last one there is an object. What a session has of a part stays there when the connection
-// breaks, and is asked for.
+// upload is a resumable upload to Cloud Storage. Parts are sent in order to a session URL, and the last one creates the
+// object. After a broken connection, the upload queries how many bytes the server has and resumes there.
 type upload struct {
 	bucket  *gsBucket
 	session string
-	sent    int64  // that the server has
+	sent    int64  // bytes that the server has acknowledged
 	crc     uint32 // CRC-32C of all parts so far
 }
 
@@ -63,7 +62,7 @@ func (u *upload) part(ctx context.Context, b []byte, last bool) error {
 		total = strconv.FormatInt(end, 10)
 		header.Set("X-Goog-Hash", "crc32c="+base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, u.crc)))
 	}
-	unsure := false // how much of it the server has
+	unsure := false // the server's offset is unknown and must be queried
 	return withRetries(ctx, func() error {
 		for {
 			rest := b[int64(len(b))-(end-u.sent):]
@@ -80,9 +79,9 @@ func (u *upload) part(ctx context.Context, b []byte, last bool) error {
 			if err != nil {
 				return err
 			}
-			_ = resp.Body.Close() // nothing of it is wanted
+			_ = resp.Body.Close() // the body is not needed
 			if resp.StatusCode != http.StatusPermanentRedirect {
-				return nil // the object is there
+				return nil // the object was created
 			}
 			unsure = false
 			has, err := taken(resp.Header.Get("Range"))
@@ -96,7 +95,8 @@ func (u *upload) part(ctx context.Context, b []byte, last bool) error {
 	})
 }
 
-// taken is how many bytes a session has by its header Range, bytes=0-N, which it lacks where it has none.
+// taken returns the number of bytes that the server has received, given a Range header of the form "bytes=0-N". An
+// empty header means zero.
 func taken(header string) (int64, error) {
 	if header == "" {
 		return 0, nil

@@ -11,22 +11,22 @@ import (
 	"time"
 )
 
-// cleanTime is how long it may take to remove what has failed.
+// cleanTime is the timeout for removing a failed upload.
 const cleanTime = 10 * time.Second
 
-// findTime is how long a machine may take to give out credentials. One that is in no cloud does not answer.
+// findTime is the timeout for obtaining credentials. Outside a cloud, the metadata service never responds.
 const findTime = 10 * time.Second
 
-// errNone says that neither the configuration nor the machine has credentials for a kind of destination.
+// errNone returns the error for a destination that has neither configured nor default credentials.
 func errNone(kind string, err error) error {
 	return fmt.Errorf("this machine has no credentials for %s://, and backup.credentials_file is not set: %w", kind, err)
 }
 
-// writeObject is Store.Write for a store that shows an object only once put has returned. put reads to the end, or the
-// error of fill.
+// writeObject implements Store.Write for a store in which an object becomes visible only when put returns. put must
+// read until EOF or an error.
 func writeObject(ctx context.Context, s Store, name string, fill func(io.Writer) error, check func(io.Reader) error, put func(context.Context, io.Reader) error) error {
 	r, w := io.Pipe()
-	filled := make(chan error, 1) // one result, whether somebody waits or not
+	filled := make(chan error, 1) // buffered, so that the send never blocks
 	go func() {
 		err := fill(w)
 		if err != nil {
@@ -36,9 +36,9 @@ func writeObject(ctx context.Context, s Store, name string, fill func(io.Writer)
 		filled <- err
 	}()
 	err := put(ctx, r)
-	_ = r.CloseWithError(errGivenUp) // ends fill where put did not read to the end; never fails
+	_ = r.CloseWithError(errGivenUp) // unblocks fill if put returned early; never fails
 	if why := <-filled; why != nil && !errors.Is(why, errGivenUp) {
-		return why // the server's answer to a file that was cut off says less
+		return why // more informative than the server's response to a truncated upload
 	}
 	if err != nil {
 		return err

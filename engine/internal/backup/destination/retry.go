@@ -13,10 +13,10 @@ import (
 	"time"
 )
 
-// attempts is how often a request is sent at most.
+// attempts is the maximum number of times that a request is sent.
 const attempts = 5
 
-// transientError is a failure that a later attempt may not have.
+// transientError marks an error as retryable.
 type transientError struct{ error }
 
 func (e transientError) Unwrap() error { return e.error }

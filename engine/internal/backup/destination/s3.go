@@ -28,12 +28,12 @@ import (
 
 const (
 	defaultRegion = "us-east-1"
-	// partSize is what is held in memory of a file that is written, as often as partsAtOnce says. S3 takes 10,000 parts.
+	// An upload buffers partsAtOnce parts of partSize bytes in memory. S3 allows 10,000 parts per object.
 	partSize    = 8 << 20
 	partsAtOnce = 2
 )
 
-// s3Bucket is a Store at Amazon, or at a server that speaks its protocol. It shows an object only once all of it is there.
+// s3Bucket is a Store in Amazon S3 or a compatible server, where an object becomes visible only when it is complete.
 type s3Bucket struct {
 	bucket, prefix string
 	client         *s3.Client
@@ -60,7 +60,7 @@ func openS3(ctx context.Context, d options.Destination, credentialsFile string) 
 	}
 	asking, cancel := context.WithTimeout(ctx, findTime)
 	defer cancel()
-	if _, err := cfg.Credentials.Retrieve(asking); err != nil { // which cfg keeps
+	if _, err := cfg.Credentials.Retrieve(asking); err != nil { // cfg caches the result
 		if _, ok := errors.AsType[*processcreds.ProviderError](err); ok { // it quotes the output of the process
 			err = errors.New("credential_process failed, or its output is invalid")
 		}
@@ -92,7 +92,7 @@ func newS3(cfg aws.Config, d options.Destination) *s3Bucket {
 		o.Retryer = retry.NewStandard(func(r *retry.StandardOptions) { r.MaxAttempts, r.Retryables = attempts, s3Retryables })
 		if d.Endpoint != "" {
 			o.BaseEndpoint, o.UsePathStyle = &d.Endpoint, true
-			// Other servers do not all know Amazon's newer checksums.
+			// Not all compatible servers support Amazon's newer checksums.
 			o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 			o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
 		}
@@ -102,7 +102,7 @@ func newS3(cfg aws.Config, d options.Destination) *s3Bucket {
 	})
 	s.uploads = transfermanager.New(s.client, func(o *transfermanager.Options) {
 		o.PartSizeBytes, o.MultipartUploadThreshold, o.Concurrency = partSize, partSize, partsAtOnce
-		o.FailTimeout = cleanTime // to remove the parts of what was cut off
+		o.FailTimeout = cleanTime // for removing the parts of an interrupted upload
 		o.RequestChecksumCalculation = s.client.Options().RequestChecksumCalculation
 	})
 	return s
@@ -158,10 +158,10 @@ func (s *s3Bucket) Remove(ctx context.Context, name string) error {
 	return s.told(err)
 }
 
-// Close implements Store. Connections that nobody uses end by themselves.
+// Close implements Store. Idle connections time out automatically.
 func (s *s3Bucket) Close() error { return nil }
 
-// told is an error in the words of the server, where it answered. The library puts the request before them.
+// told reduces an API error to the server's code and message, without the request details that the SDK prepends.
 func (s *s3Bucket) told(err error) error {
 	answer, ok := errors.AsType[smithy.APIError](err)
 	if !ok {

@@ -18,24 +18,24 @@ import (
 )
 
 const (
-	// maxHead is how many bytes an answer's headers may have.
+	// maxHead is the maximum size of a response's headers in bytes.
 	maxHead = 1 << 20
-	// wholeBody is the longest body that is read before its answer is returned:
-	// the connection is free then, whatever becomes of the answer.
+	// wholeBody is the size up to which a body is read before the response is returned. That frees the connection
+	// regardless of what the caller does with the response.
 	wholeBody = 64 << 10
 )
 
-// conn is a connection that has one request at a time.
+// conn is a connection that carries one request at a time.
 type conn struct {
 	net.Conn
 	transport *Transport
-	name      string // that it is idle under
+	name      string // its key in the idle pool
 	r         *bufio.Reader
 	w         *bufio.Writer
 	used      time.Time
 	allowed   int64 // how many bytes the server may still send
 
-	sent, came bool // something of the request, and of its answer
+	sent, came bool // whether any byte of the request was sent, and of the response received
 	broke      bool // a write failed
 }
 
@@ -64,13 +64,13 @@ func (c *conn) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// exchange sends a request and reads its answer. After an error the connection is of no use.
+// exchange sends a request and reads its response. After an error the connection is unusable.
 func (c *conn) exchange(req *http.Request) (*http.Response, error) {
 	c.sent, c.came = false, false
 	ctx := req.Context()
 	stop := func() bool { return true }
 	if ctx.Done() != nil {
-		stop = context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) }) // whoever waits for it returns
+		stop = context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) }) // unblocks pending I/O
 	}
 	resp, err := c.ask(req)
 	if err != nil {
@@ -98,7 +98,7 @@ func (c *conn) ask(req *http.Request) (*http.Response, error) {
 	}
 	c.allowed = maxHead
 	if err != nil {
-		if c.sent && c.broke { // the server may have said why: that it refuses a certificate, for instance
+		if c.sent && c.broke { // the server may have sent a reason, such as a TLS alert
 			if _, why := c.r.Peek(1); why != nil {
 				err = fmt.Errorf("%w: %w", err, why)
 			}
@@ -114,23 +114,23 @@ func (c *conn) ask(req *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 		if resp.StatusCode < http.StatusOK && resp.StatusCode != http.StatusSwitchingProtocols {
-			continue // more follows
+			continue // informational response; the final one follows
 		}
 		c.allowed = math.MaxInt64
 		return resp, nil
 	}
 }
 
-// release has the connection serve another request, or end.
+// release returns the connection to the pool if it is reusable, and closes it otherwise.
 func (c *conn) release(again bool) {
 	if again && c.r.Buffered() == 0 {
 		c.transport.put(c)
 		return
 	}
-	_ = c.Close() // its answer was read
+	_ = c.Close() // no response is pending
 }
 
-// rest is the body of a long answer. The connection is free when it was read.
+// rest streams the body of a large response, and releases the connection at EOF.
 type rest struct {
 	io.ReadCloser
 	conn *conn
@@ -139,7 +139,7 @@ type rest struct {
 	last bool // the server closes the connection
 
 	closed atomic.Bool
-	done   atomic.Bool // the connection was released: a Close may come while another goroutine reads
+	done   atomic.Bool // the connection was released; Close may run concurrently with Read
 }
 
 // Read implements io.Reader.

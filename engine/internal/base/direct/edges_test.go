@@ -17,8 +17,7 @@ import (
 	"testing"
 )
 
-// TestClosedBody: who reads half an answer and closes it does not take the half
-// for the whole, nor does another goroutine that reads meanwhile.
+// After a partly read body is closed, both later and concurrent reads fail instead of returning EOF.
 func TestClosedBody(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = w.Write(bytes.Repeat([]byte("x"), 2*wholeBody))
@@ -46,7 +45,7 @@ func TestClosedBody(t *testing.T) {
 	}
 }
 
-// TestGoneBefore: nothing is sent for a context that has ended.
+// Nothing is sent if the context is already canceled.
 func TestGoneBefore(t *testing.T) {
 	got := make(chan string, 1)
 	url := script(t, func(c net.Conn, r *bufio.Reader) {
@@ -74,8 +73,7 @@ func TestGoneBefore(t *testing.T) {
 	}
 }
 
-// TestOddAnswers: hints without end are too many, and a connection that speaks
-// something else from now on has no further request.
+// An endless stream of 103 responses hits the header limit, and a connection is not reused after a 101 response.
 func TestOddAnswers(t *testing.T) {
 	url := script(t, func(c net.Conn, r *bufio.Reader) {
 		answerTo(t, c, r, "")
@@ -99,8 +97,7 @@ func TestOddAnswers(t *testing.T) {
 	}
 }
 
-// TestMoreThanSaid: what a server sends behind an answer is not that of the next
-// request, also where it comes a little later.
+// Unsolicited data after a response is not mistaken for the next response, even if it arrives later.
 func TestMoreThanSaid(t *testing.T) {
 	sent := make(chan struct{})
 	url := script(t, func(c net.Conn, r *bufio.Reader) {

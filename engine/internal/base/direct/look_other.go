@@ -5,8 +5,8 @@
 
 package direct
 
-// looks tells whether this system can say of an idle connection that it still
-// stands. Where it cannot, all requests are net/http's.
+// looks reports whether this system can check that an idle connection is still open. If it cannot, all requests go
+// through net/http.
 const looks = false
 
 func (c *conn) stands() bool { return false }

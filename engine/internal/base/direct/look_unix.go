@@ -13,8 +13,7 @@ import (
 
 const looks = true
 
-// stands tells whether an idle connection may be used again: the server has
-// neither closed it nor sent what nobody asked for.
+// stands reports whether an idle connection is reusable: the server has neither closed it nor sent unsolicited data.
 func (c *conn) stands() bool {
 	s, ok := below(c.Conn).(syscall.Conn)
 	if !ok {
@@ -34,7 +33,7 @@ func (c *conn) stands() bool {
 	return err == nil && quiet
 }
 
-// below is the socket under a connection.
+// below returns the innermost connection of c.
 func below(c net.Conn) net.Conn {
 	for {
 		t, ok := c.(interface{ NetConn() net.Conn })

@@ -1,13 +1,11 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package direct sends HTTP requests and reads their answers in the goroutine
-// of who asks.
+// Package direct sends HTTP requests and reads their responses in the caller's goroutine.
 //
-// net/http's transport has two goroutines for each connection, so that it can
-// write and read at once. For a request of some hundred bytes and its answer the
-// hand-overs between them cost more than the rest of the client's work. What is
-// larger, goes through a proxy or is traced is left to that transport.
+// The transport of net/http runs two goroutines per connection, so that it can write and read concurrently. For a
+// request of a few hundred bytes, switching between them costs more than the rest of the client's work. Large, proxied
+// and traced requests still use that transport.
 package direct
 
 import (
@@ -19,24 +17,23 @@ import (
 	"sync"
 )
 
-// maxBody is the longest body that is sent here: a server that refuses it
-// unread has room for it.
+// maxBody is the largest request body that is sent directly. It fits in the socket buffers, so the write completes even
+// if the server rejects the request without reading it.
 const maxBody = 64 << 10
 
-// Transport is an http.RoundTripper for HTTP/1.1. Safe for concurrent use.
+// Transport is an http.RoundTripper for HTTP/1.1. It is safe for concurrent use.
 type Transport struct {
 	base *http.Transport
 
 	mu struct {
 		sync.Mutex
 		idle   map[string][]*conn // by scheme and address; the most recently used last
-		reaper bool               // will look for connections that are idle for too long
+		reaper bool               // a call to reap is scheduled
 	}
 }
 
-// New returns a transport that connects as base does, has its limits, and
-// leaves to it what is not sent here. Base has DialContext, DialTLSContext,
-// MaxIdleConnsPerHost and IdleConnTimeout.
+// New returns a transport that uses the dialers and limits of base, and delegates unsupported requests to it. base must
+// set DialContext, DialTLSContext, MaxIdleConnsPerHost and IdleConnTimeout.
 func New(base *http.Transport) *Transport {
 	t := &Transport{base: base}
 	t.mu.idle = make(map[string][]*conn)
@@ -49,7 +46,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		return t.base.RoundTrip(req)
 	}
 	ctx := req.Context()
-	if ctx.Err() != nil { // nothing is sent for who does not wait for it
+	if ctx.Err() != nil { // do not send a request that is already canceled
 		closeBody(req)
 		return nil, context.Cause(ctx)
 	}
@@ -72,7 +69,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		// A server may close a connection that is idle in the moment in which it is used again.
+		// A server may close an idle connection just as it is reused. Retry on a new connection if that is safe.
 		if !reused || c.came || c.sent && req.Method != http.MethodGet {
 			return nil, err
 		}
@@ -108,8 +105,7 @@ func (t *Transport) takes(req *http.Request) bool {
 	return proxy == nil && err == nil
 }
 
-// plain tells whether a header is of printable ASCII; the other transport knows
-// what to say of one that is not.
+// plain reports whether s is non-empty printable ASCII. Other headers are left to the base transport to validate.
 func plain(s string) bool {
 	for i := range len(s) {
 		if s[i] < ' ' || s[i] > '~' {

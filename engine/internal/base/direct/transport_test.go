@@ -20,7 +20,7 @@ import (
 	"time"
 )
 
-// client is an http.Client over a transport that counts what it dials.
+// client returns an http.Client and a counter of its dials.
 func client(t *testing.T) (*http.Client, *atomic.Int32) {
 	t.Helper()
 	dials := new(atomic.Int32)
@@ -61,8 +61,7 @@ func do(t *testing.T, c *http.Client, method, url, body string) (string, error) 
 	return fmt.Sprint(resp.StatusCode, " ", string(b)), err
 }
 
-// TestExchanges: answers are those that net/http's transport has, and one
-// connection is enough for all that can share one.
+// Responses equal those of net/http's transport, and the connection is reused whenever possible.
 func TestExchanges(t *testing.T) {
 	long := strings.Repeat("long", maxBody)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -103,7 +102,7 @@ func TestExchanges(t *testing.T) {
 	} {
 		got, err := do(t, ours, test.method, s.URL+test.path, test.body)
 		want, wantErr := do(t, theirs, test.method, s.URL+test.path, test.body)
-		want = strings.Replace(want, "Accept-Encoding:[gzip] ", "", 1) // ours is for a transport that asks for none
+		want = strings.Replace(want, "Accept-Encoding:[gzip] ", "", 1) // our base transport disables compression
 		if got != want || err != nil || wantErr != nil {
 			t.Errorf("%s %s: %.200q, %v; net/http has %.200q, %v", test.method, test.path, got, err, want, wantErr)
 		}
@@ -113,7 +112,7 @@ func TestExchanges(t *testing.T) {
 	}
 }
 
-// script is a server that does with its n-th connection what the n-th function says.
+// script starts a server that handles its nth connection with the nth function, and returns its URL.
 func script(t *testing.T, conns ...func(net.Conn, *bufio.Reader)) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -150,8 +149,7 @@ func answerTo(t *testing.T, c net.Conn, r *bufio.Reader, text string) {
 
 const ok = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 
-// TestServerCloses: a request goes over another connection where the server
-// closed the idle one, and is sent twice only if that does no harm.
+// A request uses a new connection if the server has closed the idle one, and is resent only if that is safe.
 func TestServerCloses(t *testing.T) {
 	once := func(c net.Conn, r *bufio.Reader) { answerTo(t, c, r, ok) }
 	takes := func(c net.Conn, r *bufio.Reader) { answerTo(t, c, r, ok); answerTo(t, c, r, "") }
@@ -188,8 +186,7 @@ func TestServerCloses(t *testing.T) {
 	}
 }
 
-// TestContext: who gives up hears so at once, before the answer and in its
-// middle, and the connection is not used again.
+// Cancellation takes effect immediately, both before and during the response, and the connection is not reused.
 func TestContext(t *testing.T) {
 	gone := errors.New("no longer")
 	arrived := make(chan struct{})
@@ -235,7 +232,7 @@ func TestContext(t *testing.T) {
 	}
 }
 
-// TestIdle: connections that nobody uses are closed, and never too many kept.
+// All idle connections are eventually closed, including those above MaxIdleConnsPerHost.
 func TestIdle(t *testing.T) {
 	var mu sync.Mutex
 	open := 0
@@ -271,7 +268,7 @@ func TestIdle(t *testing.T) {
 	}
 }
 
-// TestLongHeaders: a server cannot fill the memory with them.
+// A server cannot exhaust the client's memory with headers.
 func TestLongHeaders(t *testing.T) {
 	url := script(t, func(c net.Conn, r *bufio.Reader) {
 		answerTo(t, c, r, "HTTP/1.1 200 OK\r\nX: ")

@@ -255,7 +255,7 @@ func respond(conn net.Conn, handle func(*announcement) announcement) {
 	}
 }
 
-// Announce tells servers without a cluster about this one. servers returns the cluster's current servers.
+// Announce responds to discovery requests with this server's cluster. servers returns the cluster's current servers.
 func Announce(mux *peernet.Mux, o Options, servers func() []contract.Server) {
 	mux.Handle(peernet.Route{Kind: peernet.KindDiscovery}, o.Node, func(conn net.Conn, _ string) {
 		go respond(conn, func(*announcement) announcement {

@@ -25,8 +25,9 @@ import (
 // listedTimeout is how long the listed servers have to respond.
 const listedTimeout = 3 * time.Second
 
-// ListedID asks the servers of a static list for their cluster's ID. derived is the ID that follows from the list. It returns
-// derived if no server knows better. If wait is not empty, it is why the ID cannot be determined yet. mux need not be listening.
+// ListedID queries the servers of a static list for their cluster's ID. derived is the ID that follows from the list,
+// and is returned if no server reports another one. A non-empty wait explains why the ID cannot be determined yet. mux
+// need not be listening.
 func ListedID(ctx context.Context, mux *peernet.Mux, o Options, servers []contract.Server, derived string) (id, wait string) {
 	ctx, cancel := context.WithTimeout(ctx, listedTimeout)
 	defer cancel()

@@ -103,7 +103,7 @@ func FuzzFrame(f *testing.F) {
 	})
 }
 
-// TestWindow compares the floor with a plain set of what is under way.
+// TestWindow compares the floor with the minimum of a plain list of writes in flight.
 func TestWindow(t *testing.T) {
 	w := NewWindow()
 	rng := rand.New(rand.NewPCG(1, 2))

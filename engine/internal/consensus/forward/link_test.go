@@ -20,8 +20,8 @@ type notLeader struct{}
 
 func (notLeader) Serve(_ Kind, _ []byte, to Sink) { to.Send(&Reply{Outcome: NotLeader}) }
 
-// farEnd is the other end of a link: it takes a connection per dial, and closes
-// it at once while refuse is set, as a partition does that is shutting down.
+// farEnd is the peer of a link. While refuse is set it closes each new connection immediately, like a partition that is
+// shutting down.
 type farEnd struct {
 	t  *testing.T
 	wg sync.WaitGroup
@@ -47,18 +47,18 @@ func (p *farEnd) set(refuse bool) {
 	p.refuse = refuse
 }
 
-// lateHook is a context whose AfterFunc takes its time: what serve does after
-// it has started a connection's reader comes after the reader has ended.
+// lateHook is a context with a slow AfterFunc. It delays the rest of Link.serve until the connection's reader has
+// exited.
 type lateHook struct{ context.Context }
 
-func (lateHook) Value(any) any { return nil } // else package context finds the one inside
+func (lateHook) Value(any) any { return nil } // hides the wrapped context from package context
 
 func (lateHook) AfterFunc(func()) func() bool {
 	time.Sleep(time.Second)
 	return func() bool { return true }
 }
 
-// ask sends a read and returns what became of it.
+// ask sends a read and returns its outcome, or 0 on timeout.
 func ask(t *testing.T, l *Link) Outcome {
 	t.Helper()
 	c := new(Calls).get(KindRead, time.Minute)
@@ -74,8 +74,7 @@ func ask(t *testing.T, l *Link) Outcome {
 	}
 }
 
-// TestLinkOutlivesARefusal: a connection that is dead before the link has
-// made it everybody's is taken away again, and the next call dials anew.
+// A connection that dies before the link has installed it is discarded, and the next call dials again.
 func TestLinkOutlivesARefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -91,14 +90,13 @@ func TestLinkOutlivesARefusal(t *testing.T) {
 		}
 		cancel()
 		l.mu.Lock()
-		_ = l.mu.out.conn.Close() // lateHook does not
+		_ = l.mu.out.conn.Close() // lateHook does not close it
 		l.mu.Unlock()
 		p.wg.Wait()
 	})
 }
 
-// TestParkedBeyondTheQueue: more bytes wait for a connection than may wait on
-// one. Every call is answered all the same.
+// Every call gets a reply, even if more bytes are parked than a connection's queue holds.
 func TestParkedBeyondTheQueue(t *testing.T) {
 	l := NewLink(nil, hclog.NewNullLogger())
 	const n = contract.MaxQueuedBytes>>20 + 3

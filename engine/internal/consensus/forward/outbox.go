@@ -152,7 +152,7 @@ func (o *outbox) flush(stop <-chan struct{}) error {
 	}
 }
 
-// take removes the next frame. If there is none, it clears writing.
+// take removes and returns the next frame. If the queue is empty, it clears writing.
 func (o *outbox) take() ([]byte, bool) {
 	o.mu.Lock()
 	if o.mu.err != nil || len(o.mu.frames)+len(o.mu.long) == 0 {

@@ -98,15 +98,14 @@ func write(t *testing.T, p *testLeader, key string, value []byte) {
 	}
 }
 
-// same compares the bytes of answers: cmp takes seconds for so many.
+// same compares the encodings of two answers, because cmp takes seconds at this size.
 func same(a, b kv.Answer) bool {
 	return bytes.Equal(kv.AppendAnswer(nil, &a), kv.AppendAnswer(nil, &b))
 }
 
 var listA = kv.Query{Kind: kv.QueryList, Key: "a/"}
 
-// TestListInPieces: a list through another node than the leader is that of one
-// moment, however much is written while its client reads, and no piece is long.
+// A forwarded list is a point-in-time snapshot despite concurrent writes, and every page respects the size limit.
 func TestListInPieces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := leading(t, 200, 10_000)
@@ -136,8 +135,7 @@ func TestListInPieces(t *testing.T) {
 	})
 }
 
-// TestListLeft: a leader keeps nothing of a list whose client has left, also
-// where it left before there was an answer.
+// The leader releases a list whose client has disconnected, even before the first page.
 func TestListLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := leading(t, 200, 10_000)
@@ -155,7 +153,7 @@ func TestListLeft(t *testing.T) {
 			t.Errorf("%d lists wait for a client that left after the first piece", l)
 		}
 		for range listWorkers {
-			served.lists.workers <- struct{}{} // the leader takes its time
+			served.lists.workers <- struct{}{} // stall the leader
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -172,8 +170,7 @@ func TestListLeft(t *testing.T) {
 	})
 }
 
-// TestListOfLostLeader: the leader goes while a list is read. Its reader hears
-// so, and does not take what it has for the whole.
+// If the connection to the leader is lost during a list, the reader gets an error instead of a truncated result.
 func TestListOfLostLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := leading(t, 200, 10_000)
@@ -192,8 +189,8 @@ func TestListOfLostLeader(t *testing.T) {
 	})
 }
 
-// TestListOfSilentLeader: a leader answers no more, and its connection does
-// not break. No reader waits for longer than a piece may take, however many there are.
+// If the leader stops responding but the connection stays open, every reader fails within pageTimeout, regardless of
+// the number of readers.
 func TestListOfSilentLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := leading(t, 200, 10_000)
@@ -205,7 +202,7 @@ func TestListOfSilentLeader(t *testing.T) {
 		const readers = 3 * maxPagesInFlight
 		begun := time.Now()
 		ended := make(chan error, readers)
-		silent := make(chan struct{}) // closed once every reader has its first piece
+		silent := make(chan struct{}) // closed once every reader has its first page
 		for range readers {
 			go func() {
 				ended <- n.list(t.Context(), listA, func(kv.Answer) error {
@@ -233,7 +230,7 @@ func TestListOfSilentLeader(t *testing.T) {
 	})
 }
 
-// firstVersion answers as servers did that knew no lists in pieces.
+// firstVersion emulates a server of the first release, which supports neither pages nor tails.
 func firstVersion(t *testing.T, p *testLeader, conn net.Conn) {
 	defer func() { _ = conn.Close() }()
 	r := bufio.NewReader(conn)
@@ -263,8 +260,7 @@ func firstVersion(t *testing.T, p *testLeader, conn net.Conn) {
 	}
 }
 
-// TestListOfFirstVersion: a leader that knows no pieces refuses the question
-// for them, once, and is then asked for what it knows.
+// A leader without page support refuses the first paged request. The link then omits the tail.
 func TestListOfFirstVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := leading(t, 200, 1000)
@@ -282,8 +278,7 @@ func TestListOfFirstVersion(t *testing.T) {
 	})
 }
 
-// TestListForFirstVersion: who does not ask for pieces gets the answer in the
-// bytes that it knows.
+// A follower that does not request pages gets the whole list in the original encoding.
 func TestListForFirstVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := leading(t, 200, 1000)
@@ -309,9 +304,7 @@ func TestListForFirstVersion(t *testing.T) {
 	})
 }
 
-// TestAnswersAreNotDropped: whatever waits for a peer that is slow, every
-// answer gets there, and a short one waits for no more than one long one that
-// came before it.
+// A slow peer receives every reply, however many are queued, and a short reply waits for at most one queued long reply.
 func TestAnswersAreNotDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := leading(t, 0, 0)
@@ -349,7 +342,7 @@ func TestAnswersAreNotDropped(t *testing.T) {
 	})
 }
 
-// TestVouchForFirstVersion: a leader that knows no vouching refuses the question, once, and is then asked for what it knows.
+// A leader that does not support confirmations refuses the first one. The link then omits the tail.
 func TestVouchForFirstVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := leading(t, 1, 10)

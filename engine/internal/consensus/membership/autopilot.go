@@ -71,8 +71,9 @@ func newAutopilot(m *Manager, t *contract.Timing) *autopilot {
 	return a
 }
 
-// handleHello records a server's request on the leader, and returns why it is not granted yet. A removed server is never
-// readmitted, because its votes and acknowledgments no longer count: it is told its replacement instead.
+// handleHello records a server's request on the leader, and returns why it is not granted yet. A removed server is
+// never readmitted, because its votes and acknowledgments no longer count. It receives the ID of its replacement
+// instead.
 func (a *autopilot) handleHello(h hello) (why, replaced string) {
 	servers := a.m.r.Raft().Servers()
 	if h.State == quorum.Begun && !slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == h.ID }) {

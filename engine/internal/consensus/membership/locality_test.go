@@ -12,14 +12,14 @@ import (
 
 func TestCrowded(t *testing.T) {
 	for _, tc := range []struct {
-		places string // of the voters; one with a minus does not vote
+		places string // the servers' localities; "-" marks a non-voter, "?" an unknown locality
 		want   string
 	}{
 		{"a b c", ""},
 		{"a a b", "2 of 3 voters are in a"},
 		{"a a b b", "2 of 4"},
 		{"a a b b c", ""},
-		{"a a a", ""}, // nobody meant to spread them
+		{"a a a", ""}, // a single locality is taken to be intentional
 		{"a a ?", ""},
 		{"a b c -a -a", ""},
 	} {

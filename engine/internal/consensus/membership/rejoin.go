@@ -45,7 +45,7 @@ const (
 	maxCause = 1024
 )
 
-// A rejoinRequest is the part of a hello that asks for the permission.
+// A rejoinRequest is the part of a hello that requests permission to set a corrupt log aside.
 type rejoinRequest struct {
 	Cause string `json:"cause"` // names the file
 }
@@ -56,7 +56,7 @@ type rejoinResponse struct {
 	Disabled bool `json:"disabled,omitempty"`
 }
 
-// A Rejoiner is a server that asks for the permission.
+// A Rejoiner is a server that requests permission to set its corrupt log aside.
 type Rejoiner struct {
 	Node, ID string
 	Servers  []contract.Server // including this one
@@ -153,7 +153,7 @@ func (a *autopilot) mayRejoin(leads *replica.View, id string) (quorum.Change, st
 	return quorum.MayRejoin(view, id, voters, a.rules)
 }
 
-// A grant is the permission that this leader gave last.
+// A grant is the most recent rejoin permission that this leader gave.
 type grant struct {
 	id string
 	at time.Time
@@ -229,7 +229,7 @@ func (r *rejoinReports) observe(h *hello, w *helloResponse) {
 	r.mu.byNode[h.Node] = rejoinReport{h.Rejoin.Cause, time.Now()}
 }
 
-// CorruptServers returns a problem for each other server that is waiting for the permission to rejoin.
+// CorruptServers returns a problem for each other server that is waiting for permission to rejoin.
 func (m *Manager) CorruptServers() (found []api.Problem) {
 	r := &m.rejoins
 	r.mu.Lock()

@@ -12,13 +12,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 )
 
-// An election interrupts all clients, so a leader in trouble gives way only if that helps: a majority must work without it,
-// and the successor must be healthier. There are two kinds of evidence. Acknowledgements cost nothing, and rule out
-// followers whose disks are as slow as the leader's. They can be out of date, so a Check then confirms the others.
+// An election interrupts all clients, so a leader in trouble steps down only if that helps: a majority must work
+// without it, and the successor must be healthier. There are two kinds of evidence. Acknowledgements cost nothing, and
+// rule out followers whose disks are as slow as the leader's. They can be out of date, so a Check then confirms the
+// others.
 
 const (
-	// clearly is how many times faster than the leader's a disk must be. With equal disks, a write that queues behind others
-	// already takes two or three times as long.
+	// clearly is the factor by which a follower's disk must be faster than the leader's. With equal disks, a write that
+	// queues behind others already takes two or three times as long.
 	clearly = 4
 	// fastWrite is the longest append of a healthy disk.
 	fastWrite = 100 * time.Millisecond
@@ -29,7 +30,7 @@ const (
 	longStall  = 3 * time.Second
 	// ackTime is how long a follower with working disks has to acknowledge entries, in addition to the writes themselves.
 	ackTime = time.Second
-	// checkLifetime is when a check is repeated, in addition to a multiple of its own duration.
+	// checkLifetime, plus a multiple of a check's own duration, is the age at which the check is repeated.
 	checkLifetime = 3 * time.Second
 	// maxPauseDoublings limits the backoff.
 	maxPauseDoublings = 4
@@ -37,7 +38,7 @@ const (
 	ForgetTroubleAfter = 5 * time.Minute
 )
 
-// A Trouble is why a leader may have to give way. The zero value is none.
+// A Trouble is a reason for a leader to step down. The zero value means that the leader is healthy.
 type Trouble int
 
 // The troubles, the most urgent first.
@@ -56,7 +57,7 @@ type Symptom struct {
 	Backoff    Backoff
 }
 
-// A Backoff is what a server remembers about giving way for one trouble.
+// A Backoff records a server's attempts to step down for one trouble.
 type Backoff struct {
 	Count int           // of attempts; for the urgent troubles, of terms with an attempt
 	Age   time.Duration // of the last attempt
@@ -72,11 +73,12 @@ type Follower struct {
 	// Last is the last index that it has acknowledged, and Complete whether that covers all committed entries.
 	Last     uint64
 	Complete bool
-	// Storing is for how long it has lacked entries without acknowledging any, and Stored how long its recent ones took.
+	// Storing is how long it has lacked entries without acknowledging any. Stored is how long its recent
+	// acknowledgements took.
 	Storing, Stored time.Duration
-	// Tried means that it was just told to take over, and did not.
+	// Tried means that a recent leadership transfer to it failed.
 	Tried bool
-	// Check is its latest, or nil.
+	// Check is its latest disk check, or nil.
 	Check *Check
 }
 
@@ -108,16 +110,16 @@ func (c *Check) took() time.Duration {
 
 func (c *Check) fit() bool { return c.Report == nil || c.Report.Unfit == "" }
 
-// Health is the input of a leader's decision to give way.
+// Health is the input of a leader's decision to step down.
 type Health struct {
 	Symptoms  []Symptom // the most urgent first
 	Followers []Follower
 }
 
-// A Verdict is what a leader does about its trouble. The zero value is nothing.
+// A Verdict is what a leader does about its trouble. The zero value means no action.
 type Verdict struct {
 	Trouble Trouble
-	// To is the successor. If it is empty and Why is not, the leader would give way but has no healthier successor.
+	// To is the successor. If it is empty and Why is not, the leader would step down but has no healthier successor.
 	To, Why string
 	// Check lists the followers that must test their disks. With IfFit, those that are unfit to lead need not write.
 	Check []string
@@ -150,7 +152,7 @@ func (s Symptom) decide(followers []Follower) Verdict {
 	if len(working) >= quorum && slices.ContainsFunc(working, s.seemsHealthier) {
 		for i, f := range working {
 			if c := f.Check; c != nil && (c.Age+c.took() > s.For || c.Disk != nil && c.Disk.Skipped && !v.IfFit) {
-				working[i].Check, f.Check = nil, nil // it says nothing about this trouble
+				working[i].Check, f.Check = nil, nil // the check is not evidence about this trouble
 			}
 			if f.Check == nil || f.Check.Age > checkLifetime+clearly*f.Check.took() {
 				v.Check = append(v.Check, f.ID)
@@ -219,7 +221,7 @@ func (s Symptom) seemsHealthier(f Follower) bool {
 	case Stalled:
 		return f.Complete && clearly*latency <= s.For
 	case Uncommitted:
-		return true // their absence is the trouble
+		return true // missing acknowledgements are the trouble itself
 	default:
 		return f.Complete && latency <= fastWrite
 	}

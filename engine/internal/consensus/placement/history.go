@@ -58,7 +58,7 @@ func (h History) Newer(other History) bool {
 	return h.Term > other.Term || h.Term == other.Term && h.Version > other.Version
 }
 
-// After returns the history as it is when some time has passed.
+// After returns the history aged by elapsed.
 func (h History) After(elapsed time.Duration) History {
 	if h.Last.To != "" {
 		h.Last.Age += elapsed
@@ -81,8 +81,8 @@ func (h History) Begin(term uint64, m Move) History {
 	return h
 }
 
-// Fail returns the history once the move that was begun last has failed. before is the history as it would be without that
-// move. A failed automatic move still counts as an attempt.
+// Fail returns the history after the latest move has failed. before is the history as it would be without that move. A
+// failed automatic move still counts as an attempt.
 func (h History) Fail(before History) History {
 	if h.Last.Reason == Manual {
 		h.Attempts, h.Quiet = before.Attempts, before.Quiet

@@ -3,16 +3,16 @@
 
 package quorum
 
-// A State is how far a server is with its log. The words cross the wire.
+// A State is the bootstrap state of a server's log. The values are part of the wire format.
 type State string
 
-// The states. A server that does not answer has none.
+// The states. Silent stands for a server that does not respond.
 const (
 	Silent   State = ""
-	Blank    State = "blank"    // it has no log, and never had one
-	Promised State = "promised" // it has none, and begins one when all have promised to
-	Lost     State = "lost"     // it had one, or met a cluster that has: it joins anew
-	Begun    State = "begun"    // it has one
+	Blank    State = "blank"    // has no log and no record of one
+	Promised State = "promised" // has no log, and will bootstrap one when all servers have promised
+	Lost     State = "lost"     // lost its log, or found an existing cluster; joins as a new server
+	Begun    State = "begun"    // has a log
 )
 
 // A Step is what a server without a log does next.
@@ -20,21 +20,20 @@ type Step int
 
 // The steps.
 const (
-	Wait    Step = iota // until somebody else goes on, or answers
-	Promise             // record, durably, that it begins a log with the others
-	Found               // begin the log
-	Join                // ask the leader to be taken in, as another server
+	Wait    Step = iota // wait for another server to progress or respond
+	Promise             // durably record the promise to bootstrap with the others
+	Found               // bootstrap the log
+	Join                // request to join under a new server ID
 )
 
-// Begin is the next step of a server without a log, in its state, among the
-// others that the cluster is to have.
+// Begin returns the next step for a server without a log, given its own state and those of the other configured
+// servers.
 //
-//	blank ──all answer, none has a log──▶ promised ──all have promised──▶ begun
-//	  └────────somebody has, or had, a log────────▶ lost ──the leader takes it in──▶ begun
+//	blank ──all respond, none has a log──▶ promised ──all have promised──▶ begun
+//	  └────────any server has or had a log────────▶ lost ──the leader admits it──▶ begun
 //
-// A log is begun by all servers, or by none. So a silent one holds the beginning
-// up: it may be the one that has the log. Where somebody knows that the cluster is
-// new, a majority begins without the silent ones.
+// All servers bootstrap together, so an unresponsive one blocks the bootstrap: it may be the one that has the log. If
+// isNew asserts that the cluster is new, a majority bootstraps without the unresponsive servers.
 func Begin(self State, others []State, isNew bool) Step {
 	count := map[State]int{}
 	for _, s := range others {
@@ -49,7 +48,7 @@ func Begin(self State, others []State, isNew bool) Step {
 	case self == Promised:
 		return Found
 	case self == Lost && count[Begun] == 0:
-		return Wait // for one that has the log
+		return Wait // for a server that has the log
 	case self == Lost || ran:
 		return Join
 	case !enough:

@@ -40,8 +40,8 @@ func TestBegin(t *testing.T) {
 	}
 }
 
-// A blank server begins no log while any other has one, or had one, whatever the order in which
-// servers answer, begin, and lose their disks one at a time. Seen to fail when a promise is not waited for.
+// A server that lost its disk never bootstraps a second log, in any order of responses, bootstraps and the disk loss.
+// The test fails if Begin does not wait for all promises.
 func TestOneBeginning(t *testing.T) {
 	for seed := range uint64(5000) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
@@ -51,7 +51,7 @@ func TestOneBeginning(t *testing.T) {
 			states[i] = Blank
 		}
 		var trace []string
-		lost := false // one server may lose its disk; its first log counts as run once a majority has begun
+		lost := false // one server may lose its disk, after a majority has bootstrapped
 		ran := func(except int) bool {
 			begun := 0
 			for i, s := range states {

@@ -1,13 +1,14 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package quorum decides who begins a cluster's log and who is a member of it.
-// It is pure: what is known of the servers goes in, at most one step comes out, or
-// why there is none. The engine does the step and asks again.
+// Package quorum decides how a cluster is bootstrapped and how its membership changes. Its functions are pure: they
+// take what is known about the servers, and return at most one step or the reason to wait. The engine performs the step
+// and calls again.
 //
-// Two facts carry it. A server that lost its log has forgotten its votes and what
-// it acknowledged, so it may never be counted as the one that it was: it
-// joins under another ID. And no log is begun before every server has promised
-// to begin with the others, so that a blank server which meets a log knows that
-// it has forgotten one, and does not begin another beside it.
+// Safety rests on two rules:
+//
+//  1. A server that lost its log has forgotten its votes and acknowledgements, so it must never count as the server
+//     that it was. It joins under a new ID.
+//  2. No log is bootstrapped until every server has durably promised to take part. A blank server that finds an
+//     existing log therefore knows that it has lost its own, and does not bootstrap a second one.
 package quorum

@@ -9,27 +9,27 @@ import (
 	"strings"
 )
 
-// A Founder is a server of a cluster that is not there yet, as it says of itself.
+// A Founder is the self-description of a server that is waiting to bootstrap a cluster.
 type Founder struct {
 	Name, Address string
-	// Word is of this start of the server. One that starts again has another.
+	// Word is a nonce that changes each time the server starts.
 	Word   string
-	Expect int // how many servers are to begin the cluster
-	// Set are the founders as it sees them, "name/word" by name; empty while there are too few.
+	Expect int // the number of servers that bootstrap the cluster
+	// Set is the server's proposed set of founders, as "name/word" sorted by name. It is empty while too few are known.
 	Set []string
-	// Promised: it begins a cluster with these, and with no others.
+	// Promised means that the server will bootstrap with Set and with no other set.
 	Promised bool
 }
 
 func (f *Founder) key() string { return f.Name + "/" + f.Word }
 
-// Gather is the next step of a server that looks for others to begin a cluster with, among those that answer now. It returns the
-// set that the server is to speak of from then on, and why it waits.
+// Gather returns the next step for a server that is discovering its fellow founders, given the servers that currently
+// respond. It also returns the set that the server must announce from now on, and the reason for a Wait.
 //
-//	all that are there see the same set ──▶ each promises ──all have promised──▶ the cluster is theirs
+//	all announce the same set ──▶ each promises ──all have promised──▶ they bootstrap
 //
-// A server promises one set, so no two clusters have a founder in common. Where more servers come than are expected the first
-// ones by name begin, and the others join.
+// A server promises only one set, so no two clusters share a founder. If more servers appear than expected, the first
+// ones by name bootstrap and the others join.
 func Gather(self Founder, others []Founder) (set []string, step Step, why string) {
 	all := append(slices.Clone(others), self)
 	slices.SortFunc(all, func(a, b Founder) int { return strings.Compare(a.Name, b.Name) })
@@ -63,7 +63,7 @@ func Gather(self Founder, others []Founder) (set []string, step Step, why string
 	return self.Set, Found, ""
 }
 
-// agree tells whether all others of a set speak of it, and are as they are to be.
+// agree reports whether every other member of set announces the same set and satisfies the predicate.
 func agree(set []string, all []Founder, self Founder, is func(*Founder) bool) bool {
 	for _, key := range set {
 		i := slices.IndexFunc(all, func(f Founder) bool { return f.key() == key })

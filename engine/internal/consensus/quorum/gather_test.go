@@ -41,7 +41,8 @@ func TestGather(t *testing.T) {
 	}
 }
 
-// Whatever order servers come, answer and start again in, no server is of two clusters. Seen to fail when a promise is not waited for.
+// No server belongs to two clusters, in any order of starts, responses and restarts. The test fails if Gather does not
+// wait for all promises.
 func TestOneGathering(t *testing.T) {
 	founded := 0
 	for seed := range uint64(4000) {
@@ -51,7 +52,7 @@ func TestOneGathering(t *testing.T) {
 		for i := range all {
 			all[i] = founder(string(rune('a'+i)), expect)
 		}
-		of := map[string]string{} // the cluster of each server that began one, by name
+		of := map[string]string{} // the cluster that each server bootstrapped, by name
 		var trace []string
 		for range 80 {
 			i := rnd.IntN(n)

@@ -9,14 +9,15 @@ import (
 	"time"
 )
 
-// A Server is one of a partition's configuration, or one that asks to be in it. Its address
-// is where it was when it came in.
+// A Server is a member of a partition's raft configuration, or a server that requests to join it. Address is its
+// address at the time that it joined.
 type Server struct {
-	ID      string // of its store
+	ID      string // the server ID of its store
 	Node    string
 	Address string
-	Voter   bool // it votes, or is to
-	// Leaves: it wants to have no vote because it goes, and comes back. Only of one that asks.
+	Voter   bool // it votes, or requests a vote
+	// Leaves is set only in a request. It means that the server gives up its vote because it is stopping, and will
+	// return.
 	Leaves bool
 }
 
@@ -24,9 +25,9 @@ type Server struct {
 type Health struct {
 	// Unheard means that the server has not responded to this leader yet. Silent then counts from the election.
 	Unheard bool
-	Silent  time.Duration // since its newest answer
+	Silent  time.Duration // time since its last response
 	Behind  uint64        // entries that it lacks
-	Well    time.Duration // for how long it has not been far behind
+	Well    time.Duration // how long it has been caught up
 }
 
 // A View is what the leader of a partition knows.
@@ -34,17 +35,17 @@ type View struct {
 	Self    string   // its own ID
 	Servers []Server // the configuration
 	Health  map[string]Health
-	// Asking are servers that ask for a place in the configuration, or for a vote.
+	// Asking are the servers that request to join, or to gain or lose their vote.
 	Asking []Server
 }
 
-// Rules bound what the leader does by itself.
+// Rules are the thresholds for automatic membership changes.
 type Rules struct {
-	ReplaceAfter time.Duration // for how long a voter is silent before a blank one may take its place
-	DemoteAfter  time.Duration // for how long a voter is silent before it loses its vote; 0: never
-	Answering    time.Duration // a server that answered since counts as alive
-	Near         uint64        // entries that a server may lack and be caught up
-	Settle       time.Duration // for how long it is caught up before it votes
+	ReplaceAfter time.Duration // how long a voter must be unresponsive before an empty store may replace it
+	DemoteAfter  time.Duration // how long a voter must be unresponsive before it is demoted; 0 disables demotion
+	Answering    time.Duration // a server that responded within this time counts as alive
+	Near         uint64        // how many entries a server may lack and still count as caught up
+	Settle       time.Duration // how long a server must be caught up before it is promoted
 }
 
 // A Kind is what a change does to the configuration.
@@ -53,30 +54,30 @@ type Kind int
 // The kinds.
 const (
 	None   Kind = iota
-	Remove      // Server
-	Add         // Server, without a vote
-	Vote        // Server gets its vote
-	Demote      // Server loses its vote, and stays
+	Remove      // remove Server
+	Add         // add Server as a non-voter
+	Vote        // promote Server to a voter
+	Demote      // demote Server to a non-voter
 )
 
-// A Change is one step of a configuration.
+// A Change is a single-server change of the raft configuration.
 type Change struct {
 	Kind   Kind
 	Server Server
 }
 
-// Next is the one change that is due, or, for each server that asks, why none is.
+// Next returns the next configuration change, if one is due. why maps the ID of each waiting server to the reason.
 //
-// A blank store in the place of a lost one is another server. The lost one goes
-// first, since it can never answer for what it promised, and only when it has been
-// silent for long and the others are a majority of what is left. The new one comes
-// without a vote, and gets it when it has what the others have.
+// An empty store that replaces a lost one is a different server. The lost server is removed first, because it can never
+// honor its votes and acknowledgements. That happens only after it has been unresponsive for ReplaceAfter, and if the
+// responding servers are a majority of the remaining voters. The new server is added as a non-voter, and promoted once
+// it has caught up.
 //
-// A voter that has been silent for very long loses its vote where three others keep theirs: then the
-// others survive one more loss. It stays in the configuration, remembers what it promised, and asks for its
-// vote when it is back. Nobody is removed by the leader's own will.
+// A voter that has been unresponsive for DemoteAfter is demoted if at least three voters remain, so that they can
+// survive one more failure. It stays in the configuration, keeps its state, and requests its vote when it returns. The
+// leader never removes a server without a request.
 //
-// Invariant: a change leaves a majority of the new configuration's voters answering.
+// Invariant: after a change, a majority of the new configuration's voters is responding.
 func Next(v *View, r Rules) (c Change, why map[string]string) {
 	why = map[string]string{}
 	for _, s := range v.Asking {
@@ -91,10 +92,11 @@ func Next(v *View, r Rules) (c Change, why map[string]string) {
 	return v.demote(r), why
 }
 
-// LeastVoters are left when the leader demotes by itself, or servers leave: two would survive no loss at all.
+// LeastVoters is the minimum number of voters after an automatic demotion or a leave. Two voters cannot tolerate any
+// failure.
 const LeastVoters = 3
 
-// demote takes the vote of the server that has been silent the longest.
+// demote returns the demotion of the voter that has been unresponsive the longest, if it is due.
 func (v *View) demote(r Rules) Change {
 	voters := 0
 	var silent Server
@@ -114,7 +116,7 @@ func (v *View) demote(r Rules) Change {
 	return c
 }
 
-// place is the next step of one server that asks.
+// place returns the next step for one requesting server, or the reason to wait.
 func (v *View) place(s Server, r Rules) (Change, string) {
 	if i := slices.IndexFunc(v.Servers, func(o Server) bool { return o.ID == s.ID }); i >= 0 {
 		return v.promote(v.Servers[i], s, r)
@@ -132,8 +134,9 @@ func (v *View) place(s Server, r Rules) (Change, string) {
 	return Change{Add, s}, ""
 }
 
-// MayRemove is why somebody may not have the server of an ID removed now, empty where he may. He answers for
-// what the server promised and the others lack: they are caught up, and a majority of what is left.
+// MayRemove returns why an operator may not remove a server now, or the empty string if removal is allowed. The
+// caught-up, responding servers must be a majority of the remaining voters. The operator accepts the risk for anything
+// that only the removed server has acknowledged.
 func MayRemove(v *View, id string, r Rules) string {
 	i := slices.IndexFunc(v.Servers, func(s Server) bool { return s.ID == id })
 	switch {
@@ -147,7 +150,7 @@ func MayRemove(v *View, id string, r Rules) string {
 	return ""
 }
 
-// keep is why a server may not be removed for another one of its node.
+// keep returns why old may not be replaced by a new server on the same node, or the empty string.
 func (v *View) keep(old Server, r Rules) string {
 	h := v.Health[old.ID]
 	switch {
@@ -166,8 +169,7 @@ func (v *View) keep(old Server, r Rules) string {
 	return ""
 }
 
-// promote is the next step of a server that is in the configuration as is, and
-// asks to be there as wanted.
+// promote returns the next step for a member whose current entry may differ from the one that it requests.
 func (v *View) promote(is, wanted Server, r Rules) (Change, string) {
 	switch {
 	case is.Voter == wanted.Voter:
@@ -199,7 +201,7 @@ func (v *View) voters() (n int) {
 	return n
 }
 
-// resign is the next step of a voter that is to have no vote.
+// resign returns the demotion of a voter, or the reason to wait.
 func (v *View) resign(is Server, r Rules) (Change, string) {
 	is.Voter = false
 	next := slices.Clone(v.Servers)
@@ -210,8 +212,7 @@ func (v *View) resign(is Server, r Rules) (Change, string) {
 	return Change{Demote, is}, ""
 }
 
-// majority tells whether those that answer, and are not far behind, are a
-// majority of a configuration's voters.
+// majority reports whether the responding, caught-up servers are a majority of the voters in servers.
 func (v *View) majority(servers []Server, r Rules) bool {
 	voters, well := 0, 0
 	for _, s := range servers {

@@ -19,7 +19,7 @@ func voter(id string) Server {
 }
 func nonvoter(id string) Server { s := voter(id); s.Voter = false; return s }
 
-// A story of one lost disk, and of what may not happen on the way.
+// The cases follow the replacement of one lost disk, including the changes that must be refused along the way.
 func TestNext(t *testing.T) {
 	three := []Server{voter("a"), voter("b"), voter("c")}
 	dead := Health{Silent: 2 * time.Minute, Behind: 5000}
@@ -63,8 +63,7 @@ func TestNext(t *testing.T) {
 	}
 }
 
-// A voter that is silent for long loses its vote, one at a time, as long as three keep theirs and
-// those that answer are a majority of them.
+// Unresponsive voters are demoted one at a time, as long as three voters remain and a majority of them responds.
 func TestDemote(t *testing.T) {
 	five := []Server{voter("a"), voter("b"), voter("c"), voter("d"), voter("e")}
 	gone, longer, brief := Health{Silent: 11 * time.Minute}, Health{Silent: time.Hour}, Health{Silent: 9 * time.Minute}
@@ -108,9 +107,8 @@ func TestMayRemove(t *testing.T) {
 	}
 }
 
-// Whatever the leader sees, a change leaves a majority of the next configuration's
-// voters answering, and never removes one that answers. Seen to fail without each
-// of the two questions to majority.
+// For any view, a change leaves a majority of the new voters responding, and never removes a responding voter. The test
+// fails without either of the majority checks, for removal and for promotion.
 func TestMajorityStays(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(7, 7))
 	changes := map[Kind]int{}

@@ -11,9 +11,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// TestCheckpointIsNoCommand: a state machine that knows nothing of checkpoints
-// applies one, and is what it was: same index, same snapshot. Nodes of an earlier
-// version do that.
+// Applying a checkpoint changes neither the index nor the snapshot of a state machine that is unaware of checkpoints,
+// as on nodes of an earlier version.
 func TestCheckpointIsNoCommand(t *testing.T) {
 	m := kv.New()
 	if _, err := m.Apply(kv.AppendBatch(nil, kv.Command{Op: kv.OpPut, Key: "k", Value: []byte("v")})); err != nil {
@@ -36,8 +35,7 @@ func TestCheckpointIsNoCommand(t *testing.T) {
 	}
 }
 
-// TestOneCheckpointAtATime: while a disk hangs, checkpoints do not fill raft's
-// queue.
+// Only one checkpoint is outstanding at a time, so checkpoints do not fill raft's queue while a disk hangs.
 func TestOneCheckpointAtATime(t *testing.T) {
 	at := time.Unix(1000, 0)
 	last := pendingCheckpoint{term: 3, applied: 7, at: at}

@@ -38,7 +38,7 @@ func TestTrailingEntries(t *testing.T) {
 	if got := log.trailing(500, 10*mb); got != 1 {
 		t.Errorf("nothing is known of the log: %d entries are kept, want 1", got)
 	}
-	for i := range uint64(1000) { // small ones, and behind them 20 MB in 40
+	for i := range uint64(1000) { // 1,000 small entries, followed by 40 that total 20 MB
 		log.add(501+i, 100)
 	}
 	for i := range uint64(40) {

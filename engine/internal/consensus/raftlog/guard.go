@@ -24,7 +24,7 @@ import (
 //     every append, and the leader resends the same snapshot forever. So an empty log reports such an entry as present,
 //     with a term that no entry has, and raft overwrites it like any other conflicting entry.
 //
-// It also contains corrupt entries, over which raft would panic or retry without a pause.
+// It also intercepts corrupt entries, on which raft would panic or retry without a pause.
 type Guard struct {
 	raft.LogStore
 	Snapshots raft.SnapshotStore

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshotAt is a store with a snapshot up to index.
+// snapshotAt returns a store with a snapshot at index, or an empty store for 0.
 func snapshotAt(t *testing.T, index uint64) raft.SnapshotStore {
 	t.Helper()
 	snaps := raft.NewInmemSnapshotStore()
@@ -50,15 +50,15 @@ func TestReplaceLog(t *testing.T) {
 	}
 }
 
-// refusing is a log that takes nothing.
+// refusing is a log that fails every append.
 type refusing struct{ raft.LogStore }
 
 var errFull = errors.New("no space left on device")
 
 func (refusing) StoreLogs([]*raft.Log) error { return errFull }
 
-// Raft keeps a configuration that its log refused, so a leader ends with it; a
-// follower has not taken it, and other entries are taken back.
+// A leader's raft keeps using a configuration that its log refused, so the engine must exit. A follower has not applied
+// the configuration, and raft discards other entries.
 func TestRefusedConfiguration(t *testing.T) {
 	for name, tc := range map[string]struct {
 		leads bool
@@ -82,7 +82,7 @@ func TestRefusedConfiguration(t *testing.T) {
 	}
 }
 
-// hanging is a log whose disk does not answer until it is closed.
+// hanging is a log whose reads block until its channel is closed.
 type hanging struct {
 	raft.LogStore
 	answers chan struct{}
@@ -90,8 +90,8 @@ type hanging struct {
 
 func (h hanging) GetLog(uint64, *raft.Log) error { <-h.answers; return nil }
 
-// A leader that cannot read what it has to apply does nothing else: that counts as a stall, and leadership
-// goes. A follower that lags, for whom old entries are read, costs nobody the leader.
+// A blocked read of an entry that is due to be applied blocks the leader, so it counts as a stall. A read of an old
+// entry for a lagging follower does not, and must not cause a leadership transfer.
 func TestEntryToApplyIsAwaited(t *testing.T) {
 	for index, want := range map[uint64]time.Duration{7: 0, 8: time.Second} {
 		synctest.Test(t, func(t *testing.T) {

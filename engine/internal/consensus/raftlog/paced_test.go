@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestPacedSink: the store's file is found, and what is in it is what was written.
+// The sink finds the store's state file, flushes it while writing, and does not alter the data.
 func TestPacedSink(t *testing.T) {
 	dir := t.TempDir()
 	snaps, err := raft.NewFileSnapshotStoreWithLogger(dir, 1, hclog.NewNullLogger())

@@ -28,8 +28,8 @@ import (
 //	meta.json  raft's metadata, with the size and CRC-64 of state.bin
 //	meta.crc   "crc32c XXXXXXXX\n", the checksum of meta.json
 //
-// Raft writes the first two. Earlier versions neither write nor read meta.crc, so it is added to a snapshot that lacks it
-// once the metadata agrees with itself.
+// Raft writes the first two. Earlier versions neither write nor read meta.crc, so it is added to a snapshot that lacks
+// it if the metadata is self-consistent.
 const (
 	stateFile    = "state.bin"
 	metaFile     = "meta.json"
@@ -68,7 +68,8 @@ func checksumOf(meta []byte) []byte {
 	return fmt.Appendf(nil, checksumFormat, crc32.Checksum(meta, castagnoli))
 }
 
-// parseMeta decodes meta.json, and checks it against what it repeats: the directory's name, and the voters' addresses.
+// parseMeta decodes meta.json, and cross-checks its redundant fields: the ID, term and index against the directory's
+// name, and the peers against the voters' addresses.
 func parseMeta(data []byte, name snapshotName) (*snapshotMeta, error) {
 	var m snapshotMeta
 	decoder := json.NewDecoder(bytes.NewReader(data))
@@ -97,10 +98,11 @@ func parseMeta(data []byte, name snapshotName) (*snapshotMeta, error) {
 	return &m, nil
 }
 
-// An openFunc opens a file for reading, through the page cache or past it.
+// An openFunc opens a file for reading, with or without the page cache.
 type openFunc func(path string) (vfs.File, error)
 
-// readMeta reads and verifies the metadata of the snapshot in dir. If meta.crc is missing, it also returns its content.
+// readMeta reads and verifies the metadata of the snapshot in dir. If meta.crc is missing, it also returns the content
+// that the file should have.
 func readMeta(open openFunc, dir string, name snapshotName) (m *snapshotMeta, missingChecksum []byte, err error) {
 	path, checksumPath := filepath.Join(dir, metaFile), filepath.Join(dir, checksumFile)
 	data, err := vfs.ReadAll(open, path)

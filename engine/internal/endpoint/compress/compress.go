@@ -13,7 +13,7 @@ import (
 	"sync"
 )
 
-// minBytes is the size up to which a response is sent as it is.
+// minBytes is the size up to which a response is sent uncompressed.
 const minBytes = 2048
 
 var (
@@ -60,7 +60,7 @@ func (w *Writer) Write(b []byte) (int, error) {
 	return w.ResponseWriter.Write(b)
 }
 
-// start is given the size of the first write, or 0 if only the header tells the size.
+// start decides whether to compress. size is the length of the first write, or 0 if only the headers are known.
 func (w *Writer) start(status, size int) {
 	if w.started {
 		return

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// The leader writes what changed of its servers, and leaves other nodes alone.
+// The leader writes only the changes to its servers, and leaves other nodes alone.
 func TestRegistrar(t *testing.T) {
 	r, m := &Registrar{opts: Options{Datacenter: "dc1"}}, kv.New()
 	other, err := kv.Register(&api.CatalogRegistration{Node: "other", Address: "x", Service: &api.NodeService{ID: "web", Service: "web"}})
@@ -59,7 +59,7 @@ func TestRegistrar(t *testing.T) {
 	}
 }
 
-// A server whose store is replaced is gone for a moment, and its node's sessions are not.
+// A server is briefly absent while its store is replaced. The grace period keeps its node's sessions alive.
 func TestRegistrarWaits(t *testing.T) {
 	r, now := &Registrar{}, time.Now()
 	for _, tc := range []struct {

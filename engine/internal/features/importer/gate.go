@@ -1,8 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package importer is the cluster's side of holdfast migrate. It keeps the cluster closed to clients while data is copied
-// into it, stores that data with its IDs, and exports it for a comparison or for the way back.
+// Package migrate is the cluster's side of holdfast migrate. It keeps the cluster closed to clients while data is
+// copied into it, stores that data with its IDs, and exports it for verification or rollback.
 //
 // The cluster is closed while the ACL table of the default partition has a record of the migration. The record is
 // replicated and part of every backup, so incomplete data is never served. Each write of a migration is conditional on the
@@ -183,7 +183,7 @@ func (g *Gate) current(ctx context.Context, run uint64) (*kv.StateMachine, *kv.O
 // maxSource bounds the name of a source, which the status shows.
 const maxSource = 256
 
-// Begin closes the cluster, or takes over a migration in progress.
+// Begin closes the cluster, or resumes a migration in progress.
 func (g *Gate) Begin(ctx context.Context, b migrateproto.Begin) (*migrateproto.Pending, error) {
 	if b.Source == "" || len(b.Source) > maxSource {
 		return nil, fmt.Errorf("%w: the source needs a name of 1 to %d bytes", kv.ErrInvalid, maxSource)
@@ -216,7 +216,7 @@ func (g *Gate) Begin(ctx context.Context, b migrateproto.Begin) (*migrateproto.P
 	return nil, errSuperseded
 }
 
-// store replaces the record that has an index, and returns the new one.
+// store replaces the record if its ModifyIndex equals index, and returns the new record.
 func (g *Gate) store(ctx context.Context, r record, index uint64) (*kv.Object, error) {
 	text, err := json.Marshal(r)
 	if err != nil {

@@ -35,7 +35,7 @@ type Options struct {
 	Dir        string // of ResetFile
 	// CachedSettings are the cluster's settings as the previous process cached them.
 	CachedSettings map[string]string
-	// LeaderPolicy asks another server that leads for its DefaultPolicy. ok is false if none responded.
+	// LeaderPolicy queries a remote leader for its DefaultPolicy. ok is false if no leader responded.
 	LeaderPolicy func(context.Context) (policy string, ok bool)
 	// OwnerToken reports whether a secret is that of the machine's owner. It may be nil.
 	OwnerToken func(secret string) bool
@@ -92,8 +92,9 @@ func DefaultPolicy(state *kv.StateMachine) string {
 
 func (a *Resolver) state() kv.Catalog { return a.replica.State().Catalog() }
 
-// mode returns the ACL settings, and whether the local tokens and settings are usable. Until the node has caught up
-// they are not if the log, the cache or the leader suggests newer ones. ACLs then count as enabled if any of these says so.
+// mode returns the ACL settings, and whether the local tokens and settings are usable. Until the node has caught up,
+// they are unusable if the log, the cache or the leader suggests newer ones. ACLs then count as enabled if any of these
+// sources has them enabled.
 func (a *Resolver) mode() (m accessMode, usable bool) {
 	s := a.replica.Status() // before the settings are read
 	m = a.restrict(modeOf(a.replica.State().Settings().Set))

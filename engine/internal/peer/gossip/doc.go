@@ -1,27 +1,26 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package gossip has the nodes of a cluster know each other: who is there, who left, who failed, and
-// what happened. It is hashicorp/serf over connections that somebody else makes.
+// Package gossip tracks which nodes of a cluster are alive, have left or have failed, and broadcasts user events. It
+// runs hashicorp/serf over connections that the caller provides.
 //
-// Nobody's vote depends on it. Who is a server of the cluster is in raft's configuration; what is heard here is for
-// people, for clients that look for a server, and for the catalog.
+// Consensus does not depend on gossip: raft's configuration defines the servers. Gossip informs operators, the catalog,
+// and client nodes that are looking for a server.
 //
 // # Connections
 //
-// serf wants packets and streams. Both are connections of the cluster's own port, which have proved who is at the other end
-// before anything of gossip is read: there is no port of its own, no key to hand out, and no datagram that anybody could have
-// sent. The first byte says what a connection is for:
+// Serf needs packets and streams. Both use connections to the server port, which are authenticated before any gossip is
+// read. Gossip therefore needs no separate port or key, and accepts no unauthenticated datagrams. The first byte of a
+// connection selects its type:
 //
-//	'p'  packets of whoever made it: length (2, LE), payload; again and again
-//	's'  one exchange of serf's, as it is
+//	'p'  a sequence of packets from the dialer: length (2 bytes, little-endian), payload
+//	's'  one serf stream, unmodified
 //
-// A packet that finds no connection waits for one, or is lost, as packets are. An address that does not answer is left alone for a
-// moment, so that a dead node costs no more than a datagram to it.
+// A packet is queued while its connection is being established, and may be dropped like a datagram. After a failure,
+// packets to that address are dropped briefly, so that a dead node costs little.
 //
-// # On disk
+// # Persistence
 //
-// Members that were alive are remembered in one file (memory.go), from which a node that starts again finds the others, whatever
-// became of those that its configuration names. It is written behind everybody's back: a disk that hangs delays neither gossip
-// nor a leave.
+// Live members are saved in a file (memory.go), so that a restarted node finds the cluster even if its configured
+// addresses are gone. The file is written in the background: a hung disk delays neither gossip nor a leave.
 package gossip

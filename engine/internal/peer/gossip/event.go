@@ -19,35 +19,37 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/pattern"
 )
 
-// An Event is what somebody told all nodes. There is no order, no promise, and nothing on disk.
+// An Event is a user event that is broadcast to all nodes. Delivery is unordered and best-effort, and events are not
+// persisted.
 type Event struct {
 	ID      string `json:"id"`
 	Name    string `json:"name"`
 	Payload []byte `json:"payload,omitempty"`
-	// NodeFilter, ServiceFilter and TagFilter are regular expressions; a node that one does not match passes the event over.
+	// NodeFilter, ServiceFilter and TagFilter are regular expressions. A node that does not match them ignores the
+	// event.
 	NodeFilter    string `json:"node,omitempty"`
 	ServiceFilter string `json:"service,omitempty"`
 	TagFilter     string `json:"tag,omitempty"`
 	Version       int    `json:"version"`
-	LTime         uint64 `json:"-"` // of serf's clock; only of those that were heard
+	LTime         uint64 `json:"-"` // serf's Lamport time; set only on received events
 }
 
 const (
-	// MaxEvent bounds an event's name and payload, as Consul does.
+	// MaxEvent limits the combined size of an event's name and payload in bytes, as in Consul.
 	MaxEvent = 512
-	// maxEnvelope is what its JSON may take.
+	// maxEnvelope limits the size of an event's JSON encoding.
 	maxEnvelope = 4 << 10
 	maxFilter   = 256
 	// eventsKept is how many events a node remembers.
 	eventsKept = 256
-	// eventPrefix keeps them apart from serf's.
+	// eventPrefix distinguishes user events from other serf events.
 	eventPrefix = "holdfast:"
 )
 
-// ErrEvent: such an event cannot be told.
+// ErrEvent means that an event is invalid.
 var ErrEvent = errors.New("the event was rejected")
 
-// Fire tells an event to all nodes. It returns it with its ID.
+// Fire broadcasts an event to all nodes, and returns it with its ID set.
 func (p *Pool) Fire(e Event) (Event, error) {
 	switch size := len(e.Name) + len(e.Payload); {
 	case e.Name == "":
@@ -75,21 +77,21 @@ func (p *Pool) Fire(e Event) (Event, error) {
 	return e, s.UserEvent(eventPrefix+e.Name, b, false)
 }
 
-// Events are the last that this node heard, oldest first. changed is closed when there is another.
+// Events returns the most recent events that this node received, oldest first. changed is closed when another arrives.
 func (p *Pool) Events() (events []Event, changed <-chan struct{}) {
 	p.events.mu.Lock()
 	defer p.events.mu.Unlock()
 	return slices.Clone(p.events.kept), p.events.changed
 }
 
-// ring has the newest events.
+// ring holds the most recent events.
 type ring struct {
 	mu      sync.Mutex
 	kept    []Event
 	changed chan struct{}
 }
 
-// add takes in what is for this node.
+// add stores an event if its filters match this node.
 func (r *ring) add(u *serf.UserEvent, cfg *Config) {
 	name, ours := strings.CutPrefix(u.Name, eventPrefix)
 	var e Event
@@ -130,7 +132,8 @@ func (e *Event) isFor(cfg *Config) bool {
 	return false
 }
 
-// EventIndex is what Consul makes of an event's ID: the halves of its 128 bits, one over the other. It does not grow.
+// EventIndex derives an index from an event's ID as Consul does, by XORing the two halves of the UUID. The index is not
+// monotonic.
 func EventIndex(id string) uint64 {
 	u, err := uuid.Parse(id)
 	if err != nil {

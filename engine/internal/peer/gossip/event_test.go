@@ -5,7 +5,7 @@ package gossip
 
 import "testing"
 
-// TestWhomAnEventIsFor: a node hears what its name, and one of its services with one of its tags, match.
+// A node accepts an event if the filters match its name, one of its services, and one of that service's tags.
 func TestWhomAnEventIsFor(t *testing.T) {
 	web := &Config{Node: "web-1", Services: func(yield func(string, []string) bool) {
 		_ = yield("cache", []string{"v1"}) && yield("web", []string{"v2", "blue"})

@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// serf and memberlist say what is wrong in their log alone, again and again. Here it is said once in quietTime, in words that
-// tell what to do; everything else of theirs is for whoever debugs gossip.
+// Serf and memberlist report misconfiguration only in their logs, and repeatedly. plain maps such lines to actionable
+// warnings, each logged at most once per quietTime. Their original lines are logged at trace level.
 var plain = []struct {
 	pattern *regexp.Regexp
 	text    string
@@ -27,12 +27,12 @@ var plain = []struct {
 
 const quietTime = 10 * time.Minute
 
-// translator writes serf's log into ours.
+// translator forwards serf's log to an hclog.Logger.
 type translator struct {
 	log hclog.Logger
 
 	mu   sync.Mutex
-	said map[string]time.Time // never more than there are patterns and names of members
+	said map[string]time.Time // when each warning was last logged; at most maxSaid entries
 }
 
 const maxSaid = 64

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// What serf says of mistakes in the configuration comes out once, in words that help.
+// Serf's repeated messages about misconfiguration become one actionable warning each.
 func TestPlainWords(t *testing.T) {
 	var out bytes.Buffer
 	w := &translator{log: hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: &out})}

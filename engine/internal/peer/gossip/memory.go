@@ -16,24 +16,24 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// MemoryFile is the name of the file in which a node remembers the others:
+// MemoryFile is the name of the file in which a node saves the other members:
 //
 //	{"version": 1, "left": false, "members": [{"name": "b", "address": "10.0.0.2:8300"}]}
 //
-// It is JSON, replaced whole. One that is damaged is worth no more than none.
+// It is replaced atomically. A corrupt file is treated as missing.
 const MemoryFile = "members.json"
 
 const memoryVersion = 1
 
-// memory is what the file has.
+// memory is the content of MemoryFile.
 type memory struct {
 	Version int `json:"version"`
-	// Left: the node left the cluster on purpose, and does not go back by itself.
+	// Left means that the node left gracefully, and does not rejoin automatically.
 	Left    bool   `json:"left"`
 	Members []Seed `json:"members"`
 }
 
-// A Seed is somebody who may know the cluster. Name may be empty.
+// A Seed is a node to contact in order to join the cluster. Name may be empty.
 type Seed struct {
 	Name    string `json:"name"`
 	Address string `json:"address"`
@@ -59,7 +59,7 @@ func RememberedAddresses(dir string, rejoin bool) (all []string) {
 	return all
 }
 
-// maxMemory bounds what is read.
+// maxMemory is the maximum size of MemoryFile in bytes.
 const maxMemory = 4 << 20
 
 func recall(dir string) (memory, error) {
@@ -94,7 +94,7 @@ func (m memory) save(dir string) error {
 	if err != nil {
 		return err
 	}
-	if err := (vfs.OS{}).MkdirAll(dir); err != nil { // a client has nothing else there
+	if err := (vfs.OS{}).MkdirAll(dir); err != nil { // on a client node, the directory may not exist yet
 		return err
 	}
 	return vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(dir, MemoryFile), append(b, '\n'))
@@ -102,7 +102,7 @@ func (m memory) save(dir string) error {
 
 func (m memory) equal(o memory) bool { return m.Left == o.Left && slices.Equal(m.Members, o.Members) }
 
-// worthKeeping are the members that a node may find the cluster by.
+// worthKeeping returns the other live members, sorted by name.
 func worthKeeping(members []Member, self string) []Seed {
 	var seeds []Seed
 	for _, m := range members {

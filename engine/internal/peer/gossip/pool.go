@@ -27,33 +27,35 @@ import (
 	"github.com/hashicorp/serf/serf"
 )
 
-// Config is what a pool runs with.
+// Config configures a Pool.
 type Config struct {
 	Node string
-	// Address is host:port by which the other members reach the connections that Take gets.
+	// Address is the host:port that other members dial. The caller passes their connections to Take.
 	Address string
 	Tags    map[string]string
-	// Services are the names and tags of what runs on this node: an event may be for nodes that have one.
+	// Services yields the names and tags of this node's services, for event filters.
 	Services iter.Seq2[string, []string]
 	Dial     Dial
-	// Key, of 16, 24 or 32 bytes, encrypts what members say once more. All have the same.
+	// Key encrypts gossip in addition to TLS. It has 16, 24 or 32 bytes, and is the same on all members.
 	Key []byte
-	// Seeds are asked for the cluster while no other member is known, and for those of them that are not known. It returns with ctx.
+	// Seeds returns the nodes to join. All are contacted until a join succeeds, and afterwards only those that are not
+	// members. It must return when ctx is done.
 	Seeds func(ctx context.Context) []Seed
-	// Dir has MemoryFile; empty for a pool that remembers nothing.
+	// Dir is the directory of MemoryFile. If it is empty, nothing is saved.
 	Dir string
-	// Rejoin has a node that left go back to those whom it remembers.
+	// Rejoin makes a node that has left rejoin its saved members.
 	Rejoin bool
 	// JoinEvery is the longest time between two attempts to find others.
 	JoinEvery time.Duration
-	// ReconnectTimeout is after what time a member that failed is forgotten.
+	// ReconnectTimeout is how long a failed member is remembered.
 	ReconnectTimeout time.Duration
-	// Probe is how often a member looks whether another one is there; all else follows from it. 1 s by default.
+	// Probe is the interval between failure-detection probes, from which the other intervals are derived. The default
+	// is 1 s.
 	Probe  time.Duration
 	Logger hclog.Logger
 }
 
-// Status is what is known of a member.
+// Status is the state of a member.
 type Status int
 
 // The states, as Consul numbers them.
@@ -69,7 +71,7 @@ func (s Status) String() string {
 	return [...]string{"none", "alive", "leaving", "left", "failed"}[s]
 }
 
-// A Member is a node as the pool has heard of it.
+// A Member is a node in the gossip pool.
 type Member struct {
 	Name    string
 	Address string // host:port
@@ -80,32 +82,34 @@ type Member struct {
 	DelegateMin, DelegateMax, DelegateCur uint8
 }
 
-// A view is what is known at one time. Immutable.
+// A view is an immutable snapshot of the members.
 type view struct {
-	members []Member // by name
+	members []Member // sorted by name
 }
 
-// addressTag has the address of a member that is called by a name: gossip carries IP addresses alone.
+// addressTag holds the address of a member that advertises a host name, because memberlist carries only IP addresses.
 const addressTag = "addr"
 
-// Pool is the gossip of a node. Its methods are safe for concurrent use; all but Join, Leave, ForceLeave and Close answer from memory.
+// Pool is a node's membership in gossip. Its methods are safe for concurrent use. Only Join, Leave, ForceLeave and
+// Close block on the network.
 //
-// Goroutines: run and listen, for which Close waits, remember and saveKeys, which may wait for a disk, and those of serf.
+// Besides serf's goroutines, it starts run and listen, which Close waits for, and the two that save members and keys,
+// which Close does not wait for because a disk may hang.
 type Pool struct {
 	cfg     Config
 	log     hclog.Logger
-	serf    atomic.Pointer[serf.Serf] // nil until run has made it
+	serf    atomic.Pointer[serf.Serf] // nil until run has created it
 	wires   atomic.Pointer[transport]
 	view    atomic.Pointer[view]
-	looking sync.Mutex // one writer of view at a time
+	looking sync.Mutex // serializes updates of view
 	events  ring
-	heard   chan serf.Event        // from serf, which waits for nobody long; never closed
-	dirty   chan struct{}          // the members changed: to remember; depth 1; never closed
-	known   atomic.Pointer[memory] // what the file had at the start; nil until it is read
+	heard   chan serf.Event        // events from serf; must be drained promptly; never closed
+	dirty   chan struct{}          // signals that the members must be saved; depth 1; never closed
+	known   atomic.Pointer[memory] // the file's content at startup; nil until it is read
 	started time.Time
 	reaped  sync.Map // name → when serf forgot the member
 	left    atomic.Bool
-	leaving chan struct{} // closed when Leave has been done
+	leaving chan struct{} // closed when Leave has completed
 	stop    chan struct{} // closed by Close
 	once    sync.Once
 	wg      sync.WaitGroup
@@ -115,7 +119,7 @@ type Pool struct {
 	keysErr  atomic.Pointer[error] // why the keyring cannot be read
 }
 
-// Start begins to gossip. It waits for nobody: the others are found in the background.
+// Start returns a pool without blocking. Other members are discovered in the background.
 func Start(cfg Config) *Pool {
 	cfg.JoinEvery = cmp.Or(cfg.JoinEvery, 30*time.Second)
 	cfg.Probe = cmp.Or(cfg.Probe, time.Second)
@@ -130,16 +134,17 @@ func Start(cfg Config) *Pool {
 	return p
 }
 
-// Take takes a connection that another node made for gossip. It does not wait.
+// Take takes ownership of an incoming gossip connection. It does not block.
 func (p *Pool) Take(conn net.Conn) {
 	if t := p.wires.Load(); t != nil {
 		t.take(conn)
 		return
 	}
-	_ = conn.Close() // it is not there yet: the caller tries again
+	_ = conn.Close() // gossip has not started; the peer will retry
 }
 
-// run makes serf's part, and then looks for other members, for ever: two halves of a cluster that never met have to.
+// run starts serf, and then keeps trying to join other members until Close, so that two groups of nodes that formed
+// separately eventually merge.
 func (p *Pool) run() {
 	for wait := time.Second; !p.create(); wait = min(2*wait, time.Minute) {
 		if !p.pause(wait) {
@@ -148,7 +153,7 @@ func (p *Pool) run() {
 	}
 	p.wg.Go(p.listen)
 	if p.cfg.Dir != "" {
-		go p.remember() // nobody waits for it: its disk may hang
+		go p.remember() // not awaited: its disk may hang
 	}
 	if p.keys != nil {
 		go p.saveKeys() // likewise
@@ -162,7 +167,7 @@ func (p *Pool) run() {
 		case <-ctx.Done():
 		}
 	})
-	joined := false // somebody answered this node: until then it asks all, for others may have found it, and believe what they heard of it before
+	joined := false // until a join succeeds, contact all seeds: members that found this node first may have stale information about it
 	for wait := p.cfg.Probe / 10; ; wait = min(2*wait, p.cfg.JoinEvery) {
 		seeds := p.seeds(ctx, p.remembered())
 		if joined {
@@ -194,7 +199,7 @@ func (p *Pool) pause(d time.Duration) bool {
 	}
 }
 
-// seeds are all that may know the cluster. Those who are remembered count only while nobody else is there.
+// seeds returns the nodes to contact. The saved members are included only while no other member is alive.
 func (p *Pool) seeds(ctx context.Context, remembered []Seed) []Seed {
 	var seeds []Seed
 	if p.cfg.Seeds != nil {
@@ -206,8 +211,8 @@ func (p *Pool) seeds(ctx context.Context, remembered []Seed) []Seed {
 	return slices.DeleteFunc(seeds, func(s Seed) bool { return s.Address == p.cfg.Address })
 }
 
-// some are members that a node asks for all that they know in its first half minute: what many tell in passing, when many come at once, does
-// not reach everybody.
+// some returns up to two random live members. A node exchanges its full state with them during its first half minute,
+// because broadcasts can be lost when many nodes join concurrently.
 func (p *Pool) some() (seeds []Seed) {
 	members := p.Members()
 	for _, i := range rand.Perm(len(members)) {
@@ -218,7 +223,7 @@ func (p *Pool) some() (seeds []Seed) {
 	return seeds
 }
 
-// missing are the seeds that are no member, as far as this node has heard. serf looks itself for those that failed.
+// missing returns the seeds that are not known members. Serf itself reconnects to failed members.
 func (p *Pool) missing(seeds []Seed) []Seed {
 	members := p.Members()
 	return slices.DeleteFunc(seeds, func(s Seed) bool {
@@ -234,7 +239,7 @@ func (p *Pool) join(seeds []Seed) (int, error) {
 	return p.serf.Load().Join(names, true)
 }
 
-// create makes serf's part. It fails while the node's own name has no address, or its keyring cannot be read.
+// create starts serf. It fails while the node's host name does not resolve, or its keyring cannot be read.
 func (p *Pool) create() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
@@ -261,14 +266,14 @@ func (p *Pool) create() bool {
 	p.serf.Store(s)
 	p.wires.Store(t)
 	select {
-	case <-p.stop: // Close came between, and may not have seen it
-		_ = s.Shutdown() // the transport's, which is nil
+	case <-p.stop: // a concurrent Close may have missed s
+		_ = s.Shutdown() // returns the transport's error, which is always nil
 	default:
 	}
 	return true
 }
 
-// settings are serf's defaults for a LAN, in the measure of Probe.
+// settings returns serf's LAN defaults, scaled to Config.Probe.
 func (p *Pool) settings(t *transport) *serf.Config {
 	probe := p.cfg.Probe
 	logger := log.New(&translator{log: p.log}, "", 0)
@@ -278,9 +283,9 @@ func (p *Pool) settings(t *transport) *serf.Config {
 	m.ProbeInterval, m.ProbeTimeout, m.GossipInterval, m.PushPullInterval = probe, probe/2, probe/5, 30*probe
 	m.GossipToTheDeadTime = 30 * probe
 	m.TCPTimeout = 10 * time.Second
-	m.DisableTcpPings = true                                 // packets come that way already
-	m.UDPBufferSize, m.EnableCompression = packetSize, false // it takes a tenth of the time, and saves no packet
-	m.DeadNodeReclaimTime = time.Nanosecond                  // a node that failed may come back at another address at once: it has proved who it is
+	m.DisableTcpPings = true                                 // packets already use TCP
+	m.UDPBufferSize, m.EnableCompression = packetSize, false // compression takes a tenth of the CPU time and saves no packets
+	m.DeadNodeReclaimTime = time.Nanosecond                  // a failed node may return at a new address immediately, because it is authenticated
 
 	c := serf.DefaultConfig()
 	c.NodeName, c.Tags, c.MemberlistConfig, c.Logger, c.LogOutput = p.cfg.Node, maps.Clone(p.cfg.Tags), m, logger, nil
@@ -288,7 +293,7 @@ func (p *Pool) settings(t *transport) *serf.Config {
 		c.Tags[addressTag] = p.cfg.Address
 	}
 	c.EventCh = p.heard
-	c.EnableNameConflictResolution = false // it would end the gossip of whoever is in the minority
+	c.EnableNameConflictResolution = false // it would shut down serf on the node that loses the vote
 	c.ReconnectInterval, c.ReapInterval = 10*probe, 15*probe
 	c.ReconnectTimeout, c.TombstoneTimeout = p.cfg.ReconnectTimeout, 24*time.Hour
 	c.ReconnectTimeoutOverride = advertisedTimeouts{}
@@ -301,8 +306,8 @@ func (p *Pool) settings(t *transport) *serf.Config {
 	return c
 }
 
-// listen takes in what serf tells. Not all is an event: not what becomes of a member that was said to leave and does not, nor
-// what is pruned.
+// listen processes serf's events. It also polls the members, because some changes produce no event: a refuted leave and
+// a prune.
 func (p *Pool) listen() {
 	tick := time.NewTicker(p.cfg.Probe)
 	defer tick.Stop()
@@ -325,7 +330,7 @@ func (p *Pool) listen() {
 	}
 }
 
-// look makes the view anew where something changed.
+// look publishes a new view if the members have changed.
 func (p *Pool) look() {
 	p.looking.Lock()
 	defer p.looking.Unlock()
@@ -348,7 +353,7 @@ func (p *Pool) look() {
 	}
 }
 
-// remembered are the members of which the node knew before it started.
+// remembered returns the members that were saved before this start.
 func (p *Pool) remembered() []Seed {
 	if m := p.known.Load(); m != nil && (!m.Left || p.cfg.Rejoin) {
 		return m.Members
@@ -356,7 +361,7 @@ func (p *Pool) remembered() []Seed {
 	return nil
 }
 
-// remember reads the file, and keeps it up to date.
+// remember reads MemoryFile and keeps it up to date.
 func (p *Pool) remember() {
 	saved, err := recall(p.cfg.Dir)
 	if err != nil {
@@ -371,7 +376,7 @@ func (p *Pool) remember() {
 			return
 		}
 		now := memory{Left: p.left.Load(), Members: append(worthKeeping(p.Members(), p.cfg.Node), p.awaited()...)}
-		if len(now.Members) == 0 && !now.Left || now.equal(saved) { // whoever is alone remembers the others
+		if len(now.Members) == 0 && !now.Left || now.equal(saved) { // an isolated node keeps its saved members
 			continue
 		}
 		if err := now.save(p.cfg.Dir); err != nil {
@@ -385,11 +390,11 @@ func (p *Pool) remember() {
 	}
 }
 
-// Members are all that the pool has heard of and not forgotten, this node among them, by name.
+// Members returns all known members, including this node, sorted by name.
 func (p *Pool) Members() []Member { return p.view.Load().members }
 
-// Coordinates are where the members are in the network, by name: those that this node has probed, itself, and
-// those of SetCoordinate.
+// Coordinates returns network coordinates by node name: this node's, those of the members that it has probed, and those
+// set with SetCoordinate.
 func (p *Pool) Coordinates() map[string]*coordinate.Coordinate {
 	all := p.external.all()
 	s := p.serf.Load()
@@ -401,13 +406,13 @@ func (p *Pool) Coordinates() map[string]*coordinate.Coordinate {
 			all[m.Name] = c
 		}
 	}
-	if c, err := s.GetCoordinate(); err == nil { // it has them: settings does not switch them off
+	if c, err := s.GetCoordinate(); err == nil { // coordinates are always enabled
 		all[p.cfg.Node] = c
 	}
 	return all
 }
 
-// ErrNotReady: the node does not gossip yet.
+// ErrNotReady means that gossip has not started yet.
 var ErrNotReady = errors.New("gossip has not started: this node cannot advertise its address yet")
 
 // KeyringErr returns an ErrKeyringUnreadable while that keeps the node from gossiping, and otherwise nil.
@@ -421,10 +426,10 @@ func (p *Pool) KeyringErr() error {
 // notReady returns why the node does not gossip.
 func (p *Pool) notReady() error { return cmp.Or(p.KeyringErr(), ErrNotReady) }
 
-// ErrUnknown: nobody has heard of such a member.
+// ErrUnknown means that no member has the given name.
 var ErrUnknown = errors.New("No node found with name") //nolint:staticcheck // Consul's text, capital and all
 
-// Join asks nodes for the cluster. It returns how many answered; the error is of none.
+// Join contacts the seeds and returns how many responded. It returns an error if none did.
 func (p *Pool) Join(seeds []Seed) (int, error) {
 	if p.serf.Load() == nil {
 		return 0, p.notReady()
@@ -432,17 +437,17 @@ func (p *Pool) Join(seeds []Seed) (int, error) {
 	return p.join(seeds)
 }
 
-// Leave tells the others that the node goes on purpose. It returns when they have heard, or with ctx.
+// Leave announces a graceful leave. It returns when the leave has propagated or ctx is done.
 func (p *Pool) Leave(ctx context.Context) error {
 	s := p.serf.Load()
 	if s == nil || p.left.Swap(true) {
 		return nil
 	}
-	select { // it is remembered, too
+	select { // save the leave
 	case p.dirty <- struct{}{}:
 	default:
 	}
-	done := make(chan error, 1) // one result, whether somebody waits or not
+	done := make(chan error, 1) // buffered, so that the send never blocks
 	go func() {
 		defer close(p.leaving)
 		err := s.Leave()
@@ -457,7 +462,7 @@ func (p *Pool) Leave(ctx context.Context) error {
 	}
 }
 
-// ForceLeave has a member that failed count as one that left, or with prune as one that never was. A live one is not affected.
+// ForceLeave marks a failed member as left, or with prune removes it entirely. It does not affect a live member.
 func (p *Pool) ForceLeave(name string, prune bool) error {
 	s := p.serf.Load()
 	switch {
@@ -483,12 +488,12 @@ func (p *Pool) ForceLeave(name string, prune bool) error {
 	return nil
 }
 
-// Close ends the gossip, without a word to the others.
+// Close stops gossip without announcing a leave.
 func (p *Pool) Close() {
 	p.once.Do(func() {
 		close(p.stop)
 		if s := p.serf.Load(); s != nil {
-			// What is in the way to heard must not hold it up.
+			// Drain events, so that serf cannot block on the channel during shutdown.
 			done := make(chan struct{})
 			go func() {
 				for {
@@ -500,9 +505,9 @@ func (p *Pool) Close() {
 				}
 			}()
 			if p.left.Load() {
-				<-p.leaving // memberlist panics where it ends meanwhile; the times of settings bound it
+				<-p.leaving // memberlist panics if it is shut down during a leave; serf's timeouts bound this wait
 			}
-			_ = s.Shutdown() // the transport's, which is nil
+			_ = s.Shutdown() // returns the transport's error, which is always nil
 			close(done)
 		}
 	})

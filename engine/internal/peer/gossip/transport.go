@@ -19,31 +19,32 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
-// Dial connects to the gossip of a node. Without a name it is whoever has the address.
+// Dial opens a gossip connection to a node. An empty name accepts any node at the address.
 type Dial func(ctx context.Context, name, address string) (net.Conn, error)
 
 const (
 	forPackets = 'p'
 	forStream  = 's'
 
-	// maxPacket bounds what is read. Ours have packetSize at most, and some bytes of encryption.
+	// maxPacket bounds the size of a packet. Packets sent by this package have at most packetSize bytes plus encryption
+	// overhead.
 	maxPacket  = 64 << 10
 	packetSize = 8 << 10
 
 	dialTime  = 2 * time.Second
 	writeTime = 2 * time.Second
-	// idleTime is how long a connection for packets is kept that has none. With 100 members each is probed by each other once in
-	// 100 s, so that a third of the pairs are connected.
+	// idleTime is how long an idle packet connection stays open. With 100 members, each probes every other once in 100
+	// s, so about a third of the pairs are connected.
 	idleTime = 30 * time.Second
-	// restTime is how long an address is left alone that did not answer.
+	// restTime is how long packets to an address are dropped after a failure.
 	restTime = 500 * time.Millisecond
-	// maxWaiting is how many packets wait for a connection.
+	// maxWaiting is the maximum number of queued packets per address.
 	maxWaiting = 64
 )
 
-// transport is memberlist's, over connections of the cluster's port.
+// transport implements memberlist's transport over connections to the server port.
 //
-// Goroutines: one per address that packets go to (outlet), and one per connection that brings some. Shutdown ends them.
+// It runs one goroutine per destination (outlet) and one per incoming packet connection. Shutdown stops them.
 type transport struct {
 	dial    Dial
 	ip      net.IP
@@ -56,7 +57,7 @@ type transport struct {
 	mu struct {
 		sync.Mutex
 		outlets map[memberlist.Address]*outlet
-		conns   map[net.Conn]struct{} // for packets, made by others
+		conns   map[net.Conn]struct{} // incoming connections, until handed to memberlist as streams
 		closed  bool
 	}
 }
@@ -83,7 +84,7 @@ func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	return t.WriteToAddress(b, memberlist.Address{Addr: addr})
 }
 
-// WriteToAddress implements memberlist.NodeAwareTransport. It never waits.
+// WriteToAddress implements memberlist.NodeAwareTransport. It never blocks.
 func (t *transport) WriteToAddress(b []byte, to memberlist.Address) (time.Time, error) {
 	if len(b) > maxPacket-1 {
 		return time.Time{}, fmt.Errorf("a packet of %d bytes", len(b))
@@ -102,7 +103,7 @@ func (t *transport) WriteToAddress(b []byte, to memberlist.Address) (time.Time, 
 	}
 	select {
 	case o.waiting <- frame:
-	default: // lost, as packets are
+	default: // the queue is full: drop the packet
 	}
 	return time.Now(), nil
 }
@@ -120,7 +121,7 @@ func (t *transport) DialAddressTimeout(to memberlist.Address, timeout time.Durat
 func (t *transport) connect(to memberlist.Address, kind byte, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	go func() { // a shutdown does not wait for an address that hangs
+	go func() { // Shutdown cancels a hanging dial
 		select {
 		case <-t.done:
 			cancel()
@@ -144,7 +145,7 @@ func (t *transport) connect(to memberlist.Address, kind byte, timeout time.Durat
 	return nil, err
 }
 
-// take takes a connection that another node made. It does not wait.
+// take takes ownership of an incoming connection. It does not block.
 func (t *transport) take(conn net.Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -156,7 +157,7 @@ func (t *transport) take(conn net.Conn) {
 	t.wg.Go(func() { t.read(conn) })
 }
 
-// read hands on what a connection brings. A stream is memberlist's from then on.
+// read delivers a connection's packets to memberlist, or hands the connection over if it is a stream.
 func (t *transport) read(conn net.Conn) {
 	forget := func() {
 		t.mu.Lock()
@@ -165,7 +166,7 @@ func (t *transport) read(conn net.Conn) {
 	}
 	defer forget()
 	var kind [1]byte
-	_ = conn.SetReadDeadline(time.Now().Add(writeTime)) // a failure shows in the read
+	_ = conn.SetReadDeadline(time.Now().Add(writeTime)) // the read reports a broken connection
 	if _, err := io.ReadFull(conn, kind[:]); err != nil {
 		_ = conn.Close()
 		return
@@ -180,7 +181,7 @@ func (t *transport) read(conn net.Conn) {
 		}
 		return
 	}
-	defer func() { _ = conn.Close() }() // packets are worth no goodbye
+	defer func() { _ = conn.Close() }() // it was only read
 	if kind[0] != forPackets {
 		return
 	}
@@ -218,7 +219,7 @@ func (t *transport) Shutdown() error {
 	return nil
 }
 
-// An outlet sends packets to one address, over one connection while there are any.
+// An outlet sends packets to one address. It keeps a connection open until it is idle.
 type outlet struct {
 	t       *transport
 	to      memberlist.Address
@@ -253,7 +254,7 @@ func (o *outlet) run() {
 	}
 }
 
-// send writes a packet, to a new connection where there is none.
+// send writes a packet, and dials first if conn is nil.
 func (o *outlet) send(conn net.Conn, b []byte) (net.Conn, error) {
 	if conn == nil {
 		var err error
@@ -266,13 +267,13 @@ func (o *outlet) send(conn net.Conn, b []byte) (net.Conn, error) {
 		_, err = conn.Write(b)
 	}
 	if err != nil {
-		_ = conn.Close() // the error to tell is the write's
+		_ = conn.Close() // report the write error
 		return nil, err
 	}
 	return conn, nil
 }
 
-// rest passes over what comes for a while. It returns false where the transport ends.
+// rest drops packets for restTime. It returns false if the transport shuts down.
 func (o *outlet) rest() bool {
 	end := time.NewTimer(restTime)
 	defer end.Stop()
@@ -287,7 +288,7 @@ func (o *outlet) rest() bool {
 	}
 }
 
-// leave takes the outlet out of the transport, unless a packet has just come.
+// leave removes the outlet from the transport. It returns false instead if a packet is queued.
 func (o *outlet) leave() bool {
 	o.t.mu.Lock()
 	defer o.t.mu.Unlock()
@@ -298,7 +299,7 @@ func (o *outlet) leave() bool {
 	return true
 }
 
-// resolve is the address that gossip carries: it has IP addresses alone.
+// resolve converts host:port to an IP address and port, because memberlist does not carry host names.
 func resolve(ctx context.Context, address string) (net.IP, int, error) {
 	host, text, err := net.SplitHostPort(address)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Packets and streams arrive as they were sent; a connection that breaks as soon as it is made is an error, and costs a packet.
+// Packets and streams arrive unchanged. Dialing fails if the connection breaks immediately.
 func TestTransport(t *testing.T) {
 	to := newTransport(nil, nil, 0)
 	broken := true

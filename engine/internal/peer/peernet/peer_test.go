@@ -16,8 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 )
 
-// A server answers calls for its own ID only. A blank store at the address of one
-// that is lost would vote otherwise, and has forgotten what that one promised.
+// A server accepts connections only for its own ID. Otherwise an empty store at the address of a lost server could vote
+// in its place, without knowing its earlier votes.
 func TestOtherServerID(t *testing.T) {
 	m := NewMux(Options{ClusterID: "c", Node: "b", Servers: []contract.Server{{Name: "b"}}, Logger: hclog.NewNullLogger(), Network: TCP{}})
 	if err := m.Listen("127.0.0.1:0"); err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// noCerts is a Security that never gets as far as a certificate.
+// noCerts is a Security for handshakes that never reach the certificate exchange.
 type noCerts struct{}
 
 func (noCerts) Server() *tls.Config                      { return &tls.Config{MinVersion: tls.VersionTLS13} }
@@ -27,7 +27,7 @@ func (noCerts) Dial(node string) *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS13, ServerName: node}
 }
 
-// silent is a network whose other end never says a word.
+// silent is a network whose peer reads but never responds.
 type silent struct {
 	Network
 	other net.Conn
@@ -36,7 +36,7 @@ type silent struct {
 func (s *silent) Dial(context.Context, string) (net.Conn, error) {
 	conn, other := net.Pipe()
 	s.other = other
-	go func() { // ends with the pipe
+	go func() { // exits when the pipe is closed
 		b := make([]byte, 4096)
 		for {
 			if _, err := other.Read(b); err != nil {
@@ -47,9 +47,8 @@ func (s *silent) Dial(context.Context, string) (net.Conn, error) {
 	return conn, nil
 }
 
-// A peer that stops in the middle of the handshake holds neither side for
-// longer than HandshakeTimeout. Without the deadline that handshake sets, and
-// the bound of dial's context, the bubble deadlocks.
+// A peer that stalls during the handshake blocks neither the acceptor nor the dialer for longer than HandshakeTimeout.
+// Without the deadline in Mux.handshake and the context timeout in Mux.dial, this test deadlocks.
 func TestHandshakeTimeout(t *testing.T) {
 	t.Run("accepted", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {

@@ -25,7 +25,7 @@ type lineageTransport struct {
 	*lineageFilter
 }
 
-// lineageFilter is what the transports of a node know about recoveries.
+// lineageFilter tracks the latest recovery. All transports of a node share it.
 type lineageFilter struct {
 	log hclog.Logger
 	mu  struct {

@@ -35,7 +35,7 @@ type tokenCache struct {
 		sync.Mutex
 		mode   aclMode
 		seen   [aclOff]time.Time   // when a server last reported each stricter mode
-		off    time.Time           // until when requests skip the check
+		off    time.Time           // requests skip the check until this time
 		known  map[string]resolved // by the hash of the secret
 		exists map[string]bool     // hashes of the secrets that Exists has confirmed
 	}
@@ -63,9 +63,10 @@ type resolved struct {
 }
 
 const (
-	// tokenTime is how long a token is used without consulting the servers.
+	// tokenTime is how long a cached token is used without consulting the servers.
 	tokenTime = time.Second
-	// resolvedTime is the same for the response that ACLs are disabled, and for a token while no server responds.
+	// resolvedTime replaces tokenTime for the response that ACLs are disabled, and for a token while no server
+	// responds.
 	resolvedTime = 10 * time.Second
 	maxResolved  = 10_000
 )
@@ -209,7 +210,8 @@ func (a *tokenCache) resolve(ctx context.Context, secret string, cache bool) (*a
 	return id, err
 }
 
-// adopt records a response, unless it may be outdated. confirmed is when the leader was asked, and zero for any other server.
+// adopt records a response, and returns false instead if it may be outdated. confirmed is the time of the query to the
+// leader, or zero if another server responded.
 func (a *tokenCache) adopt(secret string, id *acl.Identity, mode aclMode, confirmed time.Time, cache bool) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -24,14 +24,14 @@ const (
 	maxAliases = 8
 )
 
-// A result is what a name has, before it is fitted into a message.
+// A result holds the records of a name before they are fitted into a message.
 type result struct {
 	// exists is false for NXDOMAIN.
 	exists bool
 	// interchangeable means that each answer is an instance of a service, so that a subset is a useful response.
 	interchangeable   bool
 	answer, authority []dns.RR
-	// additional holds records by the name that an answer refers to. notes are the first to go if space is short.
+	// additional holds records by the name that an answer refers to. notes are dropped first if space is short.
 	additional, notes map[string][]dns.RR
 }
 
@@ -131,7 +131,7 @@ func (l *lookup) query(ctx context.Context, c Catalog, q dns.Question, s subject
 		return result{exists: underscored(s.name) && !strings.Contains(s.name, ".")}, err
 	}
 	ttl, err := time.ParseDuration(found.DNS.TTL)
-	if err != nil { // it is empty: other texts are refused when a query is written
+	if err != nil { // the TTL is empty: invalid values are refused when a query is written
 		ttl = l.cfg.serviceTTL(strings.ToLower(found.Service))
 	}
 	return l.instances(ctx, q, l.zone(strings.ToLower(found.Datacenter), s.domain), found.Nodes, ttl), nil

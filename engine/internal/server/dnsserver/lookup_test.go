@@ -89,7 +89,7 @@ func TestRecords(t *testing.T) {
 		"web.service.dark.consul. A":   "SERVFAIL",
 		"web.service.none.consul. A":   "NXDOMAIN",
 
-		// A resolver that minimizes names asks for these on its way.
+		// A resolver that uses QNAME minimization queries these intermediate names.
 		"consul. A":                "",
 		"dc1.consul. A":            "",
 		"west.consul. A":           "",

@@ -46,11 +46,11 @@ type Options struct {
 type Freshness struct {
 	// Leader requires the leader's state.
 	Leader bool
-	// MaxStale, if set, requires it once the replica has not heard from the leader for that long.
+	// MaxStale, if set, requires the leader's state once the replica has not heard from the leader for that long.
 	MaxStale time.Duration
 }
 
-// Exceeded reports whether a replica that last heard from the leader so long ago is too stale.
+// Exceeded reports whether a replica is too stale, given the time since its last contact with the leader.
 func (f Freshness) Exceeded(lastContact time.Duration) bool {
 	return f.MaxStale > 0 && lastContact > f.MaxStale
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Config is what a Server needs.
+// Config configures a Server.
 type Config struct {
 	Options
 
@@ -39,7 +39,7 @@ const (
 // Server serves DNS until Close. Goroutines: one per listener, and one per query.
 type Server struct {
 	cfg     Config
-	domains []string // as parse takes them
+	domains []string // canonical, longest first, as parse requires
 	servers []*dns.Server
 
 	// queries and forwards hold one element per query in progress; never closed.

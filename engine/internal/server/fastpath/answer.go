@@ -12,27 +12,27 @@ import (
 	"time"
 )
 
-// answer is the http.ResponseWriter of a connection. What a handler writes is
-// kept until it returns, and leaves in one piece with the headers before it.
+// answer is the http.ResponseWriter of a connection. It buffers the body until the handler returns, and then sends
+// headers and body in one write.
 type answer struct {
 	conn   *Conn
 	header http.Header
-	names  []string // of header, in order
+	names  []string // sorted keys of header
 	status int
 	head   []byte  // status line and headers
-	out    *[]byte // room for them, and the body; nil before there is one
+	out    *[]byte // headRoom bytes followed by the body; nil until needed
 	sent   bool
-	last   bool // the connection ends with it
+	last   bool // the connection closes after this response
 	err    error
 }
 
 const (
-	// headRoom is kept free before a body: most answers have shorter headers.
+	// headRoom is the space reserved for headers in front of the body. Most responses need less.
 	headRoom = 1 << 10
-	// keptBytes is the longest buffer that is used again.
+	// keptBytes is the capacity of the largest buffer that is returned to the pool.
 	keptBytes = 64 << 10
-	// longBytes is how long a body has to be to leave at once, where it is whole:
-	// a client that takes its time for it would hold a copy.
+	// longBytes is the size from which a body that is written in one call is sent unbuffered. Otherwise a slow client
+	// would pin a copy in memory.
 	longBytes = 32 << 10
 )
 
@@ -77,7 +77,7 @@ func (a *answer) WriteString(s string) (int, error) {
 	return len(s), nil
 }
 
-// body begins a piece of the body, and tells why there can be none.
+// body sets the default status, and returns an error if no more body may be written.
 func (a *answer) body() error {
 	a.WriteHeader(http.StatusOK)
 	switch {
@@ -100,19 +100,19 @@ func (a *answer) buffer() *[]byte {
 	return a.out
 }
 
-// SetReadDeadline is asked for by http.ResponseController.
+// SetReadDeadline supports http.ResponseController.
 func (a *answer) SetReadDeadline(t time.Time) error {
 	a.conn.readUntil = time.Time{}
 	return a.conn.SetReadDeadline(t)
 }
 
-// SetWriteDeadline is asked for by http.ResponseController.
+// SetWriteDeadline supports http.ResponseController.
 func (a *answer) SetWriteDeadline(t time.Time) error {
 	a.conn.writeUntil = t
 	return a.conn.SetWriteDeadline(t)
 }
 
-// finish sends the answer, and tells whether the connection may go on.
+// finish sends the response, and reports whether the connection may be reused.
 func (a *answer) finish(now time.Time) bool {
 	a.WriteHeader(http.StatusOK)
 	if !a.sent {
@@ -124,7 +124,7 @@ func (a *answer) finish(now time.Time) bool {
 	return again
 }
 
-// begin makes the headers before a body, and sets the time for both.
+// begin builds the headers for body and sets the write deadline.
 func (a *answer) begin(body []byte, now time.Time) {
 	a.sent = true
 	if len(body) > 0 && a.header["Content-Type"] == nil {
@@ -138,11 +138,11 @@ func (a *answer) begin(body []byte, now time.Time) {
 	a.head = a.appendHead(a.head[:0], len(body), now)
 	if long := a.conn.server.WriteTimeout; a.conn.writeUntil.Sub(now) < long {
 		a.conn.writeUntil = after(now, long+long/4)
-		_ = a.conn.SetWriteDeadline(a.conn.writeUntil) // a broken connection shows by itself
+		_ = a.conn.SetWriteDeadline(a.conn.writeUntil) // the write reports a broken connection
 	}
 }
 
-// send writes what was kept.
+// send writes the buffered response.
 func (a *answer) send(now time.Time) {
 	out := *a.buffer()
 	body := out[headRoom:]
@@ -170,7 +170,7 @@ func (a *answer) appendHead(b []byte, length int, now time.Time) []byte {
 	}
 	slices.Sort(a.names)
 	for _, name := range a.names {
-		if name == "Content-Length" { // where net/http has it, too
+		if name == "Content-Length" { // in the same position as with net/http
 			b = a.appendLength(b, length)
 			continue
 		}
@@ -194,7 +194,7 @@ func (a *answer) appendLength(b []byte, length int) []byte {
 	return append(strconv.AppendInt(append(b, "Content-Length: "...), int64(length), 10), "\r\n"...)
 }
 
-// date is the Date header of a second.
+// date caches the Date header for one second.
 type date struct {
 	second int64
 	text   string

@@ -16,8 +16,8 @@ import (
 
 const get = "GET /brief HTTP/1.1\r\nHost: a\r\n\r\n"
 
-// TestBodies: what may have no body has none, which the next answer would
-// begin with; and one that is long and whole is not copied.
+// A 204 response has no body, which would corrupt the next response. A large body that is written in one call is not
+// copied.
 func TestBodies(t *testing.T) {
 	long := bytes.Repeat([]byte("x"), 2*longBytes)
 	synctest.Test(t, func(t *testing.T) {
@@ -52,7 +52,7 @@ func TestBodies(t *testing.T) {
 	})
 }
 
-// TestHeads: the headers come in the order that net/http has them in.
+// Headers are sent in the same order as with net/http.
 func TestHeads(t *testing.T) {
 	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header()["X-Index"], w.Header()["Content-Type"], w.Header()["Date"] = []string{"1"}, []string{"text/plain"}, []string{"today"}
@@ -65,7 +65,7 @@ func TestHeads(t *testing.T) {
 		_, ln := start(t, h)
 		for _, query := range []string{"", "?long"} {
 			var heads []string
-			for _, path := range []string{"/brief", "/other"} { // net/http answers the other one
+			for _, path := range []string{"/brief", "/other"} { // net/http serves /other
 				c := ln.dial()
 				c.send(t, "GET "+path+query+" HTTP/1.1\r\nHost: a\r\n\r\n")
 				head := ""

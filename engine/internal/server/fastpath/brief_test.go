@@ -49,7 +49,7 @@ func (p *pipes) dial() *client {
 	return &client{Conn: ours, r: bufio.NewReader(ours)}
 }
 
-// client speaks HTTP by hand.
+// client sends raw HTTP.
 type client struct {
 	net.Conn
 	r *bufio.Reader
@@ -62,7 +62,7 @@ func (c *client) send(t *testing.T, text string) {
 	}
 }
 
-// answer is the next answer with its headers, but for the date.
+// answer returns the next response as text, without the Date and Content-Length headers.
 func (c *client) answer(t *testing.T) string {
 	t.Helper()
 	r, err := http.ReadResponse(c.r, nil)
@@ -77,7 +77,7 @@ func (c *client) answer(t *testing.T) string {
 		t.Errorf("%s: %v", r.Status, err)
 	}
 	r.Header.Del("Date")
-	r.Header.Del("Content-Length") // from a few kB on, net/http sends chunks
+	r.Header.Del("Content-Length") // net/http uses chunked encoding above a few kB
 	var out strings.Builder
 	fmt.Fprintln(&out, r.Status, r.Close)
 	_ = r.Header.Write(&out)
@@ -86,7 +86,7 @@ func (c *client) answer(t *testing.T) string {
 
 const testTimeout = 10 * time.Second
 
-// start starts a server with a handler; it ends with the test.
+// start starts a server that is closed at the end of the test.
 func start(t *testing.T, h http.Handler) (*Server, *pipes) {
 	t.Helper()
 	s := New(&http.Server{Handler: h, ReadHeaderTimeout: testTimeout, IdleTimeout: 12 * testTimeout, WriteTimeout: time.Hour, ErrorLog: log.New(io.Discard, "", 0)},
@@ -102,7 +102,7 @@ func start(t *testing.T, h http.Handler) (*Server, *pipes) {
 	return s, ln
 }
 
-// echo tells all that it got.
+// echo responds with a description of the request.
 func echo(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/brief/unread" {
 		http.Error(w, "no", http.StatusForbidden)
@@ -120,8 +120,8 @@ func echo(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// requests are heads that clients, proxies and people with netcat send. Those
-// that begin with "brief" are to be answered here.
+// requests are raw requests as sent by clients, proxies and netcat users. Those whose name starts with "brief" must
+// take the fast path.
 var requests = map[string]string{
 	"brief get":           "GET /brief HTTP/1.1\r\nHost: a\r\n\r\n",
 	"brief query":         "GET /brief/a?raw&x=1 HTTP/1.1\r\nHost: a:8500\r\nUser-Agent: Go-http-client/1.1\r\nAccept-Encoding: gzip\r\n\r\n",
@@ -168,8 +168,8 @@ func manyHeaders() string {
 	return b.String()
 }
 
-// TestAnswers: clients get what net/http would answer, whoever does, also the
-// second time on a connection and behind one that is answered here.
+// Every response equals that of net/http, on either path. Each request is sent twice, after a fast-path request on the
+// same connection.
 func TestAnswers(t *testing.T) {
 	for name, text := range requests {
 		t.Run(name, func(t *testing.T) {
@@ -178,7 +178,7 @@ func TestAnswers(t *testing.T) {
 				ask := func(c *client) (all []string) {
 					defer func() { _ = c.Close() }()
 					for _, text := range []string{before, text, text} {
-						go func() { _, _ = io.WriteString(c, text) }() // a server that refuses it takes no more
+						go func() { _, _ = io.WriteString(c, text) }() // the server stops reading a rejected request
 						got := c.answer(t)
 						if all = append(all, got); !strings.HasPrefix(got, "200 OK false") {
 							break
@@ -210,7 +210,7 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-// FuzzParse: what is read here is what net/http reads.
+// FuzzParse checks that every request that parse accepts is parsed identically by net/http.
 func FuzzParse(f *testing.F) {
 	for _, text := range requests {
 		head, _, _ := strings.Cut(text, "\r\n\r\n")
@@ -238,15 +238,15 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// TestSlowClients: who does not end a head in time is cut off, and who has no
-// request for long; not who waits between two, or for an answer.
+// A client is disconnected if it exceeds the header timeout or the idle timeout, but not for a shorter pause between
+// requests or while it waits for a response.
 func TestSlowClients(t *testing.T) {
 	const request = "GET /brief HTTP/1.1\r\nHost: a\r\n\r\n"
 	long := 5 * testTimeout
 	for name, test := range map[string]struct {
 		parts []string
 		waits time.Duration // before each part
-		ends  time.Duration // after it was opened; 0: never
+		ends  time.Duration // when the server closes the connection, from its start; 0 for never
 	}{
 		"nothing at all":    {nil, 0, testTimeout},
 		"half a head":       {[]string{request[:9]}, time.Second, testTimeout},
@@ -261,7 +261,7 @@ func TestSlowClients(t *testing.T) {
 				began := time.Now()
 				c := ln.dial()
 				defer func() { _ = c.Close() }()
-				if test.waits == long { // the first head has less time
+				if test.waits == long { // the first request has the shorter header timeout
 					test.parts = append([]string{request}, test.parts...)
 				}
 				unended := ""
@@ -283,7 +283,7 @@ func TestSlowClients(t *testing.T) {
 				if _, err := c.r.ReadByte(); !errors.Is(err, io.EOF) {
 					t.Error(err)
 				}
-				// The answer to a whole one took a second.
+				// Each complete request took one second to serve.
 				if got := time.Since(began) - time.Duration(strings.Count(strings.Join(test.parts, ""), "\r\n\r\n"))*time.Second; got != test.ends {
 					t.Errorf("ended after %v, want %v", got, test.ends)
 				}
@@ -292,8 +292,7 @@ func TestSlowClients(t *testing.T) {
 	}
 }
 
-// TestShutdown: requests under way are answered, with the word that it was the
-// last one; connections without one are closed at once.
+// Shutdown completes requests in progress with "Connection: close", and closes idle connections immediately.
 func TestShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, ln := start(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -321,7 +320,7 @@ func TestShutdown(t *testing.T) {
 	})
 }
 
-// TestShutdownTakesTooLong: its caller hears so, and may cut off who is left.
+// Shutdown returns the context's error on timeout. Close then aborts the remaining requests.
 func TestShutdownTakesTooLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, ln := start(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { time.Sleep(time.Minute) }))
@@ -339,11 +338,11 @@ func TestShutdownTakesTooLong(t *testing.T) {
 		if _, err := c.r.ReadByte(); !errors.Is(err, io.EOF) {
 			t.Error(err)
 		}
-		time.Sleep(time.Minute) // the handler's
+		time.Sleep(time.Minute) // let the handler finish
 	})
 }
 
-// TestPanic: it costs the client its connection, and nobody else anything.
+// A panic in a handler closes only that client's connection.
 func TestPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, ln := start(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -365,7 +364,7 @@ func TestPanic(t *testing.T) {
 	})
 }
 
-// TestStates: hooks see each connection as one, whoever serves it.
+// The ConnState hook sees one connection, even across a handover.
 func TestStates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
@@ -398,8 +397,7 @@ func TestStates(t *testing.T) {
 	})
 }
 
-// TestTLS: handlers see that a request came over TLS, and who speaks plain HTTP
-// there hears it in words.
+// Handlers see the TLS state, and a plain HTTP client gets an explanatory response.
 func TestTLS(t *testing.T) {
 	with := httptest.NewTLSServer(nil) // for its certificate
 	defer with.Close()

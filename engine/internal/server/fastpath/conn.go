@@ -18,48 +18,47 @@ import (
 )
 
 const (
-	// headBytes is the longest request line with headers that is read here.
+	// headBytes is the maximum size of the request line and headers on the fast path.
 	headBytes = 4 << 10
-	// bodyBytes is the longest body: what a handler leaves of it is read and
-	// dropped, so that the connection can go on.
+	// bodyBytes is the maximum body size on the fast path. The part that a handler does not read is discarded, so that
+	// the connection can be reused.
 	bodyBytes = 256 << 10
 )
 
-// Conn is a connection of a client, served here or by http.Server, to which it
-// gives what was read before.
+// Conn is a client connection. After a handover to http.Server, Read first returns the bytes that the fast path has
+// buffered.
 type Conn struct {
 	net.Conn
 	server *Server
 	tls    *tls.ConnectionState
-	cancel context.CancelFunc // of all its requests
+	cancel context.CancelFunc // cancels the context shared by its requests
 
-	// idle is since when it waits for a request, in nanoseconds since 1970:
-	// inUse while there is one, gone when the connection is not served here.
+	// idle is the time since which the connection has been waiting for a request, in Unix nanoseconds. It is inUse
+	// during a request, and gone once the connection has left the fast path.
 	idle atomic.Int64
-	// partial is since when the headers of a request are incomplete, in the same unit, or 0.
+	// partial is the time since which a request's headers have been incomplete, in Unix nanoseconds, or 0.
 	partial atomic.Int64
 
-	buf  []byte // what was read: buf[from:to] is not used yet
+	buf  []byte // read buffer; buf[from:to] is unconsumed
 	from int
 	to   int
 
-	// When the connection's deadlines are due. They are a quarter later than they
-	// have to be, and moved when that has passed, not for each request.
+	// The current deadlines. They are set 25% later than required, so that they need not be moved for every request.
 	readUntil, writeUntil time.Time
-	again                 bool // a request was answered: the first has had its deadline since the connection began
+	again                 bool // a request was served; the first request's deadline counts from the accept
 
-	left int64 // of the request's body
+	left int64 // unread bytes of the request body
 	*exchange
 }
 
-// exchange is a request and its answer, one after the other. A connection that
-// is http.Server's has none.
+// exchange holds the current request and its response, and is reused for each request. It is released on handover to
+// http.Server.
 type exchange struct {
-	template *http.Request // with the context
+	template *http.Request // carries the context
 	request  http.Request
 	url      url.URL
 	header   http.Header
-	values   [maxHeaders]string // of header, each a slice of one
+	values   [maxHeaders]string // backing array for header's one-element slices
 	answer   answer
 }
 
@@ -68,8 +67,8 @@ const (
 	gone  = -1
 )
 
-// Idle tells since when the connection waits for a request; false where it does
-// not, or where http.Server serves it and tells its state.
+// Idle returns the time since which the connection has been waiting for a request. ok is false during a request, and
+// after a handover to http.Server, which then reports the state.
 func (c *Conn) Idle() (since time.Time, ok bool) {
 	ns := c.idle.Load()
 	return time.Unix(0, ns), ns > 0
@@ -81,11 +80,11 @@ func (c *Conn) Receiving() (since time.Time, ok bool) {
 	return time.Unix(0, ns), ns != 0
 }
 
-// Here tells whether the connection is served here.
+// Here reports whether the connection is on the fast path.
 func (c *Conn) Here() bool { return c.idle.Load() != gone }
 
-// Leave has an idle connection take no further request, so that it can be
-// closed; false where it has one, or is not served here.
+// Leave stops an idle connection from accepting requests, so that it can be closed safely. It returns false if a
+// request is in progress or the connection has left the fast path.
 func (c *Conn) Leave() bool {
 	since := c.idle.Load()
 	return since > 0 && c.idle.CompareAndSwap(since, gone)
@@ -102,8 +101,8 @@ func (c *Conn) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
-// CloseWrite is asked for by net/http: without it a client that still sends
-// what was refused gets a reset instead of the answer.
+// CloseWrite is used by net/http. Without it, a client that is still sending a rejected request gets a reset instead of
+// the response.
 func (c *Conn) CloseWrite() error {
 	if w, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return w.CloseWrite()
@@ -111,7 +110,7 @@ func (c *Conn) CloseWrite() error {
 	return nil
 }
 
-// NetConn is the connection below TLS, if there is any.
+// NetConn returns the underlying connection, without TLS.
 func (c *Conn) NetConn() net.Conn {
 	if t, ok := c.Conn.(*tls.Conn); ok {
 		return t.NetConn()
@@ -119,7 +118,7 @@ func (c *Conn) NetConn() net.Conn {
 	return c.Conn
 }
 
-// serve answers requests until the connection ends, or has one for http.Server.
+// serve handles requests until the connection closes or is handed over to http.Server.
 func (c *Conn) serve(ctx context.Context, l *listener) {
 	handOver := false
 	defer func() {
@@ -148,10 +147,10 @@ func (c *Conn) serve(ctx context.Context, l *listener) {
 	handOver = c.loop()
 }
 
-// greet makes what all requests of the connection have in common; nil where
-// TLS was not agreed on.
+// greet performs the TLS handshake, if any, and returns the template for the connection's requests. It returns nil if
+// the handshake fails.
 func (c *Conn) greet(ctx context.Context) *http.Request {
-	_ = c.SetDeadline(after(time.Now(), c.server.ReadHeaderTimeout)) // a broken connection shows by itself
+	_ = c.SetDeadline(after(time.Now(), c.server.ReadHeaderTimeout)) // the next read reports a broken connection
 	if t, ok := c.Conn.(*tls.Conn); ok {
 		if t.HandshakeContext(ctx) != nil {
 			return nil
@@ -164,7 +163,7 @@ func (c *Conn) greet(ctx context.Context) *http.Request {
 		WithContext(c.server.context(ctx, c.Conn))
 }
 
-// loop returns true with a request that is http.Server's.
+// loop serves requests. It returns true if the next request must be handed over to http.Server.
 func (c *Conn) loop() bool {
 	for {
 		head, err := c.head()
@@ -177,12 +176,12 @@ func (c *Conn) loop() bool {
 		}
 		c.from += head
 		if c.left > int64(c.to-c.from) {
-			c.setRead(c.server.ReadTimeout) // for the rest of the body; what is there belongs to the wait before
+			c.setRead(c.server.ReadTimeout) // for the part of the body that has not arrived yet
 		}
 		c.server.handler.ServeHTTP(&c.answer, &c.request)
 		now := time.Now()
 		again := c.answer.finish(now)
-		if !c.drop() || !again { // a client that still sends when the connection is closed may lose the answer
+		if !c.drop() || !again { // closing while the client is still sending could lose the response
 			return false
 		}
 		if c.idle.Store(now.UnixNano()); c.server.ending.Load() && c.Leave() {
@@ -190,15 +189,15 @@ func (c *Conn) loop() bool {
 		}
 		if idle := c.server.IdleTimeout; c.readUntil.Sub(now) < idle || !c.again {
 			c.readUntil, c.again = after(now, idle+idle/4), true
-			_ = c.SetReadDeadline(c.readUntil) // a broken connection shows by itself
+			_ = c.SetReadDeadline(c.readUntil) // the next read reports a broken connection
 		}
 	}
 }
 
 var endOfHead = []byte("\r\n\r\n")
 
-// head reads until a request's headers are there, and returns how long they
-// are: 0 where they are longer than what is read here, or begin as none does.
+// head reads until a request's headers are buffered, and returns their length. It returns 0 if they exceed headBytes or
+// have unusual syntax.
 func (c *Conn) head() (int, error) {
 	for {
 		if i := bytes.Index(c.buf[c.from:c.to], endOfHead); i >= 0 {
@@ -220,9 +219,8 @@ func (c *Conn) head() (int, error) {
 	}
 }
 
-// isOdd tells that the end that is looked for may never come: people and old
-// programs end lines with a line feed alone, and http.Server answers what is no
-// request after its first line.
+// isOdd reports whether the terminating CRLF CRLF may never arrive. People and old clients end lines with a bare LF,
+// and http.Server rejects a malformed request after its first line.
 func isOdd(head []byte) bool {
 	for i, b := range head {
 		if b == '\n' && (i == 0 || head[i-1] != '\r') {
@@ -233,7 +231,7 @@ func isOdd(head []byte) bool {
 	return ended && !bytes.HasSuffix(line, []byte(" HTTP/1.1"))
 }
 
-// hurry has the rest of a head come soon, once its first bytes are there.
+// hurry switches from the idle timeout to the header timeout once the first bytes of a request have arrived.
 func (c *Conn) hurry() error {
 	c.partial.CompareAndSwap(0, time.Now().UnixNano())
 	if c.again && c.idle.Load() != inUse {
@@ -242,7 +240,7 @@ func (c *Conn) hurry() error {
 	return c.wake()
 }
 
-// after is a deadline; d is 0 where there is none.
+// after returns the deadline for timeout d, or no deadline if d is 0.
 func after(now time.Time, d time.Duration) time.Time {
 	if d == 0 {
 		return time.Time{}
@@ -250,13 +248,13 @@ func after(now time.Time, d time.Duration) time.Time {
 	return now.Add(d)
 }
 
-// setRead sets a deadline for what is under way.
+// setRead sets the read deadline for the current request.
 func (c *Conn) setRead(d time.Duration) {
 	c.readUntil = time.Time{}
-	_ = c.SetReadDeadline(after(time.Now(), d)) // a broken connection shows by itself
+	_ = c.SetReadDeadline(after(time.Now(), d)) // the next read reports a broken connection
 }
 
-// wake notes that there is a request, unless the connection was ended before.
+// wake marks the connection as in use. It returns errGone if Leave was called first.
 func (c *Conn) wake() error {
 	since := c.idle.Load()
 	if since == inUse {
@@ -268,7 +266,7 @@ func (c *Conn) wake() error {
 	return nil
 }
 
-// drop reads what the handler left of the body.
+// drop discards the unread part of the body, and reports whether that succeeded.
 func (c *Conn) drop() bool {
 	if c.left == 0 {
 		return true
@@ -278,7 +276,7 @@ func (c *Conn) drop() bool {
 	return err == nil
 }
 
-// body is that of the request.
+// body reads the body of the current request.
 type body Conn
 
 // Read implements io.Reader.

@@ -1,17 +1,16 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package fastpath serves HTTP requests that are answered at once and in few
-// bytes with half the work of net/http's server, and leaves all others to it.
+// Package brief is an HTTP fast path. It serves small, non-blocking ("brief") requests with half the work of net/http's
+// server, and passes all others to that server.
 //
-// A request for a key has a few hundred bytes and takes some microseconds,
-// and net/http spends more on it than the store: it watches the connection for
-// a client that leaves, which takes a goroutine and a system call, sets three
-// deadlines and makes a dozen objects. A connection begins here. Its requests
-// are answered here while each of them is written as clients write them and
-// Server's brief says so of it. With the first other request the connection is
-// net/http's, from that request's first byte on and for good: whatever is rare,
-// long or odd is answered by the server that everybody knows.
+// A request for a key has a few hundred bytes and takes microseconds, so net/http costs more than the store does: it
+// watches for a client disconnect, which needs a goroutine and a system call, sets three deadlines and allocates a
+// dozen objects.
+//
+// Every connection starts on the fast path, and stays there while its requests have the common syntax and satisfy the
+// predicate given to New. At the first other request, the connection is handed to net/http permanently, starting with
+// that request's first byte. Rare, large and malformed requests therefore get the standard server's behavior.
 //
 //	accepted ──> conn: read, parse, Handler, write ──┐
 //	               ^                                 │
@@ -19,12 +18,12 @@
 //	               │
 //	               └ not brief ──> listener.Accept ──> http.Server
 //
-// parse.go takes less than HTTP allows, and what it takes it reads as net/http
-// does: FuzzParse compares the two.
+// The parser accepts a subset of HTTP, and interprets that subset exactly as net/http does. FuzzParse compares the two.
 //
-// A handler sees what it sees there, with three differences. The context of a
-// request ends with the connection's last one, and not when the client leaves.
-// What is written is kept until the handler returns, unless it is long and, by
-// its Content-Length, all. And nothing of the request, strings aside, may be used
-// after that.
+// For a handler, the fast path differs from net/http in three ways:
+//
+//   - A request's context belongs to the connection, and is not canceled when the client disconnects during the
+//     request.
+//   - The response is buffered until the handler returns, unless a single large write matches its Content-Length.
+//   - Except for strings, no part of the request may be used after the handler returns.
 package fastpath

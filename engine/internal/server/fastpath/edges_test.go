@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// TestDrips: each byte of a head does not buy time for the next one.
+// Sending headers byte by byte does not extend the header timeout.
 func TestDrips(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, ln := start(t, http.HandlerFunc(echo))
@@ -35,8 +35,8 @@ func TestDrips(t *testing.T) {
 	})
 }
 
-// TestIdleTime: clients that close idle connections a little before the server
-// would never meet one that is just being closed.
+// A connection stays open for the whole idle timeout, so a client with a slightly shorter timeout never races with the
+// server's close.
 func TestIdleTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, ln := start(t, http.HandlerFunc(echo))
@@ -51,8 +51,7 @@ func TestIdleTime(t *testing.T) {
 	})
 }
 
-// TestLateBody: a body has the time that its handler gives it, however long its
-// client waited before it sent the head.
+// The header timeout does not apply to the body, however long the client waited before it sent the headers.
 func TestLateBody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, ln := start(t, http.HandlerFunc(echo))
@@ -69,8 +68,7 @@ func TestLateBody(t *testing.T) {
 	})
 }
 
-// TestLastAnswer: a client that sends all before it reads gets the answer, also
-// where the connection ends with it.
+// A client that sends the whole request before reading receives the response, even if the connection closes afterwards.
 func TestLastAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, ln := start(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Connection", "close") }))
@@ -86,7 +84,7 @@ func TestLastAnswer(t *testing.T) {
 	})
 }
 
-// TestClose: handlers that wait for something hear of it.
+// Close cancels the contexts of blocked handlers.
 func TestClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ended := false
@@ -108,11 +106,11 @@ func TestClose(t *testing.T) {
 	})
 }
 
-// tooMany is a listener that has no descriptor left after its first connection.
+// tooMany is a listener that runs out of file descriptors after its first connection.
 type tooMany struct {
 	*pipes
 	once sync.Once
-	is   time.Duration // how long that lasts
+	is   time.Duration // how long the shortage lasts
 }
 
 type noDescriptor struct{ error }
@@ -132,8 +130,7 @@ func (l *tooMany) Accept() (conn net.Conn, err error) {
 	return l.pipes.Accept()
 }
 
-// TestNoDescriptors: connections that are there are served while no other can
-// be taken in.
+// Existing connections are served while Accept fails.
 func TestNoDescriptors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := start(t, http.HandlerFunc(echo))

@@ -12,14 +12,13 @@ import (
 	"time"
 )
 
-// BenchmarkIdle tells what a connection that waits for its next request takes
-// of the server's memory.
+// BenchmarkIdle measures the server's memory per idle connection.
 func BenchmarkIdle(b *testing.B) {
 	const conns = 2_000
 	memory := func() uint64 {
 		var m runtime.MemStats
 		runtime.GC()
-		runtime.GC() // what pools had
+		runtime.GC() // the second cycle empties the sync.Pools
 		runtime.ReadMemStats(&m)
 		return m.HeapInuse + m.StackInuse
 	}

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 )
 
-// TestLeave: a connection is closed between two requests or not at all.
+// Leave succeeds only between requests.
 func TestLeave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		served, leaves := 0, false

@@ -11,14 +11,13 @@ import (
 	"strings"
 )
 
-// maxHeaders is how many headers a brief request may have.
+// maxHeaders is the maximum number of headers on the fast path.
 const maxHeaders = 24
 
-// parse makes the request of a head: its line, headers and the empty line. It
-// returns false for all that is not written as clients write it, which is no
-// judgement: http.Server reads it again.
+// parse fills in c.request from head, which holds the request line, the headers and the empty line. It returns false
+// for any uncommon syntax. That does not reject the request: http.Server parses it again.
 func (c *Conn) parse(head []byte) bool {
-	rest := string(head[:len(head)-len("\r\n")]) // the one copy: all strings are parts of it
+	rest := string(head[:len(head)-len("\r\n")]) // the only copy; all other strings are slices of it
 	line, rest, _ := strings.Cut(rest, "\r\n")
 	method, line, _ := strings.Cut(line, " ")
 	target, version, _ := strings.Cut(line, " ")
@@ -123,7 +122,7 @@ func all(s string, in *set) bool {
 func isName(s string) bool { return s != "" && all(s, &inName) }
 func isHost(s string) bool { return s != "" && all(s, &inHost) }
 
-// isText tells whether a header's value is of printable ASCII.
+// isText reports whether s consists of printable ASCII.
 func isText(s string) bool {
 	for i := range len(s) {
 		if s[i] < ' ' || s[i] > '~' {
@@ -133,7 +132,7 @@ func isText(s string) bool {
 	return true
 }
 
-// noLineEnd has a header's value stay one line.
+// noLineEnd keeps a header value on one line.
 var noLineEnd = strings.NewReplacer("\r", " ", "\n", " ")
 
 func appendHeader(b []byte, name, value string) []byte {

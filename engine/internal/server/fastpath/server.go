@@ -15,8 +15,7 @@ import (
 	"time"
 )
 
-// Server is an http.Server that has brief requests answered here. Its limits,
-// hooks and handler are those of both.
+// Server adds the fast path to an http.Server. Both paths share the same limits, hooks and handler.
 type Server struct {
 	*http.Server
 
@@ -28,13 +27,13 @@ type Server struct {
 	ending atomic.Bool
 	mu     struct {
 		sync.Mutex
-		conns map[*Conn]struct{} // that are served here
-		empty chan struct{}      // closed when there is none, where somebody waits for it
+		conns map[*Conn]struct{} // connections on the fast path
+		empty chan struct{}      // closed when conns becomes empty; nil if there is no waiter
 	}
 }
 
-// New returns a server that answers a request here if brief says so. It takes s
-// over, whose fields are set: whoever has it uses Server's methods alone.
+// New returns a server that uses the fast path for the requests that brief accepts. It takes ownership of s, which must
+// be fully configured; the caller must then use only the returned Server.
 func New(s *http.Server, brief func(*http.Request) bool) *Server {
 	out := &Server{Server: s, handler: s.Handler, connContext: s.ConnContext, brief: brief}
 	out.mu.conns = make(map[*Conn]struct{})
@@ -47,7 +46,7 @@ func New(s *http.Server, brief func(*http.Request) bool) *Server {
 	}
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c, ok := r.Context().Value(connKey{}).(*Conn); ok {
-			r.TLS = c.tls // net/http knows a connection of crypto/tls alone
+			r.TLS = c.tls // net/http sets it only for a *tls.Conn
 		}
 		out.handler.ServeHTTP(w, r)
 	})
@@ -63,7 +62,7 @@ func (s *Server) context(ctx context.Context, conn net.Conn) context.Context {
 	return s.connContext(ctx, conn)
 }
 
-// Serve answers the connections that a listener accepts, as http.Server does.
+// Serve is like http.Server.Serve.
 func (s *Server) Serve(ln net.Listener) error {
 	l := &listener{Listener: ln, conns: make(chan net.Conn), errs: make(chan error), closed: make(chan struct{})}
 	base := context.Background()
@@ -81,7 +80,7 @@ func (s *Server) accept(ctx context.Context, l *listener) {
 		conn, err := l.Listener.Accept()
 		//nolint:staticcheck // what http.Server asks, too: it is true where there are too many files
 		if t, ok := errors.AsType[net.Error](err); ok && t.Temporary() {
-			// http.Server would take no connection from here while it waits.
+			// Back off here: http.Server would not accept handovers during its own backoff.
 			pause = min(max(2*pause, firstPause), lastPause)
 			s.logf("http: Accept error: %v; retrying in %v", err, pause)
 			select {
@@ -93,7 +92,7 @@ func (s *Server) accept(ctx context.Context, l *listener) {
 		}
 		if err != nil {
 			select {
-			case l.errs <- err: // http.Server ends
+			case l.errs <- err: // makes http.Server.Serve return
 				continue
 			case <-l.closed:
 				return
@@ -110,20 +109,20 @@ func (s *Server) accept(ctx context.Context, l *listener) {
 	}
 }
 
-// Pauses after an Accept that failed for the moment.
+// Bounds of the backoff after a temporary Accept error.
 const (
 	firstPause = 5 * time.Millisecond
 	lastPause  = time.Second
 )
 
-// add takes a connection in; false where the server ends, which closes it.
+// add registers a connection. During shutdown it closes the connection and returns false.
 func (s *Server) add(c *Conn) bool {
 	c.idle.Store(time.Now().UnixNano())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ending.Load() {
 		c.cancel()
-		_ = c.Close() // whoever made it sees the error
+		_ = c.Close() // the client sees the closed connection
 		return false
 	}
 	s.mu.conns[c] = struct{}{}
@@ -136,7 +135,7 @@ func (s *Server) state(c *Conn, is http.ConnState) {
 	}
 }
 
-// remove forgets a connection that ends, or that is http.Server's now.
+// remove unregisters a connection that is closed or handed over.
 func (s *Server) remove(c *Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -147,18 +146,18 @@ func (s *Server) remove(c *Conn) {
 	}
 }
 
-// end has no connection begin another request, and returns a channel that is
-// closed when all have ended.
+// end stops all connections from accepting requests, and returns a channel that is closed when none remains. If cut is
+// set, it also aborts requests in progress.
 func (s *Server) end(cut bool) <-chan struct{} {
 	s.ending.Store(true)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.mu.conns {
 		if c.Leave() || cut {
-			_ = c.Close() // whoever uses it sees the error
+			_ = c.Close() // the connection's goroutine sees the error
 		}
 		if cut {
-			c.cancel() // its handler may wait for something
+			c.cancel() // its handler may be blocked
 		}
 	}
 	if s.mu.empty == nil {
@@ -172,7 +171,7 @@ func (s *Server) end(cut bool) <-chan struct{} {
 	return empty
 }
 
-// Shutdown ends the server when the requests under way are answered.
+// Shutdown stops the server after the requests in progress have completed.
 func (s *Server) Shutdown(ctx context.Context) error {
 	empty := s.end(false)
 	err := s.Server.Shutdown(ctx)
@@ -184,17 +183,17 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 }
 
-// Close ends the server at once.
+// Close stops the server immediately.
 func (s *Server) Close() error {
 	s.end(true)
 	return s.Server.Close()
 }
 
-// listener gives http.Server the connections that it is to have.
+// listener delivers handed-over connections to http.Server.
 type listener struct {
 	net.Listener
-	conns  chan net.Conn // unbuffered: what is sent is taken; never closed
-	errs   chan error    // of the listener below; unbuffered, never closed
+	conns  chan net.Conn // unbuffered, so that no connection is lost; never closed
+	errs   chan error    // errors of the underlying listener; unbuffered, never closed
 	once   sync.Once
 	closed chan struct{}
 }
@@ -217,11 +216,11 @@ func (l *listener) Close() error {
 	return l.Listener.Close()
 }
 
-// give hands a connection over, or closes it where nobody is there any more.
+// give hands a connection over to http.Server, or closes it if the listener is closed.
 func (l *listener) give(c *Conn) {
 	var conn net.Conn = c
 	if t, ok := c.Conn.(*tls.Conn); ok && c.tls == nil {
-		conn = t // without a handshake: http.Server tells the client what is wrong
+		conn = t // the handshake failed: http.Server reports that to the client
 		c.server.state(c, http.StateClosed)
 	}
 	select {

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 )
 
-// ends are certificates of which the tests need no more than when they end.
+// ends is a peernet.Security whose certificates have only a validity period.
 type ends struct {
 	peernet.Security
 	certs map[string]*x509.Certificate
@@ -24,17 +24,18 @@ type ends struct {
 func (ends) Expirations() map[string]time.Time     { return nil }
 func (e ends) InUse() map[string]*x509.Certificate { return e.certs }
 
-// A certificate ran out without a word, and with it every way into the node.
+// An expiring certificate is logged and reported in the status. Otherwise it would expire without warning and make the
+// node unreachable.
 func TestCertificatesAreSaidToEnd(t *testing.T) {
 	const day = 24 * time.Hour
 	now := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 	for name, c := range map[string]struct {
 		life, left time.Duration
-		want       string // in the log; empty: nothing
+		want       string // expected log line, or empty
 	}{
 		"a year, five weeks left":        {365 * day, 35 * day, ""},
 		"a year, four weeks left":        {365 * day, 28 * day, "[WARN]  the certificate node.crt expires soon"},
-		"a day, a third of it left":      {day, 8 * time.Hour, ""}, // what makes one every day does so by now
+		"a day, a third of it left":      {day, 8 * time.Hour, ""}, // daily renewal has not happened yet at this point
 		"a day, an hour left":            {day, time.Hour, "[WARN]  the certificate node.crt expires soon"},
 		"it expired a minute ago":        {365 * day, -time.Minute, "[ERROR] the certificate node.crt has expired"},
 		"it expires at this very moment": {365 * day, 0, "[ERROR] the certificate node.crt has expired"},

@@ -115,7 +115,7 @@ func (f *Frontend) StartGossip(role Role, services *localstate.Agent, dir string
 // Gossip returns the gossip pool, or nil before StartGossip and without gossip.
 func (f *Frontend) Gossip() *gossip.Pool { return f.gossip.Load() }
 
-// GossipMembers returns the members of the gossip pool, if there is one.
+// GossipMembers returns the members of the gossip pool, or nil without a pool.
 func (f *Frontend) GossipMembers() []gossip.Member {
 	if pool := f.Gossip(); pool != nil {
 		return pool.Members()
@@ -123,7 +123,7 @@ func (f *Frontend) GossipMembers() []gossip.Member {
 	return nil
 }
 
-// Leave announces that the node leaves on purpose.
+// Leave announces that the node is leaving gracefully.
 func (f *Frontend) Leave(ctx context.Context) error {
 	if pool := f.Gossip(); pool != nil {
 		return pool.Leave(ctx)

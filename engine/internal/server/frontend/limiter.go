@@ -26,8 +26,8 @@ import (
 )
 
 const (
-	// 1/reservedShare of the descriptors, and at least minReserved, are not for clients. One of three servers with one
-	// store has about 30 open.
+	// 1/reservedShare of the descriptors, and at least minReserved, are withheld from clients. A server with one store
+	// in a three-server cluster has about 30 open.
 	reservedShare = 8
 	minReserved   = 32
 	// stalledAfter is how long a connection must be idle, or its request make no progress, before a new one may replace
@@ -88,10 +88,10 @@ type connLimiter struct {
 type standing int
 
 const (
-	accepted standing = iota // not yet
+	accepted standing = iota // not counted yet
 	admitted
 	excess
-	evicted // no longer: it was closed, and its server has not noticed yet
+	evicted // no longer counted: it was closed, but its server has not noticed yet
 )
 
 // clientConn is a connection of a client or a client node. The limiter's mutex guards it.

@@ -19,15 +19,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// A Listing is what the catalog has of one node.
+// A Listing holds the catalog entries of one node.
 type Listing struct {
 	Node     api.Node // without a name if the catalog does not have the node
 	Services []api.NodeService
 	Checks   []api.HealthCheck
 }
 
-// Catalog is the cluster's. One goroutine calls its methods, which return a *Rejection if retrying is pointless for now.
-// It wraps acl.ErrDenied or acl.ErrUnknown if the token is the reason.
+// Catalog is the cluster's catalog. Its methods are called from one goroutine, and return a *Rejection if an immediate
+// retry is pointless. The Rejection wraps acl.ErrDenied or acl.ErrUnknown if the token is the cause.
 type Catalog interface {
 	Register(ctx context.Context, r api.CatalogRegistration, token string) error
 	// Deregister succeeds for an entry that does not exist.
@@ -37,17 +37,17 @@ type Catalog interface {
 	Own(ctx context.Context) (Listing, error)
 }
 
-// Config is what an Agent needs.
+// Config configures an Agent.
 type Config struct {
 	Node string
-	Dir  string // its own, created when there is something to keep; empty for none
+	Dir  string // the agent's directory, created on the first write; empty disables persistence
 	// FS holds Dir, and SideFS holds SideFile; the operating system's by default.
 	FS, SideFS vfs.FS
 	// SideFile receives the changes while Dir's disk is late; empty for none. Its directory is not created.
 	SideFile string
 	Catalog  Catalog
 	// HasLeader reports whether this node can reach a leader. It must not block. If it is nil, any failure of Catalog
-	// means that there is none.
+	// counts as having no leader.
 	HasLeader func() bool
 	// Generation, if set, returns a number that changes when the node's catalog entry is replaced, as by a restore. One goroutine
 	// polls it, and it may block until there is a change.
@@ -74,7 +74,7 @@ type Config struct {
 	TTLOnly bool
 }
 
-// Agent has the services and checks of one node. It is safe for concurrent use.
+// Agent manages the services and checks of one node. It is safe for concurrent use.
 type Agent struct {
 	cfg    Config
 	ctx    context.Context
@@ -125,10 +125,10 @@ func (s *service) current() api.NodeService {
 type check struct {
 	def            servicedef.Check
 	configured     bool
-	token          string // if it has another than its service; def has none
+	token          string // set if it differs from the service's token; def holds no token
 	status, output string
 	until          time.Time // when the TTL expires
-	critical       time.Time // since when; zero while it is not
+	critical       time.Time // when the check became critical, or zero
 	good, bad      int       // consecutive results
 	stop           context.CancelFunc
 }

@@ -24,11 +24,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// memory is a catalog of one process, which has the node n.
+// memory is an in-process catalog that contains the node "n".
 type memory struct {
 	m    *kv.StateMachine
-	turn sync.Mutex  // one applies at a time
-	away atomic.Bool // it does not answer
+	turn sync.Mutex  // serializes Apply
+	away atomic.Bool // the catalog is unavailable
 	// fail, if set, may return an error for a registration, or delay it.
 	fail atomic.Pointer[func(*api.CatalogRegistration) error]
 }
@@ -84,7 +84,7 @@ func (c *memory) lookup(_ context.Context, name string) (Listing, error) {
 	return Listing{node, all.ServicesOf(name), all.ChecksOf(name)}, nil
 }
 
-// String has every service and check with its status.
+// String lists every service, and every check with its status.
 func (c *memory) String() string {
 	var services []string
 	for _, s := range c.m.Catalog().ServicesOf("n") {
@@ -105,7 +105,7 @@ func open(t *testing.T, dir string, c *memory, probe func(context.Context, *serv
 	return a
 }
 
-// want waits for what is under way, and compares the catalog.
+// want waits for pending work and compares the catalog with the expected text.
 func want(t *testing.T, c *memory, when, want string) {
 	t.Helper()
 	synctest.Wait()
@@ -114,7 +114,7 @@ func want(t *testing.T, c *memory, when, want string) {
 	}
 }
 
-// A TTL that nobody renews turns its check critical, and after a while the service is taken out.
+// An expired TTL makes its check critical, and the service is eventually deregistered.
 func TestTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemory(t)
@@ -139,7 +139,7 @@ func TestTTL(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		a = open(t, dir, c, nil) // with all of its time again
+		a = open(t, dir, c, nil) // the TTL restarts
 		time.Sleep(9 * time.Second)
 		want(t, c, "after a restart", "web service:web=warning")
 		time.Sleep(2 * time.Second)
@@ -162,7 +162,7 @@ func TestTTL(t *testing.T) {
 	})
 }
 
-// The catalog comes to be like the node, whatever happened to it.
+// The catalog converges to the node's state after external changes and outages.
 func TestCompare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemory(t)
@@ -179,7 +179,7 @@ func TestCompare(t *testing.T) {
 		want(t, c, "at first", "one disk=passing")
 		at := c.m.Catalog().Index(kv.Query{Kind: kv.QueryCatalog})
 		time.Sleep(3 * compareEvery)
-		synctest.Wait() // a comparison is due just now
+		synctest.Wait() // a comparison is due at this instant
 		if now := c.m.Catalog().Index(kv.Query{Kind: kv.QueryCatalog}); now != at {
 			t.Errorf("nothing happened, and the index went from %d to %d", at, now)
 		}
@@ -213,7 +213,7 @@ func TestCompare(t *testing.T) {
 	})
 }
 
-// A check may want several results in a row before it believes them.
+// A status changes only after the configured number of consecutive results.
 func TestIntervals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemory(t)
@@ -266,7 +266,8 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// What the catalog would never accept is refused and not kept. If an older version kept it, it blocks no other service.
+// An entry that the catalog would never accept is refused and not stored. If an older version stored one, it does not
+// block other services.
 func TestOversizedEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, dir, long := newMemory(t), t.TempDir(), strings.Repeat("a", 256)

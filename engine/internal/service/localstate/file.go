@@ -29,8 +29,9 @@ import (
 //
 //	{"Version": 1, "Serial": 7, "ID": "web", "Service": {…} or null, "Checks": [{"Definition": {…}, "Status": "passing", "Output": ""}, …]}
 //
-// Serial, ID, Configured and Token are optional. Token is the secret of a registration over HTTP, so that only the owner may read
-// the file. The tokens of definitions are not stored. A file with neither a service nor checks overrides an older copy on the side disk.
+// Serial, ID, Configured and Token are optional. Token is the secret of a registration over HTTP, so the file is
+// readable only by its owner. The tokens of definitions are not stored. A file with neither a service nor checks
+// overrides an older copy on the side disk.
 const DirName = "services"
 
 const (

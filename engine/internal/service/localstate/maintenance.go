@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 )
 
-// Maintenance is the status of a service that somebody works on.
+// Maintenance is the status of a node or service in maintenance mode.
 const Maintenance = "maintenance"
 
 const (
@@ -22,7 +22,8 @@ const (
 	serviceMaintenance = "_service_maintenance:"
 )
 
-// Maintain has a service be critical for a reason, or with an empty ID the whole node, until it is switched off again.
+// Maintain enables or disables maintenance mode for a service, or for the node if service is empty. Maintenance mode is
+// a critical check whose notes hold the reason.
 func (a *Agent) Maintain(ctx context.Context, service string, on bool, reason string, by *Caller) error {
 	d := servicedef.Check{
 		CheckID: nodeMaintenance, Name: "Node Maintenance Mode", Status: api.HealthCritical,
@@ -56,13 +57,13 @@ func (a *Agent) InMaintenance() bool {
 	return ok
 }
 
-// order has the best status first.
+// order lists the statuses from best to worst.
 var order = []string{api.HealthPassing, api.HealthWarning, api.HealthCritical, Maintenance}
 
-// Worse tells whether a status is worse than another.
+// Worse reports whether status a is worse than b.
 func Worse(a, b string) bool { return slices.Index(order, a) > slices.Index(order, b) }
 
-// Worst is the status of what has these checks.
+// Worst returns the aggregate status of a set of checks.
 func Worst(all []api.HealthCheck) string {
 	worst := api.HealthPassing
 	for _, c := range all {

@@ -69,7 +69,7 @@ func (a *Agent) setLocked(c *check, status, output string) {
 	}
 }
 
-// expire turns a check critical that nobody renewed in time.
+// expire marks a TTL check critical whenever it is not renewed in time.
 func (a *Agent) expire(ctx context.Context, c *check) {
 	for {
 		a.mu.Lock()
@@ -78,7 +78,7 @@ func (a *Agent) expire(ctx context.Context, c *check) {
 			if ctx.Err() == nil && c.status != api.HealthCritical {
 				a.setLocked(c, api.HealthCritical, strings.TrimSuffix("Check TTL expired (last output before timeout follows): "+c.output, " (last output before timeout follows): "))
 			}
-			left = time.Duration(c.def.TTL) // an update now ends no sooner
+			left = time.Duration(c.def.TTL) // a renewal from now on cannot expire sooner
 		}
 		a.mu.Unlock()
 		if !sleep(ctx, left) {
@@ -87,7 +87,7 @@ func (a *Agent) expire(ctx context.Context, c *check) {
 	}
 }
 
-// repeat asks at intervals. The first time is by chance, so that those that were registered together do not stay so.
+// repeat runs a check at its interval. The first delay is random, to spread out checks that were registered together.
 func (a *Agent) repeat(ctx context.Context, c *check) {
 	a.mu.Lock() // Open may still remove the check, which then must not run
 	every := time.Duration(c.def.Interval)
@@ -102,7 +102,7 @@ func (a *Agent) repeat(ctx context.Context, c *check) {
 	}
 }
 
-// counted is the status after a result, of which a check may want several in a row.
+// counted records a result and returns the new status, applying the thresholds for consecutive successes and failures.
 func (c *check) counted(status string) string {
 	if status != api.HealthCritical {
 		c.good, c.bad = c.good+1, 0

@@ -14,16 +14,17 @@ import (
 )
 
 const (
-	// compareEvery is how often the catalog is compared with everything that the node has.
+	// compareEvery is the interval between full comparisons of the catalog with the node's local state.
 	compareEvery = time.Minute
-	// retryAfter replaces it after a failure, and retryRejectedAfter while the catalog rejects an entry.
+	// retryAfter is the interval after a failure, and retryRejectedAfter the interval while the catalog rejects an
+	// entry.
 	retryAfter         = 2 * time.Second
 	retryRejectedAfter = 10 * time.Second
 	// watchEvery is the pause between two calls of Config.Generation.
 	watchEvery = time.Second
 	// callTimeout bounds one call of the Catalog.
 	callTimeout = 30 * time.Second
-	// checksAtATime is how many checks share a registration.
+	// checksAtATime is the maximum number of checks in one registration.
 	checksAtATime = 100
 )
 
@@ -136,7 +137,7 @@ func (a *Agent) own() (Listing, error) {
 
 // A write is one call of the Catalog, with the versions of the entries that it settles.
 type write struct {
-	register   *api.CatalogRegistration // or else
+	register   *api.CatalogRegistration // if nil, deregister applies
 	deregister api.CatalogDeregistration
 	versions   map[key]uint64
 	token      string

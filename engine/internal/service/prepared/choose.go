@@ -12,20 +12,20 @@ import (
 )
 
 var (
-	// ErrNotFound: no query answers to the name.
+	// ErrNotFound means that no query matches the name or ID.
 	ErrNotFound = errors.New("Query not found") //nolint:staticcheck // Consul's text, capital and all
-	// ErrTemplateByID: a template needs a name, and got its own ID.
+	// ErrTemplateByID means that a template was requested by ID. Rendering it requires a name.
 	ErrTemplateByID = errors.New("prepared query templates can only be resolved up by name, not by ID")
 )
 
-// Stored are the queries that the cluster keeps.
+// Stored looks up query definitions.
 type Stored interface {
 	ByID(id string) (*api.PreparedQuery, bool)
 	ByAlias(alias string) (*api.PreparedQuery, bool)
 }
 
-// Find is the query that answers to an ID or a name, with its template filled in: the one of that name, or else the template
-// whose own name is the longest beginning of it.
+// Find resolves an ID or a name to a query. An exact name takes precedence, and then the template whose name is the
+// longest prefix. A template is returned rendered.
 func Find(all Stored, name string) (*api.PreparedQuery, error) {
 	if name == "" || len(name) > MaxName {
 		return nil, ErrNotFound
@@ -53,7 +53,7 @@ func Find(all Stored, name string) (*api.PreparedQuery, error) {
 	return nil, ErrNotFound
 }
 
-// Choose are the instances that a query wants, in the order that they have.
+// Choose returns the instances that match a query's filters, in their original order.
 func Choose(q *api.ServiceQuery, all []api.ServiceEntry) []api.ServiceEntry {
 	chosen := []api.ServiceEntry{}
 	for i := range all {
@@ -90,8 +90,8 @@ func has(is, wanted map[string]string) bool {
 	return true
 }
 
-// elsewhere are the datacenters to ask, in order, each once. nearest are those that are known, the nearest first; others are
-// passed over.
+// elsewhere returns the failover datacenters in order, without duplicates. nearest lists the known datacenters, nearest
+// first. Unknown ones are skipped.
 func elsewhere(f *api.QueryFailover, nearest []string) []string {
 	all := slices.Clone(nearest[:min(max(f.NearestN, 0), len(nearest))])
 	named := slices.Clone(f.Datacenters)

@@ -46,7 +46,7 @@ func TestElsewhere(t *testing.T) {
 	for _, tc := range []struct{ failover, want string }{
 		{`{}`, ""},
 		{`{"NearestN": 2}`, "near far"},
-		{`{"NearestN": -1}`, ""}, // of an archive that somebody made
+		{`{"NearestN": -1}`, ""}, // possible in a hand-edited archive
 		{`{"NearestN": 9}`, "near far last"},
 		{`{"Datacenters": ["last", "nowhere", "NEAR", "last"]}`, "last near"},
 		{`{"NearestN": 1, "Datacenters": ["last", "near"]}`, "near last"},

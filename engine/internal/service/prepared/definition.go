@@ -15,19 +15,19 @@ import (
 )
 
 const (
-	// MaxDefinition bounds the JSON of a definition, and with MaxName what a template can become.
+	// MaxDefinition limits the size of a definition's JSON. Together with MaxName, it also bounds a rendered template.
 	MaxDefinition = 64 << 10
-	// MaxName is the longest name of a query. DNS has room for less.
+	// MaxName is the maximum length of a query name in bytes. DNS allows less.
 	MaxName = 512
 
 	prefixMatch = "name_prefix_match"
 )
 
-// ErrUnbuilt is a part of Consul's definitions that Holdfast has nothing for.
+// ErrUnbuilt means that a definition uses a Consul feature that Holdfast does not support.
 var ErrUnbuilt = errors.New("not supported by Holdfast")
 
-// Check says what is wrong with a definition, in Consul's words where it has some. Whether its service, its session and the
-// datacenters exist is not looked at.
+// Check validates a definition, using Consul's error texts where they exist. It does not check that the service, the
+// session or the datacenters exist.
 func Check(q *api.PreparedQuery) error {
 	invalid := func(format string, args ...any) error {
 		return fmt.Errorf("Invalid prepared query: "+format, args...) //nolint:staticcheck // Consul's text, capital and all
@@ -100,10 +100,10 @@ func checkRegexp(text string) error {
 	return nil
 }
 
-// everything is the alias of the template for every name, which has none itself. No name is like it.
+// everything is the alias of the catch-all template, whose name is empty. No valid name equals it.
 const everything = "\x00"
 
-// Alias is what the query is found by; empty where only its ID finds it. No two have the same.
+// Alias returns the unique key under which a query is found by name. It is empty if the query can be found only by ID.
 func Alias(q *api.PreparedQuery) string {
 	if q.Name == "" && q.Template.Type != "" {
 		return everything
@@ -111,7 +111,7 @@ func Alias(q *api.PreparedQuery) string {
 	return lower(q.Name)
 }
 
-// lower has capitals of ASCII made small, so that the text keeps its length.
+// lower converts only ASCII letters to lower case, so that the length in bytes is unchanged.
 func lower(s string) string {
 	b := []byte(s)
 	for i, c := range b {
@@ -122,7 +122,7 @@ func lower(s string) string {
 	return string(b)
 }
 
-// render fills a template in for a name that begins with its own.
+// render expands template t for a name that starts with t.Name.
 func render(t *api.PreparedQuery, name string) (*api.PreparedQuery, error) {
 	var groups []string
 	if t.Template.Regexp != "" {
@@ -142,7 +142,7 @@ func render(t *api.PreparedQuery, name string) (*api.PreparedQuery, error) {
 			return q.Name, true
 		case "name.suffix":
 			return name[prefix:], true
-		case "agent.segment": // there are none
+		case "agent.segment": // network segments are not supported
 			return "", true
 		}
 		n, ok := group(word)
@@ -167,7 +167,8 @@ func render(t *api.PreparedQuery, name string) (*api.PreparedQuery, error) {
 	return &q, nil
 }
 
-// replace replaces every text of a service query, in memory of its own.
+// replace rewrites every string of a service query. It allocates new slices and maps, so the original definition is not
+// modified.
 func replace(s *api.ServiceQuery, with func(string) (string, error)) error {
 	var failed error
 	one := func(text string) string {
@@ -205,7 +206,7 @@ func replace(s *api.ServiceQuery, with func(string) (string, error)) error {
 	return failed
 }
 
-// fill replaces each ${word} of a text by its value. $${ stands for ${.
+// fill replaces each ${word} in text with its value. $${ is the escape for ${.
 func fill(text string, value func(word string) (string, bool)) (string, error) {
 	var b strings.Builder
 	for {
@@ -234,7 +235,7 @@ func fill(text string, value func(word string) (string, bool)) (string, error) {
 
 var groupWord = regexp.MustCompile(`^match\(\s*(\d{1,4})\s*\)$`)
 
-// group is the number in match(N).
+// group parses match(N) and returns N.
 func group(word string) (n int, ok bool) {
 	m := groupWord.FindStringSubmatch(word)
 	if m == nil {

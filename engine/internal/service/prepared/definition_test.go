@@ -24,7 +24,7 @@ func define(t testing.TB, text string) *api.PreparedQuery {
 
 func TestCheck(t *testing.T) {
 	const template = `"Template": {"Type": "name_prefix_match"`
-	for _, tc := range []struct{ text, want string }{ // want is a part of the error; empty for none
+	for _, tc := range []struct{ text, want string }{ // want is a substring of the error, or empty if valid
 		{`{"Name": "a b/ö", "Service": {"Service": "web", "Tags": ["!x"]}, "DNS": {"TTL": "10s"}}`, ""},
 		{`{"Session": "s", "Service": {"Service": "web"}}`, ""},
 		{`{"Service": {"Service": "web"}}`, "Must be bound to a session"},
@@ -93,7 +93,7 @@ func TestFind(t *testing.T) {
 		{"2", ErrTemplateByID.Error()},
 		{"GEO-Web", `{"Service": "Web", "Near": "geo-", "Tags": ["${name.full}", "GEO-Web!"]}`},
 		{"geo-", `{"Near": "geo-", "Tags": ["${name.full}", "geo-!"]}`},
-		{"geo-xy", `{"Service": "xy", "Near": "geo-", "Tags": ["${name.full}", "geo-xy!"]}`}, // geo-x is no template
+		{"geo-xy", `{"Service": "xy", "Near": "geo-", "Tags": ["${name.full}", "geo-xy!"]}`}, // geo-x is not a template
 		{"geo-db-orders-eu", `{"Service": "db-orders", "Tags": ["eu"], "Failover": {"Datacenters": ["eu"]}, "ServiceMeta": {"of": "geo-db-orders-eu"}}`},
 		{"geo-db-", `{"Service": "db-", "Tags": [], "Failover": {"Datacenters": [""]}, "ServiceMeta": {"of": ""}}`}, // nothing matches
 		{"plainer", ErrNotFound.Error()},
@@ -122,14 +122,14 @@ func TestFind(t *testing.T) {
 func FuzzTemplate(f *testing.F) {
 	f.Add("geo-", "^geo-(.*)$", "${match(1)}-$${x}-${name.suffix}", "GEO-web")
 	f.Add("ü", "", "${", "Ü")
-	f.Add("\xd2", "0", "0", "\x83") // no UTF-8
+	f.Add("\xd2", "0", "0", "\x83") // invalid UTF-8
 	f.Add("", "(", "$$$${name.full}}", "")
 	f.Fuzz(func(t *testing.T, prefix, re, text, name string) {
 		q := &api.PreparedQuery{ID: "1", Name: prefix, Template: api.QueryTemplate{Type: prefixMatch, Regexp: re}, Service: api.ServiceQuery{Service: text, Tags: []string{text}}}
 		if Check(q) != nil {
 			return
 		}
-		// What was accepted can be executed by every name.
+		// A template that Check accepts must render for every name.
 		found, err := Find(stored{q}, prefix+name)
 		if len(prefix+name) > MaxName || prefix+name == "" || prefix+name == "1" {
 			return

@@ -21,32 +21,32 @@ import (
 )
 
 const (
-	// askTime is how long another datacenter may take to answer, where whoever asks has no less.
+	// askTime is the timeout for a request to another datacenter. The caller's deadline may shorten it.
 	askTime = 2 * time.Second
-	// measureEvery is for how long a measured distance counts.
+	// measureEvery is how long a measured distance stays valid.
 	measureEvery = time.Minute
-	// silence is for how long a datacenter that did not answer is asked after the others.
+	// silence is how long an unresponsive datacenter is tried last.
 	silence   = 10 * time.Second
 	maxAnswer = 16 << 20
 )
 
-// Others are the clusters of other datacenters. Its methods are safe for concurrent use.
+// Others queries the clusters of other datacenters. It is safe for concurrent use.
 type Others struct {
 	there map[string]http.RoundTripper
 
-	measuring chan struct{} // held by whoever measures; depth 1; never closed
+	measuring chan struct{} // held during a measurement; depth 1; never closed
 	mu        struct {
 		sync.Mutex
-		far    map[string]time.Duration // round trips as last measured; Unknown where it did not answer
+		far    map[string]time.Duration // last measured round trips; Unknown if there was no response
 		at     time.Time
-		silent map[string]time.Time // since when a datacenter has not answered
+		silent map[string]time.Time // when a request to a datacenter last failed
 	}
 }
 
-// Unknown is how far a datacenter is that does not answer.
+// Unknown is the distance of an unresponsive datacenter.
 const Unknown = time.Duration(math.MaxInt64)
 
-// NewOthers takes who answers for each datacenter, by names in small letters.
+// NewOthers takes a transport for each datacenter, keyed by lowercase name.
 func NewOthers[T http.RoundTripper](there map[string]T) *Others {
 	o := &Others{there: map[string]http.RoundTripper{}, measuring: make(chan struct{}, 1)}
 	o.mu.silent = map[string]time.Time{}
@@ -56,7 +56,7 @@ func NewOthers[T http.RoundTripper](there map[string]T) *Others {
 	return o
 }
 
-// names are those of all, in order, or the nearest first.
+// names returns the names of all datacenters, sorted alphabetically or by distance.
 func (o *Others) names(ctx context.Context, byDistance bool) []string {
 	names := slices.Sorted(maps.Keys(o.there))
 	if byDistance && len(names) > 1 {
@@ -66,8 +66,8 @@ func (o *Others) names(ctx context.Context, byDistance bool) []string {
 	return names
 }
 
-// Distances are the round trips to the others. They are measured when somebody wants them and the last time is a minute ago.
-// Meanwhile the old ones count.
+// Distances returns the round-trip time to each datacenter. It measures them on demand, at most once per measureEvery.
+// Concurrent callers get the previous values during a measurement.
 func (o *Others) Distances(ctx context.Context) map[string]time.Duration {
 	far, fresh := o.measured()
 	if fresh {
@@ -101,7 +101,7 @@ func (o *Others) Distances(ctx context.Context) map[string]time.Duration {
 		})
 	}
 	wg.Wait()
-	if ctx.Err() != nil { // nobody waited for the answers
+	if ctx.Err() != nil { // the measurement was canceled: do not cache it
 		return next
 	}
 	o.mu.Lock()
@@ -116,7 +116,7 @@ func (o *Others) measured() (far map[string]time.Duration, fresh bool) {
 	return o.mu.far, o.mu.far != nil && time.Since(o.mu.at) < measureEvery
 }
 
-// lately puts those last that did not answer a moment ago: who looks for a service need not wait for them again.
+// lately moves recently unresponsive datacenters to the end, so that a query need not wait for them again.
 func (o *Others) lately(names []string) []string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -130,7 +130,7 @@ func (o *Others) lately(names []string) []string {
 	return names
 }
 
-// note notes whether a datacenter answered.
+// note records whether a datacenter responded.
 func (o *Others) note(name string, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -141,7 +141,7 @@ func (o *Others) note(name string, err error) {
 	}
 }
 
-// measure times a question that any node answers from memory. The first one may have to connect.
+// measure times a request that any node serves from memory. It sends two, because the first may have to connect.
 func (o *Others) measure(ctx context.Context, name string) time.Duration {
 	ctx, cancel := patience(ctx)
 	defer cancel()
@@ -156,7 +156,7 @@ func (o *Others) measure(ctx context.Context, name string) time.Duration {
 	return took
 }
 
-// patience leaves half of the time for the others.
+// patience returns the context for one remote request. It leaves half of the remaining time for other datacenters.
 func patience(ctx context.Context) (context.Context, context.CancelFunc) {
 	wait := askTime
 	if until, ok := ctx.Deadline(); ok {
@@ -165,19 +165,19 @@ func patience(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, wait)
 }
 
-// instances are those of a service in another datacenter, whatever their state.
+// instances returns all instances of a service in another datacenter, regardless of health.
 func (o *Others) instances(ctx context.Context, name, service string, a *Ask) (all []api.ServiceEntry, err error) {
 	bound, cancel := patience(ctx)
 	defer cancel()
 	err = o.get(bound, name, "/v1/health/service/"+service, a.Query, a.Header, &all)
-	if ctx.Err() == nil { // else it is whoever asked that is gone
+	if ctx.Err() == nil { // a canceled caller is not the datacenter's fault
 		o.note(name, err)
 	}
 	return all, err
 }
 
 func (o *Others) get(ctx context.Context, name, path, query string, h http.Header, into any) error {
-	u := url.URL{Scheme: "http", Host: "cluster", Path: path, RawQuery: query} // the transport knows the way
+	u := url.URL{Scheme: "http", Host: "cluster", Path: path, RawQuery: query} // the transport chooses the address
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), http.NoBody)
 	if err != nil {
 		return err

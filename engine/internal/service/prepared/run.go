@@ -20,25 +20,26 @@ import (
 type Runner struct {
 	Datacenter string
 	Others     *Others
-	// Where tells where nodes are.
+	// Where returns the network coordinates of the nodes.
 	Where func() proximity.Map
-	// Holder is who has the token of a hash. A query that was made with a token has its rights, and others those of who asks.
+	// Holder resolves the hash of a token's secret. A query that was created with a token runs with that token's
+	// permissions, and any other query with the caller's.
 	Holder func(ctx context.Context, hash string) (*acl.Identity, error)
 }
 
-// Ask is one execution.
+// Ask holds the parameters of one execution.
 type Ask struct {
 	Name    string // or ID
-	Near    string // in place of the query's own
-	Agent   string // the node whose client asks: _agent
-	Address string // of the client: _ip
-	Limit   int    // 0 for none
-	// Header and Query go to other datacenters with the question: who asks, and how current the answer has to be.
+	Near    string // overrides the query's Near
+	Agent   string // the node that received the request, for _agent
+	Address string // the client's address, for _ip
+	Limit   int    // 0 for no limit
+	// Header and Query are forwarded to other datacenters. They carry the caller's token and the consistency mode.
 	Header http.Header
 	Query  string
 }
 
-// Catalog is where queries are looked for, and nodes: kv.Catalog, or what somebody may see of it.
+// Catalog looks up queries and nodes. It is a kv.Catalog, or a view of one that is filtered by ACLs.
 type Catalog interface {
 	Object(of kv.ObjectTable, name string) (kv.Object, bool)
 	Aliased(of kv.ObjectTable, alias string) (kv.Object, bool)
@@ -57,23 +58,23 @@ func (c catalog) ByAlias(alias string) (*api.PreparedQuery, bool) {
 	return Definition(c.Aliased(kv.Queries, alias))
 }
 
-// Definition is the query that an object is.
+// Definition decodes a query from its object. It returns false if ok is false.
 func Definition(o kv.Object, ok bool) (*api.PreparedQuery, bool) {
 	if !ok {
 		return nil, false
 	}
 	var q api.PreparedQuery
-	_ = json.Unmarshal(o.JSON, &q) // what does not fit stays empty, as in a newer version's
+	_ = json.Unmarshal(o.JSON, &q) // fields that fail to decode, as from a newer version, stay zero
 	q.ID, q.CreateIndex, q.ModifyIndex = o.Name, o.CreateIndex, o.ModifyIndex
 	return &q, true
 }
 
-// Explain is the query that answers to a name or ID, with its template filled in.
+// Explain resolves a name or ID to a query, and renders it if it is a template.
 func Explain(c Catalog, name string) (*api.PreparedQuery, error) { return Find(catalog{c}, name) }
 
-// Run executes a query. The instances are in no order, or the nearest are first where the query or whoever asks says of what.
+// Run executes a query. The instances are shuffled, and then sorted by distance if the query or the request sets Near.
 func (r *Runner) Run(ctx context.Context, c acl.View, a *Ask) (*api.QueryResult, error) {
-	q, err := Explain(c.All, a.Name) // whoever may see instances may find them by any query
+	q, err := Explain(c.All, a.Name) // executing a query requires no query permission, only access to the instances
 	if err == nil && q.Token != "" {
 		c.ID, err = r.Holder(ctx, q.Token)
 	}
@@ -94,7 +95,7 @@ func (r *Runner) Run(ctx context.Context, c acl.View, a *Ask) (*api.QueryResult,
 		result.Failovers++
 		all, err := r.Others.instances(ctx, name, q.Service.Service, a)
 		if err != nil {
-			continue // the next one may answer
+			continue // try the next datacenter
 		}
 		all = acl.Visible(all, c.Hidden, func(e *api.ServiceEntry) bool {
 			return c.ID.May(acl.Node, e.Node.Node, acl.Read) && c.ID.May(acl.Service, e.Service.Service, acl.Read)
@@ -115,7 +116,8 @@ func limited(all []api.ServiceEntry, limit int) []api.ServiceEntry {
 	return all
 }
 
-// From is the node that near means: a name or ID, _agent, or _ip for the node of an address. It is empty for none.
+// From resolves near to a node name. near is a node name or ID, _agent, or _ip for the node with the client's address.
+// The result is empty if near is empty or no node has that address.
 func From(c Catalog, near, agent, address string) string {
 	switch near {
 	case "":

@@ -22,7 +22,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// datacenter is another one, so far away, that has a service on one node; it does not answer where far is 0.
+// datacenter is a fake remote datacenter with one instance of a service. far is its round-trip time; with 0 it never
+// responds.
 type datacenter struct {
 	far     time.Duration
 	service string
@@ -50,7 +51,7 @@ func (d *datacenter) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(string(b)))}, err
 }
 
-// machine has queries, and services on nodes of their names.
+// machine returns a state machine with the given queries, and one instance of "web" for each address in services.
 func machine(t testing.TB, queries []string, services ...string) *kv.StateMachine {
 	t.Helper()
 	m := kv.New()
@@ -96,7 +97,7 @@ func TestRun(t *testing.T) {
 		{Ask{Name: "here", Agent: "on-10.0.0.3", Near: "ON-10.0.0.5", Limit: 2}, result{"on-10.0.0.5", 2, 0, "dc1", ""}},
 		{Ask{Name: "client", Address: "10.0.0.4"}, result{"on-10.0.0.4", 5, 0, "dc1", ""}},
 		{Ask{Name: "id-of-here", Agent: "on-10.0.0.2", Limit: 9}, result{"on-10.0.0.2", 5, 0, "dc1", ""}},
-		{Ask{Name: "near"}, result{"", 0, 1, "dc1", ""}}, // only the nearest one was asked
+		{Ask{Name: "near"}, result{"", 0, 1, "dc1", ""}}, // only the nearest datacenter is queried
 		{Ask{Name: "nearer"}, result{"there", 1, 1, "close", ""}},
 		{Ask{Name: "named"}, result{"there", 1, 2, "far", ""}},
 		{Ask{Name: "none"}, result{Failed: ErrNotFound.Error()}},
@@ -119,7 +120,7 @@ func TestRun(t *testing.T) {
 			if diff := cmp.Diff(tc.want, got); diff != "" {
 				t.Errorf("%+v: %s", tc.ask, diff)
 			}
-			if tc.want.Failovers == 2 { // the one that was silent is not waited for again, for a while
+			if tc.want.Failovers == 2 { // the unresponsive datacenter is tried last for a while
 				for _, wait := range []time.Duration{0, silence} {
 					time.Sleep(wait)
 					begun := time.Now()
@@ -131,7 +132,7 @@ func TestRun(t *testing.T) {
 			}
 		})
 	}
-	// Where nobody says near to what, clients share the instances.
+	// Without Near, results are shuffled to spread the load.
 	first := map[string]bool{}
 	for range 200 {
 		found, err := (&Runner{}).Run(t.Context(), acl.View{All: m.Catalog()}, &Ask{Name: "web"})
@@ -145,12 +146,12 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// Distances are measured once a minute, and by one of many who want them.
+// Concurrent callers share one measurement, and a canceled caller does not start another.
 func TestDistances(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := NewOthers(map[string]*datacenter{"far": {far: 90 * time.Millisecond}, "silent": {}})
 		begun := time.Now()
-		done := make(chan map[string]time.Duration) // one from each
+		done := make(chan map[string]time.Duration) // one result per caller
 		for range 3 {
 			go func() { done <- o.Distances(t.Context()) }()
 		}
@@ -171,7 +172,7 @@ func TestDistances(t *testing.T) {
 	})
 }
 
-// BenchmarkRun has five instances, of which the nearest is wanted.
+// BenchmarkRun selects the nearest of five instances.
 func BenchmarkRun(b *testing.B) {
 	m := machine(b, []string{
 		`{"Name": "plain", "Service": {"Service": "web", "Near": "_agent"}}`,

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package proximity puts what is near first, by the network coordinates that gossip has of nodes.
+// Package distance sorts nodes by proximity, using the network coordinates from gossip.
 package proximity
 
 import (
@@ -13,11 +13,11 @@ import (
 	"github.com/hashicorp/serf/coordinate"
 )
 
-// Map has the coordinates of nodes, by name.
+// Map holds the coordinates of nodes by name.
 type Map map[string]*coordinate.Coordinate
 
-// Sort puts those first that are nearest to the node from, itself before all. What has no coordinate comes last, and what is
-// as far as something else stays in its place: so does everything where nothing is known of from.
+// Sort orders all by estimated round-trip time from the node named from. Entries on that node come first, and entries
+// without a coordinate last. The sort is stable, so the other entries keep their order if from has no coordinate.
 func Sort[T any](all []T, from string, where Map, nodeOf func(*T) string) {
 	if from == "" || len(all) < 2 {
 		return
@@ -43,7 +43,8 @@ func Sort[T any](all []T, from string, where Map, nodeOf func(*T) string) {
 	}
 }
 
-// between is the round trip between two nodes in seconds, infinite where it is not known.
+// between returns the estimated round-trip time between two nodes in seconds: +Inf if it is unknown, and -1 for the
+// same node.
 func (m Map) between(a, b string) float64 {
 	if strings.EqualFold(a, b) {
 		return -1

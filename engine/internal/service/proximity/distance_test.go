@@ -22,7 +22,7 @@ func TestSort(t *testing.T) {
 		{"c", "a b c", "c b a"},
 		{"b", "new c odd a", "a c new odd"},
 		{"c", "a c1 c a", "c a a c1"},
-		{"new", "c new b a", "new c b a"}, // nothing is known of it but its name
+		{"new", "c new b a", "new c b a"}, // a node without a coordinate
 		{"NEW", "c new", "new c"},
 		{"nobody", "c b a", "c b a"},
 		{"", "c b a", "c b a"},

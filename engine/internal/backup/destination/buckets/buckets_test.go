@@ -55,8 +55,8 @@ func awaitServer(t *testing.T, s destination.Store) {
 	}
 }
 
-// cutAnywhere: an upload of several parts is cut off after any number of bytes, and its maker with it. What is there
-// under the name afterwards is whole, or there is nothing.
+// cutAnywhere interrupts a multipart upload at various offsets and cancels the writer. Afterwards the object must be
+// complete or absent.
 func cutAnywhere(t *testing.T, srv *server, s destination.Store) {
 	file := make([]byte, 20<<20) // three parts
 	_, _ = rand.NewChaCha8([32]byte{}).Read(file)
@@ -104,7 +104,7 @@ func cutAnywhere(t *testing.T, srv *server, s destination.Store) {
 	}
 }
 
-// refused: what is wrong is told in the words of the server.
+// refused checks that errors include the server's message.
 func refused(t *testing.T, srv *server) {
 	for _, tc := range []struct {
 		name, want string

@@ -1,9 +1,9 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package buckets tests the destinations s3:// and gs:// against real servers, which its tests start on loopback: the S3
-// gateway of Versity over a directory, and the emulator of Google Cloud Storage by fsouza. It is a module of its own, since
-// these bring hundreds of packages.
+// Package buckets tests the s3:// and gs:// destinations against servers that it starts on loopback: Versity's S3
+// gateway and fsouza's Google Cloud Storage emulator. It is a separate module because they pull in hundreds of
+// packages.
 //
-// No test asks a machine for credentials: each has a file of them, and a server of the tests stands where machines get theirs.
+// No test queries a metadata service. Each uses a credentials file, and a local stub replaces the service.
 package buckets

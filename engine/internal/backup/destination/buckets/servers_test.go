@@ -27,7 +27,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
-// TestMain puts a server of its own in the place of those where machines get credentials: nobody may ask it.
+// TestMain replaces the cloud metadata services with a local stub, and fails if any test queries it.
 func TestMain(m *testing.M) {
 	var asked atomic.Int32
 	machine := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -51,13 +51,13 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// server is one with a bucket named backups.
+// server is an object store with a bucket named "backups".
 type server struct {
 	*wire
 	backup func(bucket string) options.Backup
-	// denied is what it says to wrong credentials, and missing to a bucket that is not there.
+	// denied and missing are the server's messages for wrong credentials and for a missing bucket.
 	denied, missing string
-	stranger        string // a file of credentials that it does not know
+	stranger        string // path of a credentials file that the server rejects
 }
 
 func write(t *testing.T, name, text string) string {
@@ -69,7 +69,7 @@ func write(t *testing.T, name, text string) string {
 	return name
 }
 
-// startS3 starts the server of a process: Versity's library has one at a time.
+// startS3 starts an S3 server. Versity's library supports only one at a time per process.
 func startS3(t *testing.T) *server {
 	s := &server{wire: newWire(t), denied: "No user exists with the provided access key ID", missing: "NoSuchBucket"}
 	dir, side := t.TempDir(), t.TempDir()
@@ -116,7 +116,7 @@ func startGS(t *testing.T) *server {
 	}
 	t.Cleanup(fake.Stop)
 	fake.CreateBucketWithOpts(fakestorage.CreateBucketOpts{Name: "backups"})
-	// The emulator takes anybody. Google does not.
+	// The emulator does not authenticate requests, so check the token here.
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer holdfast" {
 			http.Error(w, `{"error": {"code": 401, "message": "Invalid Credentials"}}`, http.StatusUnauthorized)
@@ -134,7 +134,7 @@ func startGS(t *testing.T) *server {
 	return s
 }
 
-// account is the key file of a service account, with a server that gives out its tokens.
+// account returns the path of a service account's key file, and starts a server that issues its tokens.
 func account(t *testing.T, token string) string {
 	t.Helper()
 	tokens := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -9,15 +9,15 @@ import (
 	"testing"
 )
 
-// wire is the way to a server. It can be cut after any number of bytes.
+// wire is a proxy that can break connections after a given number of bytes.
 type wire struct {
 	ln net.Listener
 	to net.Addr
 
 	mu    sync.Mutex
-	sent  int    // to the server, since the last reset
-	limit int    // of sent; -1 for none
-	cut   func() // called when it is reached
+	sent  int    // bytes sent to the server since the last reset
+	limit int    // limit for sent, or -1
+	cut   func() // called when the limit is reached
 	conns map[net.Conn]bool
 	wg    sync.WaitGroup
 }
@@ -45,7 +45,7 @@ func newWire(t *testing.T) *wire {
 	return w
 }
 
-// reset mends the wire, and has it break after limit bytes.
+// reset drops all connections and sets a new limit.
 func (w *wire) reset(limit int, cut func()) {
 	w.drop()
 	w.mu.Lock()
@@ -67,7 +67,7 @@ func (w *wire) drop() {
 	}
 }
 
-// take tells how many of n more bytes pass.
+// take returns how many of the next n bytes may be forwarded.
 func (w *wire) take(n int) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package destinationtest has the checks that every destination of backups passes.
+// Package destinationtest is a conformance test for backup destinations.
 package destinationtest
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
 )
 
-// Fill writes b, and then has the file cut off where end is an error.
+// Fill returns a fill function that writes b and then returns end.
 func Fill(b []byte, end error) func(io.Writer) error {
 	return func(w io.Writer) error {
 		_, err := w.Write(b)
@@ -23,7 +23,7 @@ func Fill(b []byte, end error) func(io.Writer) error {
 	}
 }
 
-// Same checks that what is read is what was written.
+// Same returns a check function that compares a file's contents with want.
 func Same(want []byte) func(io.Reader) error {
 	return func(r io.Reader) error {
 		got, err := io.ReadAll(r)
@@ -34,7 +34,7 @@ func Same(want []byte) func(io.Reader) error {
 	}
 }
 
-// Keeps checks what every destination does, of one that is empty.
+// Keeps tests the contract of destination.Store. s must be empty.
 func Keeps(t *testing.T, s destination.Store) {
 	t.Helper()
 	names := func(want ...string) {
@@ -76,7 +76,7 @@ func Keeps(t *testing.T, s destination.Store) {
 	if err := s.Read(t.Context(), "c.snap", Same(text)); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a file that is not there: %v", err)
 	}
-	for range 2 { // the second time there is none
+	for range 2 { // removing a missing file succeeds too
 		if err := s.Remove(t.Context(), "a.snap"); err != nil {
 			t.Error(err)
 		}

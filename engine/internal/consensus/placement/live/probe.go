@@ -24,8 +24,9 @@ const (
 	maxRedial = 16 * time.Second
 	// idleTimeout is how long an accepted connection waits for the next request.
 	idleTimeout = 30 * time.Second
-	// The kernel's round trip follows a change by an eighth per packet. So a probe that took laggingBy longer than that is
-	// repeated at once, up to maxRepeats times in a row. A busy process only causes a few more probes.
+	// The kernel's smoothed round-trip time moves by an eighth of a change per packet. A probe that exceeds it by
+	// laggingBy is therefore repeated immediately, up to maxRepeats times in a row. A busy process only causes a few
+	// more probes.
 	laggingBy  = 50 * time.Millisecond
 	maxRepeats = 7
 )
@@ -133,7 +134,8 @@ type roundTrip struct {
 	network time.Duration
 }
 
-// repeats returns the number of the next immediate repetition, or 0 if there is none. done is the number of this one.
+// repeats returns the number of the next immediate repetition, or 0 if no repetition is needed. done is the number of
+// this one.
 func (r roundTrip) repeats(done int) int {
 	if done == maxRepeats || r.elapsed < r.network+laggingBy {
 		return 0

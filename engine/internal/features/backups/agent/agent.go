@@ -1,22 +1,21 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package agent backs a cluster up by itself: at intervals it makes an archive, keeps it at a destination, and removes
-// those that are too old.
+// Package agent takes scheduled backups: it periodically writes an archive to a destination and deletes expired ones.
 //
-// Each node has an agent, and that of the leader acts. The others look at the destination as well, so that every node
-// can say how old the last backup is, and whether it could make the next one.
+// Every node runs an agent, but only the leader's takes backups. The others list the destination too, so that every
+// node can report the age of the last backup and whether it can reach the destination.
 //
-// # What it guarantees
+// # Guarantees
 //
-// What is at the destination decides when the next backup is due, so that a new leader goes on where the last one was. Old
-// backups are deleted only after a new one was read back and verified, so the last good one stays. An encrypted one is
-// verified with its file key, which is in memory until then.
+// The contents of the destination determine when the next backup is due, so a new leader continues the schedule. Old
+// backups are deleted only after a new one was read back and verified, so the last good one is kept. An encrypted
+// backup is verified with its file key, which stays in memory until then.
 //
-// # What it does not do
+// # Limits
 //
-// It keeps no record of its own. Two leaders at once, of whom one does not know yet that it is none, may both make a
-// backup; each is whole.
+// The agent has no persistent state. A deposed leader and its successor may both take a backup; each archive is
+// complete.
 package agent
 
 import (
@@ -36,14 +35,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
-// Config is what an agent needs. All of it is required.
+// Config configures an Agent. All fields are required.
 type Config struct {
 	Options options.Backup // valid, with its defaults
-	// Open opens the destination. It is asked anew each time, so that credentials can be replaced.
+	// Open opens the destination. It is called for every round, so that rotated credentials take effect.
 	Open func(ctx context.Context) (destination.Store, error)
 	// Prefix returns the prefix of the archives that the agent creates, counts and removes. It may change.
 	Prefix func() string
-	// Leads tells whether this node leads; changed is closed when that may be different.
+	// Leads reports whether this node is the leader. changed is closed when that may have changed.
 	Leads func() (leads bool, changed <-chan struct{})
 	// Save writes an archive of the cluster.
 	Save   func(ctx context.Context, w io.Writer) error
@@ -51,11 +50,11 @@ type Config struct {
 }
 
 const (
-	// lookEvery is how old an agent's knowledge of the destination may be.
+	// lookEvery is the longest interval between listings of the destination.
 	lookEvery = 5 * time.Minute
-	// lookAgain is when an agent looks next while a backup is overdue that another one makes.
+	// lookAgain is the interval between listings while another node's backup is overdue.
 	lookAgain = time.Minute
-	// silence is how long a destination may do nothing before it is given up.
+	// silence is how long an operation on the destination may make no progress before it is canceled.
 	silence = 5 * time.Minute
 )
 
@@ -64,12 +63,12 @@ var (
 	errLed    = errors.New("another node is now the leader and takes the backup")
 )
 
-// Agent backs a cluster up while Run runs.
+// Agent takes scheduled backups while Run is running.
 type Agent struct {
 	cfg    Config
-	made   Kept   // the newest of this agent's own; Run's
-	prefix string // of the current turn; Run's
-	// unverified is set while the leader's last upload exists but could not be read back; Run's.
+	made   Kept   // the newest archive that this agent wrote; owned by Run
+	prefix string // prefix for the current round; owned by Run
+	// unverified is set while the leader's last upload exists but could not be read back. It is owned by Run.
 	unverified bool
 
 	mu struct {
@@ -78,23 +77,23 @@ type Agent struct {
 	}
 }
 
-// Status is what an agent knows.
+// Status is the state of scheduled backups as seen by one agent.
 type Status struct {
-	Last    *Kept     // the newest archive, nil where there is none
-	Count   int       // of archives at the destination
-	Next    time.Time // when the next is due, zero until the destination has answered
-	Running time.Time // since when one is being made, zero where none is
-	// Failure is why the last attempt of this node failed, nil since one did not.
+	Last    *Kept     // the newest archive, or nil
+	Count   int       // number of archives at the destination
+	Next    time.Time // when the next backup is due; zero until the destination has responded
+	Running time.Time // start of the backup in progress, or zero
+	// Failure is the error of this node's last attempt, or nil if it succeeded.
 	Failure  error
 	FailedAt time.Time
 	// Retention is why expired archives could not be deleted after the last backup. It is nil on followers.
 	Retention error
 }
 
-// New returns an agent that does nothing before Run.
+// New returns an agent. The caller must call Run.
 func New(cfg Config) *Agent { return &Agent{cfg: cfg} }
 
-// Status returns what the agent knows, from memory.
+// Status returns the current status without contacting the destination.
 func (a *Agent) Status() Status {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -107,7 +106,7 @@ func (a *Agent) change(f func(*Status)) {
 	f(&a.mu.status)
 }
 
-// Run works until ctx ends.
+// Run follows the schedule until ctx is canceled.
 func (a *Agent) Run(ctx context.Context) {
 	for failures := 0; ; {
 		leads, changed := a.cfg.Leads()
@@ -141,7 +140,8 @@ func (a *Agent) failed(err error) {
 	a.change(func(s *Status) { s.Failure, s.FailedAt = err, time.Now() })
 }
 
-// turn looks at the destination and, on the leader, does what is due. It returns how long nothing is to do.
+// turn lists the destination and, on the leader, takes a backup if one is due. It returns the delay until the next
+// round.
 func (a *Agent) turn(ctx context.Context, leads bool, changed <-chan struct{}) (time.Duration, error) {
 	if prefix := a.cfg.Prefix(); prefix != a.prefix {
 		a.prefix, a.made = prefix, Kept{}
@@ -153,7 +153,7 @@ func (a *Agent) turn(ctx context.Context, leads bool, changed <-chan struct{}) (
 	if err != nil {
 		return 0, err
 	}
-	defer func() { _ = store.Close() }() // nothing is under way
+	defer func() { _ = store.Close() }() // no operation is in progress
 	all, err := a.look(ctx, store)
 	if err != nil {
 		return 0, err
@@ -179,16 +179,16 @@ func (a *Agent) turn(ctx context.Context, leads bool, changed <-chan struct{}) (
 	if rest := time.Until(next); rest > 0 {
 		return min(rest, lookEvery), nil
 	}
-	return lookAgain, nil // the leader is at it
+	return lookAgain, nil // the leader is presumably taking the backup
 }
 
-// next is when the next backup is due.
+// next returns the time at which the next backup is due.
 func (a *Agent) next(all []Kept) time.Time {
 	every := a.cfg.Options.Every()
 	if a.cfg.Options.Recipients != "" { // the first encrypted backup is due immediately
 		all = slices.DeleteFunc(slices.Clone(all), func(k Kept) bool { return !strings.HasSuffix(k.Name, backup.EncryptedSuffix) })
 	}
-	if a.made.Name != "" { // some destinations list a file late
+	if a.made.Name != "" { // a new file may be missing from the listing
 		all = append([]Kept{a.made}, all...)
 	}
 	return due(all, every, time.Now())

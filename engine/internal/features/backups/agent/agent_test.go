@@ -27,15 +27,15 @@ import (
 	"filippo.io/age"
 )
 
-// shelf is a destination in memory.
+// shelf is an in-memory destination.
 type shelf struct {
 	mu         sync.Mutex
 	files      map[string][]byte
-	err        error         // of every call, where set
-	damage     bool          // what is written reads back otherwise
-	hangs      chan struct{} // writes wait for it, or for the end of their context
+	err        error         // if set, returned by List, Write and Remove
+	damage     bool          // corrupts written data
+	hangs      chan struct{} // blocks writes until it is closed or their context is canceled
 	writes     int
-	unreadable bool   // what is written is kept, but cannot be read back
+	unreadable bool   // written files are kept, but cannot be read back
 	locked     string // a file that cannot be deleted
 }
 
@@ -111,7 +111,7 @@ func (s *shelf) names() (all []string) {
 	return all
 }
 
-// cluster has the agents of two nodes, of which one leads.
+// cluster holds the agents of two nodes, at most one of which is the leader.
 type cluster struct {
 	shelf  *shelf
 	agents [2]*Agent
@@ -144,7 +144,7 @@ func newCluster(t *testing.T, o options.Backup) *cluster {
 	return c
 }
 
-// lead has a node lead, or none.
+// lead makes node i the leader. -1 means no leader.
 func (c *cluster) lead(i int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -153,9 +153,9 @@ func (c *cluster) lead(i int) {
 	c.changed = make(chan struct{})
 }
 
-// after lets time pass, and returns how many archives there are.
+// after advances time by d and returns the number of archives.
 func (c *cluster) after(d time.Duration) int {
-	time.Sleep(d) // of the bubble
+	time.Sleep(d) // virtual time
 	synctest.Wait()
 	return len(c.shelf.names())
 }
@@ -173,7 +173,7 @@ func TestLeaderBacksUp(t *testing.T) {
 		if n := c.after(2 * time.Hour); n != 3 {
 			t.Fatalf("%d backups after two hours", n)
 		}
-		// The next leader goes on where this one was.
+		// A new leader continues the schedule.
 		c.after(30 * time.Minute)
 		c.lead(1)
 		if n := c.after(29 * time.Minute); n != 3 {
@@ -210,7 +210,7 @@ func TestFailures(t *testing.T) {
 		if s := c.agents[1].Status(); !errors.Is(s.Failure, full) {
 			t.Errorf("and its follower %+v", s)
 		}
-		// What reads back otherwise is no backup, and the last good one stays.
+		// A backup that fails verification is discarded, and the last good one is kept.
 		c.shelf.set(func(s *shelf) { s.err, s.damage = nil, true })
 		c.after(3 * time.Hour)
 		if s := c.agents[0].Status(); !errors.Is(s.Failure, backup.ErrDamaged) || !slices.Equal(c.shelf.names(), last) {
@@ -224,7 +224,7 @@ func TestFailures(t *testing.T) {
 	})
 }
 
-// A backup under way ends with its maker's leadership, and when the destination does nothing.
+// A backup in progress is canceled when its node loses leadership or the destination stalls.
 func TestGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, options.Backup{})

@@ -19,7 +19,7 @@ type Kept struct {
 	Size  int64
 }
 
-// archives are the files of a cluster, the newest first.
+// archives returns the archives among files that have the given prefix, newest first.
 func archives(files []destination.File, prefix string) []Kept {
 	var all []Kept
 	for _, f := range files {
@@ -34,7 +34,7 @@ func archives(files []destination.File, prefix string) []Kept {
 // fromFuture reports whether an archive was dated by a wrong clock. It is kept until that time, and replaces no other.
 func (k *Kept) fromFuture(now time.Time) bool { return k.Begun.After(now.Add(backup.ClockSkew)) }
 
-// newest is the last archive that there is.
+// newest returns the most recent archive that is not dated in the future.
 func newest(all []Kept, now time.Time) (last Kept, ok bool) {
 	for _, k := range all {
 		if !k.fromFuture(now) && (!ok || k.Begun.After(last.Begun)) {
@@ -44,7 +44,7 @@ func newest(all []Kept, now time.Time) (last Kept, ok bool) {
 	return last, ok
 }
 
-// due is when the next archive is to be begun: long ago where there is none.
+// due returns the start time of the next backup, or the zero time if there is no archive yet.
 func due(all []Kept, every time.Duration, now time.Time) time.Time {
 	last, ok := newest(all, now)
 	if !ok {
@@ -53,8 +53,8 @@ func due(all []Kept, every time.Duration, now time.Time) time.Time {
 	return last.Begun.Add(every)
 }
 
-// expired returns the archives to remove, of all from the newest on: those that are neither among the newest
-// o.RetainCount nor younger than o.KeepFor. good is known to be intact, and always stays.
+// expired returns the archives to delete: those that are neither among the newest o.RetainCount nor younger than
+// o.KeepFor. all must be sorted newest first. The archive named good is known to be intact, and is always kept.
 //
 // The gap between two archives adds at most two intervals to the age of the older ones. A clock that jumps ahead, or a
 // long time without backups, therefore does not expire all of them together.
@@ -73,7 +73,7 @@ func expired(all []Kept, o options.Backup, good string, now time.Time) []Kept {
 	return old
 }
 
-// pause is how long an agent rests after the n-th failure in a row.
+// pause returns the backoff after n consecutive failures.
 func pause(n int, every time.Duration) time.Duration {
 	d := time.Minute
 	for ; n > 1 && d < time.Hour; n-- {

@@ -16,7 +16,7 @@ import (
 
 var noon = time.Date(2026, 12, 22, 12, 0, 0, 0, time.UTC)
 
-// begun has archives that are so many hours old.
+// begun returns archives with the given ages in hours.
 func begun(hours ...float64) (all []Kept) {
 	for _, h := range hours {
 		at := noon.Add(-time.Duration(h * float64(time.Hour)))
@@ -53,8 +53,8 @@ func TestExpired(t *testing.T) {
 		all   []Kept
 		count int
 		age   time.Duration
-		good  int // index of the one that is known to be whole
-		want  int // how many go, from the oldest on
+		good  int // index of the archive that is known to be intact
+		want  int // number of expired archives
 	}{
 		{"beyond the count", begun(1, 2, 3, 4), 3, 0, 0, 1},
 		{"fewer than the count", begun(1, 2), 3, 0, 0, 0},
@@ -99,7 +99,7 @@ func TestPartialListingExpiresNothingMore(t *testing.T) {
 	}
 }
 
-// Files of others are never counted, and so never removed.
+// Unrelated files are not counted as archives, and are therefore never deleted.
 func TestArchives(t *testing.T) {
 	prefix := backup.NamePrefix("orders", "6f2d1c9e-7a53-4c1e-9a55-0f5b3d1c2e4f")
 	mine := backup.Name(prefix, noon)

@@ -36,7 +36,7 @@ func (a *Agent) look(ctx context.Context, store destination.Store) ([]Kept, erro
 	return all, nil
 }
 
-// backUp makes an archive and reads it back. It ends when this node does not lead any more.
+// backUp writes an archive and verifies it by reading it back. It is canceled if this node loses leadership.
 func (a *Agent) backUp(ctx context.Context, store destination.Store, changed <-chan struct{}) (Kept, error) {
 	crypt, err := backupcrypt.NewEncrypter(strings.Fields(a.cfg.Options.Recipients))
 	if err != nil {
@@ -65,7 +65,7 @@ func (a *Agent) backUp(ctx context.Context, store destination.Store, changed <-c
 	a.change(func(s *Status) { s.Running = begun })
 	defer a.change(func(s *Status) { s.Running = time.Time{} })
 	fill := func(to io.Writer) error {
-		out := bufio.NewWriterSize(&counted{to, w, &made.Size}, 256<<10) // an encoder writes little at a time
+		out := bufio.NewWriterSize(&counted{to, w, &made.Size}, 256<<10) // the encoder makes many small writes
 		if err := crypt.Encrypt(out, func(w io.Writer) error { return a.cfg.Save(ctx, w) }); err != nil {
 			return err
 		}
@@ -89,7 +89,7 @@ func (a *Agent) backUp(ctx context.Context, store destination.Store, changed <-c
 	return made, nil
 }
 
-// tidy removes archives that are too old, now that there is a newer one that was read back.
+// tidy deletes expired archives. The caller must have verified the new archive.
 func (a *Agent) tidy(ctx context.Context, store destination.Store, made Kept) error {
 	all, err := a.look(ctx, store)
 	if err != nil {
@@ -97,7 +97,7 @@ func (a *Agent) tidy(ctx context.Context, store destination.Store, made Kept) er
 	}
 	w, ctx := a.watch(ctx)
 	defer w.stop()
-	var refused error // one locked archive must not keep the others
+	var refused error // one locked archive must not prevent deleting the others
 	for _, old := range expired(all, a.cfg.Options, made.Name, time.Now()) {
 		if err := store.Remove(ctx, old.Name); err != nil {
 			refused = cmp.Or(refused, fmt.Errorf("%s: %w", old.Name, w.why(err)))
@@ -113,7 +113,7 @@ func (a *Agent) tidy(ctx context.Context, store destination.Store, made Kept) er
 	return refused
 }
 
-// watch ends a context once a destination does nothing.
+// watch cancels a context when the destination stops making progress.
 type watch struct {
 	ctx    context.Context //nolint:containedctx // what it ends
 	cancel context.CancelCauseFunc
@@ -124,7 +124,7 @@ func (a *Agent) watch(ctx context.Context) (*watch, context.Context) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	w := &watch{ctx: ctx, cancel: cancel}
 	w.timer = time.AfterFunc(silence, func() {
-		a.failed(errSilent) // the kernel may hold the call, and heeds no context
+		a.failed(errSilent) // report now: a call that hangs in the kernel ignores the context
 		cancel(errSilent)
 	})
 	return w, ctx
@@ -137,7 +137,7 @@ func (w *watch) stop() {
 	w.cancel(nil)
 }
 
-// why is the error to tell: what ended the context, where something did.
+// why returns the cause of the cancellation if leadership was lost or the destination stalled, and err otherwise.
 func (w *watch) why(err error) error {
 	if cause := context.Cause(w.ctx); errors.Is(cause, errLed) || errors.Is(cause, errSilent) {
 		return cause
@@ -145,7 +145,7 @@ func (w *watch) why(err error) error {
 	return err
 }
 
-// counted and heard pass bytes on and tell the watch.
+// counted is a writer that counts bytes and reports progress to a watch.
 type counted struct {
 	w     io.Writer
 	watch *watch
