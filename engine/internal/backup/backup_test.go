@@ -24,7 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-var update = flag.Bool("update", false, "write testdata anew")
+var update = flag.Bool("update", false, "regenerate testdata")
 
 // sample returns an archive of two partitions.
 func sample(tb testing.TB) []byte {
@@ -94,7 +94,7 @@ func TestVersions(t *testing.T) {
 			t.Error(d)
 		}
 		if now, err := contents(sample(t)); current && (err != nil || now != got) {
-			t.Errorf("what is written now is read as\n%s%v", now, err)
+			t.Errorf("a newly written archive differs from the fixture:\n%s%v", now, err)
 		}
 	}
 }
@@ -108,18 +108,18 @@ func TestEveryBitCounts(t *testing.T) {
 			b := bytes.Clone(whole)
 			b[i] ^= 1 << bit
 			if _, err := contents(b); err == nil {
-				t.Errorf("bit %d of byte %d can be turned", bit, i)
+				t.Errorf("flipping bit %d of byte %d was not detected", bit, i)
 			}
 		}
 	}
 	for i := range whole {
 		if _, err := ReadFile(bytes.NewReader(whole[:i]), Visitor{}); err == nil {
-			t.Errorf("its first %d bytes of %d are taken for all of it", i, len(whole))
+			t.Errorf("truncation to %d of %d bytes was not detected", i, len(whole))
 		}
 	}
 	for _, more := range [][]byte{{0}, whole} {
 		if _, err := contents(append(bytes.Clone(whole), more...)); err == nil {
-			t.Errorf("%d more bytes make no difference", len(more))
+			t.Errorf("%d appended bytes were not detected", len(more))
 		}
 	}
 }
@@ -179,13 +179,13 @@ func TestRefuses(t *testing.T) {
 		{"another tar", pack(t, file{"etc/passwd", []byte("root")}), ErrForeign, `has "etc/passwd" where meta.json should be`},
 		{"Consul's", pack(t, file{metaName, consul}, file{stateName, []byte("\x81\xa9")}), ErrForeign, "Consul"},
 		{"newer", pack(t, file{metaName, []byte(`{"Version":3,"Format":"holdfast","Partitions":"other"}`)}), ErrVersion, "version 3"},
-		{"a way out", pack(t, file{"../../" + metaName, consul}), ErrForeign, "../../meta.json"},
+		{"path traversal", pack(t, file{"../../" + metaName, consul}), ErrForeign, "../../meta.json"},
 		{"a huge meta.json", pack(t, file{metaName, make([]byte, 8<<20)}), ErrForeign, "8388608 bytes"},
-		{"more than it says", withState(t, make([]byte, 8<<20), Partition{Name: "p", Size: 1}), ErrDamaged, "state.bin has"},
+		{"larger than declared", withState(t, make([]byte, 8<<20), Partition{Name: "p", Size: 1}), ErrDamaged, "state.bin has"},
 		{"zeros", withState(t, make([]byte, 8<<20), Partition{Name: "p", Size: 8 << 20, Keys: 1}), ErrDamaged, "key 0"},
 		{"a key of a gigabyte", withState(t, []byte{0x80, 0x80, 0x80, 0x80, 0x04, 0}, Partition{Name: "p", Size: 6, Keys: 1}), ErrDamaged, "declares"},
 		{"fewer keys", withState(t, nil, Partition{Name: "p", Keys: gb}), ErrDamaged, "has 0 keys"},
-		{"less than nothing", withState(t, nil, Partition{Name: "p", Size: -1}), ErrDamaged, "inconsistent"},
+		{"negative size", withState(t, nil, Partition{Name: "p", Size: -1}), ErrDamaged, "inconsistent"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var before, after runtime.MemStats
@@ -196,7 +196,7 @@ func TestRefuses(t *testing.T) {
 				t.Errorf("got %v", err)
 			}
 			if n := after.TotalAlloc - before.TotalAlloc; n > 2<<20 {
-				t.Errorf("it took %d bytes of memory", n)
+				t.Errorf("allocated %d bytes", n)
 			}
 		})
 	}
@@ -249,7 +249,7 @@ func FuzzState(f *testing.F) {
 			return nil
 		}})
 		if err == nil && (n != keys || size != int64(len(state))) {
-			t.Errorf("%d keys in %d bytes were said, %d in %d are there", keys, size, n, len(state))
+			t.Errorf("declared %d keys in %d bytes, but found %d in %d", keys, size, n, len(state))
 		}
 	})
 }

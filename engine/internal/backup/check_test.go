@@ -24,10 +24,10 @@ func TestClientChecks(t *testing.T) {
 		broken := bytes.Clone(whole)
 		broken[i] ^= 1
 		if _, err := api.CheckSnapshot(bytes.NewReader(broken)); !errors.Is(err, api.ErrNoSnapshot) {
-			t.Errorf("byte %d can be another: %v", i, err)
+			t.Errorf("corruption of byte %d: got %v, want ErrNoSnapshot", i, err)
 		}
 		if _, err := api.CheckSnapshot(bytes.NewReader(whole[:i])); !errors.Is(err, api.ErrNoSnapshot) {
-			t.Errorf("its first %d bytes are taken for all of it: %v", i, err)
+			t.Errorf("truncation to %d bytes: got %v, want ErrNoSnapshot", i, err)
 		}
 	}
 	gone := errors.New("the disk is gone")

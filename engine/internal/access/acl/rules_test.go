@@ -20,7 +20,7 @@ func FuzzParse(f *testing.F) {
 		id := NewIdentity("a", Merge(rules), false)
 		for r := range ACL {
 			if id.MayAll(r, name, Read) && !id.May(r, name, Read) && id.rules.folded[r].exact.Len() == 0 {
-				t.Errorf("%q: everything below %v %q may be read, and it may not", text, r, name)
+				t.Errorf("%q: MayAll allows reading %v %q, but May does not", text, r, name)
 			}
 		}
 	})
@@ -57,7 +57,7 @@ func TestMay(t *testing.T) {
 					t.Errorf("%v %q: may %v is %t", row.r, row.name, a, a > want)
 				}
 				if (id.Check(row.r, row.name, a) == nil) != (a <= want) {
-					t.Errorf("%v %q: %v is told otherwise", row.r, row.name, a)
+					t.Errorf("%v %q: Check(%v) returned the wrong result", row.r, row.name, a)
 				}
 			}
 		}
@@ -70,7 +70,7 @@ func TestMay(t *testing.T) {
 		}
 	}
 	if nobody := (*Identity)(nil); !nobody.May(ACL, "", Write) || !nobody.MayAll(Key, "", Write) || !Manager("m").MayAll(Key, "", Write) {
-		t.Error("who is not asked, or manages, is refused")
+		t.Error("the nil identity or a manager was denied")
 	}
 }
 
@@ -83,7 +83,7 @@ func BenchmarkMay(b *testing.B) {
 	id := NewIdentity("a", Merge(rules), false)
 	for b.Loop() {
 		if !id.May(Key, "team777/app/config/x", Read) {
-			b.Fatal("no")
+			b.Fatal("access denied")
 		}
 	}
 }

@@ -45,7 +45,7 @@ func TestDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	if left, err := filepath.Glob(filepath.Join(dir, "*partial*")); err != nil || len(left) != 2 || filepath.Base(left[0]) != "x.partial-1" {
-		t.Errorf("left are %v, %v", left, err)
+		t.Errorf("remaining files: %v, %v", left, err)
 	}
 }
 
@@ -53,14 +53,14 @@ func TestDirectory(t *testing.T) {
 func TestDirectoryRefuses(t *testing.T) {
 	none := open(t, options.Backup{Destination: "file://" + filepath.Join(t.TempDir(), "none")})
 	if _, err := none.List(t.Context()); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("a directory that is not there: %v", err)
+		t.Errorf("missing directory: got %v, want ErrNotExist", err)
 	}
 	if os.Getuid() != 0 {
-		t.Skip("root is needed to mount a small disk")
+		t.Skip("requires root to mount a small disk")
 	}
 	dir := t.TempDir()
 	if err := syscall.Mount("none", dir, "tmpfs", 0, "size=64k"); err != nil {
-		t.Skip("nothing can be mounted here: ", err)
+		t.Skip("cannot mount a tmpfs: ", err)
 	}
 	t.Cleanup(func() {
 		if err := syscall.Unmount(dir, 0); err != nil {
@@ -69,9 +69,9 @@ func TestDirectoryRefuses(t *testing.T) {
 	})
 	small := open(t, options.Backup{Destination: "file://" + dir})
 	if err := small.Write(t.Context(), "a.snap", destinationtest.Fill(make([]byte, 1<<20), nil), destinationtest.Same(nil)); !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("a disk without room: %v", err)
+		t.Errorf("full disk: got %v, want ENOSPC", err)
 	}
 	if files, err := os.ReadDir(dir); err != nil || len(files) != 0 {
-		t.Errorf("left are %v, %v", files, err)
+		t.Errorf("remaining files: %v, %v", files, err)
 	}
 }

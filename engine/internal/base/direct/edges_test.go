@@ -38,7 +38,7 @@ func TestClosedBody(t *testing.T) {
 	runtime.Gosched() // usually lets the reader block first; either order must fail the read
 	_ = resp.Body.Close()
 	if err := <-meanwhile; err == nil {
-		t.Error("a reader thinks that it has all")
+		t.Error("a concurrent read reached EOF on a truncated body")
 	}
 	if _, err := resp.Body.Read(make([]byte, 1)); err == nil || errors.Is(err, io.EOF) {
 		t.Errorf("read after it was closed: %v", err)

@@ -159,11 +159,11 @@ func TestServerCloses(t *testing.T) {
 		first  func(net.Conn, *bufio.Reader)
 		err    bool
 	}{
-		"a write after it closed":      {"PUT", once, false},
-		"a read after it closed":       {"GET", once, false},
-		"a write that it took":         {"PUT", takes, true},
-		"a read that it took":          {"GET", takes, false},
-		"a read that it half answered": {"GET", half, true},
+		"a write after it closed":        {"PUT", once, false},
+		"a read after it closed":         {"GET", once, false},
+		"a write that it received":       {"PUT", takes, true},
+		"a read that it received":        {"GET", takes, false},
+		"a read with a partial response": {"GET", half, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			closed := make(chan struct{})

@@ -83,7 +83,7 @@ func FuzzFrame(f *testing.F) {
 				break
 			}
 			if len(next) >= len(rest) || len(req.body) > len(rest) {
-				t.Fatal("a request took nothing")
+				t.Fatal("decoding a request consumed no input")
 			}
 			if _, tail, err := DecodeRead(req.body); err == nil && tail.paged && tail.Term != 0 {
 				t.Fatal("a query has two tails")
@@ -119,7 +119,7 @@ func TestWindow(t *testing.T) {
 		seq, floor, ok := w.Begin()
 		if !ok {
 			if len(underWay) == 0 {
-				t.Fatal("full, and nothing is under way")
+				t.Fatal("the window is full with no write in flight")
 			}
 			w.End(underWay[0])
 			underWay = underWay[1:]
@@ -130,7 +130,7 @@ func TestWindow(t *testing.T) {
 			low = min(low, s)
 		}
 		if floor != low {
-			t.Fatalf("floor %d with %d as the lowest under way", floor, low)
+			t.Fatalf("floor = %d, want %d", floor, low)
 		}
 		underWay = append(underWay, seq)
 	}
@@ -148,7 +148,7 @@ func TestWindowIsBounded(t *testing.T) {
 	}
 	w.End(2) // not the oldest: the window cannot move
 	if _, _, ok := w.Begin(); ok {
-		t.Fatal("the floor passed a write that is under way")
+		t.Fatal("the floor passed a write in flight")
 	}
 	w.End(1)
 	if seq, floor, ok := w.Begin(); !ok || floor != 3 || seq != contract.MaxOutstanding+1 {

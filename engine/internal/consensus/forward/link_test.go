@@ -82,11 +82,11 @@ func TestLinkOutlivesARefusal(t *testing.T) {
 		l := NewLink(p.dial, hclog.NewNullLogger())
 		p.wg.Go(func() { l.Run(lateHook{ctx}) })
 		if got := ask(t, l); got != Unknown {
-			t.Errorf("the call that met the refusal: outcome %d", got)
+			t.Errorf("call on a refused connection: outcome %d, want Unknown", got)
 		}
 		p.set(false)
 		if got := ask(t, l); got != NotLeader {
-			t.Errorf("the peer is well again, and a call ends with outcome %d", got)
+			t.Errorf("call after the peer recovered: outcome %d, want NotLeader", got)
 		}
 		cancel()
 		l.mu.Lock()
@@ -118,6 +118,6 @@ func TestParkedBeyondTheQueue(t *testing.T) {
 		}
 	}
 	if busy == 0 || busy == n {
-		t.Errorf("%d of %d calls were told that the queue is full", busy, n)
+		t.Errorf("%d of %d calls got Busy, want some but not all", busy, n)
 	}
 }

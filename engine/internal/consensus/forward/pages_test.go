@@ -121,7 +121,7 @@ func TestListInPieces(t *testing.T) {
 					size += len(e.Value)
 				}
 				if size > pageBytes || pieces == 1 && size > firstPageBytes {
-					t.Errorf("piece %d has %d bytes", pieces, size)
+					t.Errorf("page %d has %d bytes", pieces, size)
 				}
 				got.Found, got.Index = a.Found, a.Index
 				got.Entries, got.Keys = append(got.Entries, a.Entries...), append(got.Keys, a.Keys...)
@@ -150,7 +150,7 @@ func TestListLeft(t *testing.T) {
 		}
 		synctest.Wait()
 		if l := len(served.lists.mu.waiting); l != 0 {
-			t.Errorf("%d lists wait for a client that left after the first piece", l)
+			t.Errorf("%d lists remain open after the client left after the first page", l)
 		}
 		for range listWorkers {
 			served.lists.workers <- struct{}{} // stall the leader
@@ -165,7 +165,7 @@ func TestListLeft(t *testing.T) {
 		}
 		synctest.Wait()
 		if l := len(served.lists.mu.waiting); l != 0 {
-			t.Errorf("%d lists wait for a client that left before the first piece", l)
+			t.Errorf("%d lists remain open after the client left before the first page", l)
 		}
 	})
 }
@@ -184,7 +184,7 @@ func TestListOfLostLeader(t *testing.T) {
 			return nil
 		})
 		if pieces != 2 || !errors.Is(err, contract.ErrCutOff) {
-			t.Errorf("after %d pieces: %v", pieces, err)
+			t.Errorf("after %d pages: %v", pieces, err)
 		}
 	})
 }
@@ -222,7 +222,7 @@ func TestListOfSilentLeader(t *testing.T) {
 			}
 		}
 		if took := time.Since(begun); took > pageTimeout {
-			t.Errorf("the last reader heard after %v", took)
+			t.Errorf("the last reader returned after %v", took)
 		}
 		for range listWorkers {
 			<-served.lists.workers
@@ -242,7 +242,7 @@ func firstVersion(t *testing.T, p *testLeader, conn net.Conn) {
 		for len(b) > 0 {
 			var req request
 			if req, b, err = nextRequest(b); err != nil || req.kind > KindConsistentRead {
-				t.Errorf("request kind %d ends the connection: %v", req.kind, err)
+				t.Errorf("request kind %d would close the connection: %v", req.kind, err)
 				return
 			}
 			answer := Reply{Outcome: OK}

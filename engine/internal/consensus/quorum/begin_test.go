@@ -18,21 +18,21 @@ func TestBegin(t *testing.T) {
 		want   Step
 	}{
 		{"a server alone promises", Blank, nil, false, Promise},
-		{"and begins", Promised, nil, false, Found},
+		{"a server alone bootstraps", Promised, nil, false, Found},
 		{"all are blank", Blank, []State{Blank, Promised}, false, Promise},
 		{"one has not promised yet", Promised, []State{Promised, Blank}, false, Wait},
 		{"all have promised", Promised, []State{Promised, Promised}, false, Found},
 		{"another was faster", Promised, []State{Begun, Promised}, false, Found},
-		{"a silent one may have the log", Blank, []State{Blank, Silent}, false, Wait},
+		{"an unresponsive server may have the log", Blank, []State{Blank, Silent}, false, Wait},
 		{"also when all others have promised", Promised, []State{Promised, Silent}, false, Wait},
-		{"somebody knows that the cluster is new", Blank, []State{Blank, Silent}, true, Promise},
-		{"and the log is begun without it", Promised, []State{Promised, Silent}, true, Found},
-		{"but not by a minority", Blank, []State{Silent, Silent}, true, Wait},
+		{"a majority promises if the cluster is declared new", Blank, []State{Blank, Silent}, true, Promise},
+		{"a majority bootstraps if the cluster is declared new", Promised, []State{Promised, Silent}, true, Found},
+		{"a minority waits even if the cluster is declared new", Blank, []State{Silent, Silent}, true, Wait},
 		{"the disk was not mounted", Blank, []State{Begun, Silent}, false, Join},
-		{"whoever says that the cluster is new is wrong", Blank, []State{Begun, Blank}, true, Join},
+		{"an existing log overrides the claim that the cluster is new", Blank, []State{Begun, Blank}, true, Join},
 		{"another one has lost its log, too", Blank, []State{Lost, Blank}, false, Join},
 		{"the log is gone, and another has it", Lost, []State{Begun, Silent}, false, Join},
-		{"nobody has it", Lost, []State{Blank, Blank}, true, Wait},
+		{"the log is gone, and no server has it", Lost, []State{Blank, Blank}, true, Wait},
 	} {
 		if got := Begin(tc.self, tc.others, tc.isNew); got != tc.want {
 			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)
@@ -89,7 +89,7 @@ func TestOneBeginning(t *testing.T) {
 				states[i] = Promised
 			case Found:
 				if i == forgot {
-					t.Fatalf("seed %d: %d begins a log, and had one:\n%v", seed, i, trace)
+					t.Fatalf("seed %d: server %d bootstrapped after losing its log:\n%v", seed, i, trace)
 				}
 				states[i] = Begun
 			case Join:

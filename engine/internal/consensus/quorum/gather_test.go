@@ -30,9 +30,9 @@ func TestGather(t *testing.T) {
 		{"the others do not see all yet", founder("a", 3), []Founder{founder("b", 3), founder("c", 3, abc...)}, Wait, "discovering each other"},
 		{"all see the same", founder("a", 3, abc...), []Founder{founder("b", 3, abc...), founder("c", 3, abc...)}, Promise, ""},
 		{"one has not promised", promised(founder("a", 3, abc...)), []Founder{promised(founder("b", 3, abc...)), founder("c", 3, abc...)}, Wait, "about to bootstrap"},
-		{"all have", promised(founder("a", 3, abc...)), []Founder{promised(founder("b", 3, abc...)), promised(founder("c", 3, abc...))}, Found, ""},
+		{"all have promised", promised(founder("a", 3, abc...)), []Founder{promised(founder("b", 3, abc...)), promised(founder("c", 3, abc...))}, Found, ""},
 		{"one more than expected", founder("d", 3), []Founder{founder("a", 3), founder("b", 3), founder("c", 3)}, Wait, "this server joins"},
-		{"another number", founder("a", 3), []Founder{founder("b", 5)}, Wait, "the same bootstrap_expect"},
+		{"different bootstrap_expect", founder("a", 3), []Founder{founder("b", 5)}, Wait, "the same bootstrap_expect"},
 		{"one name twice", founder("a", 3), []Founder{founder("a", 3)}, Wait, "two servers are named a"},
 	} {
 		if _, step, why := Gather(tc.self, tc.others); step != tc.step || !strings.Contains(why, tc.why) {
@@ -82,11 +82,11 @@ func TestOneGathering(t *testing.T) {
 				for _, key := range set {
 					name, _, _ := strings.Cut(key, "/")
 					if other, ok := of[name]; ok && other != cluster {
-						t.Fatalf("seed %d: %s is of %s and of %s\n%s", seed, name, other, cluster, strings.Join(trace, "\n"))
+						t.Fatalf("seed %d: %s belongs to both %s and %s\n%s", seed, name, other, cluster, strings.Join(trace, "\n"))
 					}
 					k := slices.IndexFunc(all, func(f Founder) bool { return f.Name == name })
 					if !all[k].Promised || strings.Join(all[k].Set, ",") != cluster {
-						t.Fatalf("seed %d: %s is of %s and promised %v\n%s", seed, name, cluster, all[k].Set, strings.Join(trace, "\n"))
+						t.Fatalf("seed %d: %s belongs to %s, but promised %v\n%s", seed, name, cluster, all[k].Set, strings.Join(trace, "\n"))
 					}
 				}
 				of[all[i].Name] = cluster
@@ -94,6 +94,6 @@ func TestOneGathering(t *testing.T) {
 		}
 	}
 	if founded < 1000 {
-		t.Errorf("only %d clusters were begun", founded)
+		t.Errorf("only %d clusters were bootstrapped", founded)
 	}
 }

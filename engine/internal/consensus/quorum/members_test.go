@@ -31,23 +31,23 @@ func TestNext(t *testing.T) {
 		want    Change
 		why     string
 	}{
-		{name: "the lost server goes first", servers: three, health: map[string]Health{"b": dead}, asks: voter("b.1"), want: Change{Remove, voter("b")}},
-		{name: "but not one that was there a moment ago", servers: three, health: map[string]Health{"b": {Silent: 12 * time.Second}}, asks: voter("b.1"),
+		{name: "the lost server is removed first", servers: three, health: map[string]Health{"b": dead}, asks: voter("b.1"), want: Change{Remove, voter("b")}},
+		{name: "no removal of a server that responded recently", servers: three, health: map[string]Health{"b": {Silent: 12 * time.Second}}, asks: voter("b.1"),
 			why: "responded 12s ago"},
-		{name: "nor while another is silent", servers: three, health: map[string]Health{"b": dead, "c": {Silent: 5 * time.Second}}, asks: voter("b.1"),
+		{name: "no removal while another server is unresponsive", servers: three, health: map[string]Health{"b": dead, "c": {Silent: 5 * time.Second}}, asks: voter("b.1"),
 			why: "not form a quorum"},
-		{name: "nor while another is far behind", servers: three, health: map[string]Health{"b": dead, "c": {Behind: 1000}}, asks: voter("b.1"),
+		{name: "no removal while another server lags", servers: three, health: map[string]Health{"b": dead, "c": {Behind: 1000}}, asks: voter("b.1"),
 			why: "not form a quorum"},
-		{name: "the new one comes without a vote", servers: []Server{voter("a"), voter("c")}, asks: voter("b.1"), want: Change{Add, nonvoter("b.1")}},
+		{name: "the new server is added as a non-voter", servers: []Server{voter("a"), voter("c")}, asks: voter("b.1"), want: Change{Add, nonvoter("b.1")}},
 		{name: "it catches up", servers: []Server{voter("a"), voter("c"), nonvoter("b.1")}, health: map[string]Health{"b.1": {Behind: 700}}, asks: voter("b.1"),
 			why: "lags by 700 entries"},
 		{name: "it votes", servers: []Server{voter("a"), voter("c"), nonvoter("b.1")}, health: map[string]Health{"b.1": {Well: 10 * time.Second}}, asks: voter("b.1"),
 			want: Change{Vote, voter("b.1")}},
 		{name: "nothing is left to do", servers: []Server{voter("a"), voter("c"), voter("b.1")}, asks: voter("b.1")},
 		{name: "a non-voting server never votes", servers: []Server{voter("a"), nonvoter("b")}, health: map[string]Health{"b": {Well: time.Hour}}, asks: nonvoter("b")},
-		{name: "a voter is to have no vote", servers: three, asks: nonvoter("b"), want: Change{Demote, nonvoter("b")}},
-		{name: "but not while it is needed", servers: three, health: map[string]Health{"c": {Silent: time.Hour}}, asks: nonvoter("b"), why: "not form a quorum"},
-		{name: "one that was blank again before it voted", servers: []Server{voter("a"), voter("c"), nonvoter("b.1")}, asks: voter("b.2"),
+		{name: "a voter requests its demotion", servers: three, asks: nonvoter("b"), want: Change{Demote, nonvoter("b")}},
+		{name: "no demotion of a voter that the quorum needs", servers: three, health: map[string]Health{"c": {Silent: time.Hour}}, asks: nonvoter("b"), why: "not form a quorum"},
+		{name: "a non-voter loses its disk again", servers: []Server{voter("a"), voter("c"), nonvoter("b.1")}, asks: voter("b.2"),
 			want: Change{Remove, nonvoter("b.1")}},
 		{name: "a second machine with the leader's name", servers: three, asks: voter("a.1"), why: "two machines"},
 	} {
@@ -73,14 +73,14 @@ func TestDemote(t *testing.T) {
 		health  map[string]Health
 		want    Change
 	}{
-		{name: "all answer", servers: five},
+		{name: "all respond", servers: five},
 		{name: "one is gone", servers: five, health: map[string]Health{"e": gone}, want: Change{Demote, nonvoter("e")}},
 		{name: "two are gone, and one for longer", servers: five, health: map[string]Health{"d": longer, "e": gone}, want: Change{Demote, nonvoter("d")}},
 		{name: "not for long yet", servers: five, health: map[string]Health{"e": brief}},
 		{name: "three would not be left", servers: five[:3], health: map[string]Health{"c": longer}},
 		{name: "three are left", servers: five[:4], health: map[string]Health{"d": gone}, want: Change{Demote, nonvoter("d")}},
 		{name: "one without a vote has none to lose", servers: []Server{voter("a"), voter("b"), voter("c"), voter("d"), nonvoter("e")}, health: map[string]Health{"e": longer}},
-		{name: "those that answer would be no majority", servers: five[:4], health: map[string]Health{"b": brief, "c": brief, "d": gone}},
+		{name: "the responding voters would not be a majority", servers: five[:4], health: map[string]Health{"b": brief, "c": brief, "d": gone}},
 	} {
 		if got, _ := Next(&View{Self: "a", Servers: tc.servers, Health: tc.health}, testRules); !cmp.Equal(tc.want, got) {
 			t.Errorf("%s: %+v, want %+v", tc.name, got, tc.want)
@@ -96,7 +96,7 @@ func TestMayRemove(t *testing.T) {
 	}{
 		{name: "one of three", id: "c"},
 		{name: "one that is gone", id: "c", health: map[string]Health{"c": {Silent: time.Hour}}},
-		{name: "the last but one that answers", id: "b", health: map[string]Health{"c": {Silent: time.Hour}}, why: "not form a quorum"},
+		{name: "one of the last two that respond", id: "b", health: map[string]Health{"c": {Silent: time.Hour}}, why: "not form a quorum"},
 		{name: "others lack what it has", id: "b", health: map[string]Health{"c": {Behind: 1000}}, why: "not form a quorum"},
 		{name: "the leader", id: "a", why: "it so that another one is elected"},
 		{name: "one that was removed before", id: "d"},
@@ -143,7 +143,7 @@ func TestMajorityStays(t *testing.T) {
 		for _, s := range v.Servers {
 			if s.ID == c.Server.ID {
 				if c.Kind == Remove && s.Voter && answering(s.ID) {
-					t.Fatalf("%+v removes a voter that answers: %+v", c, v)
+					t.Fatalf("%+v removes a responding voter: %+v", c, v)
 				}
 				if c.Kind == Remove {
 					continue
@@ -158,7 +158,7 @@ func TestMajorityStays(t *testing.T) {
 			}
 		}
 		if (c.Kind == Remove && c.Server.Voter || c.Kind == Vote) && 2*well <= voters {
-			t.Fatalf("%+v leaves %d of %d voters answering, it was %d: %+v", c, well, voters, was, v)
+			t.Fatalf("%+v leaves %d of %d voters responding, previously %d: %+v", c, well, voters, was, v)
 		}
 	}
 	if changes[Remove] < 100 || changes[Vote] < 100 {

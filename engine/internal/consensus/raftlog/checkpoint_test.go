@@ -31,7 +31,7 @@ func TestCheckpointIsNoCommand(t *testing.T) {
 		t.Errorf("%d results, index %d, %v", len(results), m.Index(), err)
 	}
 	if !bytes.Equal(before, snapshot()) {
-		t.Error("the snapshot is another one")
+		t.Error("the snapshot changed")
 	}
 }
 
@@ -45,16 +45,16 @@ func TestOneCheckpointAtATime(t *testing.T) {
 		after         time.Duration
 		want          bool
 	}{
-		{"on its way", 3, 7, time.Second, true},
+		{"in flight", 3, 7, time.Second, true},
 		{"applied", 3, 8, time.Second, false},
-		{"another term: it went with the leadership, or is in the log", 4, 7, time.Second, false},
-		{"never heard of again", 3, 7, checkpointTimeout, false},
+		{"another term: it was lost or is in the log", 4, 7, time.Second, false},
+		{"timed out", 3, 7, checkpointTimeout, false},
 	} {
 		if got := last.outstanding(tc.term, tc.applied, at.Add(tc.after)); got != tc.want {
 			t.Errorf("%s: outstanding is %v", tc.name, got)
 		}
 	}
 	if (pendingCheckpoint{}).outstanding(3, 0, at) {
-		t.Error("none was asked for")
+		t.Error("outstanding although no checkpoint was requested")
 	}
 }

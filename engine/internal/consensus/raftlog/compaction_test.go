@@ -17,11 +17,11 @@ func TestLimitOfTheLog(t *testing.T) {
 		"1 TB and a small state":          {usage{total: tb, free: tb / 2, state: 5 * mb, since: 200 * mb}, 256 * mb, false, false},
 		"1 TB and a large one":            {usage{total: tb, free: tb / 2, state: 8 * gb, since: 7 * gb}, 8 * gb, false, false},
 		"the size is not known":           {usage{since: 257 * mb}, 256 * mb, true, false},
-		"room for a snapshot gets scarce": {usage{total: gb, free: 300 * mb, state: 90 * mb, since: 9 * mb}, 8 * mb, true, false},
-		"there is none":                   {usage{total: gb, free: 160 * mb, state: 100 * mb, since: 1}, 0, true, true},
+		"little space for a snapshot":     {usage{total: gb, free: 300 * mb, state: 90 * mb, since: 9 * mb}, 8 * mb, true, false},
+		"no space for a snapshot":         {usage{total: gb, free: 160 * mb, state: 100 * mb, since: 1}, 0, true, true},
 		"nothing that could be compacted": {usage{total: gb, free: 10 * mb, state: 100 * mb}, 0, false, true},
 		"a little more is not enough":     {usage{total: gb, free: 170 * mb, state: 100 * mb, full: true}, 0, false, true},
-		"room again":                      {usage{total: gb, free: 190 * mb, state: 100 * mb, full: true}, 8 * mb, false, false},
+		"enough space again":              {usage{total: gb, free: 190 * mb, state: 100 * mb, full: true}, 8 * mb, false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := c.room.decide()
@@ -51,10 +51,10 @@ func TestTrailingEntries(t *testing.T) {
 		t.Errorf("%d entries of 0.5 MB are kept for 10 MB", got)
 	}
 	if got := log.trailing(1540, 0); got < 1 || got > 3 {
-		t.Errorf("%d entries are kept for nothing", got)
+		t.Errorf("%d entries are kept with a limit of 0 bytes", got)
 	}
 	log.restored(7 * mb)
 	if got := log.trailing(9000, 10*mb); got != 1 {
-		t.Errorf("behind a snapshot of somebody else: %d entries are kept, want 1", got)
+		t.Errorf("after restoring a snapshot: %d entries are kept, want 1", got)
 	}
 }

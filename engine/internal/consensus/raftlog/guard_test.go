@@ -73,10 +73,10 @@ func TestRefusedConfiguration(t *testing.T) {
 			var refused error
 			l := &Guard{LogStore: refusing{}, Leads: func() bool { return tc.leads }, Refused: func(err error) { refused = err }}
 			if err := l.StoreLogs([]*raft.Log{{Index: 1}, {Index: 2, Type: tc.last}}); !errors.Is(err, errFull) {
-				t.Errorf("raft hears %v", err)
+				t.Errorf("StoreLogs returned %v", err)
 			}
 			if tc.ends != errors.Is(refused, errFull) {
-				t.Errorf("the engine ends with %v", refused)
+				t.Errorf("Refused received %v", refused)
 			}
 		})
 	}
@@ -105,7 +105,7 @@ func TestEntryToApplyIsAwaited(t *testing.T) {
 			close(disk.answers)
 			synctest.Wait()
 			if got := l.pending.longest(); got != 0 {
-				t.Errorf("entry %d is there, and awaited for %v", index, got)
+				t.Errorf("entry %d was read, but is still pending for %v", index, got)
 			}
 		})
 	}

@@ -26,7 +26,7 @@ func TestPacedSink(t *testing.T) {
 	}
 	s := paced(sink, dir)
 	if s.file == nil {
-		t.Fatal("raft keeps the state of a snapshot elsewhere now")
+		t.Fatal("state file not found: raft's snapshot layout has changed")
 	}
 	part := bytes.Repeat([]byte("0123456789abcdef"), 1<<15)
 	for range 5 {
@@ -35,7 +35,7 @@ func TestPacedSink(t *testing.T) {
 		}
 	}
 	if s.pacer.Sent() == 0 {
-		t.Error("the disk was given nothing")
+		t.Error("the pacer flushed nothing")
 	}
 	s.done()
 	if err := sink.Close(); err != nil {

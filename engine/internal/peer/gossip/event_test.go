@@ -23,7 +23,7 @@ func TestWhomAnEventIsFor(t *testing.T) {
 			t.Errorf("node %q, service %q, tag %q: %t", test.node, test.service, test.tag, got)
 		}
 		if e.isFor(&Config{Node: "web-1"}) && test.service+test.tag != "" {
-			t.Errorf("service %q, tag %q: a node without services hears it", test.service, test.tag)
+			t.Errorf("service %q, tag %q: matched a node without services", test.service, test.tag)
 		}
 	}
 }

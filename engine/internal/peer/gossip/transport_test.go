@@ -27,7 +27,7 @@ func TestTransport(t *testing.T) {
 	}, nil, 0)
 	defer func() { _, _ = from.Shutdown(), to.Shutdown() }()
 	if conn, err := from.DialTimeout("b", time.Minute); err == nil {
-		t.Errorf("a broken connection was taken: %v", conn)
+		t.Errorf("DialTimeout returned a broken connection: %v", conn)
 	}
 	broken = false
 	if _, err := from.WriteToAddress([]byte("ping"), memberlist.Address{Addr: "b", Name: "b"}); err != nil {

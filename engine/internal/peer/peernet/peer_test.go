@@ -46,11 +46,11 @@ func TestRefusalsAreLoggedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var m Mux
 		if !m.shouldLogLocked("a") || m.shouldLogLocked("a") || !m.shouldLogLocked("b") {
-			t.Error("a reason is not told, or told twice")
+			t.Error("a reason was not logged exactly once")
 		}
 		time.Sleep(logRefusalEvery)
 		if !m.shouldLogLocked("a") {
-			t.Error("a reason is told once and never again")
+			t.Error("a reason was not logged again after the interval")
 		}
 		for i := range 10 * maxLogged {
 			m.shouldLogLocked(fmt.Sprint(i))

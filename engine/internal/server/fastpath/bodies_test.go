@@ -79,7 +79,7 @@ func TestHeads(t *testing.T) {
 				heads = append(heads, head)
 			}
 			if heads[0] != heads[1] {
-				t.Errorf("%q\nnet/http answers\n%q", heads[0], heads[1])
+				t.Errorf("%q\nnet/http responds with\n%q", heads[0], heads[1])
 			}
 		}
 	})

@@ -95,7 +95,7 @@ func start(t *testing.T, h http.Handler) (*Server, *pipes) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		if err := s.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
-			t.Errorf("the server ended: %v", err)
+			t.Errorf("Serve returned %v", err)
 		}
 	})
 	t.Cleanup(func() { _ = s.Close(); wg.Wait() })
@@ -195,7 +195,7 @@ func TestAnswers(t *testing.T) {
 				brief := strings.HasPrefix(name, "brief")
 				got := ask(ours.dial())
 				if here != brief {
-					t.Errorf("answered here: %v", here)
+					t.Errorf("served on the fast path: %v", here)
 				}
 				theirs := newPipes()
 				s := &http.Server{Handler: http.HandlerFunc(echo), ReadHeaderTimeout: testTimeout, ErrorLog: log.New(io.Discard, "", 0)}
@@ -203,7 +203,7 @@ func TestAnswers(t *testing.T) {
 				wg.Go(func() { _ = s.Serve(theirs) })
 				defer func() { _ = s.Close(); wg.Wait() }()
 				if want := ask(theirs.dial()); !slices.Equal(got, want) {
-					t.Errorf("%q\nnet/http answers\n%q", got, want)
+					t.Errorf("%q\nnet/http responds with\n%q", got, want)
 				}
 			})
 		})
@@ -228,7 +228,7 @@ func FuzzParse(f *testing.F) {
 		got := &c.request
 		want, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(head)))
 		if err != nil {
-			t.Fatalf("%q is read; net/http says %v", head, err)
+			t.Fatalf("%q was accepted, but net/http returns %v", head, err)
 		}
 		if got.Method != want.Method || *got.URL != *want.URL || got.RequestURI != want.RequestURI || got.Host != want.Host || got.Proto != want.Proto ||
 			got.ContentLength != want.ContentLength || got.Close != want.Close || len(want.TransferEncoding) > 0 ||
@@ -285,7 +285,7 @@ func TestSlowClients(t *testing.T) {
 				}
 				// Each complete request took one second to serve.
 				if got := time.Since(began) - time.Duration(strings.Count(strings.Join(test.parts, ""), "\r\n\r\n"))*time.Second; got != test.ends {
-					t.Errorf("ended after %v, want %v", got, test.ends)
+					t.Errorf("closed after %v, want %v", got, test.ends)
 				}
 			})
 		})
@@ -312,7 +312,7 @@ func TestShutdown(t *testing.T) {
 			t.Errorf("an idle connection: %v after %v", err, time.Since(began))
 		}
 		if got := slow.answer(t); !strings.HasPrefix(got, "200 OK true") {
-			t.Errorf("a request under way: %s", got)
+			t.Errorf("request in progress: %s", got)
 		}
 		if err := <-ended; err != nil {
 			t.Error(err)

@@ -30,7 +30,7 @@ func TestDrips(t *testing.T) {
 			time.Sleep(testTimeout / 4)
 		}
 		if took := time.Since(began); took > 2*testTimeout {
-			t.Errorf("a client had %v for a head", took)
+			t.Errorf("the client was allowed %v to send its headers", took)
 		}
 	})
 }

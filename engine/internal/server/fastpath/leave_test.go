@@ -24,11 +24,11 @@ func TestLeave(t *testing.T) {
 		c.answer(t)
 		synctest.Wait()
 		if leaves {
-			t.Error("it was to be closed while it had a request")
+			t.Error("Leave succeeded during a request")
 		}
 		for conn := range s.mu.conns {
 			if !conn.Leave() {
-				t.Error("it is idle, and stays")
+				t.Error("Leave failed on an idle connection")
 			}
 		}
 		c.send(t, get)

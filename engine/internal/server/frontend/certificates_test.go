@@ -60,7 +60,7 @@ func TestCertificatesAreSaidToEnd(t *testing.T) {
 			}
 			log.Reset()
 			if n.checkCertificates(told, now.Add(day)); c.want != "" && log.Len() == 0 {
-				t.Error("a day later nothing is said any more")
+				t.Error("the warning was not repeated a day later")
 			}
 		})
 	}

@@ -235,7 +235,7 @@ func TestClientNodesSpareIdleConnections(t *testing.T) {
 			admit(true, http.StateActive, now)
 		}
 		if got := admit(true, http.StateNew, now); got != want {
-			t.Errorf("beside %d idle direct connections: standing %d, want %d", direct, got, want)
+			t.Errorf("with %d idle direct connections: standing %d, want %d", direct, got, want)
 		}
 	}
 }

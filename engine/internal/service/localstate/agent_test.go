@@ -154,7 +154,7 @@ func TestTTL(t *testing.T) {
 		}
 		a = open(t, dir, c, nil)
 		if all, _ := a.Services(); len(all) > 0 {
-			t.Errorf("after a restart there is %v again", all)
+			t.Errorf("deregistered services reappeared after a restart: %v", all)
 		}
 		if err := a.Close(t.Context()); err != nil {
 			t.Fatal(err)
@@ -181,7 +181,7 @@ func TestCompare(t *testing.T) {
 		time.Sleep(3 * compareEvery)
 		synctest.Wait() // a comparison is due at this instant
 		if now := c.m.Catalog().Index(kv.Query{Kind: kv.QueryCatalog}); now != at {
-			t.Errorf("nothing happened, and the index went from %d to %d", at, now)
+			t.Errorf("the index went from %d to %d without a change", at, now)
 		}
 		_ = c.Deregister(t.Context(), api.CatalogDeregistration{Node: "n", ServiceID: "one"}, "")
 		_ = c.Register(t.Context(), api.CatalogRegistration{Node: "n", SkipNodeUpdate: true, Service: &api.NodeService{ID: "foreign", Service: "x"}}, "")
@@ -249,16 +249,16 @@ func TestRefusals(t *testing.T) {
 	a := open(t, t.TempDir()+"/services", c, nil)
 	defer func() { _ = a.Close(t.Context()) }()
 	for name, err := range map[string]error{
-		"no name":          a.AddCheck(t.Context(), servicedef.Check{TTL: 1}, nil),
-		"no interval":      a.AddCheck(t.Context(), servicedef.Check{Name: "x", HTTP: "http://127.0.0.1"}, nil),
-		"two at once":      a.AddCheck(t.Context(), servicedef.Check{Name: "x", TTL: 1, TCP: "127.0.0.1:1", Interval: 1}, nil),
-		"nobody's status":  a.AddCheck(t.Context(), servicedef.Check{Name: "x", Status: "fine"}, nil),
-		"no such service":  a.AddCheck(t.Context(), servicedef.Check{Name: "x", ServiceID: "none", TTL: 1}, nil),
-		"service, no name": a.AddService(t.Context(), servicedef.Service{NodeService: api.NodeService{ID: "x"}}, false, nil),
-		"to remove":        a.RemoveService(t.Context(), "none", nil),
-		"a check":          a.RemoveCheck(t.Context(), "none", nil),
-		"to renew":         a.Update(t.Context(), "none", "passing", "", nil),
-		"to maintain":      a.Maintain(t.Context(), "none", true, "", nil),
+		"no name":                           a.AddCheck(t.Context(), servicedef.Check{TTL: 1}, nil),
+		"no interval":                       a.AddCheck(t.Context(), servicedef.Check{Name: "x", HTTP: "http://127.0.0.1"}, nil),
+		"two check types":                   a.AddCheck(t.Context(), servicedef.Check{Name: "x", TTL: 1, TCP: "127.0.0.1:1", Interval: 1}, nil),
+		"invalid status":                    a.AddCheck(t.Context(), servicedef.Check{Name: "x", Status: "fine"}, nil),
+		"no such service":                   a.AddCheck(t.Context(), servicedef.Check{Name: "x", ServiceID: "none", TTL: 1}, nil),
+		"service, no name":                  a.AddService(t.Context(), servicedef.Service{NodeService: api.NodeService{ID: "x"}}, false, nil),
+		"remove an unknown service":         a.RemoveService(t.Context(), "none", nil),
+		"remove an unknown check":           a.RemoveCheck(t.Context(), "none", nil),
+		"renew an unknown check":            a.Update(t.Context(), "none", "passing", "", nil),
+		"maintenance of an unknown service": a.Maintain(t.Context(), "none", true, "", nil),
 	} {
 		if _, ok := errors.AsType[*Refusal](err); !ok {
 			t.Errorf("%s: %v", name, err)

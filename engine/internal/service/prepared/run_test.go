@@ -41,7 +41,7 @@ func (d *datacenter) RoundTrip(r *http.Request) (*http.Response, error) {
 	if name, ok := strings.CutPrefix(r.URL.Path, "/v1/health/service/"); ok {
 		d.asked++
 		if r.Header.Get("X-Consul-Token") != "secret" || r.URL.RawQuery != "stale" {
-			return nil, errors.New("it is not said who asks, and how")
+			return nil, errors.New("the token or the consistency mode was not forwarded")
 		}
 		if name == d.service {
 			answer = []api.ServiceEntry{{Node: api.Node{Node: "there"}}}
@@ -167,7 +167,7 @@ func TestDistances(t *testing.T) {
 		cancel()
 		time.Sleep(measureEvery)
 		if o.Distances(gone); time.Since(begun) != askTime+measureEvery {
-			t.Error("who is gone measured")
+			t.Error("a canceled caller started a measurement")
 		}
 	})
 }

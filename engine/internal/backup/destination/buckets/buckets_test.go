@@ -71,7 +71,7 @@ func cutAnywhere(t *testing.T, srv *server, s destination.Store) {
 	}
 	all, whole := srv.bytes(), 0
 	if all < len(file) {
-		t.Fatalf("%d bytes passed, and the file has %d", all, len(file))
+		t.Fatalf("sent %d bytes, want at least %d", all, len(file))
 	}
 	const steps = 8
 	for i := range steps {
@@ -84,7 +84,7 @@ func cutAnywhere(t *testing.T, srv *server, s destination.Store) {
 			limit = all - 1
 		}
 		if err := write(limit); err == nil {
-			t.Errorf("cut off after %d of %d bytes, it says that all is well", limit, all)
+			t.Errorf("Write succeeded although interrupted after %d of %d bytes", limit, all)
 		}
 		srv.reset(-1, nil)
 		files, err := s.List(t.Context())
@@ -96,11 +96,11 @@ func cutAnywhere(t *testing.T, srv *server, s destination.Store) {
 		}
 		whole++
 		if err := s.Read(t.Context(), "a.snap", destinationtest.Same(file)); err != nil {
-			t.Errorf("cut off after %d of %d bytes, it leaves %v: %v", limit, all, files, err)
+			t.Errorf("an upload interrupted after %d of %d bytes left %v: %v", limit, all, files, err)
 		}
 	}
 	if whole > 1 {
-		t.Errorf("%d of %d uploads that were cut off are whole: they were not cut", whole, steps)
+		t.Errorf("%d of %d uploads completed: the interruption had no effect", whole, steps)
 	}
 }
 
@@ -110,8 +110,8 @@ func refused(t *testing.T, srv *server) {
 		name, want string
 		b          options.Backup
 	}{
-		{"a bucket that is not there", srv.missing, srv.backup("nowhere")},
-		{"credentials that it does not know", srv.denied, func() options.Backup {
+		{"missing bucket", srv.missing, srv.backup("nowhere")},
+		{"unknown credentials", srv.denied, func() options.Backup {
 			b := srv.backup("backups")
 			b.CredentialsFile = srv.stranger
 			return b

@@ -45,7 +45,7 @@ func TestMain(m *testing.M) {
 	code := m.Run()
 	machine.Close()
 	if n := asked.Load(); n > 0 {
-		fmt.Fprintf(os.Stderr, "the machine was asked for credentials %d times\n", n)
+		fmt.Fprintf(os.Stderr, "the metadata stub received %d requests, want 0\n", n)
 		code = 1
 	}
 	os.Exit(code)

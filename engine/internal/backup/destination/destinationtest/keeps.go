@@ -28,7 +28,7 @@ func Same(want []byte) func(io.Reader) error {
 	return func(r io.Reader) error {
 		got, err := io.ReadAll(r)
 		if err == nil && !bytes.Equal(got, want) {
-			err = errors.New("it reads back otherwise")
+			err = errors.New("the contents differ")
 		}
 		return err
 	}
@@ -41,7 +41,7 @@ func Keeps(t *testing.T, s destination.Store) {
 		t.Helper()
 		files, err := s.List(t.Context())
 		if err != nil || len(files) != len(want) {
-			t.Fatalf("there are %v, %v; want %v", files, err, want)
+			t.Fatalf("List() = %v, %v; want %v", files, err, want)
 		}
 		for i, f := range files {
 			if f.Name != want[i] || f.Size != 5 {
@@ -58,23 +58,23 @@ func Keeps(t *testing.T, s destination.Store) {
 	}
 	names("a.snap", "b.snap")
 	if err := s.Write(t.Context(), "c.snap", Fill(text, io.ErrUnexpectedEOF), Same(text)); !errors.Is(err, io.ErrUnexpectedEOF) {
-		t.Errorf("a file that was cut off: %v", err)
+		t.Errorf("interrupted write: got %v", err)
 	}
 	damaged := errors.New("damaged")
 	if err := s.Write(t.Context(), "c.snap", Fill(text, nil), func(io.Reader) error { return damaged }); !errors.Is(err, damaged) {
-		t.Errorf("a file that reads back otherwise: %v", err)
+		t.Errorf("write that fails verification: got %v", err)
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := s.Write(ended, "c.snap", Fill(text, nil), Same(text)); !errors.Is(err, context.Canceled) {
-		t.Errorf("a file that nobody wants any more: %v", err)
+		t.Errorf("canceled write: got %v", err)
 	}
 	names("a.snap", "b.snap")
 	if err := s.Read(t.Context(), "b.snap", Same(text)); err != nil {
 		t.Error(err)
 	}
 	if err := s.Read(t.Context(), "c.snap", Same(text)); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("a file that is not there: %v", err)
+		t.Errorf("read of a missing file: got %v", err)
 	}
 	for range 2 { // removing a missing file succeeds too
 		if err := s.Remove(t.Context(), "a.snap"); err != nil {

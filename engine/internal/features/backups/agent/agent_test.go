@@ -80,7 +80,7 @@ func (s *shelf) Write(ctx context.Context, name string, fill func(io.Writer) err
 }
 
 func (s *shelf) Read(context.Context, string, func(io.Reader) error) error {
-	panic("an agent fetches nothing")
+	panic("unexpected call to Read")
 }
 
 func (s *shelf) Remove(_ context.Context, name string) error {
@@ -177,7 +177,7 @@ func TestLeaderBacksUp(t *testing.T) {
 		c.after(30 * time.Minute)
 		c.lead(1)
 		if n := c.after(29 * time.Minute); n != 3 {
-			t.Fatalf("the new leader made one too early: there are %d", n)
+			t.Fatalf("the new leader took a backup too early: %d backups", n)
 		}
 		if n := c.after(2 * time.Minute); n != 4 {
 			t.Fatalf("%d backups when the new leader's first is due", n)
@@ -189,7 +189,7 @@ func TestLeaderBacksUp(t *testing.T) {
 		for i, a := range c.agents {
 			s := a.Status()
 			if names := c.shelf.names(); s.Last == nil || s.Last.Name != names[3] || s.Last.Size != int64(len(c.shelf.files[names[3]])) || s.Count != 4 || s.Failure != nil || s.Next.Sub(s.Last.Begun).Round(time.Second) != time.Hour {
-				t.Errorf("agent %d says %+v of %v", i, s, names)
+				t.Errorf("agent %d reports %+v for %v", i, s, names)
 			}
 		}
 	})
@@ -205,21 +205,21 @@ func TestFailures(t *testing.T) {
 		c.shelf.set(func(s *shelf) { s.err = full })
 		c.after(3 * time.Hour)
 		if s := c.agents[0].Status(); !errors.Is(s.Failure, full) || s.Last == nil || s.Last.Name != last[0] {
-			t.Errorf("while the destination is full the leader says %+v", s)
+			t.Errorf("leader's status with a full destination: %+v", s)
 		}
 		if s := c.agents[1].Status(); !errors.Is(s.Failure, full) {
-			t.Errorf("and its follower %+v", s)
+			t.Errorf("follower's status with a full destination: %+v", s)
 		}
 		// A backup that fails verification is discarded, and the last good one is kept.
 		c.shelf.set(func(s *shelf) { s.err, s.damage = nil, true })
 		c.after(3 * time.Hour)
 		if s := c.agents[0].Status(); !errors.Is(s.Failure, backup.ErrDamaged) || !slices.Equal(c.shelf.names(), last) {
-			t.Errorf("after damage there are %v, and the leader says %+v", c.shelf.names(), s)
+			t.Errorf("after corruption: archives %v, status %+v", c.shelf.names(), s)
 		}
 		c.shelf.set(func(s *shelf) { s.damage = false })
 		c.after(time.Hour)
 		if s := c.agents[0].Status(); s.Failure != nil || len(c.shelf.names()) != 1 || slices.Equal(c.shelf.names(), last) {
-			t.Errorf("once it is mended there are %v, and the leader says %+v", c.shelf.names(), s)
+			t.Errorf("after recovery: archives %v, status %+v", c.shelf.names(), s)
 		}
 	})
 }
@@ -232,21 +232,21 @@ func TestGivenUp(t *testing.T) {
 		c.lead(0)
 		c.after(time.Second)
 		if s := c.agents[0].Status(); s.Running.IsZero() {
-			t.Fatalf("it does not say that it runs: %+v", s)
+			t.Fatalf("status does not show a running backup: %+v", s)
 		}
 		c.lead(-1)
 		c.after(time.Second)
 		if s := c.agents[0].Status(); !s.Running.IsZero() || s.Failure != nil {
-			t.Errorf("it goes on without leadership: %+v", s)
+			t.Errorf("status after losing leadership: %+v", s)
 		}
 		c.lead(1)
 		c.after(silence + time.Second)
 		if s := c.agents[1].Status(); !s.Running.IsZero() || s.Failure == nil || !strings.Contains(s.Failure.Error(), "no progress for 5m") {
-			t.Errorf("after a long silence: %+v", s)
+			t.Errorf("status after the destination stalled: %+v", s)
 		}
 		close(c.shelf.hangs)
 		if n := c.after(2 * time.Minute); n != 1 {
-			t.Errorf("%d backups soon after it answered again", n)
+			t.Errorf("%d backups after the destination recovered, want 1", n)
 		}
 	})
 }

@@ -32,9 +32,9 @@ func TestDue(t *testing.T) {
 		in   time.Duration // negative: it is overdue
 	}{
 		{"an hour after the newest", begun(0.25, 1, 3), 45 * time.Minute},
-		{"at once after a long time without a leader", begun(5, 6), -4 * time.Hour},
+		{"overdue after a long time without a leader", begun(5, 6), -4 * time.Hour},
 		{"a clock that is a little ahead", begun(-0.05, 1), 63 * time.Minute},
-		{"one from next week stops nothing", begun(-200, 2), -time.Hour},
+		{"an archive dated in the future is ignored", begun(-200, 2), -time.Hour},
 	} {
 		if got := due(tc.all, time.Hour, noon).Sub(noon); got != tc.in {
 			t.Errorf("%s: due in %v, want %v", tc.name, got, tc.in)
@@ -60,7 +60,7 @@ func TestExpired(t *testing.T) {
 		{"fewer than the count", begun(1, 2), 3, 0, 0, 0},
 		{"young ones stay beyond the count", begun(1, 2, 3, 4, 5), 1, 3 * time.Hour, 0, 3},
 		{"old ones stay within the count", begun(100, 200, 300), 3, time.Hour, 0, 0},
-		{"not those of a clock that was wrong, nor others for them", begun(-300, -200, 1, 2), 1, 0, 2, 1},
+		{"archives dated in the future neither expire nor count", begun(-300, -200, 1, 2), 1, 0, 2, 1},
 		{"never the last good one", begun(1, 2, 3), 1, 0, 2, 1},
 		{"not because the clock jumped ahead", begun(0, 1, 9000, 9001, 9002), 1, 24 * time.Hour, 0, 0},
 		{"nothing", nil, 1, 0, 0, 0},
@@ -71,11 +71,11 @@ func TestExpired(t *testing.T) {
 		}
 		got := expired(tc.all, options.Backup{Interval: "1h", RetainCount: tc.count, RetainAge: tc.age.String()}, good, noon)
 		if len(got) != tc.want {
-			t.Errorf("%s: %d go, want %d: %v", tc.name, len(got), tc.want, got)
+			t.Errorf("%s: %d expired, want %d: %v", tc.name, len(got), tc.want, got)
 		}
 		for _, k := range got {
 			if k.Name == good {
-				t.Errorf("%s: the one that is known to be good goes", tc.name)
+				t.Errorf("%s: the last good archive expired", tc.name)
 			}
 		}
 	}
@@ -104,7 +104,7 @@ func TestArchives(t *testing.T) {
 	prefix := backup.NamePrefix("orders", "6f2d1c9e-7a53-4c1e-9a55-0f5b3d1c2e4f")
 	mine := backup.Name(prefix, noon)
 	if want := "orders-6f2d1c9e-20261222T120000Z.snap"; mine != want {
-		t.Fatalf("the name is %s, and %s in the documents", mine, want)
+		t.Fatalf("name = %s, want %s as documented", mine, want)
 	}
 	var files []destination.File
 	for _, name := range []string{
