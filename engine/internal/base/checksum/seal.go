@@ -1,8 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package checksum ends a file with the sum of all that is before it, in a way that gzip passes over: who reads to the
-// end without an error has every bit as it was written.
+// Package seal appends a checksum of all preceding bytes to a gzip file, in a form that gzip ignores. If a Reader
+// reaches EOF without an error, every bit of the file is intact.
 package checksum
 
 import (
@@ -14,45 +14,44 @@ import (
 	"io"
 )
 
-// The seal is the last 58 bytes of a file, a gzip member of its own:
+// The seal is the last 58 bytes of a file, and is an empty gzip member:
 //
 //	┌────────────────────────────┬─────────┬────────────────────┬──────────┬───────┬────────┐
 //	│ 1f 8b 08 04 00000000 00 ff │ 36 0    │ "HF" 32 0 SHA-256  │ 03 00    │ CRC32 │ length │
 //	│ header with extra field    │ its size│ of all before      │ no bytes │ 0     │ 0      │
 //	└────────────────────────────┴─────────┴────────────────────┴──────────┴───────┴────────┘
 //
-// gzip's own sum covers what comes out of it, and neither its header nor the bits
-// that fill up a byte.
+// The CRC of gzip is not sufficient: it covers the decompressed data, but neither the header nor the padding bits.
 const (
 	head = "\x1f\x8b\x08\x04\x00\x00\x00\x00\x00\xff\x24\x00HF\x20\x00"
 	tail = "\x03\x00\x00\x00\x00\x00\x00\x00\x00\x00"
-	// Size is that of a seal in bytes.
+	// Size is the length of a seal in bytes.
 	Size = len(head) + sha256.Size + len(tail)
 )
 
-// Of is the seal of what has the SHA-256 sum.
+// Of returns the seal for contents with the given SHA-256 sum.
 func Of(sum []byte) []byte {
 	return append(append([]byte(head), sum...), tail...)
 }
 
 var (
-	// ErrDamaged: the seal is missing, or is that of other contents.
+	// ErrDamaged means that the seal is missing or does not match the contents.
 	ErrDamaged = errors.New("the archive is corrupt")
-	// ErrCut is what ErrDamaged is where there is no seal.
+	// ErrCut means that the seal is missing. It wraps ErrDamaged.
 	ErrCut = fmt.Errorf("%w: it is truncated, or has trailing data", ErrDamaged)
 )
 
-// Reader reads what is before the seal. Where others have io.EOF it has
-// ErrDamaged unless the seal is there and right.
+// Reader reads the contents that precede the seal. At the end it returns io.EOF if the seal is valid, and ErrDamaged
+// otherwise.
 type Reader struct {
 	r    io.Reader
 	hash hash.Hash
 	buf  []byte
-	held []byte // read and not given out, in buf: the last Size bytes may be the seal
-	end  error  // of r
+	held []byte // the part of buf that was not returned yet; its last Size bytes may be the seal
+	end  error  // the error from r, including io.EOF
 }
 
-// NewReader returns a reader of what is sealed in r.
+// NewReader returns a Reader for the sealed file in r.
 func NewReader(r io.Reader) *Reader {
 	return &Reader{r: r, hash: sha256.New(), buf: make([]byte, 64<<10)}
 }
@@ -81,7 +80,7 @@ func (u *Reader) Read(b []byte) (int, error) {
 	return 0, io.EOF
 }
 
-// Failed is what reading ended with, where that was not the end.
+// Failed returns the underlying reader's error, or nil if there was no error other than io.EOF.
 func (u *Reader) Failed() error {
 	if errors.Is(u.end, io.EOF) {
 		return nil
@@ -89,7 +88,7 @@ func (u *Reader) Failed() error {
 	return u.end
 }
 
-// Is tells the last Size bytes of what is sealed from others, whether the sum is right or not.
+// Is reports whether end has the form of a seal. It does not verify the checksum.
 func Is(end []byte) bool {
 	return len(end) == Size && bytes.HasPrefix(end, []byte(head)) && bytes.HasSuffix(end, []byte(tail))
 }

@@ -16,13 +16,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 )
 
-// A leaderLog is a leader's log over a disk in memory, in a synctest bubble.
+// A leaderLog is a leader's log on an in-memory disk. It must be used in a synctest bubble.
 type leaderLog struct {
 	*AheadLog
 	disk *vfstest.Stall
 }
 
-// term is the leader's.
+// term is the leader's term.
 const term = 7
 
 func newLeaderLog(t *testing.T, voters ...raft.ServerID) *leaderLog {
@@ -40,7 +40,7 @@ func newLeaderLog(t *testing.T, voters ...raft.ServerID) *leaderLog {
 	return l
 }
 
-// vote says who votes, as StoreLogs does with the first append of a term, and the first after a change of servers.
+// vote sets the voters, as StoreLogs does on the first append of a term and after a configuration change.
 func (l *leaderLog) vote(voters ...raft.ServerID) {
 	var servers []raft.Server
 	for _, id := range voters {
@@ -57,19 +57,19 @@ func (l *leaderLog) close(t *testing.T) {
 	}
 }
 
-// Rules 15 to 17 of the failover log: when a follower's answer reaches raft. The leader's disk hangs, and answers come, one
-// after the other.
+// Rules 15 to 17 of the failover log define when a follower's acknowledgement may reach raft. Here the leader's disk
+// hangs while acknowledgements arrive one at a time.
 //
-// Seen to fail with answers that are not held, with a majority that the leader itself is counted in, with one
-// that nonvoters are counted in, and with voters that stay known while the servers change.
+// The test fails if acknowledgements are not held, if the majority counts the leader or non-voters, or if the voters
+// stay known during a configuration change.
 func TestAnswersAreHeld(t *testing.T) {
 	three, five := []raft.ServerID{"a", "b", "c"}, []raft.ServerID{"a", "b", "c", "d", "e"}
 	for name, tc := range map[string]struct {
 		voters  []raft.ServerID
-		answers []raft.ServerID // for the newest entry, but for those in older
-		older   bool            // the first answer is for the entry before
-		changes bool            // the servers do, meanwhile
-		heard   int             // answers that raft hears before the disk is back
+		answers []raft.ServerID // servers that acknowledge the newest entry, in order
+		older   bool            // the first acknowledgement is for the previous entry instead
+		changes bool            // the configuration changes meanwhile
+		heard   int             // acknowledgements that reach raft before the disk recovers
 	}{
 		"one of three":                      {voters: three, answers: []raft.ServerID{"b"}},
 		"all others of three":               {voters: three, answers: []raft.ServerID{"b", "c"}, heard: 2},
@@ -139,10 +139,10 @@ func TestHeldAnswersEnd(t *testing.T) {
 	})
 }
 
-// Rule 16: a leader appends ahead of its disk, but where raft would believe in the entry without an answer: a change of
-// the servers, and a server that votes alone. A follower never does.
+// Rule 16: a leader's append returns before it is durable, unless raft would act on the entry without an
+// acknowledgement: for a configuration change, and on the only voter. A follower always waits for its disk.
 //
-// Seen to fail with each of the three.
+// The test fails if any of these three conditions is removed.
 func TestWhoAppendsAhead(t *testing.T) {
 	for name, tc := range map[string]struct {
 		servers int
@@ -161,7 +161,7 @@ func TestWhoAppendsAhead(t *testing.T) {
 				for id, l := range c.logs {
 					last, _ := l.LastIndex()
 					l.disk.Hang(vfstest.Match{Kind: vfstest.Disk}, vfstest.Before)
-					stored := make(chan error, 1) // one, by the append
+					stored := make(chan error, 1) // receives the append's result
 					go func() {
 						stored <- l.StoreLog(&raft.Log{Index: last + 1, Term: c.rafts[id].CurrentTerm(), Type: tc.entry})
 					}()
@@ -179,7 +179,7 @@ func TestWhoAppendsAhead(t *testing.T) {
 	}
 }
 
-// rafts is a cluster of raft alone, over logs that its leader is ahead of.
+// rafts is a cluster of bare raft instances, each with a leaderLog.
 type rafts struct {
 	rafts map[raft.ServerID]*raft.Raft
 	logs  map[raft.ServerID]*leaderLog
@@ -219,7 +219,7 @@ func newRafts(t *testing.T, n int) *rafts {
 	return c
 }
 
-// leader waits until there is one that everybody follows.
+// leader waits until all servers follow the same leader, and returns it.
 func (c *rafts) leader() raft.ServerID {
 	for range 1000 {
 		time.Sleep(100 * time.Millisecond)

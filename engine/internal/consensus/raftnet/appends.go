@@ -21,7 +21,8 @@ import (
 //
 // Heartbeats, votes and snapshots use raft's protocol, as do appends to a server that supports no other.
 
-// legacyFor is how long a server that supports only raft's protocol is not offered ours. It may be upgraded meanwhile.
+// legacyFor is how long appends fall back to raft's protocol after a server has rejected the append protocol. The
+// server may be upgraded meanwhile.
 const legacyFor = 10 * time.Second
 
 // appendConns are a transport's connections for appends.

@@ -33,7 +33,7 @@ func sampleAppended() *raft.AppendEntriesResponse {
 	return &raft.AppendEntriesResponse{RPCHeader: raftnettest.Header("b"), Term: 5, LastLog: 302, Success: true, NoRetryBackoff: true}
 }
 
-// TestAppendsOnTheWire: the bytes stay what they are, and a field that a later raft adds is not dropped in silence.
+// The wire format is stable, and a field that a later raft version adds is not silently dropped.
 func TestAppendsOnTheWire(t *testing.T) {
 	req, resp := sampleAppend(5), sampleAppended()
 	for _, whole := range []any{*req, req.RPCHeader, *req.Entries[0], *resp} {
@@ -74,8 +74,8 @@ func FuzzAppend(f *testing.F) {
 type appendee struct {
 	*voter
 	dials   int
-	refusal error // of each dial
-	damages bool  // the way flips a bit
+	refusal error // returned by every dial, if set
+	damages bool  // the connection flips a bit in each write
 }
 
 type damaging struct{ net.Conn }
@@ -105,7 +105,7 @@ func withAppendee(t *testing.T, story func(*testing.T, *appendee)) {
 	})
 }
 
-// begin sends an append, and returns what raft's main loop gets of it and where the answer will be.
+// begin sends an append. It returns the request as raft's main loop receives it, and a channel for the response.
 func (a *appendee) begin(term uint64) (*raft.RPC, <-chan raft.RPCResponse) {
 	out := make(chan raft.RPCResponse, 1)
 	go func() {
@@ -116,7 +116,7 @@ func (a *appendee) begin(term uint64) (*raft.RPC, <-chan raft.RPCResponse) {
 	return rpc, out
 }
 
-// arrives checks that an append and its answer arrive whole, after so many dials in all.
+// arrives checks that an append and its response arrive intact, and that the total number of dials is as given.
 func (a *appendee) arrives(t *testing.T, dials int) {
 	t.Helper()
 	rpc, answer := a.begin(5)
@@ -152,7 +152,7 @@ func TestAppendsForAnOlderServer(t *testing.T) {
 	})
 }
 
-// An answer that comes after the leader gave up is never taken for that of the next append.
+// A response that arrives after the leader's timeout is never mistaken for the response to the next append.
 func TestAppendAnsweredLate(t *testing.T) {
 	withAppendee(t, func(t *testing.T, a *appendee) {
 		rpc, answer := a.begin(5)
@@ -175,7 +175,8 @@ func TestAppendDamagedOnItsWay(t *testing.T) {
 	})
 }
 
-// An append of a newer term is heard of at once, and no heartbeat of the old leader passes while raft has it.
+// An append of a newer term updates the known leader immediately, and the old leader's heartbeats are held back while
+// raft processes it.
 func TestAppendOfANewerTerm(t *testing.T) {
 	withAppendee(t, func(t *testing.T, a *appendee) {
 		a.begin(6)

@@ -15,14 +15,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftnet/raftnettest"
 )
 
-// voter is one server's transport, b's, whose raft is played by the test.
-// Whatever it sends comes back to itself, as if from the server named.
+// voter is the transport of server b, with the test acting as its raft. Every request that it sends loops back to it,
+// as if from the server named in the header.
 type voter struct {
 	*Transport
 	term    atomic.Uint64
 	leader  atomic.Value // raft.ServerID
 	stalls  atomic.Bool
-	passing chan raft.RPC // heartbeats that pass raft's main loop; unbuffered
+	passing chan raft.RPC // heartbeats that bypass raft's main loop; unbuffered
 }
 
 const testLease = time.Second
@@ -44,7 +44,7 @@ func newVoter() *voter {
 
 func (a *voter) close() { _ = a.Close(); a.CloseStreams() }
 
-// heartbeat sends one, and returns where the answer will be: whether it was a success.
+// heartbeat sends a heartbeat, and returns a channel that reports whether it succeeded.
 func (a *voter) heartbeat(from string, term uint64) <-chan bool {
 	out := make(chan bool, 1)
 	go func() {
@@ -55,7 +55,7 @@ func (a *voter) heartbeat(from string, term uint64) <-chan bool {
 	return out
 }
 
-// vote asks for one, and returns where the answer will be.
+// vote requests a vote, and returns a channel that reports whether it was granted.
 func (a *voter) vote(from string, term uint64, transfer bool) <-chan bool {
 	out := make(chan bool, 1)
 	go func() {
@@ -66,7 +66,8 @@ func (a *voter) vote(from string, term uint64, transfer bool) <-chan bool {
 	return out
 }
 
-// next is what raft is given by now: by its main loop, or past it. Nil for nothing.
+// next returns the pending request for raft's main loop, or the heartbeat that bypasses the loop. Both are nil if
+// nothing is pending.
 func (a *voter) next() (loop, past *raft.RPC) {
 	synctest.Wait()
 	select {
@@ -79,13 +80,13 @@ func (a *voter) next() (loop, past *raft.RPC) {
 	}
 }
 
-// A heartbeat passes raft's main loop where it changes nothing, and there only:
-// raft would write another term beside that loop.
+// A heartbeat bypasses raft's main loop only if it changes nothing. Otherwise raft would write a new term concurrently
+// with that loop.
 func TestHeartbeatPasses(t *testing.T) {
 	for name, tc := range map[string]struct {
 		from   string
 		term   uint64
-		leader raft.ServerID // that raft follows, in term 5
+		leader raft.ServerID // the leader that raft follows in term 5
 		passes bool
 	}{
 		"of the leader":     {"a", 5, "a", true},
@@ -117,14 +118,13 @@ func TestHeartbeatPasses(t *testing.T) {
 	}
 }
 
-// A server whose vote is asked for tells no leader that it is followed before
-// it has answered: the lease of that leader would count on it, and the vote is
-// given right after. Raft's disk may hang meanwhile, with the newer term half written.
+// While a vote request is pending, a server acknowledges no heartbeat: the old leader would extend its lease just
+// before the vote is granted. Raft's disk may hang meanwhile, with the newer term partly written.
 func TestNoHeartbeatDuringVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newVoter()
 		defer a.close()
-		time.Sleep(withMargin(testLease)) // of a fresh start
+		time.Sleep(withMargin(testLease)) // votes are delayed after a start
 		granted := a.vote("c", 6, false)
 		vote, _ := a.next()
 		if vote == nil {
@@ -150,9 +150,9 @@ func TestNoHeartbeatDuringVote(t *testing.T) {
 	})
 }
 
-// Raft stands for election when its patience is over, and no request says so.
-// It asks for pre-votes first, which waits for a heartbeat that is passing: that one
-// may write the old term yet, and the election a newer one.
+// Raft starts an election on its own timer, without a request that the transport could intercept. It requests pre-votes
+// first, so these wait for any heartbeat that is bypassing the main loop. Otherwise that heartbeat could write the old
+// term after the election has written a newer one.
 func TestPreVoteWaitsForHeartbeat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newVoter()
@@ -179,9 +179,8 @@ func TestPreVoteWaitsForHeartbeat(t *testing.T) {
 	})
 }
 
-// A server that was restarted does not know which leader it told that it
-// follows. It votes for nobody until that one's lease is over, unless the leader
-// gives its place away.
+// A restarted server does not know which leader it has acknowledged. It delays its votes until any lease has expired,
+// except in a leadership transfer.
 func TestNoVoteAfterStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newVoter()

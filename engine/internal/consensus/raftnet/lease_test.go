@@ -21,7 +21,7 @@ func TestLease(t *testing.T) {
 	l.setVoters([]raft.ServerID{"a", "b", "c"})
 	l.acked("b", 3, ago(40), 10)
 	l.acked("c", 3, ago(90), 10)
-	l.acked("b", 3, ago(60), 9) // an older answer that comes late
+	l.acked("b", 3, ago(60), 9) // an older acknowledgement that arrives late
 	l.acked("x", 3, now, 10)    // not a voter
 	if got := l.since(3, now); !got.Equal(ago(40)) {
 		t.Errorf("the majority is from %v ago", now.Sub(got))
@@ -33,14 +33,14 @@ func TestLease(t *testing.T) {
 	if got := l.since(4, now); !got.Equal(ago(10)) {
 		t.Errorf("term 4: %v ago", now.Sub(got))
 	}
-	l.acked("b", 3, now, 11) // of a term that is over
+	l.acked("b", 3, now, 11) // from an earlier term
 	l.setVoters([]raft.ServerID{"a", "b", "c", "d", "e"})
 	if !l.since(4, now).IsZero() {
 		t.Error("two of five are a majority")
 	}
 }
 
-// TestNearest: as many are asked as a majority needs, those that answer fast.
+// nearest returns the fastest voters, and only as many as a majority needs.
 func TestNearest(t *testing.T) {
 	for name, test := range map[string]struct {
 		voters []raft.ServerID

@@ -90,8 +90,8 @@ func (t *Transport) preVote(rpc raft.RPC, req *raft.RequestPreVoteRequest) {
 	}
 }
 
-// awaitLeaderLoss waits until raft gives up on its leader in the first round. It returns false as soon as the leader is
-// heard, or if there is no such round.
+// awaitLeaderLoss waits until raft gives up on its leader in the first round. It returns false as soon as the leader
+// makes contact, or if no first round is in progress.
 func (t *Transport) awaitLeaderLoss() (round time.Time, lost bool) {
 	round, ok := t.firstRound()
 	for latest := round; ok && latest.Equal(round); latest, ok = t.firstRound() {

@@ -33,9 +33,8 @@ func newLocalTransport(t *testing.T) *raft.NetworkTransport {
 	return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: localStream{ln}, MaxPool: 2, Timeout: 10 * time.Second})
 }
 
-// A request to stand for election is handed on at once or refused, and never
-// kept: raft would heed it when its disk is back, and depose whoever leads by
-// then. Seen to fail with the request queued like the others.
+// A TimeoutNow request is delivered promptly or refused, never queued. Otherwise raft would act on it after its disk
+// recovers, and depose the current leader. The test fails if the request is queued like the others.
 func TestStand(t *testing.T) {
 	var stalled atomic.Bool
 	heard := make(chan struct{}, 1) // one is enough
@@ -66,8 +65,8 @@ func TestStand(t *testing.T) {
 	refused("every disk hangs")
 	stalled.Store(false)
 
-	// Something waits for the loop already, and a newer leader is heard of.
-	appended := make(chan error, 1) // one answer
+	// An append from a newer leader is already waiting for the main loop.
+	appended := make(chan error, 1) // one response
 	go func() {
 		appended <- peer.AppendEntries("b", inner.LocalAddr(), &raft.AppendEntriesRequest{
 			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("a"), Addr: []byte("127.0.0.1:1")}, Term: 7, PrevLogEntry: 1,
@@ -79,7 +78,7 @@ func TestStand(t *testing.T) {
 	}
 	refused("another request waits")
 
-	// The loop is back: it gets what waited, and no request to stand.
+	// The main loop resumes. It receives the waiting append, and no TimeoutNow request.
 	rpc := <-tr.Consumer()
 	if _, ok := rpc.Command.(*raft.AppendEntriesRequest); !ok {
 		t.Fatalf("the loop got %T", rpc.Command)
@@ -102,7 +101,7 @@ func TestStand(t *testing.T) {
 	}
 }
 
-// A node whose disks all hang asks for no votes: it could not lead.
+// A node whose disks all hang requests no votes, because it could not lead.
 func TestStalledNodeAsksForNoVotes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newVoter()
@@ -118,7 +117,7 @@ func TestStalledNodeAsksForNoVotes(t *testing.T) {
 		} {
 			asked := make(chan error, 1)
 			go func() { asked <- ask() }()
-			time.Sleep(testLease) // of a fresh start
+			time.Sleep(testLease) // votes are delayed after a start
 			synctest.Wait()
 			select {
 			case err := <-asked:

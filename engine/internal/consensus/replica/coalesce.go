@@ -37,11 +37,11 @@ type coalescer struct {
 		commands  int         // of waiting
 		express   *entry      // nil if no command is in it
 		overtook  bool        // the last entry that was launched was an express entry
-		contended int         // how many more entries are launched before new ones have their full size again
+		contended int         // the number of launches until new entries have their full size again
 		inFlight  []*entry    // passed to raft, not completed
 		futures   []proposal  // for listen
 		launching bool        // a submitter is about to call launchLocked
-		launched  time.Time   // the newest entry
+		launched  time.Time   // when the newest entry was launched
 		timer     *time.Timer // calls launchLocked when the next entry is due; nil unless it is running
 		closed    bool
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
-// unanswered is a future that raft left in its queue when it ended.
+// unanswered is a future that raft left in its queue when it shut down.
 type unanswered struct{ never chan struct{} }
 
 func (f unanswered) Error() error  { <-f.never; return nil }
@@ -48,7 +48,7 @@ func TestReapAfterRaft(t *testing.T) {
 		c.Serve(submitter{t, co})
 		synctest.Wait()
 		co.close()
-		close(stop) // raft has ended
+		close(stop) // raft has shut down
 		synctest.Wait()
 		select {
 		case <-reaped:

@@ -16,7 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// passOn brings a consistent read to the leader as a server does that is in a term. The answer goes to the call that it returns.
+// passOn forwards a consistent read to the leader, with the confirmation of server id in the given term. The returned
+// call receives the reply.
 func (l *led) passOn(id string, term uint64) *forward.Call {
 	c := l.calls.Read(&kv.Query{Kind: kv.QueryGet, Key: "k"}, contract.Consistent, time.Minute)
 	c.Confirm(term, id)
@@ -25,7 +26,8 @@ func (l *led) passOn(id string, term uint64) *forward.Call {
 	return c
 }
 
-// TestVouchedRead: a leader answers a consistent read without asking anybody where who passes it on is a majority with it, and in its term.
+// A leader serves a consistent read without a round trip if the forwarding server is in the same term and the two form
+// a majority.
 func TestVouchedRead(t *testing.T) {
 	bubble(t, func(t *testing.T, l *led) {
 		l.elect()
@@ -63,7 +65,8 @@ func TestVouchedRead(t *testing.T) {
 	})
 }
 
-// TestNoVouchedReadAfterVote: a leader that has voted for the next one answers no read, though a server that knows of none yet vouches for it.
+// A leader that has voted for its successor serves no read, even with the confirmation of a server that is still in the
+// old term.
 func TestNoVouchedReadAfterVote(t *testing.T) {
 	bubble(t, func(t *testing.T, l *led) {
 		l.elect()

@@ -34,7 +34,7 @@ type led struct {
 	*Replica
 	sessions *session.Manager
 	peer     *raft.NetworkTransport
-	gate     chan struct{} // depth 1; full while the state machine shall not go on
+	gate     chan struct{} // depth 1; the state machine blocks while it is full
 
 	mu   sync.Mutex
 	hold func(command any) bool
@@ -51,7 +51,7 @@ func (l *led) Apply(e *raft.Log) any {
 func (l *led) Snapshot() (raft.FSMSnapshot, error) { return (&fsm{l.Replica}).Snapshot() }
 func (l *led) Restore(in io.ReadCloser) error      { return (&fsm{l.Replica}).Restore(in) }
 
-// newLed starts raft; elect has it lead. Both in a bubble.
+// newLed starts raft. Call elect to make it the leader. Both must run in a synctest bubble.
 func newLed(t *testing.T) *led {
 	t.Helper()
 	a, b := raftnettest.NewPipes("a"), raftnettest.NewPipes("b")
@@ -77,7 +77,7 @@ func newLed(t *testing.T) *led {
 	if err := raft.BootstrapCluster(rc, logs, logs, snaps, r.trans, servers); err != nil {
 		t.Fatal(err)
 	}
-	err := logs.StoreLog(&raft.Log{Index: 2, Term: 1, Data: kv.AppendBatchHeader(nil)}) // of an earlier leader
+	err := logs.StoreLog(&raft.Log{Index: 2, Term: 1, Data: kv.AppendBatchHeader(nil)}) // from an earlier leader
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +89,7 @@ func newLed(t *testing.T) *led {
 	return l
 }
 
-// agree plays b.
+// agree acts as server b.
 func (l *led) agree() {
 	for {
 		select {
@@ -122,17 +122,17 @@ func agreeTo(rpc raft.RPC) {
 	}
 }
 
-// holdBack has b leave unanswered, from here on, what match says.
+// holdBack makes b withhold its responses to the matching requests from now on.
 func (l *led) holdBack(match func(command any) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.hold = match
 }
 
-// release answers what was held back, and returns how many requests that were.
+// release responds to the held requests, and returns their number.
 func (l *led) release() int { return l.releaseFirst(math.MaxInt) }
 
-// releaseFirst is release for the oldest of them.
+// releaseFirst is like release, but responds only to the oldest requests, up to the given number.
 func (l *led) releaseFirst(most int) int {
 	l.mu.Lock()
 	most = min(most, len(l.held))
@@ -173,7 +173,7 @@ func (l *led) stop(t *testing.T) {
 	l.wg.Wait()
 }
 
-// read starts a read and returns where its answer will be: whether there was one.
+// read starts a read, and returns a channel that reports whether it succeeded.
 func (l *led) read(consistency contract.Consistency) <-chan bool {
 	out := make(chan bool, 1)
 	go func() {
@@ -183,7 +183,7 @@ func (l *led) read(consistency contract.Consistency) <-chan bool {
 	return out
 }
 
-// answered tells whether a read has its answer by now.
+// answered reports whether a read has succeeded by now.
 func answered(read <-chan bool) bool {
 	synctest.Wait()
 	select {
@@ -197,7 +197,7 @@ func answered(read <-chan bool) bool {
 func isAppend(command any) bool { _, ok := command.(*raft.AppendEntriesRequest); return ok }
 func isStand(command any) bool  { _, ok := command.(*raft.TimeoutNowRequest); return ok }
 
-// bubble runs a test with a partition that is made in its bubble.
+// bubble runs a test with a new replica in a synctest bubble.
 func bubble(t *testing.T, test func(t *testing.T, l *led)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -207,8 +207,7 @@ func bubble(t *testing.T, test func(t *testing.T, l *led)) {
 	})
 }
 
-// What earlier leaders committed may not be applied yet when a server is
-// elected: it serves no read before.
+// A new leader serves no read until it has applied the entries that earlier leaders committed.
 func TestReadsWaitForEarlierTerms(t *testing.T) {
 	bubble(t, func(t *testing.T, l *led) {
 		l.gate <- struct{}{}
@@ -224,13 +223,13 @@ func TestReadsWaitForEarlierTerms(t *testing.T) {
 	})
 }
 
-// A follower may turn away right after it answered. So a consistent read counts
-// no answer to what was sent before the read began, although raft does.
+// A follower may switch to another leader right after it responds. A consistent read therefore counts only responses to
+// requests that were sent after the read started, unlike raft's own check.
 func TestConsistentReadAsksAnew(t *testing.T) {
 	bubble(t, func(t *testing.T, l *led) {
 		l.elect()
 		l.holdBack(isAppend)
-		time.Sleep(ledLease / 2) // a heartbeat is on its way
+		time.Sleep(ledLease / 2) // a heartbeat is in flight
 		synctest.Wait()
 		before := len(l.held)
 		read := l.read(contract.Consistent)
@@ -251,7 +250,8 @@ func TestConsistentReadAsksAnew(t *testing.T) {
 	})
 }
 
-// A server that has voted for the next leader answers no consistent read, though the followers that it asks know of none yet.
+// A server that has voted for the next leader serves no consistent read, even if its followers do not know of the new
+// term yet.
 func TestNoReadAfterVote(t *testing.T) {
 	bubble(t, func(t *testing.T, l *led) {
 		l.elect()
@@ -269,8 +269,8 @@ func TestNoReadAfterVote(t *testing.T) {
 	})
 }
 
-// Whoever is told to stand for election may be elected within this leader's
-// lease, so default reads ask a majority from there on.
+// The target of a leadership transfer may be elected during this leader's lease, so a majority confirms default reads
+// from then on.
 func TestDefaultReadsAreConfirmed(t *testing.T) {
 	to := raft.Server{ID: "b", Address: "b"}
 	for name, give := range map[string]func(*led){
@@ -298,7 +298,7 @@ func TestDefaultReadsAreConfirmed(t *testing.T) {
 	}
 }
 
-// A node that stops hands leadership over: it serves no read from there on.
+// A stopping node transfers leadership, and serves no reads from then on.
 func TestReadsEndWithHandOver(t *testing.T) {
 	bubble(t, func(t *testing.T, l *led) {
 		l.elect()
@@ -310,7 +310,7 @@ func TestReadsEndWithHandOver(t *testing.T) {
 		if len(l.held) == 0 {
 			t.Fatal("b was not told to stand")
 		}
-		l.refreshView() // which would have it serve reads again
+		l.refreshView() // must not re-enable reads
 		for _, c := range []contract.Consistency{contract.Default, contract.Consistent} {
 			if answered(l.read(c)) {
 				t.Errorf("a read was answered: %v", c)
@@ -319,8 +319,8 @@ func TestReadsEndWithHandOver(t *testing.T) {
 	})
 }
 
-// A leader whose main loop hangs hears of the next one, and raft does not take
-// note of it. It tells nobody to stand for election any more.
+// A leader whose main loop hangs learns of its successor through the transport, although raft does not. It must then
+// count as a follower, so that it starts no leadership transfer.
 func TestDeposedWhileHung(t *testing.T) {
 	bubble(t, func(t *testing.T, l *led) {
 		l.elect()

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 )
 
-// unreadable is a log of which one entry cannot be read.
+// unreadable is a log with one entry that cannot be read.
 type unreadable struct {
 	*raft.InmemStore
 	entry uint64
@@ -29,7 +29,7 @@ func (u unreadable) GetLog(index uint64, log *raft.Log) error {
 	return u.InmemStore.GetLog(index, log)
 }
 
-// An entry that a disk lost is an error of the start, and no panic.
+// An unreadable entry makes the start fail with an error instead of a panic.
 func TestDamagedLog(t *testing.T) {
 	store := raft.NewInmemStore()
 	for i := range uint64(3) {

@@ -98,9 +98,9 @@ type Replica struct {
 	catchingUp atomic.Bool   // catchUp is running
 
 	transferring  atomic.Bool                // TransferLeader is running
-	deferWrites   atomic.Bool                // it waits for its target to catch up or be elected
+	deferWrites   atomic.Bool                // TransferLeader is waiting for its target to catch up or be elected
 	stalledAt     atomic.Pointer[time.Time]  // when the watchdog last saw this server stalled as leader
-	steppedDownAt atomic.Pointer[time.Time]  // when it last gave way because nothing was committed
+	steppedDownAt atomic.Pointer[time.Time]  // when it last stepped down because nothing was committed
 	commitWait    atomic.Pointer[commitWait] // nil unless this server leads and has uncommitted entries
 
 	// Shutdown signals these in the order of their declaration.

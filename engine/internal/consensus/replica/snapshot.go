@@ -134,7 +134,7 @@ func (r *Replica) replay(ctx context.Context) (m *kv.StateMachine, entries uint6
 		}
 		entries++
 	}
-	// A leader that appeared meanwhile may have replaced entries. And an empty state is no backup.
+	// A leader that appeared meanwhile may have replaced entries, and an empty state is not a useful backup.
 	if r.view.Load().Addr != "" || r.raft.CurrentTerm() != term || m.Index() == 0 {
 		return nil, 0, r.errCatchingUp()
 	}

@@ -173,7 +173,8 @@ func (l *Log) OnSideSince() time.Time {
 	return time.Time{}
 }
 
-// QuerySize asks the file system for the disk's capacity and free space. It may block, and returns zeros on an error.
+// QuerySize queries the file system for the disk's capacity and free space. It may block, and returns zeros on an
+// error.
 func (l *Log) QuerySize() (total, free int64) {
 	size := statfs
 	if s, ok := l.set.cfg.Disks.(sizer); ok {

@@ -29,7 +29,7 @@ const (
 	maxReport = 1 << 20
 )
 
-// Config is what a Surveyor needs.
+// Config configures a Surveyor.
 type Config struct {
 	// Self returns this server's report, and Servers all servers, including this one.
 	Self    func() api.NodeStores

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Which sessions are due at which time.
+// The steps check which sessions are due to expire as time passes and terms change.
 func TestKeeper(t *testing.T) {
 	start := time.Now()
 	heard := map[string]time.Time{"a": start.Add(time.Hour), "b": start}
@@ -26,20 +26,20 @@ func TestKeeper(t *testing.T) {
 	for _, step := range []struct {
 		after time.Duration
 		term  uint64
-		idle  time.Duration // of all timers
+		idle  time.Duration // idle time that all timers report
 		renew string
 		want  []string
 	}{
 		{0, 1, 0, "", nil},
 		{10 * time.Second, 1, 0, "", nil},
 		{11 * time.Second, 1, 0, "", []string{"on b", "on nobody"}},
-		{30 * time.Second, 1, 0, "ttl", []string{"on b", "on nobody"}}, // and again, until the end is applied
+		{30 * time.Second, 1, 0, "ttl", []string{"on b", "on nobody"}}, // still due until the invalidation is applied
 		{60 * time.Second, 1, 0, "", []string{"on b", "on nobody"}},
 		{61 * time.Second, 1, 0, "", []string{"on b", "on nobody", "ttl"}},
-		{62 * time.Second, 2, 0, "", nil}, // another term: all have their full time again
+		{62 * time.Second, 2, 0, "", nil}, // a new term restarts all timeouts
 		{91 * time.Second, 2, 0, "", []string{"on b", "on nobody"}},
 		{93 * time.Second, 2, 0, "", []string{"on b", "on nobody", "ttl"}},
-		{100 * time.Second, 3, 8 * time.Second, "", nil}, // the timers count
+		{100 * time.Second, 3, 8 * time.Second, "", nil}, // the timers' idle time carries over to the new term
 		{103 * time.Second, 3, 11 * time.Second, "", []string{"on b", "on nobody"}},
 		{122 * time.Second, 3, 30 * time.Second, "", []string{"on b", "on nobody"}},
 		{123 * time.Second, 3, 31 * time.Second, "", []string{"on b", "on nobody", "ttl"}},
@@ -56,7 +56,7 @@ func TestKeeper(t *testing.T) {
 			t.Errorf("after %v in term %d: %q are due, want %q", step.after, step.term, got, step.want)
 		}
 	}
-	e.track(e.all[:1]) // the others have ended
+	e.track(e.all[:1]) // the other sessions were invalidated
 	if len(e.mu.until)+len(e.mu.expired) > 0 {
 		t.Errorf("sessions that are gone are remembered: %v, %v", e.mu.until, e.mu.expired)
 	}

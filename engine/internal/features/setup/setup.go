@@ -122,7 +122,7 @@ func (g *Gate) Require(ctx context.Context) error {
 const recordName = "restored"
 
 type record struct {
-	// ClusterID tells this cluster's record from one that was restored with another cluster's archive.
+	// ClusterID distinguishes this cluster's record from one that was restored with another cluster's archive.
 	ClusterID string
 	Indexes   map[string]uint64
 }
@@ -148,7 +148,7 @@ func (g *Gate) RecordRestore(ctx context.Context) error {
 	return res.Refused()
 }
 
-// State returns the state of the setup as the leader has it.
+// State returns the state of the setup, as recent as the leader's.
 func (g *Gate) State(ctx context.Context) (api.Setup, error) {
 	var err error
 	if g.Pending() {

@@ -109,7 +109,7 @@ func TestFailover(t *testing.T) {
 	for _, tc := range []struct {
 		name, request string
 		a, b          behavior
-		at            time.Duration // when a becomes then
+		at            time.Duration // when a's behavior changes to then
 		then          behavior
 		want          string // the beginning of the response
 		within        time.Duration

@@ -94,7 +94,7 @@ func (r *Relay) choose(ctx context.Context, excluded []string) (server string, b
 	return server, best
 }
 
-// probed returns a recent result for a server, waiting for a probe if there is none.
+// probed returns a recent result for a server, and waits for a probe if necessary.
 func (r *Relay) probed(ctx context.Context, server string) probe {
 	for {
 		p, pending := r.cached(server)

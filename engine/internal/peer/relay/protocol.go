@@ -51,7 +51,8 @@ type (
 	accepted    struct{ request, response http.Header }
 )
 
-// Accept prepares a request from an authenticated client node for CallerOf, Retried, Secret and SetFinal. It returns padding.
+// Accept prepares a request from an authenticated client node for CallerOf, Retried, Secret and SetFinal. It echoes the
+// padding header in the response.
 func Accept(w http.ResponseWriter, r *http.Request) *http.Request {
 	if padding, ok := r.Header[paddingHeader]; ok {
 		w.Header()[paddingHeader] = padding

@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// servers answers for each host as a test has it.
+// servers maps each host to the function that handles its requests.
 type servers map[string]func(*http.Request) (*http.Response, error)
 
 // RoundTrip implements http.RoundTripper.
@@ -40,7 +40,7 @@ func says(status int, text string) func(*http.Request) (*http.Response, error) {
 	}
 }
 
-// breaks gets the request, and the connection ends.
+// breaks receives the request, and then loses the connection.
 func breaks(r *http.Request) (*http.Response, error) {
 	httptrace.ContextClientTrace(r.Context()).GotConn(httptrace.GotConnInfo{})
 	return nil, errors.New("EOF")
@@ -90,7 +90,7 @@ func TestRelay(t *testing.T) {
 	}
 }
 
-// Nobody may number a write but the relay.
+// Only the relay may number a write. It removes a number that a client sends.
 func TestNoForeignNumbers(t *testing.T) {
 	r := &Relay{Context: t.Context(), Servers: func() []string { return []string{"a"} }, Logger: hclog.NewNullLogger(), Transport: servers{"a": func(r *http.Request) (*http.Response, error) {
 		if v := r.Header.Get("Holdfast-Write"); v != "" {
@@ -103,7 +103,7 @@ func TestNoForeignNumbers(t *testing.T) {
 	r.ServeHTTP(httptest.NewRecorder(), in)
 }
 
-// An answer that breaks off breaks off for the client.
+// A truncated response from the server is an error for the client too.
 func TestBrokenAnswer(t *testing.T) {
 	r := &Relay{Context: t.Context(), Servers: func() []string { return []string{"a"} }, Window: time.Second, Logger: hclog.NewNullLogger(), Transport: servers{"a": func(*http.Request) (*http.Response, error) {
 		return &http.Response{StatusCode: 200, ContentLength: -1, Body: io.NopCloser(io.MultiReader(bytes.NewReader([]byte("half")), broken{}))}, nil

@@ -26,7 +26,7 @@ const (
 // request is one request across all its attempts.
 type request struct {
 	out  *http.Request
-	body []byte // nil if there is none, or if it is streamed
+	body []byte // nil if the request has no body, or if it is streamed
 
 	write      bool // a failed attempt may have changed data
 	repeatable bool // it may be sent again after a server received it

@@ -102,7 +102,8 @@ func (r *Relay) send(ctx context.Context, req *request) (*http.Response, error) 
 	return nil, cmp.Or(ctx.Err(), last)
 }
 
-// closed reports whether a response says that a migration or the cluster's setup is pending, and no server knows better.
+// closed reports whether a response shows that the cluster is closed to clients: a migration is pending, or the setup
+// is pending and no server is ready.
 func (r *Relay) closed(ctx context.Context, resp *http.Response) bool {
 	return resp.Header.Get(migrationHeader) != "" || resp.Header.Get(setupHeader) != "" && !r.Ready(ctx)
 }
