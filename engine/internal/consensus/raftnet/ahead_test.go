@@ -107,7 +107,7 @@ func TestAnswersAreHeld(t *testing.T) {
 				time.Sleep(time.Second)
 				synctest.Wait()
 				if len(heard) != tc.heard {
-					t.Errorf("raft heard %d of %d answers, want %d", len(heard), len(tc.answers), tc.heard)
+					t.Errorf("raft received %d of %d acknowledgements, want %d", len(heard), len(tc.answers), tc.heard)
 				}
 				l.disk.Release()
 				for range tc.answers {
@@ -134,7 +134,7 @@ func TestHeldAnswersEnd(t *testing.T) {
 		synctest.Wait()
 		l.gate.close()
 		if err := <-heard; err == nil {
-			t.Error("raft hears that a majority has the entry")
+			t.Error("a held acknowledgement was released to raft by close")
 		}
 	})
 }
@@ -167,7 +167,7 @@ func TestWhoAppendsAhead(t *testing.T) {
 					}()
 					synctest.Wait()
 					if ahead := len(stored) > 0; ahead != (tc.ahead && id == leader) {
-						t.Errorf("%s, which leads: %v, appended ahead of its disk: %v", id, id == leader, ahead)
+						t.Errorf("%s (leader: %v) appended ahead of its disk: %v", id, id == leader, ahead)
 					}
 					l.disk.Release()
 					if err := <-stored; err != nil {
@@ -233,7 +233,7 @@ func (c *rafts) leader() raft.ServerID {
 			}
 		}
 	}
-	c.t.Fatal("nobody leads")
+	c.t.Fatal("no leader was elected")
 	return ""
 }
 

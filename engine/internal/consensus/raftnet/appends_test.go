@@ -48,7 +48,7 @@ func TestAppendsOnTheWire(t *testing.T) {
 		t.Errorf("the request is %q, want %q", got, want)
 	}
 	if got, want := string(encodeAppended(nil, raft.RPCResponse{Response: resp})), "\x03\x01b\x01b\x05\xae\x02\x03\x00"; got != want {
-		t.Errorf("the answer is %q, want %q", got, want)
+		t.Errorf("the response is %q, want %q", got, want)
 	}
 }
 
@@ -121,7 +121,7 @@ func (a *appendee) arrives(t *testing.T, dials int) {
 	t.Helper()
 	rpc, answer := a.begin(5)
 	if rpc == nil {
-		t.Fatal("raft gets nothing:", <-answer)
+		t.Fatal("raft received no append:", <-answer)
 	}
 	rpc.Respond(sampleAppended(), nil)
 	if diff := cmp.Diff(sampleAppend(5), rpc.Command) + cmp.Diff(raft.RPCResponse{Response: sampleAppended()}, <-answer); diff != "" || a.dials != dials {
@@ -157,7 +157,7 @@ func TestAppendAnsweredLate(t *testing.T) {
 	withAppendee(t, func(t *testing.T, a *appendee) {
 		rpc, answer := a.begin(5)
 		if err, ok := errors.AsType[net.Error]((<-answer).Error); !ok || !err.Timeout() {
-			t.Fatalf("without an answer: %v", err)
+			t.Fatalf("without a response: got %v, want a timeout", err)
 		}
 		rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
 		a.arrives(t, 2)
@@ -181,7 +181,7 @@ func TestAppendOfANewerTerm(t *testing.T) {
 	withAppendee(t, func(t *testing.T, a *appendee) {
 		a.begin(6)
 		if got := a.Leader().Term; got != 6 {
-			t.Errorf("heard of term %d", got)
+			t.Errorf("leader's term = %d, want 6", got)
 		}
 		a.heartbeat("a", 5)
 		if loop, past := a.next(); loop != nil || past != nil {

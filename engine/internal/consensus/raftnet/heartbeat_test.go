@@ -111,7 +111,7 @@ func TestHeartbeatPasses(t *testing.T) {
 				}
 				rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
 				if !<-answer {
-					t.Error("the answer got lost")
+					t.Error("the response was lost")
 				}
 			})
 		})
@@ -128,7 +128,7 @@ func TestNoHeartbeatDuringVote(t *testing.T) {
 		granted := a.vote("c", 6, false)
 		vote, _ := a.next()
 		if vote == nil {
-			t.Fatal("raft was not asked for its vote")
+			t.Fatal("raft did not receive the vote request")
 		}
 		followed := a.heartbeat("a", 5)
 		if loop, past := a.next(); loop != nil || past != nil {
@@ -145,7 +145,7 @@ func TestNoHeartbeatDuringVote(t *testing.T) {
 		}
 		late.Respond(&raft.AppendEntriesResponse{Term: 6}, nil)
 		if <-followed {
-			t.Error("the old leader was told that it is followed")
+			t.Error("the old leader's heartbeat was acknowledged")
 		}
 	})
 }
@@ -166,7 +166,7 @@ func TestPreVoteWaitsForHeartbeat(t *testing.T) {
 		synctest.Wait()
 		select {
 		case rpc := <-a.Consumer():
-			t.Fatalf("%T was sent while a heartbeat passes", rpc.Command)
+			t.Fatalf("%T was sent while a heartbeat was being handled", rpc.Command)
 		default:
 		}
 		rpc := <-a.passing
@@ -188,17 +188,17 @@ func TestNoVoteAfterStart(t *testing.T) {
 		begun := time.Now()
 		a.vote("c", 6, false)
 		if loop, _ := a.next(); loop != nil {
-			t.Error("raft was asked for its vote at once")
+			t.Error("raft received the vote request immediately after the start")
 		}
 		a.vote("c", 6, true)
 		rpc, _ := a.next()
 		if rpc == nil {
-			t.Fatal("raft was not asked by the one that the leader chose")
+			t.Fatal("raft did not receive the vote request of a leadership transfer")
 		}
 		rpc.Respond(&raft.RequestVoteResponse{}, nil)
 		late := <-a.Consumer()
 		if d := time.Since(begun); d != withMargin(testLease) {
-			t.Errorf("raft was asked after %v", d)
+			t.Errorf("raft received the vote request after %v", d)
 		}
 		late.Respond(&raft.RequestVoteResponse{}, nil)
 	})

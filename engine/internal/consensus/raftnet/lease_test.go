@@ -46,13 +46,13 @@ func TestNearest(t *testing.T) {
 		voters []raft.ServerID
 		want   []raft.ServerID
 	}{
-		"alone":        {[]raft.ServerID{"a"}, nil},
-		"two":          {[]raft.ServerID{"a", "b"}, []raft.ServerID{"b"}},
-		"three":        {[]raft.ServerID{"a", "b", "c"}, []raft.ServerID{"c"}},
-		"four":         {[]raft.ServerID{"a", "b", "c", "d"}, []raft.ServerID{"c", "b"}},
-		"one is new":   {[]raft.ServerID{"a", "b", "new"}, []raft.ServerID{"b"}},
-		"one is gone":  {[]raft.ServerID{"a", "b", "gone"}, []raft.ServerID{"b"}},
-		"not a's vote": {[]raft.ServerID{"b", "c", "d"}, []raft.ServerID{"c", "b"}},
+		"alone":            {[]raft.ServerID{"a"}, nil},
+		"two":              {[]raft.ServerID{"a", "b"}, []raft.ServerID{"b"}},
+		"three":            {[]raft.ServerID{"a", "b", "c"}, []raft.ServerID{"c"}},
+		"four":             {[]raft.ServerID{"a", "b", "c", "d"}, []raft.ServerID{"c", "b"}},
+		"one is new":       {[]raft.ServerID{"a", "b", "new"}, []raft.ServerID{"b"}},
+		"one is gone":      {[]raft.ServerID{"a", "b", "gone"}, []raft.ServerID{"b"}},
+		"a is not a voter": {[]raft.ServerID{"b", "c", "d"}, []raft.ServerID{"c", "b"}},
 	} {
 		l := newLease("a")
 		for range 20 {

@@ -60,7 +60,7 @@ func TestStand(t *testing.T) {
 		}
 	}
 
-	refused("raft's loop does not take it")
+	refused("raft's main loop is blocked")
 	stalled.Store(true)
 	refused("every disk hangs")
 	stalled.Store(false)
@@ -74,7 +74,7 @@ func TestStand(t *testing.T) {
 	}()
 	<-heard
 	if h := tr.Leader(); h != (Claim{Term: 7, ID: "a", Addr: "127.0.0.1:1"}) {
-		t.Errorf("heard %+v", h)
+		t.Errorf("Leader() = %+v", h)
 	}
 	refused("another request waits")
 
@@ -97,7 +97,7 @@ func TestStand(t *testing.T) {
 		rpc.Respond(&raft.TimeoutNowResponse{}, nil)
 	}()
 	if err := stand(); err != nil {
-		t.Errorf("a loop that takes it: %v", err)
+		t.Errorf("with a running main loop: %v", err)
 	}
 }
 
@@ -125,7 +125,7 @@ func TestStalledNodeAsksForNoVotes(t *testing.T) {
 					t.Errorf("%s: %v", name, err)
 				}
 			case rpc := <-v.Consumer():
-				t.Errorf("%s: asked for", name)
+				t.Errorf("%s: the request was sent", name)
 				rpc.Respond(nil, nil)
 			}
 		}

@@ -34,7 +34,7 @@ func TestPromise(t *testing.T) {
 		}
 	}
 	if p.AllowsCandidate(position{Term: 5, Index: 300}) == nil || p.AllowsCandidate(position{Term: 5, Index: 500}) != nil {
-		t.Error("a server stands with a log that lacks what it acknowledged, or does not with one that has it")
+		t.Error("a candidate must be allowed exactly if its log has the acknowledged entry")
 	}
 }
 

@@ -53,7 +53,7 @@ func TestReapAfterRaft(t *testing.T) {
 		select {
 		case <-reaped:
 		default:
-			t.Error("the reaper waits for an answer that does not come")
+			t.Error("the reaper is blocked on an abandoned future")
 		}
 		select {
 		case <-c.Done:
@@ -61,7 +61,7 @@ func TestReapAfterRaft(t *testing.T) {
 				t.Errorf("outcome %v", c.Reply.Outcome)
 			}
 		default:
-			t.Error("the write was not answered")
+			t.Error("the write got no reply")
 		}
 		close(never)
 	})

@@ -41,7 +41,7 @@ func TestVouchedRead(t *testing.T) {
 			want bool
 		}{
 			{"two voters", "b", term, true},
-			{"who asks has no vote", "c", term, false},
+			{"forwarded by a non-voter", "c", term, false},
 			{"the leader itself", "a", term, false},
 			{"it may have voted for another", "b", term + 1, false},
 			{"it has not heard of the leader yet", "b", term - 1, false},
@@ -49,7 +49,7 @@ func TestVouchedRead(t *testing.T) {
 		} {
 			asked := l.passOn(c.id, c.term)
 			if got := len(asked.Done) > 0; got != c.want {
-				t.Errorf("%s: answered at once: %t", c.name, got)
+				t.Errorf("%s: served immediately: %t", c.name, got)
 			}
 			if !c.want {
 				waiting = append(waiting, asked)
@@ -77,7 +77,7 @@ func TestNoVouchedReadAfterVote(t *testing.T) {
 			t.Fatalf("a does not vote: %+v, %v", resp, err)
 		}
 		if c := l.passOn("b", term); len(c.Done) > 0 && c.Reply.Outcome == forward.OK {
-			t.Error("a read was answered by a server that had voted for another")
+			t.Error("a read was served by a server that had voted for another")
 		}
 	})
 }

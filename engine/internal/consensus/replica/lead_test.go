@@ -213,12 +213,12 @@ func TestReadsWaitForEarlierTerms(t *testing.T) {
 		l.gate <- struct{}{}
 		l.elect()
 		if answered(l.read(contract.Default)) || answered(l.read(contract.Consistent)) {
-			t.Error("a read was answered before the state machine was there")
+			t.Error("a read was served before the state machine had caught up")
 		}
 		<-l.gate
 		synctest.Wait()
 		if !answered(l.read(contract.Default)) || !answered(l.read(contract.Consistent)) {
-			t.Error("no read is answered")
+			t.Error("the read was not served")
 		}
 	})
 }
@@ -234,18 +234,18 @@ func TestConsistentReadAsksAnew(t *testing.T) {
 		before := len(l.held)
 		read := l.read(contract.Consistent)
 		if answered(read) {
-			t.Error("answered without asking anybody")
+			t.Error("the read was served without a confirmation")
 		}
 		if l.releaseFirst(before) == 0 {
-			t.Fatal("no heartbeat was on its way")
+			t.Fatal("no heartbeat was in flight")
 		}
 		if answered(read) {
-			t.Fatal("the answer to an earlier heartbeat was counted")
+			t.Fatal("the response to an earlier heartbeat was counted")
 		}
 		l.release()
 		l.holdBack(func(any) bool { return false })
 		if !<-read {
-			t.Error("not answered")
+			t.Error("the read was not served after the confirmation")
 		}
 	})
 }
@@ -256,7 +256,7 @@ func TestNoReadAfterVote(t *testing.T) {
 	bubble(t, func(t *testing.T, l *led) {
 		l.elect()
 		if !answered(l.read(contract.Consistent)) {
-			t.Fatal("no read is answered")
+			t.Fatal("the read was not served")
 		}
 		req := &raft.RequestVoteRequest{RPCHeader: raftnettest.Header("b"), Term: l.raft.CurrentTerm() + 1, LastLogIndex: 100, LastLogTerm: l.raft.CurrentTerm(), LeadershipTransfer: true}
 		var resp raft.RequestVoteResponse
@@ -264,7 +264,7 @@ func TestNoReadAfterVote(t *testing.T) {
 			t.Fatalf("a does not vote: %+v, %v", resp, err)
 		}
 		if answered(l.read(contract.Consistent)) {
-			t.Error("a read was answered by a server that had voted for another")
+			t.Error("a read was served by a server that had voted for another")
 		}
 	})
 }
@@ -274,24 +274,24 @@ func TestNoReadAfterVote(t *testing.T) {
 func TestDefaultReadsAreConfirmed(t *testing.T) {
 	to := raft.Server{ID: "b", Address: "b"}
 	for name, give := range map[string]func(*led){
-		"every disk hangs":       func(l *led) { l.forceTransfer(to) },
-		"the log is on its side": func(l *led) { l.TransferTo(to, "a test asks for it") },
-		"transfer-leader":        func(l *led) { _ = l.TransferLeader(context.Background(), Transfer{To: "b"}) },
+		"every disk hangs":            func(l *led) { l.forceTransfer(to) },
+		"the log is on the side disk": func(l *led) { l.TransferTo(to, "a test asks for it") },
+		"transfer-leader":             func(l *led) { _ = l.TransferLeader(context.Background(), Transfer{To: "b"}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, l *led) {
 				l.elect()
 				if !answered(l.read(contract.Default)) {
-					t.Fatal("no default read is answered")
+					t.Fatal("the default read was not served")
 				}
 				l.holdBack(func(c any) bool { return isAppend(c) || isStand(c) })
 				l.Spawn(func() { give(l) })
 				synctest.Wait()
 				if !slices.ContainsFunc(l.held, func(rpc raft.RPC) bool { return isStand(rpc.Command) }) {
-					t.Fatal("b was not told to stand")
+					t.Fatal("b did not receive TimeoutNow")
 				}
 				if answered(l.read(contract.Default)) {
-					t.Error("a default read was answered under the lease")
+					t.Error("a default read was served under the lease")
 				}
 			})
 		})
@@ -308,12 +308,12 @@ func TestReadsEndWithHandOver(t *testing.T) {
 		l.Spawn(func() { l.Resign(ctx) })
 		synctest.Wait()
 		if len(l.held) == 0 {
-			t.Fatal("b was not told to stand")
+			t.Fatal("b did not receive TimeoutNow")
 		}
 		l.refreshView() // must not re-enable reads
 		for _, c := range []contract.Consistency{contract.Default, contract.Consistent} {
 			if answered(l.read(c)) {
-				t.Errorf("a read was answered: %v", c)
+				t.Errorf("a read with consistency %v was served", c)
 			}
 		}
 	})

@@ -57,16 +57,16 @@ func TestRelay(t *testing.T) {
 		status             int
 		want               string
 	}{
-		{name: "the first server answers", method: "GET", first: says(200, "a"), status: 200, want: "a"},
+		{name: "the first server responds", method: "GET", first: says(200, "a"), status: 200, want: "a"},
 		{name: "a server that is down", method: "GET", first: refuses, status: 200, want: "b"},
-		{name: "a server that goes", method: "GET", first: says(503, ""), status: 200, want: "b"},
+		{name: "a server that is stopping", method: "GET", first: says(503, ""), status: 200, want: "b"},
 		{name: "a read whose connection breaks", method: "GET", first: breaks, status: 200, want: "b"},
-		{name: "a write that a server may have done", method: "PUT", body: "v", first: breaks, status: 500, want: "outcome of the write is unknown"},
+		{name: "a write that a server may have applied", method: "PUT", body: "v", first: breaks, status: 500, want: "outcome of the write is unknown"},
 		{name: "the same with a number", method: "PUT", body: "v", first: breaks, numbered: true, status: 200, want: "bv"},
-		{name: "a write that nobody got", method: "PUT", body: "v", first: refuses, status: 200, want: "bv"},
+		{name: "a write that no server received", method: "PUT", body: "v", first: refuses, status: 200, want: "bv"},
 		{name: "a long write", method: "PUT", body: long, first: says(200, "a"), status: 200, want: "a" + long},
 		{name: "a long write is sent once", method: "PUT", body: long, first: refuses, numbered: true, status: 500, want: "No cluster leader"},
-		{name: "an error is the server's", method: "GET", first: says(404, ""), status: 404},
+		{name: "a server's error is passed through", method: "GET", first: says(404, ""), status: 404},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var open atomic.Int32
@@ -84,7 +84,7 @@ func TestRelay(t *testing.T) {
 				t.Errorf("%d %.80q", w.Code, w.Body)
 			}
 			if open.Load() != 0 {
-				t.Error("the number was not given back")
+				t.Error("the write's number was not released")
 			}
 		})
 	}
@@ -116,7 +116,7 @@ func TestBrokenAnswer(t *testing.T) {
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if b, err := io.ReadAll(resp.Body); err == nil {
-		t.Errorf("the client takes %q for the whole", b)
+		t.Errorf("the client read the truncated body %q without an error", b)
 	}
 }
 
