@@ -33,16 +33,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
 
-// namePrefix begins the names of the tests' clusters.
+// namePrefix is the prefix of all test clusters' names.
 const namePrefix = "acc-"
 
-// cloud is a project, and the way around Terraform to it.
+// cloud is a test project, with API clients that bypass Terraform.
 type cloud struct {
 	t       *testing.T
 	project string
-	name    string // of the cluster
+	name    string // the cluster's name
 	tf      *terraform.Dir
-	signer  ssh.Signer // of the private key; its file is gone before a failure is told
+	signer  ssh.Signer // kept in memory, because the key file is deleted before failure diagnostics run
 	keyFile string
 	zones   map[string]string
 
@@ -52,22 +52,22 @@ type cloud struct {
 	images    *compute.ImagesClient
 	addresses *compute.AddressesClient
 
-	// Of an emulated one alone.
+	// These fields are set only for an emulated project.
 	server   *emulator.Server
 	endpoint string
 	machines machines
 }
 
-// machines are those of an emulated project.
+// machines runs the instances of an emulated project.
 type machines interface {
 	emulator.Machines
 	io.Closer
 }
 
-// kind is of an emulated project.
+// kind configures an emulated project.
 type kind struct {
 	config emulator.Config
-	open   func(context.Context, *world.World) (machines, error) // nil: instances are records
+	open   func(context.Context, *world.World) (machines, error) // if nil, instances are only API records
 }
 
 var (
@@ -75,10 +75,10 @@ var (
 	ofGuests     = kind{open: func(ctx context.Context, w *world.World) (machines, error) { return guests.New(ctx, w) }}
 )
 
-// records is a project without machines, for what happens before there are any.
+// records returns a project whose instances do not run, for tests that need no machines.
 func records(c emulator.Config) kind { return kind{config: c} }
 
-// newCloud is a project with nothing of the test's cluster in it, and examples/gce for it.
+// newCloud returns a project that does not contain the test's cluster yet, and prepares examples/gce for it.
 func newCloud(t *testing.T, k kind) *cloud {
 	t.Helper()
 	c := &cloud{t: t, project: os.Getenv(projectVariable), zones: map[string]string{"a": "us-east4-a", "b": "us-west2-b", "c": "us-central1-a"}}
@@ -149,7 +149,7 @@ func newCloud(t *testing.T, k kind) *cloud {
 	return c
 }
 
-// emulate starts a project of this machine, and returns its endpoint.
+// emulate starts an emulated project and returns its endpoint.
 func (c *cloud) emulate(k kind) string {
 	c.t.Helper()
 	config := k.config
@@ -179,7 +179,7 @@ func (c *cloud) emulate(k kind) string {
 			c.t.Errorf("%s %s violates Google's document: %v", call.Method, call.Path, call.Violations)
 		}
 	})
-	c.t.Cleanup(func() { // first: machines can be asked
+	c.t.Cleanup(func() { // runs first, while the machines are still up
 		if c.t.Failed() && c.machines != nil {
 			c.tell()
 		}
@@ -188,7 +188,7 @@ func (c *cloud) emulate(k kind) string {
 	return web.URL
 }
 
-// tell shows what machines have to say of a failure.
+// tell logs diagnostics from the machines after a failure.
 func (c *cloud) tell() {
 	const ask = `sudo journalctl --no-pager --lines=60 --unit=holdfast-agent --unit=holdfast-engine; ls -l /dev/disk/by-id; lsblk -f; findmnt -t ext4,xfs`
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.t.Context()), time.Minute)
@@ -208,7 +208,7 @@ func (c *cloud) tell() {
 	}
 }
 
-// configure sets a variable of the example, as it is written in a file of variables.
+// configure sets a variable of the example. value is in tfvars syntax, but plain strings are quoted automatically.
 func (c *cloud) configure(name, value string) {
 	c.t.Helper()
 	if !strings.ContainsAny(value[:1], `[{"`) && value != "true" && value != "false" {
@@ -217,7 +217,7 @@ func (c *cloud) configure(name, value string) {
 	c.tf.File(c.t, name+".auto.tfvars", name+" = "+value+"\n")
 }
 
-// nightly skips a test in the short form, which CI runs for every change.
+// nightly skips the test under -short, which CI uses for every change.
 func nightly(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
@@ -225,7 +225,7 @@ func nightly(t *testing.T) {
 	}
 }
 
-// plan is what a plan says, which has to find a difference.
+// plan returns the output of terraform plan, which must find changes.
 func (c *cloud) plan() string {
 	c.t.Helper()
 	return c.tf.Must(c.t, 2, "plan", "-detailed-exitcode", "-input=false")
@@ -262,7 +262,7 @@ func (c *cloud) instance(node string) *computepb.Instance {
 	return i
 }
 
-// ids are the disks of nodes: whatever is done to machines, they are the same.
+// ids returns the IDs of the data and side disks by name. No change to a machine may alter them.
 func (c *cloud) ids() map[string]uint64 {
 	c.t.Helper()
 	all := map[string]uint64{}
@@ -282,7 +282,7 @@ func (c *cloud) ids() map[string]uint64 {
 	}
 }
 
-// left is what the project has of the cluster, by name.
+// left returns the names of the cluster's remaining resources.
 func (c *cloud) left() []string {
 	c.t.Helper()
 	var all []string
@@ -321,7 +321,7 @@ func (c *cloud) left() []string {
 	return all
 }
 
-// reserved are the reserved addresses of the project.
+// reserved returns the project's reserved addresses.
 func (c *cloud) reserved() (all []*computepb.Address) {
 	c.t.Helper()
 	for it := c.addresses.AggregatedList(c.t.Context(), &computepb.AggregatedListAddressesRequest{Project: c.project}); ; {

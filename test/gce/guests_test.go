@@ -14,18 +14,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/walkthrough"
 )
 
-// guestsVariable has TestGuests start whole machines: minutes on emulated processors.
+// guestsVariable enables TestGuests, which boots virtual machines and takes minutes on emulated CPUs.
 const guestsVariable = "HOLDFAST_TEST_VM"
 
-// slow is what emulated processors and disks want: only the script's stalls are to count, and an apply takes longer.
+// slow raises the failover threshold for emulated CPUs and disks, so that only the injected stalls trigger a failover.
 const slow = `
 resource "holdfast_cluster" "this" {
   settings = { "storage.wal_failover.unhealthy_op_threshold" = "1s" }
 }
 `
 
-// TestGuests makes a cluster of machines with a kernel of their own, and stalls the leader's data disk as the walkthrough of
-// WAL failover does: by the control group that systemd made for the engine.
+// TestGuests creates a cluster of virtual machines, and stalls the leader's data disk as in the WAL failover
+// walkthrough, through the engine's systemd control group.
 func TestGuests(t *testing.T) {
 	if os.Getenv(guestsVariable) == "" {
 		t.Skip("whole machines are started by make testvm only (" + guestsVariable + "=1)")

@@ -18,10 +18,10 @@ import (
 	"google.golang.org/api/iterator"
 )
 
-// secret is one of a provisioning step.
+// secret is passed to a provisioning step.
 const secret = "correct-horse-battery-staple"
 
-// baked is an image, of which the cluster's machines are.
+// baked defines the image for the cluster's machines.
 const baked = `
 variable "content" {}
 variable "team" {}
@@ -44,17 +44,18 @@ resource "holdfast_image" "base" {
 }
 `
 
-// ofImage has the cluster's machines be of the image.
+// ofImage makes the cluster's machines boot from that image.
 const ofImage = `
 resource "holdfast_cluster" "this" {
   nodes = { for node, zone in var.zones : node => { zone = zone, image = holdfast_image.base.image } }
 }
 `
 
-// TestImage: an image is baked and a cluster made of it by one apply; another one replaces the machines and keeps their disks and the CA.
-// Nothing is left of the machine that it was baked on, and the secret of a step is nowhere.
+// TestImage checks that one apply builds an image and creates a cluster from it. A new image replaces the machines but
+// keeps their disks and the CA. The build machine is deleted, and a step's secret is not written to any of Terraform's
+// files.
 func TestImage(t *testing.T) {
-	t.Parallel() // beside TestLocalSSD, which is in other regions and so has other addresses
+	t.Parallel() // with TestLocalSSD, which uses other regions and therefore other addresses
 	c := newCloud(t, ofContainers)
 	c.bakedNode(t)
 	if out := c.plan(); !regexp.MustCompile(`image_name += "` + c.name + `-base-[0-9a-f]{10}"`).MatchString(out) {
@@ -117,7 +118,7 @@ func TestImage(t *testing.T) {
 	}
 }
 
-// bakedNode configures a cluster of one node with a baked image and the key kept.
+// bakedNode configures a one-node cluster with a built image and the key "kept".
 func (c *cloud) bakedNode(t *testing.T) {
 	c.zones = map[string]string{"a": c.zones["a"]}
 	c.configure("zones", fmt.Sprintf(`{ a = %q }`, c.zones["a"]))
@@ -128,7 +129,7 @@ func (c *cloud) bakedNode(t *testing.T) {
 	c.tf.File(t, "kept.tf", kept)
 }
 
-// sees is what a command on a machine says.
+// sees runs a command on a node's machine and returns its output.
 func (c *cloud) sees(t *testing.T, node, command string) string {
 	t.Helper()
 	shell := c.newShell(node)
@@ -140,7 +141,8 @@ func (c *cloud) sees(t *testing.T, node, command string) string {
 	return out
 }
 
-// isOfImage is the name of the only image that there is, of which the node's machine is, with what was baked into it.
+// isOfImage checks that exactly one image exists, that node a booted from it, and that it has the given content. It
+// returns the image's name.
 func (c *cloud) isOfImage(t *testing.T, content string) string {
 	t.Helper()
 	all := c.baked()
@@ -158,7 +160,7 @@ func (c *cloud) isOfImage(t *testing.T, content string) string {
 	return image
 }
 
-// baked are the images that the project has of the test's name, and the machines that are there for one.
+// baked returns the test's images and build machines.
 func (c *cloud) baked() (all []string) {
 	c.t.Helper()
 	label := new("labels.holdfast-image=" + c.name + "-base")
@@ -184,7 +186,8 @@ func (c *cloud) baked() (all []string) {
 	}
 }
 
-// nowhere looks for a secret in all that Terraform and the provider wrote, but for the configuration that has it.
+// nowhere checks that the secret is in no file that Terraform or the provider wrote. It skips the configuration file
+// that defines the secret.
 func (c *cloud) nowhere(t *testing.T, secret string) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(c.tf.Path, "*"))
@@ -195,7 +198,7 @@ func (c *cloud) nowhere(t *testing.T, secret string) {
 	for _, file := range files {
 		b, err := os.ReadFile(file)
 		if err != nil || filepath.Base(file) == "image.tf" {
-			continue // a directory
+			continue // a directory, or that file
 		}
 		state = state || strings.HasSuffix(file, ".tfstate")
 		if strings.Contains(string(b), secret) {

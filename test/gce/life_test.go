@@ -17,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
 
-// kept is a key beside the example's cluster: what it holds has to outlive all that is done to machines.
+// kept adds a key to the example's cluster. Its value must survive every change to the machines.
 const kept = `
 resource "holdfast_kv" "kept" {
   location   = holdfast_cluster.this.location
@@ -27,9 +27,9 @@ resource "holdfast_kv" "kept" {
 }
 `
 
-// TestLife is the whole life of a cluster: made, found unchanged, changed behind Terraform's back in each way that there is and
-// mended, updated in place, stopped for another machine type, replaced for another image and imported, all with the same disks
-// and data. Then it loses every machine and disk, and is restored from a backup.
+// TestLife covers a cluster's life cycle: creation, an empty plan, repair of drift, an in-place update, a stop for
+// another machine type, a replacement for another image, and an import, all with the same disks and data. The cluster
+// then loses every machine and disk, and is restored from a backup.
 func TestLife(t *testing.T) {
 	c := newCloud(t, ofContainers)
 	c.tf.File(t, "kept.tf", kept)
@@ -67,13 +67,13 @@ func TestLife(t *testing.T) {
 	}
 }
 
-// testDrift: what somebody did to the cluster's machines is in the plan, by node, and an apply mends it.
+// testDrift checks that changes made outside Terraform appear in the plan by node, and that an apply repairs them.
 func (c *cloud) testDrift(t *testing.T) {
 	nightly(t)
 	ctx := t.Context()
 	for _, tc := range []struct {
 		do   func()
-		want []string // in the plan
+		want []string // substrings of the plan
 	}{
 		{func() {
 			c.done(c.instances.Stop(ctx, &computepb.StopInstanceRequest{Project: c.project, Zone: c.zones["a"], Instance: c.name + "-a"}))
@@ -126,7 +126,7 @@ resource "holdfast_cluster" "this" {
 }
 `
 
-// testMachineType: a machine is stopped for it, and no other.
+// testMachineType checks that changing one node's machine type stops only that machine.
 func (c *cloud) testMachineType(t *testing.T) {
 	before := map[string]string{}
 	for node := range c.zones {
@@ -149,7 +149,8 @@ func (c *cloud) testMachineType(t *testing.T) {
 	}
 }
 
-// testImage: machines are replaced for it, one at a time, and each is a node again before the next goes.
+// testImage checks that a new image replaces the machines one at a time, and that each node recovers before the next is
+// replaced.
 func (c *cloud) testImage(t *testing.T) {
 	nightly(t)
 	before := map[string]uint64{}
@@ -169,8 +170,8 @@ func (c *cloud) testImage(t *testing.T) {
 	}
 }
 
-// killed applies, and kills terraform and provider the moment that the machine is asked for and nobody knows yet. The next
-// apply goes on with what is there.
+// killed starts an apply, and kills Terraform and the provider after the request for the machine has taken effect but
+// before its response arrives. It checks that the next apply resumes without creating anything twice.
 func (c *cloud) killed(t *testing.T) {
 	asked := make(chan struct{}, 1)
 	c.server.Inject(emulator.Fault{Method: "compute.instances.insert", Call: 1, Lost: true, Then: func() { asked <- struct{}{} }})
@@ -207,8 +208,8 @@ resource "holdfast_cluster" "this" {
 }
 `
 
-// TestGrow: a disk grows while it is in use, and the file system on it. It is xfs: of ext4 that is a privilege
-// (CAP_SYS_RESOURCE) which not every machine has to give to containers; TestCluster of test/vm has it grow.
+// TestGrow checks that a disk and its file system grow while in use. It uses XFS, because growing ext4 requires
+// CAP_SYS_RESOURCE, which not every host can grant to containers. TestCluster in test/vm covers ext4.
 func TestGrow(t *testing.T) {
 	nightly(t)
 	c := newCloud(t, ofContainers)
@@ -243,7 +244,7 @@ func TestGrow(t *testing.T) {
 	}
 }
 
-// testRefused: what cannot be done is refused by the plan, and nothing is changed.
+// testRefused checks that the plan rejects impossible changes, and that nothing is modified.
 func (c *cloud) testRefused(t *testing.T) {
 	nightly(t)
 	zones := `{ a = "us-east4-b", b = "` + c.zones["b"] + `", c = "` + c.zones["c"] + `" }`
@@ -263,7 +264,7 @@ func (c *cloud) testRefused(t *testing.T) {
 	c.tf.NothingDiffers(t)
 }
 
-// testImport: the project and the agents say all that a state has.
+// testImport checks that an import reconstructs the whole state from the project and the agents.
 func (c *cloud) testImport(t *testing.T) {
 	c.tf.Must(t, 0, "state", "rm", "holdfast_cluster.this")
 	c.tf.Must(t, 0, "import", "-input=false", "holdfast_cluster.this", c.project+"/"+c.name)

@@ -18,8 +18,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
-// onLocalSSD has node b keep its data on a local SSD. Leadership is to stay where it is while the machine below is busy: each new
-// leader waits for a minute anew before it removes a server.
+// onLocalSSD puts node b's data on a local SSD. The higher threshold keeps leadership stable on a busy host, because
+// each new leader waits another minute before it removes a server.
 const onLocalSSD = `
 resource "holdfast_cluster" "this" {
   settings = { "storage.wal_failover.unhealthy_op_threshold" = "1s" }
@@ -27,11 +27,12 @@ resource "holdfast_cluster" "this" {
 }
 `
 
-// TestLocalSSD: a voter on a local SSD loses its data with a stop of its machine, and is a voter again by itself: without an
-// apply, and without a difference for one. The others took writes meanwhile, and all that was acknowledged is there.
+// TestLocalSSD checks that a voter on a local SSD loses its data when its machine stops, and becomes a voter again
+// automatically, without an apply and without drift. The other servers accept writes meanwhile, and no acknowledged
+// write is lost.
 func TestLocalSSD(t *testing.T) {
 	nightly(t)
-	t.Parallel() // beside TestImage: it waits for a minute, in which nothing else happens
+	t.Parallel() // with TestImage, because this test is idle for a minute
 	c := newCloud(t, ofContainers)
 	c.zones = map[string]string{"a": "us-central1-a", "b": "us-west2-a", "c": "us-west2-b"}
 	c.configure("zones", fmt.Sprintf(`{ a = %q, b = %q, c = %q }`, c.zones["a"], c.zones["b"], c.zones["c"]))
@@ -55,7 +56,7 @@ func TestLocalSSD(t *testing.T) {
 	c.done(c.instances.Stop(t.Context(), &computepb.StopInstanceRequest{Project: c.project, Zone: c.zones["b"], Instance: c.name + "-b", DiscardLocalSsd: new(true)}))
 	l.GoesOn(t, "while the machine of b is stopped")
 	c.done(c.instances.Start(t.Context(), &computepb.StartInstanceRequest{Project: c.project, Zone: c.zones["b"], Instance: c.name + "-b"}))
-	const silence = 5 * time.Minute // the old server is removed after one, the new one copies its data and settles
+	const silence = 5 * time.Minute // the old server is removed after a minute, and the new one must then catch up
 	wait.Within(t, silence, "b votes again, as another server", func() bool {
 		is := serverOf(t, stays, "b")
 		return is.Voter && is.ID != was.ID
@@ -68,7 +69,8 @@ func TestLocalSSD(t *testing.T) {
 	}
 }
 
-// serverOf is the server that a node is in the cluster's configuration, as another node has it; a zero one where it has none.
+// serverOf returns the raft configuration entry of the node named of, as reported by the node asked. It returns the
+// zero value if the entry is missing or the request fails.
 func serverOf(t *testing.T, asked *node, of string) api.RaftServer {
 	t.Helper()
 	config, err := asked.api.RaftConfiguration(t.Context(), "")

@@ -3,10 +3,13 @@
 
 //go:build linux
 
-// Package gce applies examples/gce with a real terraform, as its users do, and does to machines, disks and network what
-// happens to them. The project is an emulated one, whose machines are containers with a whole Debian: that needs root.
-// With HOLDFAST_ACC_GCE_PROJECT it is one of Google's, with the credentials that Google's libraries find; nobody has run
-// that yet. `make testgce-project` does so, which costs money, and `make sweep-gce` removes what a killed run left.
+// Package gce applies examples/gce with a real terraform binary, as users do, and injects faults into machines, disks
+// and the network. By default the project is emulated, and its machines are containers with a full Debian system, which
+// requires root.
+//
+// If HOLDFAST_ACC_GCE_PROJECT is set, the tests use that real project with Application Default Credentials. This mode
+// has not been run yet. `make testgce-project` runs it, which costs money, and `make sweep-gce` removes the leftovers
+// of a killed run.
 package gce
 
 import (
@@ -22,10 +25,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/vm"
 )
 
-// projectVariable names a project of Google's.
+// projectVariable is the environment variable that selects a real project.
 const projectVariable = "HOLDFAST_ACC_GCE_PROJECT"
 
-// here is the inside of the emulated project; nil where there is none, and missing says why.
+// here is the environment in which emulated machines run. If it is unavailable, it is nil and missing holds the reason.
 var (
 	here    *world.World
 	missing error
@@ -53,7 +56,7 @@ func run(m *testing.M) int {
 		}
 		if errors.Is(err, world.ErrMissing) || errors.Is(err, vm.ErrMissing) {
 			missing = err
-			return m.Run() // they are skipped
+			return m.Run() // the tests skip themselves
 		}
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)

@@ -22,14 +22,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
-// node is a machine of the cluster as its operator reaches it: over SSH, with the key of the configuration.
+// node is a cluster machine, reached as an operator would: over SSH with the configured key.
 type node struct {
 	name  string
 	shell *vm.Shell
 	api   *api.Client
 }
 
-// nodes are all of them, which exist.
+// nodes connects to all nodes, whose machines must exist.
 func (c *cloud) nodes() []*node {
 	c.t.Helper()
 	var all []*node
@@ -46,7 +46,7 @@ func (c *cloud) nodes() []*node {
 	return all
 }
 
-// newShell is a connection of its own.
+// newShell returns a separate SSH connection to a node.
 func (c *cloud) newShell(node string) *vm.Shell {
 	c.t.Helper()
 	return c.shell(c.instance(node))
@@ -86,10 +86,10 @@ func drive(t *testing.T, nodes []*node) *traffic.Traffic {
 	return traffic.Drive(t, ways, "writes/")
 }
 
-// askMax is for one question.
+// askMax is the timeout of one request.
 const askMax = 15 * time.Second
 
-// store is what the engine says of the node's one store.
+// store returns the engine's report on the node's only store.
 func (n *node) store(ctx context.Context) (api.Store, error) {
 	ctx, cancel := context.WithTimeout(ctx, askMax)
 	defer cancel()
@@ -106,7 +106,7 @@ func (n *node) store(ctx context.Context) (api.Store, error) {
 	return s.Stores[0], nil
 }
 
-// leader waits until one of them leads.
+// leader waits for a leader and returns it.
 func leader(t *testing.T, nodes []*node) *node {
 	t.Helper()
 	at := -1

@@ -16,8 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
 
-// TestPlanRefuses: what cannot be made is an error of the plan, which says what is wrong and what to do, and asks for
-// nothing to be made.
+// TestPlanRefuses checks that a configuration that cannot be created fails the plan with the cause and advice, and that
+// the plan changes nothing.
 func TestPlanRefuses(t *testing.T) {
 	if os.Getenv(projectVariable) != "" {
 		t.Skip("an emulated project is made wrong for it")
@@ -92,7 +92,7 @@ func TestPlanRefuses(t *testing.T) {
 	}
 }
 
-// mutations is how many calls wanted to change something.
+// mutations returns the number of calls that started an operation.
 func (c *cloud) mutations() (n int) {
 	for _, call := range c.server.Calls() {
 		if call.Operation != "" {

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// sizes are the sizes of the data disks' file systems, as the state has them after a refresh.
+// sizes refreshes the state and returns the sizes of the data disks' file systems.
 func (c *cloud) sizes(t *testing.T) []int64 {
 	t.Helper()
 	c.tf.Must(t, 0, "apply", "-refresh-only", "-auto-approve", "-input=false")

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
 
-// over spreads nodes over zones, which are named once.
+// over configures nodes without zones, and a cluster-wide list of zones to spread them over.
 func (c *cloud) over(zones, nodes string) {
 	c.t.Helper()
 	list := `["` + strings.Join(strings.Fields(zones), `", "`) + `"]`
@@ -34,11 +34,11 @@ resource "holdfast_cluster" "this" {
 `, list, nodes))
 }
 
-// TestZones: a plan says in which zones it makes nodes that name none, and an apply makes them there. Who is there stays,
-// whatever becomes of the list.
+// TestZones checks that a plan shows the zones of nodes that have none configured, and that the apply creates them
+// there. Existing nodes stay in place when the list of zones changes.
 func TestZones(t *testing.T) {
 	nightly(t)
-	c := newCloud(t, ofContainers) // not beside others, which would have the same addresses in one of its regions
+	c := newCloud(t, ofContainers) // not parallel: other tests would use the same addresses in one of its regions
 	said := func(plan string, words ...string) {
 		t.Helper()
 		for _, w := range words {
@@ -65,7 +65,7 @@ func TestZones(t *testing.T) {
 	c.tf.NothingDiffers(t)
 	c.zones = map[string]string{"a": "us-east4-a", "b": "us-west2-b", "c": "us-central1-a"}
 	for name := range c.zones {
-		c.instance(name) // fails where it is in another zone
+		c.instance(name) // fails if it is in another zone
 	}
 
 	c.over("us-central1-a us-west2-b us-east4-a", "a b c d e")

@@ -16,12 +16,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// anew is the advice where only a new cluster would do.
+// anew is the advice for a change that requires a new cluster.
 const anew = "Revert the change. To delete the cluster and all its data instead, set deletion_protection = false and apply, destroy it, and apply the new configuration."
 
-// Refusals are the changes of an existing cluster that this version cannot make
-// without losing data. known is what the nodes are. Nothing is ever replaced
-// instead: a cluster goes only by a destroy that somebody asked for.
+// Refusals returns the changes to an existing cluster that cannot be made without losing data. known is the last
+// observed state of the nodes. Such a change never replaces the cluster: only an explicit destroy deletes it.
 func Refusals(old, want spec.Cluster, known map[string]Known) []problem.Error {
 	var all []problem.Error
 	refuse := func(at, why, next string) {
@@ -50,7 +49,7 @@ func Refusals(old, want spec.Cluster, known map[string]Known) []problem.Error {
 	changed("stores", len(old.Stores), len(want.Stores), "stores cannot be added or removed yet")
 	for i := range min(len(old.Stores), len(want.Stores)) {
 		at := fmt.Sprintf("stores.%d.", i)
-		if !remote { // elsewhere it is the least size, or the platform says what it refuses
+		if !remote { // on remote machines, the size is a minimum or the platform validates it
 			changed(at+"disk.size_gb", old.Stores[i].SizeGB, want.Stores[i].SizeGB, "disks cannot be resized yet")
 		}
 		changed(at+"filesystem", old.Stores[i].FileSystem, want.Stores[i].FileSystem, "it would be recreated, and the store's data would be lost")
@@ -76,10 +75,9 @@ func Refusals(old, want spec.Cluster, known map[string]Known) []problem.Error {
 	return all
 }
 
-// Strangers refuses machines that are in the place of nodes that hold data, and know
-// nothing of it: a mistyped address, or a machine that was set up anew. Such a machine
-// would be taken for the node and vote with an empty log. machines are those that have
-// a record of the cluster, or do not answer; nil where none could be seen.
+// Strangers returns an error if a node holds data but its machine has no record of the cluster, because of a mistyped
+// address or a reinstalled machine. That machine would act as the node and vote with an empty log. machines contains
+// the machines that have a record of the cluster or are unreachable. It is nil if none could be inspected.
 func Strangers(want spec.Cluster, known map[string]Known, machines map[string]platform.Machine) *problem.Error {
 	if want.Location.Machines == nil || machines == nil {
 		return nil
@@ -108,8 +106,8 @@ func missing(from, in map[string]spec.Node) []string {
 	return names
 }
 
-// Notices are what a plan of an existing cluster warns of. specs are what want
-// means for the nodes whose machines are known.
+// Notices returns the warnings for a plan that changes an existing cluster. specs are the specs derived from want, for
+// the nodes whose machines are known.
 func Notices(old, want spec.Cluster, known map[string]Known, specs map[string]*agentapi.Spec) []problem.Error {
 	all := spec.OptionNotices(old, want)
 	if p := joinNotice(old, want); p != nil {
@@ -139,8 +137,8 @@ func Notices(old, want spec.Cluster, known map[string]Known, specs map[string]*a
 	return all
 }
 
-// OneDevice warns where a log would fail over to the device that its store is on,
-// once for all nodes. It tells only what the nodes tell.
+// OneDevice returns a single warning that lists the nodes whose log would fail over to the device that already holds
+// its store. It relies on the devices that the nodes have reported.
 func OneDevice(want spec.Cluster, known map[string]Known, specs map[string]*agentapi.Spec) []problem.Error {
 	var lines []string
 	for _, name := range want.Names() {

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// asKnown is what is known of the nodes of d after an apply.
+// asKnown returns the state of the nodes of d after a successful apply.
 func asKnown(d spec.Cluster) map[string]Known {
 	all := map[string]Known{}
 	for name, m := range clustertest.Machines(d) {
@@ -26,14 +26,14 @@ func asKnown(d spec.Cluster) map[string]Known {
 	return all
 }
 
-// setKnown changes what is known of one node.
+// setKnown modifies the known state of one node.
 func setKnown(now map[string]Known, name string, change func(*Known)) {
 	k := now[name]
 	change(&k)
 	now[name] = k
 }
 
-// down is a node whose engine does not run.
+// down returns a function that marks the named node's engine as not running.
 func down(name string) func(map[string]Known) {
 	return func(now map[string]Known) {
 		n := now[name]
@@ -42,10 +42,11 @@ func down(name string) func(map[string]Known) {
 	}
 }
 
-// withClient adds a node that is no server.
+// withClient adds the client node d.
 func withClient(d *spec.Cluster) { d.Nodes["d"] = spec.Node{Client: true} }
 
-// TestClients: a client comes and goes whatever the servers are doing, and stays one.
+// TestClients checks that a client can be added or removed regardless of the servers' health, and cannot become a
+// server.
 func TestClients(t *testing.T) {
 	three, four := clustertest.ThreeNodes(), clustertest.ThreeNodes()
 	withClient(&four)
@@ -70,7 +71,7 @@ func TestRefusals(t *testing.T) {
 	type change struct {
 		change func(*spec.Cluster)
 		now    func(map[string]Known)
-		want   []string // at: why
+		want   []string // each formatted as "Field: Why"
 	}
 	for name, tc := range map[string]change{
 		"nothing": {change: func(*spec.Cluster) {}},
@@ -142,7 +143,7 @@ func TestNotices(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change func(*spec.Cluster)
 		now    func(map[string]Known)
-		want   []string // parts of the warnings
+		want   []string // substrings of the warnings
 	}{
 		"nothing": {},
 		"in place": {change: func(d *spec.Cluster) {
@@ -198,8 +199,8 @@ func TestNotices(t *testing.T) {
 	}
 }
 
-// TestRefusalsOnMachines: of a cluster on machines, what is only how it is reached, and
-// the least sizes of its disks, change in place.
+// TestRefusalsOnMachines checks that a cluster on existing machines can change its connection settings and minimum disk
+// sizes in place.
 func TestRefusalsOnMachines(t *testing.T) {
 	machine := func(d *spec.Cluster, name string, change func(*spec.Machine)) {
 		m := d.Location.Machines[name]
@@ -208,7 +209,7 @@ func TestRefusalsOnMachines(t *testing.T) {
 	}
 	for name, tc := range map[string]struct {
 		change func(*spec.Cluster)
-		want   []string // at: why
+		want   []string // each formatted as "Field: Why"
 	}{
 		"nothing": {change: func(*spec.Cluster) {}},
 		"what changes in place": {change: func(d *spec.Cluster) {
@@ -250,8 +251,8 @@ func TestRefusalsOnMachines(t *testing.T) {
 	}
 }
 
-// TestStrangers: a machine that knows nothing of a node that holds data is refused; one
-// that does not answer, and one of a node that was never made, are not.
+// A machine without a record of a node that holds data is refused. An unreachable machine and the machine of a node
+// that was never created are accepted.
 func TestStrangers(t *testing.T) {
 	d, known := clustertest.OnMachines(), asKnown(clustertest.OnMachines())
 	all := clustertest.Machines(d)

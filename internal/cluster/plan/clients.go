@@ -11,20 +11,20 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// A client holds no data and has no vote: the cluster can do without it at any time, and it comes and goes without a gate.
+// A client holds no data and has no vote, so it can join, leave or restart at any time without a health check.
 
-// clients are the nodes of d that are no servers, in order.
+// clients returns the sorted names of the client nodes of d.
 func clients(d spec.Cluster) []string {
 	return slices.DeleteFunc(d.Names(), func(name string) bool { return !d.Nodes[name].Client })
 }
 
-// servers are those of the names that are servers in d.
+// servers filters names in place, keeping the servers of d.
 func servers(d spec.Cluster, names []string) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return d.Nodes[name].Client })
 }
 
-// mayBecome refuses to make a server of a client, and the other way round: the one leaves with its data, and the other joins
-// without any.
+// mayBecome refuses to turn a client into a server or a server into a client. A server must leave the cluster with its
+// data, and a new server must join with empty disks.
 func mayBecome(old, want spec.Cluster) []problem.Error {
 	var all []problem.Error
 	for _, name := range want.Names() {

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// conversions are the nodes, in order, whose log is kept in another backend than it should be.
+// conversions returns the sorted names of the nodes whose log is not stored in the configured backend.
 func conversions(want spec.Cluster, known map[string]Known) []string {
 	var names []string
 	for _, name := range want.Names() {
@@ -23,12 +23,12 @@ func conversions(want spec.Cluster, known map[string]Known) []string {
 	return names
 }
 
-// Converts tells whether a configuration has logs converted.
+// Converts reports whether applying want converts any log to another backend.
 func Converts(want spec.Cluster, known map[string]Known) bool {
 	return len(conversions(want, known)) > 0
 }
 
-// conversionNotice is what a plan says of logs that an apply converts.
+// conversionNotice returns the plan's warning about log conversions, or nil.
 func conversionNotice(want spec.Cluster, known map[string]Known) *problem.Error {
 	names := conversions(want, known)
 	if len(names) == 0 {
@@ -55,8 +55,9 @@ One server at a time, the leader last, each only while the others serve:
 	return &p
 }
 
-// degraded refuses a change of the backend while a server does not run, or its disk hangs: another one would have to stop. What was
-// to be converted before does not keep an apply from starting engines, and waits until they serve.
+// degraded refuses a backend change while a server is down or its disk is stalled, because the conversion would stop a
+// second server. A conversion that is pending from an earlier apply is not refused: the apply starts the stopped
+// engines, and converts the log once they serve.
 func degraded(old, want spec.Cluster, known map[string]Known) *problem.Error {
 	names := slices.DeleteFunc(conversions(want, known), func(name string) bool {
 		return old.Nodes[name].LogStore.Backend == want.Nodes[name].LogStore.Backend
@@ -80,7 +81,7 @@ func degraded(old, want spec.Cluster, known map[string]Known) *problem.Error {
 		Next: "Apply without the backend change first, which starts stopped engines. Nothing was changed."}
 }
 
-// stopped are the voters whose engine was made and does not run.
+// stopped returns the voters that hold data but whose engine is not running.
 func stopped(want spec.Cluster, known map[string]Known) []string {
 	var down []string
 	for _, name := range want.Names() {

@@ -18,9 +18,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Describe is the cluster that its machines and agents tell of: what configuration would mean
-// it, but for its place and its settings. One agent with a spec has to answer. What a node logs to that
-// does not answer is taken to be what most others do.
+// Describe reconstructs a cluster's configuration, except for its location and settings, from its machines and agents.
+// At least one server's agent must respond with a spec. An unreachable node is assumed to use the most common log store
+// configuration.
 func Describe(name string, machines map[string]platform.Machine, nodes observe.Nodes) (spec.Cluster, error) {
 	d := spec.Cluster{Name: name, Nodes: map[string]spec.Node{}}
 	var told *agentapi.Spec
@@ -51,7 +51,7 @@ func Describe(name string, machines map[string]platform.Machine, nodes observe.N
 	d.TLS, d.Provision, d.HTTPHosts, d.Backup = told.TLS, told.Provision, told.HTTPHosts, told.Backup
 	d.Options = told.Options
 	if pki := nodes[told.Node].Status.PKI; pki != nil {
-		d.CARotation, _, _ = strings.Cut(pki.CARotation, "+") // what follows was not asked for: rotation.Continue
+		d.CARotation, _, _ = strings.Cut(pki.CARotation, "+") // the suffix was added by rotation.Continue, not by the user
 	}
 	common := MostCommon(logs)
 	for _, s := range told.Servers {
@@ -85,7 +85,7 @@ func Describe(name string, machines map[string]platform.Machine, nodes observe.N
 			s.SizeGB = m.Stores[i].SizeBytes / spec.GiB
 			s.FileSystem = cmp.Or(m.Stores[i].FileSystem, s.FileSystem)
 		}
-		if st.Disk != nil { // on a machine that was found, what was asked for is in the spec
+		if st.Disk != nil { // on an existing machine, the spec records the configured size
 			s.SizeGB, s.FileSystem = st.Disk.MinSizeBytes/spec.GiB, st.Disk.FileSystem
 		}
 		d.Stores = append(d.Stores, s)
@@ -93,7 +93,7 @@ func Describe(name string, machines map[string]platform.Machine, nodes observe.N
 	return d, nil
 }
 
-// deviceIn is the device that a spec's disk is found by.
+// deviceIn returns the device selector of a disk in a spec.
 func deviceIn(d *agentapi.Disk) platform.Device {
 	if d == nil {
 		return platform.Device{}
@@ -101,7 +101,7 @@ func deviceIn(d *agentapi.Disk) platform.Device {
 	return platform.Device{Match: d.Match, Wipe: d.Wipe}
 }
 
-// MostCommon is what most nodes have, of equals the first by name.
+// MostCommon returns the most frequent value in the map. A tie goes to the value whose key sorts first.
 func MostCommon[T comparable](of map[string]T) T {
 	var best T
 	most := 0

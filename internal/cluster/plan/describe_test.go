@@ -17,8 +17,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// TestDescribe: what an import finds is the configuration that made the cluster, also
-// where nodes do not answer.
+// TestDescribe checks that an import reconstructs the configuration that created the cluster, even if some nodes are
+// unreachable.
 func TestDescribe(t *testing.T) {
 	d := clustertest.ThreeNodes()
 	d.Nodes["d"] = spec.Node{Voter: false, LogStore: d.Nodes["a"].LogStore}
@@ -42,7 +42,7 @@ func TestDescribe(t *testing.T) {
 			for _, n := range silent {
 				nodes[n] = observe.Node{Name: n, Err: errors.New("nobody there")}
 			}
-			if len(silent) == 3 { // what the others log to, nobody can tell
+			if len(silent) == 3 { // the backends of the unreachable nodes are unknown
 				want.Nodes = map[string]spec.Node{}
 				for n, node := range d.Nodes {
 					want.Nodes[n] = spec.Node{Voter: node.Voter, LogStore: d.Nodes["c"].LogStore, Stores: node.Stores}

@@ -14,9 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// DryRun tells what agents say that they would do, and what they refuse. before is what is
-// done to machines before that.
-// It is no error that one refuses: an apply may install another agent first.
+// DryRun returns warnings that list the operations the agents would run and the specs they reject. before lists the
+// machine operations that precede them. A rejection is not an error, because the apply may upgrade the agent first.
 func DryRun(would observe.Pending, refused map[string]error, before []string) []problem.Error {
 	var all []problem.Error
 	for _, name := range slices.Sorted(maps.Keys(refused)) {
@@ -43,7 +42,7 @@ func DryRun(would observe.Pending, refused map[string]error, before []string) []
 	return all
 }
 
-// Hindrances are what would keep nodes from being what their specs say.
+// Hindrances returns the problems that would prevent nodes from converging to their specs, or nil.
 func Hindrances(pending observe.Pending) *problem.Error {
 	lines := problemLines(pending, false)
 	if len(lines) == 0 {
@@ -52,7 +51,7 @@ func Hindrances(pending observe.Pending) *problem.Error {
 	return &problem.Error{What: "An apply would fail", Why: strings.Join(lines, "\n"), Next: "Fix this first. Nothing was changed."}
 }
 
-// Drawbacks are what is wrong on nodes that become what their specs say all the same.
+// Drawbacks returns the problems that do not prevent nodes from converging to their specs, or nil.
 func Drawbacks(pending observe.Pending) *problem.Error {
 	lines := problemLines(pending, true)
 	if len(lines) == 0 {
@@ -61,7 +60,7 @@ func Drawbacks(pending observe.Pending) *problem.Error {
 	return &problem.Error{What: "Part of the configuration will not work", Why: strings.Join(lines, "\n"), Next: "The apply will succeed. You can fix the problem before or after it."}
 }
 
-// problemLines are the problems that engines run beside, or the others.
+// problemLines formats the non-blocking problems if beside is true, and the blocking ones otherwise.
 func problemLines(pending observe.Pending, beside bool) (lines []string) {
 	for _, name := range slices.Sorted(maps.Keys(pending)) {
 		for _, p := range pending[name].Problems {
@@ -73,7 +72,7 @@ func problemLines(pending observe.Pending, beside bool) (lines []string) {
 	return lines
 }
 
-// ProblemLine is a problem of a node in one line.
+// ProblemLine formats a node's problem as one line.
 func ProblemLine(node string, p agentapi.Problem) string {
 	return strings.TrimSpace(fmt.Sprintf("node %s: %s: %s. %s", node, p.What, strings.TrimSuffix(p.Why, "."), p.Next))
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// TestDryRun: what agents would do and what they refuse are warnings, by node.
+// TestDryRun checks that the agents' pending operations and rejections become warnings, ordered by node.
 func TestDryRun(t *testing.T) {
 	op := func(part, text string) agentapi.Pending {
 		return agentapi.Pending{Operations: []agentapi.Operation{{Part: part, Text: text}}}

@@ -14,24 +14,24 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// Known is what is known of a node from when it was last observed, as far as a plan
-// depends on it. The zero value is a node that was never seen.
+// Known is the part of a node's last observed state that a plan depends on. The zero value is a node that was never
+// observed.
 type Known struct {
-	// Running: its engine's process was there.
+	// Running is true if the engine's process existed.
 	Running bool
-	// Backend is that of the log on its disks; "boltdb, wal" where stores differ.
+	// Backend is the log backend on disk, or "boltdb, wal" if the stores differ.
 	Backend string
 	// Stalled are the stores whose data disk hangs or fails. It is empty if that is unknown.
 	Stalled []string
-	// Stores and SideDisk are its directories. A node with stores holds data.
+	// Stores and SideDisk are the node's directories. A node with stores holds data.
 	Stores   []platform.Directory
 	SideDisk *platform.Directory
 }
 
-// HoldsData tells whether the node was ever made.
+// HoldsData reports whether the node's stores have been created.
 func (k Known) HoldsData() bool { return len(k.Stores) > 0 }
 
-// Observed is what an agent's answer says.
+// Observed converts an agent's status to a Known.
 func Observed(st agentapi.Status) Known {
 	k := Known{Running: EngineIsThere(st.Engine.State), Backend: BackendOnDisk(st)}
 	for _, s := range st.Stores {
@@ -43,7 +43,7 @@ func Observed(st agentapi.Status) Known {
 	return k
 }
 
-// EngineIsThere tells the states of an engine whose process is there.
+// EngineIsThere reports whether an engine in the given state has a process.
 func EngineIsThere(state string) bool {
 	switch state {
 	case agentapi.EngineRunning, agentapi.EngineStarting, agentapi.EngineHeld, observe.EngineUnresponsive:
@@ -52,8 +52,8 @@ func EngineIsThere(state string) bool {
 	return false
 }
 
-// BackendOnDisk is the backend of the stores' logs as the agent finds them, or as
-// the engine says; "boltdb, wal" where they differ.
+// BackendOnDisk returns the log backend of a node's stores, or "boltdb, wal" if they differ. It prefers the backend
+// that the agent found on disk to the one that the engine reports.
 func BackendOnDisk(st agentapi.Status) string {
 	var backends []string
 	for _, s := range st.Stores {
@@ -71,7 +71,7 @@ func BackendOnDisk(st agentapi.Status) string {
 	return strings.Join(slices.Compact(backends), ", ")
 }
 
-// Changes are the lines that show changes of attributes.
+// Changes formats attribute changes, one per line.
 func Changes(all []agentapi.Change) []string {
 	lines := []string{}
 	for _, c := range all {
@@ -84,8 +84,8 @@ func Changes(all []agentapi.Change) []string {
 	return lines
 }
 
-// shown is a value as a line has room for it: of a text, such as a file's content, its
-// digest.
+// shown formats a value for a single line. A long or multi-line value, such as a file's content, is replaced by its
+// size and digest.
 func shown(v string) string {
 	const room = 80
 	switch {

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Local is the notice of what local SSDs mean for the data of some nodes; nil where there are no such nodes.
+// Local returns a warning that data on local SSDs is lost when a machine stops, or nil if no node uses them.
 func Local(want spec.Cluster) *problem.Error { return onLocal(want, want.Local()) }
 
 func onLocal(want spec.Cluster, nodes []string) *problem.Error {
@@ -31,7 +31,7 @@ func onLocal(want spec.Cluster, nodes []string) *problem.Error {
 	return p
 }
 
-// relocated are the nodes that stay, and whose data goes from a persistent disk to local SSDs, or back.
+// relocated returns the remaining nodes whose data moves between a persistent disk and local SSDs.
 func relocated(old, want spec.Cluster) []string {
 	was, is := old.Local(), want.Local()
 	return slices.DeleteFunc(want.Names(), func(name string) bool {
@@ -40,7 +40,8 @@ func relocated(old, want spec.Cluster) []string {
 	})
 }
 
-// mayRelocate refuses to replace the data disks of several nodes at once: each node copies its data from the others.
+// mayRelocate refuses to replace a node's data disk unless the other servers can supply its data: only one node may
+// change per apply, and the other voters must be running and form a majority.
 func mayRelocate(old, want spec.Cluster, known map[string]Known) *problem.Error {
 	all := relocated(old, want)
 	if len(all) == 0 {
@@ -71,10 +72,11 @@ func votersWithout(d spec.Cluster, name string) int {
 	return n
 }
 
-// localNotice is what a plan says of data that goes to another kind of disk, and of nodes that are new on local SSDs.
+// localNotice returns the plan's warning about data that moves to another kind of disk, or about new nodes on local
+// SSDs.
 func localNotice(old, want spec.Cluster) *problem.Error {
 	is := want.Local()
-	if all := relocated(old, want); len(all) > 0 { // one, or mayRelocate refuses it
+	if all := relocated(old, want); len(all) > 0 { // mayRelocate refuses more than one
 		name, to := all[0], "from its local SSD to a persistent disk"
 		if slices.Contains(is, name) {
 			to = "to a local SSD, and its persistent disk is deleted once it has rejoined as a full member"

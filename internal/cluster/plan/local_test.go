@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// onSSDs is a cluster with the data of some nodes on local SSDs.
+// onSSDs returns a cluster with one node per letter in nodes. The nodes in local keep their data on local SSDs.
 func onSSDs(nodes, local string) spec.Cluster {
 	d := clustertest.ThreeNodes()
 	d.Cloud = &machines.Cluster{Nodes: map[string]machines.Node{}}
@@ -29,14 +29,15 @@ func onSSDs(nodes, local string) spec.Cluster {
 	return d
 }
 
-// TestAnotherDataDisk: the data of a node goes to a local SSD, or back, one node in an apply and while all others are there.
+// TestAnotherDataDisk checks that data moves to or from a local SSD only for one node per apply, and only while all
+// other nodes are running.
 func TestAnotherDataDisk(t *testing.T) {
 	for name, tc := range map[string]struct {
-		from, to string // nodes on local SSDs, of
-		nodes    string // abc by default
+		from, to string // nodes on local SSDs before and after
+		nodes    string // all nodes; "abc" by default
 		now      func(map[string]Known)
 		refused  string
-		notice   string // what a plan says that is not refused
+		notice   string // expected warning, if the plan is not refused
 	}{
 		"nothing":            {from: "c", to: "c"},
 		"to a local SSD":     {to: "c", notice: "The data of c moves to a local SSD, and its persistent disk is deleted"},
@@ -72,7 +73,7 @@ func TestAnotherDataDisk(t *testing.T) {
 	}
 }
 
-// TestDataOnLocalSSDs: a plan says once what they mean: when the cluster is made, and for a node that joins.
+// TestDataOnLocalSSDs checks that a plan warns about local SSDs only when the cluster is created or a node joins.
 func TestDataOnLocalSSDs(t *testing.T) {
 	if p := Local(onSSDs("abc", "")); p != nil {
 		t.Errorf("%+v", p)

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// joinNotice is what a plan says of servers that join.
+// joinNotice returns the plan's warning about joining servers, or nil.
 func joinNotice(old, want spec.Cluster) *problem.Error {
 	added := servers(want, missing(want.Nodes, old.Nodes))
 	if len(added) == 0 {
@@ -34,7 +34,7 @@ func joinNotice(old, want spec.Cluster) *problem.Error {
 	return &p
 }
 
-// leaveNotice is what a plan says of servers that leave.
+// leaveNotice returns the plan's warning about leaving servers, or nil.
 func leaveNotice(old, want spec.Cluster) *problem.Error {
 	removed := servers(old, missing(old.Nodes, want.Nodes))
 	if len(removed) == 0 {
@@ -52,7 +52,7 @@ func leaveNotice(old, want spec.Cluster) *problem.Error {
 	return &p
 }
 
-// mayLeave refuses to remove servers where that cannot be done now.
+// mayLeave refuses to remove servers while others are being added or a voter is down.
 func mayLeave(old, want spec.Cluster, known map[string]Known) *problem.Error {
 	removed, added := servers(old, missing(old.Nodes, want.Nodes)), servers(want, missing(want.Nodes, old.Nodes))
 	if len(removed) == 0 {
@@ -72,7 +72,7 @@ func mayLeave(old, want spec.Cluster, known map[string]Known) *problem.Error {
 	return nil
 }
 
-// voteNotice is what a plan says of servers that get a vote, or lose it.
+// voteNotice returns the plan's warning about servers that are promoted or demoted, or nil.
 func voteNotice(old, want spec.Cluster) *problem.Error {
 	var lines []string
 	for _, name := range want.Names() {

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Moves are the servers that the others find at another address after an apply, in order.
+// Moves returns the sorted names of the servers whose cluster address changes.
 func Moves(old, want spec.Cluster) []string {
 	var names []string
 	for _, name := range want.Names() {
@@ -23,8 +23,8 @@ func Moves(old, want spec.Cluster) []string {
 	return names
 }
 
-// mayMove refuses to move several servers at once: each restarts where its old address may be gone already, and the
-// others have to be a majority.
+// mayMove refuses to move several servers in one apply. Their old addresses may already be unreachable, and the other
+// servers must keep a quorum.
 func mayMove(old, want spec.Cluster) *problem.Error {
 	names := Moves(old, want)
 	if len(names) < 2 {
@@ -35,7 +35,7 @@ func mayMove(old, want spec.Cluster) *problem.Error {
 		Next: "Change one address per apply. If only the SSH address of a machine has changed, set cluster_address to the old one, which the other servers keep using."}
 }
 
-// moveNotice is what a plan says of a server that moves.
+// moveNotice returns the plan's warning about a server whose address changes, or nil.
 func moveNotice(old, want spec.Cluster) *problem.Error {
 	names := Moves(old, want)
 	if len(names) != 1 {

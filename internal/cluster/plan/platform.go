@@ -92,13 +92,14 @@ func Reconfigured(old, want spec.Cluster) []string {
 	return names
 }
 
-// settled reports whether the platform's steps for a node stay the same until somebody changes its resources.
+// settled reports whether the platform's steps for a node are stable, that is, change only if its resources are
+// modified.
 func (b Baseline) settled(name string) bool {
 	waits := slices.ContainsFunc(b.Platform[name], func(s platform.Step) bool { return s.Impact == platform.Waits })
 	return !b.PlatformUnknown && !waits && (name == "" || b.Nodes[name].Responds)
 }
 
-// Settled returns those of the names for which the platform's steps stay the same until somebody changes their resources.
+// Settled returns the names whose platform steps are stable, that is, change only if their resources are modified.
 func (b Baseline) Settled(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !b.settled(name) })
 }

@@ -16,10 +16,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// A damaged store is replaced where the configuration names it by its ID. The one that is made in its place has another ID:
-// what was done is not done again, whatever the configuration goes on to say.
+// The configuration selects a damaged store for replacement by its ID. The new store has a different ID, so the
+// replacement is not repeated if replace_store stays set.
 
-// HasStore tells whether a node has the store of that ID, as its agent says.
+// HasStore reports whether a node's agent lists a store with the given ID.
 func HasStore(n observe.Node, id string) bool {
 	return id != "" && slices.ContainsFunc(n.Status.Stores, func(s agentapi.StoreStatus) bool { return s.ID == id })
 }
@@ -29,12 +29,12 @@ func PartitionOf(n observe.Node, id string) string {
 	return store.PartitionName(slices.IndexFunc(n.Status.Stores, func(s agentapi.StoreStatus) bool { return s.ID == id }))
 }
 
-// Repairs are the servers, in order, that have the store which their configuration gives up.
+// Repairs returns the sorted names of the servers that still have the store named by their replace_store.
 func Repairs(want spec.Cluster, nodes observe.Nodes) []string {
 	return slices.DeleteFunc(want.Servers(), func(name string) bool { return !HasStore(nodes[name], want.Nodes[name].ReplaceStore) })
 }
 
-// MayRepair refuses to replace the stores of servers where that could lose data, or cost the majority; nil where it may begin.
+// MayRepair returns an error if replacing the servers' stores could lose data or the quorum.
 func MayRepair(want spec.Cluster, repairs []string, nodes []Node) *problem.Error {
 	if len(repairs) == 0 {
 		return nil
@@ -61,7 +61,7 @@ func MayRepair(want spec.Cluster, repairs []string, nodes []Node) *problem.Error
 	return nil
 }
 
-// replaced are the servers, in order, of which a change of the configuration gives a store up.
+// replaced returns the sorted names of the existing servers whose replace_store is newly set or changed.
 func replaced(old, want spec.Cluster) []string {
 	return slices.DeleteFunc(want.Servers(), func(name string) bool {
 		was, there := old.Nodes[name]
@@ -70,13 +70,13 @@ func replaced(old, want spec.Cluster) []string {
 	})
 }
 
-// RepairNotice is what a plan says of stores that the configuration gives up now; nodes are as they are.
+// RepairNotice returns the plan's warnings about newly set replace_store attributes. nodes is the current observation.
 func RepairNotice(old, want spec.Cluster, nodes observe.Nodes) []problem.Error {
 	var all []problem.Error
 	for _, name := range replaced(old, want) {
 		id, at := want.Nodes[name].ReplaceStore, "nodes."+name+".replace_store"
 		switch n := nodes[name]; {
-		case !n.Reachable(): // an apply starts its agent, and looks again
+		case !n.Reachable(): // the apply starts the agent and checks again
 		case HasStore(n, id):
 			all = append(all, problem.Error{Field: at, What: "This change replaces a damaged store", Why: fmt.Sprintf(`The engine of %s is not running or is quarantined, and its store %s is discarded:
     1. the other servers remove it from the cluster

@@ -15,7 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// TestMayRepair: a store is given up only where the others are a majority that has all data, one at a time, and never one that serves.
+// TestMayRepair checks that a store is replaced only if the other servers are a majority with all the data, only one at
+// a time, and never while it serves.
 func TestMayRepair(t *testing.T) {
 	gives := func(names ...string) func(*spec.Cluster) {
 		return func(d *spec.Cluster) {
@@ -26,8 +27,8 @@ func TestMayRepair(t *testing.T) {
 	}
 	for name, tc := range map[string]struct {
 		want  func(*spec.Cluster)
-		nodes string // as in TestRestarts
-		why   string // empty: it may begin
+		nodes string // in the format of TestRestarts
+		why   string // empty if the repair is allowed
 	}{
 		"nothing is given up":   {want: func(*spec.Cluster) {}},
 		"one that does not run": {want: gives("b"), nodes: "a leader\nb down\nc"},
@@ -62,7 +63,8 @@ func TestMayRepair(t *testing.T) {
 	}
 }
 
-// TestRepairOnce: what was replaced has another ID, and the word that asked for it asks for nothing more.
+// TestRepairOnce checks that replace_store has no further effect after the replacement, because the new store has
+// another ID.
 func TestRepairOnce(t *testing.T) {
 	old, want := clustertest.ThreeNodes(), clustertest.ThreeNodes()
 	clustertest.SetNode(&want, "b", func(n *spec.Node) { n.ReplaceStore = "old" })

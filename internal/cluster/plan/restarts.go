@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// Node is what a plan of steps has to know of one node, as it is now.
+// Node is the current state of one node, as needed to order restarts and decide whether they are safe.
 type Node struct {
 	Name  string
 	Voter bool
@@ -39,14 +39,14 @@ type Node struct {
 	Restart []string
 	// Reasons are the attributes of those changes.
 	Reasons []string
-	// Log is the backend that the engine keeps a log in which belongs in the backend Convert. Both are empty
-	// where its logs are as they should be.
+	// Log is the current backend of a log that must be converted, and Convert is the target backend. Both are empty if
+	// no conversion is needed.
 	Log, Convert string
-	// Problems are what the engine says of itself.
+	// Problems are the problems that the engine reports.
 	Problems []string
 	// Balancer is what a load balancer sees of a running server. It is nil if the engine has no health port.
 	Balancer *api.LoadBalancer
-	// Unverified says that no range of the log was verified yet since the engine started; never so where verification is off.
+	// Unverified is true if verification is enabled and no range of the log has been verified since the engine started.
 	Unverified bool
 }
 
@@ -82,7 +82,7 @@ func Nodes(d spec.Cluster, nodes observe.Nodes) []Node {
 	return all
 }
 
-// log notes what an engine says of its logs.
+// log records what the engine reports about its logs, its problems and its health port.
 func (n *Node) log(want agentapi.RaftLogStore, engine *api.NodeStores) {
 	if engine == nil {
 		return
@@ -114,20 +114,19 @@ func (n Node) problemOf(kinds ...health.Kind) string {
 	return n.problem(func(f health.Finding) bool { return slices.Contains(kinds, f.Kind) })
 }
 
-// Restart is the restart of one node's engine. With Convert, its logs are moved from the backend Log into that one
-// before it serves.
+// Restart is the restart of one node's engine. If Convert is set, the logs are converted from the backend Log to the
+// backend Convert before the engine serves.
 type Restart struct {
 	Node         string
-	Why, Reasons []string // as Node's Restart and Reasons
+	Why, Reasons []string // Node.Restart and Node.Reasons
 	Log, Convert string
-	ReadTime     time.Duration // the node's
+	ReadTime     time.Duration // Node.ReadTime
 }
 
 func (s Restart) String() string { return s.Operation().String() }
 
-// Restarts orders the restarts that the nodes need: those that do not vote, then
-// followers, then leaders, who leads fewer partitions first, by name within each; clients
-// when all servers are done.
+// Restarts returns the required restarts in order: non-voters, followers, leaders by the number of partitions they
+// lead, and finally clients. Ties are ordered by name.
 func Restarts(nodes []Node) []Restart {
 	nodes = slices.Clone(nodes)
 	slices.SortFunc(nodes, func(a, b Node) int {
@@ -201,8 +200,8 @@ func IsBack(nodes []Node, name string) string {
 	return ""
 }
 
-// IsConverted returns why the named node, whose log was converted, does not count as back yet: as IsBack, and with
-// verification on, the new log has to be found sound before another server's is touched.
+// IsConverted is IsBack for a node whose log was converted. If verification is enabled, the new log must also pass it
+// before the next server is converted.
 func IsConverted(nodes []Node, name string) string {
 	if why := IsBack(nodes, name); why != "" {
 		return why

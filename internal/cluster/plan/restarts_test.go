@@ -19,13 +19,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// TestRestarts reads clusters and shows the order of their restarts, or what keeps one from
-// beginning or from counting as done. A node is a line:
+// TestRestarts parses clusters and prints the order of their restarts, or the reason why a restart may not start or is
+// not complete. Each input line describes a node:
 //
 //	NAME [client] [alone] [leader] [nonvoter] [down] [starting] [applied=N] [commit=N] [hung=STORE] [restart=ATTRIBUTE]…
 //
-// leader, applied and commit are of the partition default, p2:leader and so on of p2,
-// which a node has only where it is named.
+// leader, applied and commit refer to the default partition. With the prefix "p2:" they refer to the partition p2,
+// which a node has only if its line mentions it.
 //
 // Commands: plan; gate node=NAME; after node=NAME; reads node=NAME.
 func TestRestarts(t *testing.T) {
@@ -52,7 +52,7 @@ func TestRestarts(t *testing.T) {
 	})
 }
 
-// TestNodesThatRead: what an agent says of a start reaches those who wait for it.
+// TestNodesThatRead checks that Nodes preserves the agent's report of a starting engine and its read time.
 func TestNodesThatRead(t *testing.T) {
 	st := agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineStarting}, Stores: []agentapi.StoreStatus{{ReadSeconds: 60}}}
 	nodes := Nodes(clustertest.ThreeNodes(), observe.Nodes{"a": {Name: "a", Status: st}})
@@ -68,7 +68,7 @@ func orElse(s, nothing string) string {
 	return s
 }
 
-// parseNodes returns the nodes whose agents report what the lines say.
+// parseNodes returns the nodes that the input lines describe.
 func parseNodes(t *testing.T, input string) []Node {
 	t.Helper()
 	d, seen, leaders := spec.Cluster{Nodes: map[string]spec.Node{}}, observe.Nodes{}, map[string]string{}

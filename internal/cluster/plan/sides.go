@@ -13,18 +13,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// asFast is how much of a data disk's rates a side disk has that counts as its equal: agents
-// measure for a moment, and two disks of one kind differ then.
+// asFast is the fraction of a data disk's rates at which a side disk counts as equally fast. Agents measure only
+// briefly, so the results of two identical disks differ.
 const asFast = 2.0 / 3
 
-// BothAtOnce tells whether every write is to go to data disk and side disk.
+// BothAtOnce reports whether every write goes to the data disk and the side disk concurrently.
 func BothAtOnce(want spec.Cluster) bool {
 	d, err := time.ParseDuration(want.Settings[spec.SettingHedge])
 	return err == nil && d == 0
 }
 
-// SlowSides warns of side disks that are to take every write, and that their agents have measured
-// to be slower than a data disk.
+// SlowSides warns about side disks that receive every write but were measured to be slower than a data disk.
 func SlowSides(want spec.Cluster, nodes observe.Nodes) []problem.Error {
 	if !BothAtOnce(want) {
 		return nil

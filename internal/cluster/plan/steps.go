@@ -188,7 +188,7 @@ func Sets(name, from, to string) Operation {
 	return Operation{Kind: KindSetting, Text: fmt.Sprintf("setting %s: %s → %s", name, from, to)}
 }
 
-// Setting is what a setting is where set are those that have a value.
+// Setting returns the value of the named setting in set, or "its default".
 func Setting(set map[string]string, name string) string {
 	if v, ok := set[name]; ok {
 		return v

@@ -13,8 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// NextHold is the hold of a state that makes a cluster, or takes over the one that was held as was says; found
-// is whether there is one.
+// NextHold returns the ownership record for a Terraform state that creates or adopts a cluster. was is the previous
+// record, if any, and found is true if the cluster exists.
 func NextHold(was *platform.Hold, found, protected bool) platform.Hold {
 	next := platform.Hold{Word: strings.ToLower(rand.Text()[:12]), Protected: protected, Unfinished: !found}
 	switch {
@@ -26,8 +26,8 @@ func NextHold(was *platform.Hold, found, protected bool) platform.Hold {
 	return next
 }
 
-// Guarded refuses to take over a cluster that is protected, or of which nobody says that it is not, by a
-// configuration that does not protect it: the next destroy would have its data.
+// Guarded refuses to let a configuration without deletion protection adopt a cluster that is protected or has no
+// ownership record. Otherwise the next destroy would delete its data.
 func Guarded(d spec.Cluster, id string, was *platform.Hold) *problem.Error {
 	if d.Protected || was != nil && (was.Unopened() || !was.Protected) {
 		return nil
@@ -41,7 +41,8 @@ func Guarded(d spec.Cluster, id string, was *platform.Hold) *problem.Error {
 		Next: "To create a separate cluster, use another location. To adopt the existing one, for example after losing the state, set deletion_protection = true and apply; you can disable it afterwards. Nothing was changed."}
 }
 
-// TakesOver is what a plan says that takes over a cluster; nil where an interrupted apply is gone on with.
+// TakesOver returns the plan's warning that an existing cluster is adopted, or nil if the apply resumes an interrupted
+// creation.
 func TakesOver(d spec.Cluster, id string, was *platform.Hold) *problem.Error {
 	if was != nil && was.Unfinished {
 		return nil
@@ -52,13 +53,13 @@ func TakesOver(d spec.Cluster, id string, was *platform.Hold) *problem.Error {
 		Next: "This is expected if the state was lost. If another state or resource manages the cluster, that one can no longer destroy it. To create a separate cluster, use another location."}
 }
 
-// TakenOver says that another state has taken the cluster over.
+// TakenOver returns the problem that another Terraform state has adopted the cluster.
 func TakenOver(name, where string) problem.Error {
 	return problem.Error{What: "The cluster was adopted by another state",
 		Why: fmt.Sprintf("%s holds the cluster %q, which another state or resource has adopted since this one created or applied it", where, name)}
 }
 
-// Taken says that the place has a cluster of another name.
+// Taken returns the problem that the location holds a cluster with another name.
 func Taken(d spec.Cluster, name string) problem.Error {
 	at := "local.directory"
 	switch {
@@ -72,15 +73,15 @@ func Taken(d spec.Cluster, name string) problem.Error {
 		Next: fmt.Sprintf("Use another location. To adopt that cluster, name it %q and import it: terraform import ADDRESS '%s'", name, d.Location)}
 }
 
-// Protected refuses to destroy a protected cluster.
+// Protected returns the error for destroying a protected cluster.
 func Protected(name string) problem.Error {
 	return problem.Error{Field: "deletion_protection", What: "The cluster is protected",
 		Why:  fmt.Sprintf("deletion_protection = true: the cluster %q and all its data would be destroyed", name),
 		Next: "Set deletion_protection = false and apply; then destroy. Nothing was changed."}
 }
 
-// NotAsFound refuses to take over the cluster is by a configuration that would also change it: what an apply converts or
-// adds, no plan has shown then.
+// NotAsFound refuses to adopt an existing cluster with a configuration that would also change it, because no plan would
+// have shown those changes.
 func NotAsFound(is, want spec.Cluster, known map[string]Known) []problem.Error {
 	var all []problem.Error
 	refuse := func(field, next string, lines []string) {

@@ -13,11 +13,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// upgradePart begins the line of what is pending where a node runs another program than it should.
+// upgradePart is the prefix of the line that describes a pending change of a node's binary.
 const upgradePart = "program: "
 
-// Upgrade is what is pending on a node whose agent is not the program with the SHA-256 sum; empty where nothing is, or
-// the sum is not known. Agents of 0.1.0 do not tell theirs.
+// Upgrade describes the pending upgrade of a node to the binary with the given SHA-256 sum. It returns the empty string
+// if the agent already runs that binary or sum is empty. Agents of version 0.1.0 do not report their checksum.
 func Upgrade(st agentapi.Status, sum string) string {
 	if sum == "" || st.Agent.SHA256 == sum {
 		return ""
@@ -25,7 +25,7 @@ func Upgrade(st agentapi.Status, sum string) string {
 	return fmt.Sprintf(upgradePart+"%s → another build (sha256 %.12s)", cmp.Or(st.Agent.Version, "unknown"), sum)
 }
 
-// IsUpgrade tells such a line from others that are pending.
+// IsUpgrade reports whether Upgrade produced the line.
 func IsUpgrade(line string) bool { return strings.HasPrefix(line, upgradePart) }
 
 // upgradeNotice returns the warning about operations that install another binary, which may be newer or older.

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// votersIn are the voters of a cluster on Compute Engine, by zone and sorted.
+// votersIn returns the sorted voters of a Compute Engine cluster, by zone.
 func votersIn(c spec.Cluster) map[string][]string {
 	out := map[string][]string{}
 	for _, name := range c.Names() {
@@ -25,8 +25,8 @@ func votersIn(c spec.Cluster) map[string][]string {
 	return out
 }
 
-// OneZone is the notice that a cluster does not survive the loss of a zone, though it has servers enough for that; nil where it
-// does, or where no zones are known.
+// OneZone returns a warning if a cluster of three or more voters would not survive the loss of one zone. It returns nil
+// if the zones are unknown.
 func OneZone(want spec.Cluster) *problem.Error {
 	zones := votersIn(want)
 	voters := 0
@@ -46,8 +46,8 @@ func OneZone(want spec.Cluster) *problem.Error {
 		Next: "Spread the voters over three zones or more. The zone of an existing node cannot be changed: add nodes in other zones, then remove some of these."}
 }
 
-// Nowhere refuses a plan that cannot say in which zone the platform will make a node; nil where it can. An apply could put it
-// elsewhere than where it may have been begun.
+// Nowhere returns an error if the zone of a new node cannot be determined. The apply could otherwise create the node in
+// one zone while an interrupted apply has left parts of it in another.
 func Nowhere(old, want spec.Cluster) *problem.Error {
 	names := slices.DeleteFunc(want.Unplaced(), func(name string) bool { _, there := old.Nodes[name]; return there })
 	if len(names) == 0 {
@@ -58,7 +58,7 @@ func Nowhere(old, want spec.Cluster) *problem.Error {
 		Next: "Plan again when https://status.cloud.google.com reports that it has recovered, or set the zone of each: nodes." + names[0] + ".zone. Nothing was changed."}
 }
 
-// zoneNotice is OneZone where a change of the cluster's voters leads to it.
+// zoneNotice returns the warning of OneZone, but only if the voters or their zones change.
 func zoneNotice(old, want spec.Cluster) *problem.Error {
 	if maps.EqualFunc(votersIn(old), votersIn(want), slices.Equal[[]string]) {
 		return nil

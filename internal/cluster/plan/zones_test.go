@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// A cluster that the loss of one zone stops is told so when it is planned, and when its voters change.
+// A plan warns if the loss of one zone would stop the cluster, both at creation and when the voters change.
 func TestOneZone(t *testing.T) {
 	in := func(zones ...string) spec.Cluster {
 		c := spec.Cluster{Nodes: map[string]spec.Node{}, Cloud: &machines.Cluster{Nodes: map[string]machines.Node{}}}
@@ -26,14 +26,14 @@ func TestOneZone(t *testing.T) {
 	}
 	for _, tc := range []struct {
 		zones []string
-		told  string // "" is nothing
+		told  string // expected warning; "" for none
 	}{
 		{[]string{"a", "b", "c"}, ""},
 		{[]string{"a", "a", "b"}, "a has 2 of 3 voters (n0, n1)"},
 		{[]string{"a", "a", "b", "b", "c"}, ""},
 		{[]string{"a", "a", "b", "b"}, "b has 2 of 4 voters (n2, n3)"},
 		{[]string{"a", "b", "c", "a without a vote", "a without a vote"}, ""},
-		{[]string{"a"}, ""}, // it survives no loss anywhere
+		{[]string{"a"}, ""}, // a single voter tolerates no failure in any layout
 	} {
 		p := OneZone(in(tc.zones...))
 		if (p == nil) != (tc.told == "") || p != nil && !strings.Contains(p.Why, tc.told) {
@@ -51,13 +51,13 @@ func TestOneZone(t *testing.T) {
 	}
 }
 
-// A plan says where the platform makes nodes that name no zone, or is refused. Nodes that are there are no matter.
+// A plan either shows the zone of each new node that has none configured, or is refused. Existing nodes are ignored.
 func TestNowhere(t *testing.T) {
 	d := spec.Cluster{Nodes: map[string]spec.Node{"a": {Voter: true}, "b": {Client: true}}, Cloud: &machines.Cluster{Zones: []string{"x", "y"}, Nodes: map[string]machines.Node{"a": {}, "b": {}}}}
 	for _, tc := range []struct {
 		old   spec.Cluster
 		zones map[string]string
-		told  string // "" is nothing
+		told  string // expected suffix of the error; "" for none
 	}{
 		{told: ": a, b"},
 		{zones: map[string]string{"a": "x"}, told: ": b"},

@@ -22,20 +22,20 @@ import (
 )
 
 const (
-	// tellEvery is the time between two signs of life of an apply.
+	// tellEvery is the interval at which an apply renews its lease.
 	tellEvery = 10 * time.Second
-	// tellBound is how long an agent may take to hear one.
+	// tellBound is the timeout of one lease request to an agent.
 	tellBound = 5 * time.Second
-	// waitEvery is the time between two questions whether another apply has ended.
+	// waitEvery is the polling interval while another apply holds the lease.
 	waitEvery = time.Second
 )
 
-// errOvertaken ends an apply that was silent for so long that another one took its place.
+// errOvertaken cancels an apply whose lease expired and was acquired by another apply.
 var errOvertaken = errors.New("another apply has taken the lock, because this one did not renew it for a minute")
 
-// alone waits until no other apply changes the cluster, and keeps others out until done is called. The agents know who
-// is at work, so that it holds for every state and every machine. Those that do not answer are not asked, and the first
-// release's do not know the question.
+// alone waits for an exclusive lease on the cluster, and renews it until done is called. The returned context is
+// canceled if the lease is lost. The agents store the lease, so it excludes applies from any Terraform state and any
+// machine. Unreachable agents are skipped, as are agents of the first release, which do not support leases.
 func (w *Apply) alone(ctx context.Context) (_ context.Context, done func(), err error) {
 	all := w.everybody()
 	me := self()
@@ -47,7 +47,7 @@ func (w *Apply) alone(ctx context.Context) (_ context.Context, done func(), err 
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	var telling sync.WaitGroup
-	telling.Go(func() { // ended by done
+	telling.Go(func() { // stopped by done
 		tick := time.NewTicker(tellEvery)
 		defer tick.Stop()
 		for {
@@ -70,14 +70,14 @@ func (w *Apply) alone(ctx context.Context) (_ context.Context, done func(), err 
 	}, nil
 }
 
-// leave says that an apply has ended.
+// leave releases the lease on all agents.
 func leave(ctx context.Context, all []*agentapi.Client, me agentapi.Apply) {
 	me.Over = true
 	tell(context.WithoutCancel(ctx), all, me)
 }
 
-// everybody are the agents of all nodes that there are and will be, in the order of their names: of two applies that
-// each wait for the other, none would begin.
+// everybody returns the agents of all current and future nodes, sorted by name. Acquiring leases in a fixed order keeps
+// two applies from deadlocking.
 func (w *Apply) everybody() []*agentapi.Client {
 	var all []*agentapi.Client
 	leaving := w.Plan.Of(plan.KindLeave).Nodes()
@@ -91,7 +91,8 @@ func (w *Apply) everybody() []*agentapi.Client {
 	return all
 }
 
-// waitFor waits until an agent knows of no other apply than this one.
+// waitFor waits until it has acquired the lease on one agent. It takes over the lease of a process on this machine that
+// has exited.
 func (w *Apply) waitFor(ctx context.Context, agent *agentapi.Client, me *agentapi.Apply) error {
 	told := ""
 	for {
@@ -120,7 +121,7 @@ func (w *Apply) waitFor(ctx context.Context, agent *agentapi.Client, me *agentap
 	}
 }
 
-// tell says a word to all agents at once, and returns whom they know of.
+// tell sends a lease request to all agents concurrently, and returns the lease holder that each reports.
 func tell(ctx context.Context, all []*agentapi.Client, me agentapi.Apply) []agentapi.Applying {
 	ctx, cancel := context.WithTimeout(ctx, tellBound)
 	defer cancel()
@@ -128,7 +129,7 @@ func tell(ctx context.Context, all []*agentapi.Client, me agentapi.Apply) []agen
 	var wg sync.WaitGroup
 	for i, agent := range all {
 		wg.Go(func() {
-			if now, err := agent.Apply(ctx, me); err == nil { // the others keep the place
+			if now, err := agent.Apply(ctx, me); err == nil { // if an agent fails, the others still hold the lease
 				answers[i] = now
 			}
 		})
@@ -137,7 +138,7 @@ func tell(ctx context.Context, all []*agentapi.Client, me agentapi.Apply) []agen
 	return answers
 }
 
-// self is this apply.
+// self returns a new identity for this apply.
 func self() agentapi.Apply {
 	name, host := "somebody", "an unknown machine"
 	if u, err := user.Current(); err == nil {
@@ -150,8 +151,8 @@ func self() agentapi.Apply {
 	return agentapi.Apply{ID: uuid.NewString(), By: fmt.Sprintf("%s on %s (pid %d)", name, host, pid), Host: processes(), PID: pid}
 }
 
-// processes names what pids count in: this boot, and the namespace of a container. Host names are not enough, since many
-// machines have the same. It is empty where that is not known.
+// processes identifies the scope in which this process's PID is valid: the boot ID and the PID namespace. A host name
+// is not enough, because many machines share one. It returns the empty string if the scope is unknown.
 func processes() string {
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
@@ -164,7 +165,7 @@ func processes() string {
 	return strings.TrimSpace(string(boot)) + " " + namespace
 }
 
-// ended tells whether a process of this machine is gone for sure.
+// ended reports whether a process on this machine has definitely exited.
 func ended(pid int) bool {
 	p, err := os.FindProcess(pid)
 	return err == nil && pid > 0 && errors.Is(p.Signal(syscall.Signal(0)), os.ErrProcessDone)

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 )
 
-// threeAgents are those of a cluster, of which b does not answer.
+// threeAgents returns a three-node platform on which the agent of b is unreachable.
 func threeAgents(t *testing.T) *clustertest.Platform {
 	t.Helper()
 	p := &clustertest.Platform{Agents: map[string]*clustertest.Agent{"a": {}, "c": {}}}
@@ -24,7 +24,7 @@ func threeAgents(t *testing.T) *clustertest.Platform {
 	return p
 }
 
-// Of two applies one waits for the other, says for whom, and goes on when that has ended.
+// A second apply waits for the first, reports who holds the lease, and continues once it is released.
 func TestAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := threeAgents(t)
@@ -36,7 +36,7 @@ func TestAlone(t *testing.T) {
 		var said []string
 		second := &Apply{Platform: p, Want: clustertest.ThreeNodes(), Step: func(f string, args ...any) { said = append(said, fmt.Sprintf(f, args...)) }}
 		go func() {
-			time.Sleep(10 * time.Minute) // an apply may take long, and is heard all the time
+			time.Sleep(10 * time.Minute) // a long apply keeps renewing its lease
 			done()
 		}()
 		began := time.Now()
@@ -54,7 +54,8 @@ func TestAlone(t *testing.T) {
 	})
 }
 
-// One that was killed on another machine is waited for as long as it might only be silent, and ends where it was not dead.
+// An apply that was killed on another machine blocks others until its lease expires. An apply that loses its lease is
+// canceled.
 func TestOvertaken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := threeAgents(t)
@@ -81,7 +82,7 @@ func TestOvertaken(t *testing.T) {
 	})
 }
 
-// One that was killed on this machine is not waited for.
+// The lease of an apply that was killed on this machine is taken over immediately.
 func TestInstead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := threeAgents(t)

@@ -17,24 +17,23 @@ import (
 )
 
 const (
-	// every is the time between two looks at a cluster that is waited for; everySSH is
-	// where a look is a command on every machine.
+	// every is the polling interval while waiting for a cluster. everySSH is the interval for remote machines, where
+	// each poll runs a command on every machine.
 	every    = 50 * time.Millisecond
 	everySSH = 500 * time.Millisecond
-	// patience is how long an engine may fail, an agent be silent or a node have
-	// a problem before the wait ends with its words instead of a timeout.
+	// patience is how long an engine may fail, an agent may be unresponsive, or a node may report a problem. After
+	// that, the wait fails with that problem instead of running into its timeout.
 	patience = 3 * time.Second
-	// patienceSSH is how long an agent may be silent that is reached over SSH: that a machine
-	// did not answer is remembered for seconds, and the next attempt may take many more.
+	// patienceSSH is how long an agent that is reached over SSH may be unresponsive. A failed connection is cached for
+	// seconds, and the next attempt may take much longer.
 	patienceSSH = time.Minute
-	// patienceSystemd is how long an engine may fail that systemd starts again, and an agent be
-	// at something that it tries again: that is done every 5 s, and a machine that is busy
-	// with its first start takes as long.
+	// patienceSystemd is how long an engine may fail under systemd, or an agent may retry an operation. Both retry
+	// every 5 s, and a machine that is busy with its first boot is similarly slow.
 	patienceSystemd = 30 * time.Second
 )
 
-// Apply is one cluster being made what the configuration means. Every step may be
-// repeated: after an interruption at any point, another Apply goes on.
+// Apply converges one cluster to its configuration. Every step is idempotent, so another Apply can resume after an
+// interruption at any point.
 type Apply struct {
 	Platform platform.Platform
 	ID       string
@@ -42,22 +41,23 @@ type Apply struct {
 	Want     spec.Cluster
 	// Plan is the approved plan. The apply stops a server only for an operation in it.
 	Plan    plan.Operations
-	Secrets agentapi.Secrets // of the provisioning steps
+	Secrets agentapi.Secrets // for the provisioning steps
 	// Certificates are those of an external CA, by node. Each node receives only its own.
 	Certificates map[string]agentapi.KeyPair
-	// Known are the nodes that were made before, and hold data.
+	// Known are the nodes that were created before and hold data.
 	Known map[string]bool
-	// Adopted says that the cluster is there, and that nothing is known of it.
+	// Adopted is true if the cluster exists but is not in the Terraform state.
 	Adopted bool
-	// First says that no server of the cluster has ever run.
+	// First is true if no server of the cluster has ever run.
 	First bool
-	// Leaving are the nodes that are not wanted any more.
+	// Leaving are the nodes that were removed from the configuration.
 	Leaving Leaving
-	// Hold is that of the state which makes the cluster; nil where it is made already.
+	// Hold is the ownership record of the state that is creating the cluster. It is nil if the cluster was already
+	// created.
 	Hold *platform.Hold
 	// Restore means that the cluster is being created, and may still need its restore or ACL setup.
 	Restore bool
-	// Notices are what somebody has to know after the apply, although it came to its end.
+	// Notices are warnings to show to the user even if the apply succeeds.
 	Notices []problem.Error
 	Step    func(format string, args ...any)
 	told    told
@@ -65,11 +65,11 @@ type Apply struct {
 	rebuilds bool
 	// unopened is the recorded hold for as long as it promises that the cluster is closed to clients.
 	unopened *platform.Hold
-	// made are the machines, once StageMachines has run.
+	// made holds the machines, once StageMachines has run.
 	made map[string]platform.Machine
 }
 
-// every is the time between two looks at the cluster.
+// every returns the polling interval for this cluster.
 func (w *Apply) every() time.Duration {
 	if w.Want.Location.Remote() {
 		return everySSH
@@ -77,7 +77,7 @@ func (w *Apply) every() time.Duration {
 	return every
 }
 
-// patience is how long a node may be in trouble, or be silent.
+// patience returns how long a node may fail with err before the apply fails.
 func (w *Apply) patience(err error) time.Duration {
 	_, engine := errors.AsType[*observe.EngineError](err)
 	_, passes := errors.AsType[passingError](err)
@@ -92,7 +92,7 @@ func (w *Apply) patience(err error) time.Duration {
 	return patience
 }
 
-// Converge makes the cluster what is wanted, once it is the only apply at work.
+// Converge acquires the cluster's lease and converges the cluster to its configuration.
 func (w *Apply) Converge(ctx context.Context) error {
 	ctx, done, err := w.alone(ctx)
 	if err != nil {

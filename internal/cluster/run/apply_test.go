@@ -53,15 +53,15 @@ func TestSettingsChange(t *testing.T) {
 	}
 }
 
-// TestWaitEndsWithTheCause: a cluster that will not become ready is not waited for
-// until the time is over, and the error says what the node said.
+// TestWaitEndsWithTheCause checks that the wait for a cluster that cannot become ready fails before its timeout, with
+// the node's own error.
 func TestWaitEndsWithTheCause(t *testing.T) {
 	for name, tc := range map[string]struct {
-		b      *agentapi.Status // nil: no agent answers
+		b      *agentapi.Status // nil if the agent is unreachable
 		want   string
-		engine bool // the error is the engine's
+		engine bool // an *observe.EngineError is expected
 		ssh    bool
-		most   time.Duration // patience where it says nothing
+		most   time.Duration // expected wait; zero means the default grace period
 	}{
 		"no agent over SSH": {want: "node b: the host agent does not respond", ssh: true, most: patienceSSH},
 		"an engine over SSH": {
@@ -135,8 +135,8 @@ func TestWaitEndsWithTheCause(t *testing.T) {
 	}
 }
 
-// TestWaitSeesWhoWasGivenUp: an engine whose store has no place in the cluster any more runs for a moment each time it
-// is started, and hears from no leader. An apply does not take it for one that serves.
+// TestWaitSeesWhoWasGivenUp checks that a removed server does not count as ready. Its engine runs briefly after each
+// start, but never learns of a leader.
 func TestWaitSeesWhoWasGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		engine := func(state, leader string) agentapi.Status {
@@ -173,8 +173,8 @@ func TestWaitSeesWhoWasGivenUp(t *testing.T) {
 	})
 }
 
-// TestReach: an agent that is silent for a while ends no apply; one that stays so does, and one
-// that refuses does at once.
+// TestReach checks that a temporarily unreachable agent does not fail an apply, that a permanently unreachable one
+// does, and that other errors are not retried.
 func TestReach(t *testing.T) {
 	for name, tc := range map[string]struct {
 		silent time.Duration
@@ -210,8 +210,8 @@ func TestReach(t *testing.T) {
 	}
 }
 
-// TestWaitForgives: what was in trouble and recovers in time does not end the wait;
-// without a leader only the deadline does, and it says so.
+// TestWaitForgives checks that a node that recovers within the grace period does not fail the wait. Without a leader,
+// the wait lasts until the deadline, and the error names the missing leader.
 func TestWaitForgives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		running := agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineRunning}}
@@ -224,7 +224,7 @@ func TestWaitForgives(t *testing.T) {
 		done := make(chan struct{}) // closed by the goroutine below
 		go func() {
 			defer close(done)
-			for range 4 { // ill for half of its patience, again and again
+			for range 4 { // fail repeatedly for half of the grace period
 				b.Set(func(s *agentapi.Status) { s.Engine.State, s.Engine.LastExit = agentapi.EngineFailed, "killed" })
 				time.Sleep(patience / 2)
 				b.Set(func(s *agentapi.Status) { s.Engine.State = agentapi.EngineRunning })
@@ -243,7 +243,7 @@ func TestWaitForgives(t *testing.T) {
 	})
 }
 
-// TestNoLeaderNamesFirewall: machines whose engines all run may be kept apart by a firewall.
+// TestNoLeaderNamesFirewall checks that the error for a missing leader mentions firewalls only for remote machines.
 func TestNoLeaderNamesFirewall(t *testing.T) {
 	w := &Apply{Want: clustertest.ThreeNodes()}
 	w.Want.Ports.Server = 8300
@@ -273,9 +273,8 @@ func TestWaitBesideProblem(t *testing.T) {
 	})
 }
 
-// TestWaitForWork: an agent that is at work is waited for, whatever was wrong before, and
-// each of its operations is told once. What is wrong again after each of its tries ends
-// the wait all the same.
+// TestWaitForWork checks that a busy agent is waited for despite earlier problems, and that each of its operations is
+// reported once. A problem that recurs after every attempt still fails the wait.
 func TestWaitForWork(t *testing.T) {
 	running := agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineRunning}}
 	op := func(text string) agentapi.Operation {

@@ -13,7 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 )
 
-// certify gives the nodes their CAs and certificates, and rotates them if the configuration asks for that. It restarts no engine.
+// certify installs the nodes' CAs and certificates, and rotates them if the configuration requests it. It restarts no
+// engine.
 func (w *Apply) certify(ctx context.Context) (err error) {
 	progress := func(format string, args ...any) { w.Step("certificates: "+format, args...) }
 	switch {

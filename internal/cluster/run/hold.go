@@ -9,25 +9,24 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// Finished records that the apply which makes the cluster came to its end.
+// Finished records that the apply that created the cluster has completed.
 func (w *Apply) Finished(ctx context.Context) error {
 	w.Hold.Unfinished = false
 	w.Hold.Revision++
 	return w.Platform.SetHold(ctx, w.ID, *w.Hold)
 }
 
-// Protect puts on record whether an existing cluster is protected. It comes before all else that an
-// apply does, so that what is in the way of that does not keep a protection from being lowered. A state that
-// has lost the cluster does not change it.
+// Protect records whether an existing cluster is protected from deletion. It runs before the rest of an apply, so that
+// the protection can be disabled even if later steps fail. It does nothing if another state has adopted the cluster.
 func (w *Apply) Protect(ctx context.Context, word string, changed bool) error {
 	was, err := w.Platform.Hold(ctx, w.ID)
 	if err != nil {
 		return err
 	}
 	switch {
-	case was == nil && word != "" && w.Want.Cloud != nil: // another tool has removed the labels that recorded the hold
+	case was == nil && word != "" && w.Want.Cloud != nil: // another tool has removed the ownership labels
 		was = &platform.Hold{Word: word}
-	case was == nil && !changed: // a cluster of the first release stays one that it can read
+	case was == nil && !changed: // keep a cluster of the first release readable by that release
 		return nil
 	case was == nil:
 		was = &platform.Hold{Word: word}

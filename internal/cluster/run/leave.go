@@ -20,14 +20,14 @@ import (
 
 // Leaving describes the nodes that the plan removes from the cluster.
 type Leaving struct {
-	// Clients are those of them that are not servers.
+	// Clients are the leaving nodes that are not servers.
 	Clients []string
-	// From reaches them, and all other nodes of the previous configuration.
+	// From is a platform that reaches all nodes of the previous configuration, including the leaving ones.
 	From platform.Platform
 }
 
-// leave removes nodes, one at a time: the engine stops, which hands over what it leads; the others take its server out
-// of their configuration; and only then its disks go. The lists of the others still have it until then.
+// leave removes nodes one at a time. The engine stops, which transfers its leaderships. The other servers then remove
+// it from the raft configuration, and only then are its disks deleted. The other nodes' specs list it until that point.
 func (w *Apply) leave(ctx context.Context) error {
 	left := w.Plan.Of(plan.KindLeave).Nodes()
 	o := w.steps()
@@ -38,7 +38,8 @@ func (w *Apply) leave(ctx context.Context) error {
 		if len(left) == 0 {
 			return nil, nil
 		}
-		// Who leads goes first, for a cluster is looked at without those that wait for their turn.
+		// Remove the leader first. The health check ignores the other leaving nodes, so it would not see a leader among
+		// them.
 		nodes := observe.Agents(ctx, w.Leaving.From, append(w.Want.Names(), left...))
 		i := max(0, slices.Index(left, nodes.Leader()))
 		name := left[i]
@@ -59,7 +60,7 @@ func (w *Apply) leave(ctx context.Context) error {
 				}
 				left = slices.Delete(left, i, i+1)
 				err := w.Leaving.From.Remove(ctx, w.ID, name, func(line string) { w.Step("%s", line) })
-				if errors.Is(err, problem.ErrNoAnswer) { // it may be gone for good, and must not keep the node in the configuration
+				if errors.Is(err, problem.ErrNoAnswer) { // the machine may be lost for good, which must not block the removal
 					w.Step("node %s: its machine does not respond, and keeps its data (%v). If it comes back, run holdfast agent remove there", name, err)
 					return nil
 				}
@@ -69,7 +70,8 @@ func (w *Apply) leave(ctx context.Context) error {
 	}, o)
 }
 
-// forget stops the engine of a client, where its agent answers, and has the others forget it at once. They would by themselves, in days.
+// forget stops a client's engine, if its agent responds, and removes it from the other nodes' member lists immediately.
+// They would otherwise reap it only after days.
 func (w *Apply) forget(ctx context.Context, name string) {
 	if _, err := w.Leaving.From.Node(name).Agent().Stop(ctx); err != nil {
 		w.Step("node %s: its engine was not stopped (%v)", name, err)
@@ -86,11 +88,11 @@ func (w *Apply) forget(ctx context.Context, name string) {
 	}
 }
 
-// expelBound is how long the others may take to agree that a server is out: an election, and more.
+// expelBound is the timeout for removing a server from the raft configuration. It allows for an election.
 const expelBound = time.Minute
 
-// expel stops a node's engine, where its agent answers, and has the others take its servers out:
-// of the partition only, or of all partitions if that is empty.
+// expel stops a node's engine, if its agent responds, and removes the node from the raft configuration of the partition
+// only. If only is empty, it removes the node from all partitions.
 func (w *Apply) expel(ctx context.Context, at platform.Platform, name, only string) error {
 	if _, err := at.Node(name).Agent().Stop(ctx); err != nil {
 		w.Step("node %s: its engine was not stopped (%v): the others continue without it", name, err)
@@ -112,15 +114,15 @@ func (w *Apply) expel(ctx context.Context, at platform.Platform, name, only stri
 	}
 }
 
-// withoutServer asks the leader of each partition to remove what it has of a node, and returns nil once no partition has
-// anything.
+// withoutServer requests the node's removal from the leader of each partition. It returns nil once no partition
+// includes the node.
 func (w *Apply) withoutServer(ctx context.Context, at platform.Platform, name, only string) error {
 	nodes := observe.Agents(ctx, at, w.Want.Names())
 	partitions := nodes.Partitions()
 	if only != "" {
 		partitions = []string{only}
 	}
-	slices.Reverse(partitions) // default is the last one
+	slices.Reverse(partitions) // the default partition comes last
 	for _, p := range partitions {
 		leader := nodes.LeaderOf(p)
 		if leader == "" {

@@ -17,8 +17,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// raiseLevel lets the engines write what is new since their last version, now that all of them know it. It comes
-// last: before, each of them can go back. What hinders it keeps no apply from its end, and the next one tries again.
+// raiseLevel allows the engines to write new formats, now that all of them support those. It runs after the restarts,
+// because engines can be rolled back only until then. A failure does not fail the apply, and the next apply tries
+// again.
 func (w *Apply) raiseLevel(ctx context.Context) error {
 	creates := w.Hold != nil
 	if w.Want.KeepLevel || !creates && len(w.Plan.In(plan.StageLevel)) == 0 {
@@ -54,7 +55,7 @@ func (w *Apply) raiseIn(ctx context.Context, leader observe.Nodes, partition str
 func levelBehind(ctx context.Context, c *api.Client, partition string) (bool, error) {
 	is, err := c.Level(ctx, partition)
 	if e, ok := errors.AsType[*api.Error](err); ok && slices.Contains([]int{http.StatusNotFound, http.StatusNotImplemented}, e.Status) {
-		return false, nil // an engine that knows no levels
+		return false, nil // the engine predates levels
 	}
 	return slices.Max(append(slices.Collect(maps.Values(is.Servers)), 0)) > is.Level, err
 }
@@ -62,8 +63,8 @@ func levelBehind(ctx context.Context, c *api.Client, partition string) (bool, er
 // levelTimeout limits how long a refresh waits for the levels.
 const levelTimeout = 3 * time.Second
 
-// LevelRaised reports whether every partition may write the newest formats that its servers know. It returns last if the
-// cluster cannot tell.
+// LevelRaised reports whether every partition may write the newest formats that its servers know. It returns last if
+// that cannot be determined.
 func LevelRaised(ctx context.Context, p platform.Platform, nodes observe.Nodes, last bool) bool {
 	if len(nodes.Health().Ready) < len(nodes) { // a leader would wait for the missing servers
 		return last

@@ -16,8 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// lostStores asks the agents whose engine does not run whether a store of theirs is lost. It returns the
-// node whose store this apply makes anew, and why that is not done on others.
+// lostStores finds lost stores by a dry run on the agents whose engine is not running. It returns the node whose store
+// this apply recreates, if any, and an error for each other node with a lost store.
 func (w *Apply) lostStores(ctx context.Context, machines map[string]platform.Machine) (anew string, others map[string]error) {
 	if w.First {
 		return "", nil
@@ -29,7 +29,7 @@ func (w *Apply) lostStores(ctx context.Context, machines map[string]platform.Mac
 			specs[name] = s
 		}
 	}
-	would, _ := observe.DryRuns(ctx, w.Platform, specs, w.Secrets) // what is refused, the PUT says
+	would, _ := observe.DryRuns(ctx, w.Platform, specs, w.Secrets) // the real PUT reports any rejection
 	var lost []string
 	for _, name := range nodes.Names() {
 		if slices.ContainsFunc(would[name].Operations, func(o agentapi.Operation) bool { return o.Lost }) {
@@ -52,8 +52,8 @@ func (w *Apply) lostStores(ctx context.Context, machines map[string]platform.Mac
 	return anew, others
 }
 
-// notAnew is why none of the lost stores may be made anew now: one at a time is, while the others
-// are a majority with all that was acknowledged.
+// notAnew returns why no lost store may be recreated now, or nil. Stores are recreated one at a time, and only while
+// the other voters are a majority that has all acknowledged writes.
 func notAnew(d spec.Cluster, lost []string, nodes observe.Nodes) error {
 	for _, name := range nodes.Names() {
 		if waits := nodes[name].Waiting(); waits != "" && !nodes[name].Client() {

@@ -13,10 +13,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 )
 
-// A lost store is made anew on one node at a time, and only while the others have what was acknowledged.
+// A lost store is recreated on one node at a time, and only while the other nodes have all acknowledged writes.
 func TestLostStores(t *testing.T) {
 	for name, tc := range map[string]struct {
-		lost, waiting string // names of nodes
+		lost, waiting string // one letter per node
 		anew, says    string
 	}{
 		"none":                       {},

@@ -14,9 +14,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// NewID is the id of the cluster to be made: that of the one which is in the same place
-// under the same name, where adopted is true, or a new one. An interrupted earlier apply left it,
-// or somebody lost the state.
+// NewID returns the ID for a cluster that is being created. If the location already has a cluster with the same name,
+// after an interrupted apply or a lost state, it returns that cluster's ID and adopted is true. Otherwise it generates
+// an ID.
 func NewID(ctx context.Context, p platform.Platform, d spec.Cluster) (id string, adopted bool, refused *problem.Error) {
 	name, id, ok, err := p.Adopt(ctx)
 	switch {

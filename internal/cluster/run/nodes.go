@@ -16,8 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// putSpecs hands every node its spec and starts engines that somebody stopped, on
-// all nodes at once: a node that fails does not keep the others back. Of lost stores one is made anew.
+// putSpecs sends every node its spec and starts stopped engines. Nodes are handled concurrently, so a failing node does
+// not hold up the others. At most one lost store is recreated.
 func (w *Apply) putSpecs(ctx context.Context, machines map[string]platform.Machine) error {
 	names := w.Want.Names()
 	anew, lost := w.lostStores(ctx, machines)
@@ -34,7 +34,7 @@ func (w *Apply) putSpecs(ctx context.Context, machines map[string]platform.Machi
 	return errors.Join(errs...)
 }
 
-// putSpec hands a node its spec. anew: a lost store of it may be made anew.
+// putSpec sends one node its spec. If anew is true, the agent may recreate a lost store.
 func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]platform.Machine, anew, awaitSetup bool, locality string) error {
 	spec, ok := w.Want.NodeSpec(w.ID, name, machines)
 	if !ok {
@@ -80,7 +80,7 @@ func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]pl
 	if spec.TLS != nil && st.PKI == nil && st.Engine.State == agentapi.EngineFailed {
 		return nil // recoverCA sends specs before certificates, and no engine starts without one
 	}
-	// While the agent is at work an engine that is not there yet has not failed.
+	// While the agent is converging, a missing engine does not count as failed.
 	if s := st.Engine.State; s == agentapi.EngineStopped || s == agentapi.EngineFailed && st.Converging == nil {
 		w.Step("%s (it was %s)", plan.StartsEngine(name), s)
 		if _, err := agent.Start(ctx); err != nil {
@@ -90,7 +90,7 @@ func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]pl
 	return nil
 }
 
-// rest waits until all agents are at rest.
+// rest waits until all agents are idle.
 func (w *Apply) rest(ctx context.Context) error {
 	names := w.Want.Names()
 	errs := make([]error, len(names))
@@ -102,7 +102,7 @@ func (w *Apply) rest(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// atRest waits until an agent has ended what an earlier apply had it do.
+// atRest waits until an agent has finished the work that an earlier request started.
 func (w *Apply) atRest(ctx context.Context, name string, agent *agentapi.Client) error {
 	tick := time.NewTicker(w.every())
 	defer tick.Stop()
@@ -110,7 +110,7 @@ func (w *Apply) atRest(ctx context.Context, name string, agent *agentapi.Client)
 	for {
 		st, err := w.status(ctx, agent)
 		switch {
-		case err != nil && ctx.Err() != nil && last != nil: // a look that was cut off says nothing of the agent
+		case err != nil && ctx.Err() != nil && last != nil: // a canceled request reveals nothing about the agent
 			return fmt.Errorf("node %s: %w: %w", name, busy(last), context.Cause(ctx))
 		case err != nil:
 			return fmt.Errorf("node %s: %w", name, err)
@@ -128,7 +128,7 @@ func (w *Apply) atRest(ctx context.Context, name string, agent *agentapi.Client)
 	}
 }
 
-// status asks an agent that may be silent for a while.
+// status returns an agent's status, retrying while the agent is unreachable.
 func (w *Apply) status(ctx context.Context, agent *agentapi.Client) (st agentapi.Status, err error) {
 	err = w.reach(ctx, func() (err error) {
 		st, err = agent.Status(ctx)
@@ -137,8 +137,7 @@ func (w *Apply) status(ctx context.Context, agent *agentapi.Client) (st agentapi
 	return st, err
 }
 
-// reach asks an agent, and asks again while it is silent, until patience has an end. What is asked for
-// may be asked for twice.
+// reach calls ask, and retries while the agent is unreachable until the grace period expires. ask must be idempotent.
 func (w *Apply) reach(ctx context.Context, ask func() error) error {
 	start := time.Now()
 	for {
@@ -154,7 +153,7 @@ func (w *Apply) reach(ctx context.Context, ask func() error) error {
 	}
 }
 
-// busy says what an agent is at.
+// busy returns an error that describes the agent's current operation.
 func busy(c *agentapi.Converging) error {
 	if c.Doing == (agentapi.Operation{}) {
 		return errors.New("the agent is busy")
@@ -162,7 +161,8 @@ func busy(c *agentapi.Converging) error {
 	return fmt.Errorf("the agent is busy: %s", c.Doing)
 }
 
-// firstSpec tells the changes of a node that had no spec: its version is new, too.
+// firstSpec reports whether the changes are those of a node that had no spec, in which case the version changes from
+// empty.
 func firstSpec(all []agentapi.Change) bool {
 	return slices.ContainsFunc(all, func(c agentapi.Change) bool { return c.Attribute == "version" && c.From == "" })
 }

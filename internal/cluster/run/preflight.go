@@ -18,29 +18,29 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// How long a plan asks the machines of a new cluster whose they are, and then what would
-// hinder them.
+// These timeouts limit a plan's checks for a new cluster: whether the location already has a cluster, and whether
+// anything would prevent the creation.
 const (
 	adoptTimeout     = 20 * time.Second
 	preflightTimeout = 30 * time.Second
 )
 
-// Findings are what the machines of a new cluster say before anything is made.
+// Findings are the results of the preflight for a new cluster.
 type Findings struct {
-	// Refused is why an apply would fail for certain.
+	// Refused are the reasons why an apply would certainly fail.
 	Refused []problem.Error
-	// Notices are what whoever says yes to the plan has to know, and what could not be seen.
+	// Notices are warnings for the user who approves the plan, including checks that could not be run.
 	Notices []problem.Error
 	// Unopened is set if the location holds a failed creation that has never accepted clients.
 	Unopened bool
-	// Want is the cluster with the zones in which the platform will make nodes that name none.
+	// Want is the cluster with zones assigned to the nodes that have none configured.
 	Want spec.Cluster
 }
 
 func (f *Findings) refuse(p problem.Error) { f.Refused = append(f.Refused, p) }
 func (f *Findings) notice(p problem.Error) { f.Notices = append(f.Notices, p) }
 
-// Preflight asks the machines of a new cluster whether it can be made there, and changes nothing.
+// Preflight checks whether a new cluster can be created at its location. It changes nothing.
 func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, binary string) Findings {
 	const what = "The cluster cannot be created here"
 	all := Findings{Want: want}
@@ -63,7 +63,7 @@ func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, bina
 	}
 	if err == nil && ok {
 		looking, cancel := context.WithTimeout(ctx, adoptTimeout)
-		refused, _ := Unlike(looking, p, want, id) // what cannot be told now, an apply tells
+		refused, _ := Unlike(looking, p, want, id) // the apply repeats the check if it fails now
 		cancel()
 		if p := CheckBinary(ctx, p, id, want, binary); p != nil {
 			refused = append(refused, *p)
@@ -77,17 +77,17 @@ func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, bina
 			all.notice(*p)
 		}
 	} else {
-		id = uuid.NewString() // that of a cluster which is being destroyed is not taken up again
+		id = uuid.NewString() // never reuse the ID of a partially destroyed cluster
 		if p := checkNewBinary(want, binary); p != nil {
 			all.refuse(*p)
 		}
 	}
-	if err == nil || errors.Is(err, sshhost.ErrUnreachable) { // then no machine that answers is anybody's
+	if err == nil || errors.Is(err, sshhost.ErrUnreachable) { // no reachable machine belongs to another cluster
 		looking, cancel := context.WithTimeout(ctx, preflightTimeout)
 		asked := want.Platform(id, binary, nil)
 		err = p.Preflight(looking, asked)
 		if len(want.Unplaced()) > 0 {
-			zones, _ := platform.PlacesOf(looking, p, asked) // what the preflight did not find, is told below
+			zones, _ := platform.PlacesOf(looking, p, asked) // plan.Nowhere below reports undetermined zones
 			all.Want = want.In(zones)
 		}
 		cancel()
@@ -114,7 +114,7 @@ func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, bina
 	return all
 }
 
-// Causes takes the failures of several machines apart.
+// Causes splits the joined failures of several machines into separate errors.
 func Causes(err error) []error {
 	if err == nil {
 		return nil
@@ -135,10 +135,10 @@ func Causes(err error) []error {
 	return all
 }
 
-// NoCloud is what a plan says while Google does not answer.
+// NoCloud is the summary of a plan's warning that the Compute Engine API does not respond.
 const NoCloud = "Compute Engine does not respond"
 
-// Unanswered tells errors that say nothing of a machine, or of a project, but that it could not be asked.
+// Unanswered reports whether err means only that a machine or project could not be reached.
 func Unanswered(err error) bool {
 	for _, certain := range []error{sshhost.ErrHostKey, sshhost.ErrHostKeyUnknown, sshhost.ErrArchitecture, sshhost.ErrSystem} {
 		if errors.Is(err, certain) {

@@ -11,7 +11,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 )
 
-// TestPlanOfTheHalfGone: a new cluster where another is being destroyed does not get its id.
+// TestPlanOfTheHalfGone checks that a new cluster does not reuse the ID of a partially destroyed one at the same
+// location.
 func TestPlanOfTheHalfGone(t *testing.T) {
 	d := clustertest.ThreeNodes()
 	for name, tc := range map[string]struct {

@@ -11,20 +11,20 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// told is what was told already of what agents do, by node. Safe for concurrent use.
+// told tracks which agent operations have been reported, by node. It is safe for concurrent use.
 type told struct {
 	mu    sync.Mutex
 	nodes map[string]toldOf
 }
 
 type toldOf struct {
-	since time.Time // of the convergence
-	n     int       // of its operations
+	since time.Time // start of the agent's convergence
+	n     int       // number of its operations reported so far
 	last  string
 }
 
-// next are the operations that were not told yet. One that an agent tries again and
-// again is told once.
+// next returns the operations that have not been reported yet. An operation that the agent keeps retrying is returned
+// only once.
 func (t *told) next(node string, c *agentapi.Converging) []string {
 	all := slices.Clone(c.Done)
 	if c.Doing != (agentapi.Operation{}) {
@@ -49,7 +49,7 @@ func (t *told) next(node string, c *agentapi.Converging) []string {
 	return lines
 }
 
-// tell makes steps of what an agent does.
+// tell reports an agent's new operations as progress steps.
 func (w *Apply) tell(node string, c *agentapi.Converging) {
 	for _, line := range w.told.next(node, c) {
 		w.Step("node %s: %s", node, line)

@@ -17,15 +17,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// waitReady waits until every engine runs, a leader is known and a read through a
-// majority succeeds. It ends early with the words of a node that does not get there.
+// waitReady waits until every engine runs, a leader is known and a consistent read succeeds. It fails early with a
+// node's own error if that node's problem persists.
 func (w *Apply) waitReady(ctx context.Context) error {
 	w.Step("wait for a leader")
-	since := map[string]time.Time{} // by node: since when it has been in trouble
-	joins := map[string]time.Time{} // by node: since when it has waited for its place, zero once that was told
+	since := map[string]time.Time{} // when each node's current problem began
+	joins := map[string]time.Time{} // when each node began waiting to join; zero once that was reported
 	tick := time.NewTicker(w.every())
 	defer tick.Stop()
-	var last error // why it was not ready when it was last looked at
+	var last error // why the cluster was not ready at the previous poll
 	for {
 		nodes := observe.Agents(ctx, w.Platform, w.Want.Names())
 		verdict := nodes.Health()
@@ -37,7 +37,7 @@ func (w *Apply) waitReady(ctx context.Context) error {
 			}
 			why = fmt.Errorf("no consistent read has succeeded yet: %w", why)
 		}
-		if ctx.Err() != nil && last != nil { // a look that was cut off says nothing of the cluster
+		if ctx.Err() != nil && last != nil { // a canceled poll reveals nothing about the cluster
 			why = last
 		}
 		last = why
@@ -45,7 +45,7 @@ func (w *Apply) waitReady(ctx context.Context) error {
 		for name, n := range nodes {
 			if c := n.Status.Converging; n.Reachable() && c != nil {
 				w.tell(name, c)
-				continue // what was wrong before may be mended by it, or come again
+				continue // the agent may be fixing the earlier problem
 			}
 			if waits := n.Waiting(); waits != "" {
 				if at, ok := joins[name]; !ok {
@@ -77,7 +77,7 @@ func (w *Apply) waitReady(ctx context.Context) error {
 	}
 }
 
-// reading is how long a node's engine may be at its data, however the one before it ended.
+// reading returns how long a starting engine may take to read its data, regardless of how its predecessor exited.
 func reading(n observe.Node) time.Duration {
 	if n.Status.Engine.State != agentapi.EngineStarting {
 		return 0
@@ -87,8 +87,8 @@ func reading(n observe.Node) time.Duration {
 
 var errNoLeader = errors.New("the cluster has no leader yet")
 
-// apart adds to the lack of a leader what it mostly comes from where machines are several: all engines run, and a firewall is
-// between them.
+// apart adds advice about firewalls to errNoLeader. On separate machines, a firewall is the usual reason why running
+// engines elect no leader.
 func (w *Apply) apart(why error) error {
 	if !errors.Is(why, errNoLeader) || !w.Want.Location.Remote() || len(w.Want.Nodes) < 2 {
 		return why
@@ -135,7 +135,7 @@ func trouble(n observe.Node, verdict health.Verdict) error {
 	case engine.LastExit != "" && engine.State != agentapi.EngineHeld:
 		return &observe.EngineError{Node: n.Name, LastExit: engine.LastExit}
 	}
-	var passes error                                       // told where nothing else hinders it
+	var passes error                                       // returned only if no other problem blocks the node
 	for _, p := range slices.Backward(n.Status.Problems) { // the newest first
 		err := fmt.Errorf("node %s: %w", n.Name, &agentapi.Error{What: p.What, Why: p.Why, Next: p.Next})
 		switch {
@@ -149,7 +149,7 @@ func trouble(n observe.Node, verdict health.Verdict) error {
 	return passes
 }
 
-// passingError is what an agent tries again by itself.
+// passingError is a problem that the agent retries automatically.
 type passingError struct{ error }
 
 func (e passingError) Unwrap() error { return e.error }

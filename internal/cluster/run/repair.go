@@ -13,8 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
 )
 
-// repair replaces the damaged store that the configuration names, while the others serve: they take the server out of the cluster, and
-// its agent makes a blank store. It joins with that when it gets its spec.
+// repair replaces the damaged store that replace_store names, while the other servers serve. They remove the server
+// from the cluster, and its agent creates an empty store. The server rejoins when it gets its spec.
 func (w *Apply) repair(ctx context.Context, machines map[string]platform.Machine) error {
 	return step.Run(ctx, func(ctx context.Context) (*step.Step, error) {
 		observed := observe.Agents(ctx, w.Platform, w.Want.Names())

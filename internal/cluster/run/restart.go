@@ -13,25 +13,25 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
 )
 
-// engines are those of a cluster that runs.
+// engines controls the engines of a running cluster.
 type engines interface {
-	// Observe returns every node. One that does not answer is one that does not run.
+	// Observe returns every node. An unreachable node counts as not running.
 	Observe(ctx context.Context) ([]plan.Node, error)
-	// Restart restarts one engine and may come back before it serves.
+	// Restart restarts one engine. It may return before the engine serves.
 	Restart(ctx context.Context, node string) error
-	// Convert restarts one engine and has it convert its logs before it serves.
+	// Convert restarts one engine, which converts its logs before it serves.
 	Convert(ctx context.Context, node string) error
-	// Verification is the time between two verifications of a node's log, 0 where that is off.
+	// Verification returns the interval between verifications of a node's log, or 0 if verification is disabled.
 	Verification(node string) time.Duration
 }
 
-// restart restarts, one at a time, the engines whose configuration asks for it.
+// restart restarts, one at a time, the engines whose configuration requires it.
 func (w *Apply) restart(ctx context.Context) error {
 	return step.Run(ctx, restarts(w, w.Plan, func(s *step.Step, node string) { w.drainFirst(s, w.Platform, node) }), w.steps())
 }
 
-// restarts returns the approved restarts that engines still need, one after the other. If only others remain, it fails.
-// Each of adjust may amend a step.
+// restarts returns a function that yields the next approved restart that is still needed. That function fails if only
+// unapproved restarts remain. Each of adjust may amend a step.
 func restarts(all engines, approved plan.Operations, adjust ...func(s *step.Step, node string)) func(context.Context) (*step.Step, error) {
 	return func(ctx context.Context) (*step.Step, error) {
 		nodes, err := all.Observe(ctx)
@@ -57,7 +57,7 @@ func restarts(all engines, approved plan.Operations, adjust ...func(s *step.Step
 		if todo[0].Convert != "" {
 			s.Do = func(ctx context.Context) error { return all.Convert(ctx, node) }
 			s.Done, s.Patience = gate(all, plan.IsConverted, node), 2*all.Verification(node)
-			s.BusyFor *= 2 // to convert, and to start
+			s.BusyFor *= 2 // once to convert and once to start
 		}
 		for _, amend := range adjust {
 			amend(s, node)
@@ -66,7 +66,7 @@ func restarts(all engines, approved plan.Operations, adjust ...func(s *step.Step
 	}
 }
 
-// gate asks a pure decision about a node, of what is observed.
+// gate returns a gate that observes the cluster and evaluates the pure function decide for a node.
 func gate(all engines, decide func(nodes []plan.Node, name string) string, node string) step.Gate {
 	return func(ctx context.Context) (string, error) {
 		nodes, err := all.Observe(ctx)
@@ -85,8 +85,8 @@ func failback(look func(context.Context) ([]plan.Node, error)) step.Gate {
 	}
 }
 
-// steps are the options of steps on this cluster. An engine may take as long to be well after its
-// restart, and the others before it, as a machine may be silent.
+// steps returns the step options for this cluster. On remote machines, the health checks before and after a step wait
+// twice as long as a machine may be unresponsive.
 func (w *Apply) steps() step.Options {
 	o := step.Options{Tell: func(text string) { w.Step("%s", text) }, Every: w.every()}
 	o.Recovering, o.RecoveryTime = failback(w.Observe), plan.FailbackTime

@@ -19,22 +19,21 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
 )
 
-// simulated is a cluster whose engines take a while to come back. A leader that goes
-// is followed by the first voter that runs. It checks that no restart ever left fewer
-// than a majority of voters.
+// simulated is a cluster whose engines take time to restart. When the leader stops, the first running voter takes over.
+// The test fails if a restart leaves less than a majority of voters running.
 type simulated struct {
 	t       *testing.T
 	nodes   []plan.Node
-	back    time.Duration        // from a restart to an engine that serves
+	back    time.Duration        // time from a restart until the engine serves
 	never   string               // the node that does not come back
-	refuses error                // of every restart
-	silent  error                // of every observation
-	until   map[string]time.Time // by node: down until
-	// verified is when the log of a node was verified, by node.
+	refuses error                // returned by every restart
+	silent  error                // returned by every observation
+	until   map[string]time.Time // when each restarting node comes back
+	// verified is the time at which each node's converted log passes verification.
 	verified map[string]time.Time
 	done     []string      // restarts, in order
-	noRoom   bool          // no log can be converted
-	verify   time.Duration // between two verifications, 0: none
+	noRoom   bool          // conversions fail for lack of space
+	verify   time.Duration // verification interval; 0 disables it
 }
 
 func (s *simulated) Observe(context.Context) ([]plan.Node, error) {
@@ -108,7 +107,7 @@ func (s *simulated) Restart(_ context.Context, name string) error {
 	return nil
 }
 
-// approved is a plan that allows the restart of every node.
+// approved returns a plan that allows the restart of every node.
 func (s *simulated) approved() (ops plan.Operations) {
 	for _, n := range s.nodes {
 		ops = append(ops, plan.Operation{Kind: plan.KindConvert, Node: n.Name})
@@ -116,7 +115,7 @@ func (s *simulated) approved() (ops plan.Operations) {
 	return ops
 }
 
-// TestUnapprovedRestart: the approved restarts are done, and the others fail the apply.
+// TestUnapprovedRestart checks that the approved restarts are performed, and that the others fail the apply.
 func TestUnapprovedRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := cluster(t)
@@ -136,7 +135,7 @@ func cluster(t *testing.T) *simulated {
 	}}
 }
 
-// TestRestarts: non-voters first, the leader last.
+// TestRestarts checks that non-voters restart first and the leader last.
 func TestRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := cluster(t)
@@ -153,12 +152,12 @@ func TestRestarts(t *testing.T) {
 	})
 }
 
-// TestRestartsStop: the first restart that does not go well is the last one.
+// TestRestartsStop checks that no restart follows a failed one.
 func TestRestartsStop(t *testing.T) {
 	broken := errors.New("broken")
 	for name, tc := range map[string]struct {
 		change func(*simulated)
-		done   int // restarted well
+		done   int // number of successful restarts
 		tried  []string
 		why    string
 		is     error
@@ -203,7 +202,8 @@ func TestRestartsStop(t *testing.T) {
 	}
 }
 
-// TestLongRestarts: an engine is waited for while it reads its data, as long as so much may take, and no other one is.
+// TestLongRestarts checks that the wait is extended by the expected read time, but only while the engine is reading its
+// data.
 func TestLongRestarts(t *testing.T) {
 	for name, tc := range map[string]struct {
 		back, data time.Duration
@@ -237,7 +237,7 @@ func TestLongRestarts(t *testing.T) {
 	}
 }
 
-// TestRestartsGoOn: what was interrupted is planned anew from what is there.
+// TestRestartsGoOn checks that interrupted restarts resume from the observed state.
 func TestRestartsGoOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := cluster(t)
@@ -247,7 +247,7 @@ func TestRestartsGoOn(t *testing.T) {
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatal(err)
 		}
-		time.Sleep(s.back) // what was restarting when it was interrupted
+		time.Sleep(s.back) // let the interrupted restart finish
 		if err := step.Run(t.Context(), restarts(s, s.approved()), step.Options{}); err != nil {
 			t.Fatal(err)
 		}
@@ -257,8 +257,8 @@ func TestRestartsGoOn(t *testing.T) {
 	})
 }
 
-// TestConversions: a log that belongs in another backend is converted by a restart of its own, one
-// node at a time, and the next one waits until the new log is verified, where that is on.
+// TestConversions checks that logs are converted by restarts, one node at a time. If verification is enabled, the next
+// conversion waits until the new log is verified.
 func TestConversions(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change func(*simulated)

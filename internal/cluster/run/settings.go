@@ -47,7 +47,8 @@ func (w *Apply) settle(ctx context.Context) error {
 	return nil
 }
 
-// settingsChange is what makes the settings that somebody set those of want.
+// settingsChange returns the updates that turn the settings have into want. A nil value resets a setting to its
+// default.
 func settingsChange(have, want map[string]string) map[string]*string {
 	change := map[string]*string{}
 	for name, v := range want {

@@ -20,8 +20,8 @@ var executors = [plan.Stages]func(*Apply, context.Context) error{
 	plan.StageReady:        (*Apply).ready,
 	plan.StageRestart:      (*Apply).restart,
 	plan.StageLevel:        (*Apply).raiseLevel,
-	plan.StageRestore:      (*Apply).restore, // it needs the level
-	plan.StageSettings:     (*Apply).settle,  // it opens a new cluster to clients
+	plan.StageRestore:      (*Apply).restore, // requires the raised level
+	plan.StageSettings:     (*Apply).settle,  // opens a new cluster to clients
 }
 
 // converge executes the plan.

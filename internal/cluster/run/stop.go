@@ -16,8 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
 )
 
-// machines makes machines, disks and agents. What stops a machine, or replaces it, is done to one node at
-// a time, while the others serve: of machines that are replaced, each is back before the next goes.
+// machines creates or updates machines, disks and agents. Machines are stopped or replaced one at a time, while the
+// others serve. A replaced node must be healthy again before the next one is stopped.
 func (w *Apply) machines(ctx context.Context) (map[string]platform.Machine, error) {
 	asked := w.Want.Platform(w.ID, w.Binary, w.Known)
 	asked.Hold = w.Hold
@@ -30,7 +30,7 @@ func (w *Apply) machines(ctx context.Context) (map[string]platform.Machine, erro
 	return w.Platform.Ensure(ctx, asked, tell)
 }
 
-// clean deletes disks that nodes had before, now that all are full members without them.
+// clean deletes the nodes' previous disks, now that all nodes are full members without them.
 func (w *Apply) clean(ctx context.Context) error {
 	p, ok := w.Platform.(platform.Cleaner)
 	if !ok {
@@ -39,14 +39,14 @@ func (w *Apply) clean(ctx context.Context) error {
 	return p.Clean(ctx, w.Want.Platform(w.ID, w.Binary, w.Known), func(line string) { w.Step("%s", line) })
 }
 
-// stops gives what stops machines, one after the other.
+// stops returns a function that yields the next step that stops or replaces a machine.
 func (w *Apply) stops(p platform.Stopper, asked platform.Cluster, tell func(string)) func(context.Context) (*step.Step, error) {
 	return func(ctx context.Context) (*step.Step, error) {
 		left, err := p.Stops(ctx, asked, tell)
 		if err != nil || len(left) == 0 {
 			return nil, err
 		}
-		for _, stop := range left { // all of them first: a new machine gets its spec only before the next stop
+		for _, stop := range left { // check all of them first: a new machine gets its spec only before the next stop
 			if op := plan.StopOperation(stop); !w.Plan.Allows(op) {
 				return nil, plan.Stale(op)
 			}
@@ -57,7 +57,7 @@ func (w *Apply) stops(p platform.Stopper, asked platform.Cluster, tell func(stri
 			Do:   func(ctx context.Context) error { return p.Stop(ctx, asked, stop.Node, tell) },
 		}
 		if !slices.ContainsFunc(w.Want.Names(), func(n string) bool { return n != stop.Node && w.Want.Nodes[n].Voter }) {
-			return s, nil // it alone is the cluster
+			return s, nil // no other voter could serve meanwhile
 		}
 		w.Step("node %s: its machine will be stopped; the others must serve without it", stop.Node)
 		s.May = gate(w, plan.MayStop, stop.Node)
@@ -68,8 +68,8 @@ func (w *Apply) stops(p platform.Stopper, asked platform.Cluster, tell func(stri
 	}
 }
 
-// without makes nodes again of the others, where their machines are new. What else is configured anew comes
-// later.
+// without sets up all nodes except the one that is about to be stopped, so that nodes on replaced machines rejoin
+// first. Only agents without a spec get one. Other spec changes are applied later.
 func (w *Apply) without(ctx context.Context, asked platform.Cluster, stop platform.Stop) error {
 	asked.Nodes = slices.DeleteFunc(slices.Clone(asked.Nodes), func(n platform.Node) bool { return n.Name == stop.Node })
 	machines, err := w.Platform.Ensure(ctx, asked, func(line string) { w.Step("%s", line) })
@@ -77,7 +77,7 @@ func (w *Apply) without(ctx context.Context, asked platform.Cluster, stop platfo
 		return err
 	}
 	machines = maps.Clone(machines)
-	machines[stop.Node] = platform.Machine{Name: stop.Node, Address: stop.Address} // the others' specs name it
+	machines[stop.Node] = platform.Machine{Name: stop.Node, Address: stop.Address} // the other nodes' specs need its address
 	each := func(do func(name string, agent *agentapi.Client) error) error {
 		errs := make([]error, len(asked.Nodes))
 		var wg sync.WaitGroup

@@ -21,11 +21,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// replacing is a platform that replaces machines. A new one has an agent without a spec, and
-// its engine runs some time after it got one.
+// replacing is a platform that replaces machines. A new machine's agent has no spec, and its engine starts some time
+// after it receives one.
 type replacing struct {
 	*clustertest.Platform
-	left []string // nodes
+	left []string // nodes that have yet to be replaced
 	did  []string
 }
 
@@ -53,11 +53,11 @@ func (p *replacing) Ensure(ctx context.Context, c platform.Cluster, progress fun
 	return p.Platform.Ensure(ctx, c, progress)
 }
 
-// TestStops: machines are replaced one at a time. Before the next one goes, the last one is a node
-// again, and whoever does not come back is the last.
+// TestStops checks that machines are replaced one at a time. Each node must recover before the next is stopped, and a
+// node that does not recover aborts the apply.
 func TestStops(t *testing.T) {
 	for name, tc := range map[string]struct {
-		back time.Duration // from its spec to an engine that runs
+		back time.Duration // time from receiving the spec until the engine runs
 		did  []string
 		err  string
 		// approved has a letter for each node that the plan stops.

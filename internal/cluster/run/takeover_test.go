@@ -21,8 +21,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// TestRestsFirst: no certificate is touched while an agent is at work on what an earlier apply
-// asked for, and the platform is told which nodes hold data.
+// TestRestsFirst checks that certificates are not touched while an agent is still busy with an earlier apply's request,
+// and that the platform learns which nodes hold data.
 func TestRestsFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := clustertest.OnMachines()
@@ -55,17 +55,17 @@ func TestRestsFirst(t *testing.T) {
 	})
 }
 
-// TestAdopted: a configuration that takes over a cluster of which there is no state is compared
-// with what the agents were told, before a machine is taken and before a spec is sent.
+// TestAdopted checks that a configuration that adopts a cluster is compared with the agents' specs, before any machine
+// is changed and before any spec is sent.
 func TestAdopted(t *testing.T) {
 	for name, tc := range map[string]struct {
 		silent []string
 		change func(*spec.Cluster)
-		want   []string // at
+		want   []string // fields of the expected refusals
 	}{
 		"nothing":        {change: func(*spec.Cluster) {}},
 		"one is silent":  {silent: []string{"b"}, change: func(*spec.Cluster) {}},
-		"all are silent": {silent: []string{"a", "b", "c"}, change: func(d *spec.Cluster) { delete(d.Nodes, "c") }}, // asked again later
+		"all are silent": {silent: []string{"a", "b", "c"}, change: func(d *spec.Cluster) { delete(d.Nodes, "c") }}, // checked again later
 		"what may change": {change: func(d *spec.Cluster) {
 			d.Location.Machines["a"] = spec.Machine{User: "root", Address: "a.example.com", ClusterAddress: "127.0.9.1"}
 			d.SideDiskGB, d.FailoverMode = 100, spec.SideDisk
@@ -115,8 +115,8 @@ func TestAdopted(t *testing.T) {
 	}
 }
 
-// TestNewPlaceOfAnother: the id of a cluster that an interrupted apply left is taken
-// up again; one of another name is never.
+// TestNewPlaceOfAnother checks that the ID of a cluster left by an interrupted apply is reused, but never that of a
+// cluster with another name.
 func TestNewPlaceOfAnother(t *testing.T) {
 	d := clustertest.ThreeNodes()
 	for name, tc := range map[string]struct {

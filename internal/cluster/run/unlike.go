@@ -15,10 +15,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Unlike are the refusals of a configuration for the cluster that is in its place, as its
-// agents describe it: there is no state to compare it with. Where no agent tells of a spec there is
-// nothing to compare yet. It is looked at before a machine is touched, and again when all agents
-// answer.
+// Unlike returns the reasons why a configuration cannot adopt the cluster at its location. No Terraform state exists,
+// so it compares the configuration with the agents' specs. It returns nothing if no server's agent reports a spec. It
+// runs before any machine is changed, and again once all agents respond.
 func Unlike(ctx context.Context, p platform.Platform, want spec.Cluster, id string) ([]problem.Error, error) {
 	machines, err := p.Observe(ctx)
 	if err != nil {
@@ -43,16 +42,16 @@ func Unlike(ctx context.Context, p platform.Platform, want spec.Cluster, id stri
 		return nil, err
 	}
 	for name, n := range is.Nodes {
-		if _, answered := known[name]; !answered { // what it logs to, nobody knows
+		if _, answered := known[name]; !answered { // its log store is unknown, so assume that it matches
 			n.LogStore = want.Nodes[name].LogStore
 			is.Nodes[name] = n
 		}
 	}
 	is.Location = want.Location
-	if want.Location.Machines != nil { // how machines are reached may change, what servers know each other by not
+	if want.Location.Machines != nil { // SSH settings may change, but cluster addresses may not
 		is.Location.Machines = map[string]spec.Machine{}
 		for _, s := range told.Servers {
-			host, _, _ := net.SplitHostPort(s.Address) // an agent took it
+			host, _, _ := net.SplitHostPort(s.Address) // the agent has validated it
 			is.Location.Machines[s.Name] = spec.Machine{Address: host}
 		}
 		for _, c := range told.Clients {
@@ -63,13 +62,14 @@ func Unlike(ctx context.Context, p platform.Platform, want spec.Cluster, id stri
 	return append(plan.Refusals(is, want, known), plan.NotAsFound(is, want, known)...), nil
 }
 
-// NotTheSame says that a configuration does not mean the cluster in its place: it is not taken over.
+// NotTheSame is the error that a configuration does not match the cluster at its location, which is therefore not
+// adopted.
 type NotTheSame struct{ why *problem.Error }
 
 func (e NotTheSame) Error() string { return e.why.Error() }
 func (e NotTheSame) Unwrap() error { return e.why }
 
-// sameAgain refuses as unlike does, with a notTheSame.
+// sameAgain repeats the check of the existing cluster, and returns its refusals as one NotTheSame.
 func (w *Apply) sameAgain(ctx context.Context) error {
 	refused, err := Unlike(ctx, w.Platform, w.Want, w.ID)
 	if err != nil || len(refused) == 0 {

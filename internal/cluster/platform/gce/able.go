@@ -10,12 +10,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// able asks the project whether machines can be made, or become, what a plan makes of them. A plan that would stop one for
-// a type that its zone does not have, or delete one for an image that does not boot on it, is told before that.
+// able checks that the project can create or change the machines as planned. It rejects a plan before a machine is
+// stopped for a type that its zone lacks, or deleted for an image that cannot boot on it.
 func (p *Platform) able(ctx context.Context, c platform.Cluster, todo plan, have observed) error {
 	f := &flight{p: p, ctx: ctx, c: c, have: have}
 	regions, kinds, images, nodes := map[string]bool{}, map[[2]string]bool{}, map[string]bool{}, map[string]string{}
-	zones := map[string][]string{} // that no machine may have used yet, or in which one is replaced
+	zones := map[string][]string{} // nodes by zone, for zones that may be unused so far or in which a machine is replaced
 	for _, t := range slices.Concat(todo.parallel, todo.serial) {
 		for _, a := range slices.Concat(t.stages...) {
 			if a.do != createInstance && a.do != setType {
@@ -23,7 +23,7 @@ func (p *Platform) able(ctx context.Context, c platform.Cluster, todo plan, have
 			}
 			i := a.instance
 			regions[regionOf(i.zone)], kinds[[2]string{i.zone, i.machineType}], nodes[t.node] = true, true, ""
-			if a.do == createInstance { // another type boots what it has
+			if a.do == createInstance { // a type change keeps the boot disk
 				images[i.image], nodes[t.node] = true, i.image
 				if slices.Contains(p.cfg.Zones, i.zone) || t.replaces() {
 					zones[i.zone] = append(zones[i.zone], t.node)

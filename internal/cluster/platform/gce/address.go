@@ -13,16 +13,16 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// An instance's internal address is free for anybody once the instance is deleted. So each node's is reserved: its machine
-// can be made anew at any time and has it again. A reservation has no labels when it is made, so its description says whose
-// it is, and also in which zone its node is: it belongs to the region, and is seen while that zone is not.
+// Deleting an instance releases its internal address for any other instance to take. Each node's address is therefore
+// reserved, so that a recreated machine gets it back. A reservation has no labels at creation, so its description
+// records its owner and the node's zone. Reservations are regional and stay visible during a zone outage.
 
 // address is a reserved internal address.
 type address struct {
 	name, region   string
-	ip, subnetwork string // the latter as a path
-	cluster        string // ID; "" is somebody else's
-	node, zone     string // of the cluster's
+	ip, subnetwork string // subnetwork is a path
+	cluster        string // owner's ID; "" if it belongs to no cluster
+	node, zone     string // set only if it belongs to a cluster
 }
 
 const (
@@ -40,7 +40,7 @@ func (a address) fits(i instance) bool {
 	return a.zone == i.zone && (i.subnetwork == "" || i.subnetwork == a.subnetwork)
 }
 
-// addressName is what a node's reservation is called.
+// addressName returns the name of a node's reservation.
 func addressName(cluster, node string) string { return fit("holdfast-"+cluster+"-"+node, maxName) }
 
 func addressIn(row *computepb.Address) address {
@@ -57,7 +57,8 @@ func addressIn(row *computepb.Address) address {
 	return a
 }
 
-// planAddress reserves the address that a machine has, unless somebody did. A reservation of another one is given back.
+// planAddress reserves a machine's address unless it is already reserved. If the node has a reservation for another
+// address, that reservation is released first.
 func planAddress(cluster string, machine instance, have observed) []action {
 	if have.unreserved || slices.ContainsFunc(have.everybodys, func(a address) bool { return a.ip == machine.address && a.subnetwork == machine.subnetwork }) {
 		return nil
@@ -73,8 +74,8 @@ func planAddress(cluster string, machine instance, have observed) []action {
 	return []action{{do: reserveAddress, name: a.name, why: a.ip, address: a, quiet: len(have.reserved) == 0}}
 }
 
-// listAddresses are all internal addresses that are reserved, whoever did it. allowed is false for who may not see them: then
-// none is reserved, as by versions that did not know of it.
+// listAddresses returns all reserved internal addresses, regardless of their owner. allowed is false if the credentials
+// may not list them. The cluster then runs without reservations, as in earlier versions.
 func (c *client) listAddresses(ctx context.Context) (out []address, allowed bool, err error) {
 	if c.unreserved.Load() {
 		return nil, false, nil
@@ -96,7 +97,8 @@ func (c *client) listAddresses(ctx context.Context) (out []address, allowed bool
 	return out, true, err
 }
 
-// changeAddress reserves an address, or gives it back. Who may not reserve any, or no more, goes on without.
+// changeAddress reserves or releases an address. If a reservation fails for lack of permission or quota, the client
+// continues without reservations.
 func (c *client) changeAddress(ctx context.Context, a action) error {
 	at := a.address
 	if a.do == releaseAddress {

@@ -13,7 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
-// Nobody else gets a node's address while its machine is gone. Without the reservation the neighbour does, and the node cannot be made.
+// No other instance gets a node's address while its machine is deleted. Without the reservation, the neighbour takes
+// it, and the machine cannot be recreated.
 func TestAddressIsKept(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	before := c.ensure(c.open(), testCluster("a"))
@@ -33,7 +34,7 @@ func TestAddressIsKept(t *testing.T) {
 	}
 }
 
-// Who may not reserve addresses, or see them, has a cluster without.
+// A cluster works without reservations if the credentials may not create or list them.
 func TestUnreservedAddress(t *testing.T) {
 	for _, call := range []string{"insert", "aggregatedList"} {
 		c := newCloud(t, emulator.Config{})

@@ -10,7 +10,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// What a preflight asks. Each is one call.
+// This file contains the lookups of a preflight. Each makes one API call.
 
 func (c *client) getProject(ctx context.Context) (*computepb.Project, error) {
 	return one(ctx, c, "projects.get", c.project, func(ctx context.Context) (*computepb.Project, error) {
@@ -47,7 +47,7 @@ func (c *client) getSubnetwork(ctx context.Context, path string) (*computepb.Sub
 	})
 }
 
-// getImage takes a path, of an image or a family.
+// getImage takes the path of an image or an image family.
 func (c *client) getImage(ctx context.Context, link string) (*computepb.Image, error) {
 	project, rest, _ := strings.Cut(strings.TrimPrefix(path(link, c.project), "projects/"), "/global/images/")
 	if family, ok := strings.CutPrefix(rest, "family/"); ok {
@@ -72,7 +72,7 @@ func (c *client) getDiskType(ctx context.Context, zone, name string) (*computepb
 	})
 }
 
-// one is a call that reads one resource.
+// one reads a single resource, with retries.
 func one[T any](ctx context.Context, c *client, call, name string, get func(context.Context) (T, error)) (row T, err error) {
 	err = c.do(ctx, call, name, func(ctx context.Context) (err error) {
 		row, err = get(ctx)

@@ -21,48 +21,50 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Bakery makes images of a project, each on a machine that is there for it alone:
+// Bakery builds images in a project, each on its own temporary machine:
 //
-//	Recipe ─▶ machine ─▶ binary, steps ─▶ seal ─▶ stop ─▶ image ─▶ machine deleted
+//	source image ─▶ machine ─▶ binary, steps ─▶ seal ─▶ stop ─▶ image ─▶ machine deleted
 //
-// What a run leaves that was killed, the next one of the recipe removes: it is found by its label. An image that is
-// there by the recipe's name and fingerprint is taken over, and not made again. Safe for concurrent use by different recipes.
+// The next build with the same name finds the leftovers of a killed build by their label and deletes them. An existing
+// image with the same name and fingerprint is adopted instead of rebuilt. Builds with different names may run
+// concurrently.
 type Bakery struct {
 	client *client
 	place  Place
-	// bake makes a machine what the image is made of; package ssh's Bake.
+	// bake provisions the temporary machine. It is ssh.Bake except in tests.
 	bake func(context.Context, ssh.Node, ssh.Access, ssh.Baking, func(string)) (string, error)
-	// killed has nothing cleaned up once the context has ended, as when the process is killed: for tests.
+	// killed skips the cleanup after the context is canceled. Tests set it to simulate a killed process.
 	killed bool
-	// word makes a random word; tests make it one that they know.
+	// word generates a random identifier. Tests replace it with a deterministic function.
 	word func() string
 }
 
-// Oven is the machine that an image is baked on.
+// Oven configures the temporary machine on which an image is built.
 type Oven struct {
 	Zone                string
 	MachineType         string
 	Network, Subnetwork string
-	DiskType            string // of its boot disk
+	DiskType            string // type of the boot disk
 	Tags                []string
-	External            bool // it has an external address, by which it is reached
+	External            bool // connect through an external address
 	User                string
 	OSLogin             bool // see Machines.OSLogin
 }
 
-// Ingredients are what a recipe does not say.
+// Ingredients are the inputs of a build that do not affect the image's name: the machine, the binary and the secrets.
 type Ingredients struct {
 	Oven    Oven
 	Binary  string // path of the holdfast binary
 	Secrets map[string]string
 }
 
-// Bakery returns the bakery of a place's project. It asks nobody; Close of the platform ends its connections.
+// Bakery returns an image builder for the platform's project. It makes no API call. Closing the platform closes the
+// builder's connections.
 func (p *Platform) Bakery() *Bakery {
 	return &Bakery{client: p.client, place: p.cfg.Place, bake: ssh.Bake, word: word}
 }
 
-// config is the machine's configuration, as one of a cluster of its own.
+// config describes the build machine as a single-node cluster.
 func (b *Bakery) config(r Recipe, o Oven) Config {
 	return Config{Place: b.place, Machines: Machines{
 		Nodes: map[string]Node{r.Name: {Zone: o.Zone, Subnetwork: o.Subnetwork}}, Network: o.Network, MachineType: o.MachineType,
@@ -70,7 +72,7 @@ func (b *Bakery) config(r Recipe, o Oven) Config {
 	}}.withDefaults()
 }
 
-// check finds what can never work, without asking anybody.
+// check validates the configuration without calling the API.
 func (b *Bakery) check(r Recipe, o Oven) (Config, error) {
 	var all problems
 	all.add(r.validate())
@@ -98,7 +100,7 @@ func (b *Bakery) check(r Recipe, o Oven) (Config, error) {
 
 const cannotBake = "the image cannot be created on Compute Engine"
 
-// Preflight asks the project whether the image can be made there, and returns all that is in the way.
+// Preflight checks that the image can be built in the project, and returns all problems that it finds.
 func (b *Bakery) Preflight(ctx context.Context, r Recipe, o Oven) error {
 	cfg, err := b.check(r, o)
 	if err != nil {
@@ -140,13 +142,14 @@ func notOurs(i Image) error {
 	return &problem.Cause{What: "image " + i.Name, Err: fmt.Errorf("%w: it was not built from this configuration", ErrTaken), Next: "Use another name, or delete that image. It was not modified."}
 }
 
-// Find is the image of a name; nil where there is none.
+// Find returns the named image, or nil if it does not exist.
 func (b *Bakery) Find(ctx context.Context, name string) (*Image, error) {
 	i, err := b.client.findImage(ctx, name)
 	return i, advised("image "+name, err)
 }
 
-// Bake makes the image, or takes over the one that is there. hold is the word by which it can be deleted from then on.
+// Bake builds the image or adopts an existing one. In both cases the image gets a new random owner ID, which Delete
+// requires.
 func (b *Bakery) Bake(ctx context.Context, r Recipe, with Ingredients, progress func(string)) (Image, error) {
 	cfg, err := b.check(r, with.Oven)
 	if err != nil {
@@ -183,7 +186,7 @@ func (b *Bakery) Bake(ctx context.Context, r Recipe, with Ingredients, progress 
 	if b.killed && ctx.Err() != nil {
 		return Image{}, errors.Join(err, context.Cause(ctx))
 	}
-	// The machine goes, whatever became of the image, and also when nobody waits for it any more.
+	// Delete the machine even if the build failed or was canceled.
 	rest, cancel := context.WithTimeout(context.WithoutCancel(ctx), sweepBound)
 	defer cancel()
 	if sweepErr := b.sweep(rest, r.Name, with.Oven.Zone, progress); sweepErr != nil {
@@ -195,13 +198,13 @@ func (b *Bakery) Bake(ctx context.Context, r Recipe, with Ingredients, progress 
 	return b.made(ctx, r)
 }
 
-// sweepBound is for removing the machine.
+// sweepBound is the timeout for deleting the build machine.
 const sweepBound = 5 * time.Minute
 
-// word is a random word for a label, and for the end of a name.
+// word returns a random identifier that is valid as a label value and as the suffix of a name.
 func word() string {
 	b := make([]byte, (wordLength-1)/2)
-	_, _ = rand.Read(b) // it never fails
+	_, _ = rand.Read(b) // never fails
 	return "h" + hex.EncodeToString(b)
 }
 
@@ -210,7 +213,7 @@ const wordLength = 13
 // bakePrefix starts the names of the machines on which images are built, and of their disks.
 const bakePrefix = "holdfast-bake-"
 
-// machine is what the image is baked on.
+// machine returns the instance on which the image is built.
 func (b *Bakery) machine(cfg Config, r Recipe) instance {
 	n := cfg.Nodes[r.Name]
 	return instance{
@@ -220,7 +223,7 @@ func (b *Bakery) machine(cfg Config, r Recipe) instance {
 	}
 }
 
-// cook makes the machine, has it baked, and makes the image of its disk.
+// cook creates and provisions the build machine, and creates the image from its boot disk.
 func (b *Bakery) cook(ctx context.Context, cfg Config, r Recipe, m instance, in Ingredients, source, hold string, progress func(string)) error {
 	if project, err := b.client.getProject(ctx); err == nil && cfg.overridesOSLogin(enablesOSLogin(project)) {
 		progress("machine " + m.name + " disables the project's OS Login; set os_login to use it")
@@ -253,14 +256,14 @@ func (b *Bakery) cook(ctx context.Context, cfg Config, r Recipe, m instance, in 
 		return advised("stop machine "+m.name, err)
 	}
 	progress("creating image " + r.Image())
-	// Its boot disk has the machine's name.
+	// The boot disk has the same name as the machine.
 	if err := b.client.insertImage(ctx, r, m.zone, m.name, hold, describe(source, binary)); err != nil {
 		return advised("create image "+r.Image(), err)
 	}
 	return nil
 }
 
-// made is the image, once it is.
+// made returns the image of r, or an error if it does not exist.
 func (b *Bakery) made(ctx context.Context, r Recipe) (Image, error) {
 	i, err := b.client.findImage(ctx, r.Image())
 	switch {
@@ -272,8 +275,8 @@ func (b *Bakery) made(ctx context.Context, r Recipe) (Image, error) {
 	return *i, nil
 }
 
-// settled is the image that is there by the recipe's name and can be used; one that failed is removed, one that is being made or
-// deleted is waited for.
+// settled returns the image of r if it is ready, or nil if it does not exist. It deletes a failed image, and waits for
+// one that is being created or deleted.
 func (b *Bakery) settled(ctx context.Context, r Recipe) (*Image, error) {
 	const patience = 15 * time.Minute
 	give := time.Now().Add(patience)
@@ -301,8 +304,8 @@ func (b *Bakery) settled(ctx context.Context, r Recipe) (*Image, error) {
 	}
 }
 
-// sweep removes machines and disks that are there for a recipe. One that an earlier run left in another zone, which does not answer, is
-// for a later run; zone has to.
+// sweep deletes the temporary machines and disks of the named build. It fails if the given zone does not respond.
+// Leftovers in other unresponsive zones remain for a later run.
 func (b *Bakery) sweep(ctx context.Context, recipe, zone string, progress func(string)) error {
 	filter := fmt.Sprintf("labels.%s=%q", labelImage, recipe)
 	for range rounds {
@@ -325,7 +328,7 @@ func (b *Bakery) sweep(ctx context.Context, recipe, zone string, progress func(s
 				for _, a := range stage {
 					progress(strings.TrimSpace(a.line("")))
 					err := b.patiently(ctx, func() error { return b.client.act(ctx, Config{}, a) })
-					if err != nil && !stale(err) { // else the next look says what became of it
+					if err != nil && !stale(err) { // after a stale error, the next round observes the outcome
 						failed.add(advised(string(a.do)+" "+a.name, err))
 					}
 				}
@@ -338,7 +341,7 @@ func (b *Bakery) sweep(ctx context.Context, recipe, zone string, progress func(s
 	return &problem.Cause{What: "not all temporary resources of image " + recipe + " could be removed", Err: ErrNotReady, Next: next[ErrNotReady]}
 }
 
-// unused are the disks that no machine has.
+// unused returns the unattached disks, but only once no machines remain.
 func unused(machines []instance, disks []disk) []disk {
 	var out []disk
 	for _, d := range disks {
@@ -349,8 +352,8 @@ func unused(machines []instance, disks []disk) []disk {
 	return out
 }
 
-// patiently tries again while a run that was cut, or somebody else, is at work on the same thing: what try saw
-// is then of the past.
+// patiently retries try for up to two minutes while it conflicts with another operation on the same resource, such as
+// one that an interrupted run started.
 func (b *Bakery) patiently(ctx context.Context, try func() error) error {
 	const patience = 2 * time.Minute
 	give := time.Now().Add(patience)
@@ -365,7 +368,7 @@ func (b *Bakery) patiently(ctx context.Context, try func() error) error {
 	}
 }
 
-// Change gives an image the recipe's family and labels.
+// Change sets the image's family and labels to those of r.
 func (b *Bakery) Change(ctx context.Context, r Recipe, progress func(string)) (Image, error) {
 	var i Image
 	err := b.patiently(ctx, func() (err error) {
@@ -398,8 +401,8 @@ func (b *Bakery) change(ctx context.Context, r Recipe, progress func(string)) (I
 	return b.made(ctx, r)
 }
 
-// Delete deletes an image that somebody made by the recipe's name and still has the hold on. One that is gone, or that
-// another one took over since, is left alone. Machines that have a disk made of it keep it.
+// Delete deletes an image if it still has the given build name and owner ID. It does nothing if the image does not
+// exist or another resource has adopted it. Disks that were created from the image are not affected.
 func (b *Bakery) Delete(ctx context.Context, recipe, image, hold string, progress func(string)) error {
 	i, err := b.client.findImage(ctx, image)
 	if err != nil {

@@ -27,14 +27,14 @@ var (
 	testOven   = Oven{Zone: "us-east4-a", MachineType: "e2-medium", Network: "default", User: "ops"}
 )
 
-// baked stands for what goes on on the machine, which returns err.
+// baked returns a stub for provisioning the build machine, which returns err.
 func baked(err error) func(context.Context, ssh.Node, ssh.Access, ssh.Baking, func(string)) (string, error) {
 	return func(context.Context, ssh.Node, ssh.Access, ssh.Baking, func(string)) (string, error) {
 		return "b1a2", err
 	}
 }
 
-// bakery is one whose machines are made by bake.
+// bakery returns an image builder that provisions its machines with bake.
 func (c *cloud) bakery(bake func(context.Context, ssh.Node, ssh.Access, ssh.Baking, func(string)) (string, error)) *Bakery {
 	c.t.Helper()
 	b := c.open().Bakery()
@@ -51,7 +51,7 @@ func (c *cloud) bake() Image {
 	return i
 }
 
-// images are those of the project, a line each.
+// images describes the project's images, one per line.
 func (c *cloud) images() (lines []string) {
 	c.t.Helper()
 	g := c.google()
@@ -75,8 +75,8 @@ func (c *cloud) images() (lines []string) {
 	return lines
 }
 
-// TestBake: the image is of the disk of a machine that was prepared, and nothing else is left. Baked again it is taken
-// over, and whoever had the hold before does not delete it any more.
+// TestBake checks that the image is created from a provisioned machine's disk, and that no temporary resource remains.
+// A second build adopts the image, after which the previous owner cannot delete it.
 func TestBake(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	var said []string
@@ -131,7 +131,7 @@ func TestBake(t *testing.T) {
 	}
 }
 
-// A machine that could not be prepared is gone, and there is no image. One that was interrupted, too.
+// A failed or interrupted build leaves neither a machine nor an image.
 func TestBakeFails(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	failure := &problem.Cause{What: "the step", Err: errors.New("exit 3"), Next: "Mend it."}
@@ -152,7 +152,7 @@ func TestBakeFails(t *testing.T) {
 	}
 }
 
-// An image of the name that nobody baked is not touched, nor is one of another recipe.
+// An image with the same name that Holdfast did not build is neither adopted nor deleted.
 func TestNotOurs(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	c.behind("disks.insert", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
@@ -178,7 +178,7 @@ func TestNotOurs(t *testing.T) {
 	}
 }
 
-// What is in the way is told, all of it, and nothing is changed.
+// Preflight reports all problems and changes nothing.
 func TestBakePreflight(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	b := c.bakery(baked(nil))
@@ -225,7 +225,7 @@ func TestBakePreflight(t *testing.T) {
 	}
 }
 
-// The name of an image is another one for whatever else is in it, and the same one for what is not.
+// An image's name changes with its content, but not with its family or labels.
 func TestImageName(t *testing.T) {
 	name := testRecipe.Image()
 	if len(name) != len("base-")+fingerprintLength || !nameRE.MatchString(name) {
@@ -249,7 +249,7 @@ func TestImageName(t *testing.T) {
 	}
 }
 
-// A machine that tells no host keys is an error with the end of its serial port, and is removed.
+// A machine that publishes no host keys is deleted, and the error includes its last serial console output.
 func TestBakeSilent(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	c.guests.silent.Store("*", nil)
@@ -264,7 +264,7 @@ func TestBakeSilent(t *testing.T) {
 	}
 }
 
-// A machine that something else is being done with, for longer than a few looks take, is waited for.
+// The cleanup waits for a machine that stays busy for more than a few rounds.
 func TestBakeWaits(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	const refusals = 2 * rounds

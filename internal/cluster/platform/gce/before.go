@@ -12,11 +12,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// bringBack are the actions by which a machine runs again.
+// bringBack lists the actions that may be needed to get a machine running again.
 var bringBack = []verb{waitDisk, waitInstance, deleteDisk, createInstance, setType, setAccount, startInstance, resumeInstance, joinGroup}
 
-// asBefore has the machines run that a change stopped, or deleted, and that then was refused: with the type, image and account that
-// they had before. Else a value that Google does not take would cost the cluster a node until somebody looks.
+// asBefore restarts or recreates the machines that were stopped or deleted for a rejected change, with their previous
+// type, image and service account. Otherwise a value that Google rejects would leave a node down until an operator
+// intervenes.
 func (p *Platform) asBefore(ctx context.Context, want wanted, before observed) error {
 	want.nodes = slices.DeleteFunc(slices.Clone(want.nodes), func(n wantedNode) bool {
 		return !slices.ContainsFunc(before.instances, func(i instance) bool { return i.node() == n.name })
@@ -54,7 +55,7 @@ func (p *Platform) asBefore(ctx context.Context, want wanted, before observed) e
 	return nil
 }
 
-// only is what a task has of some verbs.
+// only returns the task restricted to actions with the given verbs.
 func (t task) only(verbs []verb) task {
 	out := task{node: t.node}
 	for _, stage := range t.stages {

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
-// machines are type, status and address of the machines, by node.
+// machines returns the type, status and address of each node's machine.
 func (c *cloud) machines() map[string]string {
 	c.t.Helper()
 	out := map[string]string{}
@@ -28,8 +28,8 @@ func (c *cloud) machines() map[string]string {
 	return out
 }
 
-// A machine of another series is a new one: with the disks and the address of the old one, and one at a time. With a plan that
-// sets its type instead, Google refuses that.
+// A change to another series replaces the machines one at a time, keeping their disks and addresses. Google would
+// reject a plan that only set the type.
 func TestAnotherSeries(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	of := func(kind string) func(*Config) {
@@ -58,8 +58,8 @@ func TestAnotherSeries(t *testing.T) {
 	}
 }
 
-// What is refused once a machine was stopped or deleted for it leaves the machine running, as it was. Without asBefore it stays
-// TERMINATED, or gone.
+// If a change is rejected after the machine was stopped or deleted, the machine runs again unchanged. Without asBefore,
+// it stays TERMINATED or deleted.
 func TestRefusedChange(t *testing.T) {
 	no := &emulator.HTTPError{Status: 400, Reason: "invalid", Message: "No."}
 	larger := func(cfg *Config) { cfg.MachineType = "c3-standard-8" }
@@ -93,7 +93,7 @@ func TestRefusedChange(t *testing.T) {
 	}
 }
 
-// A machine that was stopped already, for a change that is refused, runs again too.
+// A machine that was already stopped is also started after a rejected change.
 func TestRefusedWhileStopped(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	c.ensure(c.open(), testCluster("a"))
@@ -110,7 +110,8 @@ func TestRefusedWhileStopped(t *testing.T) {
 	}
 }
 
-// What a machine cannot become is told by the plan and before it is stopped. Without able, none of it is told by either.
+// Both plan and apply reject an impossible change before the machine is stopped. Without the checks in feasibility.go,
+// neither detects it.
 func TestImpossibleChange(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -142,8 +143,8 @@ func TestImpossibleChange(t *testing.T) {
 	}
 }
 
-// A node whose zone never had room for its machine is made in another zone, with disks of that zone. Without elsewhere it is
-// refused for the blank ones that are left.
+// A node whose zone never had capacity for its machine can move to another zone, and gets new disks there. Unless the
+// blank disks in the old zone are deleted, the move is refused.
 func TestZoneWithoutRoom(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	cl := testCluster("a")

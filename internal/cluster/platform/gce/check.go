@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// transient are what has to be waited for: operations that a run before this one began.
+// transient returns actions that wait for operations still in progress, such as those of an earlier run.
 func transient(machine *instance, disks map[string]disk) []action {
 	var waits []action
 	for _, role := range slices.Sorted(maps.Keys(disks)) {
@@ -27,11 +27,11 @@ func transient(machine *instance, disks map[string]disk) []action {
 	return waits
 }
 
-// lost are the disks that a node was made with and has no more.
+// lost returns the disks that a node once had but that no longer exist.
 func lost(want wantedNode, machine *instance, disks map[string]disk) []disk {
 	made := machine != nil || want.known
 	known := 1
-	if want.known && machine == nil && len(disks) == 0 { // nothing is left that says how many it had
+	if want.known && machine == nil && len(disks) == 0 { // no resource is left that records the number of stores
 		known = len(want.disks)
 	}
 	if machine != nil {
@@ -54,9 +54,10 @@ func lost(want wantedNode, machine *instance, disks map[string]disk) []disk {
 
 func holdsStore(d disk) bool { return d.role() != sideRole }
 
-// kept says why no lost disk is made anew, empty where one may be. The agent makes the store on it anew, and the
-// server joins its cluster as a new one: that is for one node at a time, while the others are a majority. A side
-// disk is always made anew: an engine that needs the old one says so, and does not start.
+// kept returns why lost data disks must not be recreated, or the empty string if they may be. The agent creates an
+// empty store on a new disk, and the server rejoins as a new member. That is safe only for one node at a time, while
+// the others are a majority. A side disk is always recreated: an engine that needs the old one reports that and refuses
+// to start.
 func kept(want wanted, have observed) string {
 	var names, silent []string
 	servers := slices.DeleteFunc(slices.Clone(want.nodes), func(n wantedNode) bool { return n.client })
@@ -78,7 +79,8 @@ func kept(want wanted, have observed) string {
 	return ""
 }
 
-// check refuses what cannot be made of what is there. kept is why a lost disk is not made anew.
+// check returns the reasons why a node's existing resources cannot be changed into the wanted ones. kept is the reason,
+// if any, not to recreate a lost data disk.
 func check(want wantedNode, machine *instance, disks map[string]disk, kept string) problems {
 	var all problems
 	for _, w := range lost(want, machine, disks) {

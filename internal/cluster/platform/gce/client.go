@@ -27,19 +27,19 @@ import (
 	transport "google.golang.org/api/transport/http"
 )
 
-// client is a thin layer over Google's: request IDs, retries, operations that are waited
-// for, and errors that are classed. Safe for concurrent use.
+// client wraps Google's API clients. It adds request IDs and retries, waits for operations, and classifies errors. It
+// is safe for concurrent use.
 type client struct {
 	project  string
 	api      API
-	first    time.Duration // the first pause before a call is repeated
-	inFlight chan struct{} // holds a token per call under way, but for those that wait for an operation
+	first    time.Duration // initial retry backoff
+	inFlight chan struct{} // semaphore for calls in flight, except those that wait for an operation
 
-	// unreserved is set once it is known that whoever applies may not reserve addresses.
+	// unreserved is set once the credentials or the quota turn out not to allow address reservations.
 	unreserved atomic.Bool
 
 	once   sync.Once
-	failed error // of open
+	failed error // result of open
 	http   *http.Client
 	outage outage
 	apis
@@ -70,8 +70,8 @@ type apis struct {
 
 const (
 	callsAtOnce = 24
-	// callTimeout is for one attempt, and waitTimeout for one that waits for an operation: the API
-	// answers that after two minutes at the latest.
+	// callTimeout limits one attempt of a call. waitTimeout limits one attempt to wait for an operation, to which the
+	// API responds within two minutes.
 	callTimeout = time.Minute
 	waitTimeout = 150 * time.Second
 )
@@ -80,7 +80,7 @@ func newClient(c Config) *client {
 	return &client{project: c.Project, api: c.API, first: 500 * time.Millisecond, inFlight: make(chan struct{}, callsAtOnce)}
 }
 
-// open makes Google's clients at the first call.
+// open creates Google's clients on first use.
 func (c *client) open(ctx context.Context) error {
 	c.once.Do(func() {
 		ctx = context.WithoutCancel(ctx) // the clients outlive the call
@@ -98,7 +98,7 @@ func (c *client) open(ctx context.Context) error {
 		case c.api.Endpoint != "":
 			options = append(options, option.WithoutAuthentication())
 		}
-		// One for all: each would look for credentials and connect by itself.
+		// Share one HTTP client. Otherwise each API client would load credentials and connect separately.
 		var err error
 		if c.http, _, err = transport.NewClient(ctx, options...); err != nil {
 			c.failed = &credentialsError{err}
@@ -125,8 +125,8 @@ func (c *client) open(ctx context.Context) error {
 	return c.failed
 }
 
-// eachPath repeats the parameter paths for each field of a change, as the API has it. Google's client for Go sends a list as
-// one value.
+// eachPath repeats the query parameter "paths" for each changed field, as the API requires. Google's Go client sends
+// the list as a single value.
 type eachPath struct{ http.RoundTripper }
 
 func (t eachPath) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -138,14 +138,14 @@ func (t eachPath) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.RoundTripper.RoundTrip(r)
 }
 
-// CloseIdleConnections is what http.Client looks for.
+// CloseIdleConnections is called by http.Client.CloseIdleConnections.
 func (t eachPath) CloseIdleConnections() {
 	if c, ok := t.RoundTripper.(interface{ CloseIdleConnections() }); ok {
 		c.CloseIdleConnections()
 	}
 }
 
-// close lets connections go that nobody uses.
+// close closes idle connections.
 func (c *client) close() {
 	c.once.Do(func() { c.failed = &credentialsError{errClosed} })
 	if c.http != nil {
@@ -153,16 +153,16 @@ func (c *client) close() {
 	}
 }
 
-// opened makes one of them.
+// opened creates one API client and stores it in into.
 func opened[C any](ctx context.Context, into *C, open func(context.Context, ...option.ClientOption) (C, error), options []option.ClientOption) (err error) {
 	*into, err = open(ctx, options...)
 	return err
 }
 
-// onceOnly is the option by which Google's client leaves the repeating to this one.
+// onceOnly disables the retries of Google's client, because this package retries calls itself.
 var onceOnly = gax.WithRetry(func() gax.Retryer { return nil })
 
-// do makes one call, and repeats it while the API is not well. name is of the resource.
+// do makes one call and retries it after temporary errors. name identifies the resource in errors.
 func (c *client) do(ctx context.Context, call, name string, f func(context.Context) error) error {
 	return c.repeat(ctx, call, name, callTimeout, func(ctx context.Context) error {
 		select {
@@ -202,7 +202,7 @@ func (c *client) repeat(ctx context.Context, call, name string, each time.Durati
 			c.outage.exhausted(began, now, c.api.RetryFor)
 			return err
 		}
-		// Many that were refused at once do not come back at once.
+		// Add jitter, so that calls that failed together are not retried together.
 		wait := pause/2 + rand.N(pause/2+1)
 		if err := gax.Sleep(ctx, wait); err != nil {
 			return err
@@ -210,8 +210,8 @@ func (c *client) repeat(ctx context.Context, call, name string, each time.Durati
 	}
 }
 
-// mutate begins an operation and waits for its end. Each attempt has the same request ID, so that it
-// is one operation, also where an answer was lost.
+// mutate starts an operation and waits for it to finish. All attempts use the same request ID, so a retry after a lost
+// response does not start a second operation.
 func (c *client) mutate(ctx context.Context, call, name string, begin func(ctx context.Context, id *string) (*compute.Operation, error)) error {
 	id := uuid.NewString()
 	var op *computepb.Operation

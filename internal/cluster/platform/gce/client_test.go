@@ -17,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
-// TestClient: a node that is no server has a machine without disks of its own, and one that is made anew gets its address again.
+// TestClient checks that a client's machine has only a boot disk, and keeps its address when it is recreated.
 func TestClient(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	p := c.open(func(cfg *Config) {

@@ -21,50 +21,51 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Config is a cluster's place and what it is made of there.
+// Config is a cluster's location and the configuration of its machines.
 type Config struct {
 	Place
 	Machines
 }
 
-// Place is where a cluster is and how it is reached: enough to observe it and to destroy it. None of
-// it but Project and Cluster belongs into a state.
+// Place describes where a cluster is and how to reach it, which is enough to observe and destroy it. Only Project and
+// Cluster may be stored in the Terraform state.
 type Place struct {
 	Project string
-	Cluster string // the cluster's name: with the project, the place where it is
+	Cluster string // the cluster's name, which identifies it within the project
 
 	API API
-	// Access is how machines are logged in to. Where Access.KnownHosts is set, it says
-	// which keys machines have, and they are not asked of the guest attributes.
+	// Access configures SSH logins. If Access.KnownHosts is set, host keys come from there instead of from the guest
+	// attributes.
 	Access ssh.Access
-	// BootTimeout is for how long a new machine may take to tell its host keys. 5 min.
+	// BootTimeout is how long a new machine may take to publish its host keys. The default is 5 minutes.
 	BootTimeout time.Duration
-	// Connect makes what goes on on machines that have addresses; nil is package ssh.
+	// Connect returns the platform that does the work on running machines. The default is ssh.New.
 	Connect func(ssh.Config) (Reached, error)
 }
 
-// Reached is the platform of machines that can be reached.
+// Reached is a platform for machines that are running and reachable.
 type Reached interface {
 	platform.Platform
 	io.Closer
 }
 
-// The machines of a cluster, which its spec has too.
+// These types describe a cluster's machines, and are shared with package spec.
 type (
 	Machines = machines.Cluster
 	Node     = machines.Node
 	DiskKind = machines.Disk
 )
 
-// API is how the API is reached. Nothing of it belongs into a state.
+// API configures access to the Compute Engine API. None of it may be stored in the Terraform state.
 type API struct {
-	// Credentials are JSON as gcloud and the console write it: a service account's key, for one. Empty: what Google's libraries find.
+	// Credentials is JSON as written by gcloud or the console, such as a service account key. If it is empty,
+	// Application Default Credentials are used.
 	Credentials []byte
-	// Endpoint is another one than Google's. Without Credentials nobody logs in to it.
+	// Endpoint overrides Google's endpoint. Without Credentials, requests to it are unauthenticated.
 	Endpoint string
-	// RetryFor is for how long a call is repeated that the API is not well enough for. 3 min.
+	// RetryFor is how long a call is retried after temporary errors. The default is 3 minutes.
 	RetryFor time.Duration
-	// SkipPermissionCheck starts changes without asking whether the credentials can complete them.
+	// SkipPermissionCheck starts changes without testing whether the credentials can complete them.
 	SkipPermissionCheck bool
 }
 
@@ -115,7 +116,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// validate finds what can never work, without asking anybody. It is told together.
+// validate checks the configuration without calling the API, and returns all problems together.
 func (c Config) validate() error {
 	var all problems
 	wrong := func(field, value string, err error, next string) {
@@ -177,7 +178,7 @@ func (c Config) validate() error {
 	return all.join("the cluster cannot be created on Compute Engine as configured")
 }
 
-// validate finds what can be no place.
+// validate checks the project and the cluster's name.
 func (p Place) validate() error {
 	switch {
 	case p.Project == "":
@@ -211,7 +212,7 @@ func (c Config) checkNodes(check func(field, value string, ok bool, err error, n
 			a, err := netip.ParseAddr(n.Address)
 			check(at+"address", n.Address, err == nil && a.Is4(), errAddress, "Specify an address in the subnetwork, or omit it.")
 		}
-		// A boot disk has the instance's name, which may end as another node's disk's does.
+		// A boot disk is named after its instance, so node "a-side" would collide with the side disk of node "a".
 		for _, d := range []string{instanceName(c.Cluster, name), diskName(c.Cluster, name, sideRole), diskName(c.Cluster, name, dataRole(0)), diskName(c.Cluster, name, dataRole(1)), diskName(c.Cluster, name, dataRole(2))} {
 			if other, taken := disks[n.Zone+"/"+d]; taken && n.Zone != "" {
 				check(at+"name", name, false, fmt.Errorf("%w: %s, with node %s", errSameName, d, other), "Use another name for one of them.")
@@ -221,18 +222,18 @@ func (c Config) checkNodes(check func(field, value string, ok bool, err error, n
 	}
 }
 
-// names are the nodes' names, sorted.
+// names returns the sorted node names.
 func (c Config) names() []string { return slices.Sorted(maps.Keys(c.Nodes)) }
 
-// store is the kind of the i-th data disk.
+// store returns the kind of the i-th data disk.
 func (c Config) store(i int) DiskKind { return c.Stores[min(i, len(c.Stores)-1)] }
 
-// boot is the type of the boot disk of a machine of a type.
+// boot returns the boot disk type for a machine type.
 func (c Config) boot(machineType string) string {
 	return cmp.Or(c.BootDisk, bootDisk(machineType))
 }
 
-// regionOf is the region of a zone: us-east4 of us-east4-a.
+// regionOf returns the region of a zone, such as us-east4 for us-east4-a.
 func regionOf(zone string) string {
 	if i := strings.LastIndexByte(zone, '-'); i >= 0 {
 		return zone[:i]

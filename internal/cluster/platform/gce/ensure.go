@@ -19,15 +19,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// rounds is how often the same plan may come again before that is an error: then what the API
-// says it did, it did not do.
+// rounds is the number of times that the same plan may be executed in a row. A plan that keeps recurring means that
+// changes which the API acknowledged did not take effect.
 const rounds = 5
 
-// patience is for how long rounds may find that something else is being done.
+// patience is how long converge keeps retrying while other operations are in progress on its resources.
 const patience = 10 * time.Minute
 
-// ensure makes what is in the project what it should be, as far as that stops no machine that runs. It
-// returns what is there, and what is left.
+// ensure makes all changes that stop no running machine. It returns the resulting resources and the remaining tasks.
 func (p *Platform) ensure(ctx context.Context, c platform.Cluster) (have observed, left []task, err error) {
 	run := func() {
 		err = p.plan(ctx, c, func(todo plan) plan {
@@ -47,14 +46,15 @@ func (p *Platform) ensure(ctx context.Context, c platform.Cluster) (have observe
 	return have, left, err
 }
 
-// plan carries out what choose takes of what is to be done, until that is nothing.
+// plan repeatedly executes the part of the plan that choose selects, until that part is empty. It stores the last
+// observation in have.
 func (p *Platform) plan(ctx context.Context, c platform.Cluster, choose func(plan) plan, have *observed) error {
 	network, err := p.network(ctx, c)
 	if err != nil {
 		return advised("the network is not known", err)
 	}
 	want := p.cfg.want(c, network)
-	var before *observed // what there was when something was first done
+	var before *observed // state before the first change, for a rollback
 	*have, err = p.converge(ctx, c.ID, func(have observed) (plan, error) {
 		all, err := planFor(want, have)
 		todo := choose(all)
@@ -84,7 +84,7 @@ func (p *Platform) plan(ctx context.Context, c platform.Cluster, choose func(pla
 	return err
 }
 
-// onMachines makes what belongs on the machines of c's nodes.
+// onMachines connects to the machines of c's nodes and sets them up.
 func (p *Platform) onMachines(ctx context.Context, c platform.Cluster, have observed, progress func(string)) (map[string]platform.Machine, error) {
 	if len(c.Nodes) == 0 {
 		return map[string]platform.Machine{}, nil
@@ -109,7 +109,7 @@ func (p *Platform) onMachines(ctx context.Context, c platform.Cluster, have obse
 func (p *Platform) converge(ctx context.Context, id string, decide func(observed) (plan, error)) (observed, error) {
 	give := time.Now().Add(patience)
 	before, same := "", 0
-	doubted := false // a refusal was looked at again
+	doubted := false // a planning error was already retried
 	for pause := p.client.first; ; pause = min(pause*2, 15*time.Second) {
 		have, err := p.client.observe(ctx, p.cfg)
 		if err != nil {
@@ -117,8 +117,9 @@ func (p *Platform) converge(ctx context.Context, id string, decide func(observed
 		}
 		todo, err := decide(have)
 		if err != nil && !doubted {
-			// A look is several calls: a machine that goes between two of them still has its disks in
-			// one, and is in none of the other. What cannot be done is believed of two looks.
+			// An observation takes several calls and is not atomic: a machine that is deleted between them may be
+			// missing while its disks still appear attached. Report a planning error only if two consecutive
+			// observations produce one.
 			doubted = true
 			if err := gax.Sleep(ctx, pause); err != nil {
 				return have.of(id), err
@@ -161,7 +162,7 @@ func (p *Platform) converge(ctx context.Context, id string, decide func(observed
 
 const notAll = "not all operations succeeded"
 
-// execute carries the tasks of a plan out, all at once. A node that fails keeps none of the others back.
+// execute runs the parallel tasks of a plan concurrently. A failing node does not hold up the others.
 func (p *Platform) execute(ctx context.Context, todo plan) problems {
 	var mu sync.Mutex // guards failures
 	var failures problems
@@ -178,7 +179,7 @@ func (p *Platform) execute(ctx context.Context, todo plan) problems {
 	return failures
 }
 
-// perform carries the stages of a task out, until one fails.
+// perform runs the stages of a task in order, and stops after the first that fails.
 func (p *Platform) perform(ctx context.Context, t task) problems {
 	for _, stage := range t.stages {
 		errs := make([]error, len(stage))
@@ -206,7 +207,7 @@ func (p *Platform) perform(ctx context.Context, t task) problems {
 	return nil
 }
 
-// network is the path of the network that the machines are in: as configured, or that of a subnetwork.
+// network returns the path of the machines' network: the configured one, or that of a node's subnetwork.
 func (p *Platform) network(ctx context.Context, c platform.Cluster) (string, error) {
 	if n := p.cfg.network(); n != "" {
 		return n, nil
@@ -220,7 +221,7 @@ func (p *Platform) network(ctx context.Context, c platform.Cluster) (string, err
 	return "", errNoNodes
 }
 
-// destroy removes all that is the cluster's. Every disk is marked before the first thing goes.
+// destroy deletes all resources of the cluster. It labels the disks as being destroyed before the first deletion.
 func (p *Platform) destroy(ctx context.Context, id string) error {
 	if p.cfg.DeletionProtection {
 		return &problem.Cause{What: "the cluster is not destroyed", Err: errProtected, Next: "Set deletion_protection to false and apply, then destroy."}
@@ -245,7 +246,7 @@ func (p *Platform) destroy(ctx context.Context, id string) error {
 	return err
 }
 
-// remove takes one node's machine, and then its disks. What is all nodes', as the rules of the firewall, stays.
+// remove deletes one node's machine, and then its address and disks. Shared resources, such as firewall rules, remain.
 func (p *Platform) remove(ctx context.Context, id, node string) error {
 	begun := false
 	_, err := p.converge(ctx, id, func(have observed) (plan, error) {

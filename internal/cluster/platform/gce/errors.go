@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// The classes of an *Error of the API: what to do about it depends on them.
+// These are the classes of an *Error. The class determines how the error is handled and which advice the user gets.
 var (
 	ErrCredentials = errors.New("the credentials are missing or not accepted")
 	ErrPermission  = errors.New("a permission is missing")
@@ -33,19 +33,19 @@ var (
 	ErrInUse       = errors.New("it is in use by another resource")
 	ErrPolicy      = errors.New("an organization policy forbids it")
 	ErrInvalid     = errors.New("the API rejects the value")
-	// ErrTemporary is returned when the API was not well for as long as API.RetryFor.
+	// ErrTemporary is returned when temporary failures have persisted for API.RetryFor.
 	ErrTemporary = problem.NoAnswer("the API does not respond correctly")
 )
 
-// Error is a call that the API refused, or an operation that failed. It is classed by the
-// reason or code that Google gives, never by the text.
+// Error is a rejected API call or a failed operation. It is classified by Google's reason or code rather than by the
+// message, except as described at unmet.
 type Error struct {
 	Class  error    // one of the above
-	Call   string   // disks.insert
-	Name   string   // of the resource
-	Reason string   // Google's: quotaExceeded, QUOTA_EXCEEDED
-	Text   string   // Google's
-	Zones  []string // of ErrExhausted: other zones that have room
+	Call   string   // such as disks.insert
+	Name   string   // resource name
+	Reason string   // Google's reason or code, such as quotaExceeded or QUOTA_EXCEEDED
+	Text   string   // Google's message
+	Zones  []string // for ErrExhausted: other zones that have capacity
 	err    error
 }
 
@@ -57,7 +57,7 @@ func (e *Error) Error() string {
 	return s
 }
 
-// Unwrap returns the class and the error below.
+// Unwrap returns the class and the underlying error.
 func (e *Error) Unwrap() []error {
 	if e.err == nil {
 		return []error{e.Class}
@@ -65,8 +65,8 @@ func (e *Error) Unwrap() []error {
 	return []error{e.Class, e.err}
 }
 
-// stale tells whether what was seen before the call has changed since: another look is
-// worth it, and the error is none.
+// stale reports whether a call failed because its observation was out of date. The caller should observe again instead
+// of failing.
 func stale(err error) bool {
 	for _, class := range []error{ErrConflict, ErrNotReady, ErrNotFound, ErrInUse, errChanged} {
 		if errors.Is(err, class) {
@@ -76,11 +76,11 @@ func stale(err error) bool {
 	return false
 }
 
-// errChanged is a resource that is not as it was when it was looked at.
+// errChanged means that a resource has changed since it was observed.
 var errChanged = errors.New("it has changed since it was read")
 
-// byReason are the classes of the reasons of answers and of the codes of operations, which say the
-// same in another spelling.
+// byReason maps the reasons in error responses to classes. Operation codes are the same words in another spelling; see
+// camel.
 var byReason = map[string]error{
 	"quotaExceeded": ErrQuota, "limitExceeded": ErrQuota, "resourceQuotaExceeded": ErrQuota,
 	"rateLimitExceeded": ErrTemporary, "userRateLimitExceeded": ErrTemporary, "concurrentOperationsQuotaExceeded": ErrTemporary,
@@ -101,7 +101,7 @@ var byStatus = map[int]error{
 	http.StatusRequestTimeout: ErrTemporary,
 }
 
-// camel is a code of an operation in the spelling of reasons: RESOURCE_NOT_READY, resourceNotReady.
+// camel converts an operation code to the spelling of reasons: RESOURCE_NOT_READY becomes resourceNotReady.
 func camel(code string) string {
 	words := strings.Split(strings.ToLower(code), "_")
 	for i, w := range words[1:] {
@@ -112,7 +112,7 @@ func camel(code string) string {
 	return strings.Join(words, "")
 }
 
-// classify is the *Error of a call that returned err.
+// classify converts the error of a call to an *Error. A cancellation is only wrapped.
 func classify(call, name string, err error) error {
 	if err == nil {
 		return nil
@@ -139,7 +139,7 @@ func classify(call, name string, err error) error {
 	return e
 }
 
-// classOf is the class of the first reason that is known, else that of the status.
+// classOf returns the class of the first known reason, or else the class of the HTTP status.
 func classOf(reasons []string, status int) (reason string, class error) {
 	for _, r := range reasons {
 		if class, ok := byReason[r]; ok {
@@ -158,12 +158,11 @@ func classOf(reasons []string, status int) (reason string, class error) {
 	return reason, ErrInvalid
 }
 
-// constraint is how Google names what an organisation policy is about.
+// constraint matches the name of an organization policy constraint.
 var constraint = regexp.MustCompile(`constraints/[A-Za-z.]+`)
 
-// unmet is the class of an error of which Google says that a condition is not met. That is a fingerprint which is not the
-// current one, or a policy of the organisation: a call without a fingerprint can only mean the latter, and with one,
-// the constraint is named.
+// unmet refines the class of a "condition not met" error, which means either an outdated fingerprint or an organization
+// policy violation. It is a policy violation if the call has no fingerprint or the message names a constraint.
 func unmet(e *Error) error {
 	call, _, _ := strings.Cut(e.Call, " ")
 	_, verb, _ := strings.Cut(call, ".")
@@ -173,14 +172,14 @@ func unmet(e *Error) error {
 	return ErrPolicy
 }
 
-// byConstraint is what a person does next about a policy that the configuration can comply with.
+// byConstraint holds the advice for policies that the configuration can comply with.
 var byConstraint = map[string]string{
 	"constraints/compute.requireOsLogin":       "Set os_login = true, and user to the OS Login user name of the key's owner. Apply again.",
 	"constraints/compute.vmExternalIpAccess":   "Set external_addresses = false, and reach the machines from within the network or through ssh.proxy_command or ssh.jump; or have the machines exempted from the policy. Apply again.",
 	"constraints/compute.trustedImageProjects": "Use an image of a project that the policy allows. Apply again.",
 }
 
-// detailReasons are the reasons of google.rpc.ErrorInfo among the details of an answer.
+// detailReasons returns the reasons of the google.rpc.ErrorInfo details in an error response.
 func detailReasons(answer *googleapi.Error) []string {
 	var out []string
 	for _, detail := range answer.Details {
@@ -198,7 +197,7 @@ func detailReasons(answer *googleapi.Error) []string {
 	return out
 }
 
-// failed is the error of an operation that is done; nil where it went well.
+// failed returns the error of a finished operation, or nil if it succeeded.
 func failed(call, name string, op *computepb.Operation) error {
 	failures := op.GetError().GetErrors()
 	if len(failures) == 0 {
@@ -226,7 +225,7 @@ func failed(call, name string, op *computepb.Operation) error {
 	return e
 }
 
-// next is what a person does next, by the class of an error.
+// next holds the advice to the user for each error class.
 var next = map[error]string{
 	ErrCredentials: "Configure credentials for the provider, or run: gcloud auth application-default login.",
 	ErrPermission:  "Grant the account that applies the role roles/compute.instanceAdmin.v1, for firewall rules roles/compute.securityAdmin, and for the machines' service account roles/iam.serviceAccountUser.",
@@ -243,7 +242,7 @@ var next = map[error]string{
 	ErrInvalid:     "Correct it and apply again.",
 }
 
-// advice is what a person does next about err.
+// advice returns what the user should do about err.
 func advice(err error) string {
 	e, ok := errors.AsType[*Error](err)
 	switch {
@@ -258,7 +257,7 @@ func advice(err error) string {
 	return next[e.Class]
 }
 
-// advised is err for a person, with what to do next.
+// advised adds context and advice to err, unless it is nil or already has them.
 func advised(what string, err error) error {
 	if err == nil {
 		return nil
@@ -269,7 +268,7 @@ func advised(what string, err error) error {
 	return &problem.Cause{What: what, Err: err, Next: advice(err)}
 }
 
-// problems are failures that are told together.
+// problems collects errors that are reported together.
 type problems []error
 
 func (p *problems) add(err error) {
@@ -278,7 +277,7 @@ func (p *problems) add(err error) {
 	}
 }
 
-// join is all of them in one; nil where there is none.
+// join combines the errors into one, or returns nil if the list is empty.
 func (p problems) join(what string) error {
 	switch len(p) {
 	case 0:

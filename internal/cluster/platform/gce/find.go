@@ -13,16 +13,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// Found is a cluster as the project shows it, with nothing but its name known: what an import begins with. File
-// systems and the port of the plain API are not among it: the agents know them. Nor is
-// what the provider does.
+// Found is a cluster's configuration as reconstructed from the project's resources, and the starting point of an
+// import. It lacks the file systems and the plain HTTP port, which the agents report, and the settings that only affect
+// the provider.
 type Found struct {
 	Machines Machines
 	Cluster  platform.Cluster
 }
 
-// Find returns the cluster that is in the place; nil where there is none, or one whose
-// destruction was begun.
+// Find returns the cluster at the platform's location, or nil if it does not exist or is partially destroyed.
 func (p *Platform) Find(ctx context.Context) (*Found, error) {
 	have, err := p.client.observe(ctx, p.cfg)
 	if err != nil {
@@ -39,13 +38,13 @@ func (p *Platform) Find(ctx context.Context) (*Found, error) {
 	return &f, nil
 }
 
-// read is what the resources of a cluster say of how it was configured. Where nodes differ in what is
-// the same for all, the first one counts, and a plan shows the others.
+// read reconstructs a cluster's configuration from its resources. If nodes differ in a cluster-wide setting, the first
+// node's value is used, and a plan shows the others as drift.
 func read(cfg Config, id string, have observed) Found {
 	cfg = Config{Place: Place{Project: cfg.Project, Cluster: cfg.Cluster}, Machines: Machines{Nodes: map[string]Node{}}}
 	f := Found{Cluster: platform.Cluster{Name: cfg.Cluster, ID: id}}
 	for _, d := range have.disks {
-		cfg.Nodes[d.node()] = Node{Zone: d.zone, DataDisk: d.labels[labelData]} // a node whose machine is gone is one still
+		cfg.Nodes[d.node()] = Node{Zone: d.zone, DataDisk: d.labels[labelData]} // include nodes whose machine was deleted
 	}
 	slices.SortFunc(have.instances, func(a, b instance) int { return strings.Compare(a.node(), b.node()) })
 	for k, i := range have.instances {
@@ -77,7 +76,7 @@ func read(cfg Config, id string, have observed) Found {
 	return f
 }
 
-// readDisks reads the kinds and sizes of disks, the largest of each role.
+// readDisks reads the kind and size of the largest disk of each role.
 func (c *Config) readDisks(disks []disk, into *platform.Cluster) {
 	byRole := map[string]disk{}
 	for _, d := range disks {
@@ -94,7 +93,7 @@ func (c *Config) readDisks(disks []disk, into *platform.Cluster) {
 		into.Stores = append(into.Stores, platform.Disk{SizeBytes: d.sizeGB * gib})
 	}
 	c.SideDisk, into.SideDisk.SizeBytes = byRole[sideRole].kind, byRole[sideRole].sizeGB*gib
-	if boot := byRole[bootRole].kind.Type; boot != c.boot(c.MachineType) { // else it was not asked for
+	if boot := byRole[bootRole].kind.Type; boot != c.boot(c.MachineType) { // the default type was not configured
 		c.BootDisk = boot
 	}
 }
@@ -111,7 +110,7 @@ func (c *Config) readRules(rules []firewall, into *platform.Cluster) {
 		c.ByServiceAccount = len(f.targetAccounts) > 0
 		for i, at := range []*int{&into.Ports.Server, &into.Ports.HTTPS} {
 			if i < len(f.ports) {
-				*at, _ = strconv.Atoi(f.ports[i]) // Google takes nothing else
+				*at, _ = strconv.Atoi(f.ports[i]) // the rule contains only single port numbers
 			}
 		}
 	}

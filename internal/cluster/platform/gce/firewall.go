@@ -10,7 +10,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// firewall is a rule. Those of a cluster allow incoming traffic.
+// firewall is a firewall rule. All rules of a cluster allow incoming traffic.
 type firewall struct {
 	name, network string
 	description   string
@@ -19,12 +19,12 @@ type firewall struct {
 	targetTags, targetAccounts []string
 	sourceTags, sourceAccounts []string
 	ranges                     []string
-	protocols, ports           []string // that are allowed; each protocol has an equal share of the ports
+	protocols, ports           []string // allowed; each protocol has an equal share of the ports
 	denied                     []string // protocols
 	disabled                   bool
 }
 
-// rules are the firewall rules: between the nodes, for SSH, and for other sources.
+// rules returns the firewall rules for traffic between nodes, for SSH, and for other sources.
 func (c Config) rules(id string, ports agentapi.Ports, network string) []firewall {
 	rule := func(name, what string) firewall {
 		f := firewall{name: tagOf(c.Cluster) + name, network: network, description: owner(id) + "\n" + what, direction: "INGRESS", protocols: []string{"tcp"}}
@@ -56,7 +56,7 @@ func (c Config) rules(id string, ports agentapi.Ports, network string) []firewal
 	return all
 }
 
-// ruleNames are the names that the cluster's rules may have.
+// ruleNames returns all names that the cluster's rules may have.
 func (c Config) ruleNames() []string {
 	names := []string{tagOf(c.Cluster) + "-nodes", tagOf(c.Cluster) + "-ssh"}
 	for _, in := range c.ingresses(agentapi.Ports{}) {
@@ -65,7 +65,7 @@ func (c Config) ruleNames() []string {
 	return names
 }
 
-// planFirewall decides for the rules. One that cannot be patched is deleted and created again.
+// planFirewall plans the changes to the firewall rules. A rule that cannot be patched is deleted and recreated.
 func planFirewall(want, have []firewall) task {
 	var t task
 	var gone, made []action

@@ -34,14 +34,14 @@ const (
 	testProject = "holdfast-test"
 	testID      = "9b2c0000-0000-4000-8000-000000000001"
 	debian      = "projects/debian-cloud/global/images/family/debian-12"
-	// hostKey is what every machine of the tests has.
+	// Every test machine has this host key.
 	hostKeyType, hostKey = "ssh-ed25519", "AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl"
 )
 
-// guests are machines that only tell their host key, as Google's guest agent does.
+// guests emulates machines that only publish their host key, as Google's guest agent does.
 type guests struct {
 	emulator.None
-	silent sync.Map // by instance: those that tell none
+	silent sync.Map // names of the instances that publish no key; "*" for all
 }
 
 func (g *guests) Start(_ context.Context, m emulator.Machine) error {
@@ -59,10 +59,10 @@ type cloud struct {
 	t      *testing.T
 	url    string
 	guests *guests
-	end    func() // what the test's end does
+	end    func() // the test's cleanup, which may be called early
 }
 
-// newCloud starts a project. At its end no call may have violated Google's document.
+// newCloud starts an emulated project. Its cleanup fails the test if a call violated Google's discovery document.
 func newCloud(t *testing.T, c emulator.Config) *cloud {
 	t.Helper()
 	out := &cloud{t: t, guests: &guests{}}
@@ -85,11 +85,11 @@ func newCloud(t *testing.T, c emulator.Config) *cloud {
 	return out
 }
 
-// reached stands for package ssh: what it does on machines is not these tests' subject.
+// reached is a stub for package ssh, because these tests do not cover the work on machines.
 type reached struct {
 	nodes  map[string]ssh.Node
 	asked  func(platform.Cluster) // called by Ensure
-	failed error                  // of Ensure; Observe then sees no disks
+	failed error                  // returned by Ensure; Observe then reports no disks
 	agent  string                 // the address at which the agent of every node listens; "" if they do not respond
 }
 
@@ -145,7 +145,7 @@ func (m *reached) Node(string) platform.Communicator                    { return
 func (m *reached) Destroy(context.Context, string, func(string)) error  { return nil }
 func (m *reached) Close() error                                         { return nil }
 
-// open returns a platform of the project, which a change may make another one.
+// open returns a platform for the project, with the changes applied to the test configuration.
 func (c *cloud) open(changes ...func(*Config)) *Platform {
 	c.t.Helper()
 	return c.openWith(&reached{}, changes...)
@@ -170,7 +170,7 @@ func (c *cloud) openWith(on *reached, changes ...func(*Config)) *Platform {
 	return p
 }
 
-// privateKey is what machines are logged in to with, in PEM form.
+// privateKey returns the SSH key for logging in to machines, in PEM form.
 var privateKey = sync.OnceValue(func() []byte {
 	_, private, err := ed25519.GenerateKey(nil)
 	if err != nil {
@@ -217,7 +217,8 @@ func (c *cloud) ensure(p *Platform, cl platform.Cluster) map[string]platform.Mac
 	return got
 }
 
-// ensureAll makes all of cl, what stops machines too. May, where set, is asked before each of these.
+// ensureAll applies all changes to cl, including those that stop machines. If may is not nil, it is called before each
+// stop, and can abort the run.
 func ensureAll(ctx context.Context, p *Platform, cl platform.Cluster, may func(platform.Stop) error) (map[string]platform.Machine, error) {
 	for {
 		left, err := p.Stops(ctx, cl, nil)
@@ -238,7 +239,7 @@ func ensureAll(ctx context.Context, p *Platform, cl platform.Cluster, may func(p
 	}
 }
 
-// settled fails unless the next run has nothing to do.
+// settled fails the test if any work is pending.
 func (c *cloud) settled(p *Platform, cl platform.Cluster) {
 	c.t.Helper()
 	pending, err := p.Pending(c.t.Context(), cl)
@@ -247,7 +248,7 @@ func (c *cloud) settled(p *Platform, cl platform.Cluster) {
 	}
 }
 
-// project is the observation of everything in the project, whoever's it is.
+// project returns all resources in the project, regardless of their owner.
 func (c *cloud) project() observed {
 	c.t.Helper()
 	p := c.open()
@@ -276,7 +277,7 @@ func (c *cloud) project() observed {
 	return observed{instances: i, disks: d, firewalls: f, reserved: addresses}
 }
 
-// summary is what there is, a line each.
+// summary describes the resources, one per line.
 func (o observed) summary() []string {
 	var out []string
 	for _, f := range o.firewalls {
@@ -306,7 +307,7 @@ func (o observed) summary() []string {
 	return out
 }
 
-// instances, disks and firewalls are Google's own clients, for what happens behind Terraform's back.
+// google returns an open API client, for making changes outside Terraform.
 func (c *cloud) google() *client {
 	c.t.Helper()
 	p := c.open()
@@ -324,13 +325,13 @@ func (c *cloud) behind(call string, begin func(g *client, ctx context.Context, i
 	}
 }
 
-// sortedKeys are the keys of a map.
+// sortedKeys returns the sorted keys of m.
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// newSlow is another way to the project, on which every call takes a time.
+// newSlow returns another endpoint for the project, which delays every call by latency.
 func newSlow(t *testing.T, c *cloud, latency time.Duration) (endpoint string, overlapped *atomic.Bool) {
 	t.Helper()
-	overlapped = new(atomic.Bool) // set once two requests for guest attributes are under way at once
+	overlapped = new(atomic.Bool) // set once two requests for guest attributes are in flight concurrently
 	var asking atomic.Int32
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		counted := strings.HasSuffix(r.URL.Path, "/getGuestAttributes")
@@ -353,7 +354,7 @@ func newSlow(t *testing.T, c *cloud, latency time.Duration) (endpoint string, ov
 	return web.URL, overlapped
 }
 
-// traffic is what a rule allows.
+// traffic describes what a rule allows.
 func (f firewall) traffic() string {
 	s := strings.Join(f.ports, ",")
 	if len(f.ranges) > 0 {

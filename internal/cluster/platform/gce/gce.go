@@ -20,29 +20,29 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Platform is the platform of a cluster on Compute Engine. Safe for concurrent use.
+// Platform manages a cluster on Compute Engine. It is safe for concurrent use.
 type Platform struct {
 	*site
 	cfg  Config
-	made bool // cfg says what the cluster is made of
+	made bool // cfg.Machines is set
 	told *progress
 }
 
-// site is what all platforms of one place share.
+// site is the state shared by all Platforms for one location.
 type site struct {
 	client *client
 
-	looking sync.Mutex // held while the machines are looked for: one look is enough for all who wait
-	looked  time.Time  // when that was last done; guarded by looking
+	looking sync.Mutex // held during a machine lookup, so that concurrent callers share its result
+	looked  time.Time  // time of the last lookup; guarded by looking
 
 	mu struct {
 		sync.Mutex
 		closed bool
-		keys   map[uint64][]string // host keys by the ID of an instance, which never changes them
-		// way leads to the machines that address and key were known of, and is for those alone.
+		keys   map[uint64][]string // host keys by instance ID
+		// way connects to the machines in wayConfig, whose addresses and host keys were known when it was created.
 		way       Reached
 		wayConfig map[string]ssh.Node
-		old       []io.Closer // ways that were replaced; somebody may use them until Close
+		old       []io.Closer // replaced connections, which may be in use until Close
 	}
 }
 
@@ -53,7 +53,7 @@ var (
 	_ platform.Placer  = (*Platform)(nil)
 )
 
-// New returns the platform. It asks nobody.
+// New returns a platform for cfg. It makes no API call.
 func New(cfg Config) (*Platform, error) {
 	if err := cfg.withDefaults().validate(); err != nil {
 		return nil, err
@@ -65,8 +65,8 @@ func New(cfg Config) (*Platform, error) {
 	return p.For(cfg.Machines)
 }
 
-// Open returns the platform of a place, which can be observed and destroyed: what a cluster is made of
-// there has to be known for anything else. It asks nobody.
+// Open returns a platform that can observe and destroy the cluster at a location. Other operations need the machine
+// configuration; see For. It makes no API call.
 func Open(at Place) (*Platform, error) {
 	cfg := Config{Place: at}.withDefaults()
 	if err := cfg.Place.validate(); err != nil {
@@ -77,8 +77,8 @@ func Open(at Place) (*Platform, error) {
 	return &Platform{site: s, cfg: cfg, told: &progress{}}, nil
 }
 
-// For returns the platform of the same place that makes m there. The two share connections and what they
-// know of machines, and Close of either ends both.
+// For returns a platform for the same location with the machine configuration m. Both platforms share connections and
+// cached host keys, and closing either closes both.
 func (p *Platform) For(m Machines) (*Platform, error) {
 	cfg := Config{Place: p.cfg.Place, Machines: m}.withDefaults()
 	if err := cfg.validate(); err != nil {
@@ -87,7 +87,7 @@ func (p *Platform) For(m Machines) (*Platform, error) {
 	return &Platform{site: p.site, cfg: cfg, made: true, told: &progress{}}, nil
 }
 
-// Close ends connections. What runs on the machines runs on.
+// Close closes all connections. Processes on the machines keep running.
 func (p *Platform) Close() error {
 	p.mu.Lock()
 	all := p.mu.old
@@ -104,7 +104,7 @@ func (p *Platform) Close() error {
 	return errors.Join(errs...)
 }
 
-// Adopt implements platform.Platform. The place of a cluster is its name in the project.
+// Adopt implements platform.Platform. A cluster's location is its project and name.
 func (p *Platform) Adopt(ctx context.Context) (name, id string, ok bool, err error) {
 	have, err := p.client.observe(ctx, p.cfg)
 	if err != nil {
@@ -117,10 +117,10 @@ func (p *Platform) Adopt(ctx context.Context) (name, id string, ok bool, err err
 	return p.cfg.Cluster, id, !have.destroying(), nil
 }
 
-// whose is the ID of the cluster that is there by the name; "" for none.
+// whose returns the ID of the existing cluster with the given name, or the empty string.
 func whose(cluster string, have observed) (string, error) {
 	ids := have.ids()
-	for _, f := range have.firewalls { // all that is left of one, or all that it has yet
+	for _, f := range have.firewalls { // an interrupted run may have left only rules
 		if id := ownerOf(f.description); id != "" && len(ids) == 0 {
 			ids = []string{id}
 		}
@@ -140,7 +140,7 @@ func whose(cluster string, have observed) (string, error) {
 		Next: "Remove the labels that start with holdfast- from resources that do not belong to the cluster. Nothing was changed."}
 }
 
-// Pending implements platform.Planner. What would be done on the machines, their agents say.
+// Pending implements platform.Planner. It excludes the work on the machines, which their agents report.
 func (p *Platform) Pending(ctx context.Context, c platform.Cluster) (platform.Pending, error) {
 	p, err := p.located(ctx, c)
 	if err != nil {
@@ -159,7 +159,7 @@ func (p *Platform) Pending(ctx context.Context, c platform.Cluster) (platform.Pe
 	if errors.Is(err, errDestroys) {
 		return platform.Pending{"": {{Text: "finish destroying cluster " + strings.Join(have.doomed(), ", ") + ", and create it again", Irreversible: true}}}, nil
 	}
-	if errors.Is(err, errLost) && !have.of(c.ID).hasData() { // say why restore_from does not apply
+	if errors.Is(err, errLost) && !have.of(c.ID).hasData() { // explain why restore_from does not apply
 		if _, doubt := p.Loss(ctx, c.ID); doubt != nil {
 			return nil, doubt
 		}
@@ -173,7 +173,7 @@ func (p *Platform) Pending(ctx context.Context, c platform.Cluster) (platform.Pe
 	return todo.pending(), err
 }
 
-// Ensure implements platform.Platform: machines and disks first, then what belongs on them.
+// Ensure implements platform.Platform. It reconciles machines and disks, and then sets up the machines.
 func (p *Platform) Ensure(ctx context.Context, c platform.Cluster, progress func(string)) (map[string]platform.Machine, error) {
 	defer p.told.to(progress)()
 	p, err := p.located(ctx, c)
@@ -241,7 +241,7 @@ func (p *Platform) Clean(ctx context.Context, c platform.Cluster, progress func(
 	if err != nil {
 		return err
 	}
-	needed := func(a action) bool { return a.disk.user != "" || !a.evidence.onLocalSSD } // its machine is not replaced yet
+	needed := func(a action) bool { return a.disk.user != "" || !a.evidence.onLocalSSD } // the disk's machine has not been replaced yet
 	return p.plan(ctx, c, func(todo plan) plan {
 		var free plan
 		for _, t := range todo.late {
@@ -257,7 +257,7 @@ func (p *Platform) Clean(ctx context.Context, c platform.Cluster, progress func(
 	}, new(observed))
 }
 
-// endDestruction ends the destruction of a cluster by the name, where one was begun.
+// endDestruction completes any interrupted destroy of a cluster with this name.
 func (p *Platform) endDestruction(ctx context.Context) error {
 	have, err := p.client.observe(ctx, p.cfg)
 	if err != nil {
@@ -272,7 +272,7 @@ func (p *Platform) endDestruction(ctx context.Context) error {
 	return nil
 }
 
-// located is the platform as it is asked for a cluster: every node has a zone.
+// located validates c and returns a platform in whose configuration every node has a zone.
 func (p *Platform) located(ctx context.Context, c platform.Cluster) (*Platform, error) {
 	if err := p.asked(c); err != nil {
 		return nil, err
@@ -281,7 +281,7 @@ func (p *Platform) located(ctx context.Context, c platform.Cluster) (*Platform, 
 	return at, err
 }
 
-// asked refuses a cluster of another name, and nodes that no machine is configured for.
+// asked checks that c matches the platform's configuration: it must have the same name, and a machine for every node.
 func (p *Platform) asked(c platform.Cluster) error {
 	var all problems
 	if !p.made {
@@ -309,12 +309,13 @@ func named(c platform.Cluster, node string) bool {
 	return slices.ContainsFunc(c.Nodes, func(n platform.Node) bool { return n.Name == node })
 }
 
-// onGCE says which devices the disks are: by the names that they were attached with, and local SSDs by their number.
+// onGCE returns c with the device of each disk filled in. Persistent disks are identified by their device name, and
+// local SSDs by their number.
 func (p *Platform) onGCE(c platform.Cluster) platform.Cluster {
 	device := func(role string) platform.Device {
 		return platform.Device{Match: agentapi.DiskMatch{ByID: "google-" + role}}
 	}
-	c.Hold = nil // the disks have it
+	c.Hold = nil // ownership is recorded in the disk labels
 	nodes := slices.Clone(c.Nodes)
 	for i := range nodes {
 		nodes[i].Stores = nil
@@ -345,7 +346,7 @@ func (p *Platform) Observe(ctx context.Context) (map[string]platform.Machine, er
 	}
 	have = have.of(id)
 	for _, a := range have.reserved {
-		if slices.Contains(have.silent, a.zone) { // it may run
+		if slices.Contains(have.silent, a.zone) { // the machine may still be running
 			machines[a.node] = platform.Machine{Name: a.node, Address: a.ip, Zone: a.zone}
 		}
 	}
@@ -368,7 +369,7 @@ func (p *Platform) Observe(ctx context.Context) (map[string]platform.Machine, er
 	return machines, err
 }
 
-// reach is the way to the machines that run and whose keys are known; nil where there are none.
+// reach returns a platform for the running machines whose host keys are known, or nil if no machine qualifies.
 func (p *Platform) reach(instances []instance, keys map[string][]string) (Reached, error) {
 	nodes := map[string]ssh.Node{}
 	for _, i := range instances {
@@ -410,7 +411,7 @@ func sameWay(a, b ssh.Node) bool {
 	return a.User == b.User && a.Instance == b.Instance && a.Address == b.Address && a.ClusterAddress == b.ClusterAddress && slices.Equal(a.HostKeys, b.HostKeys)
 }
 
-// Destroy implements platform.Platform. Engines and agents end with their machines.
+// Destroy implements platform.Platform. Deleting the machines also stops their engines and agents.
 func (p *Platform) Destroy(ctx context.Context, id string, progress func(string)) error {
 	defer p.told.to(progress)()
 	return p.destroy(ctx, id)

@@ -25,7 +25,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
-// What Google refuses is classed by reason or code, and told with what to do.
+// Google's errors are classified by reason or code, and reported with advice.
 func TestErrorClasses(t *testing.T) {
 	for _, tc := range []struct {
 		fault emulator.Fault
@@ -53,7 +53,7 @@ func TestErrorClasses(t *testing.T) {
 	}
 }
 
-// A temporary error is repeated with the same request ID, until RetryFor is over.
+// A call that fails temporarily is retried with the same request ID until RetryFor expires.
 func TestRetry(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	for i := range 3 {
@@ -77,7 +77,7 @@ func TestRetry(t *testing.T) {
 	}
 }
 
-// A name that somebody else has is told, and what has it stays as it is.
+// A name conflict with a foreign resource is reported, and that resource is not modified.
 func TestNameTaken(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	stranger := func(name string) {
@@ -86,7 +86,7 @@ func TestNameTaken(t *testing.T) {
 				DiskResource: &computepb.Disk{Name: &name, SizeGb: new(int64(50)), Type: new("zones/us-east4-a/diskTypes/pd-ssd")}})
 		})
 	}
-	stranger("orders-a-side") // of a disk
+	stranger("orders-a-side") // the name of a side disk
 	c.behind("rule", func(g *client, ctx context.Context, id *string) (*compute.Operation, error) {
 		return g.firewalls.Insert(ctx, &computepb.InsertFirewallRequest{Project: testProject, RequestId: id,
 			FirewallResource: &computepb.Firewall{Name: new("holdfast-orders-ssh"), Network: new("global/networks/default"), Allowed: []*computepb.Allowed{{IPProtocol: new("icmp")}}}})
@@ -105,10 +105,10 @@ func TestNameTaken(t *testing.T) {
 			inserts++
 		}
 	}
-	if inserts != 1 { // the stranger's
+	if inserts != 1 { // only the foreign disk's
 		t.Errorf("%d inserts: it was tried although the name is taken", inserts)
 	}
-	stranger("orders-b") // of a boot disk
+	stranger("orders-b") // the name of a boot disk
 	_, err = c.open(func(cfg *Config) { cfg.Nodes["b"] = Node{Zone: "us-east4-a"} }).Ensure(t.Context(), testCluster("b"), nil)
 	if !errors.Is(err, ErrTaken) {
 		t.Errorf("%v", err)
@@ -122,7 +122,7 @@ func TestNameTaken(t *testing.T) {
 	}
 }
 
-// Another cluster of the same name is neither adopted nor changed by one of another ID.
+// A cluster neither adopts nor changes a cluster with the same name and another ID.
 func TestOtherCluster(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	c.ensure(c.open(), testCluster("a"))
@@ -144,10 +144,10 @@ func TestOtherCluster(t *testing.T) {
 	}
 }
 
-// Machines are stopped one at a time, each after it was agreed to, and none when one failed.
+// Machines are stopped one at a time, each after the caller's approval, and none after a failure.
 func TestOneAtATime(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	c.ensure(c.open(func(cfg *Config) { cfg.External = true }), testCluster()) // whose addresses are others after a stop
+	c.ensure(c.open(func(cfg *Config) { cfg.External = true }), testCluster()) // external addresses change after a stop
 	var asked []string
 	down := 0
 	larger := func(cfg *Config) { cfg.MachineType, cfg.External = "c3-standard-8", true }
@@ -185,7 +185,7 @@ func TestOneAtATime(t *testing.T) {
 	if diff := cmp.Diff([]string{"c3-standard-8", "c3-standard-4", "c3-standard-4"}, types()); diff != "" {
 		t.Error(diff)
 	}
-	// What disturbs nobody did not all work: no machine is stopped.
+	// If a non-disruptive change fails, no machine is stopped.
 	c.Inject(emulator.Fault{Method: "compute.instances.setTags", Target: "orders-a", Call: 1, HTTP: emulator.Forbidden("compute.instances.setTags", "orders-a")})
 	tagged := func(cfg *Config) { cfg.Tags = []string{"db"} }
 	if _, err := ensureAll(t.Context(), c.open(larger, tagged), testCluster(), may); !errors.Is(err, ErrPermission) || len(asked) != 2 {
@@ -197,7 +197,7 @@ func TestOneAtATime(t *testing.T) {
 	}
 }
 
-// Deletion protection keeps the cluster; taken off by an apply, it can be destroyed.
+// Deletion protection prevents a destroy until it is disabled.
 func TestDeletionProtection(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	protected := func(cfg *Config) { cfg.DeletionProtection = true }
@@ -217,7 +217,7 @@ func TestDeletionProtection(t *testing.T) {
 	}
 }
 
-// A destruction that was begun is ended before anything new is made in its place.
+// An interrupted destroy is completed before a new cluster is created at the same location.
 func TestDestructionIsEnded(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	c.ensure(c.open(), testCluster())
@@ -249,7 +249,8 @@ func TestDestructionIsEnded(t *testing.T) {
 	}
 }
 
-// A machine that does not come up is told with the end of its serial port, and the others are made.
+// A machine that does not come up is reported with its last serial console output, and the other machines are still
+// created.
 func TestSilentMachine(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	c.guests.silent.Store("orders-b", true)
@@ -268,7 +269,7 @@ func TestSilentMachine(t *testing.T) {
 	c.ensure(p, testCluster())
 }
 
-// So is one whose SSH server does not answer.
+// A machine whose SSH server does not respond is reported with its last serial console output.
 func TestUnreachableMachine(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	p := c.openWith(&reached{failed: errors.New("no SSH server responds")})
@@ -278,7 +279,7 @@ func TestUnreachableMachine(t *testing.T) {
 	}
 }
 
-// Fifty nodes are looked at in few calls, which overlap when each takes 50 ms.
+// Refreshing fifty nodes takes few calls, and they run concurrently when each takes 50 ms.
 func TestRefreshIsQuick(t *testing.T) {
 	const nodes = 50
 	c := newCloud(t, emulator.Config{Quota: map[string]float64{"C3_CPUS": 1000, "INSTANCES": 1000, "SSD_TOTAL_GB": 1e6, "HDB_TOTAL_GB": 1e6, "HDB_TOTAL_IOPS": 1e6, "HDB_TOTAL_THROUGHPUT": 1e6}})
@@ -314,7 +315,7 @@ func TestRefreshIsQuick(t *testing.T) {
 	}
 }
 
-// All that can be known before is told before, at once, with what to do; and nothing is made.
+// Preflight reports all detectable problems together, with advice, and creates nothing.
 func TestPreflight(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
@@ -395,7 +396,7 @@ func TestPreflight(t *testing.T) {
 	}
 }
 
-// A machine of a series that has no persistent disks gets another boot disk.
+// A machine whose series does not support persistent disks boots from a Hyperdisk.
 func TestSeriesWithoutPersistentDisks(t *testing.T) {
 	for _, kind := range []string{"c4-standard-4", "c4d-standard-4"} {
 		c := newCloud(t, emulator.Config{})
@@ -405,13 +406,13 @@ func TestSeriesWithoutPersistentDisks(t *testing.T) {
 	}
 }
 
-// A machine that is its host cannot be moved to another one.
+// A bare metal machine can be created, although it does not support live migration.
 func TestBareMetal(t *testing.T) {
 	c := newCloud(t, emulator.Config{Quota: map[string]float64{"C3_CPUS": 200}})
 	c.ensure(c.open(func(c *Config) { c.MachineType = "c3-standard-192-metal" }), testCluster("a"))
 }
 
-// What was learned of the machines is what package ssh takes, and it leads to their agents.
+// Package ssh accepts the addresses and host keys that were looked up, and provides a dialer for the agents.
 func TestReachedBySSH(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	external := func(cfg *Config) { cfg.External = true }
@@ -432,7 +433,7 @@ func TestReachedBySSH(t *testing.T) {
 	if _, ok := p.wayTo("a").(agentDialer); !ok {
 		t.Errorf("%T does not dial agents", p.wayTo("a"))
 	}
-	// What its guest agent tells later is known from then on.
+	// Keys that the guest agent publishes later are cached too.
 	later, rsa, _ := strings.Cut(sshdtest.NewRSAKey(t).Line(), " ")
 	c.Guest(c.project().instances[0].zone, "orders-a").SetAttribute("hostkeys", later, rsa)
 	want := []string{hostKeyType + " " + hostKey, later + " " + rsa}
@@ -442,7 +443,7 @@ func TestReachedBySSH(t *testing.T) {
 	if err := p.look(t.Context()); err != nil || !slices.Equal(slices.Sorted(slices.Values(got.Nodes["a"].HostKeys)), want) {
 		t.Errorf("known later: %q, %v", got.Nodes["a"].HostKeys, err)
 	}
-	// A node that has no machine is looked for once, however many ask.
+	// Concurrent requests for a node without a machine share one lookup.
 	before := len(c.Calls())
 	var wg sync.WaitGroup
 	for range 20 {
@@ -461,7 +462,7 @@ func TestReachedBySSH(t *testing.T) {
 	}
 }
 
-// An import finds how a cluster was configured: a plan for that is empty.
+// An import reconstructs the cluster's configuration, so that its plan is empty.
 func TestFind(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	if f, err := c.open().Find(t.Context()); f != nil || err != nil {
@@ -495,7 +496,7 @@ func TestFind(t *testing.T) {
 	}
 }
 
-// Where Google's libraries find no credentials, that is said with what to do.
+// Missing default credentials are reported with advice.
 func TestNoCredentials(t *testing.T) {
 	t.Setenv("GOOGLE_APPLICATION_CREDENTIALS", t.TempDir()+"/none.json")
 	p, err := New(testConfig())

@@ -13,8 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// The hold of a cluster is a label of all its disks but boot disks, as they outlive machines:
-// <revision>-<word>, and then -protected and -unfinished where it is that.
+// holdLabel encodes a cluster's ownership as <revision>-<owner ID>[-protected][-unfinished]. The label is stored on the
+// data and side disks, because they outlive the machines.
 
 func holdLabel(h *platform.Hold) string {
 	if h == nil {
@@ -30,7 +30,7 @@ func holdLabel(h *platform.Hold) string {
 	return s
 }
 
-// holdOf reads a label; nil where there is none, or somebody else's.
+// holdOf decodes an ownership label. It returns nil if the label is empty or malformed.
 func holdOf(label string) *platform.Hold {
 	parts := strings.Split(label, "-")
 	revision, err := strconv.Atoi(parts[0])
@@ -45,7 +45,8 @@ func holdOf(label string) *platform.Hold {
 	return h
 }
 
-// hold is the newest one that the disks have. Firewall rules and addresses alone remain of an interrupted apply or a total loss.
+// hold returns the newest ownership record on the disks. If only firewall rules and addresses remain, as after an
+// interrupted apply or a total loss, the cluster counts as unfinished.
 func (o observed) hold() *platform.Hold {
 	if len(o.disks)+len(o.instances) == 0 && len(o.firewalls)+len(o.reserved) > 0 {
 		return &platform.Hold{Unfinished: true}
@@ -57,8 +58,8 @@ func (o observed) hold() *platform.Hold {
 	return h
 }
 
-// held are disks as they are made in a cluster that is there: they say who holds it, as the others do, where nobody says more.
-// So it is known of a node that is added which version made it, and with that whether a machine ever had its disks.
+// held copies an existing cluster's ownership label to the wanted disks that specify none. The label also shows which
+// version created an added node, and thus whether its disks can ever have been attached to a machine.
 func (o observed) held(disks []disk) []disk {
 	if len(o.disks) == 0 {
 		return disks
@@ -81,7 +82,7 @@ func (p *Platform) Hold(ctx context.Context, id string) (*platform.Hold, error) 
 	if have = have.of(id); have.destroying() {
 		return nil, nil //nolint:nilnil // as it says
 	}
-	if len(have.disks) == 0 && len(have.firewalls) > 0 { // is it what an interrupted apply left, or is the rest hidden?
+	if len(have.disks) == 0 && len(have.firewalls) > 0 { // an interrupted apply left only rules, or the disks are in an unresponsive zone
 		if err := have.complete("the cluster's owner cannot be determined"); err != nil {
 			return nil, err
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
-// TestHold: who holds a cluster is a label of its disks, which no later apply takes away or misses.
+// TestHold checks that ownership is stored in a disk label, which later applies neither remove nor report as drift.
 func TestHold(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	p, cl := c.open(), testCluster()

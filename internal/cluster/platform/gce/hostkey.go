@@ -17,13 +17,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// keysPath is where the guest agent writes the host keys that sshd has: by type, the key in base64.
+// keysPath is the guest attribute namespace in which the guest agent publishes sshd's host keys. Each attribute maps a
+// key type to the key in base64.
 const keysPath = "hostkeys/"
 
-// hostKeys are the host keys of machines that run, by node. They come from the guest attributes: a
-// machine writes them where only it can, and Google's API, whose TLS is verified, reads them. wait is
-// for machines that are starting: one that says nothing for BootTimeout is then an error.
-// Without it, such a one is left out.
+// hostKeys returns the host keys of the running machines, by node. The keys can be trusted because only the machine can
+// write its guest attributes, and they are read from Google's API over verified TLS. If wait is set, a machine that
+// publishes no key within BootTimeout is an error. Otherwise a machine without keys is omitted.
 func (p *Platform) hostKeys(ctx context.Context, instances []instance, wait bool) (map[string][]string, error) {
 	out := map[string][]string{}
 	if len(p.cfg.Access.KnownHosts) > 0 {
@@ -51,7 +51,7 @@ func (p *Platform) hostKeys(ctx context.Context, instances []instance, wait bool
 	return out, failures.join("the machines do not publish their host keys")
 }
 
-// keysOf are the host keys of one machine, which are asked for once, and again by moreKeys.
+// keysOf returns the host keys of one machine. They are cached, and only moreKeys refreshes them.
 func (p *Platform) keysOf(ctx context.Context, i instance, wait bool) ([]string, error) {
 	p.mu.Lock()
 	keys := p.mu.keys[i.id]
@@ -75,8 +75,8 @@ func (p *Platform) keysOf(ctx context.Context, i instance, wait bool) ([]string,
 	return keys, err
 }
 
-// moreKeys asks a machine for its keys anew. Google's guest agent makes those of a new one, and tells each when
-// it is made: the first look may find one that its sshd does not use.
+// moreKeys returns a function that reads a machine's host keys again. On a new machine, Google's guest agent publishes
+// each key as it is generated, so the first read may find only a key that sshd does not use.
 func (p *Platform) moreKeys(i instance) func(context.Context) ([]string, error) {
 	return func(ctx context.Context) ([]string, error) {
 		keys, err := p.client.readKeys(ctx, i)
@@ -89,8 +89,8 @@ func (p *Platform) moreKeys(i instance) func(context.Context) ([]string, error) 
 	}
 }
 
-// awaitKeys are the host keys of a machine, which may take patience to tell them. Without any patience, there are
-// none where it tells none.
+// awaitKeys waits up to patience for a machine to publish its host keys. If patience is zero, it reads them once and
+// returns nil if they are missing or may not be read.
 func (c *client) awaitKeys(ctx context.Context, i instance, patience time.Duration) ([]string, error) {
 	give := time.Now().Add(patience)
 	for pause := c.first; ; pause = min(pause*2, 5*time.Second) {
@@ -127,14 +127,13 @@ func (c *client) readKeys(ctx context.Context, i instance) (keys []string, err e
 
 var errSilent = errors.New("its guest agent wrote no host keys")
 
-// silent is the error of a machine that does not come up, with the end of what it wrote to its
-// serial port.
+// silent returns the error for a machine that does not come up, including the end of its serial console output.
 func (c *client) silent(ctx context.Context, i instance) error {
 	return &problem.Cause{What: "machine " + i.name + " does not come up", Err: fmt.Errorf("%w\n%s", errSilent, c.serial(ctx, i)),
 		Next: "The image needs Google's guest agent, and the machine needs access to its metadata server. Otherwise, specify a known_hosts file."}
 }
 
-// serial is the end of what a machine wrote to its first serial port, to be read by a person.
+// serial returns the last lines of a machine's first serial port, formatted for an error message.
 func (c *client) serial(ctx context.Context, i instance) string {
 	const tail, lines = 8 << 10, 20
 	var text string
@@ -154,7 +153,7 @@ func (c *client) serial(ctx context.Context, i instance) string {
 	return "the last output on its serial port:\n" + text
 }
 
-// plain is text without what moves a terminal.
+// plain removes control characters other than newlines and tabs.
 func plain(text string) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' && r != '\n' && r != '\t' || r == 0x7f {
@@ -164,7 +163,7 @@ func plain(text string) string {
 	}, text)
 }
 
-// withSerial adds the end of the serial port of every machine that does not answer to an error.
+// withSerial adds the last serial console output of every unreachable machine to err.
 func (p *Platform) withSerial(ctx context.Context, err error, way Reached, instances []instance) error {
 	machines, lookErr := way.Observe(ctx)
 	if lookErr != nil {

@@ -21,27 +21,27 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Recipe says what is in an image, and what it is called. All images of one recipe's name in a project are
-// made by one who has that name: another one that bakes by it takes its machine away.
+// Recipe specifies an image's name and content. Only one resource per project may use a given name, because a build
+// deletes the temporary machine of any other build with that name.
 type Recipe struct {
-	Name   string // the beginning of the images' names
-	Source string // path of the image, or of the family, that it begins as
-	// SizeGB is the size of the boot disk of the machine, and so of the image. 0: the source's.
+	Name   string // prefix of the image names
+	Source string // path of the base image or image family
+	// SizeGB is the size of the build machine's boot disk, and thus of the image. Zero means the size of the source.
 	SizeGB int64
 	Steps  []agentapi.Step
-	// Triggers are in no image: another one is another image.
+	// Triggers are not stored in the image. Changing one forces a new image.
 	Triggers map[string]string
 
-	// Family and Labels of the image can be changed afterwards.
+	// Family and Labels can be changed without rebuilding the image.
 	Family string
 	Labels map[string]string
 }
 
-// fingerprint is a hash of all that decides what is in the image.
+// fingerprint returns a hash of the fields that determine the image's content.
 func (r Recipe) fingerprint() string {
 	b, err := json.Marshal(map[string]any{"version": 1, "source": r.Source, "size_gb": r.SizeGB, "steps": r.Steps, "triggers": r.Triggers})
 	if err != nil {
-		panic(fmt.Sprintf("encode strings and numbers as JSON: %v", err)) // there is nothing else in it
+		panic(fmt.Sprintf("encode strings and numbers as JSON: %v", err)) // all values can be encoded
 	}
 	sum := sha256.Sum256(b)
 	return hex.EncodeToString(sum[:])[:fingerprintLength]
@@ -49,11 +49,11 @@ func (r Recipe) fingerprint() string {
 
 const fingerprintLength = 10
 
-// maxRecipe is the longest name of a recipe, so that its images' names are whole.
+// maxRecipe is the longest name for which image names need no truncation.
 const maxRecipe = maxName - 1 - fingerprintLength
 
-// Image is the name of the image that the recipe makes: another one for whatever else is in it. A newer image of
-// the source's family, or another holdfast binary, is none: whoever wants that names a trigger.
+// Image returns the name of the image, which changes with the fingerprint. A newer image in the source family or
+// another holdfast binary does not change it; use a trigger for that.
 func (r Recipe) Image() string { return r.Name + "-" + r.fingerprint() }
 
 var errRecipe = fmt.Errorf("not a valid name: up to %d lower-case letters, digits and hyphens, starting with a letter and not ending with a hyphen", maxRecipe)
@@ -82,23 +82,24 @@ func (r Recipe) validate() error {
 	return all.join("the image cannot be created as configured")
 }
 
-// The labels of an image, and of the machine and disk that it is baked on.
+// These labels are set on an image. Its build machine and boot disk also have labelImage.
 const (
-	labelImage = "holdfast-image" // the recipe's name
-	// labelBake is the hold on an image: a random word that whoever made or took it over last put there, and
-	// without which nobody deletes it.
+	labelImage = "holdfast-image" // the configured name, without the fingerprint
+	// labelBake records who owns an image. It is a random ID, set by the resource that last built or adopted the image,
+	// and required to delete it.
 	labelBake = "holdfast-bake"
 )
 
-// Image is an image that was baked.
+// Image is an image in the project.
 type Image struct {
 	Name   string
-	Recipe string // the recipe's name
-	Hold   string // of labelBake
+	Recipe string // value of labelImage
+	Hold   string // value of labelBake
 	Family string
-	Labels map[string]string // those that are not Holdfast's or Google's
+	Labels map[string]string // without Holdfast's and Google's labels
 	SizeGB int64
-	// Source is the image that it began as, and Binary the SHA-256 of the holdfast binary in it: as its description says.
+	// Source is the base image, and Binary is the SHA-256 of the installed holdfast binary. Both are read from the
+	// description.
 	Source, Binary string
 
 	status string // PENDING, READY, FAILED, DELETING
@@ -106,10 +107,10 @@ type Image struct {
 	all    map[string]string
 }
 
-// ours tells whether a recipe of that name made the image.
+// ours reports whether Holdfast built the image under the given name.
 func (i Image) ours(recipe string) bool { return i.Recipe == recipe && i.Hold != "" }
 
-// The lines of an image's description that are read again.
+// These prefixes mark the lines of an image's description that imageOf parses.
 const (
 	lineSource = "source: "
 	lineBinary = "holdfast binary: sha256:"
@@ -144,12 +145,12 @@ func imageOf(row *computepb.Image) Image {
 	return i
 }
 
-// labelled are the labels of an image of a recipe.
+// labelled returns the image's labels for the given owner ID.
 func (r Recipe) labelled(hold string) map[string]string {
 	return with(r.Labels, labelImage, r.Name, labelBake, hold)
 }
 
-// findImage is the image of a name; nil where there is none.
+// findImage returns the named image, or nil if it does not exist.
 func (c *client) findImage(ctx context.Context, name string) (*Image, error) {
 	row, err := c.getImage(ctx, "global/images/"+name)
 	switch {
@@ -171,7 +172,8 @@ func (c *client) insertImage(ctx context.Context, r Recipe, zone, disk, hold, de
 	})
 }
 
-// labelImage sets an image's labels. That call has no request ID: where its answer was lost, the image says what it did.
+// labelImage sets an image's labels. The call has no request ID, so a retry after a lost response fails with a
+// conflict. In that case the image is read to check whether the labels were set.
 func (c *client) labelImage(ctx context.Context, i Image, labels map[string]string) error {
 	labels = withGoogles(labels, i.all)
 	err := c.mutate(ctx, "images.setLabels", i.Name, func(ctx context.Context, _ *string) (*compute.Operation, error) {

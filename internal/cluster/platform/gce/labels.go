@@ -12,35 +12,35 @@ import (
 // The labels of a cluster's disks and instances. identify.go decides about resources that have lost them.
 const (
 	labelCluster = "holdfast-cluster" // the cluster's ID
-	labelName    = "holdfast-name"    // and its name
+	labelName    = "holdfast-name"    // the cluster's name
 	labelNode    = "holdfast-node"
-	labelDisk    = "holdfast-disk" // of disks: their role
-	// labelStores is the number of data disks that the node was made with. A disk of a
-	// lower number that is missing is lost; one of a higher number is to be added.
+	labelDisk    = "holdfast-disk" // disks only: the role
+	// labelStores is the number of data disks that the node has been given. A missing disk within that number is lost,
+	// and one beyond it has yet to be added.
 	labelStores = "holdfast-stores"
-	// labelData is local-ssd where the node's stores are on local SSDs.
+	// labelData is "local-ssd" if the node's stores are on local SSDs.
 	labelData = "holdfast-data-disk"
-	// labelAddress, of disks, is the internal address of the node, 10-128-0-2: a machine that is made
-	// anew gets it again.
+	// labelAddress records the node's internal address on a disk, such as 10-128-0-2, so that a recreated machine gets
+	// it back.
 	labelAddress = "holdfast-address"
-	// labelState, of disks, is destroying once the destruction of the cluster was begun. On the first disk of a new
-	// node it is unstarted until the node has a machine. Nothing is installed on the machine before that label is removed.
+	// labelState is "destroying" on disks once a destroy has started. On the first disk of a new node it is "unstarted"
+	// until the node has a machine. Nothing is installed on the machine before that label is removed.
 	labelState = "holdfast-state"
-	// labelHold, of disks, is who holds the cluster; see hold.go.
+	// labelHold records the cluster's ownership on disks; see holdLabel.
 	labelHold = "holdfast-hold"
 
 	destroying = "destroying"
 	unstarted  = "unstarted"
 )
 
-// Metadata of instances that is the cluster's.
+// These are the instance metadata keys that Holdfast manages.
 const (
 	metaKeys       = "ssh-keys"
 	metaAttributes = "enable-guest-attributes"
 	metaOSLogin    = "enable-oslogin"
 	metaBlockKeys  = "block-project-ssh-keys"
-	// metaImage is the image as it was asked for, which may be a family: the one that the
-	// boot disk has is a certain image, and a new one of the family is no reason to replace it.
+	// metaImage is the configured image, which may be a family. The boot disk records only the resolved image, and a
+	// newer image in the family must not replace the machine.
 	metaImage = "holdfast-image"
 )
 
@@ -67,7 +67,7 @@ func addressOf(labels map[string]string) string {
 	return strings.ReplaceAll(labels[labelAddress], "-", ".")
 }
 
-// storesOf is the number of data disks that labels speak of.
+// storesOf returns the number of data disks recorded in the labels, or 0.
 func storesOf(labels map[string]string) int {
 	n, err := strconv.Atoi(labels[labelStores])
 	if err != nil {
@@ -76,10 +76,10 @@ func storesOf(labels map[string]string) int {
 	return n
 }
 
-// googles tells whether a label is one that Google's own services set and keep.
+// googles reports whether a label is managed by Google's own services.
 func googles(key string) bool { return strings.HasPrefix(key, "goog-") }
 
-// sameLabels compares labels, without Google's.
+// sameLabels reports whether the labels are equal, ignoring Google's.
 func sameLabels(want, have map[string]string) bool {
 	n := 0
 	for k, v := range have {
@@ -94,7 +94,7 @@ func sameLabels(want, have map[string]string) bool {
 	return n == len(want)
 }
 
-// withGoogles is want and those that Google's services had set.
+// withGoogles returns want plus Google's labels from have.
 func withGoogles(want, have map[string]string) map[string]string {
 	out := maps.Clone(want)
 	for k, v := range have {
@@ -105,10 +105,11 @@ func withGoogles(want, have map[string]string) map[string]string {
 	return out
 }
 
-// owner is the first line of the description of a firewall rule: rules have no labels.
+// owner returns the first line of a resource's description, which names the owning cluster. Firewall rules need it
+// because they have no labels.
 func owner(id string) string { return labelCluster + ": " + id }
 
-// ownerOf is the ID of the cluster that a description names.
+// ownerOf returns the cluster ID in a description, or the empty string.
 func ownerOf(description string) string {
 	line, _, _ := strings.Cut(description, "\n")
 	id, _ := strings.CutPrefix(line, labelCluster+": ")

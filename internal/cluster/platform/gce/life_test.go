@@ -17,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
-// whole is a cluster of three nodes as it should be.
+// whole is the expected summary of a complete three-node cluster.
 var whole = []string{
 	"firewall holdfast-orders-nodes: 8300,8501",
 	"firewall holdfast-orders-ssh: 22 from 203.0.113.0/24",
@@ -38,7 +38,7 @@ var whole = []string{
 	"address us-west2/holdfast-orders-c: of node c in us-west2-a",
 }
 
-// From nothing to machines, and back to nothing, with a handful of calls per node.
+// A cluster is created and destroyed with only a few calls per node.
 func TestLife(t *testing.T) {
 	c := newCloud(t, emulator.Config{Delay: 20 * time.Millisecond})
 	var asked platform.Cluster
@@ -61,8 +61,8 @@ func TestLife(t *testing.T) {
 	if m := asked.Nodes[0]; m.Stores[0].Match.ByID != "google-data-1" || m.SideDisk.Match.ByID != "google-side" {
 		t.Errorf("the machines were told of disks %+v", m)
 	}
-	// Two disks, an instance and a label, each begun and waited for, and the host keys; a keys' reading
-	// may come too early and be repeated.
+	// Each node needs two disks, an instance and a label, each with a request and a wait, and a read of the host keys.
+	// That read may come too early and be repeated.
 	perNode := map[string]int{}
 	shared := 0
 	for _, call := range calls {
@@ -107,10 +107,10 @@ func TestLife(t *testing.T) {
 	}
 }
 
-// What is done behind Terraform's back shows, and is repaired; no disk is lost by it.
+// Changes made outside Terraform appear in the plan, and are repaired without losing a disk.
 func TestDrift(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	// Somebody has the first address of b's subnetwork, and later has it no more.
+	// Another instance temporarily takes the first address of b's subnetwork.
 	neighbour := c.neighbour("us-central1-a")
 	made := c.ensure(c.open(), testCluster())
 	neighbour()
@@ -183,7 +183,7 @@ func TestDrift(t *testing.T) {
 	}
 }
 
-// neighbour makes a machine that is nobody's, and returns what deletes it.
+// neighbour creates a machine that belongs to no cluster, and returns a function that deletes it.
 func (c *cloud) neighbour(zone string) func() {
 	c.t.Helper()
 	row := &computepb.Instance{Name: new("neighbour"), MachineType: new("zones/" + zone + "/machineTypes/e2-small"),
@@ -199,7 +199,7 @@ func (c *cloud) neighbour(zone string) func() {
 	}
 }
 
-// ids are the IDs of all data and side disks, by name.
+// ids returns the IDs of all data and side disks, by name.
 func (c *cloud) ids() map[string]uint64 {
 	c.t.Helper()
 	out := map[string]uint64{}

@@ -14,19 +14,20 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// limits are those of a type of disk, as Google's pages give them, for writes: those are what a store
-// does. The API says no more of a type than its sizes.
+// limits holds the sizes and write performance of a disk type, from Google's documentation. Only writes matter to a
+// store. The API reports nothing about a type but its sizes.
 type limits struct {
 	minGB, maxGB int64
-	// iops and throughput (MiB/s) follow from the size, where they are not provisioned:
-	// base + perGB · size, at most most. most 0: not known.
+	// iops and throughput (MiB/s) depend on the size unless they are provisioned: min(base + perGB100 · size / 100,
+	// most). They are unknown if most is 0.
 	iops, throughput scale
-	// askIOPS and askThroughput are the ranges that may be provisioned; nil: the type takes none.
+	// askIOPS and askThroughput return the ranges that can be provisioned. They are nil if the type does not support
+	// provisioning.
 	askIOPS       func(sizeGB int64) (least, most int64)
 	askThroughput func(sizeGB, iops int64) (least, most int64)
 }
 
-// scale is a figure that grows with the size, in hundredths per GB.
+// scale is a value that grows linearly with the disk size, by perGB100 hundredths per GB.
 type scale struct{ base, perGB100, most int64 }
 
 func (s scale) of(sizeGB int64) int64 { return min(s.base+s.perGB100*sizeGB/100, s.most) }
@@ -39,7 +40,7 @@ var types = map[string]limits{
 	"pd-ssd":      {minGB: 10, maxGB: 64 * tib, iops: scale{6000, 3000, 100000}, throughput: scale{240, 48, 1200}},
 	"pd-extreme": {minGB: 500, maxGB: 64 * tib, iops: scale{100000, 0, 100000},
 		askIOPS: func(int64) (int64, int64) { return 2500, 120000 }},
-	// Of Hyperdisk Balanced, base and growth are what disks were seen to get unasked.
+	// For Hyperdisk Balanced, base and growth are the defaults observed on real disks.
 	"hyperdisk-balanced": {minGB: 4, maxGB: 64 * tib, iops: scale{3000, 600, 160000}, throughput: scale{140, 150, 2400},
 		askIOPS: func(gb int64) (int64, int64) { most := min(500*gb, 160000); return min(3000, most), most },
 		askThroughput: func(_, iops int64) (int64, int64) {
@@ -51,10 +52,10 @@ var types = map[string]limits{
 		askThroughput: func(gb, _ int64) (int64, int64) { return max(20, 10*gb/tib), min(90*gb/tib, 2400) }},
 }
 
-// speed is what a disk does: IOPS and MiB/s; 0 is not known.
+// speed is a disk's performance in IOPS and MiB/s. Zero means unknown.
 type speed struct{ iops, throughput int64 }
 
-// speedOf is what a disk of the kind and size does on a machine of a type.
+// speedOf returns the performance of a disk of the given kind and size on a machine type.
 func speedOf(k DiskKind, sizeGB int64, machineType string) speed {
 	t := types[k.Type]
 	s := speed{t.iops.of(sizeGB), t.throughput.of(sizeGB)}
@@ -76,7 +77,7 @@ func speedOf(k DiskKind, sizeGB int64, machineType string) speed {
 	return speed{within(s.iops, top.iops), within(s.throughput, top.throughput)}
 }
 
-// within is n, or most where that is known and less.
+// within caps n at most, unless most is zero.
 func within(n, most int64) int64 {
 	if most > 0 {
 		return min(n, most)
@@ -84,8 +85,8 @@ func within(n, most int64) int64 {
 	return n
 }
 
-// machineLimit is what all disks of a type together do on a machine of a type, as far as it is in
-// Google's tables in a form that does not change with the processor; 0 is not known.
+// machineLimit returns the combined limit for all disks of one type on a machine type. It covers only the limits in
+// Google's tables that do not depend on the CPU platform. Zero means unknown.
 func machineLimit(kind, machineType string) speed {
 	series, cpus := machine(machineType)
 	switch {
@@ -128,11 +129,11 @@ func machineLimit(kind, machineType string) speed {
 	return speed{}
 }
 
-// series is the first part of a machine type: c3.
+// series returns the first part of a machine type, such as c3.
 func series(machineType string) string { s, _ := machine(machineType); return s }
 
-// machine is the series and the number of processors of a machine type: c3-standard-8-lssd; 0
-// where its name does not say.
+// machine returns the series and vCPU count of a machine type such as c3-standard-8-lssd. The count is 0 if the name
+// does not include it.
 func machine(machineType string) (series string, cpus int64) {
 	parts := strings.Split(machineType, "-")
 	if len(parts) < 3 {
@@ -145,7 +146,7 @@ func machine(machineType string) (series string, cpus int64) {
 	return parts[0], n
 }
 
-// leastSideGB is the least size of a side disk.
+// leastSideGB is the minimum size of a side disk.
 const leastSideGB = 25
 
 var (
@@ -160,10 +161,10 @@ var (
 	errSideSlow  = errors.New("a side disk needs at least a tenth of the data disks' performance")
 )
 
-// ofType names the type that an error is of.
+// ofType prefixes err with the name of a disk type.
 func ofType(name string, err error) error { return fmt.Errorf("%s: %w", name, err) }
 
-// checkDisk refuses what a type of disk cannot be.
+// checkDisk validates a disk's type, size and provisioned performance.
 func checkDisk(k DiskKind, field string, sizeGB int64) error {
 	wrong := func(what, value string, err error, next string) error {
 		return &problem.Cause{What: fmt.Sprintf("%s.%s %s is not available", field, what, value), Err: err, Next: next}
@@ -197,8 +198,8 @@ func checkDisk(k DiskKind, field string, sizeGB int64) error {
 	return nil
 }
 
-// checkSide holds a side disk to its rules, next to one data disk: what is diverted to it while
-// that one hangs must find room and be written as fast as it comes.
+// checkSide validates a side disk against one data disk. The side disk must be large and fast enough for the writes
+// that are diverted to it while the data disk hangs.
 func checkSide(side DiskKind, sideGB int64, data DiskKind, dataGB int64, machineType string) error {
 	wrong := func(value string, err error, next string) error {
 		return &problem.Cause{What: "side_disk " + value + " cannot be used", Err: err, Next: next}
@@ -216,8 +217,7 @@ func checkSide(side DiskKind, sideGB int64, data DiskKind, dataGB int64, machine
 	return nil
 }
 
-// checkLimits holds all disks of a cluster to the limits of their types and to the rules for
-// the side disk.
+// checkLimits validates all disks of a cluster against the limits of their types and the requirements for side disks.
 func (c Config) checkLimits(p platform.Cluster) problems {
 	var all problems
 	sideGB := gigabytes(p.SideDisk.SizeBytes)
@@ -236,7 +236,7 @@ func (c Config) checkLimits(p platform.Cluster) problems {
 		return all
 	}
 	told := map[string]bool{}
-	once := func(err error) { // nodes mostly have one machine type
+	once := func(err error) { // most nodes share a machine type
 		if err != nil && !told[err.Error()] {
 			told[err.Error()] = true
 			all.add(err)
@@ -257,7 +257,7 @@ func (c Config) checkLimits(p platform.Cluster) problems {
 	return all
 }
 
-// kinds are the types of disk that a node's machine has, without local SSDs.
+// kinds returns the disk types of a node's machine, excluding local SSDs.
 func (c Config) kinds(p platform.Cluster, node string) []string {
 	n := c.Nodes[node]
 	if isClient(p, node) {
@@ -272,7 +272,7 @@ func (c Config) kinds(p platform.Cluster, node string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(kinds)))
 }
 
-// checkTaken refuses a type of disk that a machine type does not take.
+// checkTaken returns an error if the machine type does not support the disk type.
 func checkTaken(kind, machineType string) error {
 	what := "a disk of type " + kind + " on a " + machineType
 	s := allSeries[series(machineType)]

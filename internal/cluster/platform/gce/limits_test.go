@@ -23,7 +23,7 @@ func TestSpeed(t *testing.T) {
 		{DiskKind{Type: "pd-balanced"}, 100, "", speed{3600, 168}},
 		{DiskKind{Type: "pd-ssd"}, 100, "", speed{9000, 288}},
 		{DiskKind{Type: "pd-ssd"}, 10000, "", speed{100000, 1200}},
-		// The machine is the limit, where its tables are known.
+		// The machine type's limit applies if it is known.
 		{DiskKind{Type: "pd-ssd"}, 10000, "n2-standard-4", speed{15000, 240}},
 		{DiskKind{Type: "pd-balanced"}, 10000, "c3-standard-22", speed{20000, 1200}},
 		{DiskKind{Type: "pd-ssd"}, 10000, "e2-medium", speed{100000, 1200}},
@@ -61,14 +61,14 @@ func TestCheckDisk(t *testing.T) {
 		{hdb(0, 0), 4, nil},
 		{hdb(3000, 140), 100, nil},
 		{hdb(2999, 0), 100, errProvision},
-		{hdb(2000, 140), 4, nil}, // 500 per GB is less than 3000 there
+		{hdb(2000, 140), 4, nil}, // at this size, 500 IOPS per GB is below the minimum of 3000
 		{hdb(2001, 0), 4, errProvision},
 		{hdb(50000, 0), 100, nil},
 		{hdb(50001, 0), 100, errProvision},
 		{hdb(160000, 2400), 400, nil},
 		{hdb(3000, 750), 100, nil},
-		{hdb(3000, 751), 100, errProvision},  // a quarter of the IOPS
-		{hdb(50000, 195), 100, errProvision}, // one in 256
+		{hdb(3000, 751), 100, errProvision},  // at most a quarter of the IOPS
+		{hdb(50000, 195), 100, errProvision}, // at least 1/256 of the IOPS
 		{DiskKind{Type: "hyperdisk-throughput", ThroughputMiBs: 181}, 2048, errProvision},
 		{DiskKind{Type: "hyperdisk-throughput", IOPS: 100}, 2048, errUnasked},
 		{DiskKind{Type: "local-ssd"}, 375, errLocal},
@@ -80,7 +80,7 @@ func TestCheckDisk(t *testing.T) {
 	}
 }
 
-// The side disk has 25 GiB, and a tenth of what the data disk really does.
+// A side disk needs 25 GiB and a tenth of the data disk's effective performance.
 func TestCheckSide(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
@@ -96,7 +96,7 @@ func TestCheckSide(t *testing.T) {
 		{"enough", DiskKind{Type: "pd-ssd"}, 25, DiskKind{Type: "pd-ssd"}, 1000, "", nil, ""},
 		{"slow", DiskKind{Type: "pd-balanced"}, 25, DiskKind{Type: "pd-ssd"}, 2000, "", errSideSlow,
 			"The data disk sustains 66000 on a , so 6600 are needed. Provision them, or use a faster type or a larger disk."},
-		// The machine does not let the data disk be that fast.
+		// The machine type caps the data disk's performance.
 		{"slow, and so is the machine", DiskKind{Type: "pd-balanced"}, 25, DiskKind{Type: "pd-ssd"}, 2000, "n2-standard-4", nil, ""},
 		{"the default", DiskKind{Type: "hyperdisk-balanced"}, 25, DiskKind{Type: "hyperdisk-balanced", IOPS: 30000, ThroughputMiBs: 1400}, 100, "", nil, ""},
 		{"too many IOPS", DiskKind{Type: "hyperdisk-balanced", IOPS: 3000, ThroughputMiBs: 140}, 25, DiskKind{Type: "hyperdisk-balanced", IOPS: 30010, ThroughputMiBs: 140}, 100, "", errSideSlow,
@@ -114,7 +114,7 @@ func TestCheckSide(t *testing.T) {
 	}
 }
 
-// What is not a name of Google's is told before anybody is asked, and all of it at once.
+// New reports all invalid values together, without calling the API.
 func TestValidate(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -151,7 +151,7 @@ func TestValidate(t *testing.T) {
 	}
 }
 
-// Names are stable, fit, and differ where what they are made of does.
+// Names are stable, within the length limit, and distinct for distinct inputs.
 func TestNames(t *testing.T) {
 	long := "a-name-that-is-much-longer-than-there-is-room-for-in-a-name-on"
 	seen := map[string]bool{}
@@ -177,7 +177,8 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// TestAskSSDs: a machine is asked for as few local SSDs as its type takes and its stores need.
+// TestAskSSDs checks that a machine gets the smallest number of local SSDs that its type supports and that covers its
+// stores.
 func TestAskSSDs(t *testing.T) {
 	for _, tc := range []struct {
 		machineType string

@@ -15,15 +15,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// A node's stores may be on local SSDs (machines.Node.DataDisk). Those are a part of the machine: made with it, blank after
-// a stop, gone with it. So the project has no disk of such a store that could be lost, and the agent makes the store anew on
-// a blank one. Its side disk is a persistent disk like everybody's, and carries the labels that outlive the machine.
+// A node's stores may be on local SSDs (machines.Node.DataDisk). They are created with the machine, blank after a stop,
+// and deleted with the machine. Such a store has no disk resource that could be lost, and the agent recreates it on a
+// blank SSD. The side disk is still a persistent disk, and carries the labels that must outlive the machine.
 //
-// Whether a node's data is on a persistent disk or on local SSDs is decided when its machine is made: a change replaces the
-// machine. A persistent disk that the node had before is kept until the node is well without it (Platform.Clean).
+// The choice between a persistent disk and local SSDs is fixed when the machine is created, so a change replaces the
+// machine. The node's previous persistent disk is kept until the node is healthy without it (Platform.Clean).
 
-// ssds say how many local SSDs a machine of a series takes, as Google's pages do: one of counts, and from a number of
-// processors on no fewer than least.
+// ssds describes how many local SSDs a machine series supports, from Google's documentation. counts lists the valid
+// numbers, and least gives the minimum from a given vCPU count upward.
 type ssds struct {
 	counts []int
 	least  []struct{ cpus, ssds int64 }
@@ -43,11 +43,12 @@ var (
 	errData    = errors.New("a node's data disk type must be local-ssd or unset")
 )
 
-// bringsSSDs tells whether a machine type comes with a number of local SSDs: c3-standard-8-lssd, z3-highmem-14-standardlssd.
+// bringsSSDs reports whether a machine type has bundled local SSDs, such as c3-standard-8-lssd or
+// z3-highmem-14-standardlssd.
 func bringsSSDs(machineType string) bool { return strings.HasSuffix(machineType, "lssd") }
 
-// askSSDs is how many local SSDs a machine of a type is asked for so that it has n; 0 where the type brings its own. ok is
-// false where it takes none, or not so many.
+// askSSDs returns how many local SSDs to request so that a machine has at least n, or 0 if its type bundles them. ok is
+// false if the type does not support that many.
 func askSSDs(machineType string, n int) (ask int, ok bool) {
 	if bringsSSDs(machineType) {
 		return 0, true
@@ -66,7 +67,7 @@ func askSSDs(machineType string, n int) (ask int, ok bool) {
 	return of.counts[i], true
 }
 
-// checkSSDs refuses stores that are larger than the local SSDs that they are to be on.
+// checkSSDs rejects stores that do not fit on a local SSD.
 func (c Config) checkSSDs(p platform.Cluster) problems {
 	var all problems
 	for _, n := range p.Nodes {
@@ -80,10 +81,10 @@ func (c Config) checkSSDs(p platform.Cluster) problems {
 	return all
 }
 
-// local tells whether the stores of the machine's node are on local SSDs.
+// local reports whether the node's stores are on local SSDs.
 func (i instance) local() bool { return i.labels[labelData] == machines.LocalSSD }
 
-// dataOn says in words where the data of the machine's node is.
+// dataOn names the kind of disk that holds the node's data, for messages.
 func (i instance) dataOn() string {
 	if i.local() {
 		return "local SSD"
@@ -91,8 +92,8 @@ func (i instance) dataOn() string {
 	return "persistent disk"
 }
 
-// blanked tells whether the data of a node on local SSDs is gone, as far as the project shows it: its machine is stopped, or
-// it had one and has none.
+// blanked reports whether a node on local SSDs has evidently lost its data, because its machine is stopped or was
+// deleted.
 func blanked(want wantedNode, machine *instance, disks map[string]disk) bool {
 	if !want.instance.local() {
 		return false
@@ -103,7 +104,7 @@ func blanked(want wantedNode, machine *instance, disks map[string]disk) bool {
 	return want.known || disks[sideRole].used
 }
 
-// surplus deletes the persistent disks of stores that are on local SSDs now.
+// surplus returns actions that delete the persistent disks of stores that have moved to local SSDs.
 func surplus(want wantedNode, machine *instance, disks map[string]disk) []action {
 	if !want.instance.local() {
 		return nil
@@ -118,7 +119,7 @@ func surplus(want wantedNode, machine *instance, disks map[string]disk) []action
 	return out
 }
 
-// asWas has a wanted node keep its data where its machine had it.
+// asWas resets the wanted node to the kind of data disk that its previous machine had.
 func (n *wantedNode) asWas(was instance, disks []disk) {
 	if n.instance.local() == was.local() {
 		return

@@ -15,7 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
-// ssdsOf is how many local SSDs a node's machine has, and the names of its persistent disks but the boot disk.
+// ssdsOf returns the number of local SSDs of a node's machine, and the names of its persistent disks other than the
+// boot disk.
 func (c *cloud) ssdsOf(node string) (ssds int, disks []string) {
 	c.t.Helper()
 	for _, i := range c.project().instances {
@@ -31,8 +32,8 @@ func (c *cloud) ssdsOf(node string) (ssds int, disks []string) {
 	return ssds, disks
 }
 
-// TestDataDisk: another kind of data disk is another machine. The persistent disk that the node had is there until Clean, and a
-// machine that Google refuses leaves the node with the data that it had.
+// TestDataDisk checks that changing the kind of data disk replaces the machine. The old persistent disk remains until
+// Clean, and the node keeps its previous kind of disk if Google rejects the new machine.
 func TestDataDisk(t *testing.T) {
 	on := func(data string) func(*Config) {
 		return func(cfg *Config) {
@@ -95,7 +96,7 @@ func TestDataDisk(t *testing.T) {
 	c.settled(c.open(on("")), testCluster())
 }
 
-// TestLocalSSDsRefused: what cannot be had is refused before anything is asked for.
+// TestLocalSSDsRefused checks that invalid local SSD configurations are rejected without calling the API.
 func TestLocalSSDsRefused(t *testing.T) {
 	for _, tc := range []struct {
 		machineType, data string
@@ -115,7 +116,7 @@ func TestLocalSSDsRefused(t *testing.T) {
 		p, err := New(cfg)
 		if err == nil {
 			err = p.asked(c)
-			_ = p.Close() // it has asked nobody
+			_ = p.Close() // no connection was opened
 		}
 		if !errors.Is(err, tc.want) {
 			t.Errorf("%+v: %v", tc, err)

@@ -18,12 +18,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// A machine's metadata says who may log in to it: USER:LINE, where LINE is one of authorized_keys. Google's guest
-// agent makes the user, who may use sudo.
+// A machine's metadata lists who may log in, as USER:LINE, where LINE is a line of authorized_keys. Google's guest
+// agent creates the user, with sudo rights.
 //
-// With a Machines.PublicKey the metadata is what it says. Without one, a machine gets the public
-// half of Access.Key when it is made, and keeps what it has from then on, its successor too: people with keys
-// of their own would take each other's away.
+// If Machines.PublicKey is set, it determines the metadata. Otherwise a new machine gets the public half of Access.Key
+// and keeps it, even across a replacement, so that operators with different keys do not lock each other out.
 
 // The guest agent also gives root to every key in the project's metadata, unless block-project-ssh-keys is set or OS Login is on.
 // An instance's enable-oslogin overrides the project's. It is always set, because the keys in metadata stop working with OS Login.
@@ -32,7 +31,7 @@ var errOSLogin = errors.New("the project enables OS Login, and the machines woul
 
 const chooseOSLogin = "Set gce.os_login = true and gce.user to the OS Login name of the key's owner, or confirm the exception with gce.os_login = false."
 
-// flag is a Boolean value in metadata.
+// flag formats a Boolean value for metadata.
 func flag(on bool) string {
 	if on {
 		return "TRUE"
@@ -120,11 +119,11 @@ func (c Config) checkKey(todo plan) error {
 	return err
 }
 
-// keys is the metadata for a user and a line of authorized_keys.
+// keys returns the ssh-keys metadata for a user and a line of authorized_keys.
 func keys(user, line string) string { return user + ":" + strings.TrimSpace(line) }
 
-// user is whom to log in as on a machine: the configured one, or the first that its metadata has where that
-// has others alone, as of a machine that was made for another user.
+// user returns the login name for a machine. It is the configured user, unless the metadata lists only other users, as
+// on a machine that was created for another user. Then it is the first of those.
 func (c Config) user(i instance) string {
 	first := ""
 	for line := range strings.Lines(i.metadata[metaKeys]) {
@@ -142,7 +141,7 @@ func (i instance) in(project string) sshhost.Instance {
 	return sshhost.Instance{Project: project, Zone: i.zone, Name: i.name}
 }
 
-// ownKey is the metadata for the public half of Access.Key.
+// ownKey returns the ssh-keys metadata for the public half of Access.Key.
 func (c Config) ownKey() (string, error) {
 	line, err := c.Access.Key.Public()
 	if err != nil {

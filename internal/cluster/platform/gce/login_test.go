@@ -5,7 +5,7 @@ package gce
 
 import "testing"
 
-// People add keys of theirs to a machine's metadata, before and after the one that it was made with.
+// The login user is found even if operators have added their own keys before or after the original one.
 func TestUser(t *testing.T) {
 	var c Config
 	c.User = "ops"

@@ -11,14 +11,14 @@ import (
 	"strings"
 )
 
-// What a disk is to its node: the value of labelDisk, and the device name by which the
-// guest finds it, as /dev/disk/by-id/google-<role>.
+// A disk's role is the value of labelDisk. It is also the device name, so the guest finds the disk at
+// /dev/disk/by-id/google-<role>.
 const (
 	bootRole = "boot"
 	sideRole = "side"
 )
 
-// dataRole is the role of the i-th data disk, from 0: data-1.
+// dataRole returns the role of the data disk with index i, such as data-1 for 0.
 func dataRole(i int) string { return fmt.Sprintf("data-%d", i+1) }
 
 // storeNumber is the inverse of dataRole, counted from 1. It returns 0 for other roles.
@@ -31,12 +31,12 @@ func storeNumber(role string) int {
 }
 
 const (
-	maxName = 63 // Google's
-	// room is what is left for the name of an instance, so that the names of its disks fit.
+	maxName = 63 // Google's limit on resource names
+	// room is the longest instance name that leaves space for the suffixes of its disks.
 	room = maxName - len("-data-999")
 )
 
-// fit is name, or where that is longer than most, its beginning and a hash of the whole.
+// fit returns name, or if it is longer than most, a prefix of it followed by a hash of the whole name.
 func fit(name string, most int) string {
 	if len(name) <= most {
 		return name
@@ -55,8 +55,8 @@ func diskName(cluster, node, role string) string {
 	return instanceName(cluster, node) + "-" + role
 }
 
-// tagOf is the network tag of a cluster's machines, and the stem of its firewall rules' names.
+// tagOf returns the network tag of a cluster's machines, which is also the prefix of its firewall rules' names.
 func tagOf(cluster string) string { return fit("holdfast-"+cluster, room) }
 
-// last is the name at the end of a link.
+// last returns the final path element of a link.
 func last(link string) string { return link[strings.LastIndexByte(link, '/')+1:] }

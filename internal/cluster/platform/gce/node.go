@@ -13,21 +13,19 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// Node implements platform.Platform. The first call looks where the machine is, where that
-// was not done.
+// Node implements platform.Platform. The communicator looks up the machine on first use, unless it is already known.
 func (p *Platform) Node(name string) platform.Communicator { return communicator{p, name} }
 
-// lookMemory is for how long a machine that was not found is not looked for again: whoever waits for a
-// node asks often.
+// lookMemory is the minimum interval between lookups of missing machines. Callers that wait for a node poll frequently.
 const lookMemory = 5 * time.Second
 
-// communicator is the way to one node.
+// communicator connects to one node.
 type communicator struct {
 	p    *Platform
 	name string
 }
 
-// way is the communicator of the machine's platform.
+// way returns the SSH platform's communicator for the node, looking up its machine if necessary.
 func (c communicator) way(ctx context.Context) (platform.Communicator, error) {
 	if way := c.p.wayTo(c.name); way != nil {
 		return way, nil
@@ -50,7 +48,7 @@ func (c communicator) way(ctx context.Context) (platform.Communicator, error) {
 	return nil, nodeError{c.name, errNoWay}
 }
 
-// wayTo is the communicator of a node that is known, nil for one that is not.
+// wayTo returns the communicator of a node, or nil if its machine is not known.
 func (p *Platform) wayTo(node string) platform.Communicator {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -60,7 +58,7 @@ func (p *Platform) wayTo(node string) platform.Communicator {
 	return p.mu.way.Node(node)
 }
 
-// look learns addresses and keys of the cluster's machines.
+// look refreshes the addresses and host keys of the cluster's machines.
 func (p *Platform) look(ctx context.Context) error {
 	have, err := p.client.observe(ctx, p.cfg)
 	if err != nil {

@@ -88,12 +88,12 @@ func (c Config) grants(actions []action) map[string][]iam.Permission {
 // isPublicImage reports whether the image is in a project such as debian-cloud or ubuntu-os-cloud, which everybody may use.
 func isPublicImage(image string) bool { return strings.HasSuffix(projectOf(image), "-cloud") }
 
-// errUntested is returned before a deletion if Google cannot be asked whether the credentials can create the successor.
+// errUntested is returned before a deletion if the permissions to create the replacement cannot be tested.
 var errUntested = errors.New("the permissions cannot be tested")
 
-// permitted returns ErrPermission if Google says that the credentials lack a permission for one of the actions. If Google
-// cannot be asked, the changes themselves report what is missing. That is too late for a machine that is deleted and
-// created again, so errUntested is returned then.
+// permitted returns ErrPermission if Google reports that the credentials lack a permission for one of the actions. If
+// the test itself fails, the changes proceed and report any missing permission. That is too late for a machine that is
+// deleted and recreated, so such a plan gets errUntested.
 func (p *Platform) permitted(ctx context.Context, actions []action) error {
 	if p.cfg.API.SkipPermissionCheck {
 		return nil

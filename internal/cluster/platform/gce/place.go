@@ -15,23 +15,24 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// A node that names no zone is placed in one of the cluster's (Machines.Zones). No record says where: a node that the project
-// has something of is where that is, and the others are spread anew each time, which gives the same zones until they are made.
-// located does that for all that a platform is asked, so that the rest of the package finds a zone at every node.
+// A node without a configured zone is placed in one of Machines.Zones. The placement is not stored. A node that has
+// resources stays in their zone, and the other nodes are spread deterministically on every call. located does this at
+// the start of each platform operation, so the rest of the package can assume that every node has a zone.
 
 var (
 	errZoneTwice = errors.New("it is listed twice")
 	errRegions   = errors.New("it is in one region, but the zones are in several")
 )
 
-// seat is a node that is in a zone, or is to be placed: then it has none yet.
+// seat is a node's placement. The zone is empty if the node has yet to be placed.
 type seat struct {
 	node, zone string
 	voter      bool
 }
 
-// spread places the nodes that have no zone, voters first and then by name: each where the fewest voters are, of those where the
-// fewest nodes are, and of those in the first one. So no zone has more voters than it must.
+// spread places the nodes that have no zone, voters first and then by name. Each goes to the zone with the fewest
+// voters. Ties go to the zone with the fewest nodes, and then to the first one. This minimizes the number of voters per
+// zone.
 func spread(zones []string, seats []seat) map[string]string {
 	voters, nodes := map[string]int{}, map[string]int{}
 	take := func(s seat) {
@@ -65,8 +66,9 @@ func spread(zones []string, seats []seat) map[string]string {
 	return out
 }
 
-// locate returns the zones of the nodes that name none. unsure are those that may be in a zone that does not answer: they
-// count as being there, and are left alone like all that is. have is the cluster's.
+// locate returns the zones of the nodes that have none configured. unsure lists the nodes that may exist in an
+// unresponsive zone. They are assumed to be there, and are left unchanged. have must contain only this cluster's
+// resources.
 func (c Config) locate(p platform.Cluster, have observed) (zones map[string]string, unsure []string) {
 	zones = map[string]string{}
 	var seats []seat
@@ -89,7 +91,8 @@ func (c Config) locate(p platform.Cluster, have observed) (zones map[string]stri
 	return zones, unsure
 }
 
-// zoneOf is where a node's machine is, or what there is without one; "" where nothing is seen of it.
+// zoneOf returns the zone of a node's machine, or else of its disks or its reservation. It returns the empty string if
+// the node has no visible resources.
 func (o observed) zoneOf(node string) string {
 	there := o.node(node)
 	for _, i := range there.instances {
@@ -101,9 +104,9 @@ func (o observed) zoneOf(node string) string {
 	return o.place(node)
 }
 
-// mayHide are the zones that do not answer and may have a node of which nothing is seen. A new node was begun in one of the
-// cluster's zones, if at all. But these may have been others then: where the cluster has, or may have, something in a zone that
-// does not answer, any of them counts.
+// mayHide returns the unresponsive zones that may contain a node without visible resources. An interrupted apply can
+// only have started a new node in one of the cluster's zones. But that list may have changed since, so every
+// unresponsive zone counts if the cluster has or may have resources in one.
 func (o observed) mayHide(zones []string, known bool) []string {
 	begun := len(o.instances)+len(o.disks)+len(o.firewalls)+len(o.reserved) > 0
 	if known || begun && o.complete("") != nil {
@@ -112,12 +115,12 @@ func (o observed) mayHide(zones []string, known bool) []string {
 	return slices.DeleteFunc(slices.Clone(o.silent), func(zone string) bool { return !slices.Contains(zones, zone) })
 }
 
-// leavesOpen tells whether a node of p names no zone.
+// leavesOpen reports whether any node of p has no configured zone.
 func (c Config) leavesOpen(p platform.Cluster) bool {
 	return slices.ContainsFunc(p.Nodes, func(n platform.Node) bool { return c.Nodes[n.Name].Zone == "" })
 }
 
-// placed is the platform with a zone at every node of c, and the nodes of which that is not certain.
+// placed returns a platform in which every node of c has a zone, and the nodes whose zone is uncertain.
 func (p *Platform) placed(ctx context.Context, c platform.Cluster) (at *Platform, unsure []string, err error) {
 	if !p.cfg.leavesOpen(c) {
 		return p, nil, nil
@@ -133,7 +136,7 @@ func (p *Platform) placed(ctx context.Context, c platform.Cluster) (at *Platform
 		n.Zone = cmp.Or(n.Zone, zones[name])
 		at.cfg.Nodes[name] = n
 	}
-	return at, unsure, at.cfg.validate() // of names that two nodes of one zone cannot have, for one
+	return at, unsure, at.cfg.validate() // disk names can collide once nodes share a zone
 }
 
 // Places implements platform.Placer.
@@ -154,7 +157,7 @@ func (p *Platform) Places(ctx context.Context, c platform.Cluster) (map[string]s
 	return zones, nil
 }
 
-// checkZones finds what can be wrong with the cluster's zones, and with nodes that are to be placed in them.
+// checkZones validates the cluster's zones and the nodes that are to be placed in them.
 func (c Config) checkZones(check func(field, value string, ok bool, err error, next string)) {
 	regions := map[string]bool{}
 	for i, zone := range c.Zones {
@@ -175,13 +178,13 @@ func (c Config) checkZones(check func(field, value string, ok bool, err error, n
 		if n.Address != "" {
 			check(at+"address", n.Address, false, errRegions, next)
 		}
-		if strings.Contains(n.Subnetwork, "/") { // of a name, each region may have one
+		if strings.Contains(n.Subnetwork, "/") { // a bare name can exist in every region
 			check(at+"subnetwork", n.Subnetwork, false, errRegions, next)
 		}
 	}
 }
 
-// elsewhereToo adds to the error of a machine that a zone has no room for what the cluster's zones have to do with it.
+// elsewhereToo adds advice about the cluster's zones to an error that reports a zone without capacity.
 func (c Config) elsewhereToo(err error) error {
 	p, ok := errors.AsType[*problem.Cause](err)
 	if !ok || len(c.Zones) == 0 || !errors.Is(err, ErrExhausted) {

@@ -21,7 +21,7 @@ func TestSpread(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		zones string
-		seats string // node, node@zone; in brackets it does not vote
+		seats string // node or node@zone; non-voters in parentheses
 		want  string
 	}{
 		{"three voters over three zones", "x y z", "a b c", "a@x b@y c@z"},
@@ -56,15 +56,17 @@ func TestSpread(t *testing.T) {
 	}
 }
 
-// TestZones tells stories of clusters whose zones are named once. Each file has a project of its own.
+// TestZones runs scenarios for clusters with a cluster-wide list of zones. Each file has its own project. The commands
+// are:
 //
 //	apply nodes=a,b [quiet=NODES] [known=NODES] zones=ZONES [at=(NODE,ZONE)] [address=NODE]
 //	remove NODE
-//	out ZONE | back ZONE       it does not answer, and does again
-//	full ZONE | room ZONE      it has no room for machines, and has again
+//	out ZONE | back ZONE       start or end a zone outage
+//	full ZONE | room ZONE      exhaust or restore a zone's capacity
 //
-// quiet nodes have no vote, known ones were made before. The answer to apply is where each node was planned, and what of it is
-// where afterwards, unless that is the same; "?" is not known. Or it is what the plan refuses.
+// quiet lists the non-voters, and known lists the nodes that were created before. apply prints each node's planned
+// zone, or "?" if it is unknown, followed by the zones of its resources if they differ. If the plan is refused, apply
+// prints the error.
 func TestZones(t *testing.T) {
 	datadriven.Walk(t, "testdata/zones", func(t *testing.T, file string) {
 		c := newCloud(t, emulator.Config{})
@@ -112,7 +114,7 @@ func (c *cloud) applyZones(d *datadriven.TestData) string {
 	if err := cfg.withDefaults().validate(); err != nil {
 		return refusal(err)
 	}
-	if len(c.project().disks) == 0 { // later applies say no more of it
+	if len(c.project().disks) == 0 { // only the first apply sets the ownership
 		cl.Hold = &platform.Hold{Word: "word", Revision: 1}
 	}
 	p := c.open(func(c *Config) { c.Machines = cfg.Machines })

@@ -35,8 +35,8 @@ const (
 	setAccount     verb = "set service account"
 	attachDisk     verb = "attach disk"
 	detachDisk     verb = "detach disk"
-	keepDisk       verb = "keep disk"       // when its machine is deleted
-	tieDisk        verb = "set auto-delete" // of the boot disk
+	keepDisk       verb = "keep disk"       // disables auto-delete
+	tieDisk        verb = "set auto-delete" // for the boot disk
 	setRestart     verb = "set scheduling"
 	setLabels      verb = "label machine"
 	setTags        verb = "tag machine"
@@ -54,17 +54,17 @@ const (
 // action is one change of one resource.
 type action struct {
 	do   verb
-	name string // of the resource
-	why  string // what differs; may be empty
+	name string // resource name
+	why  string // the difference, for display; may be empty
 
-	disk     disk       // as it should be; with the fingerprint of what is there
+	disk     disk       // desired state, with the existing resource's fingerprint
 	instance instance   // likewise
-	at       attachment // of attachDisk, detachDisk, keepDisk
-	quiet    bool       // it is not shown in a plan
-	grows    bool       // of tuneDisk: it changes the size, too
+	at       attachment // for attachDisk, detachDisk, keepDisk and tieDisk
+	quiet    bool       // hidden in plans
+	grows    bool       // for tuneDisk: also changes the size
 	firewall firewall
 	address  address
-	evidence evidence // of deleteInstance and deleteDisk
+	evidence evidence // for deleteInstance and deleteDisk
 }
 
 func (a action) String() string {
@@ -75,7 +75,7 @@ func (a action) String() string {
 	return s
 }
 
-// line is the action as a step of a node.
+// line formats the action as a step of the given node.
 func (a action) line(node string) string {
 	if node == "" {
 		return a.String()
@@ -83,10 +83,10 @@ func (a action) line(node string) string {
 	return "node " + node + ": " + a.String()
 }
 
-// task is what is to be done for one node, or for the firewall. Of a stage all actions are taken at once, and
-// the next stage begins when they are done.
+// task is the work for one node or for the firewall. Stages run in order, and the actions within a stage run
+// concurrently.
 type task struct {
-	node   string // "": the firewall
+	node   string // "" for the firewall
 	stages [][]action
 }
 
@@ -96,7 +96,7 @@ func (t *task) then(a ...action) {
 	}
 }
 
-// lines are its actions, in order.
+// lines formats the task's actions in order.
 func (t task) lines() []string {
 	var out []string
 	for _, stage := range t.stages {
@@ -107,19 +107,19 @@ func (t task) lines() []string {
 	return out
 }
 
-// plan is what makes of what is there what should be there.
+// plan holds the tasks that turn the observed state into the desired state.
 type plan struct {
-	// parallel are done at once, and disturb no machine that runs.
+	// parallel tasks run concurrently, and disrupt no running machine.
 	parallel []task
-	// serial are done when the parallel ones are, one at a time and by Stop alone: each stops a machine.
+	// serial tasks each stop a machine. Only Stop runs them, one at a time, after the parallel tasks.
 	serial []task
-	// late are done by Clean alone, when all nodes are well.
+	// late tasks are run only by Clean, once all nodes are healthy.
 	late []task
 }
 
 func (p plan) empty() bool { return len(p.parallel) == 0 && len(p.serial) == 0 }
 
-// lines are the actions as a person reads them.
+// lines formats the actions of the parallel and serial tasks for display.
 func (p plan) lines() []string {
 	var out []string
 	for _, t := range append(slices.Clone(p.parallel), p.serial...) {
@@ -132,7 +132,7 @@ func (p plan) lines() []string {
 	return out
 }
 
-// pending are the actions by node, each node's in order; "" is what is no node's.
+// pending returns each node's steps in order. The empty name holds the steps that belong to no node.
 func (p plan) pending() platform.Pending {
 	out := platform.Pending{}
 	for i, tasks := range [][]task{p.parallel, p.serial, p.late} {
@@ -157,8 +157,8 @@ var (
 	errDestroys = errors.New("the cluster is partially destroyed")
 )
 
-// planFor decides what is to be done. What is there must all be by the cluster's name; what cannot
-// be done is told together, and then nothing is done.
+// planFor computes the plan. have must contain only resources with the cluster's name. All obstacles are reported in
+// one error, and the plan must then not be executed.
 func planFor(want wanted, have observed) (plan, error) {
 	var p plan
 	var all problems
@@ -181,7 +181,7 @@ func planFor(want wanted, have observed) (plan, error) {
 	kept := kept(want, have)
 	for _, n := range want.nodes {
 		if have.hides(n.name, n.instance.zone, n.known) {
-			continue // Ensure says so
+			continue // Ensure reports it
 		}
 		if taken := have.conflicts(want.id, n); len(taken) > 0 {
 			all = append(all, taken...)
@@ -209,7 +209,7 @@ func planFor(want wanted, have observed) (plan, error) {
 
 const inTheWay = "existing resources in the project conflict with the cluster"
 
-// planNode decides for one node. kept is why a lost disk is not made anew.
+// planNode plans the tasks of one node. kept is the reason, if any, not to recreate a lost data disk.
 func planNode(want wantedNode, have observed, kept string) (t, serial, late task, wrong problems) {
 	t, serial, late = task{node: want.name}, task{node: want.name}, task{node: want.name}
 	machine, disks, err := have.nodes(want.name)
@@ -217,10 +217,10 @@ func planNode(want wantedNode, have observed, kept string) (t, serial, late task
 		return t, serial, late, problems{err}
 	}
 	if waits := transient(machine, disks); len(waits) > 0 {
-		t.then(waits...) // what they become, the next round sees
+		t.then(waits...) // the next round observes the outcome
 		return t, serial, late, nil
 	}
-	for _, a := range slices.Backward(elsewhere(want, machine, disks, have.place(want.name) != "")) { // the first disk has the evidence
+	for _, a := range slices.Backward(elsewhere(want, machine, disks, have.place(want.name) != "")) { // the first disk holds the evidence, so delete it last
 		t.then(a)
 	}
 	if wrong := check(want, machine, disks, kept); len(wrong) > 0 {
@@ -249,7 +249,7 @@ func planNode(want wantedNode, have observed, kept string) (t, serial, late task
 	return t, serial, late, nil
 }
 
-// nodes are the machine, nil where there is none, and the disks by role, of a node.
+// nodes returns a node's machine, or nil, and its disks by role.
 func (o observed) nodes(name string) (*instance, map[string]disk, error) {
 	var machine *instance
 	disks := map[string]disk{}
@@ -278,13 +278,13 @@ func (o observed) nodes(name string) (*instance, map[string]disk, error) {
 	return machine, disks, nil
 }
 
-// elsewhere deletes the disks of a node that is to be in another zone now, and has never had a machine: they are made anew
-// there. It takes them out of disks.
+// elsewhere returns actions that delete the blank disks of a node that has never had a machine and is now wanted in
+// another zone. It removes them from disks, so that they are recreated in the new zone.
 func elsewhere(want wantedNode, machine *instance, disks map[string]disk, reserved bool) []action {
 	if machine != nil || len(want.disks) == 0 {
 		return nil
 	}
-	// A machine that Google had no capacity for may count as one that had the disks attached.
+	// A disk may count as used even though its machine was never created for lack of capacity.
 	e := evidence{ground: blank, neverRan: !want.known && !reserved && disks[want.disks[0].role()].labels[labelState] == unstarted}
 	var out []action
 	for _, w := range want.disks {
@@ -297,20 +297,21 @@ func elsewhere(want wantedNode, machine *instance, disks map[string]disk, reserv
 	return out
 }
 
-// planDisks are the changes of disks, all at once. A boot disk whose machine is gone goes.
+// planDisks returns the changes to a node's disks, which can run concurrently. A boot disk without a machine is
+// deleted.
 func planDisks(want wantedNode, machine *instance, disks map[string]disk, address string) []action {
 	var out []action
 	anew := lost(want, machine, disks)
 	missing := slices.ContainsFunc(want.disks, func(w disk) bool { _, ok := disks[w.role()]; return !ok })
 	for i, w := range want.disks {
 		d, ok := disks[w.role()]
-		if i == 0 { // one that remembers it is enough
+		if i == 0 { // recording the address on one disk is enough
 			w.labels = with(w.labels, labelAddress, addressLabel(address))
 		}
 		if i == 0 && machine == nil && !want.known && (!ok && len(anew) == 0 || d.labels[labelState] == unstarted) {
 			w.labels = with(w.labels, labelState, unstarted)
 		}
-		if ok && missing { // a disk that is to be added must not be called lost before it is there
+		if ok && missing { // keep the old count until a new disk exists, or it would count as lost
 			w.labels = with(w.labels, labelStores, d.labels[labelStores])
 		}
 		if !ok {
@@ -322,13 +323,13 @@ func planDisks(want wantedNode, machine *instance, disks map[string]disk, addres
 			continue
 		}
 		if w.labels = with(w.labels, labelHold, d.labels[labelHold]); d.labels[labelHold] == "" {
-			delete(w.labels, labelHold) // one that is there keeps what it has
+			delete(w.labels, labelHold) // an existing disk keeps its ownership label as it is
 		}
 		w.fingerprint = d.fingerprint
 		grows := w.sizeGB > d.sizeGB
 		why, more := tuned(w.kind, d.kind), fmt.Sprintf("%d → %d GB", d.sizeGB, w.sizeGB)
-		// Google lets a Hyperdisk be changed once in some hours: all of it goes in one call. Labels
-		// are for the next round.
+		// Google allows one change to a Hyperdisk every few hours, so size and performance change in a single call.
+		// Labels follow in the next round.
 		switch {
 		case grows && why != "":
 			out = append(out, action{do: tuneDisk, name: w.name, why: more + ", " + why, disk: w, grows: true})
@@ -347,7 +348,7 @@ func planDisks(want wantedNode, machine *instance, disks map[string]disk, addres
 	return out
 }
 
-// kindText is the kind of a disk of a size.
+// kindText describes a disk's kind and size.
 func kindText(k DiskKind, sizeGB int64) string {
 	s := fmt.Sprintf("%s, %d GB", k.Type, sizeGB)
 	if k.IOPS != 0 {
@@ -359,7 +360,7 @@ func kindText(k DiskKind, sizeGB int64) string {
 	return s
 }
 
-// tuned tells what differs in provisioned performance; what was not asked for does not.
+// tuned describes the differences in provisioned performance. Values that are not configured are ignored.
 func tuned(want, have DiskKind) string {
 	var out []string
 	if want.IOPS != 0 && want.IOPS != have.IOPS {
@@ -371,7 +372,8 @@ func tuned(want, have DiskKind) string {
 	return strings.Join(out, ", ")
 }
 
-// replaced says what differs where that takes another machine with the same address, and the disks that are left; empty where it does not.
+// replaced describes the difference that requires replacing the machine, or returns the empty string. The replacement
+// keeps the address and the data and side disks.
 func replaced(want, have instance) string {
 	switch {
 	case want.local() != have.local():
@@ -384,8 +386,8 @@ func replaced(want, have instance) string {
 	return fixedDrift(want, have)
 }
 
-// planInstance decides for a machine that is there. What needs no stop comes first; disks are attached
-// before a machine starts.
+// planInstance plans the changes to an existing machine. Changes that need no stop come first, and disks are attached
+// before the machine starts.
 func planInstance(t, serial *task, want, have instance) {
 	if has := have.metadata[metaKeys]; has != "" && want.metadata[metaKeys] == "" { // see login.go
 		want.metadata = with(want.metadata, metaKeys, has)
@@ -396,7 +398,7 @@ func planInstance(t, serial *task, want, have instance) {
 		i.labels, i.scheduling = withGoogles(want.labels, have.labels), have.scheduling
 		return action{do: do, name: have.name, why: why, instance: i}
 	}
-	if have.suspended() { // nothing else can be done with it
+	if have.suspended() { // a suspended machine accepts no other change
 		t.then(at(resumeInstance, ""))
 		return
 	}
@@ -426,7 +428,7 @@ func planInstance(t, serial *task, want, have instance) {
 			a := at(attachDisk, w.disk)
 			a.at = w
 			t.then(a)
-		case have.disks[n].device != w.device || have.disks[n].readOnly: // the agent could not find it, or not write to it
+		case have.disks[n].device != w.device || have.disks[n].readOnly: // the agent could not find the disk or write to it
 			var d differences
 			d.compare("device name", have.disks[n].device, w.device)
 			d.compare("read-only", have.disks[n].readOnly, w.readOnly)

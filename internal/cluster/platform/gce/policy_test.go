@@ -11,8 +11,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
-// What an organisation forbids is told as that, with the constraint's way out, and not tried again. Taken for a stale fingerprint,
-// it was tried six times.
+// An organization policy violation is reported with advice for its constraint, and is not retried. If it were mistaken
+// for a stale fingerprint, the call would be repeated.
 func TestPolicies(t *testing.T) {
 	for policy, tc := range map[string]struct {
 		bad, good func(*Config)
@@ -35,7 +35,7 @@ func TestPolicies(t *testing.T) {
 			c.settled(p, testCluster("a"))
 		})
 	}
-	// Who may not turn OS Login off is told so, though that call has a fingerprint.
+	// A policy that forbids disabling OS Login is recognized even though that call has a fingerprint.
 	c := newCloud(t, emulator.Config{Policies: []string{emulator.RequireOSLogin}})
 	c.ensure(c.open(func(c *Config) { c.OSLogin = true }), testCluster("a"))
 	if _, err := c.open().Ensure(t.Context(), testCluster("a"), nil); !errors.Is(err, ErrPolicy) {
@@ -43,7 +43,7 @@ func TestPolicies(t *testing.T) {
 	}
 }
 
-// An image is made by OS Login, too, where that is required.
+// An image can be built with OS Login if a policy requires it.
 func TestBakeByOSLogin(t *testing.T) {
 	c := newCloud(t, emulator.Config{Policies: []string{emulator.RequireOSLogin}})
 	b := c.open().Bakery()

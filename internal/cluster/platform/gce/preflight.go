@@ -36,8 +36,8 @@ var (
 	errDiskType    = errors.New("the zone has no such disk type")
 )
 
-// Preflight implements platform.Platform: it asks the project all at once whether what is configured can be
-// made there, and returns all that is in the way. Where the machines are there already, they are looked at, too.
+// Preflight implements platform.Platform. It checks with concurrent API calls that the configuration can be created in
+// the project, and returns all problems that it finds. If the machines already exist, it checks them too.
 func (p *Platform) Preflight(ctx context.Context, c platform.Cluster) error {
 	p, err := p.located(ctx, c)
 	if err != nil {
@@ -59,19 +59,19 @@ func (f *flight) run() (plan, error) {
 	f.askPlaces()
 	f.wg.Wait()
 	if f.project != nil {
-		return plan{}, f.project // the others fail for the same reason
+		return plan{}, f.project // the other lookups fail for the same reason
 	}
 	f.found = append(f.found, f.p.cfg.checkLimits(f.c)...)
 	todo := f.decide()
 	return todo, f.found.join("the cluster cannot be created on Compute Engine")
 }
 
-// preflightMachines looks at the machines, where all are there and can be reached.
+// preflightMachines checks the machines over SSH, if all of them exist and are reachable.
 func (p *Platform) preflightMachines(ctx context.Context, c platform.Cluster, have observed) error {
 	have = have.of(c.ID)
 	have.instances = slices.DeleteFunc(have.instances, func(i instance) bool { return !named(c, i.node()) })
 	if len(have.instances) < len(c.Nodes) || slices.ContainsFunc(have.instances, func(i instance) bool { return i.status != "RUNNING" }) {
-		return nil // Ensure makes and starts them
+		return nil // Ensure creates and starts them
 	}
 	keys, err := p.hostKeys(ctx, have.instances, false)
 	if err != nil || len(keys) < len(c.Nodes) && len(p.cfg.Access.KnownHosts) == 0 {
@@ -84,29 +84,29 @@ func (p *Platform) preflightMachines(ctx context.Context, c platform.Cluster, ha
 	return way.Preflight(ctx, p.onGCE(c))
 }
 
-// flight is one preflight: what was asked, and what was found.
+// flight holds the lookup results and the problems of one preflight.
 type flight struct {
 	p   *Platform
 	ctx context.Context
 	c   platform.Cluster
-	// baking: its only node is the machine that an image is baked on, which is none.
+	// baking is true if the only node stands for the build machine of an image.
 	baking bool
 	// freed are the machines and disks that are deleted first, which returns their quota.
 	freed observed
 
-	mu             sync.Mutex // guards what follows, until wg is done
+	mu             sync.Mutex // guards the fields below until wg is done
 	wg             sync.WaitGroup
-	project        error // why nothing can be asked
+	project        error // why the project cannot be queried
 	found          problems
 	have           observed
 	network        string                            // path
 	projectOSLogin bool                              // the project's metadata enables OS Login
 	quotas         map[string][]*computepb.Quota     // by region; "" is the project
 	types          map[string]*computepb.MachineType // by zone/name
-	images         map[string]*computepb.Image       // as they were asked for
+	images         map[string]*computepb.Image       // by configured path
 }
 
-// of says whose something is.
+// of returns a suffix for messages that names the given nodes.
 func (f *flight) of(nodes ...string) string {
 	if f.baking || len(nodes) == 0 {
 		return ""
@@ -114,7 +114,7 @@ func (f *flight) of(nodes ...string) string {
 	return " of node " + strings.Join(nodes, ", ")
 }
 
-// ask runs one question beside the others. What it returns is found to be in the way.
+// ask runs a check in its own goroutine, and records its error as a problem.
 func (f *flight) ask(question func() error) {
 	f.wg.Go(func() {
 		err := question()
@@ -124,7 +124,7 @@ func (f *flight) ask(question func() error) {
 	})
 }
 
-// keep notes an answer.
+// keep stores a lookup result in one of f's maps, holding f.mu.
 func keep[V any](f *flight, m *map[string]V, key string, v V) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -134,7 +134,7 @@ func keep[V any](f *flight, m *map[string]V, key string, v V) {
 	(*m)[key] = v
 }
 
-// askPlaces asks for the project, and for what machines are made of and in.
+// askPlaces starts the lookups of the project, zones, networks, machine types and images.
 func (f *flight) askPlaces() {
 	cfg := f.p.cfg
 	f.askProject()
@@ -151,7 +151,7 @@ func (f *flight) askPlaces() {
 	}
 	for _, zone := range cfg.Zones {
 		if _, used := zones[zone]; !used {
-			zones[zone] = nil // a later node may go there
+			zones[zone] = nil // a node may be placed there later
 		}
 	}
 	for zone, nodes := range zones {
@@ -176,10 +176,10 @@ func (f *flight) askProject() {
 	})
 }
 
-// askKinds asks for the quotas of regions, for machine types, each with its zone, and for images.
+// askKinds starts the lookups of regional quotas, images, and machine types by zone.
 func (f *flight) askKinds(regions map[string]bool, kinds map[[2]string]bool, images map[string]bool) {
 	for region := range regions {
-		f.wg.Go(func() { // a region that is not there has no zone that is: that is told
+		f.wg.Go(func() { // the zone lookup reports a missing region
 			if r, err := f.p.client.getRegion(f.ctx, region); err == nil {
 				keep(f, &f.quotas, region, r.GetQuotas())
 			}
@@ -207,7 +207,8 @@ func taken(what string) error {
 	return &problem.Cause{What: what, Err: fmt.Errorf("%w: it does not belong to the cluster", ErrTaken), Next: next[ErrTaken]}
 }
 
-// inZone is an error of something that a zone lacks. Of a zone that is not there, the zone is told.
+// inZone converts the error from looking up a type in a zone. It ignores the error for an invalid zone, which the zone
+// lookup reports.
 func (f *flight) inZone(what string, err, lacks error) error {
 	switch {
 	case errors.Is(err, ErrNotFound):
@@ -218,7 +219,7 @@ func (f *flight) inZone(what string, err, lacks error) error {
 	return advised(what, err)
 }
 
-// zone asks for a zone and for the types of disk in it.
+// zone checks a zone, and that it offers the disk types of the given nodes.
 func (f *flight) zone(zone string, nodes []string) error {
 	z, err := f.p.client.getZone(f.ctx, zone)
 	switch {
@@ -232,7 +233,7 @@ func (f *flight) zone(zone string, nodes []string) error {
 	kinds := map[string]bool{}
 	for _, n := range nodes {
 		for _, kind := range f.p.cfg.kinds(f.c, n) {
-			kinds[kind] = kind != "" // a machine that an image is baked on has no side disk
+			kinds[kind] = kind != "" // a build machine has no side disk
 		}
 		if f.p.cfg.Nodes[n].Local() {
 			kinds[machines.LocalSSD] = true
@@ -250,7 +251,7 @@ func (f *flight) zone(zone string, nodes []string) error {
 	return nil
 }
 
-// checkNetwork asks for the network.
+// checkNetwork checks that the network exists, and that it is in auto mode if a node specifies no subnetwork.
 func (f *flight) checkNetwork() error {
 	what, at := "network "+f.p.cfg.Network, f.p.cfg.network()
 	n, err := f.p.client.getNetwork(f.ctx, last(at))
@@ -265,7 +266,7 @@ func (f *flight) checkNetwork() error {
 	return nil
 }
 
-// subnetwork asks for a node's subnetwork.
+// subnetwork checks that a node's subnetwork exists in the right region and network.
 func (f *flight) subnetwork(node string, n Node, at string) error {
 	what := "subnetwork " + n.Subnetwork + f.of(node)
 	if !strings.Contains(at, "/regions/"+regionOf(n.Zone)+"/") {
@@ -291,7 +292,8 @@ func (f *flight) subnetwork(node string, n Node, at string) error {
 	return nil
 }
 
-// decide judges, once all is asked, what belongs together: images and machines, the plan and the quotas.
+// decide runs the checks that combine the finished lookups: images against machine types, and the plan against the
+// quotas. It returns the plan.
 func (f *flight) decide() plan {
 	cfg := f.p.cfg
 	for _, n := range f.c.Nodes {
@@ -304,7 +306,7 @@ func (f *flight) decide() plan {
 	}
 	todo, err := planFor(cfg.want(f.c, network), f.have)
 	if errors.Is(err, errDestroys) {
-		return todo // Ensure ends that first
+		return todo // Ensure completes the destroy first
 	}
 	f.found.add(err)
 	for _, r := range f.have.firewalls {
@@ -320,7 +322,7 @@ func (f *flight) decide() plan {
 	return todo
 }
 
-// fits judges whether a node's machine of a type boots the image, and takes all disks.
+// fits checks that a node's machine type can boot the image and attach all disks.
 func (f *flight) fits(node, path string, kind *computepb.MachineType) {
 	if image := f.images[path]; image != nil {
 		if err := checkImage(image, kind, f.p.cfg.BootSizeGB); err != nil {
@@ -343,7 +345,7 @@ func (f *flight) fits(node, path string, kind *computepb.MachineType) {
 	}
 }
 
-// checkImage judges whether a machine of a type boots the image.
+// checkImage checks that a machine type can boot the image.
 func checkImage(image *computepb.Image, kind *computepb.MachineType, bootGB int64) error {
 	arch := func(a string) string {
 		if a == "" || a == "ARCHITECTURE_UNSPECIFIED" {
@@ -369,7 +371,7 @@ func checkImage(image *computepb.Image, kind *computepb.MachineType, bootGB int6
 	return nil
 }
 
-// quota is what the quotas do not allow of a plan.
+// quota returns an error for each quota that the plan would exceed.
 func (f *flight) quota(todo plan) problems {
 	var out problems
 	var again task
@@ -396,7 +398,7 @@ func (f *flight) quota(todo plan) problems {
 	return out
 }
 
-// needs is what a plan takes of each quota, by region; "" is the project.
+// needs returns how much of each quota a plan consumes, by region. The empty region stands for the project.
 func (f *flight) needs(todo plan) map[string]map[string]float64 {
 	all := map[string]map[string]float64{}
 	need := func(place, metric string, n float64) {
@@ -415,7 +417,7 @@ func (f *flight) needs(todo plan) map[string]map[string]float64 {
 			need(regionOf(zone), "HDB_TOTAL_GB", float64(gb))
 		}
 	}
-	for _, t := range todo.serial { // one that is stopped or replaced gives back what it has
+	for _, t := range todo.serial { // a stopped or replaced machine releases its quota first
 		for _, a := range slices.Concat(t.stages...) {
 			k := slices.IndexFunc(f.have.instances, func(i instance) bool { return i.node() == t.node })
 			if a.do != createInstance && a.do != setType || k < 0 {
@@ -423,7 +425,7 @@ func (f *flight) needs(todo plan) map[string]map[string]float64 {
 			}
 			was, cpus := f.have.instances[k].machineType, float64(f.types[a.instance.zone+"/"+a.instance.machineType].GetGuestCpus())
 			if _, had := machine(was); cpuMetric(was) == cpuMetric(a.instance.machineType) {
-				if cpus -= float64(had); had == 0 { // its name does not say
+				if cpus -= float64(had); had == 0 { // the type's name has no vCPU count
 					cpus = 0
 				}
 			}
@@ -472,10 +474,10 @@ func (f *flight) needs(todo plan) map[string]map[string]float64 {
 	return all
 }
 
-// ssdMetric is the quota of local SSDs that are asked for. Those that come with a machine type count for one of its series.
+// ssdMetric is the quota for explicitly requested local SSDs. Bundled SSDs count against a quota of the machine series.
 const ssdMetric = "LOCAL_SSD_TOTAL_GB"
 
-// cpuMetric is the quota that a machine type's processors count for.
+// cpuMetric returns the quota that a machine type's vCPUs count against.
 func cpuMetric(machineType string) string {
 	switch s := series(machineType); s {
 	case "n1", "e2", "f1", "g1":
@@ -485,7 +487,7 @@ func cpuMetric(machineType string) string {
 	}
 }
 
-// short are the quotas that do not allow what is needed. One that the API does not tell is not judged.
+// short returns an error for each quota that is insufficient. Quotas that the API does not report are not checked.
 func short(place string, need map[string]float64, quotas []*computepb.Quota) problems {
 	var out problems
 	for _, metric := range slices.Sorted(maps.Keys(need)) {

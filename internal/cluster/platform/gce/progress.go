@@ -8,13 +8,13 @@ import (
 	"sync"
 )
 
-// progress tells steps to whoever runs Ensure or Destroy, one at a time.
+// progress reports steps to the caller of the current operation. It serializes calls to the callback.
 type progress struct {
 	mu   sync.Mutex
-	told func(string) // nil: nobody
+	told func(string) // nil discards the steps
 }
 
-// to has f get the steps until the function that it returns is called.
+// to sends steps to f until stop is called.
 func (p *progress) to(f func(string)) (stop func()) {
 	set := func(f func(string)) {
 		p.mu.Lock()

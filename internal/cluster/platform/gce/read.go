@@ -17,7 +17,7 @@ import (
 	"google.golang.org/api/iterator"
 )
 
-// observe returns what the project has by the cluster's name. That takes four calls unless a part is missing.
+// observe returns the project's resources that have the cluster's name. That takes four calls unless a part is missing.
 func (c *client) observe(ctx context.Context, cfg Config) (observed, error) {
 	return c.inspect(ctx, cfg, false)
 }
@@ -29,7 +29,7 @@ func (c *client) inspect(ctx context.Context, cfg Config, exhaustive bool) (obse
 	var errs [3]error
 	var wg sync.WaitGroup
 	wg.Go(func() { labelled, errs[0] = c.list(ctx, fmt.Sprintf("labels.%s=%q", labelName, cfg.Cluster)) })
-	configured := len(cfg.Nodes) > 0 // otherwise, the other resources say where the rules are
+	configured := len(cfg.Nodes) > 0 // otherwise, the other resources determine the rules' project
 	if configured {
 		wg.Go(func() { out.firewalls, errs[1] = c.observeFirewalls(ctx, cfg, observed{}) })
 	}
@@ -40,7 +40,7 @@ func (c *client) inspect(ctx context.Context, cfg Config, exhaustive bool) (obse
 	})
 	wg.Wait()
 	if err := cmp.Or(errs[:]...); err != nil {
-		return observed{}, err // one is enough: they have one reason
+		return observed{}, err // the errors usually share a cause, so report only one
 	}
 	out, err := c.search(ctx, cfg, out, labelled, exhaustive)
 	if err == nil && !configured {
@@ -53,7 +53,7 @@ func (c *client) inspect(ctx context.Context, cfg Config, exhaustive bool) (obse
 	return out, err
 }
 
-// all runs through the pages of a list, from its beginning again where a page fails.
+// all reads every page of a list. A retry restarts from the first page.
 func all[T any](ctx context.Context, c *client, call, name string, begin func(context.Context) func() (T, error)) (rows []T, err error) {
 	err = c.do(ctx, call, name, func(ctx context.Context) error {
 		rows = nil
@@ -71,14 +71,14 @@ func all[T any](ctx context.Context, c *client, call, name string, begin func(co
 	return rows, err
 }
 
-// listInstances returns also the zones that did not answer.
+// listInstances returns the instances that match filter, and the zones that did not respond.
 func (c *client) listInstances(ctx context.Context, filter string) (out []instance, silent []string, err error) {
 	pairs, err := all(ctx, c, "instances.aggregatedList", c.project, func(ctx context.Context) func() (compute.InstancesScopedListPair, error) {
 		silent = nil
 		rows := c.instances.AggregatedList(ctx, &computepb.AggregatedListInstancesRequest{Project: c.project, Filter: &filter, ReturnPartialSuccess: new(true)}, onceOnly)
 		return func() (compute.InstancesScopedListPair, error) {
 			row, err := rows.Next()
-			silent = append(silent, silentOf(rows.Response)...) // of every page
+			silent = append(silent, silentOf(rows.Response)...) // each page has its own list
 			return row, err
 		}
 	})
@@ -92,14 +92,14 @@ func (c *client) listInstances(ctx context.Context, filter string) (out []instan
 	return out, silent, err
 }
 
-// listDisks returns also the zones that did not answer.
+// listDisks returns the disks that match filter, and the zones that did not respond.
 func (c *client) listDisks(ctx context.Context, filter string) (out []disk, silent []string, err error) {
 	pairs, err := all(ctx, c, "disks.aggregatedList", c.project, func(ctx context.Context) func() (compute.DisksScopedListPair, error) {
 		silent = nil
 		rows := c.disks.AggregatedList(ctx, &computepb.AggregatedListDisksRequest{Project: c.project, Filter: &filter, ReturnPartialSuccess: new(true)}, onceOnly)
 		return func() (compute.DisksScopedListPair, error) {
 			row, err := rows.Next()
-			silent = append(silent, silentOf(rows.Response)...) // of every page
+			silent = append(silent, silentOf(rows.Response)...) // each page has its own list
 			return row, err
 		}
 	})
@@ -113,7 +113,7 @@ func (c *client) listDisks(ctx context.Context, filter string) (out []disk, sile
 	return out, silent, err
 }
 
-// byName is a filter for names.
+// byName returns a filter that matches any of the names.
 func byName(names []string) string {
 	var terms []string
 	for _, n := range names {

@@ -3,10 +3,10 @@
 
 package gce
 
-// marks is what says on every disk that the destruction of a cluster was begun, before it begins.
+// marks returns a plan that labels the disks as being destroyed. It runs before the first deletion.
 func marks(have observed) plan { return labelled(have, labelState, destroying) }
 
-// labelled is what gives every disk but boot disks a label.
+// labelled returns a plan that sets a label on all ready disks except boot disks.
 func labelled(have observed, key, value string) plan {
 	var p plan
 	for _, d := range have.disks {
@@ -21,8 +21,8 @@ func labelled(have observed, key, value string) plan {
 	return p
 }
 
-// removal is what removes all of a cluster that is there: machines, then rules and addresses, then disks.
-// Each stage is for all nodes, and is planned once the one before it is done.
+// removal returns the next stage of deleting the observed resources: machines, then rules and addresses, then disks.
+// Each stage covers all nodes, and is planned only after the previous one has finished.
 func removal(have observed, why ground) plan {
 	var p plan
 	add := func(node string, stages ...[]action) {
@@ -62,7 +62,7 @@ func removal(have observed, why ground) plan {
 	for _, f := range have.firewalls {
 		add("", []action{{do: deleteFirewall, name: f.name, firewall: f}})
 	}
-	for _, a := range have.reserved { // free, now that no machine has them
+	for _, a := range have.reserved { // no machine uses them any more
 		add(a.node, []action{{do: releaseAddress, name: a.name, why: a.ip, address: a}})
 	}
 	if len(p.parallel) > 0 {

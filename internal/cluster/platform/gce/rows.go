@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 )
 
-// The resources as they are sent to the API.
+// This file converts resources to the form in which they are sent to the API.
 
 func (f firewall) row() *computepb.Firewall {
 	var allowed []*computepb.Allowed
@@ -49,8 +49,8 @@ func (c *client) instanceRow(cfg Config, i instance) *computepb.Instance {
 	row := &computepb.Instance{
 		Name: &i.name, MachineType: new(c.zonal(i.zone, "machineTypes", i.machineType)), Labels: i.labels, Tags: &computepb.Tags{Items: i.tags},
 		Metadata: metadata(i, ""), DeletionProtection: &i.protected, CanIpForward: new(false), Description: from.description(),
-		// A machine that Google's host lost starts again. What becomes of it at the host's maintenance is left to Google: a
-		// live migration, which is a pause, where the machine type can be moved.
+		// Restart the machine after a host failure. Host maintenance keeps Google's default, which is a live migration
+		// with a short pause if the machine type supports it.
 		Scheduling:             &computepb.Scheduling{AutomaticRestart: new(true)},
 		ShieldedInstanceConfig: &computepb.ShieldedInstanceConfig{EnableSecureBoot: new(true), EnableVtpm: new(true), EnableIntegrityMonitoring: new(true)},
 	}
@@ -91,12 +91,12 @@ func (c *client) instanceRow(cfg Config, i instance) *computepb.Instance {
 	return row
 }
 
-// attached is how a disk that is there is attached.
+// attached returns the attachment of an existing disk.
 func (c *client) attached(zone string, a attachment) *computepb.AttachedDisk {
 	return &computepb.AttachedDisk{Source: new(c.zonal(zone, "disks", a.disk)), DeviceName: &a.device, AutoDelete: new(false), Boot: new(false), Mode: new("READ_WRITE")}
 }
 
-// metadata is the cluster's part of an instance's, and what others put there.
+// metadata merges the instance's managed metadata with the keys that others have set.
 func metadata(i instance, fingerprint string) *computepb.Metadata {
 	all := maps.Clone(i.metadata)
 	for k, v := range i.others {

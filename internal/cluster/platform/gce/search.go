@@ -23,7 +23,7 @@ type location struct {
 	disk       bool
 }
 
-// listing holds instances and disks, whoever they belong to.
+// listing holds instances and disks, regardless of their owner.
 type listing struct {
 	instances []instance
 	disks     []disk

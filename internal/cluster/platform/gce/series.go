@@ -8,19 +8,20 @@ import (
 	"strings"
 )
 
-// machineSeries is what Google's pages say of a series of machine types, as far as it decides what a cluster can be made
-// of. What is not said here of a series is not judged: the API does that.
+// machineSeries holds the facts about a machine series that restrict a cluster's configuration, from Google's
+// documentation. Anything not recorded here is left to the API to validate.
 type machineSeries struct {
 	generation int
-	disks      string // types of disk that it takes
-	// extremeCPUs is the least number of processors with which a machine takes a hyperdisk-extreme.
+	disks      string // supported disk types; "" if not checked
+	// extremeCPUs is the minimum vCPU count for attaching a hyperdisk-extreme.
 	extremeCPUs int64
-	// unchanging machines keep their type, whatever the generation.
+	// unchanging is true if a machine cannot change to another series, regardless of its generation.
 	unchanging bool
 }
 
-// allSeries are by the first part of a machine type. Those of the fourth generation and later need no row: they take no
-// persistent disks, and their machines change within the series alone, as that of a series that is not here.
+// allSeries is keyed by the first part of a machine type. Series of the fourth generation and later need no entry,
+// because the defaults for an unknown series fit them: they boot from Hyperdisk, and change type only within the
+// series.
 var allSeries = map[string]machineSeries{
 	"f1":  {generation: 1},
 	"g1":  {generation: 1},
@@ -48,14 +49,14 @@ var allSeries = map[string]machineSeries{
 	"n4":  {generation: 4, disks: "hyperdisk-balanced hyperdisk-throughput"},
 }
 
-// takes tells whether a machine type takes a type of disk.
+// takes reports whether a machine type supports a disk type.
 func takes(machineType, kind string) bool {
 	s := allSeries[series(machineType)]
 	return s.disks == "" || slices.Contains(strings.Fields(s.disks), kind)
 }
 
-// bootDisk is the type of the boot disk of a machine where none is asked for: what the first three generations have always
-// had, and what all later ones take.
+// bootDisk returns the default boot disk type: pd-balanced for the first three generations, and hyperdisk-balanced for
+// later ones.
 func bootDisk(machineType string) string {
 	if s, known := allSeries[series(machineType)]; known && s.generation < 4 {
 		return "pd-balanced"
@@ -63,14 +64,14 @@ func bootDisk(machineType string) string {
 	return "hyperdisk-balanced"
 }
 
-// newNIC tells whether a machine's network card is one that older images have no driver for.
+// newNIC reports whether a machine type requires gVNIC, for which older images have no driver.
 func newNIC(machineType string) bool {
 	s, known := allSeries[series(machineType)]
 	return !known || s.generation >= 3
 }
 
-// changes tells whether Google changes a stopped machine to another type, or a new one has to be made: types change within a
-// series, and between series of the first two generations, but never where a machine has local SSDs or would get some.
+// changes reports whether a stopped machine can change to another type without being replaced. That is possible within
+// a series and between series of the first two generations, but never if the machine has or would get local SSDs.
 func changes(have instance, to string) bool {
 	from := have.machineType
 	if have.ssds > 0 || bringsSSDs(to) {

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 )
 
-// disk is a persistent disk, as it is or as it should be.
+// disk is the observed or desired state of a persistent disk.
 type disk struct {
 	name, zone string
 	kind       DiskKind
@@ -24,12 +24,12 @@ type disk struct {
 	labels     map[string]string
 	origin     origin
 
-	// Only of one that is there:
+	// The remaining fields are set only for an observed disk.
 	id          uint64
 	stored      map[string]string // its real labels, if identify has completed them
 	fingerprint string            // of the labels
 	status      string            // READY, CREATING, DELETING …
-	user        string            // the instance that has it; "": none
+	user        string            // the attached instance, or ""
 	used        bool              // it was attached at some time, or created from a snapshot, an image or another disk
 }
 
@@ -39,7 +39,7 @@ func (d disk) actual() map[string]string { return orLabels(d.stored, d.labels) }
 func (d disk) role() string { return d.labels[labelDisk] }
 func (d disk) node() string { return d.labels[labelNode] }
 
-// attachment is a disk in its place in an instance.
+// attachment describes how a disk is attached to an instance.
 type attachment struct {
 	device, disk string
 	boot         bool
@@ -47,38 +47,38 @@ type attachment struct {
 	readOnly     bool
 }
 
-// instance is a machine, as it is or as it should be.
+// instance is the observed or desired state of a machine.
 type instance struct {
 	safeguards
 
 	name, zone  string
 	machineType string
-	image       string // as it was asked for; "" if that is no longer recorded
+	image       string // as configured; "" if that is no longer recorded
 	origin      origin
 	account     string
 	scopes      []string // of the account, sorted
 	labels      map[string]string
 	tags        []string
-	metadata    map[string]string // the cluster's part of it
-	address     string            // internal; of one that should be: "" is any
+	metadata    map[string]string // managed keys only
+	address     string            // internal; if desired, "" means any
 	subnetwork  string            // path
-	network     string            // path; of one that should be: "" is not known
+	network     string            // path; if desired, "" means unknown
 	public      bool              // it has, or is to have, an external address
 	protected   bool
 	disks       []attachment // without local SSDs
-	ssds        int          // local SSDs; of one that should be: those that do not come with its type
+	ssds        int          // number of local SSDs; if desired, excludes bundled ones
 	noRestart   bool         // it is not restarted automatically after its host fails
-	bootType    string       // of one that should be: "" unless configured
-	bootGB      int64        // of one that should be: 0 unless configured
+	bootType    string       // if desired, "" unless configured
+	bootGB      int64        // if desired, 0 unless configured
 
-	// Only of one that is there:
+	// The remaining fields are set only for an observed instance.
 	stored                              map[string]string // its real labels, if identify has completed them
 	scheduling                          *computepb.Scheduling
 	id                                  uint64
 	status                              string            // RUNNING, TERMINATED, PROVISIONING …
 	labelPrint, tagPrint, metadataPrint string            // fingerprints
-	others                              map[string]string // metadata that is not the cluster's
-	external                            string            // address; one that is stopped has none
+	others                              map[string]string // unmanaged metadata
+	external                            string            // external address; "" while stopped
 }
 
 // actual returns the labels that the instance has in the project.
@@ -89,25 +89,25 @@ func (i instance) node() string { return i.labels[labelNode] }
 func (i instance) stopped() bool   { return i.status == "TERMINATED" || i.status == "STOPPED" }
 func (i instance) suspended() bool { return i.status == "SUSPENDED" }
 
-// changing tells whether an operation is at work on it.
+// changing reports whether the instance is in a transitional state.
 func (i instance) changing() bool { return i.status != "RUNNING" && !i.stopped() && !i.suspended() }
 
-// observed is what is in the project by the cluster's name.
+// observed holds the project's resources that have the cluster's name.
 type observed struct {
 	instances []instance
 	disks     []disk
 	outsiders []outsider
 	firewalls []firewall
-	reserved  []address // of clusters
-	// everybodys are all internal addresses that are reserved in the project.
+	reserved  []address // reservations that belong to clusters
+	// everybodys holds all reserved internal addresses in the project.
 	everybodys []address
-	unreserved bool     // none is reserved: whoever applies may not
-	silent     []string // zones that did not answer, sorted
+	unreserved bool     // the credentials do not allow reservations
+	silent     []string // zones that did not respond, sorted
 	// members are the instances in each configured group whose zone responds.
 	members map[group][]string
 }
 
-// of are the cluster's that has the ID.
+// of returns the resources of the cluster with the given ID.
 func (o observed) of(id string) observed {
 	out := observed{outsiders: o.outsiders, everybodys: o.everybodys, unreserved: o.unreserved, silent: o.silent, members: o.members}
 	for _, a := range o.reserved {
@@ -133,7 +133,7 @@ func (o observed) of(id string) observed {
 	return out
 }
 
-// node are the machine and the disks of one node.
+// node returns the machine, disks and reservations of one node.
 func (o observed) node(name string) observed {
 	return observed{
 		instances: slices.DeleteFunc(slices.Clone(o.instances), func(i instance) bool { return i.node() != name }),
@@ -143,7 +143,7 @@ func (o observed) node(name string) observed {
 	}
 }
 
-// ids are the clusters that disks and instances belong to, sorted.
+// ids returns the sorted IDs of the clusters that own the disks and instances.
 func (o observed) ids() []string {
 	ids := map[string]bool{}
 	for _, i := range o.instances {
@@ -155,10 +155,10 @@ func (o observed) ids() []string {
 	return slices.Sorted(maps.Keys(ids))
 }
 
-// destroying tells whether the destruction of a cluster was begun.
+// destroying reports whether any cluster is partially destroyed.
 func (o observed) destroying() bool { return len(o.doomed()) > 0 }
 
-// doomed are the clusters whose destruction was begun, sorted.
+// doomed returns the sorted IDs of the partially destroyed clusters.
 func (o observed) doomed() []string {
 	ids := map[string]bool{}
 	for _, d := range o.disks {
@@ -169,7 +169,7 @@ func (o observed) doomed() []string {
 	return slices.Sorted(maps.Keys(ids))
 }
 
-// wanted is what there should be. Nodes that it does not name are left as they are.
+// wanted is the desired state. Nodes that it does not list are left unchanged.
 type wanted struct {
 	id        string
 	nodes     []wantedNode // sorted
@@ -178,21 +178,21 @@ type wanted struct {
 
 type wantedNode struct {
 	name     string
-	known    bool // it was made before, whatever the project has of it
-	client   bool // it has no disks but the one that it boots from
+	known    bool // it was created before, even if no resources remain
+	client   bool // it has only a boot disk
 	instance instance
 	disks    []disk
-	group    group // zero if it is in none
-	// choosesKeys is set if the configuration says whether project-wide SSH keys are blocked.
+	group    group // zero if it is not in an instance group
+	// choosesKeys is set if the configuration specifies whether project-wide SSH keys are blocked.
 	choosesKeys bool
 }
 
 const gib = 1 << 30
 
-// gigabytes is a size as Google counts it, rounded up: a GB there is a GiB.
+// gigabytes converts bytes to Google's GB, which are GiB, rounding up.
 func gigabytes(bytes int64) int64 { return (bytes + gib - 1) / gib }
 
-// want is what the configuration means for a cluster. network is the path of the machines' network.
+// want returns the desired state of a cluster. network is the path of the machines' network.
 func (c Config) want(p platform.Cluster, network string) wanted {
 	w := wanted{id: p.ID, firewalls: c.managed(c.rules(p.ID, p.Ports, network))}
 	for _, n := range p.Nodes {
@@ -207,7 +207,7 @@ func (c Config) want(p platform.Cluster, network string) wanted {
 	return w
 }
 
-// isClient tells whether a node is no server, and has no disks of its own.
+// isClient reports whether the named node is a client, which has no data or side disks.
 func isClient(p platform.Cluster, name string) bool {
 	return slices.ContainsFunc(p.Nodes, func(n platform.Node) bool { return n.Name == name && n.Client })
 }
@@ -227,7 +227,7 @@ func (c Config) node(p platform.Cluster, name, network string) wantedNode {
 	ask := 0
 	if n.Local() {
 		labels[labelData] = machines.LocalSSD
-		ask, _ = askSSDs(n.MachineType, len(p.Stores)) // validate has refused a type that takes none
+		ask, _ = askSSDs(n.MachineType, len(p.Stores)) // validate has rejected types without local SSDs
 	} else {
 		for i, s := range p.Stores {
 			add(dataRole(i), c.store(i), s.SizeBytes)
@@ -248,7 +248,7 @@ func (c Config) node(p platform.Cluster, name, network string) wantedNode {
 	switch {
 	case c.PublicKey != "":
 		i.metadata[metaKeys] = keys(c.User, c.PublicKey)
-	case c.OSLogin: // which has the keys; this says who logs in
+	case c.OSLogin: // OS Login holds the keys; this entry only records the user
 		i.metadata[metaKeys] = keys(c.User, "os-login")
 	}
 	for _, d := range out.disks {
@@ -258,7 +258,8 @@ func (c Config) node(p platform.Cluster, name, network string) wantedNode {
 	return out
 }
 
-// subnetwork is the path of a node's subnetwork within the API; "" is the network's own in the region.
+// subnetwork returns the API path of a node's subnetwork. The empty string selects the network's automatic subnetwork
+// in the region.
 func (c Config) subnetwork(n Node) string {
 	switch {
 	case n.Subnetwork == "":
@@ -269,7 +270,7 @@ func (c Config) subnetwork(n Node) string {
 	return fmt.Sprintf("projects/%s/regions/%s/subnetworks/%s", c.networkProject(), regionOf(n.Zone), n.Subnetwork)
 }
 
-// network is the path of the network within the API; "" where only subnetworks are named.
+// network returns the API path of the network, or the empty string if only subnetworks are configured.
 func (c Config) network() string {
 	switch {
 	case c.Network == "":
@@ -280,7 +281,7 @@ func (c Config) network() string {
 	return fmt.Sprintf("projects/%s/global/networks/%s", c.Project, c.Network)
 }
 
-// path is a link without the API's address, and with the project.
+// path normalizes a link to the form projects/P/…, using project if the link names none.
 func path(link, project string) string {
 	if _, rest, ok := strings.Cut(link, "/compute/v1/"); ok {
 		link = rest

@@ -17,23 +17,24 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// TestPlan shows what a cluster's plan is. There is what the configuration of the tests (testConfig) makes of nodes a and b,
-// but for the lines of the input:
+// TestPlan prints the plan for a cluster. The project initially contains nodes a and b as created from testConfig. Each
+// input line modifies that state:
 //
 //	nothing
 //	gone instance NODE | gone disk NODE ROLE | gone rule NAME
 //	instance NODE [status=…] [type=…] [image=…] [zone=…] [subnetwork=…] [account=…] [label:K=V] [meta:K=V] [tag=…] [protected] [public] [cluster=ID]
 //	disk NODE ROLE [status=…] [gb=…] [iops=…] [kind=…] [zone=…] [user=…] [label:K=V] [cluster=ID] [never-used] [destroying]
 //	attached NODE ROLE [device=…] [autodelete] [gone]
-//	boot NODE                      a boot disk whose machine is gone
+//	boot NODE                      delete the machine but keep its boot disk
 //	rule NAME [ports=…] [disabled] [foreign]
 //	address NODE gone | address NODE foreign | address NODE ip=…
-//	there local=NODES              what an apply left that put their stores on local SSDs; first
-//	left NODE ROLE                 a disk that was the node's before
-//	silent ZONES                   they do not answer: what is in them is not seen
+//	there local=NODES              start from a, b and c with these nodes on local SSDs; must come first
+//	left NODE ROLE                 add a detached disk that the node used before
+//	silent ZONES                   make the zones unresponsive, which hides their resources
 //
-// Commands: plan, with what the configuration says: [nodes=a,b] [local=NODES] [type=…] [image=…] [gb=…] [iops=…] [stores=N] [account=…]
-// [tags=…] [ssh=…] [key=… | key=none] [known=NODES] [label:K=V] [external] [protected] [address=…]; destroy.
+// The commands are destroy and plan. The arguments of plan change the configuration: [nodes=a,b] [local=NODES] [type=…]
+// [image=…] [gb=…] [iops=…] [stores=N] [account=…] [tags=…] [ssh=…] [key=… | key=none] [known=NODES] [label:K=V]
+// [external] [protected] [address=…].
 func TestPlan(t *testing.T) {
 	datadriven.Walk(t, "testdata/plan", func(t *testing.T, file string) {
 		datadriven.RunTest(t, file, func(t *testing.T, d *datadriven.TestData) string {
@@ -55,7 +56,7 @@ func TestPlan(t *testing.T) {
 	})
 }
 
-// text is a plan, a stage per line.
+// text formats a plan stage by stage.
 func (p plan) text() string {
 	var b strings.Builder
 	write := func(t task) {
@@ -95,7 +96,7 @@ func (p plan) text() string {
 
 func refusal(err error) string { return "refused: " + strings.TrimSpace(err.Error()) + "\n" }
 
-// destruction plays a destruction to its end.
+// destruction simulates a complete destroy, and returns the plans of its rounds.
 func destruction(have observed) string {
 	have = have.of(testID)
 	var b strings.Builder
@@ -112,7 +113,7 @@ func destruction(have observed) string {
 	}
 }
 
-// without is what is left once a removal is done.
+// without returns the resources that remain after the removal p.
 func (o observed) without(p plan) observed {
 	gone := map[string]bool{}
 	for _, t := range p.parallel {
@@ -145,7 +146,7 @@ func (o observed) without(p plan) observed {
 	return o
 }
 
-// configured is the configuration of a command.
+// configured returns the configuration that a command's arguments describe.
 func configured(t *testing.T, d *datadriven.TestData) (Config, platform.Cluster) {
 	t.Helper()
 	cfg, c := testConfig().withDefaults(), testCluster("a", "b")
@@ -212,7 +213,7 @@ func number(t *testing.T, s string) int64 {
 	return n
 }
 
-// setLocal puts the stores of nodes on local SSDs, with machines that take them.
+// setLocal puts the stores of the given nodes on local SSDs, and selects a machine type that supports them.
 func setLocal(cfg *Config, nodes []string) {
 	for name, n := range cfg.Nodes {
 		n.MachineType = "n2-standard-4"
@@ -223,7 +224,7 @@ func setLocal(cfg *Config, nodes []string) {
 	}
 }
 
-// made is what an apply of the configuration leaves.
+// made returns the resources that an apply of the configuration creates.
 func made(cfg Config, c platform.Cluster) observed {
 	var o observed
 	want := cfg.want(c, cfg.network())
@@ -250,7 +251,7 @@ func made(cfg Config, c platform.Cluster) observed {
 	return o
 }
 
-// there is what the input says there is.
+// there returns the resources that the input describes.
 func there(t *testing.T, d *datadriven.TestData) observed {
 	t.Helper()
 	o := made(testConfig().withDefaults(), testCluster("a", "b"))
@@ -317,14 +318,14 @@ func (o *observed) editAddress(node, word string) {
 	o.everybodys = o.reserved
 }
 
-// hide takes away what is in zones that do not answer.
+// hide makes zones unresponsive and removes their resources from o.
 func (o *observed) hide(zones []string) {
 	o.silent = zones
 	o.instances = slices.DeleteFunc(o.instances, func(i instance) bool { return slices.Contains(zones, i.zone) })
 	o.disks = slices.DeleteFunc(o.disks, func(d disk) bool { return slices.Contains(zones, d.zone) })
 }
 
-// free has no disk be a machine's that is gone.
+// free detaches all disks from the named machine.
 func (o *observed) free(name string) {
 	for k := range o.disks {
 		if o.disks[k].user == name {

@@ -18,13 +18,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
-// fault is one way in which a call goes wrong.
+// fault is one way in which a call fails.
 type fault struct {
 	name  string
 	fault emulator.Fault
-	// kill: the provider dies as the fault takes effect.
+	// kill is true if the provider is killed when the fault takes effect.
 	kill bool
-	// borne: the run itself gets over it.
+	// borne is true if the run must succeed despite the fault.
 	borne bool
 }
 
@@ -41,12 +41,12 @@ var faults = []fault{
 	{name: "killed before", fault: emulator.Fault{Reset: true}, kill: true},
 }
 
-// scenario is a run whose every call goes wrong once.
+// scenario is an operation into each of whose calls the faults are injected.
 type scenario struct {
 	name    string
 	prepare func(c *cloud)
 	run     func(ctx context.Context, p *Platform) error
-	change  func(*Config) // of the run
+	change  func(*Config) // applied to the configuration of run
 	want    []string
 }
 
@@ -58,7 +58,7 @@ func larger() platform.Cluster {
 	return c
 }
 
-// other is a configuration of which everything that may change has changed.
+// other changes many mutable settings of the configuration.
 func other(c *Config) {
 	c.MachineType, c.ServiceAccount = "c3-standard-8", "other@holdfast-test.iam.gserviceaccount.com"
 	c.Labels, c.Tags = map[string]string{"team": "payments"}, []string{"db"}
@@ -154,12 +154,11 @@ var scenarios = []scenario{
 		run: func(ctx context.Context, p *Platform) error { return p.Destroy(ctx, testID, nil) }},
 }
 
-// looks are how many looks at the same thing go wrong: those of later rounds are no others.
+// looks is the number of repeated reads of one resource that get a fault. Reads in later rounds add no coverage.
 const looks = 3
 
-// Each call of a create, an update, a replacement and a destroy goes wrong once, in each way. The run
-// gets over it, or the next one ends what it began: with nothing twice, nothing left over
-// and no disk replaced.
+// Each fault is injected into each call of each scenario. Either the run tolerates it, or the next run completes the
+// work, without duplicates, leftovers or replaced disks.
 func TestFaultSweep(t *testing.T) {
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
@@ -183,13 +182,13 @@ func TestFaultSweep(t *testing.T) {
 	}
 }
 
-// reads tells whether a method begins no operation.
+// reads reports whether a method is read-only.
 func reads(method string) bool {
 	_, verb, _ := strings.Cut(strings.TrimPrefix(method, "compute."), ".")
 	return strings.HasPrefix(verb, "get") || verb == "list" || verb == "aggregatedList" || verb == "wait"
 }
 
-// places are the calls of a run to which nothing happens, as faults name them.
+// places runs the scenario without faults, and returns its calls as fault selectors.
 func (s scenario) places(t *testing.T) []emulator.Fault {
 	t.Helper()
 	c := newCloud(t, emulator.Config{Delay: time.Millisecond})
@@ -205,7 +204,7 @@ func (s scenario) places(t *testing.T) []emulator.Fault {
 	for _, call := range calls {
 		target := call.Scope + "/" + strings.Split(strings.TrimPrefix(call.Method, "compute."), ".")[0] + "/" + call.Name
 		if strings.HasSuffix(call.Method, "Operations.wait") {
-			target = call.Scope + "/" // operations have new names each time
+			target = call.Scope + "/" // operation names differ between runs
 		}
 		if call.Scope == "" {
 			target = ""
@@ -226,7 +225,7 @@ func (s scenario) changes() []func(*Config) {
 	return []func(*Config){s.change}
 }
 
-// fault is one run in which one call goes wrong, and the next one.
+// fault runs the scenario with one failing call, runs it again if necessary, and checks the result.
 func (s scenario) fault(t *testing.T, place emulator.Fault, f fault) {
 	t.Helper()
 	what := fmt.Sprintf("%s: call %d of %s %s", f.name, place.Call, place.Method, place.Target)
@@ -240,7 +239,7 @@ func (s scenario) fault(t *testing.T, place emulator.Fault, f fault) {
 	inject.Method, inject.Target, inject.Call = place.Method, place.Target, place.Call
 	if f.kill {
 		inject.Then = cancel
-		if inject.Reset { // nothing was done: then it is the same as if the call were not made
+		if inject.Reset { // like a reset, a 503 has no effect on the project
 			inject.Reset, inject.HTTP = false, emulator.BackendError(503)
 		}
 	}
@@ -258,7 +257,7 @@ func (s scenario) fault(t *testing.T, place emulator.Fault, f fault) {
 	if err == nil && injected.Fired() == 0 && s.name != "destroy" && place.Call == 1 {
 		t.Errorf("%s: did not happen", what)
 	}
-	if err != nil || place.Method == "compute.addresses.insert" { // some of whose errors end no run
+	if err != nil || place.Method == "compute.addresses.insert" { // some errors of this call do not fail the run
 		p := c.open(s.changes()...)
 		if err := s.run(t.Context(), p); err != nil {
 			t.Errorf("%s: the next run: %v", what, err)
@@ -273,7 +272,7 @@ func (s scenario) fault(t *testing.T, place emulator.Fault, f fault) {
 	}
 }
 
-// check holds the project to what it should be; ids are the disks that must still be there.
+// check compares the project with the expected state. ids are the disks that must not have been replaced.
 func (s scenario) check(c *cloud, ids map[string]uint64, what string) {
 	c.t.Helper()
 	if diff := cmp.Diff(s.want, append(c.project().summary(), c.images()...)); diff != "" {

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// act carries one action out, and returns when it is done.
+// act executes one action and waits for it to finish.
 func (c *client) act(ctx context.Context, cfg Config, a action) error {
 	switch a.do {
 	case waitDisk:
@@ -47,8 +47,7 @@ func (c *client) act(ctx context.Context, cfg Config, a action) error {
 	return c.changeInstance(ctx, a)
 }
 
-// settle waits until the status that look returns is none of a change. What is gone has
-// settled, too.
+// settle polls look until it returns a stable status or the resource no longer exists.
 func (c *client) settle(ctx context.Context, look func(context.Context) (string, error)) error {
 	const patience = 10 * time.Minute
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -86,7 +85,7 @@ func (c *client) changeDisk(ctx context.Context, a action) error {
 			return c.disks.Resize(ctx, &computepb.ResizeDiskRequest{Project: c.project, Zone: d.zone, Disk: d.name, RequestId: id,
 				DisksResizeRequestResource: &computepb.DisksResizeRequest{SizeGb: &d.sizeGB}})
 		})
-		if errors.Is(err, ErrInvalid) { // a run that was cut had begun it, and it was done since we looked
+		if errors.Is(err, ErrInvalid) { // an interrupted run's resize may have finished since the observation
 			if is, lookErr := c.getDisk(ctx, d.zone, d.name); lookErr == nil && is.sizeGB >= d.sizeGB {
 				return errors.Join(errChanged, err)
 			}
@@ -115,7 +114,7 @@ func (c *client) changeDisk(ctx context.Context, a action) error {
 	})
 }
 
-// gone is the error of a deletion: what is gone already is none.
+// gone ignores ErrNotFound, because the resource is already deleted.
 func gone(err error) error {
 	if errors.Is(err, ErrNotFound) {
 		return nil
@@ -123,8 +122,8 @@ func gone(err error) error {
 	return err
 }
 
-// taken looks whose the thing is where a name was taken. The cluster's own, made by a run before or beside
-// this one, is no error but a reason to look again.
+// taken checks the owner of a resource whose name is taken. If an earlier or concurrent run created it for this
+// cluster, or it has since been deleted, taken adds errChanged so that the caller observes again.
 func (c *client) taken(err error, whose func() (string, error), ours string) error {
 	if !errors.Is(err, ErrTaken) {
 		return err
@@ -163,7 +162,7 @@ func (c *client) changeFirewall(ctx context.Context, a action) error {
 	}, ownerOf(f.description))
 }
 
-// insertInstance makes a machine with its boot disk, and with its other disks, which are there.
+// insertInstance creates a machine with its boot disk, and attaches its other disks, which must exist.
 func (c *client) insertInstance(ctx context.Context, cfg Config, i instance) error {
 	if i.metadata[metaKeys] == "" {
 		own, err := cfg.ownKey()
@@ -178,7 +177,7 @@ func (c *client) insertInstance(ctx context.Context, cfg Config, i instance) err
 	})
 	return c.taken(err, func() (string, error) {
 		is, err := c.getInstance(ctx, i.zone, i.name)
-		if errors.Is(err, ErrNotFound) { // then it is the name of the boot disk
+		if errors.Is(err, ErrNotFound) { // the conflict is with the boot disk's name
 			d, err := c.getDisk(ctx, i.zone, i.name)
 			return d.labels[labelCluster] + "/" + d.node(), err
 		}
@@ -186,7 +185,7 @@ func (c *client) insertInstance(ctx context.Context, cfg Config, i instance) err
 	}, i.labels[labelCluster]+"/"+i.node())
 }
 
-// zonal is the path of something in a zone.
+// zonal returns the path of a zonal resource.
 func (c *client) zonal(zone, collection, name string) string {
 	return fmt.Sprintf("projects/%s/zones/%s/%s/%s", c.project, zone, collection, name)
 }
@@ -204,7 +203,7 @@ func (c *client) changeInstance(ctx context.Context, a action) error {
 	case stopInstance:
 		return do("stop", func(ctx context.Context, id *string) (*compute.Operation, error) {
 			return c.instances.Stop(ctx, &computepb.StopInstanceRequest{Project: p, Zone: i.zone, Instance: a.name, RequestId: id,
-				DiscardLocalSsd: new(true)}) // a store on one is made anew, and copied from the others
+				DiscardLocalSsd: new(true)}) // the store is recreated and copied from the other servers
 		})
 	case resumeInstance:
 		return do("resume", func(ctx context.Context, id *string) (*compute.Operation, error) {
@@ -234,7 +233,7 @@ func (c *client) changeInstance(ctx context.Context, a action) error {
 			return c.instances.DetachDisk(ctx, &computepb.DetachDiskInstanceRequest{Project: p, Zone: i.zone, Instance: a.name, RequestId: id, DeviceName: a.at.device})
 		})
 	case setRestart:
-		row := proto.CloneOf(cmp.Or(i.scheduling, &computepb.Scheduling{})) // the call replaces all of it
+		row := proto.CloneOf(cmp.Or(i.scheduling, &computepb.Scheduling{})) // the call replaces all scheduling options
 		row.AutomaticRestart = new(true)
 		return do("setScheduling", func(ctx context.Context, id *string) (*compute.Operation, error) {
 			return c.instances.SetScheduling(ctx, &computepb.SetSchedulingInstanceRequest{Project: p, Zone: i.zone, Instance: a.name, RequestId: id, SchedulingResource: row})

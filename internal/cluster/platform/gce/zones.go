@@ -14,13 +14,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// While a zone is out, Google shows what is in the others, and says which one does not answer. That is no matter for a cluster
-// with nothing in it. What a cluster has there is not known to be gone: it is left as it is, and told.
+// During a zone outage, listings contain the other zones and name the unreachable one. A cluster without resources in
+// that zone is unaffected. Resources in that zone are not assumed to be deleted: they are left unchanged and reported.
 
-// errUnseen is a zone that does not answer.
+// errUnseen means that a zone does not respond.
 var errUnseen = problem.NoAnswer("its zone does not respond")
 
-// silentIn is the zone of a part of a list, where the API could not look at it.
+// silentIn returns the zone of one scope of an aggregated list, if its warning marks the zone as unreachable.
 func silentIn(scope string, w *computepb.Warning) []string {
 	if code := w.GetCode(); code != "UNREACHABLE" && code != "PARTIAL_SUCCESS" {
 		return nil
@@ -28,7 +28,7 @@ func silentIn(scope string, w *computepb.Warning) []string {
 	return []string{last(scope)}
 }
 
-// silentOf are the zones that the answer to a list names as unreachable.
+// silentOf returns the zones that a list response names as unreachable.
 func silentOf(answer any) []string {
 	list, ok := answer.(interface{ GetUnreachables() []string })
 	if m, message := answer.(protoreflect.ProtoMessage); !ok || !message || !m.ProtoReflect().IsValid() {
@@ -41,7 +41,7 @@ func silentOf(answer any) []string {
 	return out
 }
 
-// place is the zone that a node of a cluster is known to be in; "" is not known.
+// place returns the zone recorded in a node's address reservation, or the empty string.
 func (o observed) place(node string) string {
 	for _, a := range o.reserved {
 		if a.node == node {
@@ -51,8 +51,8 @@ func (o observed) place(node string) string {
 	return ""
 }
 
-// hides tells whether what there is of a node may be in a zone that does not answer. zone is where it is to be, known says
-// that it was made before.
+// hides reports whether a node's resources may be in an unresponsive zone. zone is the node's wanted zone, and known is
+// true if the node was created before.
 func (o observed) hides(node, zone string, known bool) bool {
 	if is := o.place(node); is != "" {
 		return slices.Contains(o.silent, is)
@@ -64,12 +64,12 @@ func (o observed) hides(node, zone string, known bool) bool {
 	return known && len(o.silent) > 0 && len(there.instances)+len(there.disks) == 0
 }
 
-// hidden are the nodes of what should be there that cannot be seen.
+// hidden returns the wanted nodes that may be in an unresponsive zone.
 func (o observed) hidden(want wanted) []wantedNode {
 	return slices.DeleteFunc(slices.Clone(want.nodes), func(n wantedNode) bool { return !o.hides(n.name, n.instance.zone, n.known) })
 }
 
-// unseen is the error of nodes that cannot be seen, nil where there is none.
+// unseen returns an error for the hidden nodes, or nil if the list is empty.
 func unseen(nodes []wantedNode) error {
 	var all problems
 	for _, n := range nodes {
@@ -79,8 +79,9 @@ func unseen(nodes []wantedNode) error {
 	return all.join("not all nodes could be inspected")
 }
 
-// complete is the error of what cannot be done with a cluster, or a node, of which a part may be in a zone that does not
-// answer. Where every node that is seen has a reservation, so does one that is not.
+// complete returns an error with the summary what if some resources of the cluster or node may be in an unresponsive
+// zone. If every visible node has a reservation, hidden nodes are assumed to have one too, so the reservations show
+// which zones matter.
 func (o observed) complete(what string) error {
 	if len(o.silent) == 0 {
 		return nil

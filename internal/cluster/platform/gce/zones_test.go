@@ -17,7 +17,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
-// A zone that is out concerns a cluster that has nothing in it in no way. Without returnPartialSuccess every step of this fails.
+// A zone outage does not affect a cluster without resources in that zone. Without returnPartialSuccess, every step of
+// this test fails.
 func TestOtherZoneOut(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	c.SetOut("us-west2-b", true)
@@ -35,7 +36,8 @@ func TestOtherZoneOut(t *testing.T) {
 	}
 }
 
-// What a cluster has in a zone that is out is left as it is and told, and the rest is repaired.
+// During a zone outage, the cluster's resources in that zone are reported and left unchanged, and the others are
+// repaired.
 func TestOwnZoneOut(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	made := c.ensure(c.open(), testCluster())

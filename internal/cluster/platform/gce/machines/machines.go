@@ -1,43 +1,43 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package machines says of which machines and disks a cluster on Compute Engine is made. It is
-// apart from package gce so that whoever reads a cluster's spec links none of Google's libraries.
+// Package machines describes the machines and disks of a cluster on Compute Engine. It is separate from package gce so
+// that code that reads a cluster's spec does not link Google's libraries.
 package machines
 
-// Cluster says what a cluster is made of. Sizes of disks are in platform.Cluster.
+// Cluster is the machine configuration of a cluster. Disk sizes are in platform.Cluster.
 type Cluster struct {
 	Nodes map[string]Node
-	// Zones are where nodes go that name no zone: spread, voters first. One that is there stays where it is.
+	// Zones are the zones over which nodes without a configured zone are spread, voters first. Existing nodes are never
+	// moved.
 	Zones []string
 
-	// Network is a name, or a path as "global/networks/n". It may be left out where every
-	// node has a subnetwork.
+	// Network is a name or a path such as "global/networks/n". It may be omitted if every node has a subnetwork.
 	Network string
-	// MachineType, Image and BootDisk hold for nodes that have none of their own. Image is a
-	// path: "projects/debian-cloud/global/images/family/debian-12".
+	// MachineType and Image are the defaults for nodes that specify none. Image is a path such as
+	// "projects/debian-cloud/global/images/family/debian-12".
 	MachineType string
 	Image       string
-	BootDisk    string // type; pd-balanced up to the third generation of machines, then hyperdisk-balanced
-	BootSizeGB  int64  // 0: the image's
+	BootDisk    string // type; defaults to pd-balanced up to the third machine generation, then hyperdisk-balanced
+	BootSizeGB  int64  // 0 means the size of the image
 
-	// Stores are the kinds of the data disks, in the order of Cluster.Stores; the last one holds
-	// for those that follow. SideDisk is that of the side.
+	// Stores are the kinds of the data disks, in the order of platform.Cluster.Stores. The last entry also applies to
+	// any further stores. SideDisk is the kind of the side disk.
 	Stores   []Disk
 	SideDisk Disk
 
-	// ServiceAccount is the machines' identity; empty: they have none. Scopes are
-	// what its tokens may do: cloud-platform, which leaves that to IAM.
+	// ServiceAccount is the machines' identity, if any. Scopes limit its access tokens. The default scope,
+	// cloud-platform, leaves access control to IAM.
 	ServiceAccount string
 	Scopes         []string
-	Labels         map[string]string // of instances and disks, beside the cluster's own
-	Tags           []string          // of instances, beside the cluster's own
-	// External gives every machine an external address, by which it is then reached.
+	Labels         map[string]string // additional labels for instances and disks
+	Tags           []string          // additional network tags for instances
+	// External gives every machine an external address, which is then used for SSH.
 	External bool
-	// DeletionProtection keeps the instances from being deleted, and Destroy from beginning.
+	// DeletionProtection protects the instances from deletion, and makes Destroy fail.
 	DeletionProtection bool
 
-	// SSHRanges may reach port 22 of the machines; none: no rule is made for it.
+	// SSHRanges may reach port 22 of the machines. If the list is empty, no SSH rule is created.
 	SSHRanges []string
 	// Clients and Datacenters may reach the HTTPS port, and DNS may reach DNSPort.
 	Clients, DNS, Datacenters Sources
@@ -45,18 +45,18 @@ type Cluster struct {
 	DNSPort, HealthPort int
 	// InstanceGroups are the links or paths of unmanaged instance groups. Each server is kept in the one of its zone.
 	InstanceGroups []string
-	// ByServiceAccount has the rules name the machines by their service account instead
-	// of by a network tag. Whoever may use the account is then one of the nodes.
+	// ByServiceAccount makes the firewall rules identify the machines by service account instead of by network tag. Any
+	// instance with that account then counts as a node.
 	ByServiceAccount bool
 	// UnmanagedFirewall leaves all firewall rules to a network administrator.
 	UnmanagedFirewall bool
 
-	// User is put into the metadata with PublicKey, a line of authorized_keys, for logging in. Without a
-	// key it is the public half of the key that machines are reached with.
+	// User and PublicKey, a line of authorized_keys, are added to the metadata for SSH logins. PublicKey defaults to
+	// the public half of the key that is used to connect.
 	User      string
 	PublicKey string
-	// OSLogin has machines log people in by their accounts at Google. User is then a name of OS Login's, and the metadata
-	// says no more than that.
+	// OSLogin makes the machines authenticate users by their Google accounts. User is then an OS Login user name, and
+	// the metadata records only that name.
 	OSLogin bool
 	// NoOSLogin is set if OS Login is disabled explicitly, which allows overriding a project that enables it.
 	NoOSLogin bool
@@ -68,33 +68,33 @@ type Cluster struct {
 // Sources are the IPv4 ranges and network tags that a firewall rule admits.
 type Sources struct{ Ranges, Tags []string }
 
-// Empty reports whether they admit nobody.
+// Empty reports whether s has no ranges and no tags.
 func (s Sources) Empty() bool { return len(s.Ranges)+len(s.Tags) == 0 }
 
-// Node is one node's machine. What is left out is the cluster's.
+// Node configures one node's machine. Empty fields default to the cluster's settings.
 type Node struct {
-	Zone string // "": one of Cluster.Zones
+	Zone string // "" selects one of Cluster.Zones
 	// Subnetwork is a path, "regions/r/subnetworks/s", or a name in the zone's region.
 	Subnetwork  string
 	MachineType string
 	Image       string
-	// DataDisk is LocalSSD for a node whose stores are on local SSDs; empty: they are as Cluster.Stores says.
+	// DataDisk is LocalSSD if the node's stores are on local SSDs. If it is empty, Cluster.Stores applies.
 	DataDisk string
-	// Address is the internal address. Empty: the one that the node's disks remember, or any.
+	// Address is the internal address. If it is empty, the node keeps its previous address or gets any free one.
 	Address string
 }
 
-// LocalSSD is the type of a disk that is a part of its machine: blank after a stop, and gone with it. Each has LocalSSDGB.
+// LocalSSD is the type of a disk that is part of its machine: it is blank after a stop, and deleted with the machine.
+// LocalSSDGB is the size of each.
 const (
 	LocalSSD   = "local-ssd"
 	LocalSSDGB = 375
 )
 
-// Local tells whether the stores of the node are on local SSDs.
+// Local reports whether the node's stores are on local SSDs.
 func (n Node) Local() bool { return n.DataDisk == LocalSSD }
 
-// Disk is a kind of disk. IOPS and throughput are provisioned ones, 0 is what the
-// type gives unasked.
+// Disk is a disk type with its provisioned IOPS and throughput. Zero selects the type's default.
 type Disk struct {
 	Type           string
 	IOPS           int64
