@@ -221,7 +221,7 @@ func (c *cloud) configure(name, value string) {
 func nightly(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("it runs without -short")
+		t.Skip("skipped with -short")
 	}
 }
 

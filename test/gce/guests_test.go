@@ -28,7 +28,7 @@ resource "holdfast_cluster" "this" {
 // walkthrough, through the engine's systemd control group.
 func TestGuests(t *testing.T) {
 	if os.Getenv(guestsVariable) == "" {
-		t.Skip("whole machines are started by make testvm only (" + guestsVariable + "=1)")
+		t.Skip("requires virtual machines: run make testvm (" + guestsVariable + "=1)")
 	}
 	c := newCloud(t, ofGuests)
 	c.tf.File(t, "slow_override.tf", slow)
@@ -63,7 +63,7 @@ func TestGuests(t *testing.T) {
 	out := c.tf.Must(t, 0, "show")
 	t.Log(out)
 	if strings.Count(out, `engine           = "running"`) != 3 || strings.Count(out, `agent            = "running"`) != 3 {
-		t.Error("it does not show what runs")
+		t.Error("terraform show does not list three running engines and agents")
 	}
 	c.tf.Must(t, 0, "destroy", "-auto-approve", "-input=false")
 	if left := c.left(); len(left) > 0 {

@@ -147,7 +147,7 @@ func (c *cloud) isOfImage(t *testing.T, content string) string {
 	t.Helper()
 	all := c.baked()
 	if len(all) != 1 {
-		t.Fatalf("images, and what they were baked on: %v", all)
+		t.Fatalf("images and build machines: got %v, want one image", all)
 	}
 	image := strings.TrimPrefix(all[0], "image ")
 	if got := c.sees(t, "a", "cat /etc/baked"); got != content {
@@ -155,7 +155,7 @@ func (c *cloud) isOfImage(t *testing.T, content string) string {
 	}
 	disk, err := c.disks.Get(t.Context(), &computepb.GetDiskRequest{Project: c.project, Zone: c.zones["a"], Disk: c.name + "-a"})
 	if err != nil || !strings.HasSuffix(disk.GetSourceImage(), "/"+image) {
-		t.Errorf("the boot disk is of %s, not %s: %v", disk.GetSourceImage(), image, err)
+		t.Errorf("the boot disk's image is %s, want %s: %v", disk.GetSourceImage(), image, err)
 	}
 	return image
 }

@@ -40,7 +40,7 @@ func TestLife(t *testing.T) {
 	c.tf.Apply(t)
 	c.tf.NothingDiffers(t)
 	if out := c.tf.Must(t, 0, "show"); strings.Count(out, `engine           = "running"`) != 3 || !strings.Contains(out, `location            = "gce:`+c.project+"/"+c.name+`"`) {
-		t.Errorf("it shows:\n%s", out)
+		t.Errorf("unexpected output of terraform show:\n%s", out)
 	}
 	disks := c.ids()
 	if len(disks) != 6 {
@@ -55,7 +55,7 @@ func TestLife(t *testing.T) {
 	l.NothingLost(t)
 	t.Run("import", func(t *testing.T) { c.testImport(t) })
 	if diff := cmp.Diff(disks, c.ids()); diff != "" {
-		t.Errorf("disks are others: %s", diff)
+		t.Errorf("disks were replaced: %s", diff)
 	}
 
 	if c.server != nil { // the bucket is emulated
@@ -90,7 +90,7 @@ func (c *cloud) testDrift(t *testing.T) {
 		out := c.plan()
 		for _, want := range tc.want {
 			if !strings.Contains(out, want) {
-				t.Errorf("the plan does not say %q:\n%s", want, out)
+				t.Errorf("the plan does not contain %q:\n%s", want, out)
 			}
 		}
 		c.tf.Apply(t)
@@ -182,7 +182,7 @@ func (c *cloud) killed(t *testing.T) {
 	}
 	apply.Kill()
 	if code, out := apply.Wait(t); code == 0 {
-		t.Fatalf("it ended by itself:\n%s", out)
+		t.Fatalf("the apply succeeded before it was killed:\n%s", out)
 	}
 	c.tf.Apply(t)
 	made := map[string]int{}
@@ -193,11 +193,11 @@ func (c *cloud) killed(t *testing.T) {
 	}
 	for name, times := range made {
 		if times != 1 {
-			t.Errorf("%s was made %d times", name, times)
+			t.Errorf("%s was created %d times", name, times)
 		}
 	}
 	if len(made) < 4 {
-		t.Errorf("made: %v", made)
+		t.Errorf("too few resources were created: %v", made)
 	}
 }
 

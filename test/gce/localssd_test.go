@@ -38,7 +38,7 @@ func TestLocalSSD(t *testing.T) {
 	c.configure("zones", fmt.Sprintf(`{ a = %q, b = %q, c = %q }`, c.zones["a"], c.zones["b"], c.zones["c"]))
 	c.tf.File(t, "local_override.tf", onLocalSSD)
 	if out := c.plan(); !strings.Contains(out, "The data of b is lost when its machine stops") {
-		t.Errorf("the plan does not say what a local SSD means:\n%s", out)
+		t.Errorf("the plan does not warn about local SSDs:\n%s", out)
 	}
 	c.tf.Apply(t)
 	c.tf.NothingDiffers(t)

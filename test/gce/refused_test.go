@@ -20,7 +20,7 @@ import (
 // the plan changes nothing.
 func TestPlanRefuses(t *testing.T) {
 	if os.Getenv(projectVariable) != "" {
-		t.Skip("an emulated project is made wrong for it")
+		t.Skip("requires an emulated project")
 	}
 	const token = "of-somebody-else"
 	for _, tc := range []struct {
@@ -38,13 +38,13 @@ func TestPlanRefuses(t *testing.T) {
 		{name: "project", vars: map[string]string{"project": "nobodys-own"}, words: []string{"nobodys-own", "does not exist"}},
 		{name: "zone", vars: map[string]string{"zones": `{ a = "us-east9-a" }`}, words: []string{"zone us-east9-a of node a", "gcloud compute zones list"}},
 		{name: "machine type", vars: map[string]string{"machine_type": "n2-standard-5"}, words: []string{"n2-standard-5", "us-east4-a", "Use another one, or another zone"}},
-		{name: "IOPS of a type that takes none", vars: map[string]string{"data": `{ type = "pd-ssd", size_gb = 100, iops = 3000 }`}, words: []string{"iops 3000", "pd-ssd", "use a Hyperdisk type"}},
+		{name: "IOPS on a type without provisioning", vars: map[string]string{"data": `{ type = "pd-ssd", size_gb = 100, iops = 3000 }`}, words: []string{"iops 3000", "pd-ssd", "use a Hyperdisk type"}},
 		{name: "IOPS", vars: map[string]string{"machine_type": "n4-standard-4", "data": `{ type = "hyperdisk-balanced", size_gb = 10, iops = 90000 }`}, words: []string{"90000", "hyperdisk-balanced of 10 GB supports 3000 to 5000 IOPS"}},
 		{name: "local SSD", vars: map[string]string{"data": `{ type = "local-ssd", size_gb = 375 }`}, words: []string{"a local SSD is blank after its machine was stopped"}},
 		{name: "local SSDs for two of three voters", before: func(c *cloud) {
 			c.tf.File(t, "local_override.tf", strings.Replace(onLocalSSD, `node == "b"`, `node != "a"`, 1))
 		}, words: []string{"b, c: 2 of 3 voters have their data on local SSDs", "at most 1 of 3 voters"}},
-		{name: "local SSD with a machine type that takes none", vars: map[string]string{"machine_type": "e2-standard-4"}, before: func(c *cloud) { c.tf.File(t, "local_override.tf", onLocalSSD) },
+		{name: "local SSD on an unsupported machine type", vars: map[string]string{"machine_type": "e2-standard-4"}, before: func(c *cloud) { c.tf.File(t, "local_override.tf", onLocalSSD) },
 			words: []string{"node b: machine type", "e2-standard-4", "it supports no local SSDs"}},
 		{name: "network of another project", project: emulator.Config{Host: "host-project"}, vars: map[string]string{"network": "projects/host-project/global/networks/shared"}, words: []string{"host-project", "Set the subnetwork of every node"}},
 		{name: "proxy command", before: func(c *cloud) { c.proxy("holdfast-no-such-proxy", "{host}") }, words: []string{"Invalid proxy command", "executable file not found"}},
@@ -76,14 +76,14 @@ func TestPlanRefuses(t *testing.T) {
 			}
 			for _, w := range tc.words {
 				if !strings.Contains(plain, w) {
-					t.Errorf("it does not say %q", w)
+					t.Errorf("the output does not contain %q", w)
 				}
 			}
 			if t.Failed() || testing.Verbose() {
 				t.Log(terraform.Tail(out, 40))
 			}
 			if strings.Contains(out, token) {
-				t.Error("the credentials are in what it says")
+				t.Error("the output contains the credentials")
 			}
 			if after := c.mutations(); after != before {
 				t.Errorf("%d calls that change something", after-before)

@@ -58,7 +58,7 @@ func TestSweep(t *testing.T) {
 	}
 	for name, want := range map[string]int{"acc-x": 0, "acc-y": 0, "acc-ounting": 4} {
 		if c.name = name; len(c.left()) != want {
-			t.Errorf("of %s there are %v", name, c.left())
+			t.Errorf("remaining resources of %s: %v", name, c.left())
 		}
 	}
 }

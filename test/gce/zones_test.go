@@ -43,7 +43,7 @@ func TestZones(t *testing.T) {
 		t.Helper()
 		for _, w := range words {
 			if !strings.Contains(terraform.Unwrap(plan), w) {
-				t.Errorf("the plan does not say %q:\n%s", w, plan)
+				t.Errorf("the plan does not contain %q:\n%s", w, plan)
 			}
 		}
 	}
@@ -54,7 +54,7 @@ func TestZones(t *testing.T) {
 	c.over("us-east4-a us-west2-b us-east9-a", "a b")
 	code, out := c.tf.Run(t, "plan", "-input=false")
 	if said(out, "zone us-east9-a", "gcloud compute zones list"); code != 1 {
-		t.Errorf("a zone that does not exist is planned with: %d", code)
+		t.Errorf("plan with an unknown zone: exit code %d, want 1", code)
 	}
 
 	c.over("us-east4-a us-west2-b us-central1-a", "a b c")
@@ -78,7 +78,7 @@ func TestZones(t *testing.T) {
 	c.tf.Must(t, 0, "state", "rm", "holdfast_cluster.this")
 	c.tf.Must(t, 0, "import", "-input=false", "holdfast_cluster.this", c.project+"/"+c.name)
 	if out := c.plan(); strings.Contains(out, "gce: ") || strings.Contains(out, oneZone) { // every node has a zone in the state
-		t.Errorf("leaving the zones out changes machines:\n%s", out)
+		t.Errorf("omitting the zones changes machines:\n%s", out)
 	}
 	c.tf.Apply(t)
 	c.tf.NothingDiffers(t)

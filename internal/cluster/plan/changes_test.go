@@ -53,17 +53,17 @@ func TestClients(t *testing.T) {
 	known := asKnown(four)
 	down("b")(known)
 	if p := Refusals(four, three, known); len(p) > 0 {
-		t.Errorf("it cannot be removed while a server is down: %v", p)
+		t.Errorf("removing a client while a server is down was refused: %v", p)
 	}
 	for _, d := range [][2]spec.Cluster{{three, four}, {four, three}} {
 		if all := Notices(d[0], d[1], asKnown(d[0]), clustertest.Specs(d[1])); len(all) > 0 {
-			t.Errorf("a plan warns: %v", all)
+			t.Errorf("unexpected warnings: %v", all)
 		}
 	}
 	server := clustertest.ThreeNodes()
 	server.Nodes["d"] = server.Nodes["a"]
 	if p := Refusals(four, server, asKnown(four)); len(p) != 1 || p[0].Field != "nodes.d.server" {
-		t.Errorf("it becomes a server: %v", p)
+		t.Errorf("turning a client into a server: got %v, want one refusal", p)
 	}
 }
 
@@ -75,7 +75,7 @@ func TestRefusals(t *testing.T) {
 	}
 	for name, tc := range map[string]change{
 		"nothing": {change: func(*spec.Cluster) {}},
-		"what changes in place": {change: func(d *spec.Cluster) {
+		"in-place changes": {change: func(d *spec.Cluster) {
 			d.Log.Level, d.FailoverMode, d.Binary = "debug", spec.SideDisk, "/opt/holdfast"
 			d.ServerRules.LeaveOnTerminate = true
 			d.Settings = map[string]string{spec.SettingMaxSync: "30s"}
@@ -90,13 +90,13 @@ func TestRefusals(t *testing.T) {
 		"more stores": {change: func(d *spec.Cluster) { d.Stores = append(d.Stores, d.Stores[0]) }, want: []string{`stores: stores: "1" → "2": stores cannot be added or removed yet`}},
 		"a renamed node": {change: func(d *spec.Cluster) { d.Nodes["d"] = d.Nodes["a"]; delete(d.Nodes, "a") },
 			want: []string{`nodes: a: d would be added in the same apply, and a node is identified by its name: a renamed node is a new node with empty disks`}},
-		"a node more":      {change: func(d *spec.Cluster) { d.Nodes["d"] = d.Nodes["a"] }},
-		"a node less":      {change: func(d *spec.Cluster) { delete(d.Nodes, "c") }},
-		"one that is gone": {change: func(d *spec.Cluster) { delete(d.Nodes, "c") }, now: down("c")},
-		"a node less, while another is down": {change: func(d *spec.Cluster) { delete(d.Nodes, "c") }, now: down("b"),
+		"add a node":                 {change: func(d *spec.Cluster) { d.Nodes["d"] = d.Nodes["a"] }},
+		"remove a node":              {change: func(d *spec.Cluster) { delete(d.Nodes, "c") }},
+		"remove a node that is down": {change: func(d *spec.Cluster) { delete(d.Nodes, "c") }, now: down("c")},
+		"remove a node while another is down": {change: func(d *spec.Cluster) { delete(d.Nodes, "c") }, now: down("b"),
 			want: []string{"nodes: c: the engine of b is not running, so no other server may stop"}},
-		"a client more, while a server is down": {change: withClient, now: down("b")},
-		"a server for a client":                 {change: func(d *spec.Cluster) { withClient(d); delete(d.Nodes, "c") }},
+		"add a client while a server is down": {change: withClient, now: down("b")},
+		"remove a server and add a client":    {change: func(d *spec.Cluster) { withClient(d); delete(d.Nodes, "c") }},
 		"a server becomes a client": {change: func(d *spec.Cluster) { d.Nodes["c"] = spec.Node{Client: true} },
 			want: []string{"nodes.c.server: nodes.c.server: true → false: it would lose its vote and its data, which the other servers must agree to first"}},
 		"a voter":     {change: func(d *spec.Cluster) { clustertest.SetNode(d, "b", func(n *spec.Node) { n.Voter = false }) }},
@@ -111,7 +111,7 @@ func TestRefusals(t *testing.T) {
 			now:    down("c"),
 			want:   []string{"raft_logstore.backend: the engine of c is not running, and the log of a, b, c would be converted: no other server may stop"},
 		},
-		"a server is down, and logs were to be converted before": {change: func(*spec.Cluster) {}, now: func(now map[string]Known) {
+		"a server is down while an earlier conversion is pending": {change: func(*spec.Cluster) {}, now: func(now map[string]Known) {
 			down("c")(now)
 			n := now["a"]
 			n.Backend = "boltdb"
@@ -129,7 +129,7 @@ func TestRefusals(t *testing.T) {
 			for _, p := range Refusals(old, want, now) {
 				got = append(got, p.Field+": "+p.Why)
 				if p.Next == "" {
-					t.Errorf("%s: nothing to do next", p.Field)
+					t.Errorf("%s: the refusal has no advice", p.Field)
 				}
 			}
 			if diff := cmp.Diff(tc.want, got); diff != "" {
@@ -158,7 +158,7 @@ func TestNotices(t *testing.T) {
 				"\n  node b: the store /n/b/data1 and its failover directory /n/b/side are both on device /dev/n/b/data1: a stall would affect both",
 			},
 		},
-		"no engine was ever there": {
+		"no engine has ever run": {
 			change: func(d *spec.Cluster) { d.FailoverMode = spec.SideDisk },
 			now: func(now map[string]Known) {
 				for name := range now {
@@ -166,11 +166,11 @@ func TestNotices(t *testing.T) {
 				}
 			},
 		},
-		"two nodes more": {change: func(d *spec.Cluster) { d.Nodes["d"], d.Nodes["e"] = d.Nodes["a"], d.Nodes["a"] },
+		"add two nodes": {change: func(d *spec.Cluster) { d.Nodes["d"], d.Nodes["e"] = d.Nodes["a"], d.Nodes["a"] },
 			want: []string{"d, e join the cluster, with their machines and disks:\n    1. they join without a vote, and copy the data\n    2. each votes once it has been caught up for 10 s\n5 voters survive the loss of 2; now it is 1."}},
-		"a vote less": {change: func(d *spec.Cluster) { clustertest.SetNode(d, "b", func(n *spec.Node) { n.Voter = false }) },
+		"demote a voter": {change: func(d *spec.Cluster) { clustertest.SetNode(d, "b", func(n *spec.Node) { n.Voter = false }) },
 			want: []string{"  b becomes a non-voter, and transfers leadership\n2 voters survive the loss of 0; now it is 1."}},
-		"a node less": {change: func(d *spec.Cluster) { delete(d.Nodes, "c") }, want: []string{"2 voters survive the loss of 0; now it is 1."}},
+		"remove a node": {change: func(d *spec.Cluster) { delete(d.Nodes, "c") }, want: []string{"2 voters survive the loss of 0; now it is 1."}},
 		"a log in the other backend": {now: func(now map[string]Known) {
 			setKnown(now, "a", func(k *Known) { k.Backend = "boltdb" })
 		}, want: []string{"  node a: its log is stored in boltdb, and this change copies it to wal\nOne server at a time"}},
@@ -212,7 +212,7 @@ func TestRefusalsOnMachines(t *testing.T) {
 		want   []string // each formatted as "Field: Why"
 	}{
 		"nothing": {change: func(*spec.Cluster) {}},
-		"what changes in place": {change: func(d *spec.Cluster) {
+		"in-place changes": {change: func(d *spec.Cluster) {
 			machine(d, "a", func(m *spec.Machine) { m.Address, m.ClusterAddress = "a.example.com", "10.0.0.1" })
 			machine(d, "b", func(m *spec.Machine) { m.User, m.Port, m.HostKeys = "root", 2222, []string{"SHA256:x"} })
 			d.SideDiskGB, d.Stores[0].SizeGB = 100, 5
@@ -264,20 +264,20 @@ func TestStrangers(t *testing.T) {
 		return some
 	}
 	if p := Strangers(d, known, all); p != nil {
-		t.Errorf("all are there: %v", p)
+		t.Errorf("all machines exist: %v", p)
 	}
 	p := Strangers(d, known, without("b", "c"))
 	if p == nil || !strings.Contains(p.Why, "node b: nothing at 10.0.0.2") || !strings.Contains(p.Why, "node c: nothing at 10.0.0.3") {
-		t.Errorf("two are blank: %v", p)
+		t.Errorf("two blank machines: %v", p)
 	}
 	if p := Strangers(d, known, nil); p != nil {
-		t.Errorf("none could be seen: %v", p)
+		t.Errorf("no machine was inspected: %v", p)
 	}
 	delete(known, "c")
 	if p := Strangers(d, known, without("c")); p != nil {
-		t.Errorf("c was never made: %v", p)
+		t.Errorf("c was never created: %v", p)
 	}
 	if p := Strangers(clustertest.ThreeNodes(), asKnown(clustertest.ThreeNodes()), without("a")); p != nil {
-		t.Errorf("on this machine the platform knows: %v", p)
+		t.Errorf("local platform: %v", p)
 	}
 }

@@ -32,7 +32,7 @@ func TestDescribe(t *testing.T) {
 	want := d
 	want.Location, want.Binary, want.Settings = spec.Location{}, "", nil
 
-	for name, silent := range map[string][]string{"all answer": nil, "one is silent": {"a"}, "one answers": {"a", "b", "d"}} {
+	for name, silent := range map[string][]string{"all respond": nil, "one is unreachable": {"a"}, "only one responds": {"a", "b", "d"}} {
 		t.Run(name, func(t *testing.T) {
 			nodes := observe.Nodes{}
 			for _, n := range d.Names() {

@@ -33,6 +33,6 @@ func TestDryRun(t *testing.T) {
 		t.Error(diff)
 	}
 	if got := DryRun(observe.Pending{"a": {}}, nil, nil); got != nil {
-		t.Errorf("of nothing: %v", got)
+		t.Errorf("nothing pending: got %v, want no warnings", got)
 	}
 }

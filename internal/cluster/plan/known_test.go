@@ -29,11 +29,11 @@ func TestBackendOnDisk(t *testing.T) {
 		st   agentapi.Status
 		want string
 	}{
-		"no log yet":                                  {agentapi.Status{Stores: agent("")}, ""},
-		"the agent's word":                            {agentapi.Status{Stores: agent("wal")}, "wal"},
-		"the agent's word is first":                   {agentapi.Status{Stores: agent("wal"), Engine: agentapi.Engine{Stores: engine("boltdb")}}, "wal"},
-		"the engine's where the agent could not look": {agentapi.Status{Stores: agent(""), Engine: agentapi.Engine{Stores: engine("boltdb")}}, "boltdb"},
-		"stores that differ":                          {agentapi.Status{Stores: agent("wal", "boltdb", "wal")}, "boltdb, wal"},
+		"no log yet":                 {agentapi.Status{Stores: agent("")}, ""},
+		"reported by the agent":      {agentapi.Status{Stores: agent("wal")}, "wal"},
+		"the agent takes precedence": {agentapi.Status{Stores: agent("wal"), Engine: agentapi.Engine{Stores: engine("boltdb")}}, "wal"},
+		"falls back to the engine":   {agentapi.Status{Stores: agent(""), Engine: agentapi.Engine{Stores: engine("boltdb")}}, "boltdb"},
+		"stores that differ":         {agentapi.Status{Stores: agent("wal", "boltdb", "wal")}, "boltdb, wal"},
 	} {
 		if got := BackendOnDisk(tc.st); got != tc.want {
 			t.Errorf("%s: %q, want %q", name, got, tc.want)

@@ -39,14 +39,14 @@ func TestAnotherDataDisk(t *testing.T) {
 		refused  string
 		notice   string // expected warning, if the plan is not refused
 	}{
-		"nothing":            {from: "c", to: "c"},
-		"to a local SSD":     {to: "c", notice: "The data of c moves to a local SSD, and its persistent disk is deleted"},
-		"back":               {from: "c", notice: "The data of c moves from its local SSD to a persistent disk"},
-		"two at once":        {nodes: "abcde", to: "de", refused: "the data disks of d, e would be replaced in one apply"},
-		"one for another":    {from: "b", to: "c", refused: "the data disks of b, c would be replaced in one apply"},
-		"another is down":    {to: "c", now: down("a"), refused: "the engine of a is not running"},
-		"it is down itself":  {to: "c", now: down("c"), notice: "The data of c moves to a local SSD"},
-		"nobody else has it": {nodes: "ab", from: "b", refused: "without b the other servers are not a majority"},
+		"nothing":                      {from: "c", to: "c"},
+		"to a local SSD":               {to: "c", notice: "The data of c moves to a local SSD, and its persistent disk is deleted"},
+		"back":                         {from: "c", notice: "The data of c moves from its local SSD to a persistent disk"},
+		"two in one apply":             {nodes: "abcde", to: "de", refused: "the data disks of d, e would be replaced in one apply"},
+		"one for another":              {from: "b", to: "c", refused: "the data disks of b, c would be replaced in one apply"},
+		"another is down":              {to: "c", now: down("a"), refused: "the engine of a is not running"},
+		"the node itself is down":      {to: "c", now: down("c"), notice: "The data of c moves to a local SSD"},
+		"no majority without the node": {nodes: "ab", from: "b", refused: "without b the other servers are not a majority"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if tc.nodes == "" {

@@ -30,15 +30,15 @@ func TestMayRepair(t *testing.T) {
 		nodes string // in the format of TestRestarts
 		why   string // empty if the repair is allowed
 	}{
-		"nothing is given up":   {want: func(*spec.Cluster) {}},
+		"no store is replaced":  {want: func(*spec.Cluster) {}},
 		"one that does not run": {want: gives("b"), nodes: "a leader\nb down\nc"},
 		"one that runs":         {want: gives("b"), why: "the engine of b is running"},
-		"two at once":           {want: gives("b", "c"), nodes: "a leader\nb down\nc down", why: "the stores of b, c would be replaced in one apply"},
+		"two in one apply":      {want: gives("b", "c"), nodes: "a leader\nb down\nc down", why: "the stores of b, c would be replaced in one apply"},
 		"another is down":       {want: gives("b"), nodes: "a leader\nb down\nc down", why: "node c: the engine is not running"},
-		"another is behind":     {want: gives("b"), nodes: "a leader applied=9000 commit=9000\nb down\nc applied=10", why: "node c: the server lags in partition default: it is 8990 entries behind"},
+		"another lags":          {want: gives("b"), nodes: "a leader applied=9000 commit=9000\nb down\nc applied=10", why: "node c: the server lags in partition default: it is 8990 entries behind"},
 		"one of two": {want: func(d *spec.Cluster) { gives("b")(d); delete(d.Nodes, "c") },
 			nodes: "a leader\nb down", why: "without b the other servers are not a majority"},
-		"one that has no vote, beside one": {want: func(d *spec.Cluster) {
+		"a non-voter with a single voter": {want: func(d *spec.Cluster) {
 			gives("b")(d)
 			clustertest.SetNode(d, "b", func(n *spec.Node) { n.Voter = false })
 			delete(d.Nodes, "c")
@@ -55,7 +55,7 @@ func TestMayRepair(t *testing.T) {
 			p := MayRepair(d, Repairs(d, seen), nodes)
 			switch {
 			case p == nil && tc.why != "":
-				t.Errorf("it is not refused: %s", tc.why)
+				t.Errorf("got no refusal, want %s", tc.why)
 			case p != nil && (tc.why == "" || !strings.Contains(p.Why, tc.why) || p.Next == ""):
 				t.Errorf("%+v, want %q", p, tc.why)
 			}
@@ -76,13 +76,13 @@ func TestRepairOnce(t *testing.T) {
 		t.Errorf("the steps are %v", got)
 	}
 	if all := RepairNotice(old, want, nodes); len(all) != 1 || !strings.Contains(all[0].Why, "its store old is discarded") {
-		t.Errorf("a plan says %v", all)
+		t.Errorf("unexpected warnings: %v", all)
 	}
 	nodes["b"].Status.Stores[0].ID = "new"
 	if got := steps(want); len(got) > 0 || len(Repairs(want, nodes)) > 0 || len(RepairNotice(want, want, nodes)) > 0 {
-		t.Errorf("it is done again: %v", got)
+		t.Errorf("the replacement is repeated: %v", got)
 	}
 	if all := RepairNotice(old, want, nodes); len(all) != 1 || all[0].What != "The store does not exist" {
-		t.Errorf("of a mistyped ID a plan says %v", all)
+		t.Errorf("warnings for a mistyped ID: %v", all)
 	}
 }

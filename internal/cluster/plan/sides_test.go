@@ -18,11 +18,11 @@ func TestSlowSides(t *testing.T) {
 		iops, mb float64
 		want     string
 	}{
-		"about as fast":  {"0s", 2500, 120, ""},
-		"fewer writes":   {"0s", 750, 140, "node b: the side disk sustains 750 writes and 140 MB" + data},
-		"fewer bytes":    {"0ms", 3000, 20, "node b: the side disk sustains 3000 writes and 20 MB" + data},
-		"for late ones":  {"5ms", 750, 20, ""},
-		"as it is built": {"auto", 750, 20, ""},
+		"about as fast":    {"0s", 2500, 120, ""},
+		"fewer writes":     {"0s", 750, 140, "node b: the side disk sustains 750 writes and 140 MB" + data},
+		"fewer bytes":      {"0ms", 3000, 20, "node b: the side disk sustains 3000 writes and 20 MB" + data},
+		"only late writes": {"5ms", 750, 20, ""},
+		"automatic hedge":  {"auto", 750, 20, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			want := spec.Cluster{Settings: map[string]string{spec.SettingHedge: tc.hedge}, Nodes: map[string]spec.Node{"a": {}, "b": {}}}

@@ -22,7 +22,7 @@ func TestUpgrade(t *testing.T) {
 		{"the same", agentapi.Agent{Version: "0.2.0", SHA256: sum}, sum, ""},
 		{"another", agentapi.Agent{Version: "0.2.0", SHA256: "x"}, sum, "program: 0.2.0 → another build (sha256 0123456789ab)"},
 		{"one of 0.1.0", agentapi.Agent{Version: "0.1.0"}, sum, "program: 0.1.0 → another build (sha256 0123456789ab)"},
-		{"nobody knows which it should be", agentapi.Agent{Version: "0.1.0"}, "", ""},
+		{"the wanted binary is unknown", agentapi.Agent{Version: "0.1.0"}, "", ""},
 	} {
 		got := Upgrade(agentapi.Status{Agent: tc.agent}, tc.sum)
 		if got != tc.want || IsUpgrade(got) != (tc.want != "") {

@@ -47,7 +47,7 @@ func TestOneZone(t *testing.T) {
 		t.Errorf("nothing changes: %v", p)
 	}
 	if zoneNotice(in("a", "b", "c"), in("a", "b", "c", "a", "a")) == nil {
-		t.Error("two more voters in one zone are not told")
+		t.Error("no warning about two more voters in one zone")
 	}
 }
 
@@ -78,6 +78,6 @@ func TestNowhere(t *testing.T) {
 	}
 	d.Cloud.Zones = nil
 	if got := ForNew(d.In(map[string]string{"a": "x", "b": "y"})).Lines()[1]; got != "node b: create, as a client" {
-		t.Errorf("whoever names every zone reads %q", got)
+		t.Errorf("with every zone configured: got %q", got)
 	}
 }

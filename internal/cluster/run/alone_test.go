@@ -49,7 +49,7 @@ func TestAlone(t *testing.T) {
 			t.Errorf("it waited for %v", took)
 		}
 		if len(said) != 1 || !strings.Contains(said[0], self().By) {
-			t.Errorf("it said %q", said)
+			t.Errorf("unexpected progress: %q", said)
 		}
 	})
 }
@@ -102,7 +102,7 @@ func TestInstead(t *testing.T) {
 			t.Errorf("it waited for %v", took)
 		}
 		if now := p.Agents["a"].Applying; now.ID != "" {
-			t.Errorf("after its end: %+v", now)
+			t.Errorf("lease after its release: %+v", now)
 		}
 	})
 }

@@ -29,12 +29,12 @@ func TestSettingsChange(t *testing.T) {
 		have, want map[string]string
 		change     []string
 	}{
-		"none and none":         {},
-		"as they are":           {have: map[string]string{"a": "1"}, want: map[string]string{"a": "1"}},
-		"a new one":             {want: map[string]string{"a": "1"}, change: []string{"a=1"}},
-		"another value":         {have: map[string]string{"a": "2"}, want: map[string]string{"a": "1"}, change: []string{"a=1"}},
-		"back to its default":   {have: map[string]string{"a": "1", "b": "1"}, want: map[string]string{"b": "1"}, change: []string{"a=default"}},
-		"an empty value is one": {have: map[string]string{}, want: map[string]string{"a": ""}, change: []string{"a="}},
+		"no settings":                  {},
+		"unchanged":                    {have: map[string]string{"a": "1"}, want: map[string]string{"a": "1"}},
+		"a new one":                    {want: map[string]string{"a": "1"}, change: []string{"a=1"}},
+		"another value":                {have: map[string]string{"a": "2"}, want: map[string]string{"a": "1"}, change: []string{"a=1"}},
+		"back to its default":          {have: map[string]string{"a": "1", "b": "1"}, want: map[string]string{"b": "1"}, change: []string{"a=default"}},
+		"an empty value counts as set": {have: map[string]string{}, want: map[string]string{"a": ""}, change: []string{"a="}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var got []string
@@ -69,15 +69,15 @@ func TestWaitEndsWithTheCause(t *testing.T) {
 			want: "node b: the engine does not stay up: exit status 1: cannot bind", engine: true, ssh: true, most: patienceSystemd,
 		},
 		"no agent": {want: "node b: the host agent does not respond"},
-		"an engine that ends each time": {
+		"an engine that keeps exiting": {
 			b:    &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineFailed, LastExit: "exit status 1: cannot bind"}},
 			want: "node b: the engine does not stay up: exit status 1: cannot bind", engine: true,
 		},
-		"an engine with much data that ends each time": {
+		"an engine with much data that keeps exiting": {
 			b:    &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineFailed, LastExit: "killed"}, Stores: []agentapi.StoreStatus{{ReadSeconds: 9}}},
 			want: "node b: the engine does not stay up: killed", engine: true,
 		},
-		"an engine with much data that has ended once": {
+		"an engine with much data that has exited once": {
 			b:    &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineStarting, LastExit: "killed", Restarts: 1}, Stores: []agentapi.StoreStatus{{ReadSeconds: 9}}},
 			want: "node b: the engine does not stay up: killed", engine: true, most: patience + 9*time.Second,
 		},
@@ -94,13 +94,13 @@ func TestWaitEndsWithTheCause(t *testing.T) {
 			b:    &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineNone}, Problems: []agentapi.Problem{{What: "the store cannot be made", Why: "no space", Next: "Make room."}}},
 			want: "node b: the store cannot be made: no space. Make room.", ssh: true,
 		},
-		"a machine with a problem, and an agent that goes on trying": {
+		"a machine with a problem, and an agent that keeps retrying": {
 			b: &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineNone}, Problems: []agentapi.Problem{
 				{What: "the store cannot be made", Why: "no space", Next: "Make room."},
 				{What: "the engine cannot be started", Why: "systemctl does not answer", Next: "The agent keeps retrying.", Passing: true}}},
 			want: "node b: the store cannot be made: no space. Make room.", ssh: true,
 		},
-		"a machine whose agent goes on trying": {
+		"a machine whose agent keeps retrying": {
 			b: &agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineNone}, Problems: []agentapi.Problem{
 				{What: "the engine cannot be started", Why: "systemctl does not answer", Next: "The agent keeps retrying.", Passing: true}}},
 			want: "node b: the engine cannot be started: systemctl does not answer. The agent keeps retrying.", ssh: true, most: patienceSystemd,
@@ -128,7 +128,7 @@ func TestWaitEndsWithTheCause(t *testing.T) {
 					t.Errorf("an engine's error: %t", ok)
 				}
 				if waited := time.Since(start); waited < most || waited > most+time.Second {
-					t.Errorf("it was waited for %v, patience is %v", waited, most)
+					t.Errorf("waited for %v, want %v", waited, most)
 				}
 			})
 		})
@@ -168,7 +168,7 @@ func TestWaitSeesWhoWasGivenUp(t *testing.T) {
 		cancel()
 		<-done
 		if _, ok := errors.AsType[*observe.EngineError](err); !ok {
-			t.Errorf("%v, want the engine's words", err)
+			t.Errorf("got %v, want an EngineError", err)
 		}
 	})
 }
@@ -182,7 +182,7 @@ func TestReach(t *testing.T) {
 		most   time.Duration
 	}{
 		"for a while":  {silent: patienceSSH / 2, most: patienceSSH/2 + everySSH},
-		"for good":     {silent: time.Hour, most: patienceSSH + everySSH},
+		"permanently":  {silent: time.Hour, most: patienceSSH + everySSH},
 		"it refuses":   {answer: &agentapi.Error{What: "no"}},
 		"it is broken": {answer: errors.New("broken")},
 	} {

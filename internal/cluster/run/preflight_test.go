@@ -19,15 +19,15 @@ func TestPlanOfTheHalfGone(t *testing.T) {
 		place *clustertest.Platform
 		own   bool
 	}{
-		"its own":   {place: &clustertest.Platform{Name: "orders", ID: "an id", There: true, Held: &platform.Hold{Unfinished: true}}, own: true},
-		"half gone": {place: &clustertest.Platform{Name: "orders", ID: "an id"}},
-		"free":      {place: &clustertest.Platform{}},
+		"its own":             {place: &clustertest.Platform{Name: "orders", ID: "an id", There: true, Held: &platform.Hold{Unfinished: true}}, own: true},
+		"partially destroyed": {place: &clustertest.Platform{Name: "orders", ID: "an id"}},
+		"free":                {place: &clustertest.Platform{}},
 	} {
 		if found := run.Preflight(t.Context(), tc.place, d, "/holdfast"); found.Refused != nil {
 			t.Errorf("%s: %v", name, found.Refused)
 		}
 		if id := tc.place.Asked.ID; id == "" || (id == "an id") != tc.own {
-			t.Errorf("%s: it is asked for %q", name, id)
+			t.Errorf("%s: the preflight used the ID %q", name, id)
 		}
 	}
 }

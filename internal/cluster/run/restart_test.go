@@ -212,11 +212,11 @@ func TestLongRestarts(t *testing.T) {
 		done       int
 		took       time.Duration // in whole minutes
 	}{
-		"much data":          {back: 10 * time.Minute, data: 20 * time.Minute, done: 4, took: 40 * time.Minute},
-		"much to convert":    {back: 9 * time.Minute, data: 5 * time.Minute, convert: "wal", done: 4, took: 36 * time.Minute},
-		"no data":            {back: 10 * time.Minute, done: 1, took: time.Minute},
-		"it reads for ever":  {back: time.Hour, data: 20 * time.Minute, done: 1, took: 21 * time.Minute},
-		"it ends soon after": {back: time.Second, data: 20 * time.Minute, never: "d", done: 1, took: 2 * time.Minute},
+		"much data":                    {back: 10 * time.Minute, data: 20 * time.Minute, done: 4, took: 40 * time.Minute},
+		"much to convert":              {back: 9 * time.Minute, data: 5 * time.Minute, convert: "wal", done: 4, took: 36 * time.Minute},
+		"no data":                      {back: 10 * time.Minute, done: 1, took: time.Minute},
+		"it reads for ever":            {back: time.Hour, data: 20 * time.Minute, done: 1, took: 21 * time.Minute},
+		"it exits soon after starting": {back: time.Second, data: 20 * time.Minute, never: "d", done: 1, took: 2 * time.Minute},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := cluster(t)
@@ -231,7 +231,7 @@ func TestLongRestarts(t *testing.T) {
 				t.Errorf("%s: restarted %v in %v: %v", name, s.done, took, err)
 			}
 			if slices.Contains(said, "node d: the engine is starting") != (tc.took > 2*time.Minute) {
-				t.Errorf("%s: said %q", name, said)
+				t.Errorf("%s: unexpected progress: %q", name, said)
 			}
 		})
 	}
@@ -266,9 +266,9 @@ func TestConversions(t *testing.T) {
 		why    string
 		took   time.Duration // at least
 	}{
-		"all of them":   {done: []string{"b", "c", "a"}},
-		"with a report": {change: func(s *simulated) { s.verify = time.Minute }, done: []string{"b", "c", "a"}, took: 3 * time.Minute},
-		"no room": {change: func(s *simulated) { s.noRoom = true }, done: []string{"b"},
+		"all of them":       {done: []string{"b", "c", "a"}},
+		"with verification": {change: func(s *simulated) { s.verify = time.Minute }, done: []string{"b", "c", "a"}, took: 3 * time.Minute},
+		"no disk space": {change: func(s *simulated) { s.noRoom = true }, done: []string{"b"},
 			why: "the health check after this step failed: the log of b is still stored in boltdb: there is no room"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -295,7 +295,7 @@ func TestConversions(t *testing.T) {
 					t.Errorf("it took %v", took)
 				}
 				if last := tc.done[len(tc.done)-1]; said != "node "+last+": convert its log from boltdb to wal (a restart of the engine)" {
-					t.Errorf("said %q", said)
+					t.Errorf("unexpected progress: %q", said)
 				}
 			})
 		})

@@ -38,7 +38,7 @@ func TestRestsFirst(t *testing.T) {
 		}
 		for name, a := range p.Agents {
 			if a.AskedForPKI > 0 {
-				t.Errorf("node %s was asked for certificates", name)
+				t.Errorf("node %s got a request for its certificates", name)
 			}
 		}
 		b.Set(func(s *agentapi.Status) { s.Converging = nil })
@@ -63,10 +63,10 @@ func TestAdopted(t *testing.T) {
 		change func(*spec.Cluster)
 		want   []string // fields of the expected refusals
 	}{
-		"nothing":        {change: func(*spec.Cluster) {}},
-		"one is silent":  {silent: []string{"b"}, change: func(*spec.Cluster) {}},
-		"all are silent": {silent: []string{"a", "b", "c"}, change: func(d *spec.Cluster) { delete(d.Nodes, "c") }}, // checked again later
-		"what may change": {change: func(d *spec.Cluster) {
+		"nothing":             {change: func(*spec.Cluster) {}},
+		"one is unreachable":  {silent: []string{"b"}, change: func(*spec.Cluster) {}},
+		"all are unreachable": {silent: []string{"a", "b", "c"}, change: func(d *spec.Cluster) { delete(d.Nodes, "c") }}, // checked again later
+		"allowed changes": {change: func(d *spec.Cluster) {
 			d.Location.Machines["a"] = spec.Machine{User: "root", Address: "a.example.com", ClusterAddress: "127.0.9.1"}
 			d.SideDiskGB, d.FailoverMode = 100, spec.SideDisk
 		}},
@@ -124,10 +124,10 @@ func TestNewPlaceOfAnother(t *testing.T) {
 		id    string // "" for a new one
 		what  string
 	}{
-		"a free place": {place: &clustertest.Platform{}},
-		"its own":      {place: &clustertest.Platform{Name: "orders", ID: "an id", There: true}, id: "an id"},
-		"another's":    {place: &clustertest.Platform{Name: "carts", ID: "an id", There: true}, what: "The location belongs to another cluster"},
-		"half gone":    {place: &clustertest.Platform{Name: "orders", ID: "an id"}},
+		"a free location":     {place: &clustertest.Platform{}},
+		"its own":             {place: &clustertest.Platform{Name: "orders", ID: "an id", There: true}, id: "an id"},
+		"another's":           {place: &clustertest.Platform{Name: "carts", ID: "an id", There: true}, what: "The location belongs to another cluster"},
+		"partially destroyed": {place: &clustertest.Platform{Name: "orders", ID: "an id"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			id, adopted, p := NewID(t.Context(), tc.place, d)

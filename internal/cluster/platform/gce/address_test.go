@@ -26,7 +26,7 @@ func TestAddressIsKept(t *testing.T) {
 	remove()
 	gone := c.neighbour("us-east4-a")
 	if after := c.ensure(c.open(), testCluster("a")); after["a"].Address != before["a"].Address {
-		t.Errorf("it was %s and is %s", before["a"].Address, after["a"].Address)
+		t.Errorf("the address changed from %s to %s", before["a"].Address, after["a"].Address)
 	}
 	gone()
 	if err := c.open().Remove(t.Context(), testID, "a", nil); err != nil || len(c.project().reserved) > 0 {

@@ -98,28 +98,28 @@ func TestBake(t *testing.T) {
 		t.Errorf("logged in to %+v", at)
 	}
 	if at.MoreHostKeys == nil {
-		t.Error("a machine that tells its keys one by one is not asked again")
+		t.Error("MoreHostKeys is nil, so keys that are published later would be missed")
 	}
 	if first.Name != testRecipe.Image() || first.Recipe != "base" || first.Family != "base" || first.Binary != "b1a2" || first.SizeGB != 10 ||
 		!strings.HasPrefix(first.Source, "projects/debian-cloud/global/images/debian-12-") {
-		t.Errorf("made: %+v", first)
+		t.Errorf("unexpected image: %+v", first)
 	}
 	if left := c.project().summary(); len(left) > 0 {
 		t.Errorf("left: %v", left)
 	}
 	for _, part := range []string{"creating machine holdfast-bake-base-h", "waiting for machine", "stopping machine", "creating image base-", "delete machine holdfast-bake-base-h"} {
 		if !slices.ContainsFunc(said, func(line string) bool { return strings.HasPrefix(line, part) }) {
-			t.Errorf("nothing said of %q: %q", part, said)
+			t.Errorf("no progress line starts with %q: %q", part, said)
 		}
 	}
 
 	b.bake = func(context.Context, ssh.Node, ssh.Access, ssh.Baking, func(string)) (string, error) {
-		t.Error("it was baked again")
+		t.Error("the image was rebuilt")
 		return "", nil
 	}
 	second, err := b.Bake(t.Context(), testRecipe, with, func(string) {})
 	if err != nil || second.Hold == first.Hold {
-		t.Fatalf("taken over: %+v, %v", second, err)
+		t.Fatalf("adoption: got %+v, %v, want a new owner ID", second, err)
 	}
 	for _, tc := range []struct {
 		hold string
@@ -189,7 +189,7 @@ func TestBakePreflight(t *testing.T) {
 		change func(*Recipe, *Oven)
 		want   []string
 	}{
-		"nothing is right": {func(r *Recipe, o *Oven) {
+		"every field is invalid": {func(r *Recipe, o *Oven) {
 			*r = Recipe{Name: "Base", Source: "debian", Family: "-", Labels: map[string]string{"holdfast-x": "", "A": "b"}}
 			*o = Oven{Network: "default", Tags: []string{"A"}}
 		}, []string{`name "Base"`, `source image "debian"`, `family "-"`, "holdfast-x", "A=b", "zone", "machine type", "user", `tag "A"`}},
@@ -213,7 +213,7 @@ func TestBakePreflight(t *testing.T) {
 			err := b.Preflight(t.Context(), r, o)
 			for _, want := range tc.want {
 				if err == nil || !strings.Contains(err.Error(), want) {
-					t.Errorf("does not say %q: %v", want, err)
+					t.Errorf("the error does not contain %q: %v", want, err)
 				}
 			}
 		})

@@ -42,7 +42,7 @@ func TestAnotherSeries(t *testing.T) {
 		asked = append(asked, s.Node)
 		for node, m := range c.machines() {
 			if !strings.Contains(m, " RUNNING ") {
-				t.Errorf("%s goes while node %s is %s", s.Node, node, m)
+				t.Errorf("%s is replaced while node %s is %s", s.Node, node, m)
 			}
 		}
 		return nil
@@ -71,7 +71,7 @@ func TestRefusedChange(t *testing.T) {
 		want   error
 	}{
 		{"the type", larger, emulator.Fault{Method: "compute.instances.setMachineType", HTTP: no}, ErrInvalid},
-		{"the start, as the zone has none of the type", larger,
+		{"the start, for lack of capacity", larger,
 			emulator.Fault{Method: "compute.instances.start", Call: 1, Operation: emulator.ZoneExhausted(testProject, "us-east4-a", "c3-standard-8", nil)}, ErrExhausted},
 		{"the new machine", other, emulator.Fault{Method: "compute.instances.insert", Call: 1, HTTP: no}, ErrInvalid},
 	} {
@@ -119,10 +119,10 @@ func TestImpossibleChange(t *testing.T) {
 		want   error
 	}{
 		{"a type that the zone does not have", func(cfg *Config) { cfg.MachineType = "c3-standard-5" }, errMachineType},
-		{"a series that does not take the disks", func(cfg *Config) { cfg.MachineType = "c4-standard-4" }, errNotTaken},
-		{"an image that is not there", func(cfg *Config) { cfg.Image = "projects/debian-cloud/global/images/family/debian-99" }, ErrNotFound},
-		{"another processor", func(cfg *Config) { cfg.Image = "projects/debian-cloud/global/images/family/debian-13-arm64" }, errArch},
-		{"more processors than the quota has", func(cfg *Config) { cfg.MachineType = "c3-standard-88" }, ErrQuota},
+		{"a series that does not support the disks", func(cfg *Config) { cfg.MachineType = "c4-standard-4" }, errNotTaken},
+		{"a missing image", func(cfg *Config) { cfg.Image = "projects/debian-cloud/global/images/family/debian-99" }, ErrNotFound},
+		{"another CPU architecture", func(cfg *Config) { cfg.Image = "projects/debian-cloud/global/images/family/debian-13-arm64" }, errArch},
+		{"more vCPUs than the quota allows", func(cfg *Config) { cfg.MachineType = "c3-standard-88" }, ErrQuota},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCloud(t, emulator.Config{})

@@ -311,7 +311,7 @@ func TestRefreshIsQuick(t *testing.T) {
 		t.Errorf("%d calls", calls)
 	}
 	if !overlapped.Load() {
-		t.Error("the machines were asked for their host keys one after the other")
+		t.Error("the host keys were requested sequentially")
 	}
 }
 
@@ -345,13 +345,13 @@ func TestPreflight(t *testing.T) {
 		{name: "limits", cluster: func(c *platform.Cluster) { c.SideDisk.SizeBytes = 20 * gib }, want: []error{errSideSmall}},
 		{name: "IOPS", change: func(c *Config) { c.Stores = []DiskKind{{Type: "pd-ssd", IOPS: 3000}} }, want: []error{errUnasked}},
 		{name: "disks of another series", change: func(c *Config) { c.MachineType = "c4-standard-4" }, want: []error{errNotTaken}, says: []string{"pd-ssd on a c4-standard-4", "hyperdisk-balanced, hyperdisk-extreme"}},
-		{name: "too few processors for the disk", change: func(c *Config) { c.Stores = []DiskKind{{Type: "hyperdisk-extreme"}} }, want: []error{errFewCPUs}, says: []string{"88 vCPUs or more"}},
-		{name: "more disks than the machine takes", change: func(c *Config) { c.MachineType, c.SideDisk = "c4d-standard-2", DiskKind{Type: "hyperdisk-balanced"} },
+		{name: "too few vCPUs for the disk", change: func(c *Config) { c.Stores = []DiskKind{{Type: "hyperdisk-extreme"}} }, want: []error{errFewCPUs}, says: []string{"88 vCPUs or more"}},
+		{name: "more disks than the machine supports", change: func(c *Config) { c.MachineType, c.SideDisk = "c4d-standard-2", DiskKind{Type: "hyperdisk-balanced"} },
 			cluster: func(c *platform.Cluster) { c.Stores = slices.Repeat(c.Stores, 3) }, want: []error{errManyDisks}, says: []string{"4, but 5 are needed"}},
 		{name: "network card", change: func(c *Config) { c.Image = "projects/old/global/images/old" }, want: []error{errNIC},
 			project: emulator.Config{Images: []emulator.PublicImage{{Project: "old", Name: "old", SizeGB: 10, UEFI: true, WithoutGVNIC: true}}}},
 		{name: "boot disk of the series", change: func(c *Config) { c.MachineType, c.SideDisk = "c4-standard-4", DiskKind{Type: "hyperdisk-balanced"} }},
-		{name: "all at once", change: func(c *Config) {
+		{name: "several problems", change: func(c *Config) {
 			c.Nodes["a"] = Node{Zone: "us-east9-a"}
 			c.Nodes["b"] = Node{Zone: "us-central1-a", MachineType: "n9-standard-4"}
 			c.SideDisk = DiskKind{Type: "pd-balanced", IOPS: 5}
@@ -384,7 +384,7 @@ func TestPreflight(t *testing.T) {
 			}
 			for _, says := range tc.says {
 				if !strings.Contains(err.Error(), says) {
-					t.Errorf("%v, want it to say %q", err, says)
+					t.Errorf("%v, want it to contain %q", err, says)
 				}
 			}
 			for _, call := range c.Calls() {
@@ -438,10 +438,10 @@ func TestReachedBySSH(t *testing.T) {
 	c.Guest(c.project().instances[0].zone, "orders-a").SetAttribute("hostkeys", later, rsa)
 	want := []string{hostKeyType + " " + hostKey, later + " " + rsa}
 	if keys, err := n.MoreHostKeys(t.Context()); err != nil || !slices.Equal(slices.Sorted(slices.Values(keys)), want) {
-		t.Errorf("told later: %q, %v", keys, err)
+		t.Errorf("keys published later: %q, %v", keys, err)
 	}
 	if err := p.look(t.Context()); err != nil || !slices.Equal(slices.Sorted(slices.Values(got.Nodes["a"].HostKeys)), want) {
-		t.Errorf("known later: %q, %v", got.Nodes["a"].HostKeys, err)
+		t.Errorf("cached keys: %q, %v", got.Nodes["a"].HostKeys, err)
 	}
 	// Concurrent requests for a node without a machine share one lookup.
 	before := len(c.Calls())
@@ -492,7 +492,7 @@ func TestFind(t *testing.T) {
 	}
 	c.settled(p, f.Cluster)
 	if _, err := at.Ensure(t.Context(), f.Cluster, nil); !errors.Is(err, errUnsaid) {
-		t.Errorf("made of what was not said: %v", err)
+		t.Errorf("Ensure without a machine configuration: %v", err)
 	}
 }
 

@@ -26,7 +26,7 @@ func TestHold(t *testing.T) {
 	}
 	c.ensure(p, cl)
 	if h := hold(); h != nil {
-		t.Errorf("of the first release: %v", h)
+		t.Errorf("cluster created without ownership: got %v, want nil", h)
 	}
 	for _, want := range []platform.Hold{{Word: "w", Protected: true, Unfinished: true, Revision: 1}, {Word: "w2", Revision: 2}} {
 		if err := p.SetHold(t.Context(), cl.ID, want); err != nil {
@@ -46,6 +46,6 @@ func TestHold(t *testing.T) {
 	cl.Hold = &platform.Hold{Word: "w3", Unfinished: true, Revision: 1}
 	c.ensure(p, cl)
 	if d := cmp.Diff(cl.Hold, hold()); d != "" {
-		t.Errorf("of a new one (-want +got): %s", d)
+		t.Errorf("new cluster (-want +got): %s", d)
 	}
 }

@@ -47,7 +47,7 @@ func TestLife(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := len(c.project().disks); n != 0 {
-		t.Fatalf("the preflight made %d disks", n)
+		t.Fatalf("the preflight created %d disks", n)
 	}
 	before := len(c.Calls())
 	got := c.ensure(p, testCluster())
@@ -59,7 +59,7 @@ func TestLife(t *testing.T) {
 		t.Error(diff)
 	}
 	if m := asked.Nodes[0]; m.Stores[0].Match.ByID != "google-data-1" || m.SideDisk.Match.ByID != "google-side" {
-		t.Errorf("the machines were told of disks %+v", m)
+		t.Errorf("unexpected devices: %+v", m)
 	}
 	// Each node needs two disks, an instance and a label, each with a request and a wait, and a read of the host keys.
 	// That read may come too early and be repeated.
@@ -83,7 +83,7 @@ func TestLife(t *testing.T) {
 	}
 	t.Logf("calls: %d in all, %v, %d shared", len(calls), perNode, shared)
 	if shared > 22 { // two of them search the empty project by name
-		t.Errorf("%d calls beside those for nodes", shared)
+		t.Errorf("%d calls in addition to those for nodes", shared)
 	}
 	c.settled(p, testCluster())
 

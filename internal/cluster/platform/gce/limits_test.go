@@ -172,7 +172,7 @@ func TestNames(t *testing.T) {
 		instanceName("orders", long):      "orders-a-name-that-is-much-longer-than-there-df19f36d",
 	} {
 		if name != want {
-			t.Errorf("%s, want %s: clusters that exist are not found by another name", name, want)
+			t.Errorf("got %s, want %s: existing clusters would no longer be found", name, want)
 		}
 	}
 }

@@ -27,15 +27,15 @@ func TestSpread(t *testing.T) {
 		{"three voters over three zones", "x y z", "a b c", "a@x b@y c@z"},
 		{"five over three", "x y z", "a b c d e", "a@x b@y c@z d@x e@y"},
 		{"three over two", "x y", "a b c", "a@x b@y c@x"},
-		{"names in order, however they are given", "x y z", "c a b", "a@x b@y c@z"},
+		{"sorted by name regardless of input order", "x y z", "c a b", "a@x b@y c@z"},
 		{"a new one goes where no voter is", "x y z", "a@x b@z c", "c@y"},
-		{"the list in another order moves nobody", "z y x", "a@x b@y c@z d", "d@z"},
+		{"reordering the zones moves no node", "z y x", "a@x b@y c@z d", "d@z"},
 		{"two new ones do not get the same zone", "x y z", "a@x b c", "b@y c@z"},
-		{"voters come first, whatever they are called", "x y z", "(a) b c d", "b@x c@y d@z a@x"},
-		{"among as many voters, where fewer nodes are", "x y", "a@x b@y (c@x) d", "d@y"},
-		{"who does not vote keeps no voter out", "x y", "(a@x) (b@x) c@y d", "d@x"},
-		{"who is in another zone counts there", "x y", "a@w b@w c", "c@x"},
-		{"nobody is to be placed", "", "a@x", ""},
+		{"voters come first regardless of name", "x y z", "(a) b c d", "b@x c@y d@z a@x"},
+		{"a tie goes to the zone with fewer nodes", "x y", "a@x b@y (c@x) d", "d@y"},
+		{"non-voters do not displace a voter", "x y", "(a@x) (b@x) c@y d", "d@x"},
+		{"nodes in an unlisted zone do not count", "x y", "a@w b@w c", "c@x"},
+		{"no node to place", "", "a@x", ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var seats []seat

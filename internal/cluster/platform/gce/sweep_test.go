@@ -35,7 +35,7 @@ var faults = []fault{
 	{name: "429", fault: emulator.Fault{HTTP: emulator.RateLimited()}, borne: true},
 	{name: "503", fault: emulator.Fault{HTTP: emulator.BackendError(503)}, borne: true},
 	{name: "failed operation", fault: emulator.Fault{Operation: emulator.OperationQuotaExceeded("CPUS", "us-east4", 8)}},
-	{name: "lost answer", fault: emulator.Fault{Lost: true}, borne: true},
+	{name: "lost response", fault: emulator.Fault{Lost: true}, borne: true},
 	{name: "lost request", fault: emulator.Fault{Reset: true}, borne: true},
 	{name: "killed after", fault: emulator.Fault{}, kill: true},
 	{name: "killed before", fault: emulator.Fault{Reset: true}, kill: true},
@@ -252,10 +252,10 @@ func (s scenario) fault(t *testing.T, place emulator.Fault, f fault) {
 		t.Errorf("%s: %v", what, err)
 	}
 	if e, ok := errors.AsType[*problem.Cause](err); err != nil && !f.kill && (!ok || e.Next == "") {
-		t.Errorf("%s: %v: it says not what to do", what, err)
+		t.Errorf("%s: %v: the error has no advice", what, err)
 	}
 	if err == nil && injected.Fired() == 0 && s.name != "destroy" && place.Call == 1 {
-		t.Errorf("%s: did not happen", what)
+		t.Errorf("%s: the fault did not fire", what)
 	}
 	if err != nil || place.Method == "compute.addresses.insert" { // some errors of this call do not fail the run
 		p := c.open(s.changes()...)

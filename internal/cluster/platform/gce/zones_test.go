@@ -55,14 +55,14 @@ func TestOwnZoneOut(t *testing.T) {
 		t.Errorf("%v; %s", err, diff)
 	}
 	if _, err := p.Find(t.Context()); !errors.Is(err, errUnseen) {
-		t.Errorf("a part of it is imported: %v", err)
+		t.Errorf("import of a partly visible cluster: %v", err)
 	}
 	if _, err := p.Ensure(t.Context(), testCluster(), nil); !errors.Is(err, errUnseen) || !strings.Contains(c.machines()["b"], "RUNNING") {
 		t.Errorf("%v; machines %v", err, c.machines())
 	}
 	elsewhere := c.open(func(cfg *Config) { cfg.Nodes["a"] = Node{Zone: "us-east4-b"} })
 	if _, err := elsewhere.Ensure(t.Context(), testCluster(), nil); !errors.Is(err, errUnseen) {
-		t.Errorf("a node that may be there is made in another zone: %v", err)
+		t.Errorf("moving a hidden node to another zone: %v", err)
 	}
 	for what, remove := range map[string]func() error{
 		"the cluster": func() error { return p.Destroy(t.Context(), testID, nil) },
