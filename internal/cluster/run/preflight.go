@@ -87,7 +87,7 @@ func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, bina
 		asked := want.Platform(id, binary, nil)
 		err = p.Preflight(looking, asked)
 		if len(want.Unplaced()) > 0 {
-			zones, _ := platform.PlacesOf(looking, p, asked) // plan.Nowhere below reports undetermined zones
+			zones, _ := platform.PlacesOf(looking, p, asked) // undetermined zones are reported below
 			all.Want = want.In(zones)
 		}
 		cancel()
