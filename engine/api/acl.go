@@ -13,8 +13,8 @@ import (
 	"strings"
 )
 
-// BootstrapACLs makes the first token, which may everything, and returns it with its secret. secret is a UUID that it shall have, empty for a
-// new one. A cluster does that once.
+// BootstrapACLs creates the initial management token and returns it with its secret. secret is the UUID to use, or
+// empty to generate one. A cluster can be bootstrapped only once.
 func (c *Client) BootstrapACLs(ctx context.Context, secret string) (ACLToken, error) {
 	body := struct{ BootstrapSecret string }{secret}
 	return putACL[ACLToken](ctx, c, "/v1/acl/bootstrap", body)
@@ -25,17 +25,17 @@ func (c *Client) ACLTokens(ctx context.Context) ([]ACLToken, error) {
 	return getACL[[]ACLToken](ctx, c, "tokens", nil)
 }
 
-// ACLToken reads the token of an accessor, without its secret.
+// ACLToken reads a token by its accessor ID, without its secret.
 func (c *Client) ACLToken(ctx context.Context, accessor string) (ACLToken, error) {
 	return oneACL[ACLToken](ctx, c, "token/", accessor)
 }
 
-// OwnACLToken reads the token that the client's requests have.
+// OwnACLToken reads the token that the client sends with its requests.
 func (c *Client) OwnACLToken(ctx context.Context) (ACLToken, error) {
 	return getACL[ACLToken](ctx, c, "token/self", nil)
 }
 
-// ACLTokenBySecret reads the token that has a secret. It returns ErrNoACL if no token has it.
+// ACLTokenBySecret reads a token by its secret. It returns ErrNoACL if no token has that secret.
 func (c *Client) ACLTokenBySecret(ctx context.Context, secret string) (t ACLToken, err error) {
 	if secret == "" {
 		return t, errors.New("api: the secret is empty")
@@ -50,23 +50,23 @@ func (c *Client) ACLTokenBySecret(ctx context.Context, secret string) (t ACLToke
 	return t, err
 }
 
-// CreateACLToken makes a token and returns it with its secret.
+// CreateACLToken creates a token and returns it with its secret.
 func (c *Client) CreateACLToken(ctx context.Context, t ACLToken) (ACLToken, error) {
 	return putACL[ACLToken](ctx, c, "/v1/acl/token", t)
 }
 
-// UpdateACLToken changes the token of t's accessor. Its secret stays.
+// UpdateACLToken updates the token identified by t.AccessorID. The secret does not change.
 func (c *Client) UpdateACLToken(ctx context.Context, t ACLToken) (ACLToken, error) {
 	return putACL[ACLToken](ctx, c, "/v1/acl/token/"+t.AccessorID, t)
 }
 
-// CloneACLToken makes another token with the rights of an accessor's, and returns it with its secret. With an empty
-// description it has that of the first.
+// CloneACLToken creates a token with the same permissions as an existing one, and returns it with its secret. If
+// description is empty, the original's description is used.
 func (c *Client) CloneACLToken(ctx context.Context, accessor, description string) (ACLToken, error) {
 	return putACL[ACLToken](ctx, c, "/v1/acl/token/"+accessor+"/clone", map[string]string{"Description": description})
 }
 
-// DeleteACLToken deletes the token of an accessor; one that is not there is no error.
+// DeleteACLToken deletes a token by its accessor ID. A missing token is not an error.
 func (c *Client) DeleteACLToken(ctx context.Context, accessor string) error {
 	return c.deleteACL(ctx, "token/", accessor)
 }
@@ -76,22 +76,22 @@ func (c *Client) ACLPolicies(ctx context.Context) ([]ACLPolicy, error) {
 	return getACL[[]ACLPolicy](ctx, c, "policies", nil)
 }
 
-// ACLPolicy reads the policy of an ID.
+// ACLPolicy reads a policy by its ID.
 func (c *Client) ACLPolicy(ctx context.Context, id string) (ACLPolicy, error) {
 	return oneACL[ACLPolicy](ctx, c, "policy/", id)
 }
 
-// ACLPolicyByName reads the policy of a name.
+// ACLPolicyByName reads a policy by its name.
 func (c *Client) ACLPolicyByName(ctx context.Context, name string) (ACLPolicy, error) {
 	return oneACL[ACLPolicy](ctx, c, "policy/name/", name)
 }
 
-// SetACLPolicy changes the policy of p's ID, or makes one where that is empty.
+// SetACLPolicy updates the policy identified by p.ID, or creates one if p.ID is empty.
 func (c *Client) SetACLPolicy(ctx context.Context, p ACLPolicy) (ACLPolicy, error) {
 	return putACL[ACLPolicy](ctx, c, withID("/v1/acl/policy", p.ID), p)
 }
 
-// DeleteACLPolicy deletes the policy of an ID; one that is not there is no error.
+// DeleteACLPolicy deletes a policy by its ID. A missing policy is not an error.
 func (c *Client) DeleteACLPolicy(ctx context.Context, id string) error {
 	return c.deleteACL(ctx, "policy/", id)
 }
@@ -101,22 +101,22 @@ func (c *Client) ACLRoles(ctx context.Context) ([]ACLRole, error) {
 	return getACL[[]ACLRole](ctx, c, "roles", nil)
 }
 
-// ACLRole reads the role of an ID.
+// ACLRole reads a role by its ID.
 func (c *Client) ACLRole(ctx context.Context, id string) (ACLRole, error) {
 	return oneACL[ACLRole](ctx, c, "role/", id)
 }
 
-// ACLRoleByName reads the role of a name.
+// ACLRoleByName reads a role by its name.
 func (c *Client) ACLRoleByName(ctx context.Context, name string) (ACLRole, error) {
 	return oneACL[ACLRole](ctx, c, "role/name/", name)
 }
 
-// SetACLRole changes the role of r's ID, or makes one where that is empty.
+// SetACLRole updates the role identified by r.ID, or creates one if r.ID is empty.
 func (c *Client) SetACLRole(ctx context.Context, r ACLRole) (ACLRole, error) {
 	return putACL[ACLRole](ctx, c, withID("/v1/acl/role", r.ID), r)
 }
 
-// DeleteACLRole deletes the role of an ID; one that is not there is no error.
+// DeleteACLRole deletes a role by its ID. A missing role is not an error.
 func (c *Client) DeleteACLRole(ctx context.Context, id string) error {
 	return c.deleteACL(ctx, "role/", id)
 }
@@ -154,7 +154,8 @@ func (c *Client) deleteACL(ctx context.Context, path, id string) error {
 	return err
 }
 
-// putACL writes something and reads what became of it. It is not repeated: a token would be made twice.
+// putACL writes an ACL object and returns the stored result. It does not retry, because that could create a token
+// twice.
 func putACL[T any](ctx context.Context, c *Client, path string, v any) (out T, err error) {
 	body, err := json.Marshal(v)
 	if err != nil {

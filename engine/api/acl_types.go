@@ -5,28 +5,29 @@ package api
 
 import "time"
 
-// ACLLink names a policy or a role; either of the two is enough.
+// ACLLink refers to a policy or a role by ID or by name.
 type ACLLink struct {
 	ID   string
 	Name string
 }
 
-// ACLServiceIdentity stands for the rules of a service that registers itself and finds others.
+// ACLServiceIdentity grants the permissions that a service needs to register itself and discover other services.
 type ACLServiceIdentity struct {
 	ServiceName string
 	Datacenters []string `json:",omitempty"`
 }
 
-// ACLNodeIdentity stands for the rules of a node that registers itself.
+// ACLNodeIdentity grants the permissions that a node needs to register itself.
 type ACLNodeIdentity struct {
 	NodeName   string
 	Datacenter string
 }
 
-// ACLToken is who may do what its policies, roles and identities say.
+// ACLToken grants its bearer the permissions of its policies, roles and identities.
 type ACLToken struct {
-	AccessorID string // names it
-	// SecretID is what a client sends. Only the answer that makes the token has it: the cluster keeps a hash.
+	AccessorID string // public identifier
+	// SecretID is the credential that a client sends. It is returned only when the token is created, because the
+	// cluster stores only a hash.
 	SecretID          string
 	Description       string
 	Policies          []ACLLink            `json:",omitempty"`
@@ -36,7 +37,7 @@ type ACLToken struct {
 	Local             bool
 	// AuthMethod is the auth method of a token that was created by a login.
 	AuthMethod string `json:",omitempty"`
-	// ExpirationTTL is for how long a new token is good, ExpirationTime until when.
+	// ExpirationTTL is the lifetime of a new token. ExpirationTime is the time at which the token expires.
 	ExpirationTTL  string     `json:",omitempty"`
 	ExpirationTime *time.Time `json:",omitempty"`
 	CreateTime     time.Time  `json:",omitzero"`
@@ -45,7 +46,7 @@ type ACLToken struct {
 	ModifyIndex    uint64
 }
 
-// ACLPolicy is rules with a name.
+// ACLPolicy is a named set of rules.
 type ACLPolicy struct {
 	ID          string
 	Name        string
@@ -57,7 +58,7 @@ type ACLPolicy struct {
 	ModifyIndex uint64
 }
 
-// ACLRole is policies and identities with a name.
+// ACLRole is a named set of policies and identities.
 type ACLRole struct {
 	ID                string
 	Name              string

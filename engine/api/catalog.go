@@ -16,7 +16,7 @@ import (
 	"strings"
 )
 
-// Datacenters are the names of all datacenters: there is one.
+// Datacenters returns the names of all known datacenters.
 func (c *Client) Datacenters(ctx context.Context) ([]string, error) {
 	var all []string
 	err := c.getJSON(ctx, "/v1/catalog/datacenters", nil, &all)
@@ -28,13 +28,13 @@ func (c *Client) Nodes(ctx context.Context, o Read) ([]Node, Meta, error) {
 	return readCatalog[[]Node](ctx, c, "/v1/catalog/nodes", o.query())
 }
 
-// NodeServices reads the services of a node, in order of ID. One that is not there has none.
+// NodeServices reads the services of a node, sorted by ID. The result is empty for an unknown node.
 func (c *Client) NodeServices(ctx context.Context, node string, o Read) ([]NodeService, Meta, error) {
 	_, services, m, err := c.NodeWithServices(ctx, node, o)
 	return services, m, err
 }
 
-// NodeWithServices is NodeServices, and also returns the node. That is the zero value if it does not exist.
+// NodeWithServices is like NodeServices but also returns the node, or the zero Node if it does not exist.
 func (c *Client) NodeWithServices(ctx context.Context, node string, o Read) (Node, []NodeService, Meta, error) {
 	if node == "" {
 		return Node{}, nil, Meta{}, errors.New("api: the node's name is empty")
@@ -47,7 +47,7 @@ func (c *Client) NodeWithServices(ctx context.Context, node string, o Read) (Nod
 	return a.Node, a.Services, m, err
 }
 
-// NodeChecks reads the checks of a node and of its services, in order of ID. One that is not there has none.
+// NodeChecks reads the checks of a node and its services, sorted by ID. The result is empty for an unknown node.
 func (c *Client) NodeChecks(ctx context.Context, node string, o Read) ([]HealthCheck, Meta, error) {
 	if node == "" {
 		return nil, Meta{}, errors.New("api: the node's name is empty")
@@ -55,13 +55,13 @@ func (c *Client) NodeChecks(ctx context.Context, node string, o Read) ([]HealthC
 	return readCatalog[[]HealthCheck](ctx, c, "/v1/health/node/"+node, o.query())
 }
 
-// ServiceNames reads the names of all services, each with the tags that any of that name has.
+// ServiceNames reads the names of all services, each with the union of its instances' tags.
 func (c *Client) ServiceNames(ctx context.Context, o Read) (map[string][]string, Meta, error) {
 	return readCatalog[map[string][]string](ctx, c, "/v1/catalog/services", o.query())
 }
 
-// Service reads the services of a name, each with its node and the checks of both. With passing, those of which a check does
-// not pass are left out. With Read.Index it waits for that service alone.
+// Service reads the instances of a service, each with its node and the checks of both. If passing is true, instances
+// with a check that is not passing are omitted. A blocking query waits only for changes to this service.
 func (c *Client) Service(ctx context.Context, name string, passing bool, o Read) ([]ServiceEntry, Meta, error) {
 	if name == "" {
 		return nil, Meta{}, errors.New("api: the service's name is empty")
@@ -73,7 +73,7 @@ func (c *Client) Service(ctx context.Context, name string, passing bool, o Read)
 	return readCatalog[[]ServiceEntry](ctx, c, "/v1/health/service/"+name, q)
 }
 
-// ServiceChecks reads the checks of all services of a name. Those of their nodes do not count.
+// ServiceChecks reads the checks of all instances of a service, excluding node checks.
 func (c *Client) ServiceChecks(ctx context.Context, name string, o Read) ([]HealthCheck, Meta, error) {
 	if name == "" {
 		return nil, Meta{}, errors.New("api: the service's name is empty")
@@ -81,16 +81,16 @@ func (c *Client) ServiceChecks(ctx context.Context, name string, o Read) ([]Heal
 	return readCatalog[[]HealthCheck](ctx, c, "/v1/health/checks/"+name, o.query())
 }
 
-// ChecksIn reads all checks that are in a state, or with HealthAny every check.
+// ChecksIn reads all checks in the given state. HealthAny matches every check.
 func (c *Client) ChecksIn(ctx context.Context, state string, o Read) ([]HealthCheck, Meta, error) {
 	return readCatalog[[]HealthCheck](ctx, c, "/v1/health/state/"+state, o.query())
 }
 
-// Choice is what an entry of the catalog has to have, all of it. What is empty is not asked for.
+// Choice filters catalog results. An entry must match every field that is set.
 type Choice struct {
-	Tags     []string          // of a service
-	NodeMeta map[string]string // of a node
-	Filter   string            // an expression, as ?filter of the HTTP API has it
+	Tags     []string          // service tags
+	NodeMeta map[string]string // node metadata
+	Filter   string            // an expression in the syntax of the ?filter parameter
 }
 
 func (o *Choice) add(q url.Values) {
@@ -116,18 +116,18 @@ func readCatalog[T any](ctx context.Context, c *Client, path string, q url.Value
 	return out, meta(h), nil
 }
 
-// Register writes a node, a service of it and checks into the catalog: all of it, or nothing. A program that runs on a
-// node of the cluster registers itself with RegisterService.
+// Register atomically writes a node, a service and checks to the catalog. An application that runs on a node of the
+// cluster should use RegisterService instead.
 func (c *Client) Register(ctx context.Context, r CatalogRegistration, partition string) error {
 	return c.putJSON(ctx, "/v1/catalog/register", partition, r)
 }
 
-// Deregister takes a service, a check or a whole node out of the catalog. What is not there is no error.
+// Deregister removes a service, a check or a whole node from the catalog. A missing entry is not an error.
 func (c *Client) Deregister(ctx context.Context, d CatalogDeregistration, partition string) error {
 	return c.putJSON(ctx, "/v1/catalog/deregister", partition, d)
 }
 
-// ServiceRegistration is a service of the node that is asked.
+// ServiceRegistration defines a service on the node that receives the request.
 type ServiceRegistration struct {
 	ID                string `json:",omitempty"` // Name by default
 	Name              string
@@ -141,13 +141,13 @@ type ServiceRegistration struct {
 	Checks            []CheckRegistration       `json:",omitempty"`
 }
 
-// CheckRegistration is a check that the node runs: HTTP or TCP at an Interval, or a TTL within which UpdateCheck has to be called.
-// Durations are as Go writes them.
+// CheckRegistration defines a health check that the node runs: an HTTP or TCP check at every Interval, or a TTL check,
+// for which UpdateCheck must be called within the TTL. Durations use the syntax of time.ParseDuration.
 type CheckRegistration struct {
 	CheckID                        string `json:",omitempty"`
 	Name                           string `json:",omitempty"`
 	Notes                          string `json:",omitempty"`
-	Status                         string `json:",omitempty"` // to begin with; critical by default
+	Status                         string `json:",omitempty"` // initial status; critical by default
 	HTTP                           string `json:",omitempty"`
 	TCP                            string `json:",omitempty"`
 	Interval                       string `json:",omitempty"`
@@ -156,17 +156,19 @@ type CheckRegistration struct {
 	DeregisterCriticalServiceAfter string `json:",omitempty"`
 }
 
-// RegisterService registers a service with the node that is asked: make the client with that address alone.
+// RegisterService registers a service with the node that receives the request. Use a client that has only that node's
+// address.
 func (c *Client) RegisterService(ctx context.Context, s ServiceRegistration) error {
 	return c.putJSON(ctx, "/v1/agent/service/register", "", s)
 }
 
-// RegisterServiceJSON is RegisterService for a definition as Consul's files have it, with names like service_id.
+// RegisterServiceJSON is like RegisterService but takes a definition in the format of Consul's configuration files,
+// with field names such as service_id.
 func (c *Client) RegisterServiceJSON(ctx context.Context, definition []byte) error {
 	return c.putJSON(ctx, "/v1/agent/service/register", "", json.RawMessage(definition))
 }
 
-// DeregisterService takes a service of an ID out of the node that is asked.
+// DeregisterService removes a service, by ID, from the node that receives the request.
 func (c *Client) DeregisterService(ctx context.Context, id string) error {
 	if id == "" {
 		return errors.New("api: the service's ID is empty")
@@ -174,7 +176,7 @@ func (c *Client) DeregisterService(ctx context.Context, id string) error {
 	return c.putJSON(ctx, "/v1/agent/service/deregister/"+id, "", nil)
 }
 
-// UpdateCheck says how a check with a TTL is, to the node that has it.
+// UpdateCheck sets the status of a TTL check. The request must go to the node that owns the check.
 func (c *Client) UpdateCheck(ctx context.Context, id, status, output string) error {
 	if id == "" {
 		return errors.New("api: the check's ID is empty")
@@ -182,8 +184,8 @@ func (c *Client) UpdateCheck(ctx context.Context, id, status, output string) err
 	return c.putJSON(ctx, "/v1/agent/check/update/"+id, "", map[string]string{"Status": status, "Output": output})
 }
 
-// Maintain has a service of the node that is asked be critical for a reason, or with an empty ID that whole node, until it
-// is called again with on false.
+// Maintain enables or disables maintenance mode for a service on the node that receives the request, or for the whole
+// node if service is empty. A service or node in maintenance mode is critical.
 func (c *Client) Maintain(ctx context.Context, service string, on bool, reason string) error {
 	path := "/v1/agent/maintenance"
 	if service != "" {
@@ -197,7 +199,7 @@ func (c *Client) Maintain(ctx context.Context, service string, on bool, reason s
 	return err
 }
 
-// Maintenance are the checks by which the node that is asked, and services of it, are in maintenance, in order of ID.
+// Maintenance returns the maintenance checks of the responding node and its services, sorted by ID.
 func (c *Client) Maintenance(ctx context.Context) ([]HealthCheck, error) {
 	var checks map[string]HealthCheck
 	err := c.getJSON(ctx, "/v1/agent/checks", nil, &checks)
@@ -210,7 +212,7 @@ func (c *Client) Maintenance(ctx context.Context) ([]HealthCheck, error) {
 	return all, err
 }
 
-// putJSON writes what may be written twice.
+// putJSON sends an idempotent write, which may be retried.
 func (c *Client) putJSON(ctx context.Context, path, partition string, v any) error {
 	body, err := json.Marshal(v)
 	if err != nil {

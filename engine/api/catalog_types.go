@@ -10,13 +10,13 @@ const (
 	HealthPassing  = "passing"
 	HealthWarning  = "warning"
 	HealthCritical = "critical"
-	HealthAny      = "any" // in questions: each of them
+	HealthAny      = "any" // in queries, matches every state
 )
 
-// Node is a machine in the catalog, or whatever else has services.
+// Node is a catalog entry that hosts services, usually a machine.
 type Node struct {
 	ID              string // a UUID, or empty
-	Node            string // its name; case does not tell two apart
+	Node            string // case-insensitive name
 	Address         string
 	Datacenter      string
 	TaggedAddresses map[string]string
@@ -26,7 +26,7 @@ type Node struct {
 	ModifyIndex     uint64
 }
 
-// ServiceAddress is one more address of a service.
+// ServiceAddress is an additional address of a service.
 type ServiceAddress struct {
 	Address string
 	Port    int
@@ -45,19 +45,19 @@ type ServiceLocality struct {
 	Zone   string
 }
 
-// Weights are what DNS says of a service in the states passing and warning.
+// Weights are the DNS SRV weights of a service in the passing and warning states.
 type Weights struct {
 	Passing int
 	Warning int
 }
 
-// NodeService is a service on a node. Its ID is the service's own on that node; several may have one name.
+// NodeService is a service instance on a node. Its ID is unique on that node, but several instances may share a name.
 type NodeService struct {
 	Kind              string `json:",omitempty"`
 	ID                string
-	Service           string // its name
+	Service           string // service name
 	Tags              []string
-	Address           string                    // empty: the node's
+	Address           string                    // the node's address if empty
 	TaggedAddresses   map[string]ServiceAddress `json:",omitempty"`
 	Meta              map[string]string
 	Port              int
@@ -73,7 +73,7 @@ type NodeService struct {
 	ModifyIndex uint64
 }
 
-// HealthCheck is what is known of a node's health, or of one of its services'.
+// HealthCheck is the state of a health check of a node or of one of its services.
 type HealthCheck struct {
 	Node        string
 	CheckID     string
@@ -81,22 +81,22 @@ type HealthCheck struct {
 	Status      string
 	Notes       string
 	Output      string
-	ServiceID   string // empty where the check is the node's
+	ServiceID   string // empty for a node check
 	ServiceName string
 	ServiceTags []string
 	Type        string
 	Interval    string
 	Timeout     string
 	ExposedPort int
-	Definition  json.RawMessage // an object, as whoever registered the check wrote it
+	Definition  json.RawMessage // a JSON object, stored as it was registered
 	CreateIndex uint64
 	ModifyIndex uint64
 }
 
-// CatalogRegistration is a node, and what is to be known of it besides. What is there already is changed.
+// CatalogRegistration registers a node and, optionally, a service and checks. Existing entries are updated.
 type CatalogRegistration struct {
 	ID              string            `json:",omitempty"`
-	Node            string            // it has to be named
+	Node            string            // required
 	Address         string            `json:",omitempty"`
 	Datacenter      string            `json:",omitempty"`
 	TaggedAddresses map[string]string `json:",omitempty"`
@@ -105,12 +105,12 @@ type CatalogRegistration struct {
 	Service         *NodeService      `json:",omitempty"`
 	Check           *HealthCheck      `json:",omitempty"`
 	Checks          []HealthCheck     `json:",omitempty"`
-	// SkipNodeUpdate leaves a node that is there as it is.
+	// SkipNodeUpdate leaves an existing node unchanged.
 	SkipNodeUpdate bool `json:",omitempty"`
 }
 
-// CatalogDeregistration names what is to go: a service with its checks, a check, or else the whole node with its
-// services, checks and sessions.
+// CatalogDeregistration specifies what to remove: a service with its checks, a check, or, if neither is set, the whole
+// node with its services, checks and sessions.
 type CatalogDeregistration struct {
 	Node       string
 	Datacenter string `json:",omitempty"`
@@ -125,7 +125,7 @@ type ServiceEntry struct {
 	Checks  []HealthCheck
 }
 
-// CatalogService is a service with its node, in one.
+// CatalogService is a service instance and its node, flattened into one struct.
 type CatalogService struct {
 	ID                       string
 	Node                     string

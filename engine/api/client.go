@@ -23,62 +23,59 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/direct"
 )
 
-// Config says which nodes a client talks to, and how.
+// Config specifies which nodes a client connects to, and how.
 type Config struct {
-	// Addresses of nodes: "host:port", or a URL of http or https without a
-	// path. Any node serves any request; the first is tried first.
+	// Addresses lists the nodes, each as "host:port" or as an http or https URL without a path. Any node serves any
+	// request. The first address is tried first.
 	Addresses []string
-	// DialContext replaces the dialer, and the environment's proxies with it. Not
-	// together with HTTPClient.
+	// DialContext replaces the dialer and disables the proxies from the environment. It cannot be combined with
+	// HTTPClient.
 	DialContext func(ctx context.Context, network, address string) (net.Conn, error)
-	// Host, where set, is what every node is called by in the header Host, whatever its
-	// address: an address that only DialContext understands is not one that a node
-	// would answer to.
+	// Host, if set, is the Host header of every request, regardless of the node's address. Set it if the addresses are
+	// meaningful only to DialContext, because a node would reject them as a Host header.
 	Host string
-	// Datacenter is where requests go, by way of the nodes at Addresses; empty for theirs.
+	// Datacenter is the datacenter to which the nodes forward requests. If it is empty, they use their own.
 	Datacenter string
-	// Header is sent with every request: X-Consul-Token with the token, where the cluster has ACLs, and what a proxy before the nodes asks for.
+	// Header is sent with every request. Use it for X-Consul-Token if ACLs are enabled, and for headers that a proxy in
+	// front of the nodes requires.
 	Header http.Header
-	// Authorize adds to a request the token that is good at the node in its URL. It is called once a node has refused a request for want of
-	// a right, which is then sent again, and for every request from then on. Nil: nobody has one.
+	// Authorize, if not nil, adds a token that is valid for the node in the request's URL. It is first called when a
+	// node rejects a request with 403. That request is then retried, and Authorize is called for every later request.
 	Authorize func(*http.Request)
-	// TLS is for addresses of https; the system's authorities are trusted by
-	// default. Not together with HTTPClient.
+	// TLS configures https connections. By default, the system's CAs are trusted. It cannot be combined with
+	// HTTPClient.
 	TLS *tls.Config
 	// HTTPClient replaces the whole client, transport included.
 	HTTPClient *http.Client
 }
 
-// Client talks to the nodes of one cluster. Safe for concurrent use.
+// Client sends requests to the nodes of one cluster. It is safe for concurrent use.
 //
-// Where a node cannot be connected to, the next address is tried, and tried
-// first from then on; a read is also repeated there when its connection
-// breaks. A write whose connection broke after it was sent is never repeated:
-// it fails with ErrOutcomeUnknown. There is no timeout but the context's and
-// that of connecting.
+// If a node is unreachable, the client tries the next address and prefers it from then on. It also retries a read on
+// the next node if the connection breaks. A non-idempotent write whose connection breaks after it was sent is never
+// retried and fails with ErrOutcomeUnknown. The only timeouts are the context's and the connection timeout.
 type Client struct {
 	http  *http.Client
 	bases []url.URL
-	host  string // for the header; empty is that of the address
+	host  string // Host header; the address if empty
 	more  http.Header
 	sign  func(*http.Request)
-	signs atomic.Bool // a node has asked for it
+	signs atomic.Bool // whether to call sign for every request
 
 	datacenter string
 	first      atomic.Uint32 // the address that last worked
 }
 
-// Limits of the default transport. The idle connections per node are as many
-// as the busiest program is expected to have requests under way, so that it
-// reuses connections rather than making one per request.
+// Limits of the default transport. idleConnsPerNode is the number of requests that the busiest application is expected
+// to have in flight, so that it reuses connections instead of opening one per request.
 const (
 	connectTimeout      = 3 * time.Second
 	idleConnsPerNode    = 1024
-	idleConnTimeout     = 90 * time.Second // below the server's, which would close first
+	idleConnTimeout     = 90 * time.Second // shorter than the server's, so that the client closes first
 	tlsHandshakeTimeout = 10 * time.Second
 )
 
-// New returns a client. It connects to nothing yet.
+// New returns a client. It does not open any connection.
 func New(cfg Config) (*Client, error) {
 	if len(cfg.Addresses) == 0 {
 		return nil, errors.New("api: Config.Addresses is empty: specify at least one node")
@@ -97,18 +94,18 @@ func New(cfg Config) (*Client, error) {
 	if c.http == nil {
 		t := transport(cfg.DialContext, cfg.TLS)
 		c.http = &http.Client{Transport: t}
-		if cfg.DialContext == nil { // else a connection may be no socket, which shows whether it still stands
+		if cfg.DialContext == nil { // a custom connection may not be a socket, which is needed to detect that it was closed
 			c.http.Transport = direct.New(t)
 		}
 	}
 	return c, nil
 }
 
-// Close closes idle connections. Requests under way go on.
+// Close closes idle connections. Requests in flight continue.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// AuthorizeAll applies Config.Authorize to every request from now on. Lists need that: a node filters them instead of
-// refusing them.
+// AuthorizeAll applies Config.Authorize to every subsequent request. List requests need this, because a node filters
+// their results instead of rejecting them.
 func (c *Client) AuthorizeAll() { c.signs.Store(c.sign != nil) }
 
 func transport(dial func(context.Context, string, string) (net.Conn, error), secure *tls.Config) *http.Transport {
@@ -128,7 +125,7 @@ func transport(dial func(context.Context, string, string) (net.Conn, error), sec
 	return &http.Transport{
 		DialContext:         plain,
 		DialTLSContext:      dialTLS(plain, secure),
-		TLSClientConfig:     secure, // through a proxy, which DialTLSContext is not asked for
+		TLSClientConfig:     secure, // used through a proxy, which bypasses DialTLSContext
 		Proxy:               proxy,
 		MaxIdleConnsPerHost: idleConnsPerNode,
 		IdleConnTimeout:     idleConnTimeout,
@@ -154,27 +151,26 @@ func parseAddress(a string) (url.URL, error) {
 	return url.URL{Scheme: u.Scheme, Host: u.Host}, nil
 }
 
-// request is one call, before a node is chosen.
+// request describes one call, independently of the node that receives it.
 type request struct {
 	method string
 	path   string // not escaped
 	query  url.Values
 	body   []byte
-	file   *io.SectionReader // in place of body
-	token  string            // in place of the client's
-	// again is for a write that does no harm when it is done twice: where its connection breaks, the next node is asked.
+	file   *io.SectionReader // replaces body
+	token  string            // overrides the client's token
+	// again marks an idempotent write, which is retried on the next node if its connection breaks.
 	again bool
 }
 
-// do sends the request to the nodes in turn until one answers, and returns
-// the answer, its body unread.
+// do sends the request to each node in turn until one responds. It returns the response with its body unread.
 func (c *Client) do(ctx context.Context, r request) (*http.Response, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNotReached, err)
 	}
 	first := c.first.Load()
 	var failures []error
-	var notReady error // the response of a node that did nothing
+	var notReady error // the response of a node that did not execute the request
 	sent := false      // a repeatable write may have been applied
 	for i := range c.bases {
 		n := (int(first) + i) % len(c.bases)
@@ -188,19 +184,19 @@ func (c *Client) do(ctx context.Context, r request) (*http.Response, error) {
 			if notReady = newError(req, resp); resp.Header.Get(SetupHeader) != "" {
 				notReady = setupError{notReady}
 			}
-			_ = resp.Body.Close() // it was only read
+			_ = resp.Body.Close() // read-only, so the error is irrelevant
 			continue
 		}
 		if err == nil {
 			if next := n; i > 0 || resp.Close {
-				if resp.Close { // a node that stops says so
+				if resp.Close { // a draining node closes its connections
 					next = (n + 1) % len(c.bases)
 				}
 				c.first.CompareAndSwap(first, uint32(next))
 			}
 			return resp, nil
 		}
-		if errors.Is(ctx.Err(), context.DeadlineExceeded) { // a node that hangs is not asked first again
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) { // do not try an unresponsive node first next time
 			c.first.CompareAndSwap(first, uint32((n+1)%len(c.bases)))
 		}
 		if r.method != http.MethodGet && !notConnected(err) && (!r.again || ctx.Err() != nil) {
@@ -221,7 +217,7 @@ func (c *Client) do(ctx context.Context, r request) (*http.Response, error) {
 	return nil, fmt.Errorf("%w: %w", ErrNotReached, errors.Join(failures...))
 }
 
-// exchange sends a request, and again with a token where the node asks for one.
+// exchange sends a request. If the node responds with 403, it retries once with the token from Config.Authorize.
 func (c *Client) exchange(req *http.Request, r *request) (*http.Response, error) {
 	if r.token != "" {
 		req.Header.Set("X-Consul-Token", r.token)
@@ -237,7 +233,7 @@ func (c *Client) exchange(req *http.Request, r *request) (*http.Response, error)
 	if err != nil || resp.StatusCode != http.StatusForbidden {
 		return resp, err
 	}
-	_ = resp.Body.Close() // the next answer says it better
+	_ = resp.Body.Close() // superseded by the next response
 	c.signs.Store(true)
 	again := req.Clone(req.Context())
 	setBody(again, r)
@@ -245,7 +241,7 @@ func (c *Client) exchange(req *http.Request, r *request) (*http.Response, error)
 	return c.http.Do(again)
 }
 
-// query is a request's, with the datacenter.
+// query encodes q and adds the client's datacenter.
 func (c *Client) query(q url.Values) string {
 	if c.datacenter == "" {
 		return q.Encode()
@@ -268,19 +264,19 @@ func setBody(req *http.Request, r *request) {
 	if req.ContentLength == 0 {
 		return
 	}
-	// GetBody lets the transport send again what an idle connection that the
-	// node had closed never took.
+	// GetBody lets the transport resend a request that it could not write because the node had closed the idle
+	// connection.
 	req.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(body()), nil }
 	req.Body, _ = req.GetBody() // never fails
 }
 
-// call sends the request and reads all of the answer; found is false for 404.
+// call sends the request and reads the whole response. found is false for the 404 of a missing key.
 func (c *Client) call(ctx context.Context, r request) (body []byte, h http.Header, found bool, err error) {
 	resp, err := c.do(ctx, r)
 	if err != nil {
 		return nil, nil, false, err
 	}
-	defer func() { _ = resp.Body.Close() }() // it is read to its end
+	defer func() { _ = resp.Body.Close() }() // the body is read completely
 	switch {
 	case resp.StatusCode == http.StatusNotFound && strings.HasPrefix(r.path, kvPath) && resp.ContentLength == 0:
 		return nil, resp.Header, false, nil
@@ -294,8 +290,7 @@ func (c *Client) call(ctx context.Context, r request) (body []byte, h http.Heade
 	return body, resp.Header, true, err
 }
 
-// readAll reads a body of known length into one buffer, believing the length
-// as far as maxPrealloc.
+// readAll reads the response body. It preallocates the buffer from Content-Length, up to maxPrealloc bytes.
 func readAll(resp *http.Response) ([]byte, error) {
 	const maxPrealloc = 1 << 20
 	if n := resp.ContentLength; n >= 0 && n <= maxPrealloc {
@@ -306,7 +301,7 @@ func readAll(resp *http.Response) ([]byte, error) {
 	return io.ReadAll(resp.Body)
 }
 
-// getJSON decodes the answer to a GET into out.
+// getJSON sends a GET request and decodes the response into out.
 func (c *Client) getJSON(ctx context.Context, path string, query url.Values, out any) error {
 	body, _, _, err := c.call(ctx, request{method: http.MethodGet, path: path, query: query})
 	if err != nil {

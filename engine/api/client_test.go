@@ -39,7 +39,7 @@ func client(t *testing.T, addresses ...string) *api.Client {
 	return c
 }
 
-// closedAddress is an address that nobody listens on.
+// closedAddress returns an address without a listener.
 func closedAddress(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -188,8 +188,8 @@ func TestOperator(t *testing.T) {
 	must(t, c.SetSettings(ctx, map[string]*string{"storage.max_sync_duration": nil}))
 }
 
-// TestNextAddress: a node that cannot be connected to is passed over, for
-// reads and writes, and the one that answered is asked first from then on.
+// TestNextAddress checks that reads and writes skip an unreachable node, and that the node that responded is tried
+// first from then on.
 func TestNextAddress(t *testing.T) {
 	dead, alive := closedAddress(t), node(t, httpapitest.NewMemory())
 	var dials atomic.Int32
@@ -216,7 +216,8 @@ func TestNextAddress(t *testing.T) {
 	}
 }
 
-// breaks takes a request and closes the connection without an answer.
+// breaks starts a server that accepts each request and closes the connection without responding. It returns the
+// server's address.
 func breaks(t *testing.T, requests *atomic.Int32) string {
 	t.Helper()
 	srv := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
@@ -227,8 +228,8 @@ func breaks(t *testing.T, requests *atomic.Int32) string {
 	return strings.TrimPrefix(srv.URL, "http://")
 }
 
-// TestBrokenConnection: a write that was sent is not sent again, to nobody; a
-// read goes to the next node.
+// TestBrokenConnection checks that a write that was sent is not retried on any node, and that a read is retried on the
+// next node.
 func TestBrokenConnection(t *testing.T) {
 	var requests atomic.Int32
 	b := httpapitest.NewMemory()
@@ -287,7 +288,7 @@ func TestNewRefuses(t *testing.T) {
 	}
 }
 
-// TestConnectionsAreReused: else each of 256 writers would dial for each write.
+// TestConnectionsAreReused checks that concurrent writers do not open a connection for each write.
 func TestConnectionsAreReused(t *testing.T) {
 	var conns atomic.Int32
 	srv := httptest.NewUnstartedServer(httpapi.NewHandler(httpapi.Config{Backend: httpapitest.NewMemory()}))
@@ -300,7 +301,7 @@ func TestConnectionsAreReused(t *testing.T) {
 	defer srv.Close()
 	c := client(t, srv.URL)
 	const clients, rounds = 32, 20
-	errs := make(chan error, clients) // each client once
+	errs := make(chan error, clients) // one result per client
 	for range clients {
 		go func() {
 			var err error
@@ -338,7 +339,7 @@ func BenchmarkPut(b *testing.B) {
 	})
 }
 
-// TestHeader: what a proxy asks for comes with every request.
+// TestHeader checks that Config.Header is sent with every request.
 func TestHeader(t *testing.T) {
 	var tokens []string
 	backend := httpapi.NewHandler(httpapi.Config{Backend: httpapitest.NewMemory()})

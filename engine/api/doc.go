@@ -1,19 +1,16 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package api holds the engine's wire types and its Go client.
+// Package api provides the engine's wire types and its Go client.
 //
-// The paths, status codes, headers and field names under /v1 are Consul's;
-// those under /_status and /v1/operator/settings are Holdfast's own. The
-// package uses the standard library alone, so that a program can link it
+// The paths, status codes, headers and field names under /v1 are Consul's; those under /_status and
+// /v1/operator/settings are Holdfast's own. The package uses only the standard library, so an application can link it
 // without linking raft.
 //
-// [Client] reaches a cluster through any of its nodes. It never repeats a
-// write that was sent; see [ErrOutcomeUnknown]. It follows no leader itself:
-// nodes forward to theirs. Over TLS it shows the certificate of Config.TLS, and
-// a node that refuses it counts as one that was not reached: nothing was sent
-// that the node has served.
+// [Client] reaches a cluster through any of its nodes, which forward requests to the leader. It never retries a
+// non-idempotent write that was sent; see [ErrOutcomeUnknown]. Over TLS it presents the certificate in Config.TLS. A
+// node that rejects the certificate has not served the request and counts as unreachable.
 //
-// To wait for a change, give Meta.Index of one answer as [Read].Index of the next question. [Client.Lock] locks a
-// key, [Client.Txn] does several operations or none.
+// For a blocking query, pass Meta.Index of one response as [Read].Index of the next request. [Client.Lock] locks a key,
+// and [Client.Txn] applies several operations atomically.
 package api

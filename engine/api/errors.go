@@ -14,25 +14,24 @@ import (
 
 // Errors that the client returns, wrapped.
 var (
-	// ErrNotFound: Get found no such key. A list of nothing is no error.
+	// ErrNotFound means that Get did not find the key. An empty list is not an error.
 	ErrNotFound = errors.New("no such key")
-	// ErrNotReached: no address could be connected to; the request was not
-	// sent to any node.
+	// ErrNotReached means that no connection could be established, so the request was not sent to any node.
 	ErrNotReached = errors.New("no node could be reached")
-	// ErrOutcomeUnknown: the write was sent and its answer did not come. It
-	// may be applied, now or in a moment. Read before you repeat it.
+	// ErrOutcomeUnknown means that a write was sent but no response arrived. The write may have been applied, or may
+	// still be. Read the state before retrying.
 	ErrOutcomeUnknown = errors.New("the outcome of the write is unknown")
-	// ErrNoACL: there is no such token, policy or role.
+	// ErrNoACL means that the token, policy or role does not exist.
 	ErrNoACL = errors.New("no such token, policy or role")
-	// ErrNoSession: there is no such session, or it has ended.
+	// ErrNoSession means that the session does not exist or has been invalidated.
 	ErrNoSession = errors.New("no such session")
-	// ErrNoQuery: no prepared query has such an ID, or answers to such a name.
+	// ErrNoQuery means that no prepared query matches the ID or name.
 	ErrNoQuery = errors.New("no such query")
-	// ErrLocked: TryLock found the key locked, or freed so lately that its last owner may not know yet.
+	// ErrLocked means that TryLock found the key locked, or still in its lock delay.
 	ErrLocked = errors.New("the key is locked")
-	// ErrLockLimit: others use the lock with another LockOptions.Limit.
+	// ErrLockLimit means that other clients use the lock with a different LockOptions.Limit.
 	ErrLockLimit = errors.New("the lock is in use with a different limit")
-	// ErrLockLost: somebody else may have the lock.
+	// ErrLockLost means that the lock is no longer held, and another client may have acquired it.
 	ErrLockLost = errors.New("the lock was lost")
 )
 
@@ -60,16 +59,16 @@ var (
 // effect, and the client tries the next address.
 const NotReadyHeader = "Holdfast-Not-Ready"
 
-// Error is an answer of a node other than success.
+// Error is an unsuccessful response from a node.
 type Error struct {
 	Status int    // HTTP status code
 	Method string // of the request
 	Path   string
-	Node   string // host:port that answered
-	Body   string // what the node says of it
+	Node   string // host:port of the responding node
+	Body   string // the node's error message
 }
 
-// Error is the node's own text, and where it comes from.
+// Error returns the node's message together with the request and the node's address.
 func (e *Error) Error() string {
 	body := strings.TrimSpace(e.Body)
 	if body == "" {
@@ -102,23 +101,23 @@ func (e *Error) Is(target error) bool {
 	return false
 }
 
-// maxErrorBody is how much of an error's text is kept.
+// maxErrorBody is the maximum number of bytes kept from an error response.
 const maxErrorBody = 16 << 10
 
 func newError(req *http.Request, resp *http.Response) *Error {
-	// What could be read of the text is better than nothing.
+	// A partial message is still useful, so read errors are ignored.
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBody))
 	return &Error{Status: resp.StatusCode, Method: req.Method, Path: req.URL.Path, Node: req.URL.Host, Body: string(body)}
 }
 
-// notConnected tells whether a request failed before there was a connection.
+// notConnected reports whether a request failed before a connection was established.
 func notConnected(err error) bool {
 	var op *net.OpError
 	var dial *dialError
 	return errors.As(err, &dial) || errors.As(err, &op) && op.Op == "dial"
 }
 
-// dialError marks what came out of Config.DialContext.
+// dialError wraps an error that occurred while connecting.
 type dialError struct{ err error }
 
 func (e *dialError) Error() string { return e.err.Error() }

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi/httpapitest"
 )
 
-// newClient is a client of a cluster that is made for the example. Yours is
+// newClient returns a client of an in-memory cluster for the examples. An application would call
 // api.New(api.Config{Addresses: []string{"127.0.0.1:8500"}}).
 func newClient() (c *api.Client, done func()) {
 	srv := httptest.NewServer(httpapi.NewHandler(httpapi.Config{Backend: httpapitest.NewMemory()}))
@@ -26,7 +26,7 @@ func newClient() (c *api.Client, done func()) {
 	return c, func() { c.Close(); srv.Close() }
 }
 
-// Read a key, and again as soon as it has changed. A loop of the second call sees each last value.
+// Read a key, then wait for it to change. Repeating the second call in a loop always yields the latest value.
 func ExampleClient_Get_wait() {
 	ctx := context.Background()
 	c, done := newClient()
@@ -41,7 +41,7 @@ func ExampleClient_Get_wait() {
 	}
 	fmt.Printf("%s\n", p.Value)
 
-	go func() { _ = c.Put(ctx, "greeting", []byte("hi"), api.Write{}) }() // somebody else
+	go func() { _ = c.Put(ctx, "greeting", []byte("hi"), api.Write{}) }() // another writer
 	p, _, err = c.Get(ctx, "greeting", api.Read{Index: m.Index})
 	if err != nil {
 		log.Fatal(err)
@@ -52,7 +52,7 @@ func ExampleClient_Get_wait() {
 	// hi
 }
 
-// Do what only one may do at a time.
+// Run a job on only one client at a time.
 func ExampleClient_Lock() {
 	ctx := context.Background()
 	c, done := newClient()
@@ -81,7 +81,7 @@ func ExampleClient_Lock() {
 	// still ours
 }
 
-// Change two keys, or none of them.
+// Change two keys atomically.
 func ExampleClient_Txn() {
 	c, done := newClient()
 	defer done()

@@ -15,7 +15,7 @@ import (
 
 const kvPath = "/v1/kv/"
 
-// Consistency is how a read is served.
+// Consistency is the consistency mode of a read.
 type Consistency string
 
 const (
@@ -23,39 +23,39 @@ const (
 	Default Consistency = ""
 	// Consistent is served by the leader after a majority confirmed it.
 	Consistent Consistency = "consistent"
-	// Stale is served by whichever node was asked, from its own memory.
+	// Stale is served from the memory of the node that receives the request.
 	Stale Consistency = "stale"
 )
 
-// Read is how to read. The zero value reads the partition "default" with
-// default consistency.
+// Read holds the options of a read. The zero value reads the partition "default" with default consistency.
 type Read struct {
 	Consistency Consistency
 	Partition   string
-	// Index, where it is not 0, has the node wait with its answer until what is read has a greater one. Give Meta.Index of
-	// the answer before, and 0 where that has become smaller.
+	// Index, if not 0, makes the read a blocking query: the node responds when the index of the result exceeds Index.
+	// Pass Meta.Index of the previous response, or 0 if the index went backwards.
 	Index uint64
-	// Wait is how long it waits at most: 5 minutes where it is 0, and never more than 10. Then it answers with what is
-	// there. An answer without a change is possible at any time.
+	// Wait is the maximum duration of a blocking query, after which the node returns the current state. The default is
+	// 5 minutes and the limit is 10. A blocking query may return without a change at any time.
 	Wait time.Duration
-	// Near has nodes, services and checks come in order of their distance to this node; _agent is the one that is asked.
+	// Near sorts nodes, services and checks by their distance from the named node. "_agent" is the node that receives
+	// the request.
 	Near string
-	// Only chooses from a list of the catalog. Nil: all of it.
+	// Only, if not nil, filters the results of a catalog query.
 	Only *Choice
 }
 
-// Write is how to write. The zero value writes to the partition "default".
+// Write holds the options of a write. The zero value writes to the partition "default".
 type Write struct {
-	Flags     uint64 // kept beside the value, for the client's own use
+	Flags     uint64 // stored with the value, for the client's own use
 	Partition string
 }
 
-// Meta is what a node says of the state that it read from.
+// Meta describes the state from which a read was served.
 type Meta struct {
-	// Index of the last change of what was read.
+	// Index is the index of the last change to the result.
 	Index       uint64
 	KnownLeader bool
-	LastContact time.Duration // since the node heard from its leader; 0 on the leader
+	LastContact time.Duration // time since the last contact with the leader; 0 on the leader
 	// Effective is the consistency that the read was served with: leader,
 	// consistent or stale.
 	Effective string
@@ -63,7 +63,7 @@ type Meta struct {
 	Filtered bool
 }
 
-// Get reads one key; ErrNotFound where there is none.
+// Get reads one key. It returns ErrNotFound if the key does not exist.
 func (c *Client) Get(ctx context.Context, key string, o Read) (KVPair, Meta, error) {
 	pairs, m, err := c.pairs(ctx, key, o, nil)
 	if err == nil && len(pairs) != 1 {
@@ -75,8 +75,7 @@ func (c *Client) Get(ctx context.Context, key string, o Read) (KVPair, Meta, err
 	return pairs[0], m, nil
 }
 
-// GetValue reads the value of one key and nothing else; ErrNotFound where
-// there is none. It costs less than Get.
+// GetValue reads only the value of a key, which is cheaper than Get. It returns ErrNotFound if the key does not exist.
 func (c *Client) GetValue(ctx context.Context, key string, o Read) ([]byte, error) {
 	if err := checkKey(key); err != nil {
 		return nil, err
@@ -90,13 +89,13 @@ func (c *Client) GetValue(ctx context.Context, key string, o Read) ([]byte, erro
 	return body, err
 }
 
-// List reads every key under a prefix, in order; none is no error.
+// List reads every key under a prefix, in order. An empty result is not an error.
 func (c *Client) List(ctx context.Context, prefix string, o Read) ([]KVPair, Meta, error) {
 	return c.pairs(ctx, prefix, o, url.Values{"recurse": {""}})
 }
 
-// Keys lists the names under a prefix, in order, each cut after the first
-// separator beyond the prefix where one is given; none is no error.
+// Keys lists the key names under a prefix, in order. If separator is set, each name is truncated after the first
+// separator that follows the prefix. An empty result is not an error.
 func (c *Client) Keys(ctx context.Context, prefix, separator string, o Read) ([]string, Meta, error) {
 	q := o.query()
 	q.Set("keys", "")
@@ -120,30 +119,28 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, o Write) err
 	return err
 }
 
-// CAS sets a key if its ModifyIndex is index, or, with index 0, if there is
-// no such key. It tells whether it did.
+// CAS sets a key if its ModifyIndex equals index, or if index is 0 and the key does not exist. It reports whether the
+// key was set.
 func (c *Client) CAS(ctx context.Context, key string, value []byte, index uint64, o Write) (bool, error) {
 	q := o.query()
 	q.Set("cas", strconv.FormatUint(index, 10))
 	return c.write(ctx, http.MethodPut, key, value, q)
 }
 
-// Delete deletes a key; one that is not there is no error.
+// Delete deletes a key. A missing key is not an error.
 func (c *Client) Delete(ctx context.Context, key string, o Write) error {
 	_, err := c.write(ctx, http.MethodDelete, key, nil, o.query())
 	return err
 }
 
-// DeleteCAS deletes a key if its ModifyIndex is index. It tells whether the
-// key is gone.
+// DeleteCAS deletes a key if its ModifyIndex equals index. It reports whether the key is absent afterwards.
 func (c *Client) DeleteCAS(ctx context.Context, key string, index uint64, o Write) (bool, error) {
 	q := o.query()
 	q.Set("cas", strconv.FormatUint(index, 10))
 	return c.write(ctx, http.MethodDelete, key, nil, q)
 }
 
-// DeleteTree deletes every key under a prefix: all keys of the partition
-// where it is empty.
+// DeleteTree deletes every key under a prefix. An empty prefix deletes all keys of the partition.
 func (c *Client) DeleteTree(ctx context.Context, prefix string, o Write) error {
 	q := o.query()
 	q.Set("recurse", "")
@@ -179,7 +176,7 @@ func (c *Client) write(ctx context.Context, method, key string, value []byte, q 
 	return c.send(ctx, method, kvPath+key, value, q)
 }
 
-// send sends a write, whose answer is true or false.
+// send sends a write whose response is true or false.
 func (c *Client) send(ctx context.Context, method, path string, body []byte, q url.Values) (bool, error) {
 	answer, _, found, err := c.call(ctx, request{method: method, path: path, query: q, body: body})
 	if err != nil {
@@ -192,7 +189,7 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte, q u
 	return ok, nil
 }
 
-// checkKey catches the one mistake that would change what a request means.
+// checkKey rejects an empty key, which would change the meaning of the request.
 func checkKey(key string) error {
 	if key == "" {
 		return fmt.Errorf("api: the key is empty")
@@ -234,7 +231,7 @@ func (o Write) query() url.Values {
 	return q
 }
 
-// meta reads the X-Consul headers; what does not parse is zero.
+// meta parses the X-Consul headers. A malformed header yields the zero value.
 func meta(h http.Header) Meta {
 	index, _ := strconv.ParseUint(h.Get("X-Consul-Index"), 10, 64)
 	ms, _ := strconv.ParseInt(h.Get("X-Consul-LastContact"), 10, 64)

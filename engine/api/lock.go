@@ -14,22 +14,23 @@ import (
 	"time"
 )
 
-// LockOptions says how a key is locked. The zero value is good for most.
+// LockOptions configures a lock. The zero value suits most uses.
 type LockOptions struct {
-	// Value is what the key holds while it is locked, to tell others who has it.
+	// Value is stored in the key while it is locked, for example to identify the holder.
 	Value []byte
-	// TTL is for how long the lock outlives its owner at least, and for how long the owner can do without the cluster.
-	// 15 s by default, and never less than 10.
+	// TTL is the minimum time for which the lock outlives its holder, and the time for which the holder can be cut off
+	// from the cluster. The default is 15 s and the minimum is 10 s.
 	TTL time.Duration
-	// LockDelay is for how long nobody can have the lock after its owner was lost, see SessionOptions.
+	// LockDelay is the time for which the lock cannot be acquired after its holder was lost. See SessionOptions.
 	LockDelay time.Duration
-	// DeleteKey has the key go with the lock.
+	// DeleteKey deletes the key when the lock is released.
 	DeleteKey bool
-	// Limit is how many can have the lock at a time: 1 by default. With more it is Consul's semaphore of a prefix. Its key is
-	// PREFIX/.lock, each who has it or waits has one beside that with its Value, and all go when nobody is left. All have to
-	// give the same Limit, and there is no LockDelay: another may have the place as soon as its owner was lost.
+	// Limit is the maximum number of concurrent holders, 1 by default. A higher limit makes the lock a Consul semaphore
+	// whose key is PREFIX/.lock. Each holder or waiter stores its Value in its own key under PREFIX, and all keys are
+	// deleted when the last one leaves. All clients must use the same Limit. LockDelay does not apply: a slot is
+	// available as soon as its holder is lost.
 	Limit int
-	// Name is that of the session, for people.
+	// Name is the human-readable name of the session.
 	Name      string
 	Partition string
 }
@@ -39,22 +40,22 @@ const lockFlags = 0x2ddccbc058a50c18
 
 const (
 	defaultLockTTL = 15 * time.Second
-	lockWatch      = time.Minute      // how long one question for a change of the key waits
-	lockWatchSlack = 15 * time.Second // after which a node that was to answer hangs
-	farewellBound  = 5 * time.Second  // for ending a session that nobody needs
+	lockWatch      = time.Minute      // wait time of one blocking query on the key
+	lockWatchSlack = 15 * time.Second // additional time after which the node counts as unresponsive
+	farewellBound  = 5 * time.Second  // timeout for destroying a session that is no longer needed
 )
 
-// A Lock is a key that is locked by this client. It lives in a session of its own, which is renewed until Unlock.
+// A Lock is a key that this client has locked. It has its own session, which is renewed until Unlock.
 //
-// It survives elections, nodes that go, and every error that ends within the TTL. It is lost when the cluster did not
-// answer for a TTL, or when somebody ended the session or deleted the key. A lock is a word among clients: so that
-// nothing is written after it was lost, have the write depend on it in a transaction, with Held.
+// A lock survives elections, node failures and any error that clears within the TTL. It is lost if the cluster does not
+// respond for a TTL, or if another client destroys the session or deletes the key. Locks are advisory. To prevent
+// writes after the lock is lost, write in a transaction that includes Held.
 type Lock struct {
 	c       *Client
 	key     string
 	o       LockOptions
 	session string
-	shared  string // where several can have it, the key that says who does; key is that of this one then
+	shared  string // a semaphore's key that lists the holders; key is then this client's contender key
 
 	background context.Context //nolint:containedctx // of the goroutines that renew and watch
 	end        context.CancelFunc
@@ -65,12 +66,12 @@ type Lock struct {
 	why  error
 }
 
-// Lock locks a key, and waits while somebody else has it, until ctx ends.
+// Lock locks a key. It waits until the key is available or ctx is done.
 func (c *Client) Lock(ctx context.Context, key string, o LockOptions) (*Lock, error) {
 	return c.lock(ctx, key, o, true)
 }
 
-// TryLock locks a key unless it is locked: then the error is ErrLocked.
+// TryLock locks a key without waiting. It returns ErrLocked if the key is already locked.
 func (c *Client) TryLock(ctx context.Context, key string, o LockOptions) (*Lock, error) {
 	return c.lock(ctx, key, o, false)
 }
@@ -107,7 +108,7 @@ func (c *Client) lock(ctx context.Context, key string, o LockOptions, wait bool)
 		}
 		l.stop()
 		bye, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewellBound)
-		_ = c.SessionDestroy(bye, l.session, o.Partition) // it ends by itself too
+		_ = c.SessionDestroy(bye, l.session, o.Partition) // the session expires anyway
 		cancel()
 		if ctx.Err() != nil {
 			return nil, fmt.Errorf("waiting for the lock on %q: %w", key, ctx.Err())
@@ -118,10 +119,11 @@ func (c *Client) lock(ctx context.Context, key string, o LockOptions, wait bool)
 	}
 }
 
-// newLock makes the session, and has it renewed.
+// newLock creates the session and starts renewing it.
 func (c *Client) newLock(ctx context.Context, key string, o LockOptions) (*Lock, error) {
 	began := time.Now()
-	// The session does not end with the node that was asked: the client has others.
+	// The session has no node checks, so it survives the failure of the node that created it. The client can use other
+	// nodes.
 	id, err := c.SessionCreate(ctx, SessionOptions{Name: o.Name, TTL: o.TTL, LockDelay: o.LockDelay, DeleteKeys: o.DeleteKey,
 		NodeChecks: []string{}, Partition: o.Partition})
 	if err != nil {
@@ -136,10 +138,10 @@ func (c *Client) newLock(ctx context.Context, key string, o LockOptions) (*Lock,
 	return l, nil
 }
 
-// Lost is closed when the lock is lost. Unlock does not close it.
+// Lost returns a channel that is closed when the lock is lost. Unlock does not close it.
 func (l *Lock) Lost() <-chan struct{} { return l.lost }
 
-// Err tells why the lock was lost; nil where it was not.
+// Err returns the reason why the lock was lost, or nil if it was not lost.
 func (l *Lock) Err() error {
 	select {
 	case <-l.lost:
@@ -149,14 +151,15 @@ func (l *Lock) Err() error {
 	}
 }
 
-// Session is the ID of the lock's session.
+// Session returns the ID of the lock's session.
 func (l *Lock) Session() string { return l.session }
 
-// Held is the operation that has a transaction fail unless this lock is held.
+// Held returns an operation that fails a transaction unless the lock is held.
 func (l *Lock) Held() TxnOp { return TxnOp{Verb: VerbCheckSession, Key: l.key, Session: l.session} }
 
-// Unlock frees the key and returns when others can have it. ErrLockLost means that it was lost before. It tries for a
-// TTL, and for a moment where ctx has ended already. After another error the lock ends by itself.
+// Unlock releases the key and returns once other clients can acquire it. It returns ErrLockLost if the lock had already
+// been lost. It retries for one TTL, or briefly if ctx is already done. After any other error, the lock expires with
+// its session.
 func (l *Lock) Unlock(ctx context.Context) error {
 	bound := l.o.TTL
 	if ctx.Err() != nil {
@@ -171,13 +174,13 @@ func (l *Lock) Unlock(ctx context.Context) error {
 	}
 	bye, cancel := context.WithTimeout(ctx, farewellBound)
 	defer cancel()
-	_ = l.c.SessionDestroy(bye, l.session, l.o.Partition) // it holds nothing, and ends by itself too
+	_ = l.c.SessionDestroy(bye, l.session, l.o.Partition) // the session holds nothing and expires anyway
 	return err
 }
 
-// release frees the key, or deletes it.
+// release releases or deletes the key.
 func (l *Lock) release(ctx context.Context) error {
-	unsure := false // an attempt without an answer may have done it
+	unsure := false // an attempt without a response may have succeeded
 	for {
 		var done bool
 		var err error
@@ -213,11 +216,11 @@ func (l *Lock) write() Write {
 	return w
 }
 
-// acquire returns when the key is locked. ErrNoSession means that the session has ended meanwhile.
+// acquire blocks until the key is locked. It returns ErrNoSession if the session was invalidated in the meantime.
 func (l *Lock) acquire(ctx context.Context, wait bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(l.background, cancel)() // the session is lost
+	defer context.AfterFunc(l.background, cancel)() // abort if the session is lost
 	for delayed := false; ; {
 		done, err := l.c.Acquire(ctx, l.key, l.o.Value, l.session, l.write())
 		if done {
@@ -236,7 +239,8 @@ func (l *Lock) acquire(ctx context.Context, wait bool) error {
 		if err != nil && !passes(err) {
 			return err
 		}
-		// A key that is free, and is refused again, waits for its LockDelay. Nobody tells when that is over.
+		// If a free key is refused again, its lock delay is running. A blocking query does not report the end of the
+		// delay, so poll.
 		if (err != nil || !waited && delayed) && pause(ctx) != nil {
 			return ctx.Err()
 		}
@@ -244,7 +248,7 @@ func (l *Lock) acquire(ctx context.Context, wait bool) error {
 	}
 }
 
-// free returns when nobody has the key, and whether that took time.
+// free blocks until the key has no holder, and reports whether it had to wait.
 func (l *Lock) free(ctx context.Context) (waited bool, err error) {
 	var index uint64
 	for {
@@ -259,14 +263,14 @@ func (l *Lock) free(ctx context.Context) (waited bool, err error) {
 	}
 }
 
-// look reads a key, and with an index waits for a change. A node that does not answer is given up.
+// look reads a key, as a blocking query if index is not 0. It times out if the node is unresponsive.
 func (l *Lock) look(ctx context.Context, key string, index uint64) (KVPair, Meta, error) {
 	bound, cancel := context.WithTimeout(ctx, lockWatch+lockWatchSlack)
 	defer cancel()
 	return l.c.Get(bound, key, Read{Partition: l.o.Partition, Index: index, Wait: lockWatch})
 }
 
-// watch tells at once when somebody took the lock away: when a key is no longer as it has to be.
+// watch marks the lock as lost as soon as key is deleted or no longer satisfies good.
 func (l *Lock) watch(key string, good func(*KVPair) bool) {
 	var index uint64
 	for l.background.Err() == nil {
@@ -276,7 +280,7 @@ func (l *Lock) watch(key string, good func(*KVPair) bool) {
 			l.lose(errors.New("the key was deleted"))
 		case err != nil:
 			index = 0
-			_ = pause(l.background) // the loop ends with it
+			_ = pause(l.background) // the loop condition checks the context
 		case !good(&p):
 			l.lose(fmt.Errorf("session %s no longer holds it", l.session))
 		case m.Index < index:
@@ -287,7 +291,8 @@ func (l *Lock) watch(key string, good func(*KVPair) bool) {
 	}
 }
 
-// renew renews the session, which lives for a TTL from last on: the time before the request that made or renewed it.
+// renew renews the session periodically. last is the time just before the request that created or last renewed the
+// session, which is therefore valid until at least last plus the TTL.
 func (l *Lock) renew(last time.Time) {
 	next := l.o.TTL / 3
 	for {
@@ -299,7 +304,7 @@ func (l *Lock) renew(last time.Time) {
 		until := last.Add(l.o.TTL)
 		bound, cancel := context.WithDeadline(l.background, until)
 		asked := time.Now()
-		one, cancelOne := context.WithTimeout(bound, l.o.TTL/3) // a node that hangs leaves time for another
+		one, cancelOne := context.WithTimeout(bound, l.o.TTL/3) // leaves time to try another node if this one hangs
 		_, err := l.c.SessionRenew(one, l.session, l.o.Partition)
 		cancelOne()
 		over := bound.Err() != nil
@@ -321,7 +326,7 @@ func (l *Lock) renew(last time.Time) {
 	}
 }
 
-// lose says that the lock is lost, and ends what cares for it.
+// lose marks the lock as lost and cancels its background goroutines.
 func (l *Lock) lose(why error) {
 	l.once.Do(func() {
 		l.why = fmt.Errorf("%w: %w", ErrLockLost, why)
@@ -330,13 +335,13 @@ func (l *Lock) lose(why error) {
 	})
 }
 
-// stop ends what cares for the lock, so that nothing is taken for a loss from here on.
+// stop stops the background goroutines, so that later changes are not reported as a loss.
 func (l *Lock) stop() {
 	l.end()
 	l.running.Wait()
 }
 
-// passes tells whether an error is of the kind that goes by itself.
+// passes reports whether err is transient.
 func passes(err error) bool {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Status >= http.StatusInternalServerError && e.Status != http.StatusNotImplemented || e.Status == http.StatusTooManyRequests
@@ -344,10 +349,10 @@ func passes(err error) bool {
 	return !errors.Is(err, ErrNoSession) && !errors.Is(err, ErrLockLimit)
 }
 
-// hesitation is before the next attempt, so that not all clients make theirs at once.
+// hesitation returns a randomized retry delay, so that clients do not retry simultaneously.
 func hesitation() time.Duration { return 250*time.Millisecond + rand.N(500*time.Millisecond) }
 
-// pause waits for the next attempt. The error is ctx's.
+// pause waits for the retry delay. It returns ctx.Err() if ctx is done first.
 func pause(ctx context.Context) error {
 	select {
 	case <-ctx.Done():

@@ -18,9 +18,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi/httpapitest"
 )
 
-// pipes is a listener whose connections are in memory, so that time is the test's.
+// pipes is a listener with in-memory connections, which work with synctest's virtual time.
 type pipes struct {
-	conns  chan net.Conn // taken at once
+	conns  chan net.Conn // unbuffered
 	closed chan struct{}
 }
 
@@ -35,7 +35,7 @@ func (p pipes) Accept() (net.Conn, error) {
 func (p pipes) Close() error   { return nil }
 func (p pipes) Addr() net.Addr { return &net.UnixAddr{Name: "pipe"} }
 
-// inMemory is a client of a node that answers as handler does.
+// inMemory returns a client that is connected to handler through in-memory pipes.
 func inMemory(t *testing.T, handler http.Handler) *api.Client {
 	t.Helper()
 	p := pipes{make(chan net.Conn), make(chan struct{})}
@@ -61,7 +61,7 @@ func inMemory(t *testing.T, handler http.Handler) *api.Client {
 	return c
 }
 
-// troubled answers nothing but 500 while it is in trouble.
+// troubled responds to every request with 500 while trouble is set.
 type troubled struct {
 	http.Handler
 
@@ -85,7 +85,7 @@ func lost(l *api.Lock) bool {
 	return l.Err() != nil
 }
 
-// TestLockWaits: a client that waits gets the lock as soon as it is free, however long that takes.
+// TestLockWaits checks that a waiting client acquires the lock as soon as it is released, however long that takes.
 func TestLockWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, c := t.Context(), inMemory(t, newTroubled())
@@ -132,7 +132,8 @@ func TestLockWaits(t *testing.T) {
 	})
 }
 
-// TestLockSurvivesErrors, and no longer than the session is sure to live.
+// TestLockSurvivesErrors checks that a lock survives errors, but only for as long as its session is guaranteed to be
+// valid.
 func TestLockSurvivesErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newTroubled()
@@ -162,7 +163,8 @@ func TestLockSurvivesErrors(t *testing.T) {
 	})
 }
 
-// TestUnlock: it frees the lock of a caller whose time is over, and waits for no cluster longer than the lock lives.
+// TestUnlock checks that Unlock releases the lock even if its context is done, and that it waits no longer than the TTL
+// for an unavailable cluster.
 func TestUnlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newTroubled()
@@ -185,7 +187,7 @@ func TestUnlock(t *testing.T) {
 	})
 }
 
-// TestLockTaken: who loses the lock to somebody hears it at once.
+// TestLockTaken checks that the holder notices immediately when another client breaks the lock.
 func TestLockTaken(t *testing.T) {
 	for name, take := range map[string]func(*api.Client, *api.Lock) error{
 		"session destroyed": func(c *api.Client, l *api.Lock) error { return c.SessionDestroy(context.Background(), l.Session(), "") },

@@ -14,15 +14,15 @@ import (
 	"strconv"
 )
 
-// A Member is a node of a cluster, a server or a client, as the node that answers has heard of it.
+// A Member is a server or client node of a cluster, as known to the responding node.
 type Member struct {
 	Name string
 	Addr string
 	Port int
 	Tags map[string]string
-	// Status is how it is: one of the values below.
+	// Status is one of MemberNone, MemberAlive, MemberLeaving, MemberLeft and MemberFailed.
 	Status int
-	// Source is where it is known from: gossip, or raft for a server that does not gossip.
+	// Source is "gossip", or "raft" for a server that does not take part in gossip.
 	Source string
 }
 
@@ -35,7 +35,7 @@ const (
 	MemberFailed
 )
 
-// StatusText is the status in a word.
+// StatusText returns the name of the status.
 func (m *Member) StatusText() string {
 	if names := [...]string{"none", "alive", "leaving", "left", "failed"}; m.Status >= 0 && m.Status < len(names) {
 		return names[m.Status]
@@ -43,13 +43,13 @@ func (m *Member) StatusText() string {
 	return strconv.Itoa(m.Status)
 }
 
-// Server tells whether it is a server of the cluster, and no client.
+// Server reports whether the member is a server rather than a client node.
 func (m *Member) Server() bool { return m.Tags["role"] == "consul" }
 
-// Address is host:port.
+// Address returns the member's host:port.
 func (m *Member) Address() string { return net.JoinHostPort(m.Addr, strconv.Itoa(m.Port)) }
 
-// Members are the nodes that the node which answers has heard of. With wan they are the servers of all datacenters.
+// Members returns the nodes known to the responding node. If wan is true, it returns the servers of all datacenters.
 func (c *Client) Members(ctx context.Context, wan bool) ([]Member, error) {
 	q := url.Values{}
 	if wan {
@@ -60,20 +60,21 @@ func (c *Client) Members(ctx context.Context, wan bool) ([]Member, error) {
 	return all, err
 }
 
-// Join has the first node that answers look for the cluster at an address, host or host:port.
+// Join makes the responding node join the cluster at address, which is a host or host:port.
 func (c *Client) Join(ctx context.Context, address string) error {
 	_, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/agent/join/" + address, again: true})
 	return err
 }
 
-// Leave has the first node that answers leave its cluster, and its process end. kept says what the cluster could not do
-// without, empty for nothing: a server keeps its vote where too few others have one.
+// Leave makes the responding node leave its cluster and exit. If kept is not empty, it explains what the node had to
+// retain: a server keeps its vote if too few other voters remain.
 func (c *Client) Leave(ctx context.Context) (kept string, err error) {
 	body, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/agent/leave"})
 	return string(body), err
 }
 
-// ForceLeave has a node that failed count as one that left on purpose; with prune it is forgotten at once. It changes no vote.
+// ForceLeave marks a failed node as having left gracefully. With prune, the node is removed from the member list
+// immediately. It does not change the raft configuration.
 func (c *Client) ForceLeave(ctx context.Context, node string, prune bool) error {
 	q := url.Values{}
 	if prune {
@@ -83,18 +84,18 @@ func (c *Client) ForceLeave(ctx context.Context, node string, prune bool) error 
 	return err
 }
 
-// An Event is what somebody told all nodes. Nothing promises that a node hears it, nor in which order.
+// An Event is a user event that is broadcast to all nodes. Neither delivery nor order is guaranteed.
 type Event struct {
 	ID      string
 	Name    string
 	Payload []byte
-	// NodeFilter, ServiceFilter and TagFilter are regular expressions of who is to hear it.
+	// NodeFilter, ServiceFilter and TagFilter are regular expressions that select the recipients.
 	NodeFilter, ServiceFilter, TagFilter string
 	Version                              int
 	LTime                                uint64
 }
 
-// FireEvent tells all nodes an event, and returns its ID. Name and payload have 512 bytes at most.
+// FireEvent broadcasts an event and returns its ID. The name and payload are limited to 512 bytes.
 func (c *Client) FireEvent(ctx context.Context, e Event) (string, error) {
 	q := url.Values{}
 	for name, v := range map[string]string{"node": e.NodeFilter, "service": e.ServiceFilter, "tag": e.TagFilter} {
@@ -113,8 +114,8 @@ func (c *Client) FireEvent(ctx context.Context, e Event) (string, error) {
 	return fired.ID, nil
 }
 
-// Events are the last that the node which answers heard, oldest first; with an empty name, those of any. With Read.Index
-// it waits for another one. The index of a newer event may be lower.
+// Events returns the most recent events that the responding node received, oldest first. An empty name matches all
+// events. With Read.Index it waits for a new event, whose index may be lower than the previous one.
 func (c *Client) Events(ctx context.Context, name string, o Read) ([]Event, Meta, error) {
 	q := o.query()
 	if name != "" {
@@ -123,8 +124,8 @@ func (c *Client) Events(ctx context.Context, name string, o Read) ([]Event, Meta
 	return readCatalog[[]Event](ctx, c, "/v1/event/list", q)
 }
 
-// Differences compares those who vote, or follow, with those who gossip. The two lists are kept apart on purpose: gossip
-// changes no vote. Each difference is named with what to do about it.
+// Differences compares the raft configuration with the gossip member list, and returns each difference with its remedy.
+// The two lists are deliberately independent: gossip never changes the raft configuration.
 func Differences(servers []RaftServer, members []Member) []Problem {
 	var all []Problem
 	byName := map[string]*Member{}
@@ -134,7 +135,7 @@ func Differences(servers []RaftServer, members []Member) []Problem {
 		}
 	}
 	remove := func(id string) string { return "remove it: holdfast operator raft remove-peer -id " + id }
-	if !slices.ContainsFunc(servers, func(s RaftServer) bool { return s.Leader }) { // who would remove it
+	if !slices.ContainsFunc(servers, func(s RaftServer) bool { return s.Leader }) { // only a leader can remove a server
 		remove = func(string) string {
 			return "it cannot be removed while there is no leader: if a majority is permanently lost, see holdfast operator recover"
 		}

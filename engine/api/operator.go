@@ -13,23 +13,22 @@ import (
 	"strings"
 )
 
-// StatusLeader is the server RPC address of the partition's leader, empty
-// where the node knows of none.
+// StatusLeader returns the server RPC address of the partition's leader, or "" if the node knows no leader.
 func (c *Client) StatusLeader(ctx context.Context, partition string) (string, error) {
 	var leader string
 	err := c.getJSON(ctx, "/v1/status/leader", partitionQuery(partition), &leader)
 	return leader, err
 }
 
-// StatusPeers are the server RPC addresses of the partition's servers.
+// StatusPeers returns the server RPC addresses of the partition's servers.
 func (c *Client) StatusPeers(ctx context.Context, partition string) ([]string, error) {
 	var peers []string
 	err := c.getJSON(ctx, "/v1/status/peers", partitionQuery(partition), &peers)
 	return peers, err
 }
 
-// RaftConfiguration is the partition's raft configuration as the node that
-// answers knows it, with or without a leader.
+// RaftConfiguration returns the partition's raft configuration as known to the responding node. It does not require a
+// leader.
 func (c *Client) RaftConfiguration(ctx context.Context, partition string) (RaftConfiguration, error) {
 	q := partitionQuery(partition)
 	q.Set("stale", "")
@@ -39,8 +38,9 @@ func (c *Client) RaftConfiguration(ctx context.Context, partition string) (RaftC
 	return conf, err
 }
 
-// RemoveServer removes the server of an ID, which RaftConfiguration has, from a partition. It fails with status 409 if the
-// others could not do without the server. An unknown ID is not an error. Servers before 0.2.0 accept it only if they lead.
+// RemoveServer removes a server from a partition, by the ID that RaftConfiguration reports. It fails with status 409 if
+// the remaining servers could not form a quorum. An unknown ID is not an error. Servers before 0.2.0 accept the request
+// only if they are the leader.
 func (c *Client) RemoveServer(ctx context.Context, partition, id string) error {
 	q := partitionQuery(partition)
 	q.Set("id", id)
@@ -51,8 +51,8 @@ func (c *Client) RemoveServer(ctx context.Context, partition, id string) error {
 	return err
 }
 
-// TransferLeader has the server of an ID lead a partition; id may be empty, for the one that has most of the
-// log. As with RemoveServer, the leader has to be asked.
+// TransferLeader transfers the leadership of a partition to the server with the given ID, or to the most up-to-date
+// server if id is empty. As with RemoveServer, older servers accept the request only if they are the leader.
 func (c *Client) TransferLeader(ctx context.Context, partition, id string) error {
 	q := partitionQuery(partition)
 	if id != "" {
@@ -62,29 +62,28 @@ func (c *Client) TransferLeader(ctx context.Context, partition, id string) error
 	return err
 }
 
-// Level tells which formats a partition may write, and which its servers know.
+// Level reports which formats a partition may write and which formats its servers support.
 func (c *Client) Level(ctx context.Context, partition string) (Level, error) {
 	var l Level
 	err := c.getJSON(ctx, "/v1/operator/level", partitionQuery(partition), &l)
 	return l, err
 }
 
-// RaiseLevel lets a partition write the newest formats that all its servers know. No program that lacks them opens
-// its data from there on.
+// RaiseLevel allows a partition to write the newest formats that all its servers support. Afterwards, versions without
+// those formats cannot open its data.
 func (c *Client) RaiseLevel(ctx context.Context, partition string) error {
 	_, err := c.send(ctx, http.MethodPut, "/v1/operator/level", nil, partitionQuery(partition))
 	return err
 }
 
-// Settings are the cluster settings as the node that answers applied them.
+// Settings returns the cluster settings that the responding node has applied.
 func (c *Client) Settings(ctx context.Context) (Settings, error) {
 	var s Settings
 	err := c.getJSON(ctx, "/v1/operator/settings", nil, &s)
 	return s, err
 }
 
-// SetSettings changes cluster settings, all of them or none. A nil value
-// takes a setting back to its default.
+// SetSettings changes cluster settings atomically. A nil value resets a setting to its default.
 func (c *Client) SetSettings(ctx context.Context, settings map[string]*string) error {
 	body, err := json.Marshal(SettingsChange{Settings: settings})
 	if err != nil {
@@ -94,8 +93,8 @@ func (c *Client) SetSettings(ctx context.Context, settings map[string]*string) e
 	return err
 }
 
-// Stores is what the first node that answers knows of itself. To ask a
-// certain node, make a client with its address alone.
+// Stores returns the responding node's own status. To query a specific node, use a client that has only that node's
+// address.
 func (c *Client) Stores(ctx context.Context) (NodeStores, error) {
 	var s NodeStores
 	err := c.getJSON(ctx, "/_status/stores", nil, &s)
@@ -119,14 +118,14 @@ func (c *Client) ClusterServers(ctx context.Context) ([]RaftServer, error) {
 	return all, err
 }
 
-// Stats are numbers of the first node that answers, for people, as Consul groups and names them.
+// Stats returns human-readable statistics of the responding node, grouped and named as in Consul.
 func (c *Client) Stats(ctx context.Context) (map[string]map[string]string, error) {
 	var self struct{ Stats map[string]map[string]string }
 	err := c.getJSON(ctx, "/v1/agent/self", nil, &self)
 	return self.Stats, err
 }
 
-// Here is the name of the first node that answers, and that of its datacenter.
+// Here returns the name and datacenter of the responding node.
 func (c *Client) Here(ctx context.Context) (node, datacenter string, err error) {
 	var self struct {
 		Config struct{ NodeName, Datacenter string }
@@ -135,7 +134,7 @@ func (c *Client) Here(ctx context.Context) (node, datacenter string, err error) 
 	return self.Config.NodeName, self.Config.Datacenter, err
 }
 
-// Reload has the first node that answers read its configuration again. The error has what could not be taken over.
+// Reload makes the responding node reload its configuration. The error lists the changes that could not be applied.
 func (c *Client) Reload(ctx context.Context) error {
 	_, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/agent/reload", again: true})
 	return err

@@ -17,7 +17,7 @@ const queryPath = "/v1/query"
 
 var errEmptyQuery = errors.New("api: the query's ID is empty")
 
-// CreateQuery has the cluster keep a query, and returns its ID.
+// CreateQuery creates a prepared query and returns its ID.
 func (c *Client) CreateQuery(ctx context.Context, q PreparedQuery, partition string) (id string, err error) {
 	body, err := json.Marshal(q)
 	if err != nil {
@@ -39,7 +39,7 @@ func (c *Client) Queries(ctx context.Context, o Read) ([]PreparedQuery, Meta, er
 	return readCatalog[[]PreparedQuery](ctx, c, queryPath, o.query())
 }
 
-// Query reads the query of an ID; ErrNoQuery where there is none.
+// Query reads a prepared query by its ID. It returns ErrNoQuery if the query does not exist.
 func (c *Client) Query(ctx context.Context, id string, o Read) (PreparedQuery, Meta, error) {
 	if id == "" {
 		return PreparedQuery{}, Meta{}, errEmptyQuery
@@ -54,7 +54,7 @@ func (c *Client) Query(ctx context.Context, id string, o Read) (PreparedQuery, M
 	return all[0], m, nil
 }
 
-// UpdateQuery replaces the query that has the ID of q.
+// UpdateQuery replaces the prepared query identified by q.ID.
 func (c *Client) UpdateQuery(ctx context.Context, q PreparedQuery, partition string) error {
 	if q.ID == "" {
 		return errEmptyQuery
@@ -62,7 +62,7 @@ func (c *Client) UpdateQuery(ctx context.Context, q PreparedQuery, partition str
 	return c.putJSON(ctx, queryPath+"/"+q.ID, partition, q)
 }
 
-// DeleteQuery deletes the query of an ID. One that is not there is an error.
+// DeleteQuery deletes a prepared query by its ID. A missing query is an error.
 func (c *Client) DeleteQuery(ctx context.Context, id, partition string) error {
 	if id == "" {
 		return errEmptyQuery
@@ -71,13 +71,13 @@ func (c *Client) DeleteQuery(ctx context.Context, id, partition string) error {
 	return err
 }
 
-// ExecuteOptions are what whoever executes a query may say.
+// ExecuteOptions are the options of ExecuteQuery.
 type ExecuteOptions struct {
-	Limit int  // the most instances to answer with; 0 for all
-	Read  Read // without Index. Near stands in place of the query's own
+	Limit int  // maximum number of instances; 0 for all
+	Read  Read // Index is not supported; Near overrides the query's own
 }
 
-// ExecuteQuery has the query of a name or ID executed; ErrNoQuery where no query answers to it.
+// ExecuteQuery executes a prepared query by name or ID. It returns ErrNoQuery if no query matches.
 func (c *Client) ExecuteQuery(ctx context.Context, name string, o ExecuteOptions) (QueryResult, error) {
 	if name == "" {
 		return QueryResult{}, errEmptyQuery
@@ -90,7 +90,8 @@ func (c *Client) ExecuteQuery(ctx context.Context, name string, o ExecuteOptions
 	return result, noQuery(err, name)
 }
 
-// ExplainQuery returns the query that answers to a name, with its template filled in; ErrNoQuery where there is none.
+// ExplainQuery returns the prepared query that matches name, with its template rendered. It returns ErrNoQuery if no
+// query matches.
 func (c *Client) ExplainQuery(ctx context.Context, name string, o Read) (PreparedQuery, error) {
 	if name == "" {
 		return PreparedQuery{}, errEmptyQuery
@@ -100,7 +101,7 @@ func (c *Client) ExplainQuery(ctx context.Context, name string, o Read) (Prepare
 	return a.Query, noQuery(err, name)
 }
 
-// noQuery is ErrNoQuery for the answer that there is none.
+// noQuery converts a "Query not found" response to ErrNoQuery.
 func noQuery(err error, name string) error {
 	if e, ok := errors.AsType[*Error](err); ok && e.Status == http.StatusNotFound && strings.Contains(e.Body, "Query not found") {
 		return fmt.Errorf("%w: %s", ErrNoQuery, name)
@@ -108,13 +109,14 @@ func noQuery(err error, name string) error {
 	return err
 }
 
-// Coordinates reads where the nodes are, as the node that is asked has heard, in order of name.
+// Coordinates returns the network coordinates known to the responding node, sorted by node name.
 func (c *Client) Coordinates(ctx context.Context) ([]NodeCoordinate, error) {
 	all, _, err := readCatalog[[]NodeCoordinate](ctx, c, "/v1/coordinate/nodes", nil)
 	return all, err
 }
 
-// FarCoordinates reads where the servers of all datacenters are, each by its name and that of its datacenter, as a.dc1.
+// FarCoordinates returns the network coordinates of the servers of all datacenters. Their names include the datacenter,
+// as in a.dc1.
 func (c *Client) FarCoordinates(ctx context.Context) ([]NodeCoordinate, error) {
 	datacenters, _, err := readCatalog[[]DatacenterCoordinates](ctx, c, "/v1/coordinate/datacenters", nil)
 	var all []NodeCoordinate

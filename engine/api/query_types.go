@@ -3,13 +3,13 @@
 
 package api
 
-// PreparedQuery is a question for the instances of a service that the cluster keeps, so that clients ask it by a name.
+// PreparedQuery is a stored service lookup that clients execute by name or ID.
 type PreparedQuery struct {
-	ID       string        `json:",omitempty"` // the cluster gives it
-	Name     string        // may be empty where there is a session or a template
-	Session  string        // the query ends with it; empty for none
-	Token    string        // for its execution; empty for that of whoever executes it
-	Template QueryTemplate // makes it one for many names
+	ID       string        `json:",omitempty"` // assigned by the cluster
+	Name     string        // optional for a query with a session or a template
+	Session  string        // if set, the query is deleted with this session
+	Token    string        // used to execute the query; the caller's token if empty
+	Template QueryTemplate // lets the query match many names
 	Service  ServiceQuery
 	DNS      QueryDNS
 
@@ -17,72 +17,73 @@ type PreparedQuery struct {
 	ModifyIndex uint64 `json:",omitempty"`
 }
 
-// QueryTemplate has a query answer to every name that begins with its own. Of several the longest wins. Texts of its
-// ServiceQuery may have ${name.full}, ${name.prefix}, ${name.suffix} and, with a Regexp, ${match(N)}.
+// QueryTemplate makes a query match every name that starts with the query's name. If several templates match, the
+// longest name wins. Strings in the ServiceQuery may contain ${name.full}, ${name.prefix}, ${name.suffix} and, with a
+// Regexp, ${match(N)}.
 type QueryTemplate struct {
 	Type            string // "name_prefix_match", or empty for no template
-	Regexp          string // what match(N) takes from the name; 0 is all that matches
-	RemoveEmptyTags bool   // leaves out tags of which nothing is left
+	Regexp          string // applied to the name; match(N) is group N, and 0 is the whole match
+	RemoveEmptyTags bool   // omit tags that render as empty
 }
 
-// ServiceQuery says which instances of a service are wanted. Those with a critical check, or on a node with one, never are.
+// ServiceQuery selects instances of a service. An instance with a critical service or node check is always excluded.
 type ServiceQuery struct {
 	Service        string
-	Near           string // the node that the nearest are wanted of, _agent for the one that is asked, _ip for the client's
+	Near           string // sort by distance from this node; _agent is the receiving node, _ip the client's
 	Failover       QueryFailover
-	OnlyPassing    bool              // leaves out those with a warning
-	IgnoreCheckIDs []string          // checks that do not count
-	Tags           []string          // it has them all; !tag: it does not have that one
-	NodeMeta       map[string]string // its node has all of it
-	ServiceMeta    map[string]string // it has all of it
-	Connect        bool              // has to be false: there is no service mesh
+	OnlyPassing    bool              // exclude instances in the warning state
+	IgnoreCheckIDs []string          // checks to ignore
+	Tags           []string          // required tags; !tag excludes a tag
+	NodeMeta       map[string]string // required node metadata
+	ServiceMeta    map[string]string // required service metadata
+	Connect        bool              // must be false, because Holdfast has no service mesh
 }
 
-// QueryFailover says where instances are looked for when this datacenter has none: in the nearest NearestN others, and
-// then in Datacenters in their order, or in Targets alone.
+// QueryFailover specifies where to search if the local datacenter has no matching instance: either the NearestN closest
+// datacenters followed by Datacenters in order, or only Targets.
 type QueryFailover struct {
 	NearestN    int
 	Datacenters []string
 	Targets     []QueryTarget
 }
 
-// QueryTarget is a datacenter.
+// QueryTarget is a datacenter to fail over to.
 type QueryTarget struct {
-	Peer       string `json:",omitempty"` // has to be empty: there are no peers
+	Peer       string `json:",omitempty"` // must be empty, because cluster peering is not supported
 	Datacenter string
 }
 
-// QueryDNS is how the answers are served over DNS.
+// QueryDNS configures how results are served over DNS.
 type QueryDNS struct {
-	TTL string // for how long they may be kept, as Go writes durations; not at all where it is empty
+	TTL string // cache lifetime as a Go duration; no caching if empty
 }
 
-// QueryResult is what a query found. Nodes may be empty.
+// QueryResult is the result of a prepared query. Nodes may be empty.
 type QueryResult struct {
 	Service    string
 	Nodes      []ServiceEntry
 	DNS        QueryDNS
-	Datacenter string // where they are
-	Failovers  int    // how many other datacenters were asked
+	Datacenter string // the datacenter of the results
+	Failovers  int    // number of other datacenters that were queried
 }
 
-// Coordinate is where a node is in the network, in seconds: the round trip between two is the distance of their Vec, and the
-// Height and Adjustment of both.
+// Coordinate is a node's network coordinate, in seconds. The estimated round-trip time between two nodes is the
+// distance between their Vec plus the Height and Adjustment of both.
 type Coordinate struct {
 	Vec        []float64
-	Error      float64 // how sure it is; 1.5 where nothing was measured, and less with time
+	Error      float64 // uncertainty; starts at 1.5 and falls with measurements
 	Adjustment float64
 	Height     float64
 }
 
-// NodeCoordinate is where one node is.
+// NodeCoordinate is the network coordinate of one node.
 type NodeCoordinate struct {
 	Node    string
 	Segment string // always empty
 	Coord   Coordinate
 }
 
-// DatacenterCoordinates are where the servers of a datacenter are, seen from the one that is asked.
+// DatacenterCoordinates holds the coordinates of a datacenter's servers, as known to the responding node.
 type DatacenterCoordinates struct {
 	Datacenter  string
 	AreaID      string

@@ -15,8 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// TestRefusedCertificate: a write that a node did not serve for want of a
-// certificate is known not to be done, however much of it was on its way.
+// TestRefusedCertificate checks that a write that a node rejects for a missing client certificate is reported as not
+// applied, however much of it was sent.
 func TestRefusedCertificate(t *testing.T) {
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("it was served") }))
 	s.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert, MinVersion: tls.VersionTLS13}

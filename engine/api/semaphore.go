@@ -12,9 +12,9 @@ import (
 	"strings"
 )
 
-// A lock that several can have at a time is Consul's semaphore. Each client that wants it locks a key of its own, which is
-// named by its session and goes with it. The key PREFIX/.lock has those who have a place. It is written by check-and-set
-// alone, and whoever is named there without a key of its own is gone:
+// places is the state of a Consul semaphore, a lock with several holders. Each contender locks its own key, which is
+// named after its session and is deleted with it. The key PREFIX/.lock lists the holders and is written only with
+// check-and-set. A listed holder whose contender key is missing no longer counts:
 //
 //	PREFIX/.lock      {"Limit":2,"Holders":{"SESSION":true}}
 //	PREFIX/SESSION    locked by SESSION
@@ -22,17 +22,18 @@ type places struct {
 	Limit   int
 	Holders map[string]bool // by session
 
-	index uint64 // of the key, 0 where there is none
-	alone bool   // nobody else has a place, or waits for one
+	index uint64 // ModifyIndex of the key, or 0 if it does not exist
+	alone bool   // no other client holds or waits for a slot
 }
 
-// semaphoreFlags marks both kinds of keys for Consul's clients.
+// semaphoreFlags marks the holder list and the contender keys as a semaphore for Consul's clients.
 const semaphoreFlags = 0xe0f69a2baa414de0
 
-// sharedName is the end of the key with the places.
+// sharedName is the suffix of the key that lists the holders.
 const sharedName = "/.lock"
 
-// placesIn finds the places of a key among all keys with its prefix, for a session that wants one of limit.
+// placesIn derives the semaphore's state from all keys under its prefix, for a session that contends with the given
+// limit.
 func placesIn(all []KVPair, key, session string, limit int) (places, error) {
 	p := places{Limit: limit, alone: true}
 	prefix := strings.TrimSuffix(key, ".lock")
@@ -41,7 +42,7 @@ func placesIn(all []KVPair, key, session string, limit int) (places, error) {
 		switch one := &all[i]; {
 		case one.Key == key && one.Session != "":
 			return p, fmt.Errorf("%w: %q is held as an exclusive lock", ErrLockLimit, key)
-		case one.Key == key && one.Flags == lockFlags: // it was that of one alone
+		case one.Key == key && one.Flags == lockFlags: // left over from an exclusive lock
 			p.index = one.ModifyIndex
 		case one.Key == key:
 			if err := json.Unmarshal(one.Value, &p); err != nil || one.Flags != semaphoreFlags {
@@ -64,7 +65,7 @@ func placesIn(all []KVPair, key, session string, limit int) (places, error) {
 	return p, nil
 }
 
-// places reads them, and with an index waits for a change.
+// places reads the semaphore's state, as a blocking query if index is not 0.
 func (l *Lock) places(ctx context.Context, index uint64) (places, Meta, error) {
 	bound, cancel := context.WithTimeout(ctx, lockWatch+lockWatchSlack)
 	defer cancel()
@@ -76,11 +77,11 @@ func (l *Lock) places(ctx context.Context, index uint64) (places, Meta, error) {
 	return p, m, err
 }
 
-// enter returns when this lock has one of the places.
+// enter blocks until this lock holds a slot.
 func (l *Lock) enter(ctx context.Context, wait bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(l.background, cancel)() // the session is lost
+	defer context.AfterFunc(l.background, cancel)() // abort if the session is lost
 	var index uint64
 	for {
 		p, m, err := l.places(ctx, index)
@@ -97,7 +98,7 @@ func (l *Lock) enter(ctx context.Context, wait bool) error {
 		}
 		if err == nil {
 			p.Holders[l.session] = true
-			_, err = l.c.CAS(ctx, l.shared, p.encode(), p.index, l.write()) // the next look tells whether it did
+			_, err = l.c.CAS(ctx, l.shared, p.encode(), p.index, l.write()) // the next read shows whether it succeeded
 		}
 		switch {
 		case l.Err() != nil:
@@ -110,7 +111,7 @@ func (l *Lock) enter(ctx context.Context, wait bool) error {
 	}
 }
 
-// leave gives the place back. It tells whether there was one.
+// leave releases the slot and reports whether the lock held one.
 func (l *Lock) leave(ctx context.Context) (bool, error) {
 	for {
 		p, _, err := l.places(ctx, 0)
@@ -126,24 +127,24 @@ func (l *Lock) leave(ctx context.Context) (bool, error) {
 		if _, refused := errors.AsType[*TxnError](err); !refused {
 			return err == nil, err
 		}
-		if pause(ctx) != nil { // somebody came or went meanwhile, or this client lost its right to write
+		if pause(ctx) != nil { // the holders changed concurrently, or this client lost write permission
 			return false, err
 		}
 	}
 }
 
 func (p *places) encode() []byte {
-	b, _ := json.Marshal(p) // it has nothing that could fail
+	b, _ := json.Marshal(p) // cannot fail for this type
 	return b
 }
 
-// among tells whether the key with the places has one for this lock.
+// among reports whether the holder list in shared includes this lock.
 func (l *Lock) among(shared *KVPair) bool {
 	var p places
 	return json.Unmarshal(shared.Value, &p) == nil && p.Holders[l.session]
 }
 
-// checkAlone refuses a key that several have at a time, which one alone would overwrite.
+// checkAlone returns an error if key belongs to a semaphore in use, which an exclusive lock would overwrite.
 func (c *Client) checkAlone(ctx context.Context, key, partition string) error {
 	if !strings.HasSuffix(key, sharedName) {
 		return nil

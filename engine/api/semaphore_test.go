@@ -15,7 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// TestLockLimit: so many have the lock, the next waits for a place, and nothing is left behind.
+// TestLockLimit checks that at most Limit clients hold the lock, that the next one waits for a slot, and that no keys
+// are left behind.
 func TestLockLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, c := t.Context(), inMemory(t, newTroubled())
@@ -58,14 +59,15 @@ func TestLockLimit(t *testing.T) {
 		if !lost(third) {
 			t.Error("the list of who has a place was deleted, and nobody is told")
 		}
-		_ = third.Unlock(ctx) // it was lost
+		_ = third.Unlock(ctx) // already lost
 		if all, _, err := c.List(ctx, "", api.Read{}); err != nil || len(all) != 0 {
 			t.Errorf("keys are left: %+v, %v", all, err)
 		}
 	})
 }
 
-// TestUnlockWithoutRight: who may not write any more gives a place up in the end, says why, and does not ask all the time meanwhile.
+// TestUnlockWithoutRight checks that Unlock without write permission eventually returns the denial, and backs off
+// between its attempts.
 func TestUnlockWithoutRight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const most = 1000
@@ -78,7 +80,7 @@ func TestUnlockWithoutRight(t *testing.T) {
 			}
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(http.StatusConflict)
-			_, _ = w.Write([]byte(`{"Errors": [{"OpIndex": 0, "What": "Permission denied"}]}`)) // a client that left is no news
+			_, _ = w.Write([]byte(`{"Errors": [{"OpIndex": 0, "What": "Permission denied"}]}`)) // a disconnected client is irrelevant
 		}))
 		l, err := c.Lock(ctx, "jobs/.lock", api.LockOptions{Limit: 2})
 		must(t, err)

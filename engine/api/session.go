@@ -13,25 +13,26 @@ import (
 	"time"
 )
 
-// SessionOptions says how a session lives and ends. The zero value is one without a TTL that ends with its node.
+// SessionOptions configures a session. The zero value is a session without a TTL that is invalidated when its node
+// fails.
 type SessionOptions struct {
-	Name string // for people
-	// Node of the cluster that the session belongs to; the one that is asked by default.
+	Name string // human-readable
+	// Node is the node that the session belongs to. The default is the node that receives the request.
 	Node string
-	// TTL, 10 s to 24 h: the session ends if it is not renewed for so long, and at most about twice as long. 0 is none.
+	// TTL is between 10 s and 24 h, or 0 for no TTL. A session that is not renewed expires after one to about two TTLs.
 	TTL time.Duration
-	// LockDelay is for how long nobody can lock its keys after its end: 15 s by default, at most a minute. Below 0 it
-	// is none.
+	// LockDelay is the time for which the session's keys cannot be locked after it is invalidated. The default is 15 s
+	// and the limit is one minute. A negative value disables the delay.
 	LockDelay time.Duration
-	// DeleteKeys has the end of the session delete the keys that it holds, and not only free them.
+	// DeleteKeys deletes the keys that the session holds when it is invalidated, instead of releasing them.
 	DeleteKeys bool
-	// NodeChecks end the session when one of them fails. nil is "serfHealth": the session ends when its node has
-	// been silent for a while. Empty, it does not depend on a node.
+	// NodeChecks invalidate the session when one of them fails. Nil means "serfHealth", which fails when the node has
+	// been unresponsive for a while. An empty, non-nil slice makes the session independent of any node.
 	NodeChecks []string
 	Partition  string
 }
 
-// SessionCreate begins a session and returns its ID.
+// SessionCreate creates a session and returns its ID.
 func (c *Client) SessionCreate(ctx context.Context, o SessionOptions) (id string, err error) {
 	body := map[string]any{"Name": o.Name, "Node": o.Node}
 	if o.TTL != 0 {
@@ -50,7 +51,7 @@ func (c *Client) SessionCreate(ctx context.Context, o SessionOptions) (id string
 	if err != nil {
 		return "", fmt.Errorf("api: session: %w", err)
 	}
-	// One that is made twice ends by itself, if it has a TTL.
+	// With a TTL the request may be retried, because a duplicate session expires.
 	answer, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/session/create", query: partitionQuery(o.Partition), body: b, again: o.TTL > 0})
 	if err != nil {
 		return "", err
@@ -62,7 +63,7 @@ func (c *Client) SessionCreate(ctx context.Context, o SessionOptions) (id string
 	return made.ID, nil
 }
 
-// SessionRenew gives a session its full TTL again; ErrNoSession where it has ended.
+// SessionRenew resets a session's TTL. It returns ErrNoSession if the session does not exist.
 func (c *Client) SessionRenew(ctx context.Context, id, partition string) (Session, error) {
 	answer, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/session/renew/" + id, query: partitionQuery(partition), again: true})
 	if e, ok := errors.AsType[*Error](err); ok && e.Status == http.StatusNotFound && strings.Contains(e.Body, id) {
@@ -78,8 +79,8 @@ func (c *Client) SessionRenew(ctx context.Context, id, partition string) (Sessio
 	return all[0], nil
 }
 
-// SessionDestroy ends a session; one that has ended is no error. Free its keys first, or nobody can lock them until
-// its LockDelay is over.
+// SessionDestroy destroys a session. A missing session is not an error. Release its keys first, or they cannot be
+// locked until its LockDelay has passed.
 func (c *Client) SessionDestroy(ctx context.Context, id, partition string) error {
 	if id == "" {
 		return errors.New("api: the session's ID is empty")
@@ -88,7 +89,7 @@ func (c *Client) SessionDestroy(ctx context.Context, id, partition string) error
 	return err
 }
 
-// Session reads one session; ErrNoSession where it has ended.
+// Session reads one session. It returns ErrNoSession if the session does not exist.
 func (c *Client) Session(ctx context.Context, id string, o Read) (Session, Meta, error) {
 	if id == "" {
 		return Session{}, Meta{}, errors.New("api: the session's ID is empty")
@@ -103,7 +104,7 @@ func (c *Client) Session(ctx context.Context, id string, o Read) (Session, Meta,
 	return all[0], m, nil
 }
 
-// Sessions reads all sessions, or those of a node where one is named.
+// Sessions reads the sessions of a node, or all sessions if node is empty.
 func (c *Client) Sessions(ctx context.Context, node string, o Read) ([]Session, Meta, error) {
 	path := "/v1/session/list"
 	if node != "" {
@@ -124,13 +125,13 @@ func (c *Client) sessions(ctx context.Context, path string, o Read) ([]Session, 
 	return all, meta(h), nil
 }
 
-// Acquire writes a key and locks it for a session. It tells whether it did: not where another session has the lock, or had
-// it until its LockDelay ago. ErrNoSession where the session has ended.
+// Acquire writes a key and locks it for a session. It returns false if another session holds the lock or the lock delay
+// has not passed, and ErrNoSession if the session does not exist.
 func (c *Client) Acquire(ctx context.Context, key string, value []byte, session string, o Write) (bool, error) {
 	return c.lockOp(ctx, "acquire", key, value, session, o)
 }
 
-// Release writes a key and frees it. It tells whether it did: not where the session does not hold the lock.
+// Release writes a key and releases its lock. It returns false if the session does not hold the lock.
 func (c *Client) Release(ctx context.Context, key string, value []byte, session string, o Write) (bool, error) {
 	return c.lockOp(ctx, "release", key, value, session, o)
 }

@@ -87,7 +87,7 @@ func TestTxn(t *testing.T) {
 	}
 }
 
-// TestWait: the answer comes with the change, or when the time is over.
+// TestWait checks that a blocking query returns on a change or when its wait time expires.
 func TestWait(t *testing.T) {
 	ctx := t.Context()
 	c := client(t, node(t, httpapitest.NewMemory()))

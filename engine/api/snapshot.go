@@ -12,30 +12,30 @@ import (
 	"time"
 )
 
-// Snapshot begins to save all keys: of a partition, or of all where o names none. It
-// has every write that was acknowledged before; with Stale it has what the node
-// has that answers, whose age Meta tells.
+// Snapshot starts to download a snapshot of o.Partition, or of all partitions if that is empty. The snapshot contains
+// every write that was acknowledged before the call. With Stale it contains the responding node's state, whose age Meta
+// reports.
 //
-// The caller reads the archive to its end and closes it. An error of reading means that it is
-// not whole, and its end is no proof that it is: check the archive.
+// The caller must read the archive and close it. A read error means that the archive is incomplete, but io.EOF does not
+// prove that it is complete: verify it with CheckSnapshot.
 func (c *Client) Snapshot(ctx context.Context, o Read) (io.ReadCloser, Meta, error) {
 	resp, err := c.do(ctx, request{method: http.MethodGet, path: "/v1/snapshot", query: o.query()})
 	if err != nil {
 		return nil, Meta{}, err
 	}
 	if resp.StatusCode != http.StatusOK {
-		defer func() { _ = resp.Body.Close() }() // nothing of it is wanted
+		defer func() { _ = resp.Body.Close() }() // the close error is irrelevant
 		return nil, Meta{}, newError(resp.Request, resp)
 	}
 	return resp.Body, meta(resp.Header), nil
 }
 
-// snapshotSilence is how long a node that sends a snapshot may send nothing. It is above the time that it waits for a
+// snapshotSilence is the idle timeout of a snapshot download. It is longer than the time that a node waits for a
 // leader.
 const snapshotSilence = 30 * time.Second
 
-// SaveSnapshot writes a snapshot to w as a node sends it. Without an error the node said that this was all of it; whether
-// it is whole where w leads to, CheckSnapshot says. A node that is silent for long is given up.
+// SaveSnapshot streams a snapshot to w. A nil error means that the node finished its response; use CheckSnapshot to
+// verify the stored copy. The download fails if the node sends no data for 30 seconds.
 func (c *Client) SaveSnapshot(ctx context.Context, w io.Writer, o Read) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -45,7 +45,7 @@ func (c *Client) SaveSnapshot(ctx context.Context, w io.Writer, o Read) error {
 	if err != nil {
 		return errors.Join(err, context.Cause(ctx))
 	}
-	defer func() { _ = body.Close() }() // it was only read
+	defer func() { _ = body.Close() }() // read-only
 	buf := make([]byte, 256<<10)
 	for {
 		n, err := body.Read(buf)
@@ -65,23 +65,23 @@ func (c *Client) SaveSnapshot(ctx context.Context, w io.Writer, o Read) error {
 // keepACLsLevel is the format level that introduced Restore.KeepACLs.
 const keepACLsLevel = 6
 
-// Restore is what to restore.
+// Restore holds the options of a restore.
 type Restore struct {
-	// Partition alone, where it is not empty; else all that the archive has.
+	// Partition restricts the restore to one partition. If it is empty, the whole archive is restored.
 	Partition string
-	// OtherCluster allows the archive of another cluster.
+	// OtherCluster allows an archive from another cluster.
 	OtherCluster bool
-	// OnlyEmpty refuses it where the cluster holds keys: nothing can be lost by it.
+	// OnlyEmpty rejects the restore if the cluster holds any keys, so that no data can be lost.
 	OnlyEmpty bool
 	// KeepACLs keeps the cluster's tokens, policies and roles instead of restoring the archive's.
 	KeepACLs bool
 }
 
-// RestoreSnapshot puts the keys of an archive of size bytes in the place of those of the cluster, for
-// every reader at once. It returns when that is done.
+// RestoreSnapshot replaces the cluster's keys with those of an archive of size bytes, atomically for readers. It
+// returns when the restore is complete.
 //
-// An Error means that nothing was changed, unless it says so of a partition. Where the connection
-// breaks it is ErrOutcomeUnknown.
+// An *Error means that nothing was changed, unless its message names a partition that was restored. If the connection
+// breaks, the error is ErrOutcomeUnknown.
 func (c *Client) RestoreSnapshot(ctx context.Context, archive io.ReaderAt, size int64, o Restore) error {
 	return c.sendSnapshot(ctx, http.MethodPut, archive, size, o)
 }

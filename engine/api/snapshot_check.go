@@ -15,25 +15,25 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checksum"
 )
 
-// ErrNoSnapshot: a file is no whole snapshot as Snapshot gives them.
+// ErrNoSnapshot means that a file is not a complete snapshot in the format that Snapshot returns.
 var ErrNoSnapshot = errors.New("not a complete Holdfast snapshot")
 
-// SnapshotInfo says what a snapshot is of.
+// SnapshotInfo describes a snapshot.
 type SnapshotInfo struct {
 	ID        string
 	Cluster   string
 	ClusterID string
 	Created   time.Time
 	Index     uint64 // of the first partition
-	Size      int64  // bytes of all keys, unpacked
+	Size      int64  // uncompressed size of all keys, in bytes
 	Keys      int64
 }
 
-// maxSnapshotMeta bounds what a snapshot may say of itself.
+// maxSnapshotMeta limits the size of a snapshot's metadata.
 const maxSnapshotMeta = 1 << 20
 
-// CheckSnapshot reads a snapshot to its end. Without an error every bit of it is as a server wrote it: nothing was
-// cut off or changed. Whether a cluster can take its keys, that says when they are restored.
+// CheckSnapshot reads a whole snapshot and verifies that it was neither truncated nor modified since a server wrote it.
+// Whether a cluster accepts the contents is checked only during the restore.
 func CheckSnapshot(r io.Reader) (SnapshotInfo, error) {
 	sealed := checksum.NewReader(r)
 	info, err := snapshotInfo(sealed)

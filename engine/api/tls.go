@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 )
 
-// dialTLS connects and finishes the handshake, so that what fails in it is
-// known to have sent nothing.
+// dialTLS returns a dial function that also completes the TLS handshake, so that a handshake failure is known to
+// precede the request.
 func dialTLS(dial func(context.Context, string, string) (net.Conn, error), base *tls.Config) func(context.Context, string, string) (net.Conn, error) {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		raw, err := dial(ctx, network, address)
@@ -32,18 +32,18 @@ func dialTLS(dial func(context.Context, string, string) (net.Conn, error), base 
 		ctx, cancel := context.WithTimeout(ctx, tlsHandshakeTimeout)
 		defer cancel()
 		if err := conn.HandshakeContext(ctx); err != nil {
-			_ = raw.Close() // the error to tell is the handshake's
+			_ = raw.Close() // report the handshake's error instead
 			return nil, &dialError{err}
 		}
 		return &tlsConn{Conn: conn}, nil
 	}
 }
 
-// tlsConn knows whether the node refused the client's certificate. With TLS 1.3
-// the client hears of that at its first read, its request sent and not served.
+// tlsConn detects that the node rejected the client's certificate. With TLS 1.3 the client learns this only at its
+// first read, when the request has been sent but not served.
 type tlsConn struct {
 	*tls.Conn
-	answered atomic.Bool // the node has sent something, so it took the certificate
+	answered atomic.Bool // the node has sent data, so it accepted the certificate
 }
 
 // Read implements net.Conn.

@@ -13,29 +13,29 @@ import (
 	"strings"
 )
 
-// Verb is what an operation of a transaction does.
+// Verb is the type of an operation in a transaction.
 type Verb string
 
-// The verbs, in Consul's words. The comment names the fields that each needs besides Key.
+// The verbs have Consul's names. Each comment lists the fields that the verb needs besides Key.
 const (
-	VerbSet        Verb = "set"         // Value, Flags
-	VerbCAS        Verb = "cas"         // as set, only if the key's ModifyIndex is Index, or for 0 if there is none
-	VerbLock       Verb = "lock"        // as set, with Session
-	VerbUnlock     Verb = "unlock"      // as set, with Session
-	VerbDelete     Verb = "delete"      //
+	VerbSet        Verb = "set"    // Value, Flags
+	VerbCAS        Verb = "cas"    // like set, if the key's ModifyIndex is Index, or if Index is 0 and the key is missing
+	VerbLock       Verb = "lock"   // like set, with Session
+	VerbUnlock     Verb = "unlock" // like set, with Session
+	VerbDelete     Verb = "delete"
 	VerbDeleteCAS  Verb = "delete-cas"  // Index
 	VerbDeleteTree Verb = "delete-tree" // Key is a prefix
 
-	VerbGet        Verb = "get"          //
-	VerbGetOrEmpty Verb = "get-or-empty" // no error if there is none
+	VerbGet        Verb = "get"
+	VerbGetOrEmpty Verb = "get-or-empty" // a missing key is not an error
 	VerbGetTree    Verb = "get-tree"     // Key is a prefix
 
-	VerbCheckIndex     Verb = "check-index"      // Index
-	VerbCheckSession   Verb = "check-session"    // Session, which has to hold the key
-	VerbCheckNotExists Verb = "check-not-exists" //
+	VerbCheckIndex     Verb = "check-index"   // Index
+	VerbCheckSession   Verb = "check-session" // Session, which must hold the key
+	VerbCheckNotExists Verb = "check-not-exists"
 )
 
-// writes tells whether the verb may change something.
+// writes reports whether the verb may modify data.
 func (v Verb) writes() bool {
 	return !slices.Contains([]Verb{VerbGet, VerbGetOrEmpty, VerbGetTree, VerbCheckIndex, VerbCheckSession, VerbCheckNotExists}, v)
 }
@@ -53,21 +53,21 @@ type TxnOp struct {
 // Limits of a transaction.
 const (
 	MaxTxnOps   = 128
-	MaxTxnBytes = 512 << 10 // of its JSON, in which values are a third longer
+	MaxTxnBytes = 512 << 10 // size of the JSON body, in which base64 makes values a third longer
 )
 
-// TxnError is why nothing of a transaction was done.
+// TxnError reports why a transaction was rolled back.
 type TxnError struct {
 	Errors []TxnOpError
 }
 
-// TxnOpError is why one of its operations cannot be done.
+// TxnOpError reports why one operation of a transaction failed.
 type TxnOpError struct {
-	OpIndex int // from 0 on
+	OpIndex int // zero-based
 	What    string
 }
 
-// Error has every reason.
+// Error lists the errors of all failed operations.
 func (e *TxnError) Error() string {
 	whats := make([]string, len(e.Errors))
 	for i, o := range e.Errors {
@@ -76,8 +76,9 @@ func (e *TxnError) Error() string {
 	return "the transaction was rolled back: " + strings.Join(whats, "; ")
 }
 
-// Txn does all operations in their order, or none: then the error is a *TxnError. Each sees what those before it did, and
-// all writes get one ModifyIndex. The pairs are what reads found; writes and checks add theirs without a value.
+// Txn applies the operations atomically and in order. If one fails, nothing is applied and the error is a *TxnError.
+// Each operation sees the effects of earlier ones, and all writes get the same ModifyIndex. The result holds the pairs
+// that were read, and, without their values, those that were written or checked.
 func (c *Client) Txn(ctx context.Context, ops []TxnOp, partition string) ([]KVPair, error) {
 	type wrapped struct{ KV TxnOp }
 	all := make([]wrapped, len(ops))
@@ -93,7 +94,7 @@ func (c *Client) Txn(ctx context.Context, ops []TxnOp, partition string) ([]KVPa
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = resp.Body.Close() }() // it was only read
+	defer func() { _ = resp.Body.Close() }() // read-only
 	refused := resp.StatusCode == http.StatusConflict && strings.HasPrefix(resp.Header.Get("Content-Type"), "application/json")
 	if resp.StatusCode != http.StatusOK && !refused {
 		return nil, newError(resp.Request, resp)

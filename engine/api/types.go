@@ -5,7 +5,7 @@ package api
 
 import "time"
 
-// KVPair is one key as Consul's /v1/kv answers it. Value is base64 in JSON.
+// KVPair is a key as returned by Consul's /v1/kv. In JSON, Value is base64-encoded.
 type KVPair struct {
 	LockIndex   uint64
 	Key         string
@@ -16,13 +16,13 @@ type KVPair struct {
 	ModifyIndex uint64
 }
 
-// Session is a session as Consul's /v1/session answers it. In JSON LockDelay is nanoseconds.
+// Session is a session as returned by Consul's /v1/session. In JSON, LockDelay is in nanoseconds.
 type Session struct {
 	ID            string
 	Name          string
 	Node          string
 	LockDelay     time.Duration
-	Behavior      string // "release" or "delete": what its end does with the keys that it holds
+	Behavior      string // "release" or "delete": what happens to held keys on invalidation
 	TTL           string
 	NodeChecks    []string
 	ServiceChecks []ServiceCheck
@@ -47,47 +47,47 @@ type RaftServer struct {
 	LastIndex       uint64
 }
 
-// RaftConfiguration answers /v1/operator/raft/configuration.
+// RaftConfiguration is the response of /v1/operator/raft/configuration.
 type RaftConfiguration struct {
 	Servers []RaftServer
 	Index   uint64
 }
 
-// LeaderTransfer answers /v1/operator/raft/transfer-leader.
+// LeaderTransfer is the response of /v1/operator/raft/transfer-leader.
 type LeaderTransfer struct {
 	Success bool
 }
 
-// Level answers GET /v1/operator/level. Data of a partition is never in a format above its level, so that every
-// program which knows the level reads it.
+// Level is the response of GET /v1/operator/level. A partition never writes a format above its level, so every version
+// that supports the level can read its data.
 type Level struct {
 	// Level is 0 if the node has not caught up since it started.
 	Level uint64 `json:"level"`
-	// Known is the newest level that all servers know, 0 where one does not answer.
+	// Known is the highest level that all servers support, or 0 if a server does not respond.
 	Known uint64 `json:"known"`
-	// Servers have the newest level that each knows, by server ID.
+	// Servers maps each server ID to the highest level that the server supports.
 	Servers map[string]uint64 `json:"servers"`
 }
 
-// Settings answers GET /v1/operator/settings: every cluster setting by its
-// name. Values are what the user wrote (durations as Go writes them).
+// Settings is the response of GET /v1/operator/settings: every cluster setting by name. Values are the strings that the
+// user set, with durations in Go syntax.
 type Settings struct {
-	// Settings holds the value in force, the default where none was set.
+	// Settings holds the current values, including defaults.
 	Settings map[string]string `json:"settings"`
-	// Set names the settings that somebody set; the others are defaults.
+	// Set lists the settings that were set explicitly.
 	Set []string `json:"set"`
 	// Index is the partition index of the last change.
 	Index uint64 `json:"index"`
 }
 
-// SettingsChange is the body of PUT /v1/operator/settings. A null value
-// takes a setting back to its default. All of it is applied or nothing.
+// SettingsChange is the body of PUT /v1/operator/settings. A null value resets a setting to its default. The change is
+// atomic.
 type SettingsChange struct {
 	Settings map[string]*string `json:"settings"`
 }
 
-// NodeStores answers GET /_status/stores: what one engine knows of itself.
-// It is read from memory and answers while every disk of the node hangs.
+// NodeStores is the response of GET /_status/stores: the status of one engine. It is served from memory, so it is
+// available even while every disk of the node hangs.
 type NodeStores struct {
 	Node      string    `json:"node"`
 	NodeID    string    `json:"node_id"`
@@ -95,17 +95,17 @@ type NodeStores struct {
 	ClusterID string    `json:"cluster_id"`
 	Version   string    `json:"version"`
 	StartedAt time.Time `json:"started_at"`
-	// ConfigHash is the hash of the configuration that this process runs
-	// with, so that an agent can tell a written configuration from a running one.
+	// ConfigHash is the hash of the configuration that this process runs with. It lets an agent detect that a written
+	// configuration is not active yet.
 	ConfigHash string  `json:"config_hash"`
 	Stores     []Store `json:"stores"`
-	// Problems are limits that the node comes near to, or is at.
+	// Problems lists conditions that need attention, such as limits that the node approaches or has reached.
 	Problems []Problem `json:"problems,omitempty"`
-	// Backup is nil where the cluster is not backed up by itself.
+	// Backup is nil if scheduled backups are disabled.
 	Backup *Backup `json:"backup,omitempty"`
 	// LoadBalancer is nil if the node has no health port.
 	LoadBalancer *LoadBalancer `json:"load_balancer,omitempty"`
-	// Data is nil on a client node. History has the node's recent incidents since its start, the oldest first.
+	// Data is nil on a client node. History lists the node's recent incidents since it started, oldest first.
 	Data    *DataUsage `json:"data,omitempty"`
 	History []Incident `json:"history,omitempty"`
 	// SetupPending means that the cluster accepts no clients until its restore and ACL setup are complete.
@@ -127,20 +127,20 @@ type RunningConfig struct {
 	Sources map[string]string `json:"sources,omitempty"`
 }
 
-// Backup is what a node knows of the backups that the cluster's leader makes.
+// Backup is a node's view of the scheduled backups that the leader takes.
 type Backup struct {
 	Destination     string `json:"destination"`
 	Interval        string `json:"interval"`
-	CredentialsFile string `json:"credentials_file,omitempty"` // on the node
-	// Last is the newest archive at the destination, nil where there is none; Count is how many there are.
+	CredentialsFile string `json:"credentials_file,omitempty"` // path on the node
+	// Last is the newest archive at the destination, or nil. Count is the number of archives there.
 	Last  *BackupFile `json:"last,omitempty"`
 	Count int         `json:"count"`
-	// NextAt is when the next one is due, zero until the destination has answered.
+	// NextAt is when the next backup is due. It is zero until the destination has responded.
 	NextAt time.Time `json:"next_at,omitzero"`
-	// RunningSince is zero where this node is not making one.
+	// RunningSince is zero unless this node is taking a backup.
 	RunningSince time.Time `json:"running_since,omitzero"`
-	// Error is why this node's last attempt failed, to make a backup or to look for those of others. It is empty
-	// since one did not.
+	// Error is why this node's last attempt to take a backup or to list the destination failed. It is cleared by the
+	// next success.
 	Error    string    `json:"error,omitempty"`
 	FailedAt time.Time `json:"failed_at,omitzero"`
 	// RetentionError is why this node could not delete expired archives after its last backup.
@@ -152,22 +152,22 @@ type Backup struct {
 // BackupFile is an archive at the destination of backups.
 type BackupFile struct {
 	Name      string    `json:"name"`
-	At        time.Time `json:"at"` // when it was begun
+	At        time.Time `json:"at"` // start time of the backup
 	SizeBytes int64     `json:"size_bytes"`
 }
 
-// Problem is something that wants a person.
+// Problem is a condition that needs an operator's attention.
 type Problem struct {
 	What string `json:"what"`
 	Why  string `json:"why"`
-	Next string `json:"next"` // what to do about it
-	// Failing says that something is refused for it already.
+	Next string `json:"next"` // suggested remedy
+	// Failing means that the problem already causes requests to be rejected.
 	Failing bool `json:"failing,omitempty"`
 	// Kind classifies the problem, for example as backup, certificate or diverged. It may be empty.
 	Kind string `json:"kind,omitempty"`
 }
 
-// String is the problem in one line.
+// String formats the problem on one line.
 func (p Problem) String() string { return p.What + ": " + p.Why + ". " + p.Next }
 
 // Store is one store of a node.
@@ -204,22 +204,22 @@ type Partition struct {
 	// Index is the partition's own index: one step per command.
 	Index uint64 `json:"index"`
 	Keys  int64  `json:"keys"`
-	// LastContactMS is the time since the leader was last heard, in
-	// milliseconds; 0 on the leader, -1 when none was ever heard.
+	// LastContactMS is the time since the last contact with the leader, in milliseconds. It is 0 on the leader, and -1
+	// if there has been no contact.
 	LastContactMS int64 `json:"last_contact_ms"`
 	// Lineage identifies the bootstrap or recovery that the log descends from. It is empty for a cluster that a version
 	// without lineages bootstrapped, until its first recovery.
 	Lineage string `json:"lineage,omitempty"`
 	// Recoveries counts the recoveries since the bootstrap.
 	Recoveries int `json:"recoveries,omitempty"`
-	// Waiting says what the server waits for before it is a member of the group,
-	// empty when it is one. In the state Waiting it has no log yet.
+	// Waiting describes what the server is waiting for to become a member of the group. It is empty for a member. In
+	// the state Waiting, the server has no log yet.
 	Waiting string `json:"waiting,omitempty"`
 	// NotReady is why the server is not ready in this partition. It is empty while it is ready, and from older versions.
 	NotReady string `json:"not_ready,omitempty"`
 	// NoProgress is why this server, the leader, cannot commit writes. It is empty while it can, and on followers.
 	NoProgress string `json:"no_progress,omitempty"`
-	// Error is the first background failure of the group, empty when well.
+	// Error is the first background failure of the group, if any.
 	Error string `json:"error,omitempty"`
 	// StateHash is nil until the server has compared its data with the other servers.
 	StateHash *StateHash `json:"state_hash,omitempty"`
@@ -235,8 +235,8 @@ type Failover struct {
 	// Active is the directory that the log writes to: primary | secondary.
 	Active string `json:"active"`
 	Sides  []Side `json:"sides"`
-	// Off says why nothing would fail over now although a mode is configured;
-	// empty where it would.
+	// Off explains why failover is currently unavailable although a mode is configured. It is empty if failover is
+	// available.
 	Off string `json:"off,omitempty"`
 	// SwitchCount counts switches from primary to secondary and vice versa.
 	SwitchCount uint64 `json:"switch_count"`
@@ -244,33 +244,33 @@ type Failover struct {
 	HedgeCount          uint64 `json:"hedge_count"`
 	PrimaryDurationNS   int64  `json:"primary_duration_ns"`
 	SecondaryDurationNS int64  `json:"secondary_duration_ns"`
-	// HedgeNS is how long a small operation may take before it is late.
+	// HedgeNS is the delay after which a small operation counts as late.
 	HedgeNS    int64   `json:"hedge_ns"`
 	LastSwitch *Switch `json:"last_switch"`
-	// Replayed is how many operations the last start took from a side.
+	// Replayed is the number of operations that were replayed from a side disk at startup.
 	Replayed int `json:"replayed"`
-	// Pending operations, and bytes of entries, are what the primary has not taken yet.
+	// Pending and PendingBytes are the operations, and the bytes of log entries, that have not been written to the
+	// primary yet.
 	Pending      int   `json:"pending"`
 	PendingBytes int64 `json:"pending_bytes"`
-	// HungNS is how long the primary's current call has been going on; 0 while idle.
+	// HungNS is the duration of the call in progress on the primary, or 0 if it is idle.
 	HungNS int64 `json:"hung_ns"`
-	// PrimaryError is the primary's newest error, empty since it answered again.
+	// PrimaryError is the primary's latest error. It is cleared when the primary recovers.
 	PrimaryError string `json:"primary_error,omitempty"`
 	// Outlasting means that the data disk has stalled or failed for longer than storage.max_sync_duration, and that the
 	// engine keeps serving from its side disk because the other servers have no healthy quorum.
 	Outlasting bool `json:"outlasting,omitempty"`
 }
 
-// Switch is the newest change of a log's active directory.
+// Switch is the latest change of a log's active directory.
 type Switch struct {
 	At     time.Time `json:"at"`
 	Reason string    `json:"reason"`
 }
 
-// Verification is what the verification of a store's log found since the
-// engine started.
+// Verification holds the results of verifying a store's log since the engine started.
 type Verification struct {
-	Interval              string `json:"interval"` // between a leader's checkpoints, as Go writes durations
+	Interval              string `json:"interval"` // time between a leader's checkpoints, as a Go duration
 	CheckpointsWritten    uint64 `json:"checkpoints_written"`
 	RangesVerified        uint64 `json:"ranges_verified"`
 	ReadChecksumFailures  uint64 `json:"read_checksum_failures"`
@@ -278,34 +278,31 @@ type Verification struct {
 	DroppedReports        uint64 `json:"dropped_reports"`
 	// RepairedFailures counts those of ReadChecksumFailures whose corrupt file the server has repaired since.
 	RepairedFailures uint64 `json:"repaired_failures,omitempty"`
-	// Skipped counts ranges that were not compared: busy (they are the dropped
-	// reports), compacted, truncated, in_snapshot, uncovered, newer_version.
+	// Skipped counts the ranges that were not compared, by reason: busy (the dropped reports), compacted, truncated,
+	// in_snapshot, uncovered, newer_version.
 	Skipped map[string]uint64 `json:"skipped,omitempty"`
-	// LastReport is nil until the first range was read, LastFailure until one was
-	// not ok.
+	// LastReport is nil until the first range has been read. LastFailure is nil until a range has failed verification.
 	LastReport  *VerificationReport `json:"last_report"`
 	LastFailure *VerificationReport `json:"last_failure,omitempty"`
 }
 
-// VerificationReport is what one range of a log was found to be: the entries
-// RangeStart ≤ i < RangeEnd.
+// VerificationReport is the result of verifying the log entries RangeStart ≤ i < RangeEnd.
 type VerificationReport struct {
 	At time.Time `json:"at"`
-	// Result is ok, in_flight_corruption (what this server was given to write is
-	// not what the leader wrote) or storage_corruption (what it reads is not what
-	// was written).
+	// Result is ok, in_flight_corruption (this server received different data than the leader wrote) or
+	// storage_corruption (it read different data than it wrote).
 	Result     string `json:"result"`
 	RangeStart uint64 `json:"range_start"`
 	RangeEnd   uint64 `json:"range_end"`
-	// The checksums, 16 hexadecimal digits each; empty where one is not known:
-	// WriteChecksum of a range that began before the engine was started.
+	// Each checksum is 16 hexadecimal digits, or empty if it is unknown. WriteChecksum is unknown for a range that
+	// began before the engine started.
 	LeaderChecksum string `json:"leader_checksum"`
 	WriteChecksum  string `json:"write_checksum"`
 	ReadChecksum   string `json:"read_checksum"`
-	// Entry is the first entry that is known to be damaged, 0 if none is.
+	// Entry is the index of the first entry that is known to be corrupt, or 0.
 	Entry     uint64 `json:"entry,omitempty"`
 	ElapsedNS int64  `json:"elapsed_ns"`
-	// Error says why an entry or the checkpoint could not be read.
+	// Error is why an entry or the checkpoint could not be read.
 	Error string `json:"error,omitempty"`
 }
 
@@ -314,10 +311,10 @@ type Side struct {
 	Path      string `json:"path"`
 	Device    string `json:"device"`
 	Healthy   bool   `json:"healthy"`
-	Armed     bool   `json:"armed"` // false: nothing is ever written there
+	Armed     bool   `json:"armed"` // if false, the directory is never written to
 	FreeBytes int64  `json:"free_bytes"`
-	// JournalBytes is what the log's journal there holds that the primary lacks,
-	// BudgetBytes what it may hold; Alarm is set from 80 % on.
+	// JournalBytes is the size of the journaled data that the primary lacks, and BudgetBytes is its limit. Alarm is set
+	// at 80 % of the limit.
 	JournalBytes int64  `json:"journal_bytes"`
 	BudgetBytes  int64  `json:"budget_bytes"`
 	Alarm        bool   `json:"alarm"`

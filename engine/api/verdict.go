@@ -9,44 +9,43 @@ import (
 	"time"
 )
 
-// The directories that a store's log writes to: Failover.Active.
+// Values of Failover.Active: the directory that a store's log writes to.
 const (
 	Primary   = "primary"
 	Secondary = "secondary"
 )
 
-// Hanging is how long one call on a disk goes on before the disk counts as hanging. It is
-// tenfold the default threshold that a log fails over by: nothing but messages depends on
-// it, and one that comes and goes is not believed.
+// Hanging is the duration of one disk call after which the disk is reported as hanging. It is ten times the default
+// failover threshold, because only messages depend on it, and a warning that flaps would be ignored.
 const Hanging = time.Second
 
-// LogState is what a person has to know first of a store's log and its disk.
+// LogState summarizes the state of a store's log and its disk for an operator.
 type LogState string
 
 // The states of a log, the most urgent first.
 const (
-	LogFailedOver  LogState = "failed over"    // the disk is slow, hangs or fails, and the log writes to its side
-	LogDiskFails   LogState = "disk fails"     // the newest call on the disk failed
-	LogDiskHangs   LogState = "disk hangs"     // and writes with it
-	LogFixed       LogState = "disabled"       // failover is disabled, and the disk answers
-	LogUnprotected LogState = "not armed"      // failover is configured, and would not happen
-	LogSideSick    LogState = "side unhealthy" // the side is armed and does not answer in time
-	LogProtected   LogState = "protected"      // the disk answers; if it hangs, the log fails over
+	LogFailedOver  LogState = "failed over"    // the disk is slow, hangs or fails, and the log writes to the side disk
+	LogDiskFails   LogState = "disk fails"     // the latest call on the disk failed
+	LogDiskHangs   LogState = "disk hangs"     // the disk hangs and blocks writes
+	LogFixed       LogState = "disabled"       // failover is disabled, and the disk responds
+	LogUnprotected LogState = "not armed"      // failover is configured but unavailable
+	LogSideSick    LogState = "side unhealthy" // the side disk is armed but does not respond in time
+	LogProtected   LogState = "protected"      // the disk responds; if it hangs, the log fails over
 
 )
 
-// LogVerdict is the state of a store's log, and what it rests on.
+// LogVerdict is the state of a store's log with the supporting details.
 type LogVerdict struct {
 	State LogState
-	// Side is the armed side that the log writes to or would write to, empty where none is.
+	// Side is the path of the armed side disk that the log writes to or would write to, if any.
 	Side string
 	// Why is the reason that the engine gives for the state; it may be empty.
 	Why string
-	// Hung is how long the disk has not answered, from Hanging on.
+	// Hung is how long the disk has been unresponsive, or 0 if that is less than Hanging.
 	Hung time.Duration
 }
 
-// Verdict judges a store's log. Every program that shows or uses its state asks here.
+// Verdict classifies the state of a store's log. All code that displays or acts on that state uses this method.
 func (f *Failover) Verdict() LogVerdict {
 	var v LogVerdict
 	side := slices.IndexFunc(f.Sides, func(s Side) bool { return s.Armed })
@@ -66,7 +65,7 @@ func (f *Failover) Verdict() LogVerdict {
 	case f.PrimaryError != "":
 		v.State, v.Why = LogDiskFails, f.PrimaryError
 	case v.Hung > 0:
-		v.State, v.Why = LogDiskHangs, f.Off // of the side, where that does not answer either
+		v.State, v.Why = LogDiskHangs, f.Off // describes the side disk if that is unresponsive too
 	case f.Mode == "disabled" || f.Mode == "":
 		v.State = LogFixed
 	case side < 0 || f.Off != "":
@@ -79,18 +78,18 @@ func (f *Failover) Verdict() LogVerdict {
 	return v
 }
 
-// PartitionState is what a person has to know first of a server in a partition.
+// PartitionState summarizes the state of a server in a partition for an operator.
 type PartitionState string
 
 // The states of a server in a partition, the most urgent first.
 const (
-	PartitionFailed     PartitionState = "failed"    // it takes part no more until its engine is started again
-	PartitionJoining    PartitionState = "joining"   // it is no full member yet
+	PartitionFailed     PartitionState = "failed"    // out of service until its engine restarts
+	PartitionJoining    PartitionState = "joining"   // not yet a full member
 	PartitionLeaderless PartitionState = "no leader" // writes wait for an election
 	PartitionServing    PartitionState = "serving"
 )
 
-// Verdict judges a server's part in a partition; why is what the engine says of it.
+// Verdict classifies the state of a server in a partition. why is the reason that the engine reports.
 func (p *Partition) Verdict() (state PartitionState, why string) {
 	switch {
 	case p.Error != "":
@@ -105,7 +104,7 @@ func (p *Partition) Verdict() (state PartitionState, why string) {
 	return PartitionServing, ""
 }
 
-// Partitions are the partitions of all stores; a nil receiver has none.
+// Partitions returns the partitions of all stores. It returns nil for a nil receiver.
 func (n *NodeStores) Partitions() []Partition {
 	var all []Partition
 	if n != nil {
@@ -116,8 +115,8 @@ func (n *NodeStores) Partitions() []Partition {
 	return all
 }
 
-// Leaders maps each partition that one of the nodes tells of to the name of its leader by
-// the newest term that any of them knows; it is empty where nobody leads in that term yet.
+// Leaders maps each partition that the nodes report to the name of its leader in the highest term that any of them
+// knows. The name is empty if that term has no leader yet.
 func Leaders(nodes ...*NodeStores) map[string]string {
 	terms, leaders := map[string]uint64{}, map[string]string{}
 	for _, n := range nodes {
@@ -131,7 +130,8 @@ func Leaders(nodes ...*NodeStores) map[string]string {
 	return leaders
 }
 
-// LastBackup is what the node says of backups that knows the newest one, nil where none of them is backed up.
+// LastBackup returns the backup status of the node that knows the newest backup, or nil if no node has scheduled
+// backups.
 func LastBackup(nodes ...*NodeStores) (is *Backup) {
 	for _, n := range nodes {
 		if n == nil || n.Backup == nil {

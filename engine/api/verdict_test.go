@@ -12,7 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// What is more urgent wins, and nothing that is well is called anything else.
+// TestLogVerdict checks that the most urgent state wins, and that a healthy log is reported as healthy.
 func TestLogVerdict(t *testing.T) {
 	armed := func(path string) api.Side { return api.Side{Path: path, Armed: true, Healthy: true} }
 	sick := api.Side{Path: "/side", Armed: true}
@@ -75,8 +75,8 @@ func TestPartitionVerdict(t *testing.T) {
 	}
 }
 
-// A node that was cut off knows an old term: what it says of the leader is not believed
-// beside one that knows better.
+// TestLeaders checks that the leader reported by a partitioned node with an old term is ignored in favor of a newer
+// term.
 func TestLeaders(t *testing.T) {
 	node := func(partitions ...api.Partition) *api.NodeStores {
 		return &api.NodeStores{Stores: []api.Store{{Partitions: partitions}}}

@@ -11,32 +11,32 @@ import (
 	"time"
 )
 
-// Autopilot is what a cluster does by itself with its servers, with Consul's names.
+// Autopilot configures the automatic management of a cluster's servers. The field names are Consul's.
 type Autopilot struct {
-	CleanupDeadServers      bool // a server that is silent for long loses its vote; it is never removed
+	CleanupDeadServers      bool // demote servers that are unresponsive for long; they are never removed
 	LastContactThreshold    string
 	MaxTrailingLogs         uint64
 	MinQuorum               uint
 	ServerStabilizationTime string
 }
 
-// Autopilot tells what is in force.
+// Autopilot returns the current autopilot configuration.
 func (c *Client) Autopilot(ctx context.Context) (Autopilot, error) {
 	var a Autopilot
 	err := c.getJSON(ctx, "/v1/operator/autopilot/configuration", nil, &a)
 	return a, err
 }
 
-// AutopilotState is how the leader of a partition sees its servers.
+// AutopilotState is the leader's view of the servers of a partition.
 type AutopilotState struct {
 	Healthy          bool
-	FailureTolerance int // how many more healthy voters may be lost
+	FailureTolerance int // number of healthy voters that can fail without losing quorum
 	Leader           string
 	Voters           []string
 	Servers          map[string]AutopilotServer // by server ID
 }
 
-// AutopilotServer is one of them.
+// AutopilotServer is the state of one server in an AutopilotState.
 type AutopilotServer struct {
 	ID, Name, Address, Version string
 	NodeStatus                 string // alive | failed
@@ -47,7 +47,7 @@ type AutopilotServer struct {
 	StableSince                time.Time
 }
 
-// AutopilotState asks the leader of a partition for it.
+// AutopilotState returns the autopilot state from the leader of a partition.
 func (c *Client) AutopilotState(ctx context.Context, partition string) (AutopilotState, error) {
 	var s AutopilotState
 	q := partitionQuery(partition)
@@ -56,8 +56,8 @@ func (c *Client) AutopilotState(ctx context.Context, partition string) (Autopilo
 	return s, err
 }
 
-// Monitor follows the log of the node that answers, from a level on: trace, debug, info, warn or error. Whoever calls it
-// closes what it returns. A client that reads too slowly finds a line that says how many it has missed.
+// Monitor streams the log of the responding node at or above a level: trace, debug, info, warn or error. The caller
+// must close the stream. If the caller reads too slowly, the stream contains a line with the number of dropped lines.
 func (c *Client) Monitor(ctx context.Context, level string, json bool) (io.ReadCloser, error) {
 	q := url.Values{"loglevel": {level}}
 	if json {
@@ -68,7 +68,7 @@ func (c *Client) Monitor(ctx context.Context, level string, json bool) (io.ReadC
 		return nil, err
 	}
 	if resp.StatusCode != http.StatusOK {
-		defer func() { _ = resp.Body.Close() }() // it was only read
+		defer func() { _ = resp.Body.Close() }() // read-only
 		return nil, newError(resp.Request, resp)
 	}
 	return resp.Body, nil

@@ -24,22 +24,22 @@ var templateFiles embed.FS
 
 const assetPath = "/ui/assets/"
 
-// asset is a file that pages load, under a name that changes with its content.
+// asset is a static file that pages load. Its URL contains a hash of its content.
 type asset struct {
-	name string // in the tree
+	name string // path below assets/
 	url  string
 	mime string
 	body []byte
 }
 
-// mimeTypes are those of the files that are served; others are not.
+// mimeTypes lists the file types that are served. Other files are not served.
 var mimeTypes = map[string]string{
 	".css": "text/css; charset=utf-8",
 	".js":  "text/javascript; charset=utf-8",
 	".svg": "image/svg+xml",
 }
 
-// assets by their name, and by the path that they are served at.
+// assets and assetsByURL index the assets by name and by URL path.
 var assets, assetsByURL = loadAssets()
 
 func loadAssets() (byName, byURL map[string]*asset) {

@@ -35,7 +35,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// patience is for a browser that starts on a busy machine.
+// patience is the timeout of a browser action. It allows for a browser that starts on a busy machine.
 const patience = 60 * time.Second
 
 // browser starts a headless Chromium that lives as long as the test.
@@ -56,10 +56,10 @@ func browser(t *testing.T) context.Context {
 	home := t.TempDir()
 	opts := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]), chromedp.ExecPath(path),
 		chromedp.Flag("hide-scrollbars", false), chromedp.Flag("lang", "en-GB"), chromedp.UserDataDir(filepath.Join(home, "profile")),
-		// What it leaves behind goes with the test.
+		// Keep Chromium's files in the test's temporary directory.
 		chromedp.Env("TMPDIR="+home, "HOME="+home, "XDG_CONFIG_HOME="+home, "XDG_CACHE_HOME="+home))
 	if os.Geteuid() == 0 {
-		opts = append(opts, chromedp.NoSandbox) // Chromium refuses to have one as root
+		opts = append(opts, chromedp.NoSandbox) // Chromium does not support its sandbox as root
 	}
 	alloc, cancel := chromedp.NewExecAllocator(t.Context(), opts...)
 	t.Cleanup(cancel)
@@ -71,7 +71,7 @@ func browser(t *testing.T) context.Context {
 	return ctx
 }
 
-// tab opens a page and collects what the browser complains of.
+// tab is an open page. It collects the browser's errors and requests.
 type tab struct {
 	t   *testing.T
 	ctx context.Context
@@ -95,7 +95,7 @@ func open(t *testing.T, parent context.Context, url string, width, height int64,
 			p.mu.complaints = append(p.mu.complaints, fmt.Sprintf("an exception: %+v", e.ExceptionDetails))
 		case *runtime.EventConsoleAPICalled:
 			p.mu.complaints = append(p.mu.complaints, fmt.Sprintf("console.%s was called", e.Type))
-		case *cdplog.EventEntryAdded: // what the policy refused is here, too
+		case *cdplog.EventEntryAdded: // includes violations of the Content-Security-Policy
 			if !strings.Contains(e.Entry.URL, "/v1/") { // the pages handle errors of the API
 				p.mu.complaints = append(p.mu.complaints, fmt.Sprintf("%s: %s %s", e.Entry.Level, e.Entry.Text, e.Entry.URL))
 			}
@@ -128,7 +128,7 @@ func run[T any](p *tab, action chromedp.Action[T]) T {
 	return v
 }
 
-// send sends a command of the protocol to the tab.
+// send sends a DevTools protocol command to the tab.
 func send[P, R any](p *tab, command cdp.Command[P, R], params P) {
 	p.t.Helper()
 	run(p, func(ctx context.Context, target *chromedp.Target) (R, error) {
@@ -153,8 +153,8 @@ func (p *tab) until(expression string) {
 	})
 }
 
-// drawn tells, for each chart, how many pixels in its plot are not transparent
-// and neither grid nor text: those of lines.
+// drawn is a script that counts, for each chart, the pixels that belong to its lines rather than to the background,
+// grid or text.
 const drawn = `JSON.stringify(Object.fromEntries([...document.querySelectorAll(".chart")].map(f => {
 	const canvas = f.querySelector("canvas");
 	if (!canvas || canvas.width === 0) return [f.id, -1];
@@ -169,7 +169,7 @@ const drawn = `JSON.stringify(Object.fromEntries([...document.querySelectorAll("
 	return [f.id, n];
 })))`
 
-// lines waits until every chart has so many pixels of lines.
+// lines waits until the lines of every chart cover at least the given number of pixels.
 func (p *tab) lines(pixels int) {
 	p.t.Helper()
 	cluster.Eventually(p.t, "lines in every chart", func() error {
@@ -184,7 +184,7 @@ func (p *tab) lines(pixels int) {
 	})
 }
 
-// check is what holds for every page, whatever its state.
+// check verifies the invariants of every page: no horizontal overflow, no browser errors and no external requests.
 func (p *tab) check(url string) {
 	p.t.Helper()
 	widths := eval[[]int](p, "[document.documentElement.scrollWidth, document.documentElement.clientWidth]") // a scroll bar may appear between two calls
@@ -220,7 +220,7 @@ func (p *tab) keep(name string) {
 	}
 }
 
-// looks are the windows that a page is looked at in.
+// looks are the window sizes and color schemes in which pages are tested.
 var looks = []struct {
 	name          string
 	width, height int64
@@ -232,15 +232,14 @@ var looks = []struct {
 	{"phone-dark", 375, 812, "dark"},
 }
 
-// TestBrowserNode looks at a real node under load, and at how its data disk
-// hangs. Without the policy's style-src, without console.js, and with a table
-// that is too wide it was seen to fail.
+// TestBrowserNode views a real node under load, and then while its data disk hangs. It fails without the policy's
+// style-src, without console.js, and with a table that is too wide.
 func TestBrowserNode(t *testing.T) {
 	ctx := browser(t)
-	// A browser keeps the machine busy: no election is to come of it.
+	// The load of the browser must not cause an election.
 	c := cluster.New(t, cluster.Options{Side: true, Configure: func(cfg *node.Config) { cfg.Timing = node.Timing{HandOverAfter: time.Hour} }})
 	leader := c.Leader("default")
-	// Nor is a busy disk to count as one that hangs.
+	// A busy disk must not count as hanging either.
 	threshold := "1s"
 	if _, err := c.Node(leader).Apply(t.Context(), "default", kv.Command{Op: kv.OpSettings,
 		Settings: map[string]*string{kv.SettingUnhealthyOpThreshold: &threshold}}); err != nil {
@@ -301,7 +300,7 @@ func TestBrowserNode(t *testing.T) {
 	})
 }
 
-// TestBrowserNoData: what is absent is said to be.
+// TestBrowserNoData checks that a chart without data explains why.
 func TestBrowserNoData(t *testing.T) {
 	ctx := browser(t)
 	url := serve(t, console.StartFixture(t, "disabled"))
@@ -313,14 +312,14 @@ func TestBrowserNoData(t *testing.T) {
 	p.check(url)
 }
 
-// TestBrowserStates looks at states that a healthy cluster is not in.
+// TestBrowserStates renders states that a healthy cluster does not reach.
 func TestBrowserStates(t *testing.T) {
 	ctx := browser(t)
 	for _, state := range []string{"failed-over", "two-stores", "no-leader", "healthy-follower", "side-nearly-full"} {
 		url := serve(t, console.StartFixture(t, state))
 		for i, look := range looks {
 			if state != "failed-over" && i != 0 && i != len(looks)-1 {
-				continue // one of each is enough
+				continue // one desktop and one phone are enough
 			}
 			t.Run(state+"-"+look.name, func(t *testing.T) {
 				p := open(t, ctx, url+"/ui/node", look.width, look.height, look.scheme)
@@ -340,9 +339,8 @@ func TestBrowserStates(t *testing.T) {
 	}
 }
 
-// TestBrowserUnreachable: a page whose node goes away says so and since when,
-// and is itself again when the node is back; where another process answers it
-// begins anew.
+// TestBrowserUnreachable checks that the page reports since when its node is unreachable, recovers when the node
+// returns, and reloads if the engine has restarted.
 func TestBrowserUnreachable(t *testing.T) {
 	ctx := browser(t)
 	var h switchable
@@ -359,7 +357,7 @@ func TestBrowserUnreachable(t *testing.T) {
 	p.keep("unreachable")
 	h.set(first)
 	p.until(`document.getElementById("unreachable").hidden && document.title === "○ orders / a: healthy"`)
-	// What changes is read aloud, once, and the page is not another one.
+	// A change is announced to screen readers once, without a reload.
 	run(p, chromedp.Evaluate[bool](`window.same = true`))
 	h.set(rename(first, console.StartFixture(t, "failed-over")))
 	p.until(`document.getElementById("announce").textContent.includes("writes to the side disk") && window.same`)
@@ -368,14 +366,14 @@ func TestBrowserUnreachable(t *testing.T) {
 	p.until(`window.same === undefined && document.title === "● orders / a: no leader"`)
 }
 
-// switchable answers with one handler or another.
+// switchable is a handler that can be replaced while it serves.
 type switchable struct{ h atomic.Pointer[http.Handler] }
 
 func (s *switchable) set(h http.Handler) { s.h.Store(&h) }
 
 func (s *switchable) ServeHTTP(w http.ResponseWriter, r *http.Request) { (*s.h.Load()).ServeHTTP(w, r) }
 
-// rename is a handler whose answers look like those of another process.
+// rename returns a handler that serves the responses of one console with the boot ID of another.
 func rename(process, of *console.Console) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		rec := httptest.NewRecorder()

@@ -9,28 +9,27 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// chart is one figure of the page; console.js draws the columns that its
-// lines name.
+// chart describes one chart on the page. console.js draws the columns that Lines refers to.
 type chart struct {
 	ID     string
 	Title  string
-	Metric string // its name in /v1/agent/metrics, where it is one
-	Note   string // else what is measured
+	Metric string // name in /v1/agent/metrics, if any
+	Note   string // describes the measurement if Metric is empty
 	Help   string
 	Unit   string // ms | s | /s | count
 	Scale  string // linear | log
 	Steps  bool   // the value holds until the next one
-	Empty  string // why there may be no data
+	Empty  string // shown when there is no data
 	Lines  []line
 }
 
-// line is a column in a chart.
+// line is one column of samples, drawn in a chart.
 type line struct {
 	Key, Label string
-	Color      int // 1 to 6, a variable of the style sheet
+	Color      int // 1 to 6, selects a CSS variable
 }
 
-// charts are those of a node with these stores.
+// charts returns the charts for a node with the given stores.
 func charts(s *api.NodeStores) []chart {
 	out := []chart{{
 		ID: "throughput", Title: "Throughput", Unit: "/s", Scale: "linear", Empty: "no data yet",
@@ -86,8 +85,8 @@ func anyConfigured(s *api.NodeStores) bool {
 	return false
 }
 
-// label is a store's name in a chart: its partition, which is shorter than its
-// path and on the page, too.
+// label returns the name of store i in a chart. It uses the partition's name, which is shorter than the path and also
+// appears on the page.
 func label(s *api.NodeStores, i int) string {
 	if p := s.Stores[i].Partitions; len(p) > 0 {
 		return p[0].Name

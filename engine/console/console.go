@@ -14,17 +14,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// Config is what the console runs with.
+// Config configures a Console.
 type Config struct {
 	Source Source
-	Writes *Latency // of this node's clients; nil where nobody counts
+	Writes *Latency // write latencies of this node's clients; may be nil
 	// Peer reaches the other servers. Without it, only this node's page is served.
 	Peer   Peers
 	Logger hclog.Logger
 }
 
-// Console samples a node and answers under /ui. It owns one goroutine, which
-// Close ends.
+// Console samples a node's metrics and serves /ui. It runs one goroutine, which Close stops.
 type Console struct {
 	source  Source
 	peer    Peers
@@ -32,8 +31,8 @@ type Console struct {
 	writes  *Latency
 	log     hclog.Logger
 	started time.Time
-	boot    string   // tells a page that its node is another process now
-	stores  []string // ids, in the order of the columns
+	boot    string   // changes when the process restarts, so that pages can reload
+	stores  []string // store IDs, in column order
 
 	stop chan struct{} // closed by Close
 	done chan struct{} // closed by the sampler
@@ -45,7 +44,7 @@ type Console struct {
 	}
 }
 
-// Start begins to sample. The source must answer until Close has returned.
+// Start starts sampling. cfg.Source must remain usable until Close returns.
 func Start(cfg Config) *Console {
 	now := time.Now()
 	c := &Console{
@@ -69,7 +68,7 @@ func Start(cfg Config) *Console {
 	return c
 }
 
-// Close ends the sampler and waits for it. The handler may be called on.
+// Close stops the sampler and waits for it to exit. The handler remains usable.
 func (c *Console) Close() {
 	c.once.Do(func() { close(c.stop) })
 	<-c.done
@@ -85,7 +84,7 @@ func (c *Console) sample(was progress) {
 		tick = time.NewTicker(fineStep)
 	)
 	defer tick.Stop()
-	c.writes.take(&seen, &v.writes) // what was before the first interval
+	c.writes.take(&seen, &v.writes) // discard writes before the first interval
 	for {
 		select {
 		case <-c.stop:
@@ -95,7 +94,7 @@ func (c *Console) sample(was progress) {
 		now := time.Now()
 		s := c.source.Stores()
 		if !c.same(&s) {
-			continue // the columns would not be those of the rows before
+			continue // the columns would not match the earlier rows
 		}
 		at := progressOf(&s)
 		v.length = now.Sub(last)
@@ -114,18 +113,18 @@ func (c *Console) sample(was progress) {
 	}
 }
 
-// clock is the time of samples in Unix ms. It goes by the monotonic clock: an
-// adjustment of the wall clock would tear the charts.
+// clock converts now to a sample time in Unix milliseconds. It uses the monotonic clock, because a wall clock
+// adjustment would distort the charts.
 func (c *Console) clock(now time.Time) int64 {
 	return c.started.UnixMilli() + now.Sub(c.started).Milliseconds()
 }
 
-// same tells whether the node has the stores that it had at the start.
+// same reports whether the node still has the stores that it had at startup.
 func (c *Console) same(s *api.NodeStores) bool {
 	return slices.EqualFunc(s.Stores, c.stores, func(st api.Store, id string) bool { return st.ID == id })
 }
 
-// newest is the newest row, for the figures at the top of the page.
+// newest returns values from the newest row, for the figures at the top of the page.
 func (c *Console) newest() (applied, writes, p99 float64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -133,7 +132,7 @@ func (c *Console) newest() (applied, writes, p99 float64) {
 	return f.last(colApplied), f.last(colWrites), f.last(colP99)
 }
 
-// rows copies what a page lacks.
+// rows returns a copy of the rows that are newer than after.
 func (c *Console) rows(coarse bool, after int64) (step time.Duration, times []int64, cols [][]float64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// Boot is what a page knows the process by.
+// Boot returns the ID by which a page identifies the process.
 func (c *Console) Boot() string { return c.boot }
 
-// StartFixture starts a console on a state of fixtures, with hours of history.
+// StartFixture starts a console for the named fixture, with hours of history.
 func StartFixture(t *testing.T, name string) *Console {
 	t.Helper()
 	for _, f := range fixtures() {
 		if f.name == name {
 			f.shift(time.Now())
 			c := Start(Config{Source: f})
-			c.Close() // the history stays as it is
+			c.Close() // freeze the history
 			backfill(c, f)
 			return c
 		}

@@ -13,18 +13,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// noon is when the fixtures are looked at.
+// noon is the current time in the fixtures.
 var noon = time.Date(2026, 3, 14, 12, 0, 0, 0, time.UTC)
 
-// fixture is a node in some state: a Source.
+// fixture is a Source that reports a fixed node state.
 type fixture struct {
 	name    string
 	stores  api.NodeStores
 	raft    map[string]api.RaftConfiguration
-	contact time.Duration // how long ago followers were heard, on the leader
+	contact time.Duration // on the leader, the time since the last contact with followers
 
-	contactAt time.Time     // noon where it is zero
-	index     atomic.Uint64 // added to every partition's by tests
+	contactAt time.Time     // noon if zero
+	index     atomic.Uint64 // added to every partition's index
 }
 
 func (f *fixture) Stores() api.NodeStores {
@@ -62,7 +62,7 @@ func (f *fixture) PeerContact(partition, server string) time.Time {
 
 func (f *fixture) partitions() []*api.Partition { return (&state{Stores: f.stores}).partitions() }
 
-// state is what the fixture looks like at noon.
+// state returns the fixture's state at noon.
 func (f *fixture) state() *state {
 	s := &state{Now: noon, Stores: f.stores, Raft: f.raft, Contact: make(map[[2]string]time.Time), Applied: 201.4, Writes: 67, P99: 6.42}
 	for _, p := range f.partitions() {
@@ -113,7 +113,7 @@ func sideDisk(active string) api.Failover {
 		PrimaryDurationNS: int64(26*time.Hour + 12*time.Minute), HedgeNS: int64(14 * time.Millisecond)}
 }
 
-// fixtures are the states that pages are tested in.
+// fixtures returns the node states with which pages are tested.
 func fixtures() []*fixture {
 	healthy := sideDisk(api.Primary)
 
@@ -194,14 +194,13 @@ func fixtures() []*fixture {
 	}
 }
 
-// stalled tells whether a log fails over in the second that is so many before
-// the newest.
+// stalled reports whether a log is failed over left seconds before the newest sample.
 func stalled(left int) bool {
 	return left <= 12 || left > 170 && left <= 190 || left > 395 && left <= 404 || left > 9000 && left <= 9300
 }
 
-// backfill gives a console the history of busy hours, in which the logs that
-// are failed over were so four times, and now.
+// backfill gives a console hours of history under load. Logs that are currently failed over get four failovers, the
+// last of which is still in progress.
 func backfill(c *Console, f *fixture) {
 	const seconds = coarseRows * perCoarse
 	rnd := rand.New(rand.NewPCG(1, 2))
@@ -210,7 +209,7 @@ func backfill(c *Console, f *fixture) {
 	end := storeGauges(&f.stores)
 	v := interval{length: time.Second, appliedFor: time.Second, stores: make([]float64, len(end))}
 	h := newHistory(len(f.stores.Stores))
-	// The gauges run up to what the status says now.
+	// The gauges end at the values of the current status.
 	step := func(left int) {
 		for s := 0; s+storeColumns <= len(end); s += storeColumns {
 			was := v.stores[s+storeFailedOver]

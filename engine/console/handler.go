@@ -18,12 +18,11 @@ import (
 // nodePath is the page of one server.
 const nodePath = "/ui/node"
 
-// policy is the Content-Security-Policy of every answer.
+// policy is the Content-Security-Policy of every response.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// ServeHTTP answers /ui and what is below it. Whether the caller may ask at
-// all is for whoever mounts it.
+// ServeHTTP serves /ui and the paths below it. The code that mounts the handler is responsible for access control.
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("Content-Security-Policy", policy)
@@ -55,13 +54,13 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		h.Set("Content-Type", a.mime)
-		h.Set("Cache-Control", "public, max-age=31536000, immutable") // the name has the content's hash
+		h.Set("Cache-Control", "public, max-age=31536000, immutable") // the name contains the content's hash
 		h.Set("Content-Length", strconv.Itoa(len(a.body)))
-		_, _ = w.Write(a.body) // a client that left is no news
+		_, _ = w.Write(a.body) // fails only if the client disconnected
 	}
 }
 
-// look gathers what there is to show.
+// look collects the state to display.
 func (c *Console) look() *state {
 	s := &state{Now: time.Now(), Stores: c.source.Stores(), Raft: make(map[string]api.RaftConfiguration), Contact: make(map[[2]string]time.Time)}
 	s.Applied, s.Writes, s.P99 = c.newest()
@@ -79,7 +78,7 @@ func (c *Console) look() *state {
 	return s
 }
 
-// frame is a page and what it needs of this process.
+// frame is a page with the process-specific data that the full document needs.
 type frame struct {
 	page
 	Boot string
@@ -99,22 +98,21 @@ func (c *Console) html(w http.ResponseWriter, name string, data any) {
 	_, _ = w.Write(b.Bytes())
 }
 
-// liveParts are the templates that /ui/data renders, each for the element with
-// its name as id.
+// liveParts are the templates that /ui/data renders. Each fills the element whose id is the template's name.
 var liveParts = []string{"head", "tiles", "stores", "nodes", "partitions"}
 
-// answer is the body of /ui/data.
+// answer is the response body of /ui/data.
 type answer struct {
-	// Boot differs where the node is another process than the page was made
-	// by: the page begins anew.
+	// Boot identifies the engine process. If it differs from the page's value, the engine has restarted and the page
+	// reloads.
 	Boot     string `json:"boot"`
 	Title    string `json:"title"`
 	Tone     tone   `json:"tone"`
 	Sentence string `json:"sentence"`
-	// Parts are HTML by the id of the element that it is for.
+	// Parts maps element IDs to their HTML.
 	Parts map[string]string `json:"parts"`
-	// At is the node's time, and Times those of the rows, in Unix ms by the
-	// same clock; StepMS is between two rows, SpanMS what is kept of them.
+	// At is the node's current time and Times are the times of the rows, all in Unix milliseconds on the same clock.
+	// StepMS is the interval between rows, and SpanMS is the retention period.
 	At      int64             `json:"at"`
 	StepMS  int64             `json:"step_ms"`
 	SpanMS  int64             `json:"span_ms"`
@@ -122,8 +120,8 @@ type answer struct {
 	Columns map[string]column `json:"columns"`
 }
 
-// data answers with the page's parts and the rows that the caller lacks:
-// ?range=10m (default) or 6h, ?after=<newest row's time>.
+// data responds with the page's live parts and the rows that the caller lacks. The parameters are ?range=10m (default)
+// or 6h, and ?after=<time of the caller's newest row>.
 func (c *Console) data(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	coarse, rows := false, int64(fineRows)

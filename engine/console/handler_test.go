@@ -73,7 +73,7 @@ func TestRoutes(t *testing.T) {
 	}
 }
 
-// TestLinked: whatever the page names is served, and nothing else is named.
+// TestLinked checks that every asset that a page references is served.
 func TestLinked(t *testing.T) {
 	c := Start(Config{Source: find(t, "healthy-follower")})
 	defer c.Close()
@@ -92,7 +92,7 @@ func TestLinked(t *testing.T) {
 	}
 }
 
-// TestData: a page gets everything once, then what is new.
+// TestData checks that a page first receives all rows, and then only new ones.
 func TestData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := Start(Config{Source: find(t, "two-stores")})
@@ -142,8 +142,8 @@ func TestData(t *testing.T) {
 	})
 }
 
-// TestOtherStores: rows have the columns of the stores at the start, so none
-// are added once the node has others.
+// TestOtherStores checks that no rows are added after the node's stores change, because the columns are fixed at
+// startup.
 func TestOtherStores(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := find(t, "healthy-follower")
@@ -154,7 +154,7 @@ func TestOtherStores(t *testing.T) {
 			t.Errorf("%d rows after 2 s", n)
 		}
 		c.Close()
-		c.Close() // again is no harm
+		c.Close() // Close is idempotent
 		f.stores = find(t, "two-stores").stores
 		other := Start(Config{Source: find(t, "healthy-follower")})
 		other.Close()

@@ -12,19 +12,19 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// What is kept: the last minutes by the second, the last hours by ten.
+// The history keeps 10 minutes at a resolution of one second, and 6 hours at a resolution of ten seconds.
 const (
 	fineStep   = time.Second
 	fineRows   = 600
 	coarseRows = 6 * 360
-	perCoarse  = 10 // fine rows in a coarse one
+	perCoarse  = 10 // fine rows per coarse row
 )
 
-// Columns of a row. Those of the stores follow, storeColumns for each.
+// Columns of a row. They are followed by storeColumns columns for each store.
 const (
 	colApplied = iota // commands per second that the state machines applied
 	colWrites         // writes per second of this node's own clients
-	colP50            // ms, of those
+	colP50            // latency of those writes, in ms
 	colP99
 	colMax
 	commonColumns
@@ -38,13 +38,13 @@ const (
 	storeColumns
 )
 
-// storeKeys name a store's columns on the wire, before its number.
+// Column names in the JSON response. A store's column names end with the store's number.
 var (
 	commonKeys = [commonColumns]string{"applied", "writes", "p50", "p99", "max"}
 	storeKeys  = [storeColumns]string{"secondary", "primary", "switches", "over"}
 )
 
-// columnKey names a column on the wire: "p99", "secondary0".
+// columnKey returns a column's name in the JSON response, such as "p99" or "secondary0".
 func columnKey(column int) string {
 	if column < commonColumns {
 		return commonKeys[column]
@@ -53,16 +53,16 @@ func columnKey(column int) string {
 	return storeKeys[kind] + strconv.Itoa(store)
 }
 
-// interval is what happened between two samples.
+// interval holds the measurements between two samples.
 type interval struct {
 	length     time.Duration
 	writes     spread
 	applied    float64
-	appliedFor time.Duration // the part of length of which applied is known
-	stores     []float64     // storeColumns for each store, as at the end
+	appliedFor time.Duration // the part of length for which applied is known
+	stores     []float64     // storeColumns values per store, at the end of the interval
 }
 
-// merge appends the interval that followed.
+// merge extends v with the following interval.
 func (v *interval) merge(next *interval) {
 	v.length += next.length
 	v.writes.merge(&next.writes)
@@ -70,7 +70,7 @@ func (v *interval) merge(next *interval) {
 	v.appliedFor += next.appliedFor
 	for i, x := range next.stores {
 		if i%storeColumns == storeFailedOver {
-			x = max(x, v.stores[i]) // a short failover shows in the hours, too
+			x = max(x, v.stores[i]) // keep a short failover visible in the coarse rows
 		}
 		v.stores[i] = x
 	}
@@ -97,7 +97,7 @@ func rate(n float64, d time.Duration) float64 {
 // history turns intervals into the rows of both rings.
 type history struct {
 	fine, coarse *ring
-	pending      interval // of the coarse row that is not complete
+	pending      interval // the incomplete coarse row
 	merged       int      // fine rows in pending
 }
 
@@ -123,14 +123,13 @@ func (h *history) add(at int64, v *interval) {
 	h.pending, h.merged = interval{stores: stores}, 0
 }
 
-// catchingUp is how many entries a state machine may be behind its log before
-// what it applies is called catching up and not throughput.
+// catchingUp is the lag, in log entries, above which applied commands count as catching up rather than as throughput.
 const catchingUp = 256
 
-// progress is how far the state machines were at a sample.
+// progress holds the position of each partition's state machine at one sample.
 type progress map[string]struct {
 	index  uint64
-	behind uint64 // entries of the log that are not applied
+	behind uint64 // log entries not yet applied
 }
 
 func progressOf(s *api.NodeStores) progress {
@@ -146,9 +145,8 @@ func progressOf(s *api.NodeStores) progress {
 	return p
 }
 
-// appliedSince is how many commands were applied since an earlier sample. It
-// is not known while a log is replayed or a snapshot was installed: a start
-// would otherwise look like the busiest second of the day.
+// appliedSince returns the number of commands applied since an earlier sample. It returns false during log replay and
+// after a snapshot was installed, because a restart would otherwise look like a throughput peak.
 func (p progress) appliedSince(earlier progress) (float64, bool) {
 	var sum float64
 	for name, now := range p {
@@ -161,8 +159,7 @@ func (p progress) appliedSince(earlier progress) (float64, bool) {
 	return sum, true
 }
 
-// storeGauges are the columns of every store. A store whose log cannot fail
-// over has no data there.
+// storeGauges returns the column values of every store. They are NaN for a store whose log cannot fail over.
 func storeGauges(s *api.NodeStores) []float64 {
 	out := make([]float64, 0, len(s.Stores)*storeColumns)
 	for i := range s.Stores {
@@ -180,8 +177,8 @@ func storeGauges(s *api.NodeStores) []float64 {
 	return out
 }
 
-// column is a column on the wire: five digits are more than a screen shows,
-// and null is no data.
+// column is a column in the JSON response. Fractional values have five significant digits, more than a chart can show,
+// and null means no data.
 type column []float64
 
 // MarshalJSON implements json.Marshaler.

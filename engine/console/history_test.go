@@ -39,12 +39,12 @@ func TestRing(t *testing.T) {
 	check(math.MinInt64, []int64{2000, 3000, 4000}, []float64{2, 3, 4})
 	check(3000, []int64{4000}, []float64{4})
 	check(4000, nil, nil)
-	// The process stood still: a row without data says so.
+	// A pause of the process is marked by an empty row.
 	r.push(60000, []float64{60})
 	check(3000, []int64{4000, 5000, 60000}, []float64{4, nan, 60})
 }
 
-// columns are the named columns of a ring.
+// columns returns the columns of a ring by name.
 func columns(c *Console, coarse bool) map[string][]float64 {
 	_, _, cols := c.rows(coarse, math.MinInt64)
 	out := make(map[string][]float64)
@@ -65,12 +65,12 @@ func find(t *testing.T, name string) *fixture {
 	return nil
 }
 
-// TestSampler: a row per second with what happened in it, one per ten seconds
-// with the same, and no more of either than is kept.
+// TestSampler checks that the console adds a fine row every second and a coarse row every ten seconds, and that both
+// rings are bounded.
 func TestSampler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, writes := find(t, "failed-over"), new(Latency)
-		writes.Add(time.Hour) // before the console: in no row
+		writes.Add(time.Hour) // before the console starts, so in no row
 		c := Start(Config{Source: f, Writes: writes})
 		defer c.Close()
 		synctest.Wait()
@@ -115,9 +115,8 @@ func TestSampler(t *testing.T) {
 	})
 }
 
-// TestCatchingUp: a log that is replayed is no throughput. With the check of
-// how far a state machine is behind taken out, the start was seen as 40,000
-// writes per second.
+// TestCatchingUp checks that log replay does not count as throughput. Without the check of the state machine's lag, a
+// restart appears as 40,000 writes per second.
 func TestCatchingUp(t *testing.T) {
 	at := func(index, applied, last uint64) progress {
 		return progressOf(&api.NodeStores{Stores: []api.Store{{Partitions: []api.Partition{{Name: "default", Index: index, AppliedIndex: applied, LastIndex: last}}}}})

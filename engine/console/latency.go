@@ -10,21 +10,20 @@ import (
 	"time"
 )
 
-// Latency counts how long writes took. Add is on the way of every write: it
-// takes no lock and allocates nothing. The sampler is its only reader.
+// Latency is a histogram of write latencies. Add is on the write path, so it neither locks nor allocates. The sampler
+// is the only reader.
 //
-// Buckets are linear within each power of two, so a value is known to one part
-// in 16. Prometheus' histogram would do as well for counting; it keeps no
-// maximum and can be read back only through its wire form.
+// Buckets are linear within each power of two, which gives a precision of one part in 16. A Prometheus histogram could
+// count just as well, but it keeps no maximum and can be read only through its wire format.
 type Latency struct {
-	counts [buckets]atomic.Uint64 // since the start
-	peak   atomic.Int64           // ns, the largest since it was last taken
+	counts [buckets]atomic.Uint64 // cumulative
+	peak   atomic.Int64           // maximum since the last take, in ns
 }
 
 const (
 	subBits  = 4
 	perPower = 1 << subBits
-	// buckets reach from 1 µs to 134 s; what takes longer is in the last one.
+	// The buckets cover 1 µs to 134 s. The last bucket also counts longer durations.
 	buckets = (27 - subBits + 1) * perPower
 )
 
@@ -48,7 +47,7 @@ func bucketOf(d time.Duration) int {
 	return min(shift*perPower+int(us>>shift), buckets-1)
 }
 
-// upper is the end of a bucket.
+// upper returns the upper bound of a bucket.
 func upper(bucket int) time.Duration {
 	if bucket < perPower {
 		return time.Duration(bucket+1) * time.Microsecond
@@ -57,14 +56,14 @@ func upper(bucket int) time.Duration {
 	return time.Duration((bucket%perPower+perPower+1)<<shift) * time.Microsecond
 }
 
-// spread is the writes of one interval.
+// spread is the latency distribution of one interval.
 type spread struct {
 	counts [buckets]uint64
 	total  uint64
 	peak   time.Duration
 }
 
-// take fills s with what was added since seen was, and brings seen up to date.
+// take fills s with the writes that were added since the counts in seen, and updates seen.
 func (l *Latency) take(seen *[buckets]uint64, s *spread) {
 	*s = spread{peak: time.Duration(l.peak.Swap(0))}
 	for i := range l.counts {
@@ -83,7 +82,7 @@ func (s *spread) merge(o *spread) {
 	s.peak = max(s.peak, o.peak)
 }
 
-// quantile is in milliseconds; NaN where nothing was written.
+// quantile returns the q-quantile in milliseconds, or NaN if there were no writes.
 func (s *spread) quantile(q float64) float64 {
 	if s.total == 0 {
 		return math.NaN()
@@ -92,15 +91,15 @@ func (s *spread) quantile(q float64) float64 {
 	var seen uint64
 	for i, n := range s.counts {
 		if seen += n; seen >= max(rank, 1) {
-			// A bucket ends above the values in it, but never above the largest.
+			// Use the bucket's upper bound, capped at the maximum.
 			return min(milliseconds(upper(i)), s.max())
 		}
 	}
 	return s.max()
 }
 
-// max is the largest in milliseconds. A write may be counted in one interval
-// and its peak in the next, so the largest bucket has a say.
+// max returns the maximum latency in milliseconds. A write may be counted in one interval and its peak in the next, so
+// the result is at least the lower bound of the highest non-empty bucket.
 func (s *spread) max() float64 {
 	if s.total == 0 {
 		return math.NaN()

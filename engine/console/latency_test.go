@@ -13,12 +13,12 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestQuantile: what the buckets say is within one part in 16 (or 1 µs) of
-// what sorting says, and never above the largest.
+// TestQuantile checks that the histogram's quantiles are within one part in 16 (or 1 µs) of the exact ones, and never
+// above the maximum.
 func TestQuantile(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		durations := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) time.Duration {
-			// As many small ones as large ones.
+			// Draw from a logarithmic distribution.
 			return time.Duration(math.Exp(rapid.Float64Range(0, math.Log(float64(100*time.Second))).Draw(t, "log")))
 		}), 1, 200).Draw(t, "durations")
 		var l Latency
@@ -58,8 +58,8 @@ func TestLatencyBeyondScale(t *testing.T) {
 	}
 }
 
-// TestLatencyConcurrent: no write is lost or counted twice while the sampler
-// takes; for the race detector, too.
+// TestLatencyConcurrent checks that no write is lost or counted twice while the sampler reads. It also exercises the
+// race detector.
 func TestLatencyConcurrent(t *testing.T) {
 	var l Latency
 	var wg sync.WaitGroup
@@ -84,7 +84,7 @@ func TestLatencyConcurrent(t *testing.T) {
 	}
 }
 
-// TestLatencyNoAllocation: it is on the way of every write.
+// TestLatencyNoAllocation checks that Add, which is on the write path, does not allocate.
 func TestLatencyNoAllocation(t *testing.T) {
 	var l Latency
 	if n := testing.AllocsPerRun(100, func() { l.Add(time.Millisecond) }); n != 0 {

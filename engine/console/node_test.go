@@ -15,9 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// TestNode: the pages of a real cluster's nodes know their peers, and count
-// what is written. With Latency.Add taken out of engine/node the writes were
-// seen to be missing.
+// TestNode checks that a page in a real cluster shows the node's peers and counts its writes. It fails if engine/node
+// does not call Latency.Add.
 func TestNode(t *testing.T) {
 	c := cluster.New(t, cluster.Options{Stores: 2})
 	c.Leader("default")

@@ -11,15 +11,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// nodes are the cluster's servers, in the order of the first partition's
-// configuration, as this node knows them.
+// nodes returns the servers known to this node, in the order of the first partition's raft configuration.
 func (s *state) nodes() []nodeView {
 	var order []string
 	seen := make(map[string]*serverView)
 	parts := s.partitions()
 	for _, p := range parts {
 		for _, srv := range s.Raft[p.Name].Servers {
-			v := seen[srv.Node] // its ID may be another one in each partition
+			v := seen[srv.Node] // by name, because the ID may differ between partitions
 			if v == nil {
 				v = &serverView{name: srv.Node, address: srv.Address}
 				seen[srv.Node], order = v, append(order, srv.Node)
@@ -51,7 +50,7 @@ func (s *state) nodes() []nodeView {
 	return out
 }
 
-// serverView gathers one server over all partitions.
+// serverView aggregates the state of one server across all partitions.
 type serverView struct {
 	name, address   string
 	voter           bool
@@ -59,10 +58,10 @@ type serverView struct {
 	behind, contact []tagged
 }
 
-// tagged is what is said of one partition.
+// tagged is a text that applies to one partition.
 type tagged struct{ partition, text string }
 
-// sameOrEach says once what holds for every partition.
+// sameOrEach returns the text once if it is the same for every partition, and otherwise lists it per partition.
 func sameOrEach(all []tagged) string {
 	same := true
 	each := make([]string, len(all))
@@ -87,8 +86,8 @@ func (s *state) partitions() []*api.Partition {
 	return out
 }
 
-// behind is how many log entries a server lacks. The leader knows it of all,
-// another node only of itself.
+// behind describes how many log entries a server lacks. The leader knows this for every server, a follower only for
+// itself.
 func (s *state) behind(p *api.Partition, srv *api.RaftServer) string {
 	var lag uint64
 	switch self := srv.Node == s.Stores.Node; {
@@ -110,7 +109,7 @@ func (s *state) behind(p *api.Partition, srv *api.RaftServer) string {
 	return fmt.Sprintf("%s entries behind", countText(lag))
 }
 
-// contact is when this node and a server last heard of each other.
+// contact describes the time of the last contact between this node and a server.
 func (s *state) contact(p *api.Partition, srv *api.RaftServer) string {
 	switch srv.Node {
 	case s.Stores.Node:

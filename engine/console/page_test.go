@@ -20,8 +20,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite golden files")
 
-// TestPages compares what changes of a page in every state with
-// testdata/pages, and the frame around it once.
+// TestPages compares the live parts of the page in every state, and the surrounding frame once, with testdata/pages.
 func TestPages(t *testing.T) {
 	for i, f := range fixtures() {
 		t.Run(f.name, func(t *testing.T) {
@@ -73,9 +72,8 @@ func golden(t *testing.T, name string, got []byte) {
 	}
 }
 
-// inline is what the Content-Security-Policy would refuse, and what a value
-// that was not escaped would look like. With template.HTML around a store's
-// path the state "hostile" was seen to fail here.
+// inline matches content that the Content-Security-Policy would block, and values that were not escaped. The fixture
+// "hostile" fails here if a store's path is wrapped in template.HTML.
 var inline = regexp.MustCompile(`(?i)<style|<script>|<[^>]*\s(style|on[a-z]+)=|<img|javascript:|https?://`)
 
 func strict(t *testing.T, page []byte) {
@@ -85,7 +83,7 @@ func strict(t *testing.T, page []byte) {
 	}
 }
 
-// TestJudge: what is worse comes first.
+// TestJudge checks that the most severe finding determines the verdict.
 func TestJudge(t *testing.T) {
 	words := make(map[string]string)
 	for _, f := range fixtures() {
@@ -106,7 +104,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// What a node says itself of its limits comes before what merely could be better.
+// TestJudgeProblems checks that the problems that a node reports determine the verdict, with failing ones first.
 func TestJudgeProblems(t *testing.T) {
 	s := &api.NodeStores{Problems: []api.Problem{{What: "the certificate node.crt expires soon", Why: "it ends tomorrow", Next: "Make a new one"}}}
 	want := verdict{toneWarn, "attention", "The certificate node.crt expires soon: it ends tomorrow. Make a new one."}

@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// ring keeps the newest rows of samples, in columns. Not safe for concurrent use.
+// ring is a ring buffer of the newest sample rows, stored by column. It is not safe for concurrent use.
 type ring struct {
-	step  time.Duration // between two rows
+	step  time.Duration // interval between rows
 	times []int64       // Unix ms, ascending from the oldest row
 	cols  [][]float64   // NaN: no data
-	head  int           // the oldest row
+	head  int           // index of the oldest row
 	n     int
 }
 
@@ -25,8 +25,7 @@ func newRing(step time.Duration, rows, columns int) *ring {
 	return r
 }
 
-// push adds a row. Where the process did not run for a while, a row without
-// data comes before it, so that no line is drawn across the gap.
+// push adds a row. If the process was paused, it first adds an empty row, so that no line is drawn across the gap.
 func (r *ring) push(at int64, row []float64) {
 	if r.n > 0 {
 		if last := r.times[r.index(r.n-1)]; at-last > 5*r.step.Milliseconds()/2 {
@@ -54,7 +53,7 @@ func (r *ring) put(at int64, row []float64) {
 
 func (r *ring) index(row int) int { return (r.head + row) % len(r.times) }
 
-// after copies the rows that are newer than a time.
+// after returns a copy of the rows that are newer than at.
 func (r *ring) after(at int64) (times []int64, cols [][]float64) {
 	first := r.n
 	for first > 0 && r.times[r.index(first-1)] > at {
@@ -74,7 +73,7 @@ func (r *ring) after(at int64) (times []int64, cols [][]float64) {
 	return times, cols
 }
 
-// last is the newest value of a column, NaN where there is none.
+// last returns the newest value of a column, or NaN if the ring is empty.
 func (r *ring) last(column int) float64 {
 	if r.n == 0 {
 		return math.NaN()

@@ -9,14 +9,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// Source is what the console needs of a node. Its methods are safe for
-// concurrent use, answer from memory and never wait for a disk.
+// Source provides a node's state to the console. Its methods must be safe for concurrent use, read from memory and
+// never wait for a disk.
 type Source interface {
-	// Stores is what /_status/stores answers.
+	// Stores returns the response of /_status/stores.
 	Stores() api.NodeStores
-	// RaftConfiguration is the configuration of a partition that this node knows.
+	// RaftConfiguration returns this node's view of a partition's raft configuration.
 	RaftConfiguration(partition string) (api.RaftConfiguration, error)
-	// PeerContact is when the named server last took a request of this node,
-	// where this node leads the partition; zero where that is not known.
+	// PeerContact returns when the server last accepted a request from this node as the partition's leader. It returns
+	// the zero time if that is unknown.
 	PeerContact(partition, server string) time.Time
 }

@@ -16,8 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// tone is how much something wants attention; a page shows it in colour, shape
-// and words.
+// tone is a severity. A page conveys it by colour, shape and text.
 type tone string
 
 const (
@@ -26,15 +25,16 @@ const (
 	toneBad  tone = "bad"
 )
 
-// verdict is a node's state in one word and in one sentence. The sentence is
-// read aloud when it changes, and so has no figure that always does.
+// verdict is a node's state as one word and as one sentence. Screen readers announce the sentence whenever it changes,
+// so it must not contain constantly changing figures.
 type verdict struct {
 	Tone     tone
 	Word     string
 	Sentence string
 }
 
-// words label the findings about the node's partitions and disks. The summary says enough about these.
+// words holds the labels for findings about the node's partitions and disks. For these findings, the summary is
+// sufficient.
 var words = map[health.Kind]string{
 	health.Quarantined: "quarantined", health.PartitionFailed: "failed", health.LogCorrupt: "log corrupt", health.NoLeader: "no leader",
 	health.DiskFailed: "disk failing", health.DiskHung: "disk hangs", health.SideFull: "side disk nearly full", health.FailedOver: "failed over",
@@ -63,7 +63,7 @@ func judge(s *api.NodeStores, now time.Time) verdict {
 		}
 		f.Node = ""
 		if words[f.Kind] != "" && f.Kind != health.PartitionFailed && f.Kind != health.FailoverOff {
-			f.Detail = "" // it has figures that change
+			f.Detail = "" // the detail contains changing figures
 		}
 		initial, size := utf8.DecodeRuneInString(f.String())
 		sentences = append(sentences, string(unicode.ToUpper(initial))+f.String()[size:])
@@ -85,10 +85,10 @@ func healthy(s *api.NodeStores, leaders map[string]string) verdict {
 	return verdict{toneOK, "healthy", lead + "Every log writes to its data disk."}
 }
 
-// modeDisabled is api.Failover.Mode where logs do not fail over.
+// modeDisabled is the value of api.Failover.Mode if failover is disabled.
 const modeDisabled = "disabled"
 
-// failsOver tells whether a log can fail over, or did.
+// failsOver reports whether a log can fail over or has done so.
 func failsOver(f *api.Failover) bool {
 	return f.Mode != modeDisabled && (f.SwitchCount > 0 || f.PrimaryDurationNS > 0 || f.SecondaryDurationNS > 0 || f.Verdict().Side != "")
 }

@@ -13,21 +13,20 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// state is what a page shows, gathered at one moment.
+// state is the data that a page shows, collected at one moment.
 type state struct {
 	Now    time.Time
 	Stores api.NodeStores
-	// Raft holds the configuration of each partition by name; one that could
-	// not be had is missing.
+	// Raft holds the configuration of each partition by name. Unavailable configurations are omitted.
 	Raft map[string]api.RaftConfiguration
-	// Contact is PeerContact for each server of each partition, by both names.
+	// Contact holds the result of PeerContact, keyed by partition name and server ID.
 	Contact map[[2]string]time.Time
-	// Applied, Writes and P99 are of the last second; NaN where not known.
+	// Applied, Writes and P99 cover the last second. They are NaN if unknown.
 	Applied, Writes, P99 float64
 }
 
-// page is what the templates render. All words and numbers are made here, so
-// that a template holds no decision.
+// page is the data that the templates render. All text and numbers are formatted in Go, so that the templates contain
+// no logic.
 type page struct {
 	verdict
 	Title         string
@@ -42,10 +41,10 @@ type page struct {
 	Partitions    []partitionView
 }
 
-// moment is a time as people say it and as machines read it.
+// moment is a time in human-readable and machine-readable form.
 type moment struct {
 	Text string // "3 min ago"
-	ISO  string // empty: it never was
+	ISO  string // empty for the zero time
 }
 
 func (s *state) moment(at time.Time) moment {
@@ -71,7 +70,7 @@ type value struct {
 	Note       string
 	Tone       tone
 	At         moment
-	Wide       bool // it wants more room than most
+	Wide       bool // needs extra width
 }
 
 type storeView struct {
@@ -79,7 +78,7 @@ type storeView struct {
 	Device  string
 	Active  string // the disk that the log writes to
 	Tone    tone
-	Said    string // what Active means
+	Said    string // explanation of Active
 	Used    string // percent, for the meter
 	Size    string
 	Facts   []value
@@ -89,7 +88,7 @@ type storeView struct {
 
 type sideView struct {
 	Path, Device, Free   string
-	Journal              string // used of its budget
+	Journal              string // usage and budget
 	Health, Arms         string
 	HealthTone, ArmsTone tone
 	JournalTone          tone
@@ -98,7 +97,7 @@ type sideView struct {
 
 type nodeView struct {
 	Name, Address string
-	Page          string // its console, empty where that is not known
+	Page          string // URL of its console page; empty for this node
 	Self          bool
 	Role          string
 	Leads         string
@@ -116,7 +115,7 @@ type partitionView struct {
 	Last                  string
 }
 
-// render is the whole page of a state.
+// render builds the page for a state.
 func render(s *state) page {
 	n := &s.Stores
 	p := page{
@@ -139,7 +138,7 @@ func render(s *state) page {
 	return p
 }
 
-// tiles sum the node up.
+// tiles returns the summary figures of the node.
 func (s *state) tiles() []tile {
 	leader := tile{Label: "Leader", Value: unknown}
 	active := tile{Label: "Logs write to", Value: unknown}
@@ -216,7 +215,7 @@ func (s *state) tiles() []tile {
 	return tiles
 }
 
-// backup is how old the newest backup is.
+// backup returns the tile with the age of the newest backup.
 func (s *state) backup(b *api.Backup) tile {
 	t := tile{Label: "Last backup", Value: "none", Note: "the destination has not responded yet"}
 	switch {
@@ -234,7 +233,7 @@ func (s *state) backup(b *api.Backup) tile {
 	return t
 }
 
-// unique drops words that were there before.
+// unique removes duplicates and preserves the order.
 func unique(words []string) []string {
 	var out []string
 	seen := make(map[string]bool)
@@ -317,17 +316,17 @@ func side(s *api.Side) sideView {
 	switch {
 	case s.Healthy:
 		v.Health, v.HealthTone = "healthy", toneOK
-	case !s.Armed && s.Error == "": // nobody looks at a side that is not in use
+	case !s.Armed && s.Error == "": // an unarmed side disk is not probed
 		v.Health, v.HealthTone = "not checked", ""
 	}
 	return v
 }
 
-// failover are the facts of a store's failover log.
+// failover returns the facts about a store's failover log.
 func (s *state) failover(f *api.Failover) []value {
 	out := []value{{Name: "Failover", Text: f.Mode}}
 	can := failsOver(f)
-	if can || f.HungNS > 0 || f.PrimaryError != "" { // else nobody watches the disk
+	if can || f.HungNS > 0 || f.PrimaryError != "" { // otherwise the disk is not monitored
 		out = append(out, dataDisk(f))
 	}
 	if !can {
@@ -354,7 +353,7 @@ func (s *state) failover(f *api.Failover) []value {
 	return out
 }
 
-// dataDisk says how the data disk does.
+// dataDisk describes the health of the data disk.
 func dataDisk(f *api.Failover) value {
 	v := value{Name: "Data disk", Text: "responding", Note: f.PrimaryError}
 	switch hung := time.Duration(f.HungNS); {
@@ -373,7 +372,7 @@ func dataDisk(f *api.Failover) value {
 	return v
 }
 
-// verification is the last report on a store's log.
+// verification describes the last verification report of a store's log.
 func (s *state) verification(v *api.Verification) value {
 	out := value{Name: "Verification", Text: "off"}
 	if v == nil {
@@ -435,7 +434,7 @@ func (s *state) partition(st *api.Store, p *api.Partition) partitionView {
 	return v
 }
 
-// contactText is when this node last heard the leader.
+// contactText describes the time of this node's last contact with the leader.
 func contactText(p *api.Partition) string {
 	switch {
 	case p.LastContactMS < 0:
@@ -446,8 +445,8 @@ func contactText(p *api.Partition) string {
 	return heardText(time.Duration(p.LastContactMS) * time.Millisecond)
 }
 
-// heardText is how long ago a peer was heard. Heartbeats are a second apart at
-// most; a figure that dances below that says nothing.
+// heardText formats the time since the last contact with a peer. Heartbeats are at most a second apart, so smaller
+// values are noise and are shown as "now".
 func heardText(d time.Duration) string {
 	if d < 1500*time.Millisecond {
 		return "now"

@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// unknown stands where a value is not known.
+// unknown is the placeholder for an unknown value.
 const unknown = "–"
 
-// bytesText is a size in the unit that fits: "24.9 GiB".
+// bytesText formats a size in a suitable unit: "24.9 GiB".
 func bytesText(n int64) string {
 	if n < 1024 {
 		return strconv.FormatInt(n, 10) + " B"
@@ -26,7 +26,7 @@ func bytesText(n int64) string {
 	return fmt.Sprintf("%.*f %ciB", digits(v), v, "KMGTP"[unit])
 }
 
-// digits are those after the point that make three with those before it.
+// digits returns the number of decimals that gives v three significant digits.
 func digits(v float64) int {
 	switch {
 	case v < 10:
@@ -37,7 +37,7 @@ func digits(v float64) int {
 	return 0
 }
 
-// spanText is a duration in one or two units: "12 s", "3 min 5 s".
+// spanText formats a duration in one or two units: "12 s", "3 min 5 s".
 func spanText(d time.Duration) string {
 	switch {
 	case d < 0:
@@ -68,7 +68,7 @@ func two(d, unit time.Duration, name string, sub time.Duration, subName string) 
 
 func trimZero(s string) string { return strings.TrimSuffix(s, ".0") }
 
-// agoText is how long ago something was, in the largest unit.
+// agoText formats an age in its largest unit.
 func agoText(d time.Duration) string {
 	switch {
 	case d < time.Second:
@@ -83,7 +83,7 @@ func agoText(d time.Duration) string {
 	return fmt.Sprintf("%d d ago", d/(24*time.Hour))
 }
 
-// countText groups digits by narrow spaces.
+// countText formats n with narrow spaces as thousands separators.
 func countText(n uint64) string {
 	s := strconv.FormatUint(n, 10)
 	var b strings.Builder
@@ -96,7 +96,7 @@ func countText(n uint64) string {
 	return b.String()
 }
 
-// figure is a measured number with as many digits as mean something.
+// figure formats a measurement with a meaningful number of digits.
 func figure(v float64) string {
 	switch {
 	case math.IsNaN(v):

@@ -13,24 +13,26 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 )
 
-// Access knows who may do what. A request's token is looked up once for the route (rights.go), and again whenever
-// the request reads or writes data (guard.go): a token that is deleted while its client waits ends with the wait.
+// Access resolves tokens to identities. A request's token is resolved once for the route (rights.go), and again
+// whenever the request reads or writes data (guard.go), so a blocking query fails if its token is deleted during the
+// wait.
 type Access interface {
-	// On tells whether anybody is asked who it is, and allows whether everybody may what no rule is about.
+	// On reports whether ACLs are enabled, and whether the default policy is allow.
 	On() (on, allows bool)
-	// Settled returns once the node knows what the cluster has decided before it was started. Until then On reports true if ACLs
-	// may be enabled, and Who may return ErrNotReady.
+	// Settled returns once the node knows the ACL settings that were committed before it started. Until then, On
+	// reports true if ACLs may be enabled, and Who may return ErrNotReady.
 	Settled(ctx context.Context) error
-	// Who is the identity of a secret, the anonymous one for none. acl.ErrUnknown: there is no such token.
+	// Who returns the identity of a secret, or the anonymous identity for an empty secret. It returns acl.ErrUnknown if
+	// the token does not exist.
 	Who(ctx context.Context, secret string) (*acl.Identity, error)
-	// Holder is the identity of a secret whose hash is given (acl.HashSecret).
+	// Holder is like Who but takes the hash of the secret (acl.HashSecret).
 	Holder(ctx context.Context, hash string) (*acl.Identity, error)
-	// Again is the number that somebody wrote into this node's directory to have a first token made once more, 0 where nobody did. forget
-	// removes it.
+	// Again returns the reset index that an operator wrote to this node's directory to allow another ACL bootstrap, or
+	// 0. forget removes the file.
 	Again() (number uint64, forget func())
 }
 
-// everybody is the Access of a node that knows none.
+// everybody is the Access of a node without ACL support. It allows everything.
 type everybody struct{}
 
 func (everybody) Again() (uint64, func())                               { return 0, func() {} }
@@ -39,10 +41,10 @@ func (everybody) Holder(context.Context, string) (*acl.Identity, error) { return
 func (everybody) On() (on, allows bool)                                 { return false, true }
 func (everybody) Who(context.Context, string) (*acl.Identity, error)    { return nil, nil } //nolint:nilnil // the identity that may everything
 
-// caller is who sent a request, as far as the request says.
+// caller describes the sender of a request.
 type caller struct {
 	secret string
-	is     *acl.Identity // of who needs no token
+	is     *acl.Identity // set for a caller that needs no token
 	answer http.Header
 	// decided is the identity of secret with which the request was last authorized.
 	decided atomic.Pointer[acl.Identity]
@@ -50,12 +52,12 @@ type caller struct {
 
 type callerKey struct{}
 
-// as is a context in which id is who asks.
+// as returns a context whose caller has the identity id.
 func as(ctx context.Context, id *acl.Identity) context.Context {
 	return context.WithValue(ctx, callerKey{}, &caller{is: id})
 }
 
-// secretOf is the token that a request has.
+// secretOf returns the token of a request.
 func secretOf(r *http.Request) string {
 	if strings.Contains(r.URL.RawQuery, "token=") {
 		if t := r.URL.Query().Get("token"); t != "" {
@@ -79,7 +81,8 @@ type startingAccess interface {
 	Uninformed() bool
 }
 
-// identify notes who sent a request. A token is noted also while nobody is asked: everybody may be before the request ends.
+// identify attaches the caller to the request's context. It records a token even while ACLs are disabled, because they
+// may be enabled before the request finishes.
 func (h *handler) identify(w http.ResponseWriter, r *http.Request) *http.Request {
 	on, allows := h.access.On()
 	secret, o := secretOf(r), originOf(r.Context())
@@ -99,7 +102,7 @@ func (h *handler) identify(w http.ResponseWriter, r *http.Request) *http.Request
 
 var policyNames = map[bool][]string{true: {"allow"}, false: {"deny"}}
 
-// who is the identity of a request's sender; nil, who may everything, where nobody is asked.
+// who returns the identity of a request's sender. While ACLs are disabled it returns nil, which has all permissions.
 func (h *handler) who(ctx context.Context) (*acl.Identity, error) { return whoOf(ctx, h.access) }
 
 func whoOf(ctx context.Context, access Access) (*acl.Identity, error) {
@@ -118,14 +121,14 @@ func whoOf(ctx context.Context, access Access) (*acl.Identity, error) {
 	return id, err
 }
 
-// hide notes that an answer lacks something for want of a right.
+// hide marks the response as filtered by ACLs.
 func hide(ctx context.Context) {
 	if c, _ := ctx.Value(callerKey{}).(*caller); c != nil && c.secret != "" && c.answer != nil {
 		c.answer["X-Consul-Results-Filtered-By-Acls"] = yes
 	}
 }
 
-// check refuses a request whose sender lacks a right.
+// check returns an error if the request's sender lacks a permission.
 func (h *handler) check(ctx context.Context, r acl.Resource, name string, a acl.Access) error {
 	id, err := h.who(ctx)
 	if err != nil {
@@ -134,7 +137,7 @@ func (h *handler) check(ctx context.Context, r acl.Resource, name string, a acl.
 	return id.Check(r, name, a)
 }
 
-// deniedStatus is the answer to who lacks a right; 0 for another error.
+// deniedStatus returns 403 for an ACL denial or an unknown token, and 0 for any other error.
 func deniedStatus(err error) int {
 	if errors.Is(err, acl.ErrDenied) || errors.Is(err, acl.ErrUnknown) {
 		return http.StatusForbidden

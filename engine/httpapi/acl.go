@@ -26,10 +26,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
-// errACLsOff is Consul's answer to everything below /v1/acl while nobody is asked who it is.
+// errACLsOff is Consul's response to every request under /v1/acl while ACLs are disabled.
 var errACLsOff = &statusError{http.StatusUnauthorized, "ACL support disabled"}
 
-// aclState is the newest state that tokens, policies and roles are in. The route has checked the right to read them.
+// aclState returns the latest state of tokens, policies and roles. The route has already checked the permission to read
+// them.
 func (h *handler) aclState(ctx context.Context) (kv.Catalog, error) {
 	if on, _ := h.access.On(); !on {
 		return kv.Catalog{}, errACLsOff
@@ -38,7 +39,8 @@ func (h *handler) aclState(ctx context.Context) (kv.Catalog, error) {
 	return c.All, err
 }
 
-// aclStateFor is aclState for a write. For a read it obeys the consistency mode, blocks if asked to, and sets the index headers.
+// aclStateFor is like aclState for a write. For a read it also obeys the consistency mode, handles blocking queries and
+// sets the index headers.
 func (h *handler) aclStateFor(w http.ResponseWriter, r *http.Request, p *params) (kv.Catalog, error) {
 	if on, _ := h.access.On(); !on || r.Method != http.MethodGet {
 		return h.aclState(r.Context())
@@ -55,7 +57,7 @@ func requireLevel7(c kv.Catalog) error { return contract.RequireLevel(c.Level(),
 
 var errChanged = &statusError{http.StatusConflict, "it was modified concurrently: read it again and retry the change"}
 
-// changeACL does all operations, or none. taken is the answer to who wants a name that another one has.
+// changeACL applies the operations atomically. taken is the error message for a name that is already in use.
 func (h *handler) changeACL(ctx context.Context, taken string, ops ...kv.TxnOp) error {
 	cmd, err := kv.ChangeObjects(ops...)
 	if err != nil {
@@ -75,20 +77,20 @@ func (h *handler) changeACL(ctx context.Context, taken string, ops ...kv.TxnOp) 
 	return nil
 }
 
-// object is the operation that writes something, if it is still what was read at index.
+// object returns an operation that writes an ACL object if its ModifyIndex is still index.
 func object(prefix, id, alias string, v any, index uint64) (kv.TxnOp, error) {
 	return objectOf("", prefix+id, alias, v, index)
 }
 
-// objectOf is object for something that is deleted with an auth method, unless that is empty.
+// objectOf is like object. If method is not empty, the object is deleted together with that auth method.
 func objectOf(method, name, alias string, v any, index uint64) (kv.TxnOp, error) {
 	b, err := json.Marshal(v)
 	return kv.ACL.SetIf(&kv.Object{Name: name, Alias: alias, Session: acl.Owner(method), JSON: b}, index), err
 }
 
-// hashOf tells two versions of something apart.
+// hashOf returns a content hash that distinguishes versions of an object.
 func hashOf(v any) string {
-	b, _ := json.Marshal(v) // types of engine/api
+	b, _ := json.Marshal(v) // cannot fail for the types of engine/api
 	sum := sha256.Sum256(b)
 	return hex.EncodeToString(sum[:16])
 }
@@ -109,8 +111,8 @@ func notFound(kind string) error {
 	return &statusError{http.StatusNotFound, fmt.Sprintf("Requested %s does not exist: %v", kind, acl.ErrUnknown)}
 }
 
-// aclBootstrap creates the first management token. Once there has been one, it requires the reset index from its error in a
-// file on the node.
+// aclBootstrap creates the first management token. To bootstrap again, an operator must write the reset index from the
+// error message to a file on the node.
 func (h *handler) aclBootstrap(w http.ResponseWriter, r *http.Request, p *params) error {
 	ctx := as(r.Context(), acl.Manager("bootstrap"))
 	c, err := h.aclState(ctx)
@@ -165,12 +167,12 @@ func (h *handler) aclBootstrap(w http.ResponseWriter, r *http.Request, p *params
 func aUUID(field, text string) (string, error) {
 	id, err := uuid.Parse(text)
 	if err != nil || len(text) != 36 {
-		return "", badRequest("Invalid %s: not a UUID", field) // it may be a secret, and is not repeated
+		return "", badRequest("Invalid %s: not a UUID", field) // do not echo the text, which may be a secret
 	}
 	return id.String(), nil
 }
 
-// deleteACL deletes an object, and applies more operations atomically with that.
+// deleteACL deletes an object and applies the additional operations in the same transaction.
 func (h *handler) deleteACL(w http.ResponseWriter, r *http.Request, p *params, name string, more ...kv.TxnOp) error {
 	if err := h.changeACL(r.Context(), "", append(more, kv.ACL.Delete(name))...); err != nil {
 		return err
@@ -178,9 +180,9 @@ func (h *handler) deleteACL(w http.ResponseWriter, r *http.Request, p *params, n
 	return writeJSON(w, true, p.pretty)
 }
 
-// deleteByID is deleteACL for the object of a kind that the path names. If there is none, it responds with 404 as Consul does, unless
-// an earlier attempt of the request may have deleted it. Released clients repeat a deletion and expect 200, which they get
-// without exact rules, for anything that could have been an ID.
+// deleteByID is like deleteACL for the object that the path names. For a missing object it responds with 404, as Consul
+// does, unless an earlier attempt of the request may have deleted it. Released clients retry a deletion and expect 200,
+// so without exact rules any well-formed ID gets 200.
 func (h *handler) deleteByID(w http.ResponseWriter, r *http.Request, p *params, c kv.Catalog, kind, prefix string, more ...kv.TxnOp) error {
 	if _, exists := c.Object(kv.ACL, prefix+p.rest); exists || relay.Retried(r.Context()) {
 		return h.deleteACL(w, r, p, prefix+p.rest, more...)
@@ -199,7 +201,7 @@ func (h *handler) deleteByID(w http.ResponseWriter, r *http.Request, p *params, 
 	return writeJSON(w, true, p.pretty)
 }
 
-// aclReplication says that tokens are each datacenter's own.
+// aclReplication reports that replication is disabled: each datacenter has its own tokens.
 func (h *handler) aclReplication(w http.ResponseWriter, r *http.Request, p *params) error {
 	if _, err := h.aclState(r.Context()); err != nil {
 		return err
@@ -223,7 +225,7 @@ func (h *handler) aclPolicies(w http.ResponseWriter, r *http.Request, p *params)
 	return writeFiltered(w, p, all)
 }
 
-// findPolicy is the policy of a name, or of an ID where that is given.
+// findPolicy looks up a policy by ID, or by name if id is empty.
 func findPolicy(c kv.Catalog, id, name string) (api.ACLPolicy, bool) {
 	if id == "" {
 		builtin := acl.Builtin()
@@ -251,7 +253,7 @@ func (h *handler) aclPolicyByName(w http.ResponseWriter, r *http.Request, p *par
 	return writeJSON(w, policy, p.pretty)
 }
 
-// aclPolicy makes, reads, changes and deletes a policy.
+// aclPolicy creates, reads, updates or deletes a policy.
 func (h *handler) aclPolicy(w http.ResponseWriter, r *http.Request, p *params) error {
 	c, err := h.aclStateFor(w, r, p)
 	if err != nil {

@@ -30,7 +30,7 @@ func (h *handler) aclRoles(w http.ResponseWriter, r *http.Request, p *params) er
 	return writeFiltered(w, p, all)
 }
 
-// findRole is the role of a name, or of an ID where that is given.
+// findRole looks up a role by ID, or by name if id is empty.
 func findRole(c kv.Catalog, id, name string) (api.ACLRole, bool) {
 	if id == "" {
 		o, ok := c.Aliased(kv.ACL, acl.RoleAlias(name))
@@ -55,7 +55,7 @@ func (h *handler) aclRoleByName(w http.ResponseWriter, r *http.Request, p *param
 	return writeJSON(w, role, p.pretty)
 }
 
-// aclRole makes, reads, changes and deletes a role.
+// aclRole creates, reads, updates or deletes a role.
 func (h *handler) aclRole(w http.ResponseWriter, r *http.Request, p *params) error {
 	c, err := h.aclStateFor(w, r, p)
 	if err != nil {
@@ -118,7 +118,7 @@ func (h *handler) aclRole(w http.ResponseWriter, r *http.Request, p *params) err
 	return writeJSON(w, role, p.pretty)
 }
 
-// A finder gives the link to what has an ID or a name.
+// A finder resolves an ID or a name to a link.
 type finder func(c kv.Catalog, id, name string) (api.ACLLink, bool)
 
 func policyOf(c kv.Catalog, id, name string) (api.ACLLink, bool) {
@@ -137,7 +137,7 @@ func policyName(c kv.Catalog, id string) (string, bool) {
 }
 func roleName(c kv.Catalog, id string) (string, bool) { r, ok := acl.Role(c, id); return r.Name, ok }
 
-// linked are links as they are kept, each once. What there is not is refused.
+// linked resolves links to their stored form and removes duplicates. A link to a missing object is an error.
 func linked(c kv.Catalog, kind string, links []api.ACLLink, find finder) ([]api.ACLLink, error) {
 	var all []api.ACLLink
 	for _, l := range links {
@@ -165,7 +165,7 @@ func hasLink(links []api.ACLLink, id string) bool {
 	return false
 }
 
-// current are links with the names that they have now. Those to what is gone are left out.
+// current returns the links with their current names, omitting links to deleted objects.
 func current(c kv.Catalog, links []api.ACLLink, name func(kv.Catalog, string) (string, bool)) []api.ACLLink {
 	var all []api.ACLLink
 	for _, l := range links {
@@ -176,7 +176,8 @@ func current(c kv.Catalog, links []api.ACLLink, name func(kv.Catalog, string) (s
 	return all
 }
 
-// templated is what tokens and roles have in Consul. To leave it out would give less than was asked for.
+// templated holds Consul's templated policies of a token or role. They are rejected, because ignoring them would grant
+// fewer permissions than requested.
 type templated struct{ TemplatedPolicies []any }
 
 func (t templated) refuse() error {

@@ -25,7 +25,8 @@ const (
 	maxTokenTTL  = login.MaxTokenTTL
 )
 
-// tokenOp writes a token, which is found by the hash of its secret: what is kept of it.
+// tokenOp returns the operation that writes a token. Only the hash of the secret is stored, and the token is indexed by
+// it.
 func tokenOp(t *api.ACLToken, hash string, index uint64) (kv.TxnOp, error) {
 	kept := *t
 	kept.SecretID, kept.Hash, kept.CreateIndex, kept.ModifyIndex = "", "", 0, 0
@@ -34,7 +35,8 @@ func tokenOp(t *api.ACLToken, hash string, index uint64) (kv.TxnOp, error) {
 	return objectOf(t.AuthMethod, acl.TokenPrefix+t.AccessorID, hash, kept, index)
 }
 
-// tokenAt is the token of an accessor, and the hash that its secret is kept by.
+// tokenAt returns the token with an accessor ID and the hash of its secret. ok is false if the token is missing or has
+// expired.
 func tokenAt(c kv.Catalog, accessor string) (t api.ACLToken, hash string, ok bool) {
 	o, ok := c.Object(kv.ACL, acl.TokenPrefix+strings.ToLower(accessor))
 	if !ok {
@@ -48,7 +50,8 @@ func tokenAt(c kv.Catalog, accessor string) (t api.ACLToken, hash string, ok boo
 	return t, o.Alias, t.ExpirationTime == nil || time.Now().Before(*t.ExpirationTime)
 }
 
-// expired are operations that delete tokens which are not good any more, and have the accessor or the secret that another one is to have.
+// expired returns operations that delete any expired token with the given accessor ID or secret hash, so that a new
+// token can reuse them.
 func expired(c kv.Catalog, accessor, hash string) (ops []kv.TxnOp) {
 	named, _ := c.Object(kv.ACL, acl.TokenPrefix+accessor)
 	secret, _ := c.Aliased(kv.ACL, hash)
@@ -60,7 +63,7 @@ func expired(c kv.Catalog, accessor, hash string) (ops []kv.TxnOp) {
 	return ops
 }
 
-// shown is a token as it is answered, with the names that its policies and roles have now.
+// shown prepares a token for a response: it has the current names of its policies and roles.
 func shown(c kv.Catalog, t api.ACLToken) api.ACLToken {
 	t.Policies, t.Roles = current(c, t.Policies, policyName), current(c, t.Roles, roleName)
 	if t.SecretID == "" {
@@ -99,7 +102,7 @@ func (h *handler) aclTokens(w http.ResponseWriter, r *http.Request, p *params) e
 	return writeFiltered(w, p, all)
 }
 
-// aclSelf answers with the token that the request has, to anybody who has it.
+// aclSelf responds with the request's own token. It requires no permission.
 func (h *handler) aclSelf(w http.ResponseWriter, r *http.Request, p *params) error {
 	if on, _ := h.access.On(); !on {
 		return errACLsOff
@@ -116,7 +119,7 @@ func (h *handler) aclSelf(w http.ResponseWriter, r *http.Request, p *params) err
 	writeMeta(w.Header(), c.Index(kv.Query{Kind: kv.QueryACL}), Meta{KnownLeader: true}, Default)
 	secret := secretOf(r)
 	t, ok := acl.TokenOf(c, acl.AliasOf(secret))
-	if !ok { // that of this node's owner, which is in no state
+	if !ok { // the node's owner token, which is not stored in the cluster
 		return writeJSON(w, api.ACLToken{AccessorID: acl.OwnerName, Description: "Grants all permissions on this node", Policies: []api.ACLLink{{ID: acl.ManagementID, Name: acl.ManagementName}}, SecretID: secret}, p.pretty)
 	}
 	t, _, _ = tokenAt(c, t.AccessorID) // with its indexes
@@ -129,7 +132,7 @@ func (h *handler) aclSelf(w http.ResponseWriter, r *http.Request, p *params) err
 	return writeJSON(w, acl.Expand(c, &out, h.datacenter, h.backend.Stores().Node, allows), p.pretty)
 }
 
-// deleteToken deletes the token that the path names. was is empty if there is none.
+// deleteToken deletes the token that the path names. was is empty if the token does not exist.
 func (h *handler) deleteToken(w http.ResponseWriter, r *http.Request, p *params, c kv.Catalog, was *api.ACLToken) error {
 	id, err := h.who(r.Context())
 	switch {
@@ -144,7 +147,7 @@ func (h *handler) deleteToken(w http.ResponseWriter, r *http.Request, p *params,
 	return h.deleteByID(w, r, p, c, "token", acl.TokenPrefix, closeBootstrapForToken(c, was)...)
 }
 
-// aclToken makes, reads, changes, copies and deletes a token.
+// aclToken creates, reads, updates, clones or deletes a token.
 func (h *handler) aclToken(w http.ResponseWriter, r *http.Request, p *params) error {
 	c, err := h.aclStateFor(w, r, p)
 	if err != nil {
@@ -189,7 +192,7 @@ func (h *handler) aclToken(w http.ResponseWriter, r *http.Request, p *params) er
 	return h.writeToken(w, r, p, c, &t, was.ModifyIndex, hash)
 }
 
-// completeToken checks what a client says of a token, and adds what it does not say.
+// completeToken validates the token fields that a client sent and fills in the rest.
 func completeToken(ctx context.Context, c kv.Catalog, t, was *api.ACLToken, isNew bool, ttl any) (err error) {
 	if isNew {
 		for _, id := range []struct {
@@ -233,7 +236,7 @@ func completeToken(ctx context.Context, c kv.Catalog, t, was *api.ACLToken, isNe
 	return nil
 }
 
-// expire sets until when a new token is good.
+// expire sets the expiration time of a new token.
 func expire(t *api.ACLToken, ttl any) error {
 	var d time.Duration
 	switch ttl := ttl.(type) {
@@ -263,7 +266,7 @@ func expire(t *api.ACLToken, ttl any) error {
 	return nil
 }
 
-// writeToken writes a token and answers with it, and with its secret where it is new.
+// writeToken stores a token and responds with it. The response includes the secret only for a new token.
 func (h *handler) writeToken(w http.ResponseWriter, r *http.Request, p *params, c kv.Catalog, t *api.ACLToken, index uint64, hash string) error {
 	auditDetail(r.Context(), "accessor", t.AccessorID)
 	auditLinks(r.Context(), "policies", t.Policies)

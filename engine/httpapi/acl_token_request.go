@@ -18,7 +18,7 @@ import (
 type tokenRequest struct {
 	api.ACLToken
 	ExpirationTTL any   // "1h", or nanoseconds
-	Local         *bool // nil keeps that of an existing token
+	Local         *bool // nil keeps the existing token's value
 	Rules         string
 	templated
 	clusterWide
@@ -38,12 +38,13 @@ func (req *tokenRequest) hasTTL() bool {
 	return req.ExpirationTTL != nil && req.ExpirationTTL != "" && req.ExpirationTTL != float64(0)
 }
 
-// changesExpiration reports whether the request asks for another lifetime than a token has.
+// changesExpiration reports whether the request would change the token's lifetime.
 func (req *tokenRequest) changesExpiration(was *api.ACLToken) bool {
 	return req.hasTTL() || req.ExpirationTime != nil && (was.ExpirationTime == nil || !req.ExpirationTime.Equal(*was.ExpirationTime))
 }
 
-// checkUpdate refuses a change of the fields that are fixed when a token is created. hash is that of its secret.
+// checkUpdate rejects changes to the fields that are fixed when a token is created. hash is the hash of the token's
+// secret.
 func (req *tokenRequest) checkUpdate(c kv.Catalog, was *api.ACLToken, hash string) error {
 	switch {
 	case req.AccessorID != "" && !strings.EqualFold(req.AccessorID, was.AccessorID):
@@ -58,7 +59,8 @@ func (req *tokenRequest) checkUpdate(c kv.Catalog, was *api.ACLToken, hash strin
 	return nil
 }
 
-// checkClone refuses what a clone would not get. Consul's clients send the description, or the original token with it.
+// checkClone rejects fields that differ from the original, because a clone would ignore them. Consul's clients send
+// either only the description, or the original token with a new description.
 func (req *tokenRequest) checkClone(c kv.Catalog, was *api.ACLToken) error {
 	differs := func(asked, has []api.ACLLink, find finder) bool {
 		links, err := linked(c, "", asked, find)

@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
-// agentMember is one node as /v1/agent/members has it.
+// agentMember is one node in the response of /v1/agent/members.
 type agentMember struct {
 	Name        string
 	Addr        string
@@ -31,7 +31,7 @@ type agentMember struct {
 	DelegateMin int
 	DelegateMax int
 	DelegateCur int
-	// Source is not Consul's: where the member is known from, gossip or raft.
+	// Source is a Holdfast extension. It is "gossip" or "raft", depending on where the member is known from.
 	Source string
 }
 
@@ -56,7 +56,7 @@ func (h *handler) memberOf(m *Member) agentMember {
 	return out
 }
 
-// agentMembers answers without a leader, too: with what this node heard last.
+// agentMembers responds with this node's latest view of the members. It does not need a leader.
 func (h *handler) agentMembers(w http.ResponseWriter, r *http.Request, p *params) error {
 	known, err := h.known(r, p)
 	if err != nil {
@@ -80,10 +80,10 @@ func (h *handler) agentMembers(w http.ResponseWriter, r *http.Request, p *params
 	return writeFiltered(w, p, choose(r.Context(), all, func(m *agentMember) bool { return id.May(acl.Node, m.Name, acl.Read) }))
 }
 
-// known are the servers that this node has heard of.
+// known returns the servers that are known to this node.
 func (h *handler) known(r *http.Request, p *params) ([]Member, error) {
 	if h.memberLister == nil && h.relay != nil {
-		return nil, nil // gossip knows them
+		return nil, nil // a client node learns them from gossip
 	}
 	if h.memberLister == nil {
 		return nil, &statusError{http.StatusNotImplemented, "this node does not know the servers of its cluster"}
@@ -138,7 +138,7 @@ func (h *handler) agentSelf(w http.ResponseWriter, r *http.Request, p *params) e
 	}, p.pretty)
 }
 
-// statsOf are numbers for people, all of them text.
+// statsOf returns human-readable statistics, formatted as strings.
 func statsOf(s *api.NodeStores, partition string, servers int) map[string]map[string]string {
 	stats := map[string]map[string]string{
 		"build":   {"version": s.Version, "revision": built().SHA},
@@ -169,7 +169,7 @@ func lastContact(ms int64) string {
 	return fmt.Sprint(time.Duration(ms) * time.Millisecond)
 }
 
-// buildInfo is what the program was made of.
+// buildInfo describes the build of the binary.
 type buildInfo struct {
 	SHA, BuildDate, HumanVersion string
 	FIPS                         string

@@ -23,7 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 )
 
-// agentService is a service as its node answers about it.
+// agentService is a service in the responses of /v1/agent.
 type agentService struct {
 	api.NodeService
 	Datacenter  string
@@ -53,7 +53,7 @@ func (h *handler) agentServices(w http.ResponseWriter, r *http.Request, p *param
 		return err
 	}
 	services, _ := a.Services()
-	if services, err = filteredMap(p, services); err != nil { // here: a filter sees no field of a struct within
+	if services, err = filteredMap(p, services); err != nil { // filter before wrapping, because filters do not see embedded fields
 		return err
 	}
 	all := make(map[string]agentService, len(services))
@@ -63,7 +63,7 @@ func (h *handler) agentServices(w http.ResponseWriter, r *http.Request, p *param
 	return writeJSON(w, all, p.pretty)
 }
 
-// agentService answers with one, and its hash. Who sends that as ?hash waits until it is another one.
+// agentService responds with one service and its content hash. With ?hash, it blocks until the hash differs.
 func (h *handler) agentService(w http.ResponseWriter, r *http.Request, p *params) error {
 	a, err := h.local(r.Context())
 	if err != nil {
@@ -76,7 +76,7 @@ func (h *handler) agentService(w http.ResponseWriter, r *http.Request, p *params
 		}
 	}
 	wait = min(wait, h.times.MaxWait)
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(wait + writeTimeout)) // else not a connection, but a test
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(wait + writeTimeout)) // fails only for a test's ResponseWriter
 	over := time.NewTimer(wait)
 	defer over.Stop()
 	ctx, revoke := context.WithCancelCause(r.Context())
@@ -151,7 +151,8 @@ func (h *handler) agentDeregisterService(_ http.ResponseWriter, r *http.Request,
 	return localError(a.RemoveService(r.Context(), p.rest))
 }
 
-// agentServiceMaintenance and agentMaintenance have a service, or the node, be critical while somebody works on it.
+// agentServiceMaintenance enables or disables maintenance mode for a service. agentMaintenance does the same for the
+// node.
 func (h *handler) agentServiceMaintenance(w http.ResponseWriter, r *http.Request, p *params) error {
 	if p.rest == "" {
 		return badRequest("Missing service ID")
@@ -178,14 +179,14 @@ func (h *handler) maintain(_ http.ResponseWriter, r *http.Request, p *params) er
 	return localError(a.Maintain(r.Context(), p.rest, on, p.reason))
 }
 
-// serviceHealth is how a service of this node is.
+// serviceHealth is the health of a local service.
 type serviceHealth struct {
 	AggregatedStatus string
 	Service          agentService
 	Checks           []api.HealthCheck
 }
 
-// statusCodes are for load balancers, which read no JSON.
+// statusCodes maps health states to HTTP status codes, for load balancers that do not parse JSON.
 var statusCodes = map[string]int{api.HealthPassing: http.StatusOK, api.HealthWarning: http.StatusTooManyRequests}
 
 func codeOf(status string) int {
@@ -195,7 +196,7 @@ func codeOf(status string) int {
 	return http.StatusServiceUnavailable
 }
 
-// healthOf are the services of this node that are chosen, in order of ID, and the worst status among them.
+// healthOf returns the local services that choose selects, sorted by ID, and their worst status.
 func (h *handler) healthOf(ctx context.Context, choose func(*api.NodeService) bool) (all []serviceHealth, worst string, err error) {
 	a, err := h.local(ctx)
 	if err != nil {
@@ -260,7 +261,7 @@ func writeHealth(w http.ResponseWriter, p *params, worst string, v any) error {
 	if p.form == "text" {
 		w.Header()["Content-Type"] = textType
 		w.WriteHeader(codeOf(worst))
-		_, _ = w.Write([]byte(worst)) // a client that left is no news
+		_, _ = w.Write([]byte(worst)) // fails only if the client disconnected
 		return nil
 	}
 	w.Header()["Content-Type"] = jsonType

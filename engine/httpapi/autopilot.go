@@ -13,7 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// tolerance is how many more healthy voters may be lost.
+// tolerance returns the number of healthy voters that can fail without losing quorum.
 func tolerance(all []Member) int {
 	voters, healthy := 0, 0
 	for _, m := range all {
@@ -38,7 +38,7 @@ func serfStatus(m *Member) string {
 	return "failed"
 }
 
-// autopilotHealth has status 429 while a server is not healthy, for those who look at nothing else.
+// autopilotHealth responds with 429 while any server is unhealthy, for clients that check only the status code.
 func (h *handler) autopilotHealth(w http.ResponseWriter, r *http.Request, p *params) error {
 	all, err := h.members(w, r, p)
 	if err != nil {

@@ -70,7 +70,7 @@ func (a Autopilot) configuration(index uint64) autopilotConfiguration {
 	}
 }
 
-// parse reads a new configuration. As in Consul, omitted fields take their defaults, which a has.
+// parse reads a new configuration. As in Consul, omitted fields take their defaults, which are the values of a.
 func (a Autopilot) parse(body []byte) (Autopilot, error) {
 	c := a.configuration(0)
 	err := decodeStrictly(body, &c)
@@ -105,7 +105,8 @@ func (a Autopilot) parse(body []byte) (Autopilot, error) {
 
 const maxAutopilotBody = 64 << 10
 
-// autopilotConfiguration reads and writes the cluster's autopilot settings. Its index is that of all settings.
+// autopilotConfiguration reads and writes the cluster's autopilot settings. It reports the index of the last change to
+// any setting.
 func (h *handler) autopilotConfiguration(w http.ResponseWriter, r *http.Request, p *params) error {
 	consistency := p.consistency()
 	if r.Method != http.MethodGet {

@@ -10,69 +10,69 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Backend is what the handlers need of a node. Safe for concurrent use; every
-// method but Apply and Read answers from memory and never blocks on a disk.
+// Backend is the handlers' interface to a node. It must be safe for concurrent use. Every method except Apply and Read
+// returns from memory and never blocks on a disk.
 type Backend interface {
-	// Apply replicates one command and returns once it is applied on the
-	// leader: durable on a quorum. The backend gives the command its ID and
-	// retries it across elections within its retry window.
+	// Apply replicates one command and returns once the command is durable on a quorum and applied on the leader. The
+	// backend assigns the command's ID and retries it across elections within its retry window.
 	Apply(ctx context.Context, partition string, cmd kv.Command) (kv.Result, error)
-	// Read answers a query with the given consistency.
+	// Read executes a query with the given consistency mode.
 	Read(ctx context.Context, partition string, q kv.Query, c Consistency) (kv.Answer, Meta, error)
-	// LeaderAddress is host:port of the leader's server RPC, empty where none is known.
+	// LeaderAddress returns the leader's server RPC address as host:port, or "" if no leader is known.
 	LeaderAddress(partition string) (string, error)
-	// RaftConfiguration is the committed configuration that this node knows.
+	// RaftConfiguration returns the committed configuration that this node knows.
 	RaftConfiguration(partition string) (api.RaftConfiguration, error)
-	// Settings are the cluster settings as this node has applied them.
+	// Settings returns the cluster settings that this node has applied.
 	Settings() api.Settings
-	// Stores is what /_status/stores answers.
+	// Stores returns the response of /_status/stores.
 	Stores() api.NodeStores
 }
 
-// Remover is a Backend that can take servers out of the cluster.
+// Remover is a Backend that can remove servers from the cluster.
 type Remover interface {
-	// RemoveServer removes the server of an ID from a partition. Only the leader does, and only where the others
-	// are a majority without it: else ErrRefused. One that is not in it is no error.
+	// RemoveServer removes a server, by ID, from a partition. The leader performs the removal, and returns ErrRefused
+	// unless the remaining servers form a majority. An unknown ID is not an error.
 	RemoveServer(ctx context.Context, partition, id string) error
 }
 
 // Transferrer is a Backend that can hand leadership to another server.
 type Transferrer interface {
-	// TransferLeader has the server of an ID lead a partition, or where id is empty the one that has most of the log.
-	// The target must be a voter that responds and has all acknowledged writes: else ErrRefused.
+	// TransferLeader transfers the leadership of a partition to the server with the given ID, or to the most up-to-date
+	// server if id is empty. It returns ErrRefused unless the target is a responsive voter that has all acknowledged
+	// writes.
 	TransferLeader(ctx context.Context, partition, id string) error
 }
 
-// Sessioner is a Backend that ends sessions by itself, when nobody renews them.
+// Sessioner is a Backend that expires sessions that are not renewed.
 type Sessioner interface {
-	// RenewSession gives a session its full time again. ErrNoSession where it has ended.
+	// RenewSession resets a session's TTL. It returns ErrNoSession if the session does not exist.
 	RenewSession(ctx context.Context, partition, id string) (kv.Session, error)
 }
 
-// Waiter is a Backend that tells when something changes.
+// Waiter is a Backend that supports blocking queries.
 type Waiter interface {
-	// Changed returns when the answer to q may have a greater index than after, with the index up to which the
-	// backend has looked: who finds nothing new in an answer goes on from there. The error is ctx's, or
-	// context.Canceled where the node stops.
+	// Changed blocks until the result of q may have an index greater than after. It returns the index up to which the
+	// backend has checked; a caller that finds no change resumes waiting from that index. The error is ctx.Err(), or
+	// context.Canceled if the node stops.
 	Changed(ctx context.Context, partition string, q kv.Query, after uint64) (seen uint64, err error)
 }
 
-// Leveler is a Backend whose partitions have a level: what older programs cannot read is written only once all
-// servers know it.
+// Leveler is a Backend whose partitions have a format level. A format that older versions cannot read is written only
+// once all servers support it.
 type Leveler interface {
-	// Level tells the partition's level, and what each of its servers knows.
+	// Level returns the partition's level and the highest level that each server supports.
 	Level(ctx context.Context, partition string) (api.Level, error)
-	// RaiseLevel brings a partition to the newest level that all its servers know. ErrRefused where one does not answer.
+	// RaiseLevel raises a partition to the highest level that all its servers support. It returns ErrRefused if a
+	// server does not respond.
 	RaiseLevel(ctx context.Context, partition string) error
 }
 
-// Lister is a Backend that answers lists in pieces, so that nobody has a long
-// one in memory. Where a Backend is none, its Read answers them whole.
+// Lister is a Backend that returns lists in pieces, so that a long list is never held in memory. Other backends return
+// whole lists from Read.
 type Lister interface {
-	// List answers a query of kv.QueryList or kv.QueryKeys: it calls piece with one
-	// part after the other, all of one state, and returns when it has taken the
-	// last. Every part has the Index and Found of the whole answer; there is one at
-	// least. An error of piece ends the list and is returned as it is. An error after
-	// the first part is ErrCutOff.
+	// List executes a kv.QueryList or kv.QueryKeys query. It calls piece for each part of the result in order, at least
+	// once, and returns after the last call. All parts come from one state and carry the Index and Found of the whole
+	// result. An error from piece stops the list and is returned unchanged. Any other error after the first part is
+	// ErrCutOff.
 	List(ctx context.Context, partition string, q kv.Query, c Consistency, piece func(kv.Answer, Meta) error) error
 }

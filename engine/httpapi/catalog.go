@@ -18,7 +18,8 @@ import (
 
 // Cataloger is a Backend that has a catalog of nodes, services and checks.
 type Cataloger interface {
-	// Catalog is a partition's, with everything that was acknowledged before the call, or with Stale what this node has.
+	// Catalog returns a partition's catalog, including every write that was acknowledged before the call. With Stale it
+	// returns this node's current state.
 	Catalog(ctx context.Context, partition string, c Consistency) (kv.Catalog, Meta, error)
 }
 
@@ -27,7 +28,8 @@ var errNoCatalog = &statusError{http.StatusNotImplemented, "this node has no cat
 // maxRegistration bounds the body of a registration.
 const maxRegistration = 512 << 10
 
-// catalog is the state for an answer to q, once there is something newer than the client has.
+// catalog returns the state from which to serve q, and sets the index headers. For a blocking query, it waits until the
+// state is newer than the client's index.
 func (h *handler) catalog(w http.ResponseWriter, r *http.Request, p *params, q kv.Query) (acl.View, error) {
 	if err := p.filter.parse(); err != nil {
 		return acl.View{}, err
@@ -51,7 +53,7 @@ func (h *handler) catalog(w http.ResponseWriter, r *http.Request, p *params, q k
 		case err != nil:
 			return acl.View{}, err
 		case c == Stale && p.maxStale > 0 && m.LastContact > p.maxStale:
-			c = Default // too old for this client: ask the leader
+			c = Default // too stale for this client: read from the leader
 		case wait.enough(all.Index(q)):
 			writeMeta(w.Header(), all.Index(q), m, c)
 			if p.cached {
@@ -66,7 +68,7 @@ func (h *handler) catalog(w http.ResponseWriter, r *http.Request, p *params, q k
 	}
 }
 
-// hasMeta tells whether a node has every ?node-meta=key:value.
+// hasMeta reports whether a node matches every ?node-meta=key:value.
 func (p *params) hasMeta(n *api.Node) bool {
 	return !slices.ContainsFunc(p.nodeMeta, func(want string) bool {
 		name, value, _ := strings.Cut(want, ":")
@@ -75,7 +77,7 @@ func (p *params) hasMeta(n *api.Node) bool {
 	})
 }
 
-// hasTags tells whether a service has every ?tag.
+// hasTags reports whether a service has every ?tag.
 func (p *params) hasTags(s *api.NodeService) bool {
 	return !slices.ContainsFunc(p.tags, func(want string) bool {
 		return !slices.ContainsFunc(s.Tags, func(is string) bool { return strings.EqualFold(is, want) })
@@ -99,7 +101,7 @@ func (h *handler) catalogNodes(w http.ResponseWriter, r *http.Request, p *params
 	return writeFiltered(w, p, nodes)
 }
 
-// catalogNode answers null for a node that is not there.
+// catalogNode responds with null for an unknown node.
 func (h *handler) catalogNode(w http.ResponseWriter, r *http.Request, p *params) error {
 	n, services, err := h.nodeAt(w, r, p)
 	if err != nil || n == nil {
@@ -133,7 +135,7 @@ func orNull(w http.ResponseWriter, err error, p *params) error {
 	return writeJSON(w, nil, p.pretty)
 }
 
-// nodeAt is the node that the path names, by its name or ID, with its services; nil for none.
+// nodeAt returns the node whose name or ID is in the path, with its services. The node is nil if it does not exist.
 func (h *handler) nodeAt(w http.ResponseWriter, r *http.Request, p *params) (*api.Node, []api.NodeService, error) {
 	if p.rest == "" {
 		return nil, nil, badRequest("Missing node name")
@@ -150,14 +152,14 @@ func (h *handler) nodeAt(w http.ResponseWriter, r *http.Request, p *params) (*ap
 	return &n, services, err
 }
 
-// catalogServices answers with the names of all services, and the tags that any of each has.
+// catalogServices responds with the names of all services, each with the union of its instances' tags.
 func (h *handler) catalogServices(w http.ResponseWriter, r *http.Request, p *params) error {
 	c, err := h.catalog(w, r, p, kv.Query{Kind: kv.QueryServices})
 	if err != nil {
 		return err
 	}
 	nodes := map[string]*api.Node{}
-	if len(p.nodeMeta) > 0 || p.filter.text != "" { // else nobody asks for them
+	if len(p.nodeMeta) > 0 || p.filter.text != "" { // only filters need the nodes
 		for _, n := range c.Nodes() {
 			nodes[strings.ToLower(n.Node)] = &n
 		}
@@ -218,7 +220,7 @@ func catalogServiceOf(n *api.Node, s *api.NodeService) api.CatalogService {
 	}
 }
 
-// providers are the services that the path names, of those nodes and with those tags that the client asks for.
+// providers returns the instances of the service in the path that match ?node-meta and ?tag.
 func (h *handler) providers(w http.ResponseWriter, r *http.Request, p *params) ([]api.ServiceEntry, error) {
 	if p.rest == "" {
 		return nil, badRequest("Missing service name")
@@ -274,10 +276,11 @@ func (h *handler) changeCatalog(w http.ResponseWriter, r *http.Request, p *param
 	return writeJSON(w, true, p.pretty)
 }
 
-// isHere tells whether a datacenter that a body names is this one.
+// isHere reports whether the datacenter in a request body is the local one.
 func (h *handler) isHere(datacenter string) bool {
 	return datacenter == "" || strings.EqualFold(datacenter, h.datacenter)
 }
 
-// failed is a client's mistake for which Consul answers 500, since clients compare the text.
+// failed returns a client error with status 500. Consul uses that status for these errors, and clients compare the
+// text.
 func failed(text string) error { return &statusError{http.StatusInternalServerError, text} }

@@ -20,14 +20,15 @@ func ClientRegistration(m *gossip.Member, datacenter string) api.CatalogRegistra
 	return catalog.ClientRegistration(m, datacenter)
 }
 
-// membersWaiter has who waits for a change wait for one of the members.
+// membersWaiter is a Waiter that blocks until the members change.
 type membersWaiter struct{ MemberLister }
 
 func (m membersWaiter) Changed(ctx context.Context, partition string, _ kv.Query, after uint64) (uint64, error) {
 	return m.MembersChanged(ctx, partition, after)
 }
 
-// members are the servers as their leader sees them, once there is something newer than the client has.
+// members returns the leader's view of the servers. For a blocking query, it waits until that view is newer than the
+// client's index.
 func (h *handler) members(w http.ResponseWriter, r *http.Request, p *params) (*Members, error) {
 	if h.memberLister == nil {
 		return nil, &statusError{http.StatusNotImplemented, "this node does not know the servers of its cluster"}
@@ -42,7 +43,7 @@ func (h *handler) members(w http.ResponseWriter, r *http.Request, p *params) (*M
 		case err != nil:
 			return nil, err
 		case c == Stale && p.maxStale > 0 && m.LastContact > p.maxStale:
-			c = Default // too old for this client: ask the leader
+			c = Default // too stale for this client: read from the leader
 		case wait.enough(all.Index):
 			writeMeta(w.Header(), all.Index, m, c)
 			return &all, nil

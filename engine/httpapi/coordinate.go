@@ -24,7 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// where are the nodes that this one has probed.
+// where returns the network coordinates that this node knows.
 func (h *handler) where() proximity.Map {
 	if pool := h.pool(); pool != nil {
 		return pool.Coordinates()
@@ -32,17 +32,17 @@ func (h *handler) where() proximity.Map {
 	return nil
 }
 
-// nearest has sort put the nearest first where the client asks for it (?near).
+// nearest calls sort to order results by distance if the request has ?near.
 func (h *handler) nearest(r *http.Request, p *params, c acl.View, sort func(from string, where proximity.Map)) {
 	if p.near != "" {
 		sort(prepared.From(c, p.near, h.here(r), h.clientAddress(r)), h.where())
 	}
 }
 
-// clientAddress is the catalog's address of the machine that a request comes from. Programs on this node's own call it by a
-// loopback address.
+// clientAddress returns the catalog address of the machine that sent a request. A client on this node's machine
+// connects over loopback, so it gets the node's own address.
 func (h *handler) clientAddress(r *http.Request) string {
-	host, _, _ := net.SplitHostPort(r.RemoteAddr) // else it has no port, and no node has the address
+	host, _, _ := net.SplitHostPort(r.RemoteAddr) // on error, host is empty and matches no node
 	if ip := net.ParseIP(host); originOf(r.Context()) == nil && ip != nil && !ip.IsLoopback() {
 		return host
 	}
@@ -61,7 +61,7 @@ func coordinateOf(node string, c *coordinate.Coordinate) api.NodeCoordinate {
 	return api.NodeCoordinate{Node: node, Coord: api.Coordinate{Vec: c.Vec, Error: c.Error, Adjustment: c.Adjustment, Height: c.Height}}
 }
 
-// unchanging has who waits for a change of what has no index wait for his whole time.
+// unchanging is a Waiter for data without an index. A blocking query on it waits for its full duration.
 type unchanging struct{}
 
 // Changed implements Waiter.
@@ -70,7 +70,7 @@ func (unchanging) Changed(ctx context.Context, _ string, _ kv.Query, after uint6
 	return after, ctx.Err()
 }
 
-// coordinates are those of all nodes, in order of name.
+// coordinates returns the coordinates of all nodes, sorted by name.
 func (h *handler) coordinates(w http.ResponseWriter, r *http.Request, p *params) ([]api.NodeCoordinate, error) {
 	if h.pool() == nil {
 		return nil, errNoGossip
@@ -162,8 +162,8 @@ func (h *handler) coordinateUpdate(w http.ResponseWriter, r *http.Request, p *pa
 	return err
 }
 
-// coordinateDatacenters has the servers of each datacenter at one point, since what is measured is the way from here to the
-// datacenter. From one other to the next the way is by here.
+// coordinateDatacenters places all servers of a datacenter at one point, because only the distance from this node to
+// each datacenter is measured. The distance between two remote datacenters is the sum of their distances from here.
 func (h *handler) coordinateDatacenters(w http.ResponseWriter, r *http.Request, p *params) error {
 	here, err := h.members(w, r, p)
 	if err != nil {

@@ -16,25 +16,26 @@ import (
 	"time"
 )
 
-// An Elsewhere answers requests to another datacenter: it has the API of a cluster there.
+// An Elsewhere forwards requests to the HTTP API of a cluster in another datacenter.
 type Elsewhere interface {
 	http.Handler
 	http.RoundTripper
 }
 
-// elsewhere is who answers a query with ?dc, nil for this node.
+// elsewhere returns the remote datacenter that ?dc selects, or nil if this node serves the request.
 func (h *handler) elsewhere(query string) Elsewhere {
 	if len(h.datacenters) == 0 || !strings.Contains(query, "dc=") {
 		return nil
 	}
 	p, err := parseParams(query)
 	if err != nil {
-		return nil // which says why
+		return nil // the local handler reports the error
 	}
 	return h.datacenters[strings.ToLower(p.dc)]
 }
 
-// relayed reports whether a client node forwards a request. Events are local, but only servers know the way to another datacenter.
+// relayed reports whether a client node forwards a request to a server. Events are handled locally unless they target
+// another datacenter, which only servers can reach.
 func (h *handler) relayed(r *http.Request) bool {
 	if strings.HasPrefix(r.URL.Path, "/v1/event/") {
 		if _, err := h.params(r.URL.RawQuery); errors.Is(err, errNoDatacenter) {
@@ -45,13 +46,13 @@ func (h *handler) relayed(r *http.Request) bool {
 }
 
 const (
-	// elsewhereTime is how long another datacenter may take to tell its members.
+	// elsewhereTime is the timeout for listing the members of another datacenter.
 	elsewhereTime = 2 * time.Second
 	maxMembers    = 16 << 20
 )
 
-// allServers are the servers of all datacenters, by names that are good in any of them. Those of a datacenter that does not answer are
-// not among them.
+// allServers returns the servers of all datacenters, with the datacenter appended to each name. It omits datacenters
+// that do not respond.
 func (h *handler) allServers(ctx context.Context, here []agentMember) []agentMember {
 	ctx, cancel := context.WithTimeout(ctx, elsewhereTime)
 	defer cancel()
@@ -94,11 +95,11 @@ func membersOf(ctx context.Context, there Elsewhere) (members []agentMember, err
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = resp.Body.Close() }() // it was only read
+	defer func() { _ = resp.Body.Close() }() // read-only
 	return members, json.NewDecoder(io.LimitReader(resp.Body, maxMembers)).Decode(&members)
 }
 
-// catalogDatacenters has this one first: how far the others are is not measured.
+// catalogDatacenters lists the local datacenter first, and the others by name rather than by distance.
 func (h *handler) catalogDatacenters(w http.ResponseWriter, _ *http.Request, p *params) error {
 	return writeJSON(w, append([]string{h.datacenter}, slices.Sorted(maps.Keys(h.datacenters))...), p.pretty)
 }

@@ -1,55 +1,46 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package httpapi answers the engine's HTTP API over a [Backend].
+// Package httpapi serves the engine's HTTP API on top of a [Backend].
 //
-// Paths, status codes, headers, field names and most texts under /v1 are
-// Consul's, so that its clients work unchanged; the tests hold the table of
-// behaviours that were compared (testdata/consul). /_status and
-// /v1/operator/settings are Holdfast's own. What Consul has and Holdfast does
-// not have yet is refused in words, never ignored: a parameter (namespaces)
-// with 501, a path with 404.
+// Paths, status codes, headers, field names and most messages under /v1 are Consul's, so that its clients work
+// unchanged. The behaviours that were compared are recorded in testdata/consul. /_status and /v1/operator/settings are
+// Holdfast's own. Consul features that Holdfast lacks are rejected with an explanation and never ignored: a parameter
+// (such as a namespace) with 501, a path with 404.
 //
-// # Where it differs from Consul on purpose
+// # Deliberate differences from Consul
 //
-//   - ?cas and ?flags that are not numbers answer 400 rather than 500.
-//   - A key may have at most [kv.MaxKeyBytes] bytes (400). Consul has no limit.
-//   - A put of the value that is there already takes a new ModifyIndex.
-//   - A value that comes chunked is held to the same limit as one with a
-//     Content-Length.
-//   - /v1/operator/raft/configuration answers from this node's memory.
+//   - A non-numeric ?cas or ?flags returns 400 rather than 500.
+//   - A key is limited to [kv.MaxKeyBytes] bytes (400). Consul has no limit.
+//   - Writing an unchanged value assigns a new ModifyIndex.
+//   - A chunked value has the same size limit as one with a Content-Length.
+//   - /v1/operator/raft/configuration is served from this node's memory.
 //
-// # Who may call it
+// # Access control
 //
-// The table in routes.go names the ACL permission of each endpoint, and guard.go
-// checks access to data. While ACLs are disabled, every client may read and write.
+// The table in routes.go names the ACL permission of each endpoint, and guard.go checks access to data. While ACLs are
+// disabled, every client may read and write.
 //
-// A browser is kept out. A page of another site cannot write, because writes
-// of keys are PUT and DELETE, which need a CORS preflight that no handler grants, and
-// because [http.CrossOriginProtection] refuses what bears another site's
-// mark; and a site whose name was rebound to this machine's address is
-// refused for its Host header, which must be an IP address, localhost or one
-// of [Config].Hosts.
+// Cross-site requests from browsers are blocked. A page of another site cannot write, because key writes use PUT and
+// DELETE, which need a CORS preflight that is not granted by default, and because [http.CrossOriginProtection] rejects
+// cross-origin requests. To defeat DNS rebinding, the Host header must be an IP address, localhost or one of
+// [Config].Hosts.
 //
 // # Lists
 //
-// A list (?recurse, ?keys) is sent as it is read, so that a client that takes its
-// time costs no more than some 100 KiB, and where another node leads a piece of
-// the list besides. One that is longer than 64 KiB comes chunked, without a
-// Content-Length. It is of one state, however long it takes, and it is whole:
-// when the rest cannot be had, the connection breaks before the answer ends.
+// A list (?recurse, ?keys) is streamed as it is read. A slow client therefore costs about 100 KiB of memory, plus one
+// piece of the list if another node is the leader. A list longer than 64 KiB is chunked and has no Content-Length. A
+// list reflects a single state, however long it takes to send. It is never silently truncated: if the rest is
+// unavailable, the connection is aborted before the response ends.
 //
-// Bounds: 256 such lists at a time; 1,024 more wait for up to 10 s, and what
-// comes beyond is answered with 429. An answer may take five minutes. A list is
-// given up, its connection broken, when more was written or deleted since it
-// began than 256 MiB and than there is in the store: the older state is in memory
-// for as long as somebody reads it.
+// At most 256 long lists are sent concurrently. Another 1,024 wait for up to 10 s, and further requests get 429. A
+// response may take five minutes. The old state stays in memory while a list reads it, so a list is aborted once the
+// data written or deleted since its start exceeds both 256 MiB and the size of the store.
 //
-// Archives (/v1/snapshot) are sent the same way, two at a time, and may take as long as
-// their client reads.
+// Archives (/v1/snapshot) are streamed in the same way, two at a time, and have no time limit while their client keeps
+// reading.
 //
-// # What it does not do
+// # Out of scope
 //
-// It puts nothing on disk, starts no goroutine of its own, and forwards
-// nothing: that is the Backend's.
+// The package writes nothing to disk and runs no background goroutines. Forwarding to the leader is the Backend's job.
 package httpapi

@@ -21,7 +21,7 @@ import (
 
 // Gossiper is a Backend that gossips. The pool's type is internal, so implementations in other modules are not supported.
 type Gossiper interface {
-	// Gossip is the pool of the node's datacenter; nil where the node does not gossip.
+	// Gossip returns the gossip pool of the node's datacenter, or nil if gossip is disabled.
 	Gossip() *gossip.Pool
 }
 
@@ -33,9 +33,10 @@ type Joiner interface {
 	JoinCluster(ctx context.Context, address string) error
 }
 
-// Leaver is a Backend that can leave its cluster, and come back.
+// Leaver is a Backend that can leave its cluster and rejoin it later.
 type Leaver interface {
-	// Leave gives up what the cluster can do without, and tells the others. The error says what it cannot.
+	// Leave gives up every role that the cluster can spare and notifies the other nodes. The error describes what the
+	// node had to keep.
 	Leave(ctx context.Context) error
 }
 
@@ -48,10 +49,10 @@ func (h *handler) pool() *gossip.Pool {
 
 var errNoGossip = &statusError{http.StatusNotImplemented, "gossip is not enabled on this node"}
 
-// defaultServerPort is that of an address without one.
+// defaultServerPort is used for an address without a port.
 const defaultServerPort = "8300"
 
-// withPort is an address with a port.
+// withPort adds the default port to an address that has no port.
 func withPort(address string) string {
 	if _, _, err := net.SplitHostPort(address); err == nil {
 		return address
@@ -109,25 +110,26 @@ func (h *handler) agentForceLeave(w http.ResponseWriter, _ *http.Request, p *par
 // leaveTime is how long a node may take to leave.
 const leaveTime = 15 * time.Second
 
-// agentLeave has the node leave, and then its process end. What could not be left is the answer's text; Consul has none.
+// agentLeave makes the node leave the cluster and exit. The response body describes what the node had to keep; Consul's
+// is always empty.
 func (h *handler) agentLeave(w http.ResponseWriter, r *http.Request, _ *params) error {
 	if h.leaver == nil || h.stop == nil {
 		return &statusError{http.StatusNotImplemented, "this node does not support leave requests: stop its process"}
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), leaveTime) // also for a client that is gone
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), leaveTime) // continue even if the client disconnects
 	defer cancel()
 	err := h.leaver.Leave(ctx)
 	w.Header()["Content-Type"], w.Header()["X-Content-Type-Options"] = textType, nosniff
 	if err != nil {
-		_, _ = w.Write([]byte(err.Error())) // a client that left is no news
+		_, _ = w.Write([]byte(err.Error())) // fails only if the client disconnected
 	}
 	_ = http.NewResponseController(w).Flush()
 	h.stop()
 	return nil
 }
 
-// gossiped are the members that this node has heard of, in the form of /v1/agent/members. Servers that do not gossip come
-// from raft's configuration.
+// gossiped returns the gossip members in the format of /v1/agent/members. Servers that do not gossip are added from the
+// raft configuration.
 func (h *handler) gossiped(pool *gossip.Pool, servers []Member) []agentMember {
 	var all []agentMember
 	there := map[string]bool{}
@@ -184,14 +186,15 @@ func (h *handler) fireEvent(w http.ResponseWriter, r *http.Request, p *params) e
 	return writeJSON(w, answerOf(&e), p.pretty)
 }
 
-// news are the events of a name, or all of them, for who may know of them.
+// news is a view of the events with a given name, or of all events, filtered by the caller's permissions.
 type news struct {
 	h    *handler
 	pool *gossip.Pool
 	name string
 }
 
-// look returns them with the index of the newest: 1 where there is none, so that who waits for the first one has a number to wait with.
+// look returns the events and the index of the newest. Without events the index is 1, so that a client can block on it
+// for the first event.
 func (n news) look(ctx context.Context) (all []eventAnswer, index uint64, changed <-chan struct{}, err error) {
 	id, err := n.h.who(ctx)
 	if err != nil {
@@ -212,7 +215,7 @@ func (n news) look(ctx context.Context) (all []eventAnswer, index uint64, change
 	return all, index, changed, nil
 }
 
-// Changed implements Waiter. It returns the index that it got: that of a newer event may be lower.
+// Changed implements Waiter. It returns after unchanged, because a newer event may have a lower index.
 func (n news) Changed(ctx context.Context, _ string, _ kv.Query, after uint64) (uint64, error) {
 	for {
 		_, index, changed, err := n.look(ctx)
@@ -227,8 +230,8 @@ func (n news) Changed(ctx context.Context, _ string, _ kv.Query, after uint64) (
 	}
 }
 
-// listEvents waits, where a client asks for it, while the newest event is the one that the client knows: an event's
-// index does not grow.
+// listEvents lists events. A blocking query waits while the newest event's index equals the client's, because event
+// indexes are not monotonic.
 func (h *handler) listEvents(w http.ResponseWriter, r *http.Request, p *params) error {
 	pool := h.pool()
 	if pool == nil {

@@ -15,14 +15,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// guard is between the handlers and the data: whoever lacks a right to write is refused, and what somebody may not read is
-// left out of lists. Handlers have no other way to the data, so that none can forget to ask.
+// guard enforces ACLs between the handlers and the data. It rejects unauthorized writes and filters unreadable entries
+// from lists. Handlers can reach the data only through the guard, so they cannot forget a check.
 type guard struct {
 	backend Backend
 	lister  Lister
 	access  Access
 
-	// Nil where the backend does not implement them.
+	// These are nil if the backend does not implement them.
 	cataloger Cataloger
 	migrator  migrator
 	replica   Replica
@@ -41,14 +41,14 @@ func newGuard(b Backend, access Access) *guard {
 	return g
 }
 
-// denials are the operations of a transaction that its sender may not do.
+// denials lists the operations of a transaction that its sender is not permitted to perform.
 type denials []kv.TxnError
 
 func (d denials) Error() string { return d[0].What }
 func (d denials) Unwrap() error { return acl.ErrDenied }
 
-// identity is who asks for data. What a leader has to do with waits until this node knows whether anybody needs a right: it may have been
-// away when that was decided.
+// identity returns the caller's identity for a data access. A request that involves the leader first waits until this
+// node knows the current ACL settings, which may have changed while the node was down.
 func (g *guard) identity(ctx context.Context, c Consistency) (*acl.Identity, error) {
 	if c != Stale {
 		if err := g.access.Settled(ctx); err != nil {
@@ -60,7 +60,7 @@ func (g *guard) identity(ctx context.Context, c Consistency) (*acl.Identity, err
 	return whoOf(ctx, g.access)
 }
 
-// Apply is Backend's.
+// Apply authorizes a command and passes it to Backend.Apply.
 func (g *guard) Apply(ctx context.Context, partition string, cmd kv.Command) (kv.Result, error) {
 	id, err := g.identity(ctx, Default)
 	if err != nil {
@@ -113,10 +113,10 @@ func (g *guard) mayApply(ctx context.Context, id *acl.Identity, partition string
 	case cmd.Op <= kv.OpDeleteCAS || cmd.Op == kv.OpLock || cmd.Op == kv.OpUnlock:
 		return id.Check(acl.Key, cmd.Key, acl.Write)
 	}
-	return id.Denied(acl.Operator, "", acl.Write) // never: clients have no other commands
+	return id.Denied(acl.Operator, "", acl.Write) // unreachable: clients send no other commands
 }
 
-// maySession refuses a change of a session on a node that is not the identity's to write.
+// maySession requires session write permission on the node that the session belongs to.
 func (g *guard) maySession(ctx context.Context, id *acl.Identity, partition, session string) error {
 	a, _, err := g.backend.Read(ctx, partition, kv.Query{Kind: kv.QuerySession, Key: session}, Default)
 	for i := range a.Entries {
@@ -131,7 +131,7 @@ func (g *guard) maySession(ctx context.Context, id *acl.Identity, partition, ses
 	return err
 }
 
-// RenewSession is Sessioner's.
+// RenewSession authorizes a renewal and passes it to Sessioner.RenewSession.
 func (g *guard) RenewSession(ctx context.Context, partition, session string) (kv.Session, error) {
 	if g.sessioner == nil {
 		return kv.Session{}, &statusError{http.StatusNotImplemented, "this node does not support sessions"}
@@ -146,7 +146,7 @@ func (g *guard) RenewSession(ctx context.Context, partition, session string) (kv
 	return g.sessioner.RenewSession(ctx, partition, session)
 }
 
-// mayTransact checks every operation, and tells all that are refused.
+// mayTransact checks every operation of a transaction and reports all denials.
 func (g *guard) mayTransact(ctx context.Context, id *acl.Identity, partition string, value []byte) error {
 	ops, err := kv.TxnOps(value)
 	if err != nil {
@@ -196,7 +196,7 @@ func mayDo(id *acl.Identity, state kv.Catalog, written writtenServices, op *kv.T
 	switch about.Table {
 	case kv.KeyVerb:
 		switch {
-		case op.Verb == kv.VerbGetTree: // what may not be read is left out
+		case op.Verb == kv.VerbGetTree: // the result is filtered instead
 			return nil
 		case op.Verb == kv.VerbDeleteTree && !id.MayAll(acl.Key, op.Key, acl.Write):
 			return id.Denied(acl.Key, op.Key, acl.Write)
@@ -213,7 +213,8 @@ func mayDo(id *acl.Identity, state kv.Catalog, written writtenServices, op *kv.T
 	return mayCatalog(id, state, written, &about, access)
 }
 
-// newest is the catalog, for the names behind IDs: one that this node lacks yet is somebody's all the same.
+// newest returns the latest catalog, for resolving IDs to names. A stale catalog could lack an entry that another
+// client already owns.
 func (g *guard) newest(ctx context.Context, partition string) (kv.Catalog, error) {
 	if g.cataloger == nil {
 		return kv.Catalog{}, errNoCatalog
@@ -222,7 +223,7 @@ func (g *guard) newest(ctx context.Context, partition string) (kv.Catalog, error
 	return all, err
 }
 
-// mayQuery requires write on the name that a prepared query has, and on the one that it gets.
+// mayQuery requires write permission on both the current and the new name of a prepared query.
 func mayQuery(id *acl.Identity, state kv.Catalog, next *kv.Object) error {
 	was, _ := state.Object(kv.Queries, next.Name)
 	for _, version := range []*kv.Object{&was, next} {
@@ -233,7 +234,7 @@ func mayQuery(id *acl.Identity, state kv.Catalog, next *kv.Object) error {
 	return nil
 }
 
-// Read is Backend's.
+// Read authorizes a query, passes it to Backend.Read and filters the result.
 func (g *guard) Read(ctx context.Context, partition string, q kv.Query, c Consistency) (kv.Answer, Meta, error) {
 	id, err := g.reader(ctx, c)
 	if err != nil {
@@ -247,8 +248,8 @@ func (g *guard) Read(ctx context.Context, partition string, q kv.Query, c Consis
 		err = id.Check(acl.Key, q.Key, acl.Read)
 	case kv.QueryTxn, kv.QueryCatalogTxn:
 		err = g.mayTransact(ctx, id, partition, []byte(q.Key))
-	case kv.QuerySession, kv.QuerySessions, kv.QueryPrepared: // of which the last tells an index alone
-	default: // lists are List's
+	case kv.QuerySession, kv.QuerySessions, kv.QueryPrepared: // QueryPrepared returns only an index
+	default: // lists must use List
 		err = fmt.Errorf("%w: a query of kind %d", acl.ErrDenied, q.Kind)
 	}
 	if err != nil {
@@ -270,12 +271,13 @@ func (g *guard) Read(ctx context.Context, partition string, q kv.Query, c Consis
 	return a, m, err
 }
 
-// choose leaves out what may not be read, and tells the client that there was something.
+// choose removes the entries that the caller may not read, and marks the response as filtered if there were any.
 func choose[T any](ctx context.Context, all []T, may func(*T) bool) []T {
 	return acl.Visible(all, func() { hide(ctx) }, may)
 }
 
-// readable leaves keys that may not be read out of a transaction's result: those of a list.
+// readable removes the keys that the caller may not read from a transaction's result. Only get-tree can return such
+// keys.
 func readable(ctx context.Context, id *acl.Identity, result []byte) []byte {
 	res, err := kv.DecodeTxnResult(result)
 	if err != nil || len(res.Entries) == 0 {
@@ -289,7 +291,7 @@ func readable(ctx context.Context, id *acl.Identity, result []byte) []byte {
 	return kv.AppendTxnResult(nil, &res)
 }
 
-// List is Lister's.
+// List authorizes a list, passes it to Lister.List and filters each piece.
 func (g *guard) List(ctx context.Context, partition string, q kv.Query, c Consistency, piece func(kv.Answer, Meta) error) error {
 	id, err := g.reader(ctx, c)
 	if err == nil {
@@ -301,7 +303,7 @@ func (g *guard) List(ctx context.Context, partition string, q kv.Query, c Consis
 	if id == nil || id.MayAll(acl.Key, q.Key, acl.Read) {
 		return g.lister.List(ctx, partition, q, c, piece)
 	}
-	// Names are cut after those that may not be read are gone: what a key is below is no secret's either.
+	// Apply the separator only after filtering, so that the prefixes of unreadable keys are not revealed either.
 	separator, last := q.Separator, ""
 	q.Separator = ""
 	found := false

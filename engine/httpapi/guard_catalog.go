@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Catalog is the catalog for who asks.
+// Catalog returns the caller's view of the catalog.
 func (g *guard) Catalog(ctx context.Context, partition string, c Consistency) (acl.View, Meta, error) {
 	if g.cataloger == nil {
 		return acl.View{}, Meta{}, errNoCatalog
@@ -34,8 +34,8 @@ func (g *guard) Catalog(ctx context.Context, partition string, c Consistency) (a
 // maxCatalogAttempts limits how often a write is authorized again because others have changed the same entries.
 const maxCatalogAttempts = 100
 
-// changeCatalog applies a transaction on the catalog. Its permissions depend on who owns the entries that it replaces, so
-// it is applied only if those are still the ones that were checked, and is checked again otherwise.
+// changeCatalog applies a catalog transaction. The required permissions depend on who owns the entries that it
+// replaces, so it is applied only if those entries are unchanged since the check. Otherwise it is authorized again.
 func (g *guard) changeCatalog(ctx context.Context, id *acl.Identity, partition string, cmd kv.Command) (kv.Result, error) {
 	ops, err := kv.TxnOps(cmd.Value)
 	if err != nil {
@@ -76,20 +76,21 @@ func ownsCatalog(id *acl.Identity) bool {
 // writtenServices are the names of the services that a transaction's earlier operations write, by node and ID.
 type writtenServices map[[2]string]string
 
-// mayCatalog tells whether an operation on the catalog may be done. A service is its name's; of its ID the state knows that.
+// mayCatalog authorizes an operation on the catalog. Permissions apply to service names, so service IDs are resolved
+// through state.
 func mayCatalog(id *acl.Identity, state kv.Catalog, written writtenServices, about *kv.About, access acl.Access) error {
 	service := func(of string) string {
 		s, _ := state.ServiceOf(about.Node, of)
 		return s.Service
 	}
-	owner := func(name string) error { // who has the service, or the node where there is none
+	owner := func(name string) error { // checks the service, or the node if name is empty
 		if name == "" {
 			return mayNode(id, state, about, access)
 		}
 		return id.Check(acl.Service, name, access)
 	}
 	if about.Next == nil && access == acl.Write && mayNode(id, state, about, access) == nil {
-		return nil // a deletion: it could delete the whole node
+		return nil // a deletion by a caller that could delete the whole node
 	}
 	switch about.Table {
 	case kv.VerbSetNode:

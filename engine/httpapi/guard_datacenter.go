@@ -133,7 +133,7 @@ func (w *reauthorizing) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 type forwarded struct {
 	*http.Request
 	params *params
-	rest   string // of the path, after the route's
+	rest   string // the path after the route's prefix
 	access acl.Access
 	txn    []byte // the body of a transaction
 }

@@ -16,17 +16,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 )
 
-// own are the services and checks of this node, for who asks. Its methods are those of localstate.Agent.
+// own is the caller's view of this node's services and checks. It wraps the methods of checks.Agent with ACL checks.
 type own struct {
 	agent  *localstate.Agent
 	ctx    context.Context //nolint:containedctx // the request's
 	id     *acl.Identity
-	token  string // for the catalog
+	token  string // used to sync to the catalog
 	node   string
 	denies bool // ACLs are on, and their default policy is deny
 }
 
-// local are the services of this node.
+// local returns the caller's view of this node's services and checks.
 func (h *handler) local(ctx context.Context) (own, error) {
 	if h.services == nil {
 		return own{}, &statusError{http.StatusNotImplemented, "this node does not support local services"}
@@ -48,7 +48,7 @@ func (o own) owner(name string, a acl.Access) error {
 	return o.id.Check(acl.Service, name, a)
 }
 
-// mayWrite requires write on the service with an ID, or on the node if there is no such service.
+// mayWrite requires write permission on the service with the given ID, or on the node if that service does not exist.
 func (o own) mayWrite(has localstate.Owners, service string) error {
 	return o.owner(has.ServiceName(service), acl.Write)
 }
@@ -94,7 +94,7 @@ func (o own) by(check localstate.Permit) *localstate.Caller {
 	return &localstate.Caller{Token: o.token, Permit: check}
 }
 
-// permit is by, but omits the check without ACLs, because some checks search all entries of the node.
+// permit is like by, but skips the check while ACLs are disabled, because some checks scan all entries of the node.
 func (o own) permit(check localstate.Permit) *localstate.Caller {
 	if o.id == nil {
 		return o.by(nil)

@@ -30,7 +30,7 @@ func (h *handler) healthNode(w http.ResponseWriter, r *http.Request, p *params) 
 	return writeFiltered(w, p, checks)
 }
 
-// healthChecks answers with the checks of a service. Those of its nodes do not count.
+// healthChecks responds with the checks of a service, excluding node checks.
 func (h *handler) healthChecks(w http.ResponseWriter, r *http.Request, p *params) error {
 	all, err := h.providers(w, r, p)
 	if err != nil {
@@ -64,7 +64,7 @@ func (h *handler) healthState(w http.ResponseWriter, r *http.Request, p *params)
 	if err != nil {
 		return err
 	}
-	left := map[string]bool{} // nodes that lack a ?node-meta
+	left := map[string]bool{} // nodes that do not match ?node-meta
 	if len(p.nodeMeta) > 0 {
 		for _, n := range c.Nodes() {
 			left[n.Node] = !p.hasMeta(&n)

@@ -5,13 +5,13 @@ package httpapi
 
 import "net/http"
 
-// Hoster is a Backend that knows its machine.
+// Hoster is a Backend that can describe its machine.
 type Hoster interface {
-	// Host is what /v1/agent/host answers. No disk is asked for it.
+	// Host returns the response of /v1/agent/host. It does not access any disk.
 	Host() Host
 }
 
-// Host is a machine, with the fields that Consul has of it.
+// Host describes a machine, with Consul's fields.
 type Host struct {
 	Memory struct {
 		Total       uint64  `json:"total"`
@@ -29,7 +29,7 @@ type Host struct {
 		KernelVersion string `json:"kernelVersion"`
 		KernelArch    string `json:"kernelArch"`
 	}
-	// Disk is that of the node's first store.
+	// Disk describes the disk of the node's first store.
 	Disk struct {
 		Path        string  `json:"path"`
 		Total       uint64  `json:"total"`
@@ -41,7 +41,7 @@ type Host struct {
 	Errors         []string
 }
 
-// CPU is one of a machine.
+// CPU describes one CPU of a machine.
 type CPU struct {
 	CPU       uint    `json:"cpu"`
 	VendorID  string  `json:"vendorId"`

@@ -12,9 +12,8 @@ import (
 	"strings"
 )
 
-// LoopbackNames are the names that this machine's /etc/hosts gives to loopback
-// addresses, none where it cannot be read. Whoever may write that file decides what
-// they mean, and no page of the web can: so a node may be called by them.
+// LoopbackNames returns the names that /etc/hosts maps to loopback addresses, or nil if the file is unreadable. A web
+// page cannot rebind these names, so they are safe to accept in the Host header.
 func LoopbackNames() []string {
 	b, err := os.ReadFile("/etc/hosts")
 	if err != nil {

@@ -14,10 +14,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// The answers of /v1/kv are written by hand, byte for byte what encoding/json
-// makes of api.KVPair (a test compares them): a read is as frequent as a put.
+// Reads are as frequent as writes, so the responses of /v1/kv are encoded by hand. A test checks that the output is
+// identical to that of encoding/json for api.KVPair.
 
-// buffers holds the memory of answers up to maxPooled.
+// buffers pools response buffers of up to maxPooled bytes.
 var buffers sync.Pool // of *[]byte
 
 const maxPooled = 64 << 10
@@ -33,13 +33,13 @@ func writeRaw(w http.ResponseWriter, value []byte) {
 	h := w.Header()
 	h["Content-Length"] = []string{strconv.Itoa(len(value))}
 	h["Content-Type"] = rawType
-	// A value may hold a script: a browser is to show it as text and no more.
+	// A value may contain a script, so browsers must only display it as text.
 	h["X-Content-Type-Options"] = nosniff
 	h["Content-Security-Policy"] = sandbox
-	_, _ = w.Write(value) // a client that left is no news
+	_, _ = w.Write(value) // fails only if the client disconnected
 }
 
-// writeEntry answers with a list of one entry.
+// writeEntry responds with a JSON array of one entry.
 func writeEntry(w http.ResponseWriter, e *kv.Entry, pretty bool) {
 	buf := buffer()
 	b := appendEntry(append((*buf)[:0], '['), e)
@@ -79,7 +79,7 @@ func appendAfterValue(b []byte, e *kv.Entry) []byte {
 	return append(b, '}')
 }
 
-// appendJSONString leaves what needs an escape to encoding/json.
+// appendJSONString appends s as a JSON string. It falls back to encoding/json if s needs escaping.
 func appendJSONString(b []byte, s string) []byte {
 	for i := range len(s) {
 		if c := s[i]; c < 0x20 || c >= 0x7f || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
@@ -95,7 +95,7 @@ func appendJSONString(b []byte, s string) []byte {
 	return append(b, '"')
 }
 
-// writeJSON answers with v as encoding/json writes it; for what is not hot.
+// writeJSON responds with v, encoded by encoding/json. Hot paths encode by hand instead.
 func writeJSON(w http.ResponseWriter, v any, pretty bool) error {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -105,23 +105,22 @@ func writeJSON(w http.ResponseWriter, v any, pretty bool) error {
 	return nil
 }
 
-// writeJSONBytes writes b and gives its memory back to the pool through buf,
-// where that is not nil.
+// writeJSONBytes responds with b. If buf is not nil, it then returns b's memory to the pool through buf.
 func writeJSONBytes(w http.ResponseWriter, b []byte, pretty bool, buf *[]byte) {
 	out := b
 	if pretty {
 		var indented bytes.Buffer
-		if err := json.Indent(&indented, b, "", "    "); err == nil { // it is valid JSON: it was just made
+		if err := json.Indent(&indented, b, "", "    "); err == nil { // b was just encoded, so it is valid
 			indented.WriteByte('\n')
 			out = indented.Bytes()
 		}
 	}
 	h := w.Header()
 	h["Content-Type"] = jsonType
-	if len(out) > 2048 { // net/http counts smaller ones itself
+	if len(out) > 2048 { // net/http sets Content-Length for smaller bodies
 		h["Content-Length"] = []string{strconv.Itoa(len(out))}
 	}
-	_, _ = w.Write(out) // a client that left is no news
+	_, _ = w.Write(out) // fails only if the client disconnected
 	if buf != nil && cap(b) <= maxPooled {
 		*buf = b
 		buffers.Put(buf)
