@@ -63,16 +63,16 @@ func TestKV(t *testing.T) {
 
 	_, _, err := c.Get(ctx, "none", api.Read{})
 	if !errors.Is(err, api.ErrNotFound) {
-		t.Errorf("Get of nothing: %v", err)
+		t.Errorf("Get of a missing key: %v", err)
 	}
 	if _, err := c.GetValue(ctx, "none", api.Read{}); !errors.Is(err, api.ErrNotFound) {
-		t.Errorf("GetValue of nothing: %v", err)
+		t.Errorf("GetValue of a missing key: %v", err)
 	}
 	if pairs, _, err := c.List(ctx, "none/", api.Read{}); err != nil || len(pairs) != 0 {
-		t.Errorf("List of nothing: %v, %v", pairs, err)
+		t.Errorf("List of an empty prefix: %v, %v", pairs, err)
 	}
 	if keys, _, err := c.Keys(ctx, "none/", "", api.Read{}); err != nil || len(keys) != 0 {
-		t.Errorf("Keys of nothing: %v, %v", keys, err)
+		t.Errorf("Keys of an empty prefix: %v, %v", keys, err)
 	}
 
 	odd := "odd/ %2F?&#\"é//../x"
@@ -96,7 +96,7 @@ func TestKV(t *testing.T) {
 		t.Errorf("GetValue = %q, %v", v, err)
 	}
 	if _, _, err := c.Get(ctx, "elsewhere", api.Read{}); !errors.Is(err, api.ErrNotFound) {
-		t.Errorf("partitions mix: %v", err)
+		t.Errorf("Get of a key in another partition: got %v, want ErrNotFound", err)
 	}
 	if v, err := c.GetValue(ctx, "elsewhere", api.Read{Partition: "p2"}); err != nil || string(v) != "x" {
 		t.Errorf("GetValue in p2 = %q, %v", v, err)
@@ -279,7 +279,7 @@ func TestNewRefuses(t *testing.T) {
 		}
 	}
 	if _, err := api.New(api.Config{}); err == nil {
-		t.Error("no address is accepted")
+		t.Error("a Config without addresses is accepted")
 	}
 	for _, a := range []string{"127.0.0.1:8500", "http://node1:8500/", "https://[::1]:8501"} {
 		if _, err := api.New(api.Config{Addresses: []string{a}}); err != nil {

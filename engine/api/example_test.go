@@ -64,7 +64,7 @@ func ExampleClient_Lock() {
 	}
 	defer func() {
 		if err := lock.Unlock(ctx); errors.Is(err, api.ErrLockLost) {
-			log.Print("somebody else may have worked at the same time")
+			log.Print("another client may have run the job concurrently")
 		}
 	}()
 

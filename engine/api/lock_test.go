@@ -110,13 +110,13 @@ func TestLockWaits(t *testing.T) {
 		time.Sleep(time.Hour)
 		synctest.Wait()
 		if second != nil || lost(first) {
-			t.Fatalf("two have the lock, or none: %v", first.Err())
+			t.Fatalf("want only the first client to hold the lock: %v", first.Err())
 		}
 		now := time.Now()
 		must(t, first.Unlock(ctx))
 		synctest.Wait()
 		if second == nil || !time.Now().Equal(now) {
-			t.Fatal("the lock is free, and the other waits")
+			t.Fatal("the waiter did not acquire the released lock immediately")
 		}
 		p, _, err := c.Get(ctx, "k", api.Read{})
 		if err != nil || string(p.Value) != "second" || p.Session != second.Session() {
@@ -147,18 +147,18 @@ func TestLockSurvivesErrors(t *testing.T) {
 			h.trouble.Store(false)
 			time.Sleep(6 * time.Second)
 			if lost(l) {
-				t.Fatalf("given up after 9 s: %v", l.Err())
+				t.Fatalf("the lock was lost after 9 s of errors: %v", l.Err())
 			}
 		}
 		h.trouble.Store(true)
 		began := time.Now()
 		<-l.Lost()
 		if took := time.Since(began); took > 15*time.Second {
-			t.Errorf("the loss was told after %v: somebody else had it", took)
+			t.Errorf("the loss was reported after %v, later than the TTL", took)
 		}
 		h.trouble.Store(false)
 		if err := l.Unlock(ctx); !errors.Is(err, api.ErrLockLost) {
-			t.Errorf("Unlock of what was lost: %v", err)
+			t.Errorf("Unlock of a lost lock: %v", err)
 		}
 	})
 }
@@ -179,10 +179,10 @@ func TestUnlock(t *testing.T) {
 		h.trouble.Store(true)
 		began := time.Now()
 		if err := second.Unlock(t.Context()); err == nil {
-			t.Error("nothing answered, and the lock is free")
+			t.Error("Unlock succeeded although the cluster is unavailable")
 		}
 		if took := time.Since(began); took > 21*time.Second {
-			t.Errorf("it took %v", took)
+			t.Errorf("Unlock took %v", took)
 		}
 	})
 }
@@ -206,7 +206,7 @@ func TestLockTaken(t *testing.T) {
 				}
 				must(t, take(c, l))
 				if !lost(l) {
-					t.Error("it does not know")
+					t.Error("the holder did not notice the loss")
 				}
 				_, err = c.Txn(t.Context(), []api.TxnOp{l.Held(), {Verb: api.VerbSet, Key: "guarded"}}, "")
 				if _, ok := errors.AsType[*api.TxnError](err); !ok {

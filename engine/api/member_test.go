@@ -21,9 +21,9 @@ func TestDifferences(t *testing.T) {
 	}{
 		{"the same", []Member{alive, member("b", "10.0.0.2", MemberAlive, "consul"), member("web", "10.0.0.9", MemberAlive, "node")}, ""},
 		{"a peer without a member", []Member{alive}, "server b.7c1e is not in the member list"},
-		{"one that does not gossip", []Member{alive, {Name: "b", Status: MemberAlive, Source: "raft"}}, "server b.7c1e is not in the member list"},
-		{"one that failed", []Member{alive, member("b", "10.0.0.2", MemberFailed, "consul")}, "server b.7c1e has failed"},
-		{"one that left", []Member{alive, member("b", "10.0.0.2", MemberLeft, "consul")}, "server b.7c1e has left"},
+		{"a server that does not gossip", []Member{alive, {Name: "b", Status: MemberAlive, Source: "raft"}}, "server b.7c1e is not in the member list"},
+		{"a failed server", []Member{alive, member("b", "10.0.0.2", MemberFailed, "consul")}, "server b.7c1e has failed"},
+		{"a server that left", []Member{alive, member("b", "10.0.0.2", MemberLeft, "consul")}, "server b.7c1e has left"},
 		{"an address that changed", []Member{alive, member("b", "10.0.1.2", MemberAlive, "consul")}, "server b.7c1e has changed its address"},
 		{"a member without a peer", []Member{alive, member("b", "10.0.0.2", MemberAlive, "consul"), member("d", "10.0.0.4", MemberAlive, "consul")}, "node d is a member but not a raft peer"},
 		{"a server that became a client", []Member{alive, member("b", "10.0.0.2", MemberAlive, "node")}, "node b is a client"},

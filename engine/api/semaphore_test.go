@@ -26,11 +26,11 @@ func TestLockLimit(t *testing.T) {
 		second, err := c.TryLock(ctx, "jobs/.lock", two)
 		must(t, err)
 		if _, err := c.TryLock(ctx, "jobs/.lock", two); !errors.Is(err, api.ErrLocked) {
-			t.Errorf("a third: %v", err)
+			t.Errorf("TryLock by a third client: %v", err)
 		}
 		for _, limit := range []int{1, 3} {
 			if _, err := c.Lock(ctx, "jobs/.lock", api.LockOptions{Limit: limit}); !errors.Is(err, api.ErrLockLimit) {
-				t.Errorf("a limit of %d beside one of 2: %v", limit, err)
+				t.Errorf("limit %d while limit 2 is in use: %v", limit, err)
 			}
 		}
 		var third *api.Lock
@@ -44,20 +44,20 @@ func TestLockLimit(t *testing.T) {
 		time.Sleep(time.Hour)
 		synctest.Wait()
 		if third != nil || lost(first) || lost(second) {
-			t.Fatalf("three have places for two, or one was lost: %v, %v", first.Err(), second.Err())
+			t.Fatalf("three clients hold two slots, or a slot was lost: %v, %v", first.Err(), second.Err())
 		}
 		must(t, c.SessionDestroy(ctx, first.Session(), ""))
 		time.Sleep(time.Second)
 		if !lost(first) || third == nil || lost(second) {
-			t.Fatalf("the place of one whose session ended: lost %v, third %v", first.Err(), third)
+			t.Fatalf("after destroying a holder's session: lost %v, third %v", first.Err(), third)
 		}
 		if err := first.Unlock(ctx); !errors.Is(err, api.ErrLockLost) {
-			t.Errorf("Unlock of what was lost: %v", err)
+			t.Errorf("Unlock of a lost lock: %v", err)
 		}
 		must(t, second.Unlock(ctx))
 		must(t, c.Delete(ctx, "jobs/.lock", api.Write{}))
 		if !lost(third) {
-			t.Error("the list of who has a place was deleted, and nobody is told")
+			t.Error("the holder did not notice that the holder list was deleted")
 		}
 		_ = third.Unlock(ctx) // already lost
 		if all, _, err := c.List(ctx, "", api.Read{}); err != nil || len(all) != 0 {
@@ -88,7 +88,7 @@ func TestUnlockWithoutRight(t *testing.T) {
 			t.Errorf("Unlock: %v", err)
 		}
 		if n := denied.Load(); n > most {
-			t.Errorf("it asked more than %d times", most)
+			t.Errorf("Unlock made more than %d attempts", most)
 		}
 	})
 }

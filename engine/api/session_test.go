@@ -49,7 +49,7 @@ func TestSessions(t *testing.T) {
 	_, acquired := c.Acquire(ctx, "k", nil, id, api.Write{})
 	for what, err := range map[string]error{"SessionRenew": renewed, "Session": read, "Acquire": acquired} {
 		if !errors.Is(err, api.ErrNoSession) {
-			t.Errorf("%s after the end: %v", what, err)
+			t.Errorf("%s of a destroyed session: %v", what, err)
 		}
 	}
 	if _, _, err := c.Get(ctx, "k", api.Read{}); !errors.Is(err, api.ErrNotFound) {
@@ -79,7 +79,7 @@ func TestTxn(t *testing.T) {
 		t.Fatalf("%v", err)
 	}
 	if _, _, err := c.Get(ctx, "b", api.Read{}); !errors.Is(err, api.ErrNotFound) {
-		t.Errorf("some of it was done: %v", err)
+		t.Errorf("the transaction was partially applied: %v", err)
 	}
 	_, err = c.Txn(ctx, make([]api.TxnOp, api.MaxTxnOps+1), "")
 	if e, ok := errors.AsType[*api.Error](err); !ok || e.Status != 413 {
@@ -96,7 +96,7 @@ func TestWait(t *testing.T) {
 	must(t, err)
 	same, unchanged, err := c.Get(ctx, "k", api.Read{Index: m.Index, Wait: time.Millisecond})
 	if err != nil || string(same.Value) != "1" || unchanged.Index != m.Index {
-		t.Errorf("when the time is over: %+v, %+v, %v", same, unchanged, err)
+		t.Errorf("after the wait time: %+v, %+v, %v", same, unchanged, err)
 	}
 	put := make(chan error, 1)
 	go func() { put <- c.Put(ctx, "k", []byte("2"), api.Write{}) }()

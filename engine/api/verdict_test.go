@@ -20,17 +20,17 @@ func TestLogVerdict(t *testing.T) {
 		log  api.Failover
 		want api.LogVerdict
 	}{
-		"well":     {api.Failover{Mode: "side-disk", Active: "primary", Sides: []api.Side{armed("/side")}}, api.LogVerdict{State: api.LogProtected, Side: "/side"}},
+		"healthy":  {api.Failover{Mode: "side-disk", Active: "primary", Sides: []api.Side{armed("/side")}}, api.LogVerdict{State: api.LogProtected, Side: "/side"}},
 		"disabled": {api.Failover{Mode: "disabled", Active: "primary"}, api.LogVerdict{State: api.LogFixed}},
 		"failed over for a disk that hangs": {
 			api.Failover{Mode: "side-disk", Active: "secondary", HungNS: int64(3 * time.Second), LastSwitch: &api.Switch{Reason: "an append is late"}, Sides: []api.Side{armed("/side")}},
 			api.LogVerdict{State: api.LogFailedOver, Side: "/side", Why: "an append is late", Hung: 3 * time.Second},
 		},
-		"failed over for one that fails": {
+		"failed over for a disk that fails": {
 			api.Failover{Mode: "side-disk", Active: "secondary", PrimaryError: "input/output error", LastSwitch: &api.Switch{Reason: "an append failed"}, Sides: []api.Side{sick}},
 			api.LogVerdict{State: api.LogFailedOver, Side: "/side", Why: "input/output error"},
 		},
-		"failed over to a side that hangs, too": {
+		"failed over to a side disk that also hangs": {
 			api.Failover{Mode: "side-disk", Active: "secondary", HungNS: int64(3 * time.Second), Off: "the side has not answered for 2s", Sides: []api.Side{sick}},
 			api.LogVerdict{State: api.LogDiskHangs, Side: "/side", Why: "the side has not answered for 2s", Hung: 3 * time.Second},
 		},
@@ -44,11 +44,11 @@ func TestLogVerdict(t *testing.T) {
 			api.Failover{Mode: "side-disk", Active: "primary", Off: "the side is read-only", Sides: []api.Side{{Path: "/side"}}},
 			api.LogVerdict{State: api.LogUnprotected, Why: "the side is read-only"},
 		},
-		"armed, and off by its settings": {
+		"armed but disabled by its settings": {
 			api.Failover{Mode: "side-disk", Active: "primary", Off: "the threshold is too high", Sides: []api.Side{armed("/side")}},
 			api.LogVerdict{State: api.LogUnprotected, Side: "/side", Why: "the threshold is too high"},
 		},
-		"the side does not answer": {api.Failover{Mode: "side-disk", Active: "primary", Sides: []api.Side{sick}}, api.LogVerdict{State: api.LogSideSick, Side: "/side"}},
+		"unresponsive side disk": {api.Failover{Mode: "side-disk", Active: "primary", Sides: []api.Side{sick}}, api.LogVerdict{State: api.LogSideSick, Side: "/side"}},
 	} {
 		if diff := cmp.Diff(tc.want, tc.log.Verdict()); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)

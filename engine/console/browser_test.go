@@ -51,7 +51,7 @@ func browser(t *testing.T) context.Context {
 		}
 	}
 	if path == "" {
-		t.Skip("no Chromium here: the console is not looked at in a browser. `make browser` installs it as root; or set HOLDFAST_CHROMIUM")
+		t.Skip("requires Chromium: run `make browser` as root, or set HOLDFAST_CHROMIUM")
 	}
 	home := t.TempDir()
 	opts := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]), chromedp.ExecPath(path),
@@ -147,7 +147,7 @@ func (p *tab) until(expression string) {
 	p.t.Helper()
 	cluster.Eventually(p.t, expression, func() error {
 		if !eval[bool](p, expression) {
-			return errors.New("it is not so")
+			return errors.New("the expression is false")
 		}
 		return nil
 	})
@@ -195,7 +195,7 @@ func (p *tab) check(url string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, c := range p.mu.complaints {
-		p.t.Errorf("the browser complains: %s", c)
+		p.t.Errorf("browser error: %s", c)
 	}
 	for _, u := range p.mu.loaded {
 		if !strings.HasPrefix(u, url+"/") {

@@ -80,7 +80,7 @@ func TestLinked(t *testing.T) {
 	page := get(c, "GET", "/ui").Body.String() + get(c, "GET", nodePath).Body.String()
 	found := regexp.MustCompile(`/ui/assets/[^"]*`).FindAllString(page, -1)
 	if len(found) < 6 {
-		t.Fatalf("the page names %v", found)
+		t.Fatalf("the page references only %v", found)
 	}
 	for _, u := range found {
 		if w := get(c, "GET", u); w.Code != http.StatusOK {
@@ -88,7 +88,7 @@ func TestLinked(t *testing.T) {
 		}
 	}
 	if license, err := assetFiles.ReadFile("assets/uplot/LICENSE"); err != nil || !strings.Contains(string(license), "MIT License") {
-		t.Errorf("uPlot's licence is not with it: %v", err)
+		t.Errorf("uPlot's licence is missing: %v", err)
 	}
 }
 
@@ -109,7 +109,7 @@ func TestData(t *testing.T) {
 			return a
 		}
 		if a := read(""); len(a.Times) != 0 || a.Times == nil || a.Columns["p99"] == nil {
-			t.Errorf("at first there are %v and %v", a.Times, a.Columns)
+			t.Errorf("before the first sample: times %v, columns %v", a.Times, a.Columns)
 		}
 		time.Sleep(5 * time.Second)
 		synctest.Wait()
@@ -123,7 +123,7 @@ func TestData(t *testing.T) {
 			}
 		}
 		if got := a.Columns["p99"]; len(got) != 5 || got[4] != nil {
-			t.Errorf("nobody wrote, and p99 is %v", got)
+			t.Errorf("p99 without writes is %v", got)
 		}
 		if a.Title != "● orders / a: failed over" || a.Tone != toneWarn || !strings.Contains(a.Parts["stores"], "/srv/orders/a/data2") {
 			t.Errorf("%q, %q, %s", a.Title, a.Tone, a.Parts["stores"])
@@ -159,7 +159,7 @@ func TestOtherStores(t *testing.T) {
 		other := Start(Config{Source: find(t, "healthy-follower")})
 		other.Close()
 		if other.same(&f.stores) {
-			t.Error("two stores are taken for one")
+			t.Error("a change from one store to two was not detected")
 		}
 		if w := get(c, "GET", "/ui"); w.Code != http.StatusOK {
 			t.Errorf("after Close: %d", w.Code)

@@ -110,7 +110,7 @@ func TestSampler(t *testing.T) {
 			t.Errorf("%d and %d rows are kept, want %d and %d", n, m, fineRows, coarseRows)
 		}
 		if got := columns(c, false)["p50"][0]; !math.IsNaN(got) {
-			t.Errorf("nobody wrote, and the p50 is %v", got)
+			t.Errorf("p50 without writes is %v", got)
 		}
 	})
 }
@@ -126,12 +126,12 @@ func TestCatchingUp(t *testing.T) {
 		want     float64
 		known    bool
 	}{
-		"steady":            {at(100, 50, 51), at(400, 90, 92), 300, true},
-		"idle":              {at(100, 50, 50), at(100, 50, 50), 0, true},
-		"replay begins":     {at(0, 0, 9000), at(40000, 8999, 9000), 0, false},
-		"replay goes on":    {at(10000, 2000, 9000), at(20000, 4000, 9000), 0, false},
-		"snapshot taken in": {at(10000, 2000, 2000), at(9, 3, 3), 0, false},
-		"partition is new":  {progress{}, at(5, 5, 5), 0, false},
+		"steady":             {at(100, 50, 51), at(400, 90, 92), 300, true},
+		"idle":               {at(100, 50, 50), at(100, 50, 50), 0, true},
+		"replay begins":      {at(0, 0, 9000), at(40000, 8999, 9000), 0, false},
+		"replay continues":   {at(10000, 2000, 9000), at(20000, 4000, 9000), 0, false},
+		"snapshot installed": {at(10000, 2000, 2000), at(9, 3, 3), 0, false},
+		"partition is new":   {progress{}, at(5, 5, 5), 0, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got, known := tc.now.appliedSince(tc.was); got != tc.want || known != tc.known {
@@ -147,6 +147,6 @@ func TestColumnJSON(t *testing.T) {
 		t.Errorf("%s, %v; want %s", b, err, want)
 	}
 	if _, err := json.Marshal(column{math.Inf(1)}); err == nil {
-		t.Error("infinity is no JSON")
+		t.Error("infinity was encoded without an error")
 	}
 }

@@ -80,7 +80,7 @@ func TestLatencyConcurrent(t *testing.T) {
 	wg.Wait()
 	l.take(&seen, &s)
 	if total += s.total; total != 20000 {
-		t.Errorf("%d writes were counted, 20000 made", total)
+		t.Errorf("%d writes were counted, want 20000", total)
 	}
 }
 
