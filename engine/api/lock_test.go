@@ -39,7 +39,7 @@ func (p pipes) Addr() net.Addr { return &net.UnixAddr{Name: "pipe"} }
 func inMemory(t *testing.T, handler http.Handler) *api.Client {
 	t.Helper()
 	p := pipes{make(chan net.Conn), make(chan struct{})}
-	srv := &http.Server{Handler: handler} //nolint:gosec // nobody is slow in a test
+	srv := &http.Server{Handler: handler} //nolint:gosec // a test needs no timeouts
 	done := make(chan struct{})
 	go func() { _ = srv.Serve(p); close(done) }()
 	c, err := api.New(api.Config{Addresses: []string{"127.0.0.1:1"}, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {

@@ -151,7 +151,7 @@ func (c *Client) checkAlone(ctx context.Context, key, partition string) error {
 	}
 	read := Read{Partition: partition}
 	if p, _, err := c.Get(ctx, key, read); err != nil || p.Flags != semaphoreFlags {
-		return nil //nolint:nilerr // what fails now is told by the next request
+		return nil //nolint:nilerr // the next request reports a persistent error
 	}
 	all, _, err := c.List(ctx, strings.TrimSuffix(key, ".lock"), read)
 	if err != nil {

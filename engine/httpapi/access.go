@@ -37,9 +37,9 @@ type everybody struct{}
 
 func (everybody) Again() (uint64, func())                               { return 0, func() {} }
 func (everybody) Settled(context.Context) error                         { return nil }
-func (everybody) Holder(context.Context, string) (*acl.Identity, error) { return nil, nil } //nolint:nilnil // likewise
+func (everybody) Holder(context.Context, string) (*acl.Identity, error) { return nil, nil } //nolint:nilnil // a nil identity has all permissions
 func (everybody) On() (on, allows bool)                                 { return false, true }
-func (everybody) Who(context.Context, string) (*acl.Identity, error)    { return nil, nil } //nolint:nilnil // the identity that may everything
+func (everybody) Who(context.Context, string) (*acl.Identity, error)    { return nil, nil } //nolint:nilnil // a nil identity has all permissions
 
 // caller describes the sender of a request.
 type caller struct {
@@ -107,7 +107,7 @@ func (h *handler) who(ctx context.Context) (*acl.Identity, error) { return whoOf
 
 func whoOf(ctx context.Context, access Access) (*acl.Identity, error) {
 	if on, _ := access.On(); !on {
-		return nil, nil //nolint:nilnil // the identity that may everything
+		return nil, nil //nolint:nilnil // a nil identity has all permissions
 	}
 	c, _ := ctx.Value(callerKey{}).(*caller)
 	switch {

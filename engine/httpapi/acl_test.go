@@ -23,7 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// wants checks an answer: a status, and what its text has.
+// wants sends a request and checks that the response has the status and contains the text.
 func (g *guarded) wants(request, token, body string, status int, text string) string {
 	g.Helper()
 	is, answer := g.call(request, token, body)
@@ -61,7 +61,8 @@ func TestBootstrap(t *testing.T) {
 	}
 }
 
-// Where the default is to allow, only rules and the right to give rights are asked for.
+// TestDefaultAllow checks that the default policy allow permits everything except ACL management and what a rule
+// denies.
 func TestDefaultAllow(t *testing.T) {
 	g := startGuarded(t, "allow")
 	g.wants("PUT /v1/kv/a", "", "x", http.StatusOK, "true")
@@ -73,7 +74,7 @@ func TestDefaultAllow(t *testing.T) {
 	g.wants("PUT /v1/kv/a", "", "x", http.StatusOK, "true")
 }
 
-// A policy counts from the moment that its change is acknowledged.
+// TestPolicies checks that a policy change takes effect as soon as it is acknowledged.
 func TestPolicies(t *testing.T) {
 	g := startGuarded(t, "deny")
 	var p api.ACLPolicy
@@ -110,7 +111,7 @@ func TestPolicies(t *testing.T) {
 	g.wants("PUT /v1/agent/service/register", service, `{"Name":"db"}`, http.StatusForbidden, `'service:write' on "db"`)
 }
 
-// What a token has in other datacenters gives it nothing here.
+// TestRightsElsewhere checks that permissions for other datacenters do not apply to the local one.
 func TestRightsElsewhere(t *testing.T) {
 	g := startGuarded(t, "deny")
 	for _, name := range []string{"DC1", "west"} {
@@ -158,7 +159,7 @@ func TestWrongACLs(t *testing.T) {
 	}
 }
 
-// Who lists things is not told what he may not see, but that there is something.
+// TestFiltered checks that lists omit unreadable keys, and that a header reports the filtering.
 func TestFiltered(t *testing.T) {
 	g := startGuarded(t, "deny")
 	for _, key := range []string{"a/1", "a/2", "b/1", "b/x/1", "b/x/2"} {
@@ -183,7 +184,7 @@ func TestFiltered(t *testing.T) {
 	}
 }
 
-// A transaction that changes the catalog reads no more keys than another one.
+// TestFilteredTransactions checks that keys are also filtered in a transaction that includes catalog operations.
 func TestFilteredTransactions(t *testing.T) {
 	g := startGuarded(t, "deny")
 	g.do("PUT /v1/kv/a", "secret")
@@ -198,7 +199,7 @@ func TestFilteredTransactions(t *testing.T) {
 	g.wants("PUT /v1/txn", token, `[{"KV":{"Verb":"get","Key":"a"}}]`, http.StatusConflict, "Permission denied")
 }
 
-// A token that is deleted while its client waits for a change ends with the wait.
+// TestDeletedWhileWaiting checks that a blocking query fails if its token is deleted during the wait.
 func TestDeletedWhileWaiting(t *testing.T) {
 	g := startGuarded(t, "deny")
 	g.do("PUT /v1/kv/k", "1")
@@ -219,7 +220,8 @@ func TestDeletedWhileWaiting(t *testing.T) {
 	}
 }
 
-// uuidgen writes capitals on some systems. Who made a token with such a secret sends it as it is.
+// TestSecretInCapitals checks that an upper-case secret works as it was given. uuidgen prints upper case on some
+// systems.
 func TestSecretInCapitals(t *testing.T) {
 	g := startGuarded(t, "deny")
 	const secret = "5A3E61C2-0C4F-4F6E-9A53-0E4B6E2F7D11"
@@ -229,7 +231,8 @@ func TestSecretInCapitals(t *testing.T) {
 	}
 }
 
-// A token that has expired is deleted some time later. Until then, another one can have its accessor and its secret all the same.
+// TestExpiredMadeAgain checks that a new token can reuse the accessor ID and secret of an expired token that has not
+// been deleted yet.
 func TestExpiredMadeAgain(t *testing.T) {
 	for name, body := range map[string]func(was api.ACLToken) string{
 		"accessor": func(was api.ACLToken) string { return `{"AccessorID":"` + was.AccessorID + `"}` },
@@ -247,7 +250,7 @@ func TestExpiredMadeAgain(t *testing.T) {
 	}
 }
 
-// A query that was made with a token has its rights, and tells nobody the token.
+// TestTokenOfQuery checks that a query with a stored token runs with that token's permissions and never reveals it.
 func TestTokenOfQuery(t *testing.T) {
 	g := startGuarded(t, "deny")
 	g.do("PUT /v1/catalog/register", `{"Node":"db1","Address":"1.2.3.4","Service":{"Service":"web","ID":"web1"}}`)
@@ -264,7 +267,7 @@ func TestTokenOfQuery(t *testing.T) {
 	}
 }
 
-// decided is an access whose state does not change, and costs nothing to come by.
+// decided is an Access with a fixed state, so that reading the state costs nothing.
 type decided struct {
 	*access
 	state kv.Catalog
@@ -275,7 +278,7 @@ func (d decided) Who(_ context.Context, secret string) (*acl.Identity, error) {
 	return d.authority.Who(d.state, secret, false)
 }
 
-// Who is refused is told, but not as often as he likes; a secret never is.
+// TestAudit checks that denials are logged at a limited rate, and that secrets are never logged.
 func TestAudit(t *testing.T) {
 	g := startGuarded(t, "deny")
 	var out strings.Builder
@@ -295,7 +298,7 @@ func TestAudit(t *testing.T) {
 	}
 }
 
-// late is a node that was away when rights began to count, and hears of it from its leader.
+// late is a node that was down when ACLs were enabled and learns of it from the leader.
 type late struct {
 	*access
 	told *atomic.Bool
@@ -316,7 +319,8 @@ func TestLateNode(t *testing.T) {
 	}
 }
 
-// BenchmarkRights reads a key with a token of one policy and with one of a thousand, beside the same without ACLs, by turns.
+// BenchmarkRights alternates between reading a key without ACLs, with a token of one policy, and with a token of a
+// thousand policies.
 func BenchmarkRights(b *testing.B) {
 	g := startGuarded(b, "deny")
 	g.do("PUT /v1/kv/team777/app/k", "x")

@@ -18,8 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// FuzzEntryJSON: what is written by hand is what encoding/json makes of the
-// wire type.
+// FuzzEntryJSON checks that the hand-written encoder matches encoding/json for the wire type.
 func FuzzEntryJSON(f *testing.F) {
 	f.Add("a/key", []byte("value"), uint64(1), uint64(2), uint64(3), uint64(4))
 	f.Add("\"<\\\x00\x7f\xff\u2028é", []byte{}, uint64(1<<63), uint64(0), uint64(0), uint64(0))
@@ -38,7 +37,7 @@ func FuzzEntryJSON(f *testing.F) {
 	})
 }
 
-// FuzzParseParams: the same as net/url, parameter by parameter.
+// FuzzParseParams checks that parseParams agrees with net/url on each parameter.
 func FuzzParseParams(f *testing.F) {
 	for _, q := range []string{"raw", "cas=1&flags=2&cas=3", "separator=%2F&keys", "a=b&&=&recurse=", "partition=p+2", "raw=%zz", "stale;x", "flags=&index=0"} {
 		f.Add(q)
@@ -47,7 +46,7 @@ func FuzzParseParams(f *testing.F) {
 		want, wantErr := url.ParseQuery(query)
 		p, err := parseParams(query)
 		if err != nil {
-			return // refused, for whatever reason
+			return // rejecting a query is always acceptable
 		}
 		if wantErr != nil {
 			t.Fatalf("%q is accepted; net/url says %v", query, wantErr)
@@ -60,7 +59,7 @@ func FuzzParseParams(f *testing.F) {
 	})
 }
 
-// noBackend answers at once: what remains is the handlers' own cost.
+// noBackend returns immediately, so that benchmarks measure only the handlers.
 type noBackend struct {
 	Backend
 	answer kv.Answer
@@ -74,8 +73,7 @@ func (b *noBackend) Read(context.Context, string, kv.Query, Consistency) (kv.Ans
 	return b.answer, Meta{Index: 1, KnownLeader: true}, nil
 }
 
-// discard is a ResponseWriter that keeps its header map, as net/http would
-// hand out a new one.
+// discard is a ResponseWriter that drops the body and reuses its header map, which net/http would allocate.
 type discard struct{ h http.Header }
 
 func (d *discard) Header() http.Header         { return d.h }

@@ -24,20 +24,19 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 )
 
-// noCatalog is one that a node does not reach.
+// noCatalog is a catalog that the node cannot reach.
 type noCatalog struct{ localstate.Catalog }
 
 func (noCatalog) Own(context.Context) (localstate.Listing, error) {
 	return localstate.Listing{}, httpapi.ErrNoLeader
 }
 
-// TestConsul runs the scripts of testdata/consul: what a client sends, and
-// every byte of what it gets. Each was compared with Consul's handlers
-// (agent/kvs_endpoint.go, agent/http.go, agent/consul/state/kvs.go); where
-// Holdfast differs on purpose the script says so.
+// TestConsul runs the scripts in testdata/consul, which record requests and their exact responses. Each was compared
+// with Consul's handlers (agent/kvs_endpoint.go, agent/http.go, agent/consul/state/kvs.go). The scripts note deliberate
+// differences.
 //
 //	http            one request: method, target, then headers, a blank line, the body. $ID stands for
-//	                the last ID that an answer had
+//	                the last ID in a response
 //	backend         leader=ADDR | leader=none | last-contact=DURATION
 func TestConsul(t *testing.T) {
 	datadriven.Walk(t, "testdata/consul", func(t *testing.T, path string) {
@@ -94,15 +93,14 @@ func newBackend() *httpapitest.Memory {
 	return b
 }
 
-// anID is a random ID.
+// anID matches a UUID.
 var anID = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 
 func says(text string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(text)) })
 }
 
-// roundTrip sends a request and writes down the answer: status, headers in
-// order, a blank line, and the body as it is.
+// roundTrip sends a request and formats the response: the status, the sorted headers and the unmodified body.
 func roundTrip(h http.Handler, input string) string {
 	head, body, _ := strings.Cut(input, "\n\n")
 	lines := strings.Split(strings.TrimSpace(head), "\n")

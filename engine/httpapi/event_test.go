@@ -17,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 )
 
-// gossiper is a backend that hears events.
+// gossiper is a backend with a gossip pool.
 type gossiper struct {
 	*httpapitest.Memory
 	pool *gossip.Pool
@@ -26,8 +26,8 @@ type gossiper struct {
 func (g gossiper) Gossip() *gossip.Pool      { return g.pool }
 func (gossiper) Leave(context.Context) error { return nil }
 
-// TestEvents: a list has what its reader asks for and may know of, and the index is that of the newest event in it: clients leave out what
-// is not newer, and wait with it for another one.
+// TestEvents checks that a list contains the requested events that the caller may read, and that its index is that of
+// its newest event. Clients use the index to skip old events and to wait for new ones.
 func TestEvents(t *testing.T) {
 	g := startGuarded(t, "deny")
 	pool := gossip.Start(gossip.Config{Node: "n1", Address: "127.0.0.1:8300"})
@@ -61,7 +61,7 @@ func TestEvents(t *testing.T) {
 			if t.Context().Err() != nil {
 				t.Fatal(err)
 			}
-			<-time.After(time.Millisecond) // the pool begins
+			<-time.After(time.Millisecond) // the pool is still starting
 		}
 		<-changed
 	}
@@ -85,7 +85,7 @@ func TestEvents(t *testing.T) {
 		t.Errorf("an event that its reader may not know of moves the index from %s to %s", deploy, index)
 	}
 
-	// Who waits for one gets no answer for others.
+	// A blocking query for one name does not return for other events.
 	for _, test := range []struct{ query, name, want string }{{"name=deploy&index=" + deploy, "deploy", "deploy deploy"}, {"name=first&index=1", "first", "first"}} {
 		done := make(chan string)
 		go func() {

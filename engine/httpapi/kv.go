@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// kv answers /v1/kv/<key>.
+// kv serves /v1/kv/<key>.
 func (h *handler) kv(w http.ResponseWriter, r *http.Request, key string) {
 	var err error
 	p := params{partition: "default"}
@@ -60,7 +60,7 @@ func (h *handler) get(w http.ResponseWriter, r *http.Request, key string, p *par
 	return nil
 }
 
-// read asks the backend and sets the headers of the answer.
+// read executes q, as a blocking query if requested, and sets the response headers.
 func (h *handler) read(w http.ResponseWriter, r *http.Request, q kv.Query, p *params) (kv.Answer, error) {
 	wait, err := h.waits(w, p, q)
 	if err != nil {
@@ -69,7 +69,7 @@ func (h *handler) read(w http.ResponseWriter, r *http.Request, q kv.Query, p *pa
 	for c := p.consistency(); ; {
 		a, m, err := h.data.Read(r.Context(), p.partition, q, c)
 		if err == nil && c == Stale && p.maxStale > 0 && m.LastContact > p.maxStale {
-			c = Default // too old for this client: ask the leader
+			c = Default // too stale for this client: read from the leader
 			continue
 		}
 		if err != nil {
@@ -115,7 +115,7 @@ func (h *handler) put(w http.ResponseWriter, r *http.Request, key string, p *par
 			return &statusError{http.StatusInternalServerError, "missing session"}
 		}
 	}
-	if len(key) > kv.MaxKeyBytes { // before the body is read
+	if len(key) > kv.MaxKeyBytes { // reject the key before reading the body
 		return cmd.Validate()
 	}
 	if cmd.Value, err = readBody(w, r, kv.MaxValueBytes); err != nil {
@@ -163,7 +163,7 @@ func (h *handler) apply(w http.ResponseWriter, r *http.Request, p *params, cmd k
 	if p.pretty {
 		out = append(out[:len(out):len(out)], '\n')
 	}
-	_, _ = w.Write(out) // a client that left is no news
+	_, _ = w.Write(out) // fails only if the client disconnected
 	return nil
 }
 
@@ -175,11 +175,11 @@ func number(name, value string) (uint64, error) {
 	return n, nil
 }
 
-// encodeQuery is the query as Consul repeats it in an error.
+// encodeQuery formats the query string as Consul does in error messages.
 func encodeQuery(u *url.URL) string { return u.Query().Encode() }
 
-// readBody reads a value into a buffer of just its size. A Content-Length is
-// believed up to the limit, and what comes without one is read up to it.
+// readBody reads a request body of at most limit bytes. If the request has a Content-Length, it allocates a buffer of
+// exactly that size.
 func readBody(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
 	n := r.ContentLength
 	if n > limit {

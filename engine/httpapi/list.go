@@ -19,15 +19,15 @@ import (
 )
 
 const (
-	// flushBytes is how much of a list is gathered before it is sent. A list that
-	// is shorter has a Content-Length.
+	// flushBytes is how much of a list is buffered before it is sent. A shorter list gets a Content-Length.
 	flushBytes = 64 << 10
-	// valueStep is how much of a value is encoded at a time; three bytes become four.
+	// valueStep is how many bytes of a value are encoded at a time. It is a multiple of three, so base64 adds no
+	// padding between the parts.
 	valueStep = 3 << 14
-	// maxLists is how many longer lists are sent at a time. What each costs is
-	// bounded too: some 100 KiB here, and a piece of it where another node leads.
+	// maxLists limits the number of long lists that are sent concurrently. Each costs about 100 KiB here, plus one
+	// piece of the list if another node is the leader.
 	maxLists = 256
-	// maxWaiting is how many wait for their turn, maxWait for how long.
+	// maxWaiting limits the number of lists that wait for their turn, and maxWait limits how long they wait.
 	maxWaiting = 1024
 	maxWait    = 10 * time.Second
 )
@@ -39,7 +39,7 @@ var (
 		fmt.Sprintf("this node is already sending %d large lists, which is its limit: retry later, or use another node", maxLists)}
 )
 
-// wholeLists is a Lister over a Backend that is none.
+// wholeLists adapts a Backend that does not implement Lister. It returns each list as a single piece.
 type wholeLists struct{ Backend }
 
 func (b wholeLists) List(ctx context.Context, partition string, q kv.Query, c Consistency, piece func(kv.Answer, Meta) error) error {
@@ -50,7 +50,7 @@ func (b wholeLists) List(ctx context.Context, partition string, q kv.Query, c Co
 	return piece(a, m)
 }
 
-// list answers ?recurse and ?keys.
+// list serves ?recurse and ?keys.
 func (h *handler) list(w http.ResponseWriter, r *http.Request, q kv.Query, p *params) error {
 	buf := buffer()
 	l := listWriter{ctx: r.Context(), w: w, gate: h.lists, pretty: p.pretty, locked: p.locked, consistency: p.consistency(), buf: buf, b: (*buf)[:0]}
@@ -59,7 +59,7 @@ func (h *handler) list(w http.ResponseWriter, r *http.Request, q kv.Query, p *pa
 	if err != nil {
 		return err
 	}
-	maxStale := p.maxStale // p itself would move to the heap, for every request
+	maxStale := p.maxStale // capturing p in the closure would move it to the heap for every request
 	for tries := 1; ; tries++ {
 		err := h.data.List(r.Context(), p.partition, q, l.consistency, func(a kv.Answer, m Meta) error {
 			if l.consistency == Stale && maxStale > 0 && m.LastContact > maxStale {
@@ -75,8 +75,7 @@ func (h *handler) list(w http.ResponseWriter, r *http.Request, q kv.Query, p *pa
 			l.end(q)
 			return nil
 		case l.sent:
-			// The client has to see that this is not the whole answer: the
-			// connection breaks.
+			// Abort the connection, so that the client notices that the response is incomplete.
 			h.log.Debug("a list response was truncated", "prefix", q.Key, "error", err)
 			panic(http.ErrAbortHandler)
 		case errors.Is(err, errNothingNew):
@@ -84,7 +83,7 @@ func (h *handler) list(w http.ResponseWriter, r *http.Request, q kv.Query, p *pa
 				return err
 			}
 			tries = 0
-		case errors.Is(err, errTooStale): // for this client: ask the leader
+		case errors.Is(err, errTooStale): // retry on the leader
 			l.consistency = Default
 		case !errors.Is(err, ErrCutOff) || tries > 1:
 			return err
@@ -93,22 +92,21 @@ func (h *handler) list(w http.ResponseWriter, r *http.Request, q kv.Query, p *pa
 	}
 }
 
-// listWriter writes a list as it comes, byte for byte what encoding/json makes
-// of all of it.
+// listWriter streams a list piece by piece. The output is identical to that of encoding/json for the whole list.
 type listWriter struct {
-	ctx         context.Context //nolint:containedctx // the request's: the writer is gone before it
+	ctx         context.Context //nolint:containedctx // the writer does not outlive the request
 	w           http.ResponseWriter
 	gate        *gate
 	pretty      bool
 	locked      bool // omit entries without a session
 	consistency Consistency
 
-	piece kv.Answer // the last one's Found and Index, which are those of the whole
+	piece kv.Answer // Found and Index of the latest piece, which apply to the whole list
 	meta  Meta
 	n     int    // entries and keys so far
-	b     []byte // what was not sent
+	b     []byte // buffered output
 	buf   *[]byte
-	sent  bool // something was
+	sent  bool // whether any output has been sent
 }
 
 // add writes a piece.
@@ -133,7 +131,7 @@ func (l *listWriter) add(a kv.Answer, m Meta) error {
 	return nil
 }
 
-// next begins an element.
+// next starts a new array element.
 func (l *listWriter) next() {
 	before := byte(',')
 	if l.n++; l.n == 1 {
@@ -144,12 +142,12 @@ func (l *listWriter) next() {
 	}
 }
 
-// entry writes an entry, and a long value in parts.
+// entry writes an entry. It encodes a long value in parts.
 func (l *listWriter) entry(e *kv.Entry) error {
 	if l.pretty {
 		var indented bytes.Buffer
 		if err := json.Indent(&indented, appendEntry(nil, e), "    ", "    "); err != nil {
-			return err // never: it was just made
+			return err // unreachable: the entry was just encoded
 		}
 		l.b = append(l.b, indented.Bytes()...)
 		return l.flush()
@@ -169,8 +167,8 @@ func (l *listWriter) entry(e *kv.Entry) error {
 	return l.flush()
 }
 
-// flush sends what was gathered, where it is enough. The first time it waits
-// for this list's turn.
+// flush sends the buffer if it holds at least flushBytes. Before the first write, it waits for this list's turn at the
+// gate.
 func (l *listWriter) flush() error {
 	if len(l.b) < flushBytes {
 		return nil
@@ -188,11 +186,11 @@ func (l *listWriter) flush() error {
 	return err
 }
 
-// end writes what is left, or the whole answer.
+// end completes the response.
 func (l *listWriter) end(q kv.Query) {
 	if !l.sent {
 		writeMeta(l.w.Header(), l.piece.Index, l.meta, l.consistency)
-		// The root is never "not found", but an empty list of keys.
+		// Listing the keys of the root returns an empty array rather than 404.
 		if !l.piece.Found && (q.Kind == kv.QueryList || q.Key != "") {
 			l.w.WriteHeader(http.StatusNotFound)
 			return
@@ -211,13 +209,13 @@ func (l *listWriter) end(q kv.Query) {
 		writeJSONBytes(l.w, l.b, false, nil)
 		return
 	}
-	_, _ = l.w.Write(l.b) // a client that left is no news
+	_, _ = l.w.Write(l.b) // fails only if the client disconnected
 }
 
-// again forgets what was gathered of an answer.
+// again discards the buffered output, so that the list can be restarted.
 func (l *listWriter) again() { l.b, l.n = l.b[:0], 0 }
 
-// close gives back what the writer has.
+// close releases the writer's slot at the gate and its buffer.
 func (l *listWriter) close() {
 	if l.sent {
 		l.gate.leave()
@@ -228,7 +226,7 @@ func (l *listWriter) close() {
 	}
 }
 
-// gate bounds how many lists are sent at a time, and how many wait for that.
+// gate limits the number of lists that are being sent, and the number that are waiting.
 type gate struct {
 	sending chan struct{} // one per list; depth maxLists; never closed
 	waiting atomic.Int32

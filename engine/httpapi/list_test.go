@@ -21,16 +21,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// pieces is a backend that answers lists by a script.
+// pieces is a backend that returns scripted lists.
 type pieces struct {
 	Backend
-	lists []listScript // one per call; the last one for those that follow, too
+	lists []listScript // one per call; the last one is repeated
 	calls atomic.Int32
 }
 
 type listScript struct {
 	pieces []kv.Answer
-	err    error // after them
+	err    error // returned after the pieces
 }
 
 func (b *pieces) List(_ context.Context, _ string, _ kv.Query, _ Consistency, piece func(kv.Answer, Meta) error) error {
@@ -61,8 +61,8 @@ func listOf(t *testing.T, h http.Handler, target string) (*http.Response, []byte
 	return res, body, err
 }
 
-// TestListBytes: however a list is cut, and wherever its parts are sent, the
-// client gets what encoding/json makes of all of it.
+// TestListBytes checks that the response equals the output of encoding/json for the whole list, however the list is
+// split into pieces and writes.
 func TestListBytes(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	for _, sizes := range [][]int{{0}, {5, 0, 1}, {100, 48 << 10, 3, 2}, {flushBytes, 0, 512 << 10, 7}, {512 << 10, 200 << 10}} {
@@ -107,8 +107,8 @@ func TestListBytes(t *testing.T) {
 	}
 }
 
-// TestListCutOff: the rest of a list cannot be had any more. A client that has
-// seen some of it finds its connection broken; one that has not gets another list.
+// TestListCutOff covers a list whose remainder becomes unavailable. If the client has received part of it, the
+// connection is aborted. Otherwise the list is restarted.
 func TestListCutOff(t *testing.T) {
 	large := kv.Answer{Found: true, Index: 9, Entries: []kv.Entry{{Key: "a/1", Value: make([]byte, flushBytes)}}}
 	small := kv.Answer{Found: true, Index: 9, Entries: []kv.Entry{{Key: "a/1", Value: []byte("old")}}}
@@ -130,7 +130,7 @@ func TestListCutOff(t *testing.T) {
 	}
 }
 
-// stuck is a client that takes nothing until it is told to.
+// stuck is a client that does not read until read is closed.
 type stuck struct {
 	discard
 	read chan struct{} // closed by the test
@@ -141,8 +141,8 @@ func (s *stuck) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// TestTooManyLists: clients that do not read hold up the long lists of others
-// for a while, who are then told why, and no short list.
+// TestTooManyLists checks that stalled clients make other long lists wait and then fail with an explanation, but do not
+// delay short lists.
 func TestTooManyLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		answer := func(n int) *pieces {
@@ -160,7 +160,7 @@ func TestTooManyLists(t *testing.T) {
 		}
 		synctest.Wait()
 		w := httptest.NewRecorder()
-		if err := serve(h, w); err != errTooManyLists || w.Body.Len() > 0 { //nolint:errorlint // it is handed on as it is
+		if err := serve(h, w); err != errTooManyLists || w.Body.Len() > 0 { //nolint:errorlint // the error is not wrapped
 			t.Errorf("the third long list: %v", err)
 		}
 		w = httptest.NewRecorder()

@@ -17,23 +17,24 @@ import (
 )
 
 const (
-	// maxMonitors is how many clients may read the log at once.
+	// maxMonitors limits the number of clients that stream the log concurrently.
 	maxMonitors = 4
-	// A client that reads slowly is so many lines and bytes behind before it loses some.
+	// monitorLines and monitorBytes limit the backlog of a slow client. Further lines are dropped.
 	monitorLines = 512
 	monitorBytes = 1 << 20
-	// monitorWrite is how long a client may take to read what was sent.
+	// monitorWrite is the timeout of one write to the client.
 	monitorWrite = 30 * time.Second
 )
 
-// backlog has the lines of the log that a client has not got yet.
+// backlog holds the log lines that have not been sent to a client yet.
 type backlog struct {
 	lines chan []byte // to the client; depth monitorLines; never closed
 	size  atomic.Int64
-	lost  atomic.Int64 // lines since the last one that it got
+	lost  atomic.Int64 // lines dropped since the last one was sent
 }
 
-// Write takes one line, and never waits: whoever logs does.
+// Write queues one line, or drops it if the backlog is full. It never blocks, because that would block the code that
+// logs.
 func (b *backlog) Write(line []byte) (int, error) {
 	n := int64(len(line))
 	if b.size.Add(n) <= monitorBytes {
@@ -79,7 +80,7 @@ func (h *handler) agentMonitor(w http.ResponseWriter, r *http.Request, p *params
 	conn := http.NewResponseController(w)
 	missed := hclog.New(&hclog.LoggerOptions{JSONFormat: p.logJSON, Output: w})
 	w.WriteHeader(http.StatusOK)
-	_ = conn.Flush() // a client that left is no news, here and below
+	_ = conn.Flush() // here and below, fails only if the client disconnected
 	for {
 		select {
 		case line := <-b.lines:
@@ -87,7 +88,7 @@ func (h *handler) agentMonitor(w http.ResponseWriter, r *http.Request, p *params
 				return nil
 			}
 			b.size.Add(-int64(len(line)))
-			_ = conn.SetWriteDeadline(time.Now().Add(monitorWrite)) // else not a connection, but a test
+			_ = conn.SetWriteDeadline(time.Now().Add(monitorWrite)) // fails only for a test's ResponseWriter
 			if lost := b.lost.Swap(0); lost > 0 {
 				missed.Warn("log lines were dropped: this client reads too slowly", "lines", lost)
 			}
@@ -105,7 +106,7 @@ func (h *handler) agentMonitor(w http.ResponseWriter, r *http.Request, p *params
 	}
 }
 
-// agentReload does what SIGHUP does, and tells how it went.
+// agentReload reloads the configuration, like SIGHUP, and reports the result.
 func (h *handler) agentReload(_ http.ResponseWriter, r *http.Request, _ *params) error {
 	if h.reload == nil {
 		return &statusError{http.StatusNotImplemented, "this node has no configuration to reload"}

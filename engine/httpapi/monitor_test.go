@@ -21,7 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi/httpapitest"
 )
 
-// TestMonitor follows the log of a real server, at a level of its own, until the node stops.
+// TestMonitor streams the log of a real server, at a different level than the logger's, until the node stops.
 func TestMonitor(t *testing.T) {
 	log := hclog.NewInterceptLogger(&hclog.LoggerOptions{Level: hclog.Error, Output: io.Discard})
 	stopping := make(chan struct{})
@@ -62,7 +62,7 @@ type pipeWriter struct {
 
 func (w pipeWriter) Write(b []byte) (int, error) { return w.PipeWriter.Write(b) }
 
-// TestMonitorOfSlowClient: it loses lines and hears how many, and nobody who logs waits for it.
+// TestMonitorOfSlowClient checks that a slow client loses lines, learns how many, and never blocks logging.
 func TestMonitorOfSlowClient(t *testing.T) {
 	log := hclog.NewInterceptLogger(&hclog.LoggerOptions{Output: io.Discard})
 	h := httpapi.NewHandler(httpapi.Config{Backend: httpapitest.NewMemory(), Logger: log})
@@ -87,7 +87,7 @@ func TestMonitorOfSlowClient(t *testing.T) {
 		}
 		return l
 	}
-	again := func(message string) (enough func()) { // any one of them may be lost
+	again := func(message string) (enough func()) { // logs repeatedly, because any single line may be dropped
 		seen := make(chan struct{})
 		go func() {
 			for {
@@ -106,7 +106,7 @@ func TestMonitorOfSlowClient(t *testing.T) {
 	there()
 	const all = 2000
 	for i := range all {
-		log.Info(fmt.Sprint(i), "padding", strings.Repeat("x", i)) // as many bytes as lines are too many
+		log.Info(fmt.Sprint(i), "padding", strings.Repeat("x", i)) // exceeds both the line limit and the byte limit
 	}
 	defer again("after")()
 	seen, lost := 0, 0

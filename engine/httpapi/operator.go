@@ -37,7 +37,8 @@ func (h *handler) statusPeers(w http.ResponseWriter, _ *http.Request, p *params)
 	return writeJSON(w, peers, p.pretty)
 }
 
-// raftConfiguration answers, like Consul, without a leader only with ?stale.
+// raftConfiguration responds with the raft configuration. As in Consul, it requires a leader unless the request has
+// ?stale.
 func (h *handler) raftConfiguration(w http.ResponseWriter, r *http.Request, p *params) error {
 	if !p.stale {
 		leader, err := h.backend.LeaderAddress(p.partition)
@@ -68,7 +69,7 @@ func (h *handler) raftConfiguration(w http.ResponseWriter, r *http.Request, p *p
 	return writeJSON(w, c, p.pretty)
 }
 
-// shownID is how a response identifies the server with an ID of the raft configuration. See Config.ServersByNodeID.
+// shownID returns the ID under which responses show the server with the given raft ID. See Config.ServersByNodeID.
 func (h *handler) shownID(r *http.Request, servers []Member, id string) string {
 	i := slices.IndexFunc(servers, func(m Member) bool { return m.ID == id })
 	if !h.byNodeID || i < 0 || servers[i].NodeID == "" || r.URL.Query().Has("server-ids") {
@@ -77,7 +78,7 @@ func (h *handler) shownID(r *http.Request, servers []Member, id string) string {
 	return servers[i].NodeID
 }
 
-// removePeer is Consul's: DELETE with ?id= or ?address= of the server.
+// removePeer removes the server that ?id or ?address identifies, as in Consul.
 func (h *handler) removePeer(w http.ResponseWriter, r *http.Request, p *params) error {
 	if h.remover == nil {
 		return &statusError{http.StatusNotImplemented, "this node does not support removing servers"}
@@ -96,8 +97,8 @@ func (h *handler) removePeer(w http.ResponseWriter, r *http.Request, p *params) 
 	return writeJSON(w, true, p.pretty)
 }
 
-// serverID returns the ID in the raft configuration of the server that a request names by that ID, by its address or by the
-// ID of its node. It returns an unknown ID unchanged.
+// serverID returns the raft ID of the server that a request identifies by raft ID, address or node ID. It returns an
+// unknown ID unchanged.
 func (h *handler) serverID(r *http.Request, p *params) (id string, known bool, err error) {
 	switch {
 	case p.id == "" && p.address == "":
@@ -131,7 +132,7 @@ func (h *handler) serverID(r *http.Request, p *params) (id string, known bool, e
 	return p.id, false, nil
 }
 
-// transferLeader is Consul's: POST, with ?id= of the server or without.
+// transferLeader transfers leadership, as in Consul. The target's ?id is optional.
 func (h *handler) transferLeader(w http.ResponseWriter, r *http.Request, p *params) error {
 	if h.transferrer == nil {
 		return &statusError{http.StatusNotImplemented, "this node does not support leadership transfers"}
@@ -149,7 +150,7 @@ func (h *handler) transferLeader(w http.ResponseWriter, r *http.Request, p *para
 	return writeJSON(w, api.LeaderTransfer{Success: true}, p.pretty)
 }
 
-// level answers what the partition's level is, or raises it.
+// level reports the partition's format level, or raises it on PUT.
 func (h *handler) level(w http.ResponseWriter, r *http.Request, p *params) error {
 	if h.leveler == nil {
 		return &statusError{http.StatusNotImplemented, "this node does not support format levels"}
@@ -188,7 +189,7 @@ func (h *handler) settings(w http.ResponseWriter, r *http.Request, p *params) er
 	if err := h.keepConfigured(change.Settings); err != nil {
 		return err
 	}
-	// Settings live in "default" whatever partition the caller had in mind.
+	// Settings are stored in the partition "default", regardless of ?partition.
 	res, err := h.data.Apply(r.Context(), "default", cmd)
 	if err == nil {
 		err = resultError(res)
@@ -210,7 +211,7 @@ func (h *handler) stores(w http.ResponseWriter, r *http.Request, p *params) erro
 	return writeJSON(w, s, p.pretty)
 }
 
-// SettingsOf puts the state machine's settings into the form of the API.
+// SettingsOf converts the state machine's settings to their API form.
 func SettingsOf(s kv.Settings, defaults map[string]string) api.Settings {
 	return api.Settings{
 		Settings: s.Effective(defaults),

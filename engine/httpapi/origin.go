@@ -13,13 +13,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// An Origin is the node that a request comes from, where another node passed it on for a client of its own.
+// An Origin identifies the node that forwarded a request.
 type Origin struct {
 	Node string
-	// Own says that the node itself asks, and no client of it.
+	// Own is true if the node sent the request for itself rather than for a client.
 	Own bool
-	// Write is the number that the node gave to the request's write. The node sends the request again where it gets no answer, and the
-	// cluster does a write of one number once. Zero: it has none.
+	// Write is the ID that the node assigned to the request's write, or zero. The node resends the request if it gets
+	// no response, and the cluster applies each ID only once.
 	Write kv.ID
 
 	used atomic.Bool
@@ -27,7 +27,7 @@ type Origin struct {
 
 type originKey struct{}
 
-// From is a request that a node passed on.
+// From returns r marked as forwarded by o.
 func From(r *http.Request, o *Origin) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), originKey{}, o))
 }
@@ -37,7 +37,8 @@ func originOf(ctx context.Context) *Origin {
 	return o
 }
 
-// WriteNumber is the number that a write of this request has, once: further ones are no repetition of the first.
+// WriteNumber returns the ID that the forwarding node assigned to the request's write. Only the first call returns it,
+// because further writes of the request must not be deduplicated against the first.
 func WriteNumber(ctx context.Context) (kv.ID, bool) {
 	o := originOf(ctx)
 	if o == nil || o.Write == (kv.ID{}) || o.used.Swap(true) {
@@ -46,7 +47,7 @@ func WriteNumber(ctx context.Context) (kv.ID, bool) {
 	return o.Write, true
 }
 
-// newID is the ID of something that the request makes. A request that is sent again makes the same.
+// newID returns the ID for an object that the request creates. A forwarded request gets the same ID on every attempt.
 func newID(ctx context.Context) string {
 	if o := originOf(ctx); o != nil && o.Write != (kv.ID{}) {
 		var name []byte
@@ -60,7 +61,7 @@ func newID(ctx context.Context) string {
 	return uuid.NewString()
 }
 
-// here is the node whose client sent the request: this one, or the one that passed it on.
+// here returns the name of the node that received the request from its client: this node or the forwarding one.
 func (h *handler) here(r *http.Request) string {
 	if o := originOf(r.Context()); o != nil {
 		return o.Node

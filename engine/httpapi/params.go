@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// params are the query parameters that some path knows. As in Consul, one
-// that none knows is passed over, and one that is given twice counts once.
+// params holds the query parameters of all routes. As in Consul, unknown parameters are ignored, and the first value of
+// a repeated parameter wins.
 type params struct {
 	raw, keys, recurse, pretty  bool
 	stale, consistent, cached   bool
@@ -21,15 +21,15 @@ type params struct {
 	hasCAS, hasFlags            bool
 	hasAcquire, hasRelease      bool
 	session                     string // of ?acquire or ?release
-	rest                        string // of the path, behind its route
+	rest                        string // the path after the route's prefix
 	separator, partition, dc    string
-	named                       bool // partition was given
+	named                       bool // whether ?partition was given
 	otherCluster, onlyEmpty     bool
 	keepACLs                    bool
 	id, address                 string
 	index, wait, ns, peer, form string
 	filter                      filterParam
-	nodeMeta, tags              []string // each that was given
+	nodeMeta, tags              []string // all values, since these may be repeated
 	passing, logLevel           string
 	hasPassing, wan, logJSON    bool
 	prune                       bool
@@ -39,7 +39,7 @@ type params struct {
 	near, limit, connect        string
 }
 
-// params are those of a request to this datacenter, which is the only one.
+// params parses the query of a request that this datacenter serves. A ?dc that names another datacenter is an error.
 func (h *handler) params(query string) (params, error) {
 	p, err := parseParams(query)
 	if err == nil && p.dc != "" && !strings.EqualFold(p.dc, h.datacenter) {
@@ -50,7 +50,7 @@ func (h *handler) params(query string) (params, error) {
 
 var errNoDatacenter = &statusError{http.StatusInternalServerError, "No path to datacenter"}
 
-// parseParams parses a query. It makes no map: a put with ?flags=1 comes
+// parseParams parses a query string. It avoids allocating a map, because writes with parameters such as ?flags=1 arrive
 // 20,000 times a second.
 func parseParams(query string) (params, error) {
 	p := params{}
@@ -111,7 +111,7 @@ func (p *params) set(name, value string) error {
 		p.consistent = true
 	case "cached":
 		p.cached = true
-	case "leader": // Consul's name for what is the default
+	case "leader": // Consul's name for the default mode
 	case "max_stale":
 		d, err := time.ParseDuration(value)
 		if value != "" && err != nil {
@@ -133,7 +133,7 @@ func (p *params) set(name, value string) error {
 	case "release":
 		p.hasRelease = true
 		first(&p.session)
-	case "separator", "seperator": //nolint:misspell // Consul's first spelling lives on
+	case "separator", "seperator": //nolint:misspell // Consul still accepts the misspelling
 		first(&p.separator)
 	case "partition":
 		first(&p.partition)
@@ -205,7 +205,7 @@ func (p *params) set(name, value string) error {
 	return nil
 }
 
-// check refuses what would be wrong to pass over.
+// check rejects conflicting parameters and those that would be unsafe to ignore.
 func (p *params) check() error {
 	if p.stale && p.consistent {
 		return badRequest("Cannot specify ?stale with ?consistent, conflicting semantics.")
@@ -226,7 +226,7 @@ func unbuilt(what, instead string) error {
 	return &statusError{http.StatusNotImplemented, what + " are not supported by Holdfast: " + instead}
 }
 
-// consistency is how the read is to be served.
+// consistency returns the requested consistency mode.
 func (p *params) consistency() Consistency {
 	switch {
 	case p.consistent:

@@ -20,7 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// queryError gives an error of package prepared its status.
+// queryError maps an error of package prepared to an HTTP status.
 func queryError(err error) error {
 	switch {
 	case err == nil:
@@ -33,7 +33,7 @@ func queryError(err error) error {
 	return failed(err.Error())
 }
 
-// queries is /v1/query: all of them, and a new one.
+// queries serves /v1/query: it lists the prepared queries or creates one.
 func (h *handler) queries(w http.ResponseWriter, r *http.Request, p *params) error {
 	if r.Method == http.MethodPost {
 		return h.createQuery(w, r, p)
@@ -50,7 +50,8 @@ func (h *handler) queries(w http.ResponseWriter, r *http.Request, p *params) err
 	return writeFiltered(w, p, all)
 }
 
-// query is all below /v1/query/: one of an ID, or what a name comes to.
+// query serves the paths under /v1/query/. It reads, updates or deletes a query by ID, and executes or explains one by
+// name or ID.
 func (h *handler) query(w http.ResponseWriter, r *http.Request, p *params) error {
 	name, executed := strings.CutSuffix(p.rest, "/execute")
 	explained := false
@@ -85,7 +86,8 @@ func (h *handler) query(w http.ResponseWriter, r *http.Request, p *params) error
 	return writeJSON(w, []*api.PreparedQuery{withoutToken(q)}, p.pretty)
 }
 
-// preparedQueries is the catalog with its queries. Where the partition cannot have any yet, the error says so.
+// preparedQueries returns the catalog view that holds the prepared queries. It fails if the partition's level does not
+// support them yet.
 func (h *handler) preparedQueries(w http.ResponseWriter, r *http.Request, p *params) (acl.View, error) {
 	if err := h.allowsQueries(r, p); err != nil {
 		return acl.View{}, err
@@ -93,7 +95,8 @@ func (h *handler) preparedQueries(w http.ResponseWriter, r *http.Request, p *par
 	return h.catalog(w, r, p, kv.Query{Kind: kv.QueryPrepared})
 }
 
-// allowsQueries asks this node whether the partition's level has queries.
+// allowsQueries returns an error if the partition's level does not support prepared queries. It checks the local state
+// first.
 func (h *handler) allowsQueries(r *http.Request, p *params) error {
 	_, _, err := h.data.Read(r.Context(), p.partition, kv.Query{Kind: kv.QueryPrepared}, Stale)
 	if c := p.consistency(); c != Stale && (errors.Is(err, ErrRefused) || errors.Is(err, ErrNotReady)) { // the node may lag
@@ -102,7 +105,7 @@ func (h *handler) allowsQueries(r *http.Request, p *params) error {
 	return err
 }
 
-// atOnce is preparedQueries for what nobody waits for.
+// atOnce is like preparedQueries but never blocks.
 func (h *handler) atOnce(w http.ResponseWriter, r *http.Request, p *params) (acl.View, error) {
 	now := *p
 	now.index, now.wait = "", ""
@@ -169,7 +172,7 @@ func (h *handler) readQuery(w http.ResponseWriter, r *http.Request) (*api.Prepar
 	}
 	var q struct {
 		api.PreparedQuery
-		Service struct { // what would be wrong to pass over
+		Service struct { // with the fields that must not be silently ignored
 			api.ServiceQuery
 			Namespace, Partition, Peer, SamenessGroup string
 		}
@@ -201,7 +204,7 @@ func (h *handler) createQuery(w http.ResponseWriter, r *http.Request, p *params)
 	return writeJSON(w, map[string]string{"ID": q.ID}, p.pretty)
 }
 
-// withoutToken is a definition as it is answered: the cluster has a hash of the token alone.
+// withoutToken hides the query's token for a response. The cluster stores only its hash.
 func withoutToken(q *api.PreparedQuery) *api.PreparedQuery {
 	if q.Token != "" {
 		q.Token = hiddenSecret
@@ -209,18 +212,19 @@ func withoutToken(q *api.PreparedQuery) *api.PreparedQuery {
 	return q
 }
 
-// holder is who has the token of a hash: whose rights a query has that was made with one.
+// holder returns the identity of the token with the given hash. A query that was created with a token runs with that
+// token's permissions.
 func (h *handler) holder(ctx context.Context, hash string) (*acl.Identity, error) {
 	if on, _ := h.access.On(); !on {
-		return nil, nil //nolint:nilnil // the identity that may everything
+		return nil, nil //nolint:nilnil // a nil identity has all permissions
 	}
 	return h.access.Holder(ctx, hash)
 }
 
-// maxAttempts is how often an update is tried that others come before.
+// maxAttempts limits the attempts of an update that conflicts with concurrent updates.
 const maxAttempts = 5
 
-// updateQuery replaces a definition. Of several at a time the last one stays.
+// updateQuery replaces a definition. Among concurrent updates, the last one wins.
 func (h *handler) updateQuery(w http.ResponseWriter, r *http.Request, p *params) error {
 	q, err := h.readQuery(w, r)
 	if err != nil {
@@ -244,7 +248,7 @@ func (h *handler) updateQuery(w http.ResponseWriter, r *http.Request, p *params)
 	return &statusError{http.StatusConflict, fmt.Sprintf("the query %s is being modified concurrently: try again", p.rest)}
 }
 
-// storedQuery is the object of the ID in the path.
+// storedQuery returns the stored query whose ID is in the path.
 func (h *handler) storedQuery(r *http.Request, p *params) (kv.Object, error) {
 	c, err := h.newest(r, p)
 	if err != nil {
@@ -257,13 +261,13 @@ func (h *handler) storedQuery(r *http.Request, p *params) (kv.Object, error) {
 	return o, nil
 }
 
-// newest is the catalog with all that was acknowledged, for a write.
+// newest returns the catalog with all acknowledged writes, to prepare a write.
 func (h *handler) newest(r *http.Request, p *params) (kv.Catalog, error) {
 	if err := h.allowsQueries(r, p); err != nil {
 		return kv.Catalog{}, err
 	}
 	c, _, err := h.data.Catalog(r.Context(), p.partition, Default)
-	return c.All, err // what is written is checked then
+	return c.All, err // unfiltered, because the write itself is authorized later
 }
 
 func (h *handler) deleteQuery(r *http.Request, p *params) error {
@@ -278,7 +282,7 @@ func (h *handler) deleteQuery(r *http.Request, p *params) error {
 	return err
 }
 
-// storeQuery writes a definition, where what is there has the index was; 0 is for a new one.
+// storeQuery writes a definition if the stored one still has ModifyIndex was. For a new query, was is 0.
 func (h *handler) storeQuery(r *http.Request, p *params, q *api.PreparedQuery, was uint64) error {
 	if err := prepared.Check(q); err != nil {
 		return queryError(err)
@@ -288,12 +292,12 @@ func (h *handler) storeQuery(r *http.Request, p *params, q *api.PreparedQuery, w
 		return err
 	}
 	switch was, _ := prepared.Definition(c.Object(kv.Queries, q.ID)); {
-	case q.Token == hiddenSecret && was != nil: // as it was answered with
+	case q.Token == hiddenSecret && was != nil: // the client sent back the placeholder
 		q.Token = was.Token
 	case q.Token != "":
 		q.Token = acl.HashSecret(q.Token)
 	}
-	if _, taken := c.Object(kv.Queries, q.Name); taken { // it would never be found: an ID is looked for first
+	if _, taken := c.Object(kv.Queries, q.Name); taken { // the name would never match, because IDs are looked up first
 		return failed(fmt.Sprintf("name '%s' aliases an existing query ID", q.Name))
 	}
 	q.CreateIndex, q.ModifyIndex = 0, 0

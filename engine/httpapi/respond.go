@@ -20,8 +20,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
-// Header values that every answer shares. Keys are in canonical form, so that
-// they may be set without Header.Set's work; nobody writes to the slices.
+// Header values that all responses share. The slices must not be modified. They are assigned directly under canonical
+// keys, which avoids the cost of Header.Set.
 var (
 	jsonType  = []string{"application/json"}
 	textType  = []string{"text/plain; charset=utf-8"}
@@ -39,7 +39,7 @@ var (
 	jsonFalse = []byte("false")
 )
 
-// statusError is an answer other than 200 that a handler decided on.
+// statusError is an error with the HTTP status that a handler chose.
 type statusError struct {
 	status int
 	text   string
@@ -51,7 +51,7 @@ func badRequest(format string, args ...any) error {
 	return &statusError{http.StatusBadRequest, fmt.Sprintf(format, args...)}
 }
 
-// fail writes an error as Consul does: the text alone, not in JSON.
+// fail writes an error response as Consul does: in plain text, not JSON.
 func fail(w http.ResponseWriter, status int, text string) {
 	h := w.Header()
 	h["Content-Type"] = textType
@@ -60,10 +60,10 @@ func fail(w http.ResponseWriter, status int, text string) {
 		h.Set("Retry-After", "1")
 	}
 	w.WriteHeader(status)
-	_, _ = w.Write([]byte(text)) // a client that left is no news
+	_, _ = w.Write([]byte(text)) // fails only if the client disconnected
 }
 
-// refuse is failErr for a request of a client, whose want of a right is told.
+// refuse is like failErr, but also records permission denials in the audit log.
 func (h *handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	if deniedStatus(err) != 0 {
 		h.audit.denied(r, err)
@@ -71,7 +71,7 @@ func (h *handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	h.failErr(w, err)
 }
 
-// failErr turns an error into an answer, by its class.
+// failErr writes the response for an error, with a status that depends on its class.
 func (h *handler) failErr(w http.ResponseWriter, err error) {
 	var se *statusError
 	var limited *admission.Refusal
@@ -102,8 +102,8 @@ func (h *handler) failErr(w http.ResponseWriter, err error) {
 	case errors.Is(err, kv.ErrInvalid), errors.Is(err, ErrBadArchive):
 		fail(w, http.StatusBadRequest, err.Error())
 	case errors.Is(err, ErrStopping), errors.Is(err, context.Canceled):
-		// The client is gone, or the node is going: 503 is read by nobody or
-		// by somebody who should try another node.
+		// Either the client has disconnected and never sees the 503, or the node is stopping and the client should try
+		// another node.
 		fail(w, http.StatusServiceUnavailable, err.Error())
 	default:
 		h.log.Debug("a request failed", "error", err)
@@ -128,7 +128,7 @@ func writeMeta(h http.Header, index uint64, m Meta, c Consistency) {
 	h["X-Consul-Query-Backend"] = backendBQ
 }
 
-// resultError is the answer to a command that was refused.
+// resultError returns the error for a command that the state machine rejected, or nil.
 func resultError(r kv.Result) error {
 	switch r.Code {
 	case kv.CodeOK:

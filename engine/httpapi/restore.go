@@ -12,10 +12,10 @@ import (
 	"time"
 )
 
-// Restorer is a Backend that can put the keys of an archive in the place of its own.
+// Restorer is a Backend that can replace its keys with those of an archive.
 type Restorer interface {
-	// Restore reads an archive and replaces the keys of its partitions, each at once for every reader. It
-	// returns when that is done. With ErrBadArchive and ErrRefused nothing was changed.
+	// Restore reads an archive and replaces the keys of its partitions, each atomically for readers. It returns when
+	// the restore is complete. ErrBadArchive and ErrRefused mean that nothing was changed.
 	Restore(ctx context.Context, archive io.Reader, o RestoreOptions) error
 }
 
@@ -70,11 +70,12 @@ func (h *handler) restore(w http.ResponseWriter, r *http.Request, p *params) err
 	rc := http.NewResponseController(w)
 	err := h.restoreOne(func() error { return restore(r.Context(), r.Body, o) })
 	auditFailure(r.Context(), err)
-	_ = rc.SetWriteDeadline(time.Now().Add(archiveTime)) // that of the whole answer may be over
+	_ = rc.SetWriteDeadline(time.Now().Add(archiveTime)) // the deadline of the whole response may have passed
 	if err == nil || rc.EnableFullDuplex() != nil {
 		return err
 	}
-	// A client that is still sending hears nothing if its connection breaks now.
+	// A client that is still sending would miss the error if the connection closed now, so flush the error and keep
+	// reading for a moment.
 	w.Header().Set("Connection", "close")
 	h.failErr(&atOnce{ResponseWriter: w}, err)
 	_ = rc.Flush()
@@ -83,7 +84,7 @@ func (h *handler) restore(w http.ResponseWriter, r *http.Request, p *params) err
 	return nil
 }
 
-// restoreOne restores while no other restore is under way here.
+// restoreOne runs restore unless another restore is in progress on this node.
 func (h *handler) restoreOne(restore func() error) error {
 	select {
 	case h.restoring <- struct{}{}:
@@ -97,7 +98,8 @@ func (h *handler) restoreOne(restore func() error) error {
 // refusedTime is how long a client has to notice that its archive was refused.
 const refusedTime = 2 * time.Second
 
-// atOnce says how long a text is that comes in one piece, so that a client has it before the handler ends.
+// atOnce sets Content-Length for a body that is written in one call, so that the client has a complete response before
+// the handler returns.
 type atOnce struct {
 	http.ResponseWriter
 	status int

@@ -12,11 +12,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 )
 
-// right is what a route asks of who uses it, before it does anything. A route without one is closed.
+// right is the permission that a route requires before its handler runs. The zero value denies every request.
 type right struct {
 	kind     rightKind
 	resource acl.Resource
-	always   acl.Access  // what it needs also to be read; Unsaid: reading needs Read, and all else Write
+	always   acl.Access  // required for every method; if Unsaid, GET needs Read and the others need Write
 	forward  forwardRule // applies instead to a request for another datacenter
 }
 
@@ -24,17 +24,18 @@ type rightKind byte
 
 const (
 	closed rightKind = iota
-	// open is for everybody.
+	// open requires no permission.
 	open
-	// ofData: the data that a request reads and writes decides (guard.go), or what its body names.
+	// ofData leaves the decision to guard.go or the handler, based on the data that the request reads, writes or names
+	// in its body.
 	ofData
-	// ofAll is a right on what there is one of.
+	// ofAll requires a permission on a resource without names, such as operator.
 	ofAll
-	// ofNode is a right on this node's name.
+	// ofNode requires a permission on this node's name.
 	ofNode
-	// ofName is a right on the name that the path has.
+	// ofName requires a permission on the name in the path.
 	ofName
-	// ofJoinedNode is ofNode, but open on a node that has neither a cluster nor ACLs of its own.
+	// ofJoinedNode is like ofNode, but open on a node that has neither a cluster nor ACLs of its own.
 	ofJoinedNode
 )
 
@@ -74,7 +75,7 @@ func (needs right) controlling() right {
 	return needs
 }
 
-// access is the access that a request needs.
+// access returns the access level that a request needs.
 func (needs right) access(r *http.Request) acl.Access {
 	switch {
 	case needs.always != acl.Unsaid:
@@ -85,7 +86,7 @@ func (needs right) access(r *http.Request) acl.Access {
 	return acl.Write
 }
 
-// admit refuses a request whose sender lacks the right that its route asks for.
+// admit rejects a request whose sender lacks the permission that its route requires.
 func (h *handler) admit(r *http.Request, route *route, p *params) error {
 	needs := route.right
 	if err := h.awaitACLs(r, route.path, p); err != nil {
@@ -100,7 +101,7 @@ func (h *handler) admit(r *http.Request, route *route, p *params) error {
 	switch needs.kind {
 	case open:
 		return nil
-	case ofData: // who has a token that is none is told so at once
+	case ofData: // reject an invalid token early
 		_, err := h.who(r.Context())
 		if errors.Is(err, ErrNotReady) && !p.stale && !strings.HasPrefix(route.path, "/v1/agent/") {
 			_, err = h.data.identity(r.Context(), Default) // waits for a leader

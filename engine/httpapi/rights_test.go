@@ -23,7 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// access is that of a backend in memory.
+// access implements httpapi.Access on top of an in-memory backend.
 type access struct {
 	*httpapitest.Memory
 	authority acl.Authority
@@ -52,7 +52,7 @@ func (a *access) Who(ctx context.Context, secret string) (*acl.Identity, error) 
 	return a.authority.Who(c, secret, allows)
 }
 
-// guarded is a node on which rights count, and what its first token is.
+// guarded is a node with ACLs enabled. first is the secret of its bootstrap token.
 type guarded struct {
 	testing.TB
 	http.Handler
@@ -83,7 +83,7 @@ func startGuarded(t testing.TB, policy string) *guarded {
 	return g
 }
 
-// expired is a token that was good until a moment ago.
+// expired creates a token that has just expired.
 func (g *guarded) expired() api.ACLToken {
 	g.Helper()
 	t := g.made("PUT /v1/acl/token", g.first, `{"ExpirationTTL":"1m"}`)
@@ -113,7 +113,7 @@ func (g *guarded) call(request, token, body string) (status int, answer string) 
 	return w.Code, w.Body.String()
 }
 
-// made is the token that a call makes.
+// made sends a request and returns the token that it created.
 func (g *guarded) made(request, token, body string) (t api.ACLToken) {
 	g.Helper()
 	status, answer := g.call(request, token, body)
@@ -123,7 +123,7 @@ func (g *guarded) made(request, token, body string) (t api.ACLToken) {
 	return t
 }
 
-// do is a call by who may everything, which has to succeed.
+// do sends a request with the management token and requires it to succeed.
 func (g *guarded) do(request, body string) string {
 	g.Helper()
 	status, answer := g.call(request, g.first, body)
@@ -133,7 +133,7 @@ func (g *guarded) do(request, body string) string {
 	return answer
 }
 
-// token makes a policy and a token that has it.
+// token creates a policy and a token with that policy, and returns the secret.
 func (g *guarded) token(name, rules string) string {
 	g.Helper()
 	body, err := json.Marshal(api.ACLPolicy{Name: name, Rules: rules})
@@ -152,10 +152,11 @@ func everything(access, acl string) string {
 	return b.String() + `operator = "` + access + `"` + "\nkeyring = \"" + access + "\"\nacl = \"" + acl + `"`
 }
 
-// TestRights goes through every route and method with every kind of token: n none, r one that may read everything, w one that may write everything
-// but rights, m one that may everything. A wrong and an expired one have to be refused everywhere but where nobody is asked.
+// TestRights calls every route and method with each kind of token: none (n), read everything (r), write everything
+// except ACLs (w), and management (m). Unknown and expired tokens (?) must be rejected except on public routes.
 //
-// may says who is let through. Where sees is given, all are, and may says whose answer has it.
+// may lists the tokens that are allowed. If sees is set, may instead lists the tokens whose response contains that
+// text.
 func TestRights(t *testing.T) {
 	const (
 		register = `{"Node":"db1","Address":"1.2.3.4","Service":{"Service":"web","ID":"web1"},"Check":{"CheckID":"c1","ServiceID":"web1","Status":"passing"}}`

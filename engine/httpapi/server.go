@@ -27,58 +27,59 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
 )
 
-// Config is what the handlers need.
+// Config configures the HTTP API.
 type Config struct {
 	Backend Backend
 	Logger  hclog.Logger
-	// Metrics answers /v1/agent/metrics as JSON, Prometheus the same with
-	// ?format=prometheus. Where one is nil the answer is 501.
+	// Metrics serves /v1/agent/metrics as JSON, and Prometheus serves it for ?format=prometheus. A nil handler results
+	// in 501.
 	Metrics, Prometheus http.Handler
-	// Console answers /ui and what is below it; where it is nil nothing does.
+	// Console, if not nil, serves /ui and the paths below it.
 	Console http.Handler
 	// Surveyor serves /_status/cluster. The type is internal, so setting it from another module is not supported.
 	Surveyor *clusterstatus.Surveyor
-	// Hosts are names, without port, that clients may call this node by,
-	// besides IP addresses and localhost; "*" allows any.
+	// Hosts are the names, without port, that are accepted in the Host header in addition to IP addresses and
+	// localhost. "*" allows any name.
 	Hosts []string
-	// Datacenter is the name that ?dc may have; dc1 where it is empty. As in Consul it has no capital letters.
+	// Datacenter is the name of the local datacenter, dc1 by default. As in Consul, it is converted to lower case.
 	Datacenter string
-	// Services are those that clients register with this node; 501 where it is nil.
-	// The type is internal, so setting it from another module is not supported.
+	// Services holds the services that clients register with this node. If it is nil, those endpoints return 501. The
+	// type is internal, so setting it from another module is not supported.
 	Services *localstate.Agent
-	// Autopilot is what the cluster does by itself with its servers.
+	// Autopilot is the default autopilot configuration.
 	Autopilot Autopilot
 	// ServersByNodeID identifies servers by the IDs of their nodes, as Consul does, unless a request has ?server-ids.
 	ServersByNodeID bool
 	// Addresses are reported in /v1/agent/self.
 	Addresses Addresses
-	// Reload takes over a changed configuration, and tells why it could not. Where it is nil the answer is 501.
+	// Reload applies a changed configuration. If it is nil, /v1/agent/reload returns 501.
 	Reload func(context.Context) error
-	// Stop has the process end in order. Where it is nil nobody can leave through the API.
+	// Stop shuts the process down gracefully. If it is nil, /v1/agent/leave returns 501.
 	Stop func()
-	// Datacenters are the others, by name, that ?dc may have.
+	// Datacenters are the other datacenters that ?dc may select, by name.
 	Datacenters map[string]Elsewhere
-	// Relay, where it is set, answers all but the console's paths and those that begin with one of Local: the node is no server.
+	// Relay is set on a client node. It serves every request whose path does not start with one of the prefixes in
+	// Local.
 	Relay http.Handler
 	Local []string
 	// Drainer serves /v1/agent/drain; 501 if it is nil.
 	Drainer Drainer
-	// Stopping is closed when answers that have no end are to end.
+	// Stopping is closed to terminate streaming responses.
 	Stopping <-chan struct{}
-	// Access says who may do what; everybody may everything where it is nil.
+	// Access resolves tokens. If it is nil, every request is allowed.
 	Access Access
 	// Restrictions apply in addition to Access.
 	Restrictions Restrictions
-	// Times bound what clients may ask for.
+	// Times limits the durations that clients may request.
 	Times Times
 	// Admission limits clients; nil imposes no limits. The type is internal, so setting it from another module is not supported.
 	Admission *admission.Controller
 }
 
-// Times are how long clients may ask for something to last. Zero is Consul's default.
+// Times limits the durations that clients may request. A zero field selects Consul's default.
 type Times struct {
-	SessionTTLMin time.Duration // of a session: 10 s
-	Wait, MaxWait time.Duration // for a change, where the client does not say and at most: 5 and 10 min
+	SessionTTLMin time.Duration // minimum session TTL; 10 s by default
+	Wait, MaxWait time.Duration // default and maximum wait of a blocking query; 5 and 10 min by default
 }
 
 func (t Times) withDefaults() Times {
@@ -86,8 +87,7 @@ func (t Times) withDefaults() Times {
 	return t
 }
 
-// Limits of a connection. Writing one answer may take as long as
-// writeTimeout, which bounds a slow reader of a large list.
+// Connection limits. writeTimeout covers a whole response, which bounds a slow reader of a large list.
 const (
 	readHeaderTimeout = 10 * time.Second
 	writeTimeout      = 5 * time.Minute
@@ -95,8 +95,7 @@ const (
 	maxHeaderBytes    = 64 << 10
 )
 
-// NewServer returns a server with every limit set, ready for Serve. Its owner
-// closes it.
+// NewServer returns a server with all limits set, ready for Serve. The caller must close it.
 func NewServer(cfg Config) *http.Server {
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
@@ -108,7 +107,7 @@ func NewServer(cfg Config) *http.Server {
 	return &http.Server{
 		Handler:           NewHandler(cfg),
 		ReadHeaderTimeout: readHeaderTimeout,
-		ReadTimeout:       bodyTimeout, // it ends with the body, so it does not affect blocking queries
+		ReadTimeout:       bodyTimeout, // covers only the request body, so it does not affect blocking queries
 		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
@@ -141,8 +140,8 @@ func newHandler(cfg Config) *handler {
 	}
 }
 
-// handler routes by hand: http.ServeMux would clean paths, and a key may hold
-// "//" and "..".
+// handler serves the API. It does its own routing, because http.ServeMux cleans paths and a key may contain "//" and
+// "..".
 type handler struct {
 	optional
 	backend             about
@@ -150,9 +149,9 @@ type handler struct {
 	starting            startingAccess // access, if it implements that
 	restrictions        Restrictions
 	revocations         revocation.Watcher[watchKey]
-	authorities         map[string]*acl.Authority // by other datacenter
+	authorities         map[string]*acl.Authority // by remote datacenter
 	audit               *audit
-	data                *guard // the one way to keys, sessions, services and all else that clients write
+	data                *guard // the only access to keys, sessions, services and other client data
 	lists               *gate
 	archives            chan struct{} // one per archive that is sent; depth maxArchives; never closed
 	restoring           chan struct{} // one per restore; depth 1; never closed
@@ -171,17 +170,18 @@ type handler struct {
 	stop                func()
 	datacenters         map[string]Elsewhere
 	relay               http.Handler
-	own                 []string // beginnings of the paths that relay does not get
+	own                 []string // path prefixes that are not relayed
 	stopping            <-chan struct{}
 	drainer             Drainer
 	crossOrigin         http.CrossOriginProtection
-	others              *prepared.Others // datacenters
+	others              *prepared.Others // remote datacenters
 	authMethods         login.Cache
 	byNodeID            bool
 	addresses           Addresses
 }
 
-// about is what a handler may ask a Backend without a right: how the node and its cluster are.
+// about is the part of Backend that handlers may call without an ACL check. It reports the status of the node and its
+// cluster.
 type about interface {
 	LeaderAddress(partition string) (string, error)
 	RaftConfiguration(partition string) (api.RaftConfiguration, error)
@@ -189,8 +189,8 @@ type about interface {
 	Stores() api.NodeStores
 }
 
-// optional holds the optional interfaces of a Backend, nil where it does not implement one. Those that read or write
-// client data are in guard.
+// optional holds the optional interfaces of a Backend. A field is nil if the backend does not implement it. The
+// interfaces that read or write client data are in guard.
 type optional struct {
 	archiver     Archiver
 	gossiper     Gossiper
@@ -229,7 +229,7 @@ const (
 	consolePath = "/ui"
 )
 
-// ServeHTTP answers one request.
+// ServeHTTP implements http.Handler.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer h.recover(w, r)
 	if !h.hostAllowed(r.Host) {
@@ -307,7 +307,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// notBuilt are the parts of Consul's API that Holdfast means to have.
+// notBuilt lists the prefixes of Consul's API under which an unknown path is reported as unsupported.
 var notBuilt = []string{"/v1/catalog/", "/v1/health/", "/v1/acl/",
 	"/v1/operator/", "/v1/agent/", "/v1/coordinate/"}
 
@@ -318,7 +318,7 @@ func (h *handler) notFound(w http.ResponseWriter, path string) {
 		if h.console != nil {
 			text = "Holdfast engine; its console is at " + consolePath + "\n"
 		}
-		_, _ = w.Write([]byte(text)) // a client that left is no news
+		_, _ = w.Write([]byte(text)) // fails only if the client disconnected
 		return
 	}
 	if short := strings.TrimSuffix(path, "/"); findRoute(short) != nil {
@@ -334,10 +334,9 @@ func (h *handler) notFound(w http.ResponseWriter, path string) {
 	fail(w, http.StatusNotFound, fmt.Sprintf("no endpoint at %s; keys are under %s", path, kvPath))
 }
 
-// hostAllowed tells whether a request was meant for this server, and not for
-// a name that somebody else pointed at its address.
+// hostAllowed reports whether the Host header names this server. The check defends against DNS rebinding.
 func (h *handler) hostAllowed(host string) bool {
-	if h.anyHost || host == "" { // HTTP/1.0: no browser
+	if h.anyHost || host == "" { // browsers always send a Host header
 		return true
 	}
 	if _, err := netip.ParseAddrPort(host); err == nil {
@@ -354,7 +353,7 @@ func (h *handler) hostAllowed(host string) bool {
 	return slices.ContainsFunc(h.hosts, func(s string) bool { return strings.EqualFold(s, name) })
 }
 
-// hostname is a Host header without port and brackets.
+// hostname strips the port and brackets from a Host header.
 func hostname(host string) string {
 	if i := strings.LastIndexByte(host, ':'); i >= 0 && strings.IndexByte(host[i:], ']') < 0 &&
 		(strings.IndexByte(host, ':') == i || strings.HasPrefix(host, "[")) {

@@ -30,7 +30,7 @@ func serve(t *testing.T, cfg httpapi.Config) string {
 		t.Fatal(err)
 	}
 	srv := httpapi.NewServer(cfg)
-	done := make(chan error, 1) // the serving goroutine, once
+	done := make(chan error, 1) // receives the result of Serve
 	go func() { done <- srv.Serve(l) }()
 	t.Cleanup(func() {
 		if err := srv.Close(); err != nil {
@@ -61,7 +61,7 @@ func do(t *testing.T, method, url string, body io.Reader) (int, string) {
 	return resp.StatusCode, string(b)
 }
 
-// TestBodies: what a body may be, with and without a Content-Length.
+// TestBodies checks the size limit of a body, with and without a Content-Length.
 func TestBodies(t *testing.T) {
 	base := serve(t, httpapi.Config{Backend: httpapitest.NewMemory()})
 	chunked := func(n int) io.Reader { return io.MultiReader(bytes.NewReader(make([]byte, n))) }
@@ -95,7 +95,7 @@ func TestBodies(t *testing.T) {
 	}
 }
 
-// TestBodyThatDoesNotCome: a client promises more than it sends.
+// TestBodyThatDoesNotCome checks that a body shorter than its Content-Length is rejected.
 func TestBodyThatDoesNotCome(t *testing.T) {
 	b := httpapitest.NewMemory()
 	addr := strings.TrimPrefix(serve(t, httpapi.Config{Backend: b}), "http://")
@@ -130,7 +130,7 @@ func TestServerLimits(t *testing.T) {
 	}
 }
 
-// TestBackendErrors: each class of error, wrapped, and its answer.
+// TestBackendErrors checks the response for each class of wrapped backend error.
 func TestBackendErrors(t *testing.T) {
 	for _, tc := range []struct {
 		err    error
@@ -223,8 +223,8 @@ func TestMetricsMissing(t *testing.T) {
 	}
 }
 
-// TestConsoleMounted: the console has /ui and what is below it, behind the
-// same checks as everything else, and nothing besides.
+// TestConsoleMounted checks that the console serves only /ui and the paths below it, and that the Host check applies to
+// it.
 func TestConsoleMounted(t *testing.T) {
 	with := httpapi.NewHandler(httpapi.Config{Backend: httpapitest.NewMemory(), Console: says("console")})
 	without := httpapi.NewHandler(httpapi.Config{Backend: httpapitest.NewMemory()})

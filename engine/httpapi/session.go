@@ -25,7 +25,7 @@ const (
 	maxSessionBody   = 32 << 10
 )
 
-// sessionRequest is the body of /v1/session/create. Names match in any case, as encoding/json has it.
+// sessionRequest is the body of /v1/session/create. As usual for encoding/json, field names are case-insensitive.
 type sessionRequest struct {
 	Name, Node, Behavior, TTL string
 	LockDelay                 any
@@ -73,7 +73,7 @@ func (h *handler) createSession(w http.ResponseWriter, r *http.Request, p *param
 	return writeJSON(w, map[string]string{"ID": s.ID}, p.pretty)
 }
 
-// session is what a request asks for, with Consul's defaults and its words for what cannot be had.
+// session validates a request and builds the session, with Consul's defaults and error messages.
 func (h *handler) session(ctx context.Context, req *sessionRequest, partition string) (kv.Session, error) {
 	fail := func(format string, args ...any) (kv.Session, error) {
 		return kv.Session{}, &statusError{http.StatusInternalServerError, fmt.Sprintf(format, args...)}
@@ -112,8 +112,8 @@ func (h *handler) session(ctx context.Context, req *sessionRequest, partition st
 		s.ServiceChecks = append(s.ServiceChecks, c.ID)
 	}
 	s.Node = cmp.Or(s.Node, h.backend.Stores().Node)
-	// Whether they are well is the state machine's to say. That they are there is looked up, since a partition of an older
-	// level takes every name.
+	// The state machine decides whether the checks are passing. Their existence is verified here, because a partition
+	// at an older level accepts any name.
 	others := slices.DeleteFunc(slices.Concat(s.NodeChecks, s.ServiceChecks), func(id string) bool { return id == SerfHealth })
 	there, err := h.isServer(partition, s.Node)
 	if err != nil || there && len(others) == 0 {
@@ -143,7 +143,7 @@ func (h *handler) session(ctx context.Context, req *sessionRequest, partition st
 	return s, nil
 }
 
-// isServer tells whether a node is this one, or has a server of the partition.
+// isServer reports whether node is this node or a server of the partition.
 func (h *handler) isServer(partition, node string) (bool, error) {
 	if node == h.backend.Stores().Node {
 		return true, nil
@@ -152,7 +152,8 @@ func (h *handler) isServer(partition, node string) (bool, error) {
 	return slices.ContainsFunc(c.Servers, func(r api.RaftServer) bool { return r.Node == node }), err
 }
 
-// lockDelay is "15s", or a number: of seconds below 1000, and else of nanoseconds.
+// lockDelay parses a duration string such as "15s", or a number. A number below 1000 is in seconds, and any other in
+// nanoseconds.
 func lockDelay(v any) (time.Duration, error) {
 	d := defaultLockDelay
 	switch v := v.(type) {

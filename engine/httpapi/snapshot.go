@@ -13,25 +13,24 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 )
 
-// Archiver is a Backend that can put all of its keys into an archive.
+// Archiver is a Backend that can write all of its keys to an archive.
 type Archiver interface {
-	// Archive begins an archive of a partition, of all where the name is empty. With
-	// Stale it has what this node has. Otherwise it has every write that was acknowledged
-	// before the call, without which there is none: ErrNoLeader where nobody leads.
+	// Archive starts an archive of a partition, or of all partitions if the name is empty. With Stale it contains this
+	// node's current state. Otherwise it contains every write that was acknowledged before the call, and the error is
+	// ErrNoLeader if no leader is available.
 	Archive(ctx context.Context, partition string, c Consistency) (Archive, Meta, error)
 }
 
-// Archive is written once, from memory, while the node goes on. Its owner closes it.
+// Archive is a snapshot in memory that can be written once while the node keeps serving. The caller must close it.
 type Archive interface {
 	io.WriterTo
 	io.Closer
 }
 
 const (
-	// maxArchives is how many archives a node sends at a time: each keeps a processor busy.
+	// maxArchives limits the number of archives that a node sends concurrently, because each keeps a CPU busy.
 	maxArchives = 2
-	// archiveStep is what a client has archiveTime for. An archive may take as long as it
-	// likes, as long as somebody reads it.
+	// A client must read each archiveStep bytes within archiveTime. The total duration is unlimited.
 	archiveStep = 256 << 10
 	archiveTime = 30 * time.Second
 )
@@ -42,8 +41,8 @@ var (
 	errTooManyArchives = &statusError{http.StatusTooManyRequests, "this node is already sending two snapshots: use another node, or retry when they have finished"}
 )
 
-// snapshot answers /v1/snapshot, Consul's path of what is an archive here: a
-// snapshot is what raft takes of a state machine.
+// snapshot serves /v1/snapshot. Consul's snapshots are called archives in this code, to distinguish them from raft's
+// snapshots of a state machine.
 func (h *handler) snapshot(w http.ResponseWriter, r *http.Request, p *params) error {
 	if r.Method == http.MethodPut || r.Method == http.MethodPost {
 		return h.restore(w, r, p)
@@ -64,7 +63,7 @@ func (h *handler) snapshot(w http.ResponseWriter, r *http.Request, p *params) er
 	c := p.consistency()
 	a, meta, err := h.archiver.Archive(r.Context(), partition, c)
 	if err == nil && c == Stale && p.maxStale > 0 && meta.LastContact > p.maxStale {
-		_ = a.Close() // it holds memory and nothing else
+		_ = a.Close() // only releases memory
 		c = Default
 		a, meta, err = h.archiver.Archive(r.Context(), partition, c)
 	}
@@ -83,18 +82,18 @@ func (h *handler) snapshot(w http.ResponseWriter, r *http.Request, p *params) er
 	}
 	if err != nil {
 		h.log.Info("a snapshot response was truncated", "client", r.RemoteAddr, "error", err)
-		panic(http.ErrAbortHandler) // the client has to see that it is not whole
+		panic(http.ErrAbortHandler) // the client must notice that the archive is incomplete
 	}
 	return nil
 }
 
-// patient bounds the time of each write, in place of that of the whole answer.
+// patient applies a deadline to each write instead of to the whole response.
 type patient struct {
 	w  io.Writer
 	rc *http.ResponseController
 }
 
 func (p *patient) Write(b []byte) (int, error) {
-	_ = p.rc.SetWriteDeadline(time.Now().Add(archiveTime)) // what has no deadline is a test
+	_ = p.rc.SetWriteDeadline(time.Now().Add(archiveTime)) // fails only for a test's ResponseWriter
 	return p.w.Write(b)
 }

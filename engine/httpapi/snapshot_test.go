@@ -18,7 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi/httpapitest"
 )
 
-// archiver makes archives of write.
+// archiver is a backend whose archives are produced by write.
 type archiver struct {
 	httpapi.Backend
 	write func(io.Writer) error
@@ -40,7 +40,8 @@ type archive func(io.Writer) error
 func (a archive) WriteTo(w io.Writer) (int64, error) { return 0, a(w) }
 func (archive) Close() error                         { return nil }
 
-// GET /v1/snapshot is of all partitions unless one is named, and has the headers of a read.
+// TestSnapshotParameters checks that GET /v1/snapshot covers all partitions unless one is named, and sets the headers
+// of a read.
 func TestSnapshotParameters(t *testing.T) {
 	b := &archiver{Backend: httpapitest.NewMemory(), write: func(w io.Writer) error { _, err := w.Write([]byte("archive")); return err }}
 	base := serve(t, httpapi.Config{Backend: b})
@@ -64,7 +65,8 @@ func TestSnapshotParameters(t *testing.T) {
 	}
 }
 
-// An archive that cannot be written to its end does not end as others do. Two are sent at a time.
+// TestSnapshotCutOff checks that a client notices a truncated archive, and that at most two archives are sent
+// concurrently.
 func TestSnapshotCutOff(t *testing.T) {
 	more := make(chan struct{})
 	b := &archiver{Backend: httpapitest.NewMemory(), write: func(w io.Writer) error {
@@ -101,7 +103,7 @@ func (restorer) Restore(_ context.Context, r io.Reader, _ httpapi.RestoreOptions
 	return errors.Join(httpapi.ErrBadArchive, err)
 }
 
-// Who sends a large archive hears at once why it is refused.
+// TestRestoreRefusedEarly checks that a client that is still sending a large archive receives the error immediately.
 func TestRestoreRefusedEarly(t *testing.T) {
 	base := serve(t, httpapi.Config{Backend: restorer{httpapitest.NewMemory()}})
 	for range 5 {

@@ -75,7 +75,7 @@ func (o *txnOp) needsLevel7() bool {
 	return o.Node != nil && catalog.NeedsLevel7(o.Node.Node.Locality, nil) || o.Service != nil && catalog.NeedsLevel7(nil, &o.Service.Service.NodeService)
 }
 
-// row is an operation on the catalog. refused says what is wrong with it, in Consul's words.
+// row converts a catalog operation. If the operation is invalid, refused holds Consul's error message.
 func (o *txnOp) row(datacenter string) (op kv.TxnOp, refused string, err error) {
 	verb := kv.Verb(0)
 	switch {
@@ -106,7 +106,7 @@ func (o *txnOp) row(datacenter string) (op kv.TxnOp, refused string, err error) 
 	return op, "", err
 }
 
-// txn answers /v1/txn: all operations are done, or none.
+// txn serves /v1/txn, which applies its operations atomically.
 func (h *handler) txn(w http.ResponseWriter, r *http.Request, p *params) error {
 	if r.ContentLength > kv.MaxValueBytes {
 		return &statusError{http.StatusRequestEntityTooLarge, fmt.Sprintf("Request body too large, max size: %d bytes", kv.MaxValueBytes)}
@@ -264,7 +264,7 @@ func appendRow(b []byte, e *kv.Entry, complete func(*api.HealthCheck)) ([]byte, 
 	return append(append(append(b, kind...), text...), '}'), err
 }
 
-// writeTxn answers 409 where nothing was done.
+// writeTxn writes the result of a transaction, with status 409 if it was rolled back.
 func writeTxn(w http.ResponseWriter, res *kv.TxnResult, p *params, complete func(*api.HealthCheck)) error {
 	b := []byte(`{"Results":`)
 	if len(res.Errors) > 0 {

@@ -15,41 +15,44 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// How long a client may wait for a change (?index with ?wait). Up to a sixteenth is added, so that clients who began
-// together do not all ask again at once.
+// Wait times of a blocking query (?index with ?wait). A jitter of up to one sixteenth is added, so that clients that
+// started together do not all return simultaneously.
 const (
 	defaultWaitTime = 5 * time.Minute
 	maxWaitTime     = 10 * time.Minute
 	waitJitter      = 16
 )
 
-// A patience is for one request that waits for a change, from one look at the answer to the next. nil waits for nothing.
+// A patience holds the state of one blocking query between its reads. A nil *patience stands for a query that does not
+// block.
 type patience struct {
 	handler   *handler
 	waiter    Waiter
 	replica   Replica // nil if the request needs no leader
 	partition string
 	q         kv.Query
-	after     uint64 // the index that the client has
-	seen      uint64 // up to which there was nothing new
+	after     uint64 // the client's index
+	seen      uint64 // index up to which no change was found
 	until     time.Time
 	over      bool
-	recheck   time.Duration // how long to wait at most before the next read; 0 until this node has seen a change
+	recheck   time.Duration // maximum wait before the next read; 0 until this node has seen a change
 }
 
-// firstRecheck is the first value of patience.recheck, which doubles. A follower can apply a change before the leader
-// does. The read that follows then finds nothing new, and no further change has to come.
+// firstRecheck is the initial value of patience.recheck, which doubles after each recheck. A follower can apply a
+// change before the leader does. The following read from the leader then finds nothing new, and no further change may
+// arrive to wake the query.
 const firstRecheck = 5 * time.Millisecond
 
-// waits is the patience of a request for q.
+// waits returns the blocking query state of a request for q, or nil if the request does not block.
 func (h *handler) waits(w http.ResponseWriter, p *params, q kv.Query) (*patience, error) {
 	return h.patienceOf(w, p, h.waiter, q)
 }
 
-// patienceOf is that of a request whose changes waiter tells; nil tells none.
+// patienceOf is like waits, but gets its change notifications from waiter. If waiter is nil, the request does not
+// block.
 func (h *handler) patienceOf(w http.ResponseWriter, p *params, waiter Waiter, q kv.Query) (*patience, error) {
 	if p.index == "" && p.wait == "" {
-		return nil, nil //nolint:nilnil // it is what most requests have
+		return nil, nil //nolint:nilnil // the request does not block
 	}
 	after, err := strconv.ParseUint(p.index, 10, 64)
 	if p.index != "" && err != nil {
@@ -62,7 +65,7 @@ func (h *handler) patienceOf(w http.ResponseWriter, p *params, waiter Waiter, q 
 		}
 	}
 	if after == 0 || waiter == nil {
-		return nil, nil //nolint:nilnil // likewise
+		return nil, nil //nolint:nilnil // the request does not block
 	}
 	if wait <= 0 {
 		wait = h.times.Wait
@@ -70,7 +73,7 @@ func (h *handler) patienceOf(w http.ResponseWriter, p *params, waiter Waiter, q 
 	wait = min(wait, h.times.MaxWait)
 	wait += rand.N(wait/waitJitter + 1)
 	until := time.Now().Add(wait)
-	_ = http.NewResponseController(w).SetWriteDeadline(until.Add(writeTimeout)) // else not a connection, but a test
+	_ = http.NewResponseController(w).SetWriteDeadline(until.Add(writeTimeout)) // fails only for a test's ResponseWriter
 	var replica Replica
 	if _, events := waiter.(news); !events && p.consistency() != Stale { // events arrive by gossip
 		replica = h.data.replica
@@ -78,11 +81,12 @@ func (h *handler) patienceOf(w http.ResponseWriter, p *params, waiter Waiter, q 
 	return &patience{handler: h, waiter: waiter, replica: replica, partition: p.partition, q: q, after: after, seen: after, until: until}, nil
 }
 
-// enough tells whether an answer of an index is to be sent.
+// enough reports whether a result with the given index should be sent to the client.
 func (p *patience) enough(index uint64) bool { return p == nil || p.over || index > p.after }
 
-// wait returns when it is time for another look. The error is that of a client that is gone, of a revoked token, or ErrNoLeader:
-// a node that is cut off sees no changes, and silence would tell a lock holder that it still has the lock.
+// wait blocks until the query should be read again. It fails if the client has disconnected, if its token was revoked,
+// or with ErrNoLeader. The last case matters because a partitioned node sees no changes, and a lock holder would take
+// that as proof that it still holds the lock.
 func (p *patience) wait(ctx context.Context) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)

@@ -34,7 +34,7 @@ type (
 	Converter = stores.Converter
 	// OSDisks are the disks of the operating system.
 	OSDisks = stores.OSDisks
-	// Gossip is how a node takes part in the gossip of its cluster.
+	// Gossip configures how a node takes part in its cluster's gossip.
 	Gossip = frontend.Gossip
 	// Datacenter is another cluster, which serves the requests that name it with ?dc.
 	Datacenter = frontend.Datacenter

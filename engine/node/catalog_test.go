@@ -12,7 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// Any node registers what it knows of others, and every node hears of it, the cluster's own servers first of all.
+// TestRegister checks that the cluster's servers are registered automatically, and that a registration through any node
+// is visible on the others.
 func TestRegister(t *testing.T) {
 	c := cluster.New(t, cluster.Options{})
 	leader, follower := c.Leader("default"), c.Follower("default")
@@ -31,12 +32,12 @@ func TestRegister(t *testing.T) {
 		}
 		return nil
 	})
-	leader, follower = c.Leader("default"), c.Follower("default") // there may have been an election meanwhile
+	leader, follower = c.Leader("default"), c.Follower("default") // an election may have happened in the meantime
 	client := api.CatalogRegistration{Node: "client", Address: "10.0.0.9", Check: &api.HealthCheck{CheckID: httpapi.SerfHealth, Status: api.HealthPassing}}
 	if err := c.Node(follower).Register(t.Context(), client); err != nil {
 		t.Fatal(err)
 	}
-	if all := known(leader); all["client/"+httpapi.SerfHealth] != api.HealthPassing { // it acknowledged it
+	if all := known(leader); all["client/"+httpapi.SerfHealth] != api.HealthPassing { // the leader acknowledged the write
 		t.Errorf("the leader has %v", all)
 	}
 	if a, _, err := c.Node(follower).Catalog(t.Context(), "default", httpapi.Default); err != nil || len(a.Nodes()) != 4 {

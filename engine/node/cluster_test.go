@@ -17,10 +17,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// A server that was cut off while it led has entries that nobody else has,
-// beyond the snapshot that it gets later. Raft goes on believing in them after
-// the snapshot replaced its log, refuses every append, and gets the same
-// snapshot for ever.
+// TestTailBeyondSnapshot covers a leader that was partitioned and has uncommitted entries beyond the snapshot that it
+// later receives. Raft still assumes that these entries exist after the snapshot has replaced its log. Without a fix,
+// it rejects every append and receives the same snapshot forever.
 func TestTailBeyondSnapshot(t *testing.T) {
 	for _, backend := range []string{"wal", "boltdb"} {
 		t.Run(backend, func(t *testing.T) {
@@ -62,9 +61,9 @@ func TestTailBeyondSnapshot(t *testing.T) {
 	}
 }
 
-// A server is removed while both disks of the leader hang and nobody hears it.
-// The others go on without that leader, and without the removal, which nobody
-// but raft on the leader knows of. It must forget it.
+// TestServersAfterStall removes a server while the leader is partitioned and both of its disks hang. The other servers
+// elect a new leader and never see the removal, which exists only in the old leader's raft state. The old leader must
+// discard it.
 func TestServersAfterStall(t *testing.T) {
 	c := cluster.New(t, cluster.Options{Side: true})
 	sick := c.Leader("default")

@@ -74,11 +74,12 @@ type Config struct {
 	Servers []Server
 	// FindServers makes the node maintain that list from the raft configuration and gossip. See Gather.
 	FindServers bool
-	// Joins means that the server is not a founder of its cluster. It never bootstraps a log, whatever the others have.
+	// Joins means that the server is not a founder of its cluster. It never bootstraps a log, regardless of the other
+	// servers' state.
 	Joins bool
-	// New means that no server of the cluster has ever run, so that a majority may bootstrap the log. A store's identity
-	// can also specify it. By default all servers are required, because an unresponsive one may have a log that this one
-	// lost.
+	// New means that no server of the cluster has ever run, so that a majority may bootstrap the log. A store's
+	// identity can also specify it. By default all servers are required, because an unresponsive server may have a log
+	// that this server has lost.
 	New bool
 
 	// RaftLogStore configures how logs are stored.

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
-// TestEarlierLogStore: a program that sets Config.LogStore gets the same engine as before.
+// TestEarlierLogStore checks that the deprecated Config.LogStore still configures the engine as before.
 func TestEarlierLogStore(t *testing.T) {
 	for name, tc := range map[string]struct {
 		cfg  Config

@@ -14,7 +14,7 @@ import (
 
 type anyCerts struct{ peernet.Security }
 
-// What others can reach has TLS.
+// TestListenerRules checks that every listener that other machines can reach requires TLS.
 func TestListenerRules(t *testing.T) {
 	base := Config{Cluster: "c", ClusterID: "c-1", Node: "a", NodeID: "a-1", Stores: []Store{{Path: "/data"}},
 		Servers: []contract.Server{{Name: "a", Address: "10.0.0.1:8300", Voter: true}}, AdvertiseAddress: "10.0.0.1:8300"}

@@ -22,5 +22,5 @@ func (n *Node) Stalled(partition string) time.Duration {
 	return p.Log().Stalled()
 }
 
-// RefusesLinkLocal returns what the node tells its health checks about the setting checks.refuse_link_local.
+// RefusesLinkLocal returns the value of the setting checks.refuse_link_local that the node's health checks use.
 func (n *Node) RefusesLinkLocal(ctx context.Context) (bool, error) { return n.refusesLinkLocal(ctx) }

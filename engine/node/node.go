@@ -37,7 +37,7 @@ type Node struct {
 	cfg     Config
 	log     hclog.Logger
 	started time.Time
-	origin  uint64 // of the IDs of this process's writes
+	origin  uint64 // origin part of this process's write IDs
 	front   *frontend.Frontend
 	backups *backups.Backups
 	quota   *admission.Quota
@@ -184,7 +184,7 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline) (err error) {
 const (
 	// startLeaderTimeout caps how long the API stays closed without a leader: status must be available in an outage.
 	startLeaderTimeout = 5 * time.Second
-	// startCatchUpTimeout is how long it stays closed while the node catches up. It exceeds raft's longest
+	// startCatchUpTimeout is how long the API stays closed while the node catches up. It exceeds raft's longest
 	// replication backoff, which leaders of older versions do not cut short.
 	startCatchUpTimeout = 12 * time.Second
 )
@@ -209,7 +209,8 @@ func (n *Node) awaitReady(ctx context.Context) {
 	}
 }
 
-// Done is closed when the engine was shut down, or has failed. In that case the caller shuts it down and exits.
+// Done returns a channel that is closed when the engine was shut down or has failed. After a failure, the caller must
+// call Shutdown and exit.
 func (n *Node) Done() <-chan struct{} { return n.front.Done() }
 
 // Wait waits for Done. It returns why the engine failed, wrapping ErrFailed, or nil after a Shutdown.
@@ -219,7 +220,7 @@ func (n *Node) Wait() error { return n.front.Wait() }
 // HTTPAddr returns the host:port that the HTTP API listens on.
 func (n *Node) HTTPAddr() string { return n.front.HTTPAddr() }
 
-// HTTPSAddr returns the host:port that it listens on with TLS, or the empty string.
+// HTTPSAddr returns the host:port that the HTTP API listens on with TLS, or the empty string.
 func (n *Node) HTTPSAddr() string { return n.front.HTTPSAddr() }
 
 // Gossip implements httpapi.Gossiper.
@@ -258,7 +259,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 		return err
 	}
 	if err := errors.Join(err, errors.Join(errs...), n.stores.Stop(ctx)); err != nil || n.held.Load() {
-		return err // the locks must outlast whatever still writes
+		return err // keep the stores locked while something may still write
 	}
 	return n.stores.Unlock(ctx)
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/go-sockaddr/template"
 )
 
-// findAddresses fills in what addresses of this machine the templates stand for that Consul has in their place:
-// {{ GetPrivateIP }}, {{ GetInterfaceIP "eth0" }}.
+// findAddresses resolves Consul's address templates, such as {{ GetPrivateIP }} and {{ GetInterfaceIP "eth0" }}, to
+// addresses of this machine.
 func (f *File) findAddresses() error {
 	type templated struct {
 		key     string
@@ -40,10 +40,10 @@ func (f *File) findAddresses() error {
 	return nil
 }
 
-// maxLocality bounds it: each server tells it to the leader again and again.
+// maxLocality limits the length of a locality, because each server sends it to the leader repeatedly.
 const maxLocality = 256
 
-// locality checks where the server is said to stand.
+// locality validates and returns the server's locality.
 func (f *File) locality() (string, error) {
 	if f.Locality == "" {
 		return "", nil

@@ -15,22 +15,22 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 )
 
-// Client is what a node that is no server needs beside its addresses and certificates.
+// Client holds the settings of a client node, other than its addresses and certificates.
 type Client struct {
-	// Join is retry_join: what package discover makes addresses of servers from.
+	// Join is retry_join, which package discover resolves to server addresses.
 	Join []string
-	// Dir is where it remembers the other nodes, empty for nowhere.
+	// Dir is where the node stores the list of known nodes. If it is empty, the list is not persisted.
 	Dir string
-	// Advertise is host:port by which the other nodes reach it.
+	// Advertise is the host:port at which other nodes reach this node.
 	Advertise string
-	// Stay has it stay a member when it is told to terminate.
+	// Stay keeps the node a member of the cluster on SIGTERM.
 	Stay bool
 }
 
 // publicBind is the remedy for a bind address that other machines can reach, without certificates.
 const publicBind = "Use an address in 127.0.0.0/8; or enable TLS with certs_dir, or ca_file, cert_file and key_file; or " + optIn
 
-// client completes the configuration of a node that is no server. What it says of stores and logs is passed over.
+// client builds the configuration of a client node. Keys for stores and raft logs are ignored.
 func (f *File) client() (*Config, error) {
 	c := &Config{Datacenter: f.Datacenter, LogConfigFile: f.LogConfigFile, Client: &Client{Stay: f.StaysOnTerminate}}
 	if f.likeConsul() && (f.Bootstrap || f.BootstrapExpect > 0) {
@@ -69,7 +69,7 @@ func (f *File) client() (*Config, error) {
 	if len(c.Client.Join) > 0 {
 		c.ignore("a client node with retry_join always rejoins", "rejoin_after_leave")
 	}
-	if len(c.Client.Join) == 0 && !f.likeConsul() { // there it waits for `consul join`
+	if len(c.Client.Join) == 0 && !f.likeConsul() { // with Consul's defaults, the node waits for `consul join`
 		return nil, refuse("retry_join", "", "required on a client node", "Specify one or more servers of the cluster, as host or as host:port with the server RPC port.")
 	}
 	if err := f.listeners(c); err != nil {
@@ -89,8 +89,8 @@ func (f *File) client() (*Config, error) {
 	return c, nil
 }
 
-// Leaves tells whether the node leaves its cluster when it is interrupted, or else told to terminate. Servers stay unless it is
-// written that they leave, and clients the other way round, as in Consul.
+// Leaves reports whether the node leaves its cluster on SIGINT (if interrupted is true) or SIGTERM. As in Consul,
+// servers stay and client nodes leave by default.
 func (c *Config) Leaves(interrupted bool) bool {
 	switch {
 	case c.Client == nil && interrupted:

@@ -13,8 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// TestClientOfSpec: the engine of a node that is no server starts as a client, asks the servers, and stays a member when it restarts,
-// unless its cluster's rules say that it leaves.
+// TestClientOfSpec checks that the spec of a client node yields a client configuration that joins the servers. The node
+// stays a member across restarts unless the cluster's rules make it leave.
 func TestClientOfSpec(t *testing.T) {
 	for _, leaves := range []bool{false, true} {
 		s := (&agentapi.Spec{

@@ -23,55 +23,55 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 )
 
-// Config is what an engine runs with: complete and valid.
+// Config is the complete, validated configuration of an engine.
 type Config struct {
 	*agentapi.Spec
-	// NodeID names this node for good; see NodeID.
+	// NodeID identifies this node permanently. See the function NodeID.
 	NodeID string
-	// Datacenter is what Consul's clients may call the cluster by; empty for the default.
+	// Datacenter is the cluster's name for Consul's clients, or empty for the default.
 	Datacenter string
-	// StoreIDs are the identities that stores must have, by path. One that is
-	// not here is taken as it is, and made where it is empty.
+	// StoreIDs maps store paths to their required identities. A store that is not listed is accepted with any identity,
+	// and is initialized if it is empty.
 	StoreIDs map[string]string
 	// HTTPAddress is the first host:port of the plain HTTP API, or empty.
 	HTTPAddress string
-	// DNSAddress is host:port on which the node answers DNS, empty where it does not, and Domain that of its names.
+	// DNSAddress is the host:port on which the node serves DNS, or empty if DNS is disabled. Domain is the DNS domain.
 	DNSAddress, Domain string
 	// Listeners are the other listeners.
 	Listeners Listeners
-	// TLS is nil where there are no certificates.
+	// TLS is nil if no certificates are configured.
 	TLS *TLS
 	// Access restricts clients.
 	Access Access
-	// Unenforced are the security keys that the engine cannot obey. Only an engine that listens on loopback alone has any.
+	// Unenforced are the security keys that the engine cannot enforce. They are accepted only if the engine listens on
+	// loopback alone.
 	Unenforced []Unenforced
 	// Misspelled are unknown keys in or near the blocks that protect data or restrict access. Earlier releases ignored
 	// them, so the caller decides whether the engine starts.
 	Misspelled []Unenforced
-	// Snapshots is what the files say of raft's snapshots.
+	// Snapshots configures raft's snapshots.
 	Snapshots Snapshots
-	// Locality is where the server stands, as KEY=VALUE,KEY=VALUE.
+	// Locality is the server's location, as KEY=VALUE,KEY=VALUE.
 	Locality string
-	// Times is what they say of how long things may take.
+	// Times holds timeouts and limits on durations.
 	Times Times
 	// DisableHTTPFastPath makes net/http serve every request.
 	DisableHTTPFastPath bool
-	// Datacenters are the others.
+	// Datacenters are the other datacenters.
 	Datacenters []OtherDatacenter
-	// Finds is nil where the configuration names all servers.
+	// Finds is nil if the configuration lists all servers.
 	Finds *Finds
 	// Client is nil for a server.
 	Client *Client
-	// Gossip is what they say of the gossip.
+	// Gossip configures gossip.
 	Gossip Gossip
-	// ConvertLog moves logs into the configured backend at the start. It says nothing of an engine that
-	// runs, and is not in the hash.
+	// ConvertLog converts logs to the configured backend at startup. It has no effect on a running engine, so it is not
+	// part of the hash.
 	ConvertLog bool
-	// LogConfigFile is the path of a logs.yaml, empty for none. What is in it is
-	// read again on SIGHUP.
+	// LogConfigFile is the path of a logs.yaml, or empty. The file is reloaded on SIGHUP.
 	LogConfigFile string
-	// DerivedID is set where nobody named the cluster's ID and it was made
-	// from the list of servers, the same on each of them.
+	// DerivedID is true if the cluster ID was not configured but derived from the list of servers. Every server derives
+	// the same ID.
 	DerivedID bool
 	// Running is what the engine reports of its configuration. It is nil for one that reads no files.
 	Running *api.RunningConfig
@@ -79,35 +79,35 @@ type Config struct {
 	Definitions                     Definitions
 	NodeMeta                        map[string]string
 	ScriptChecks, LocalScriptChecks bool
-	// Invalid are the errors of the definitions that the engine has removed from these.
+	// Invalid holds the errors of invalid definitions, which the engine has removed from Definitions.
 	Invalid []error
 	// Defaults are those that the configuration was built with.
 	Defaults Defaults
 	// PIDFile is where the engine writes its process ID, or empty.
 	PIDFile string
-	// OwnName is node_name, if a retry_join that lists all servers gave the node another one. See WithOwnName.
+	// OwnName is the configured node_name, if a retry_join that lists all servers assigned a different name. See
+	// WithOwnName.
 	OwnName string
 	// Ignored has the reasons why known keys or blocks have no effect, whether or not they are set.
 	Ignored map[string]string
 	// Alerts are warnings that no log level hides.
 	Alerts []string
-	// Warnings are for a person; the configuration is good all the same.
+	// Warnings are for the operator. They do not make the configuration invalid.
 	Warnings []string
 }
 
-// ServerAddress is host:port of the server RPC as its peers dial it.
+// ServerAddress returns the host:port at which peers reach this server's RPC port.
 func (c *Config) ServerAddress() string {
 	for _, s := range c.Servers {
 		if s.Name == c.Node {
 			return s.Address
 		}
 	}
-	return "" // Validate made sure that the node is among the servers
+	return "" // unreachable for a server: Validate requires it to be in the list
 }
 
-// Hash names the configuration. What an engine takes over while it runs does
-// not count, nor what says nothing to one that has started, so that a hash
-// differs only where a restart is needed.
+// Hash identifies the configuration. It excludes settings that an engine reloads and those that matter only at startup,
+// so the hash changes only if a restart is needed.
 func (c *Config) Hash() string {
 	s := *c.Spec
 	s.Log, s.ServerRules, s.Backup = agentapi.Log{}, agentapi.ServerRules{}, nil
@@ -136,10 +136,10 @@ func (c *Config) Hash() string {
 
 // ErrClientMode was returned for a configuration with server = false.
 //
-// Deprecated: such a configuration is that of a client.
+// Deprecated: such a configuration now describes a client node.
 var ErrClientMode = errors.New("clients are not supported")
 
-// Config completes and validates what the files said.
+// Config applies the defaults to f and validates the result.
 func (f *File) Config() (*Config, error) {
 	c := &Config{Datacenter: f.Datacenter, Datacenters: f.OtherDatacenters, ConvertLog: f.ConvertLog, LogConfigFile: f.LogConfigFile}
 	if f.Server != nil && !*f.Server {
@@ -275,9 +275,8 @@ func (f *File) servers(c *Config) error {
 	return nil
 }
 
-// joined makes the servers of a list of addresses. Every node has to give the
-// same name to each of them without asking, so unnamed ones are called n1, n2 …
-// in the order of their addresses.
+// joined builds the list of servers from retry_join. Every node must derive the same names without communicating, so
+// unnamed servers are called n1, n2 … in the order of their addresses.
 func (f *File) joined(c *Config, advertise string) error {
 	refuse := func(entry, why, next string) error {
 		return &agentapi.Error{What: "the configuration is refused", Why: fmt.Sprintf("retry_join has %q: %s", entry, why), Next: next, Field: "retry_join"}
@@ -323,17 +322,17 @@ func (f *File) joined(c *Config, advertise string) error {
 	return nil
 }
 
-// NodeID is the id of a node that nobody gave one: made from the cluster's id
-// and the node's name, so that agent and engine agree on it without a file.
+// NodeID derives the default ID of a node from the cluster ID and the node's name, so that the agent and the engine
+// agree on it without sharing a file.
 func NodeID(clusterID, node string) string {
 	space, err := uuid.Parse(clusterID)
 	if err != nil {
-		space = uuid.NameSpaceURL // Validate refuses such an id before anybody uses this
+		space = uuid.NameSpaceURL // Validate rejects such an ID before the result is used
 	}
 	return uuid.NewSHA1(space, []byte("node:"+node)).String()
 }
 
-// derivedID makes the UUID of a cluster whose servers were only listed.
+// derivedID derives a cluster's UUID from its name and its servers' addresses.
 func derivedID(s *agentapi.Spec) string {
 	var addresses []string
 	for _, srv := range s.Servers {
@@ -343,7 +342,7 @@ func derivedID(s *agentapi.Spec) string {
 	return uuid.NewSHA1(uuid.NameSpaceURL, []byte("holdfast:"+s.Cluster.Name+":"+strings.Join(addresses, ","))).String()
 }
 
-// inOurWords replaces the attributes of a spec by the keys of a configuration.
+// inOurWords rewrites a spec's validation error to name configuration keys instead of spec attributes.
 func (f *File) inOurWords(err error) error {
 	e, ok := errors.AsType[*agentapi.Error](err)
 	if !ok {

@@ -92,7 +92,7 @@ func TestConsulConfiguration(t *testing.T) {
 	if len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], `node_name "consul-1" is not used`) {
 		t.Errorf("warnings: %q", c.Warnings)
 	}
-	// Another server of the same list gets the same cluster.
+	// Another server with the same list derives the same cluster ID.
 	other, _ := decode(t, strings.ReplaceAll(strings.ReplaceAll(consul, `_addr        = "127.0.9.1"`, `_addr = "127.0.9.2"`), `client_addr      = "127.0.9.1"`, ""))
 	oc, err := other.Config()
 	if err != nil {
@@ -164,7 +164,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// The agent writes a file from a spec; the engine has to get the same configuration.
+// TestSpecThroughFile checks that the engine reads back the spec from the file that the agent writes.
 func TestSpecThroughFile(t *testing.T) {
 	s := (&agentapi.Spec{
 		Cluster: agentapi.Cluster{Name: "orders", ID: "6f2d1c9e-7a53-4c1e-9a55-0f5b3d1c2e4f"}, Node: "a", BindAddress: "127.0.1.1",

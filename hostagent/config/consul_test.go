@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// aConsulServer is what people have in /etc/consul.d.
+// aConsulServer is a typical configuration from /etc/consul.d.
 const aConsulServer = `
 datacenter       = "ams"
 data_dir         = "/opt/consul"

@@ -17,9 +17,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile/hcltext"
 )
 
-// Read merges the files in order, later ones over earlier ones, and then every
-// *.hcl and *.json of the directories by name. It returns the keys that nobody
-// here knows, sorted, beside what it understood.
+// Read merges the files in order, followed by the *.hcl and *.json files of each directory, sorted by name. Later files
+// override earlier ones. It also returns the unknown keys, sorted.
 func Read(files, dirs []string) (f *File, unknown []string, err error) {
 	s, err := Load(files, dirs)
 	if err != nil {
@@ -28,7 +27,7 @@ func Read(files, dirs []string) (f *File, unknown []string, err error) {
 	return s.File, s.Unknown, nil
 }
 
-// Decode reads HCL or JSON over f and returns the keys that are not known.
+// Decode merges HCL or JSON into f and returns the unknown keys.
 func Decode(f *File, b []byte) (unknown []string, err error) {
 	tree, _, err := parse(b)
 	if err != nil {
@@ -45,7 +44,7 @@ func decodeTree(f *File, tree map[string]any, source string) (unknown []string, 
 		return nil, err
 	}
 	if sockets, _ := tree["unix_sockets"].(map[string]any); sockets["mode"] != nil {
-		if _, quoted := sockets["mode"].(string); !quoted { // the base of a number is lost
+		if _, quoted := sockets["mode"].(string); !quoted { // parsing a number loses its base
 			return nil, &agentapi.Error{Why: `unix_sockets.mode: must be a string, such as "0660"`, Field: "unix_sockets.mode"}
 		}
 	}
@@ -55,7 +54,7 @@ func decodeTree(f *File, tree map[string]any, source string) (unknown []string, 
 	}
 	join, recursors := f.RetryJoin, f.Recursors
 	f.RetryJoin, f.Recursors = nil, nil
-	if _, ok := tree["servers"]; ok { // a list replaces a list, element by element would mix them
+	if _, ok := tree["servers"]; ok { // replace the whole list, because merging by element would mix entries
 		f.Servers = nil
 	}
 	if _, ok := tree["stores"]; ok {
@@ -77,7 +76,7 @@ func decodeTree(f *File, tree map[string]any, source string) (unknown []string, 
 	return append(md.Unused, ignored...), nil
 }
 
-// plain says of what kind a value has to be. It names the key and not the value.
+// plain converts a decoding error to a message with the expected type. It names the key but not the value.
 func plain(err error) error {
 	e, ok := errors.AsType[*mapstructure.DecodeError](err)
 	if !ok {
@@ -97,10 +96,10 @@ func plain(err error) error {
 	return refused
 }
 
-// dotted is a key's path as errors name it: stores.0.path.
+// dotted formats a key's path as errors show it: stores.0.path.
 func dotted(path string) string { return strings.NewReplacer("[", ".", "]", "").Replace(path) }
 
-// parse reads HCL or JSON. places tells where the keys are.
+// parse reads HCL or JSON. places holds the positions of the keys.
 func parse(b []byte) (tree map[string]any, places textfile.Value, err error) {
 	if places, err = hcltext.Parse(b); err == nil {
 		tree, err = hcltext.Map(b)
@@ -108,7 +107,7 @@ func parse(b []byte) (tree map[string]any, places textfile.Value, err error) {
 	return tree, places, err
 }
 
-// objects are the blocks of which there is one; HCL gives a list of each.
+// objects lists the blocks that are single objects. The HCL parser returns every block as a list.
 var objects = map[string]bool{
 	"cluster": true, "addresses": true, "ports": true, "raft_logstore": true, "backup": true, "performance": true, "autopilot": true,
 	"locality": true, "tls": true, "tls.defaults": true, "tls.https": true, "tls.internal_rpc": true,
@@ -120,8 +119,7 @@ var objects = map[string]bool{
 // otherNames maps alternative spellings to the names of File.
 var otherNames = map[string]string{"node": "node_name", "bind_address": "bind_addr", "start_join": "retry_join"}
 
-// rename merges the lists that HCL makes of blocks and gives Consul's other
-// spellings our names.
+// rename merges HCL's lists of blocks and maps Consul's alternative spellings to the names of File.
 func rename(tree map[string]any) error {
 	start, isList := tree["start_join"].([]any)
 	if retry, both := tree["retry_join"].([]any); isList && both {
@@ -140,7 +138,7 @@ func rename(tree map[string]any) error {
 	if err := merge(tree, ""); err != nil {
 		return err
 	}
-	if skip, ok := tree["skip_leave_on_interrupt"]; ok { // it counts where it is written alone
+	if skip, ok := tree["skip_leave_on_interrupt"]; ok { // only an explicit value applies
 		tree["leave_on_interrupt"] = fmt.Sprint(skip) == "false"
 	}
 	if backup, ok := tree["backup"].(map[string]any); ok {

@@ -13,16 +13,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// File holds the keys of configuration files, of one or of several merged.
-// Pointers and empty values are keys that nobody wrote.
+// File holds the keys of one configuration file, or of several merged files. A nil pointer or an empty value means that
+// the key is not set.
 type File struct {
 	NodeName string  `json:"node_name,omitempty"`
 	NodeID   string  `json:"node_id,omitempty"`
 	Cluster  Cluster `json:"cluster,omitzero"`
-	// Datacenter names the cluster where a Consul server's configuration does.
+	// Datacenter names the cluster, as in the configuration of a Consul server.
 	Datacenter string `json:"datacenter,omitempty"`
 
-	// Locality is where the server stands: region=R,zone=Z, or Consul's block with these two.
+	// Locality is the server's location: region=R,zone=Z, or Consul's block with these two keys.
 	Locality string `json:"locality,omitempty"`
 
 	BindAddr      string    `json:"bind_addr,omitempty"`
@@ -30,7 +30,7 @@ type File struct {
 	ClientAddr    string    `json:"client_addr,omitempty"`
 	Addresses     Addresses `json:"addresses,omitzero"`
 	Ports         Ports     `json:"ports,omitzero"`
-	// Domain is that of the names that DNS answers.
+	// Domain is the DNS domain.
 	Domain string `json:"domain,omitempty"`
 	// AltDomain, Recursors and DNSConfig are as in agentapi.Options.
 	AltDomain string             `json:"alt_domain,omitempty"`
@@ -39,17 +39,17 @@ type File struct {
 	// AllowPlaintext allows listeners without TLS on addresses other than loopback.
 	AllowPlaintext *bool       `json:"allow_plaintext,omitempty"`
 	UnixSockets    UnixSockets `json:"unix_sockets,omitzero"`
-	// HTTPHosts are names that the plain HTTP API may be called by.
+	// HTTPHosts are additional host names that the plain HTTP API accepts.
 	HTTPHosts []string `json:"http_hosts,omitempty"`
 
-	// CertsDir holds ca.crt, node.crt and node.key; the three keys after it name
-	// the files one by one, and win. With them there is TLS.
+	// CertsDir holds ca.crt, node.crt and node.key. CAFile, CertFile and KeyFile override the individual files. Setting
+	// these keys enables TLS.
 	CertsDir string `json:"certs_dir,omitempty"`
 	CAFile   string `json:"ca_file,omitempty"`
 	CertFile string `json:"cert_file,omitempty"`
 	KeyFile  string `json:"key_file,omitempty"`
-	// VerifyIncoming = false lets clients of HTTPS in without a certificate, and
-	// so does VerifyIncomingHTTPS, which wins. Servers always need one.
+	// VerifyIncoming = false admits HTTPS clients without a certificate. VerifyIncomingHTTPS overrides it. Servers
+	// always need a certificate.
 	VerifyIncoming      *bool `json:"verify_incoming,omitempty"`
 	VerifyIncomingHTTPS *bool `json:"verify_incoming_https,omitempty"`
 
@@ -67,19 +67,18 @@ type File struct {
 	Bootstrap       bool     `json:"bootstrap,omitempty"`
 	BootstrapExpect int      `json:"bootstrap_expect,omitempty"`
 	RetryJoin       []string `json:"retry_join,omitempty"`
-	// Servers names every server; retry_join lists addresses alone.
+	// Servers lists every server with its name, whereas retry_join needs only addresses.
 	Servers []Server `json:"servers,omitempty"`
 
-	// DataDir is the one store where stores has none.
+	// DataDir is the only store if stores is empty.
 	DataDir string  `json:"data_dir,omitempty"`
 	Stores  []Store `json:"stores,omitempty"`
 
 	RaftLogStore RaftLogStore `json:"raft_logstore,omitzero"`
-	// ConvertLog moves a log that is kept in another backend than RaftLogStore.Backend into that
-	// one, at the next start. Without it the log stays where it is.
+	// ConvertLog converts a log in another backend to RaftLogStore.Backend at the next start. Otherwise the log keeps
+	// its backend.
 	ConvertLog bool `json:"convert_log,omitempty"`
-	// Consul's options of raft's snapshots. The log's size in bytes is bounded
-	// beside them, whatever they say.
+	// Consul's options for raft snapshots. The log's size in bytes is limited independently of them.
 	RaftSnapshotThreshold int    `json:"raft_snapshot_threshold,omitempty"`
 	RaftSnapshotInterval  string `json:"raft_snapshot_interval,omitempty"`
 	RaftTrailingLogs      int    `json:"raft_trailing_logs,omitempty"`
@@ -90,15 +89,16 @@ type File struct {
 	LoadBalancer LoadBalancer `json:"load_balancer,omitzero"`
 	// LeaderPlacement configures automatic leadership transfers.
 	LeaderPlacement options.LeaderPlacement `json:"leader_placement,omitzero"`
-	// SessionTTLMin, DefaultQueryTime and MaxQueryTime bound what clients may ask for.
+	// SessionTTLMin, DefaultQueryTime and MaxQueryTime limit the durations that clients may request.
 	SessionTTLMin    string `json:"session_ttl_min,omitempty"`
 	DefaultQueryTime string `json:"default_query_time,omitempty"`
 	MaxQueryTime     string `json:"max_query_time,omitempty"`
-	// Autopilot is Consul's, of which one key says something that is otherwise here.
+	// Autopilot is Consul's autopilot block. Unlike in Consul, cleanup_dead_servers demotes servers instead of removing
+	// them.
 	Autopilot Autopilot `json:"autopilot,omitzero"`
 
 	WALFailover string `json:"wal_failover,omitempty"`
-	// Backup, where it is there, has the cluster backed up.
+	// Backup, if set, enables scheduled backups.
 	Backup *options.Backup `json:"backup,omitempty"`
 
 	LogLevel string `json:"log_level,omitempty"`
@@ -108,19 +108,19 @@ type File struct {
 	LeaveOnTerminate     bool `json:"leave_on_terminate,omitempty"`
 	SkipLeaveOnInterrupt bool `json:"skip_leave_on_interrupt,omitempty"`
 	RejoinAfterLeave     bool `json:"rejoin_after_leave,omitempty"`
-	// LeaveOnInterrupt is what skip_leave_on_interrupt = false means where it is written.
+	// LeaveOnInterrupt is true if skip_leave_on_interrupt is explicitly false.
 	LeaveOnInterrupt bool `json:"leave_on_interrupt,omitempty"`
 
-	// Encrypt is the key of the gossip, in base64: it encrypts what nodes say to each other once more.
+	// Encrypt is the base64-encoded gossip key. It adds another layer of encryption to gossip messages.
 	Encrypt string `json:"encrypt,omitempty"`
-	// RetryInterval is the longest time between two attempts to find other nodes, ReconnectTimeout for how long one that failed is
-	// remembered.
+	// RetryInterval is the maximum time between attempts to join other nodes. ReconnectTimeout is how long a failed
+	// node is remembered.
 	RetryInterval    string `json:"retry_interval,omitempty"`
 	ReconnectTimeout string `json:"reconnect_timeout,omitempty"`
 	// AdvertiseReconnectTimeout replaces the ReconnectTimeout of the other nodes for this client node.
 	AdvertiseReconnectTimeout string `json:"advertise_reconnect_timeout,omitempty"`
 
-	// OtherDatacenters are clusters that clients may ask for through this node.
+	// OtherDatacenters are clusters that clients may query through this node.
 	OtherDatacenters []OtherDatacenter `json:"other_datacenters,omitempty"`
 
 	NodeMeta                map[string]string `json:"node_meta,omitempty"`
@@ -132,7 +132,7 @@ type File struct {
 	// Defaults are those that the keys were merged into.
 	Defaults Defaults `json:"-"`
 
-	// StaysOnTerminate: leave_on_terminate = false is written, which says something of a client alone.
+	// StaysOnTerminate is true if leave_on_terminate is explicitly false. It matters only for a client node.
 	StaysOnTerminate bool `json:"-"`
 }
 
@@ -140,7 +140,7 @@ type File struct {
 type OtherDatacenter struct {
 	Name      string   `json:"name"`
 	Addresses []string `json:"addresses"`
-	// The certificate is one that the other cluster made for a client.
+	// The certificate is a client certificate that the other cluster issued.
 	CAFile   string `json:"ca_file,omitempty"`
 	CertFile string `json:"cert_file,omitempty"`
 	KeyFile  string `json:"key_file,omitempty"`
@@ -152,7 +152,7 @@ type Cluster struct {
 	ID   string `json:"id,omitempty"`
 }
 
-// Addresses is the block addresses: what single listeners bind. Each may be a list, separated by spaces.
+// Addresses is the addresses block: the bind address of each listener. Each value may be a space-separated list.
 type Addresses struct {
 	HTTP  string `json:"http,omitempty"`
 	HTTPS string `json:"https,omitempty"`
@@ -183,7 +183,7 @@ type Autopilot struct {
 	ServerStabilizationTime string `json:"server_stabilization_time,omitempty"`
 }
 
-// Server is one element of servers. A server votes unless it says otherwise.
+// Server is one element of servers. A server is a voter by default.
 type Server struct {
 	Name    string `json:"name"`
 	Address string `json:"address"`
@@ -193,8 +193,8 @@ type Server struct {
 // Store is one element of stores.
 type Store struct {
 	Path string `json:"path"`
-	// ID, when set, is the identity that Path must have. Without it an empty
-	// directory is made a store.
+	// ID, if set, is the identity that the store at Path must have. Otherwise an empty directory is initialized as a
+	// store.
 	ID    string   `json:"id,omitempty"`
 	Attrs []string `json:"attrs,omitempty"`
 }
@@ -207,11 +207,10 @@ type (
 	WAL          = agentapi.WAL
 )
 
-// FromSpec returns the file that says what a node spec says: the agent writes
-// it, the engine reads it, and both get one Config from it. ids are those of
-// the stores by path, certs is the directory of the engine's certificates where the
-// spec has TLS. Nothing of what is in that directory is in the file: new certificates
-// are no new configuration. Of a client's, DataDir is for the caller to set.
+// FromSpec converts a node spec to the file that the agent writes and the engine reads, so that both derive the same
+// Config. ids holds the store IDs by path. certs is the directory of the engine's certificates, used if the spec has
+// TLS. The file does not depend on that directory's contents, so renewing certificates does not change the
+// configuration. For a client node, the caller must set DataDir.
 func FromSpec(s *agentapi.Spec, ids map[string]string, certs string) *File {
 	f := &File{
 		NodeName: s.Node,
@@ -238,7 +237,7 @@ func FromSpec(s *agentapi.Spec, ids map[string]string, certs string) *File {
 	}
 	if s.IsClient() {
 		f.Server, f.NodeID = new(false), NodeID(s.Cluster.ID, s.Node)
-		f.StaysOnTerminate = !s.ServerRules.LeaveOnTerminate // a restart takes nothing out of the catalog
+		f.StaysOnTerminate = !s.ServerRules.LeaveOnTerminate // a restart must not deregister the node from the catalog
 		f.RaftLogStore, f.WALFailover, f.Backup = RaftLogStore{}, "", nil
 		return f
 	}
@@ -260,7 +259,8 @@ func (f *File) setOptions(o agentapi.Options) {
 	}
 }
 
-// MarshalJSON writes leave_on_terminate = false where that says something: left out, a client leaves.
+// MarshalJSON writes an explicit leave_on_terminate = false if StaysOnTerminate is set, because a client node leaves by
+// default.
 func (f *File) MarshalJSON() ([]byte, error) {
 	type keys File
 	if !f.StaysOnTerminate {
@@ -273,7 +273,7 @@ func (f *File) MarshalJSON() ([]byte, error) {
 	}{keys: (*keys)(f)})
 }
 
-// FailoverString is the value of the key wal_failover that means f.
+// FailoverString formats f as a value of the key wal_failover.
 func FailoverString(f agentapi.WALFailover, side *agentapi.SideDisk) string {
 	words := []string{f.Mode}
 	if f.Mode == agentapi.SideDiskMode && side != nil {

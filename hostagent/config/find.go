@@ -16,16 +16,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/autojoin"
 )
 
-// Finds is for a server whose configuration does not name all others: it finds them before it starts.
+// Finds configures a server whose configuration does not list all servers. It discovers them before it starts.
 type Finds struct {
-	// Join is retry_join: what package discover makes addresses from.
+	// Join is retry_join, which package discover resolves to addresses.
 	Join []string
-	// Expect is how many servers begin a cluster together; 0 for one that only joins.
+	// Expect is the number of servers that bootstrap the cluster together, or 0 for a server that only joins.
 	Expect int
 }
 
-// finds tells whether retry_join is a list of some servers, of whom others are heard. Where it has this one, and as many as are
-// expected, it is the whole list.
+// finds reports whether retry_join only lists seeds from which the other servers are discovered. Without Consul's
+// defaults, a list that includes this server and has at least bootstrap_expect entries is the complete list of servers.
 func (f *File) finds(c *Config, advertise string) bool {
 	self := false
 	if f.likeConsul() && !slices.ContainsFunc(f.RetryJoin, func(entry string) bool { return strings.Contains(entry, "=") }) {

@@ -53,7 +53,7 @@ func ParseStore(value string) (Store, error) {
 	return s, nil
 }
 
-// failoverGrammar is what wal_failover may say.
+// failoverGrammar describes the valid values of wal_failover.
 const failoverGrammar = "among-stores, path=P or disabled, followed by ,prev_path=Q for each previous failover directory"
 
 // ParseFailover reads wal_failover: among-stores | path=P | disabled, each with

@@ -126,8 +126,7 @@ func FuzzParseFailover(f *testing.F) {
 	})
 }
 
-// Whatever a file holds, it is refused with words or gives a configuration
-// that is valid.
+// FuzzDecode checks that any input is either rejected with an error or yields a valid configuration.
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte(consul))
 	f.Add([]byte(`{"ports": [{"http": 1}], "raft_logstore": "x"}`))

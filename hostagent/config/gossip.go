@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Gossip is how the engine takes part in the gossip of its cluster. Zero values are the engine's defaults.
+// Gossip configures how the engine takes part in its cluster's gossip. Zero values select the engine's defaults.
 type Gossip struct {
 	Key              []byte
 	JoinEvery        time.Duration
@@ -18,7 +18,7 @@ type Gossip struct {
 	AdvertiseReconnectTimeout time.Duration `json:",omitzero"`
 }
 
-// leastReconnect is Consul's: a node that is down for a night is not forgotten.
+// leastReconnect is Consul's minimum reconnect_timeout. It ensures that a node that is down overnight is not forgotten.
 const leastReconnect = 8 * time.Hour
 
 // gossip reads the keys. Invalid durations are ignored with a warning, because releases without gossip accepted them.

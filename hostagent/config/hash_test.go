@@ -20,9 +20,9 @@ raft_logstore {
 wal_failover = "path=/side"
 `
 
-// TestHashStays: an agent knows by the hash what its engine runs with. If a release gave the
-// same configuration another hash, every engine would have a restart due after the
-// agent was updated. A new option is left out of JSON while it is not set.
+// TestHashStays checks that the hash is stable across releases. An agent compares hashes to detect a pending restart,
+// so a changed hash would mark every engine for a restart after an agent upgrade. A new option must be omitted from the
+// JSON while it is unset.
 func TestHashStays(t *testing.T) {
 	f, _ := decode(t, everyOption)
 	c, err := f.Config()

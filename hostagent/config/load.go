@@ -16,19 +16,19 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
-// maxFile bounds what is read of one file.
+// maxFile is the maximum size of a configuration file.
 const maxFile = 1 << 20
 
-// Source is what configuration files say, and where.
+// Source holds the merged configuration files and the position of each key.
 type Source struct {
 	File *File
-	// Unknown are the keys that nobody here knows, sorted.
+	// Unknown lists the unknown keys, sorted.
 	Unknown []string
-	// Warnings are mistakes that change nothing, but may have been meant to.
+	// Warnings describe probable mistakes that have no effect.
 	Warnings []string
 
 	files []places
-	// keys are those of all sources, and dropped the ones that are treated as if they were not written.
+	// keys lists the keys of all sources. dropped lists the keys that are treated as unset.
 	keys, dropped []Key
 	// values are the attributes so far, and sources the files other than the first that set them.
 	values, sources map[string]string
@@ -39,7 +39,7 @@ type places struct {
 	keys textfile.Value
 }
 
-// Input is where a configuration comes from. Later fields override earlier ones.
+// Input lists the sources of a configuration. Later fields override earlier ones.
 type Input struct {
 	Defaults    Defaults
 	Files, Dirs []string
@@ -57,7 +57,7 @@ const (
 	flagSource     = "flags"
 )
 
-// Load reads files and directories as Read does. more are keys that somebody gave beside them, which win.
+// Load reads files and directories as Read does. more holds additional keys, which override the files.
 func Load(files, dirs []string, more ...map[string]any) (*Source, error) {
 	return Input{Files: files, Dirs: dirs, Flags: more}.Load()
 }
@@ -71,7 +71,7 @@ func (in Input) Load() (*Source, error) {
 	return s, nil
 }
 
-// load also returns the Source with an error, as far as it was read.
+// load reads and merges all sources. On error, it also returns the partial Source.
 func (in Input) load(dropped []Key) (*Source, error) {
 	s := &Source{File: in.Defaults.file(), dropped: dropped}
 	files := slices.Clone(in.Files)
@@ -167,7 +167,7 @@ func (s *Source) add(name string, text []byte) error {
 		return err
 	}
 	s.Unknown = append(s.Unknown, unknown...)
-	if err := keys.Once(); err != nil && textfile.IsJSON(text) { // HCL has blocks several times
+	if err := keys.Once(); err != nil && textfile.IsJSON(text) { // HCL allows repeated blocks
 		s.Warnings = append(s.Warnings, textfile.In(name, err).Error()+": the last value is used")
 	}
 	slices.Sort(unknown)
@@ -190,14 +190,14 @@ func unreadable(name string, err error) error {
 	return &agentapi.Error{What: "the configuration cannot be read", Why: err.Error(), Next: "Check the path " + name + " and its permissions."}
 }
 
-// Placed is an error about a key with its place: of several files that have it, the last one's counts, unless
-// the error names one.
+// Placed adds the position of the key to an error about that key. If several files set the key, it uses the last one,
+// unless the error names a file.
 func (s *Source) Placed(err error) error {
 	e, ok := errors.AsType[*agentapi.Error](err)
 	if !ok || e.Field == "" {
 		return err
 	}
-	field, _, _ := strings.Cut(e.Field, " ") // some are of two keys
+	field, _, _ := strings.Cut(e.Field, " ") // some errors name two keys
 	key, _, _ := strings.Cut(field, ".")
 	source, named := errors.AsType[*textfile.Error](e.Err)
 	for _, f := range slices.Backward(s.files) {

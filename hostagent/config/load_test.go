@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// write makes a file as a person saves it, and one of its directory.
+// write creates a file in a new temporary directory and returns its path.
 func write(t *testing.T, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
@@ -25,7 +25,8 @@ func write(t *testing.T, name, text string) string {
 	return path
 }
 
-// TestLoad: both forms are read as Windows saves them, and what may be a mistake is told with its place.
+// TestLoad checks that HCL and JSON are accepted with a BOM and CRLF, and that probable mistakes are reported with
+// their position.
 func TestLoad(t *testing.T) {
 	hcl := write(t, "engine.hcl", "\ufeff# ours\r\nnode_name = \"a\"\r\nlog_levl = \"debug\"\r\nstores { path = \"/d/1\" }\r\nstores { pth = \"/d/2\" }\r\nconnect { }\r\n")
 	json := write(t, "engine.json", "\ufeff{\"node_name\": \"b\",\r\n \"ports\": {\"htp\": 1},\r\n\"node_name\": \"c\"}\r\n")
@@ -49,7 +50,7 @@ func TestLoad(t *testing.T) {
 	}
 }
 
-// TestPlaced: an error names the last file that has the key, and the line.
+// TestPlaced checks that an error names the last file that sets the key, and the line.
 func TestPlaced(t *testing.T) {
 	first, second := write(t, "1.hcl", "data_dir = \"/d\"\nlog_level = \"loud\""), write(t, "2.json", "{\n\"log_level\": \"louder\"}")
 	for _, tc := range []struct{ files, want string }{
@@ -69,7 +70,7 @@ func TestPlaced(t *testing.T) {
 	}
 }
 
-// TestRefusedFiles: what cannot be read is told in plain words.
+// TestRefusedFiles checks the messages for files that cannot be parsed.
 func TestRefusedFiles(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"ports": {"http": "x"}}`:                ":1:20: ports.http: must be a whole number",

@@ -18,7 +18,7 @@ type Snapshots struct {
 	Trailing  uint64        `json:",omitempty"` // entries
 }
 
-// leastInterval is the shortest that raft takes.
+// leastInterval is the shortest snapshot interval that raft accepts.
 const leastInterval = 5 * time.Millisecond
 
 func (f *File) snapshots() (Snapshots, error) {

@@ -9,13 +9,14 @@ import (
 	"time"
 )
 
-// Times are Consul's options of how long things may take. Zero is the engine's default.
+// Times holds Consul's timing options. Zero values select the engine's defaults.
 type Times struct {
-	// Raft times heartbeats, elections and the leader's lease.
+	// Raft multiplies the timeouts of heartbeats, elections and the leader's lease.
 	Raft int `json:",omitempty"`
 	// Hold is how long a request waits for a leader.
 	Hold time.Duration `json:",omitempty"`
-	// SessionTTLMin is the least TTL of a session, Wait and MaxWait how long clients wait for a change.
+	// SessionTTLMin is the minimum TTL of a session. Wait and MaxWait are the default and maximum wait of a blocking
+	// query.
 	SessionTTLMin, Wait, MaxWait time.Duration `json:",omitempty"`
 	// Stabilization is how long a new server must be healthy before it votes.
 	Stabilization time.Duration `json:",omitempty"`
@@ -23,7 +24,7 @@ type Times struct {
 	KeepDeadServers bool `json:",omitempty"`
 }
 
-// maxMultiplier is Consul's.
+// maxMultiplier is Consul's limit for raft_multiplier.
 const maxMultiplier = 10
 
 func (f *File) times() (Times, error) {
@@ -55,7 +56,7 @@ func (f *File) times() (Times, error) {
 	return t, nil
 }
 
-// deadServers says what becomes of servers that are gone, where somebody has an opinion.
+// deadServers warns that an explicit cleanup_dead_servers = true demotes servers instead of removing them.
 func (f *File) deadServers(c *Config) {
 	if clean := f.Autopilot.CleanupDeadServers; clean != nil && *clean {
 		c.Warnings = append(c.Warnings, "autopilot.cleanup_dead_servers: a server that stays unresponsive is demoted to a non-voter until it returns, and is never removed")

@@ -13,10 +13,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// TLS is where certificates are, and what they are used for.
+// TLS holds the paths of the certificates and how they are used.
 type TLS struct {
 	CA, Cert, Key string
-	// AnyClient lets clients of HTTPS in without a certificate.
+	// AnyClient admits HTTPS clients without a certificate.
 	AnyClient bool
 	// HTTPSAddress is the first host:port of the HTTP API over TLS, or empty.
 	HTTPSAddress string
@@ -29,12 +29,12 @@ type TLS struct {
 // defaultHTTPSPort is Consul's.
 const defaultHTTPSPort = 8501
 
-// secured tells whether the engine has certificates.
+// secured reports whether the engine has certificates.
 func (f *File) secured() bool {
 	return f.CertsDir != "" || f.CAFile != "" || f.CertFile != "" || f.KeyFile != ""
 }
 
-// CertFiles are the three files, empty without TLS.
+// CertFiles returns the paths of the CA, the certificate and the key. They are empty without TLS.
 func (f *File) CertFiles() (ca, cert, key string) {
 	if f.enrolls() {
 		return f.CAFile, filepath.Join(f.enrollmentDir(), "node.crt"), filepath.Join(f.enrollmentDir(), "node.key")
@@ -48,7 +48,7 @@ func (f *File) CertFiles() (ca, cert, key string) {
 	return cmp.Or(f.CAFile, in("ca.crt")), cmp.Or(f.CertFile, in("node.crt")), cmp.Or(f.KeyFile, in("node.key"))
 }
 
-// plainHost is where plain HTTP listens beside an address that has TLS.
+// plainHost returns the loopback host for plain HTTP, given the bind address of the TLS listeners.
 func plainHost(bind string) string {
 	if loopback(bind) {
 		return bind
@@ -56,7 +56,7 @@ func plainHost(bind string) string {
 	return "127.0.0.1"
 }
 
-// HTTPAddress is host:port of the plain HTTP API of an engine with this spec.
+// HTTPAddress returns the host:port of the plain HTTP API of an engine with this spec.
 func HTTPAddress(s *agentapi.Spec) string {
 	host := s.BindAddress
 	if s.TLS != nil {

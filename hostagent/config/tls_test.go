@@ -90,9 +90,8 @@ func TestTLSRefusals(t *testing.T) {
 	}
 }
 
-// What the agent writes for a spec with TLS: HTTPS where others reach it, plain HTTP on
-// loopback alone, where the agent asks. Other certificates are no other configuration;
-// TLS or none is.
+// TestSpecWithTLS checks the file that the agent writes for a spec with TLS. HTTPS listens on the bind address, and
+// plain HTTP, which the agent uses, only on loopback. New certificates do not change the hash, but enabling TLS does.
 func TestSpecWithTLS(t *testing.T) {
 	for _, tc := range []struct{ bind, http, https string }{
 		{"10.0.0.1", "127.0.0.1:8500", "10.0.0.1:8501"},
@@ -133,7 +132,7 @@ func TestSpecWithTLS(t *testing.T) {
 	}
 }
 
-// Certificates are part of the configuration's hash, and none leave it as it was.
+// TestHashTLS checks that the TLS settings are part of the configuration's hash.
 func TestHashTLS(t *testing.T) {
 	plain, _ := decode(t, `stores = [{path = "/data"}]`)
 	a, err := plain.Config()

@@ -1,12 +1,12 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Keeps the page current: every second it asks the node for its parts, which
-// the node renders, and for the samples that the charts lack.
+// Keeps the page current. Every second it fetches the parts of the page that the
+// node renders, and the new samples for the charts.
 "use strict";
 
 (() => {
-  const interval = 1000, patience = 3000; // ms between requests, and for one
+  const interval = 1000, patience = 3000; // polling interval and request timeout, in ms
   const root = document.documentElement;
 
   // ---- the parts that the node renders ----
@@ -14,7 +14,7 @@
   function show(answer) {
     for (const [id, html] of Object.entries(answer.parts)) {
       const next = document.createElement("template");
-      next.innerHTML = html; // escaped by the node's templates; the page's policy runs no script in it
+      next.innerHTML = html; // escaped by the node's templates; the Content-Security-Policy blocks inline scripts
       patch(byId(id), ...next.content.childNodes);
     }
     document.title = answer.title;
@@ -25,7 +25,7 @@
       said = answer.sentence;
     }
   }
-  let said = null; // the sentence that was last read aloud or seen
+  let said = null; // the last status sentence that was shown or announced
 
   // ---- the samples ----
 
@@ -33,7 +33,7 @@
   let series = null; // {times (s), columns, step (s), span (s)} of the range
 
   function keep(answer) {
-    // Shown by the browser's clock, whatever the node's says.
+    // Convert the times to the browser's clock, which may differ from the node's.
     const shift = Date.now() - answer.at;
     const fresh = answer.times.map((t) => (t + shift) / 1000);
     if (!series) {
@@ -53,7 +53,7 @@
     }
   }
 
-  // The first minutes of a node fill the chart; later it is a window.
+  // windowOf returns the visible time range. It grows with the history until it reaches the full span, and then slides.
   function windowOf(s) {
     if (!s) return { min: Date.now() / 1000 - 60, max: Date.now() / 1000 };
     const first = s.times.length > 0 ? s.times[0] : s.now;
@@ -76,14 +76,14 @@
     count: (v) => grouped(v),
   };
 
-  // Where a second is said in minutes, its marks are round minutes.
+  // Tick intervals for axes in seconds, chosen so that ticks fall on round minutes and hours.
   const durations = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14400, 21600, 43200, 86400, 172800, 432000, 864000];
   const times = durations.filter((d) => d >= 1 && d <= 86400);
   const counts = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10000];
 
   const color = (name) => getComputedStyle(root).getPropertyValue("--" + name).trim();
 
-  // shade paints the times in which any log of this node was failed over.
+  // shade highlights the periods in which any log of this node was failed over.
   function shade(u) {
     if (!series) return;
     const over = Object.entries(series.columns).filter(([key]) => key.startsWith("over")).map(([, values]) => values);
@@ -162,7 +162,7 @@
       this.values();
     }
 
-    // values writes the figures below the chart: at the cursor, else the newest.
+    // values updates the legend with the values at the cursor, or with the newest values.
     values() {
       if (!series) return;
       const at = this.u?.cursor.idx ?? series.times.length - 1;
@@ -179,8 +179,8 @@
     }
   }
 
-  // clock writes the time under a chart; minutes are enough where marks are
-  // minutes apart, and at the edges a mark has no room.
+  // clock formats the labels of the time axis. It omits seconds if ticks are at least
+  // a minute apart, and omits labels at the edges, where they do not fit.
   function clock(u, splits, axis, space, step) {
     const seconds = step < 60 ? { second: "2-digit" } : {};
     const form = new Intl.DateTimeFormat(undefined, { hour: "2-digit", minute: "2-digit", hour12: false, ...seconds });
@@ -192,7 +192,7 @@
 
   const top = (min, max, unit) => (max === null || max === undefined ? 1 : unit === "count" ? Math.max(max * 1.15, 4) : unit === "s" && max > min ? max + (max - min) * 0.1 : Math.max(max * 1.12, 1));
 
-  // Whole powers of ten, two at least, so that the axis does not dance.
+  // logRange spans at least two whole powers of ten, which keeps the axis stable.
   function logRange(u, min, max) {
     if (!(min > 0)) return [0.1, 10];
     const low = Math.floor(Math.log10(min)), high = Math.max(Math.ceil(Math.log10(max)), low + 2);
@@ -210,8 +210,8 @@
 
   // ---- the node ----
 
-  let failing = null; // since when the node does not answer
-  let request = 0; // the newest request; an answer to an older one is dropped
+  let failing = null; // when the node became unreachable, or null
+  let request = 0; // number of the newest request; responses to older ones are dropped
 
   async function ask() {
     const mine = ++request;
@@ -223,7 +223,7 @@
       const answer = await response.json();
       if (mine !== request) return;
       if (answer.boot !== root.dataset.boot) {
-        location.reload(); // the node was started anew: its history and stores are others
+        location.reload(); // the engine restarted, so its history and stores may differ
         return;
       }
       reached();
@@ -252,7 +252,7 @@
     const ago = seconds < 60 ? seconds + " s" : Math.floor(seconds / 60) + " min";
     const banner = byId("unreachable");
     if (banner.hidden) {
-      // An alert that changes is read aloud; what counts on is not for the ear.
+      // Screen readers announce every change of an alert, so hide the running counter from them.
       const count = document.createElement("span");
       count.setAttribute("aria-hidden", "true");
       banner.replaceChildren("Cannot reach node since " + failing.toLocaleTimeString([], { hour12: false }), count, ". The page shows the last known state.");

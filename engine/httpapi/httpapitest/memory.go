@@ -1,8 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package httpapitest has a Backend of one process and no raft, for tests of
-// HTTP clients and handlers: a real state machine, applied to under a lock.
+// Package httpapitest provides an in-process Backend without raft, for tests of HTTP clients and handlers. It applies
+// commands to a real state machine under a lock.
 package httpapitest
 
 import (
@@ -19,16 +19,16 @@ import (
 
 // Memory implements httpapi.Backend. Its fields may be set before use.
 type Memory struct {
-	// Err is what Apply and Read answer, where it is not nil.
+	// Err, if not nil, is returned by Apply and Read.
 	Err error
 	// Leader is the address of the leader.
 	Leader string
-	// LastContact is what stale reads say of their age.
+	// LastContact is the age that stale reads report.
 	LastContact time.Duration
-	// Raft and Node are answered as they are.
+	// Raft and Node are returned by RaftConfiguration and Stores.
 	Raft api.RaftConfiguration
 	Node api.NodeStores
-	// Servers is what Members answers.
+	// Servers is returned by Members.
 	Servers httpapi.Members
 
 	mu         sync.Mutex
@@ -48,7 +48,7 @@ var (
 	_ httpapi.Transferrer  = (*Memory)(nil)
 )
 
-// NewMemory returns a backend with the named partitions, "default" always.
+// NewMemory returns a backend with the partition "default" and the named partitions.
 func NewMemory(partitions ...string) *Memory {
 	m := &Memory{Leader: "127.0.0.1:8300", partitions: map[string]*kv.StateMachine{"default": kv.New()}}
 	for _, p := range partitions {
@@ -86,7 +86,7 @@ func (m *Memory) Apply(ctx context.Context, partition string, cmd kv.Command) (k
 	return res[0], nil
 }
 
-// Read answers from memory, whatever the consistency.
+// Read reads from memory, regardless of the consistency mode.
 func (m *Memory) Read(_ context.Context, partition string, q kv.Query, c httpapi.Consistency) (kv.Answer, httpapi.Meta, error) {
 	if m.Err != nil {
 		return kv.Answer{}, httpapi.Meta{}, m.Err
@@ -111,10 +111,10 @@ func (m *Memory) Changed(ctx context.Context, partition string, q kv.Query, afte
 	return sm.Wait(ctx, q, after)
 }
 
-// Waiting is how many wait for a change of the partition "default".
+// Waiting returns the number of blocking queries on the partition "default".
 func (m *Memory) Waiting() int { return m.partitions["default"].Waiting() }
 
-// RenewSession knows no time.
+// RenewSession returns the session. Sessions of this backend never expire.
 func (m *Memory) RenewSession(_ context.Context, partition, id string) (kv.Session, error) {
 	sm, err := m.partition(partition)
 	if err != nil {
@@ -127,7 +127,7 @@ func (m *Memory) RenewSession(_ context.Context, partition, id string) (kv.Sessi
 	return s, nil
 }
 
-// List answers from memory, in pieces of a few keys.
+// List reads from memory, in pieces of a few keys.
 func (m *Memory) List(ctx context.Context, partition string, q kv.Query, c httpapi.Consistency, piece func(kv.Answer, httpapi.Meta) error) error {
 	_, meta, err := m.Read(ctx, partition, kv.Query{Kind: kv.QueryGet}, c)
 	if err != nil {
@@ -147,7 +147,7 @@ func (m *Memory) List(ctx context.Context, partition string, q kv.Query, c httpa
 	return nil
 }
 
-// Catalog has Servers, and what else was registered.
+// Catalog returns the catalog, after registering Servers in it.
 func (m *Memory) Catalog(_ context.Context, partition string, c httpapi.Consistency) (kv.Catalog, httpapi.Meta, error) {
 	sm, err := m.partition(partition)
 	meta := httpapi.Meta{KnownLeader: m.Leader != ""}
@@ -174,7 +174,7 @@ func (m *Memory) Catalog(_ context.Context, partition string, c httpapi.Consiste
 	return sm.Catalog(), meta, nil
 }
 
-// Members is Servers. Without a leader only stale reads are answered.
+// Members returns Servers. Without a leader, only stale reads succeed.
 func (m *Memory) Members(_ context.Context, partition string, c httpapi.Consistency) (httpapi.Members, httpapi.Meta, error) {
 	meta := httpapi.Meta{KnownLeader: m.Leader != ""}
 	_, err := m.partition(partition)
@@ -186,13 +186,13 @@ func (m *Memory) Members(_ context.Context, partition string, c httpapi.Consiste
 	return m.Servers, meta, err
 }
 
-// MembersChanged waits for ctx: nothing changes.
+// MembersChanged blocks until ctx is done, because the members never change.
 func (m *Memory) MembersChanged(ctx context.Context, _ string, _ uint64) (uint64, error) {
 	<-ctx.Done()
 	return m.Servers.Index, ctx.Err()
 }
 
-// RemoveServer takes a server out of Raft.
+// RemoveServer removes a server from m.Raft.
 func (m *Memory) RemoveServer(_ context.Context, partition, id string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -201,7 +201,7 @@ func (m *Memory) RemoveServer(_ context.Context, partition, id string) error {
 	return err
 }
 
-// TransferLeader has a server of Raft lead.
+// TransferLeader marks a server in m.Raft as the leader.
 func (m *Memory) TransferLeader(_ context.Context, partition, id string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -219,23 +219,23 @@ func (m *Memory) TransferLeader(_ context.Context, partition, id string) error {
 	return nil
 }
 
-// LeaderAddress is Leader.
+// LeaderAddress returns m.Leader.
 func (m *Memory) LeaderAddress(partition string) (string, error) {
 	_, err := m.partition(partition)
 	return m.Leader, err
 }
 
-// RaftConfiguration is Raft.
+// RaftConfiguration returns m.Raft.
 func (m *Memory) RaftConfiguration(partition string) (api.RaftConfiguration, error) {
 	_, err := m.partition(partition)
 	return m.Raft, err
 }
 
-// Settings are those of the partition "default".
+// Settings returns the settings of the partition "default".
 func (m *Memory) Settings() api.Settings {
 	s := m.partitions["default"].Settings()
 	return httpapi.SettingsOf(s, kv.DefaultSettings(false))
 }
 
-// Stores is Node.
+// Stores returns m.Node.
 func (m *Memory) Stores() api.NodeStores { return m.Node }

@@ -37,7 +37,7 @@ async function update(view) {
   if (view === currentView) report(view, failure);
 }
 
-// report shows whether the view is current. One that is not must not look healthy.
+// report shows whether the view is current. A stale view must not look healthy.
 function report(view, error) {
   const banner = byId("unreachable"), stale = Boolean(error && view.updated);
   banner.hidden = !error;

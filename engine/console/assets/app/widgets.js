@@ -5,7 +5,7 @@
 "use strict";
 
 // views maps a route to a function that takes its parameters and returns
-// {section, title, element, refresh, every}. The router calls refresh once, and then every so many ms if that is set.
+// {section, title, element, refresh, every}. The router calls refresh once, and repeats it if every is set (in ms).
 const views = {};
 
 // route returns the URL of a view. Names are parameters, so they may contain any character.
