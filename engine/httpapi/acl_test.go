@@ -57,7 +57,7 @@ func TestBootstrap(t *testing.T) {
 	g.wants("GET /v1/acl/token/self", secret, "", http.StatusOK, "global-management")
 	g.wants("PUT /v1/acl/bootstrap", "", "", http.StatusForbidden, "no longer allowed")
 	if g.access.again != 0 {
-		t.Error("another token can be made with the same number")
+		t.Error("the reset index can be used again")
 	}
 }
 
@@ -258,12 +258,12 @@ func TestTokenOfQuery(t *testing.T) {
 	g.do("POST /v1/query", `{"Name":"mine","Service":{"Service":"web"}}`)
 	g.do("POST /v1/query", `{"Name":"given","Token":"`+token+`","Service":{"Service":"web"}}`)
 	if answer := g.wants("GET /v1/query/mine/execute", "", "", http.StatusOK, `"Nodes":[]`); strings.Contains(answer, "web1") {
-		t.Errorf("without a right: %s", answer)
+		t.Errorf("without permission: %s", answer)
 	}
 	g.wants("GET /v1/query/mine/execute", token, "", http.StatusOK, "web1")
 	g.wants("GET /v1/query/given/execute", "", "", http.StatusOK, "web1")
 	if answer := g.do("GET /v1/query", ""); strings.Contains(answer, token) || strings.Contains(answer, acl.HashSecret(token)) {
-		t.Errorf("the token is told: %s", answer)
+		t.Errorf("the response reveals the token: %s", answer)
 	}
 }
 

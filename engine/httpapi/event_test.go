@@ -74,7 +74,7 @@ func TestEvents(t *testing.T) {
 		return index
 	}
 	if index := is(g.first, "", ""); index != "1" {
-		t.Errorf("the index of no event is %s", index)
+		t.Errorf("index without events: got %s, want 1", index)
 	}
 	fire("deploy")
 	deploy := is(g.first, "name=deploy", "deploy")
@@ -82,7 +82,7 @@ func TestEvents(t *testing.T) {
 	is(g.first, "", "deploy secret")
 	is("", "", "")
 	if index := is(reader, "", "deploy"); index != deploy {
-		t.Errorf("an event that its reader may not know of moves the index from %s to %s", deploy, index)
+		t.Errorf("an unreadable event changed the index from %s to %s", deploy, index)
 	}
 
 	// A blocking query for one name does not return for other events.

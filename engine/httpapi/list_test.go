@@ -117,16 +117,16 @@ func TestListCutOff(t *testing.T) {
 
 	_, body, err := listOf(t, NewHandler(Config{Backend: &pieces{lists: []listScript{{[]kv.Answer{large}, cut}}}}), "/v1/kv/a?recurse")
 	if err == nil || json.Valid(body) {
-		t.Errorf("half a list of %d bytes ends like a whole one: %v", len(body), err)
+		t.Errorf("a truncated list of %d bytes looks complete: %v", len(body), err)
 	}
 	res, body, err := listOf(t, NewHandler(Config{Backend: &pieces{lists: []listScript{{[]kv.Answer{small}, cut}, {[]kv.Answer{whole}, nil}}}}), "/v1/kv/a?recurse")
 	var got []api.KVPair
 	if err != nil || json.Unmarshal(body, &got) != nil || len(got) != 1 || got[0].Key != "a/2" || res.Header.Get("X-Consul-Index") != "10" {
-		t.Errorf("begun anew: %v, %s, index %s", err, body, res.Header.Get("X-Consul-Index"))
+		t.Errorf("restarted list: %v, %s, index %s", err, body, res.Header.Get("X-Consul-Index"))
 	}
 	res, body, err = listOf(t, NewHandler(Config{Backend: &pieces{lists: []listScript{{[]kv.Answer{small}, cut}}}}), "/v1/kv/a?recurse")
 	if err != nil || res.StatusCode != http.StatusInternalServerError || !strings.Contains(string(body), "the leader is gone") {
-		t.Errorf("cut off again and again: %d %s, %v", res.StatusCode, body, err)
+		t.Errorf("cut off on every attempt: %d %s, %v", res.StatusCode, body, err)
 	}
 }
 
@@ -165,7 +165,7 @@ func TestTooManyLists(t *testing.T) {
 		}
 		w = httptest.NewRecorder()
 		if err := serve(&handler{data: &guard{lister: answer(10), access: everybody{}}, lists: h.lists}, w); err != nil || w.Code != http.StatusOK {
-			t.Errorf("a short list beside them: %v, %d", err, w.Code)
+			t.Errorf("a concurrent short list: %v, %d", err, w.Code)
 		}
 		close(read)
 		for range 2 {
@@ -174,7 +174,7 @@ func TestTooManyLists(t *testing.T) {
 			}
 		}
 		if err := serve(h, httptest.NewRecorder()); err != nil {
-			t.Errorf("a long list when they have ended: %v", err)
+			t.Errorf("a long list after the others finished: %v", err)
 		}
 	})
 }

@@ -229,7 +229,7 @@ func TestRights(t *testing.T) {
 	for _, r := range httpapi.Routes() {
 		for _, method := range r.Methods {
 			if !slices.Contains(asked, method+" "+r.Path) {
-				t.Errorf("nobody says who may %s %s", method, r.Path)
+				t.Errorf("the table has no row for %s %s", method, r.Path)
 			}
 		}
 	}
@@ -260,10 +260,10 @@ func TestRights(t *testing.T) {
 					passed = strings.Contains(answer, ids.Replace(row.sees))
 				}
 				if want := strings.Contains(row.may, who.letter); passed != want {
-					t.Errorf("%s is let through: %t, want %t: %d %.200s", who.letter, passed, want, status, answer)
+					t.Errorf("token %s allowed: got %t, want %t: %d %.200s", who.letter, passed, want, status, answer)
 				}
 				if who.letter == "?" && !strings.Contains(row.may, "?") && !strings.Contains(answer, "ACL not found") && !strings.HasSuffix(row.request, "bootstrap") {
-					t.Errorf("a token that is none: %d %.200s", status, answer)
+					t.Errorf("invalid token: got %d %.200s, want ACL not found", status, answer)
 				}
 			}
 		})

@@ -157,7 +157,7 @@ func TestBackendErrors(t *testing.T) {
 				t.Errorf("%v, %s: %d %q", tc.err, method, w.Code, w.Body)
 			}
 			if errors.Is(tc.err, httpapi.ErrNoLeader) && w.Body.String() != tc.text {
-				t.Errorf("%q is not Consul's text to the letter", w.Body)
+				t.Errorf("%q is not exactly Consul's text", w.Body)
 			}
 		}
 	}

@@ -61,7 +61,7 @@ func TestSnapshotParameters(t *testing.T) {
 		t.Errorf("asked for %s, want %s", got, want)
 	}
 	if status, text := do(t, http.MethodGet, serve(t, httpapi.Config{Backend: httpapitest.NewMemory()})+"/v1/snapshot", nil); status != http.StatusNotImplemented {
-		t.Errorf("a backend without: %d %s", status, text)
+		t.Errorf("a backend without archives: %d %s", status, text)
 	}
 }
 
@@ -84,12 +84,12 @@ func TestSnapshotCutOff(t *testing.T) {
 		bodies = append(bodies, resp.Body)
 	}
 	if status, text := do(t, http.MethodGet, base+"/v1/snapshot", nil); status != http.StatusTooManyRequests {
-		t.Errorf("the third: %d %s", status, text)
+		t.Errorf("third concurrent snapshot: got %d %s, want 429", status, text)
 	}
 	close(more)
 	for _, body := range bodies {
 		if n, err := io.Copy(io.Discard, body); err == nil {
-			t.Errorf("%d bytes are taken for the whole", n)
+			t.Errorf("a truncated archive of %d bytes looks complete", n)
 		}
 		_ = body.Close()
 	}

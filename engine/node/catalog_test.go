@@ -44,7 +44,7 @@ func TestRegister(t *testing.T) {
 		t.Errorf("the follower has %v, %v", a.Nodes(), err)
 	}
 	if err := c.Node(follower).Register(t.Context(), api.CatalogRegistration{Node: "client", Address: "x", Check: &api.HealthCheck{CheckID: "c", ServiceID: "none"}}); err == nil {
-		t.Error("a check of a service that is not there was registered")
+		t.Error("a check of an unknown service was registered")
 	}
 	if err := c.Node(leader).Deregister(t.Context(), api.CatalogDeregistration{Node: "client"}); err != nil {
 		t.Fatal(err)

@@ -73,7 +73,7 @@ func TestServersAfterStall(t *testing.T) {
 	c.Side(sick).Freeze()
 	c.Isolate(sick, true)
 	c.Node(sick).Raft("default").RemoveServer(raft.ServerID(removed), 0, 0)
-	cluster.Eventually(t, "the log's patience to be over", func() error {
+	cluster.Eventually(t, "the append to time out", func() error {
 		if d := c.Node(sick).Stalled("default"); d < 500*time.Millisecond {
 			return fmt.Errorf("it hangs for %v", d)
 		}

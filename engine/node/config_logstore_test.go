@@ -18,13 +18,13 @@ func TestEarlierLogStore(t *testing.T) {
 		cfg  Config
 		want options.RaftLogStore
 	}{
-		"all of it": {
+		"all fields": {
 			Config{LogStore: LogStore{"boltdb", true, 8, true, Verification{true, 1500 * time.Millisecond}}},
 			options.RaftLogStore{Backend: "boltdb", DisableLogCache: true, Verification: options.Verification{Enabled: true, Interval: "1.5s"},
 				BoltDB: options.BoltDB{NoFreelistSync: true}, WAL: options.WAL{SegmentSizeMB: 8}},
 		},
 		"defaults": {Config{LogStore: LogStore{Backend: "wal"}}, options.RaftLogStore{}.WithDefaults()},
-		"not beside the new form": {
+		"ignored if RaftLogStore is set": {
 			Config{LogStore: LogStore{DisableLogCache: true}, RaftLogStore: options.RaftLogStore{Backend: "boltdb"}},
 			options.RaftLogStore{Backend: "boltdb"}.WithDefaults(),
 		},

@@ -30,7 +30,7 @@ func TestListenerRules(t *testing.T) {
 		{"a name", func(c *Config) { c.BindAddress, c.Security = "db1", anyCerts{} }, "BindAddress"},
 		{"no port", func(c *Config) { c.HTTPSAddress, c.Security = "10.0.0.1", anyCerts{} }, "HTTPSAddress"},
 		{"one address for both", func(c *Config) { c.HTTPSAddress, c.Security = "127.0.0.1:8500", anyCerts{} }, "HTTPSAddress"},
-		{"nobody can dial it", func(c *Config) {
+		{"unspecified advertise address", func(c *Config) {
 			c.AdvertiseAddress, c.Security = "0.0.0.0:8300", anyCerts{}
 			c.Servers = []contract.Server{{Name: "a", Address: "0.0.0.0:8300", Voter: true}}
 		}, "AdvertiseAddress"},

@@ -196,7 +196,7 @@ func TestSpecThroughFile(t *testing.T) {
 	hash := c.Hash()
 	c.Log.Level, c.WALFailover.PrevPaths = "debug", nil
 	if c.Hash() != hash {
-		t.Error("what needs no restart changes the hash")
+		t.Error("a setting that needs no restart changes the hash")
 	}
 	c.RaftLogStore.Backend = "boltdb"
 	if c.Hash() == hash {

@@ -66,7 +66,7 @@ func TestConsulServer(t *testing.T) {
 		t.Errorf("%+v %s", c.Spec, c.NodeID)
 	}
 	if c.ServerAddress() != "127.0.0.1:8399" {
-		t.Errorf("bind_addr stands for %s", c.ServerAddress())
+		t.Errorf("bind_addr resolves to %s", c.ServerAddress())
 	}
 	if c.TLS == nil || c.TLS.CA != "ca.pem" || !c.TLS.AnyClient || c.TLS.HTTPSAddress != "127.0.0.1:8543" {
 		t.Errorf("TLS %+v", c.TLS)
@@ -79,7 +79,7 @@ func TestConsulServer(t *testing.T) {
 	}
 	for _, key := range []string{"ports.serf_wan", "ui_config"} {
 		if !slices.ContainsFunc(said.Unknown, func(k string) bool { return strings.HasPrefix(k, key) }) {
-			t.Errorf("%s is ignored without a word: %q", key, said.Unknown)
+			t.Errorf("%s is silently ignored: %q", key, said.Unknown)
 		}
 	}
 }

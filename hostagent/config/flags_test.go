@@ -86,7 +86,7 @@ func FuzzParseStore(f *testing.F) {
 		s, err := ParseStore(in)
 		if err != nil {
 			if err.Error() == "" {
-				t.Fatal("an error without words")
+				t.Fatal("the error has no message")
 			}
 			return
 		}

@@ -42,12 +42,12 @@ func TestListeners(t *testing.T) {
 			ca_file = "/a" 
 			cert_file = "/b"
 			key_file = "/c"`, "127.0.0.1:8500", &TLS{CA: "/a", Cert: "/b", Key: "/c", HTTPSAddress: "127.0.0.1:8501"}, ""},
-		{"a file beside the directory", secured + `ca_file = "/a"`, "127.0.0.1:8500", with(func(t *TLS) { t.CA = "/a" }), ""},
-		{"any client, here", secured + `verify_incoming = false`, "127.0.0.1:8500", with(func(t *TLS) { t.AnyClient = true }), ""},
-		{"any client, from afar", secured + `verify_incoming = true
+		{"a file overrides the directory", secured + `ca_file = "/a"`, "127.0.0.1:8500", with(func(t *TLS) { t.CA = "/a" }), ""},
+		{"any client on loopback", secured + `verify_incoming = false`, "127.0.0.1:8500", with(func(t *TLS) { t.AnyClient = true }), ""},
+		{"any client beyond loopback", secured + `verify_incoming = true
 			verify_incoming_https = false
 			bind_addr = "10.0.0.1"`, "127.0.0.1:8500", with(func(t *TLS) { t.AnyClient, t.HTTPSAddress = true, "10.0.0.1:8501" }), "any client that can reach 10.0.0.1:8501"},
-		{"a port for nothing", `stores = [{path = "/data"}]
+		{"HTTPS port without certificates", `stores = [{path = "/data"}]
 			ports { https = 8501 }`, "127.0.0.1:8500", nil, "no effect without certificates"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -77,7 +77,7 @@ func TestTLSRefusals(t *testing.T) {
 		{"no port", secured + `ports { https = 70000 }`, "ports.https", "70000"},
 		{"a name", secured + `addresses { https = "db1" }`, "addresses.https", "db1"},
 		{"bind a name", secured + `bind_addr = "db1"`, "bind_addr", "not an IP address"},
-		{"nobody can dial it", secured + `bind_addr = "0.0.0.0"`, "advertise_addr", "0.0.0.0"},
+		{"unspecified advertise address", secured + `bind_addr = "0.0.0.0"`, "advertise_addr", "0.0.0.0"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			f, _ := decode(t, tc.text)
@@ -119,15 +119,15 @@ func TestSpecWithTLS(t *testing.T) {
 		c := through()
 		want := &TLS{CA: "/etc/holdfast/certs/ca.crt", Cert: "/etc/holdfast/certs/node.crt", Key: "/etc/holdfast/certs/node.key", HTTPSAddress: tc.https}
 		if diff := cmp.Diff(want, c.TLS); diff != "" || c.HTTPAddress != tc.http || HTTPAddress(s) != tc.http {
-			t.Errorf("%s: HTTP at %s, asked at %s\n%s", tc.bind, c.HTTPAddress, HTTPAddress(s), diff)
+			t.Errorf("%s: HTTP listens at %s, the agent uses %s\n%s", tc.bind, c.HTTPAddress, HTTPAddress(s), diff)
 		}
 		hash := c.Hash()
 		s.TLS = &agentapi.TLS{Hosts: []string{"db1"}, Rotation: "2"}
 		if through().Hash() != hash {
-			t.Errorf("%s: another certificate is another configuration", tc.bind)
+			t.Errorf("%s: a new certificate changes the hash", tc.bind)
 		}
 		if s.TLS, s.Ports.HTTPS = nil, 0; loopback(tc.bind) && through().Hash() == hash {
-			t.Errorf("%s: without TLS it is the same configuration", tc.bind)
+			t.Errorf("%s: disabling TLS does not change the hash", tc.bind)
 		}
 	}
 }
@@ -142,6 +142,6 @@ func TestHashTLS(t *testing.T) {
 	without := a.Hash()
 	a.TLS = &TLS{CA: "/a"}
 	if a.Hash() == without {
-		t.Error("TLS does not count")
+		t.Error("TLS does not change the hash")
 	}
 }
