@@ -22,7 +22,7 @@
 // disabled, every client may read and write.
 //
 // Cross-site requests from browsers are blocked. A page of another site cannot write, because key writes use PUT and
-// DELETE, which need a CORS preflight that is not granted by default, and because [http.CrossOriginProtection] rejects
+// DELETE, which need a CORS preflight that no handler grants, and because [http.CrossOriginProtection] rejects
 // cross-origin requests. To defeat DNS rebinding, the Host header must be an IP address, localhost or one of
 // [Config].Hosts.
 //
