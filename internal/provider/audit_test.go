@@ -72,7 +72,7 @@ func (tf *workdir) audit(args []string) func(out string, succeeded bool) {
 	return func(out string, succeeded bool) {
 		tf.t.Helper()
 		if destroying.MatchString(out) {
-			return // Terraform itself showed that
+			return // Terraform's plan showed the destruction
 		}
 		steps, err := planned.Steps(filepath.Join(tf.dir, "terraform.tfstate"), out, succeeded)
 		if err != nil {

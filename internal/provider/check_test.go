@@ -13,15 +13,15 @@ import (
 	"github.com/hashicorp/terraform-plugin-testing/tfjsonpath"
 )
 
-// address of the cluster in every configuration of these tests.
+// address is the cluster's resource address in all test configurations.
 const address = "holdfast_cluster.c"
 
-// config is a cluster of three nodes in the site, with what body adds to it.
+// config returns the configuration of a three-node cluster in the site, with the extra attributes in body.
 func (s *site) config(body string) string {
 	return s.withNodes("nodes = { a = {}, b = {}, c = {} }", body)
 }
 
-// withNodes is config with the attribute nodes as it is given.
+// withNodes is like config, but takes the "nodes" attribute.
 func (s *site) withNodes(nodes, body string) string {
 	return fmt.Sprintf(`
 resource "holdfast_cluster" "c" {
@@ -34,13 +34,13 @@ resource "holdfast_cluster" "c" {
 `, s.dir, nodes, body)
 }
 
-// differs checks that a plan shows the cluster as it is beside what it will be.
+// differs checks that a plan updates an attribute from one given value to another.
 type differs struct {
 	at       tfjsonpath.Path
 	from, to any
 }
 
-// differ is what a plan shall name: the attribute of effective of a node, and both values.
+// differ returns a check that the plan changes an attribute in a node's "effective" object between the given values.
 func differ(node, attribute string, from, to any, deeper ...string) differs {
 	at := tfjsonpath.New("effective").AtMapKey(node).AtMapKey(attribute)
 	for _, name := range deeper {
@@ -64,7 +64,7 @@ func (d differs) CheckPlan(_ context.Context, req plancheck.CheckPlanRequest, re
 	resp.Error = fmt.Errorf("the plan does not name %s", address)
 }
 
-// stands checks what the state has before a plan.
+// stands checks a value in the plan's prior state.
 type stands struct {
 	at   tfjsonpath.Path
 	want any
@@ -100,7 +100,7 @@ func (d differs) compare(c *tfjson.Change) error {
 	return nil
 }
 
-// before checks a step's plan; after it is applied the next one has to be empty.
+// before runs the checks on a step's plan, and requires an empty plan after the apply.
 func before(checks ...plancheck.PlanCheck) resource.ConfigPlanChecks {
 	return resource.ConfigPlanChecks{PreApply: checks, PostApplyPostRefresh: []plancheck.PlanCheck{plancheck.ExpectEmptyPlan()}}
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// TestAccClient makes a cluster with a node that is no server, and writes and reads through it. An apply brings it back after its
-// processes were killed, and removes it without a trace, while no other engine is restarted.
+// TestAccClient creates a cluster with a client node, and writes and reads through that node. One apply restores the
+// node after its processes are killed, and another removes it completely. No other engine is restarted.
 func TestAccClient(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, true)

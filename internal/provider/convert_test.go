@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/terraform-plugin-testing/terraform"
 )
 
-// TestAccBackend changes the backend of the logs under writes: of one node for a trial, of all, and back. Each plan
-// shows what the logs are kept in and will be, and each plan after an apply is empty.
+// TestAccBackend changes the log backend under write load: first on a canary node, then on all nodes, then back. Each
+// plan shows the old and new backend, and the plan after each apply is empty.
 func TestAccBackend(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, true)
@@ -55,7 +55,7 @@ settings = { "storage.wal_failover.unhealthy_op_threshold" = "20s" }`
 	})
 }
 
-// kept checks which backend the log of each node is in.
+// kept checks the log backend of each node.
 func (s *site) kept(backends map[string]string) resource.TestCheckFunc {
 	return func(*terraform.State) error {
 		var errs []error

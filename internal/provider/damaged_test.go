@@ -21,7 +21,7 @@ import (
 // TestAccDamagedStoreRepairsItself damages the log of one server, which rejoins without an apply and leaves no drift.
 func TestAccDamagedStoreRepairsItself(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, os.Geteuid() != 0) // as newChanging
+	s := newSite(t, os.Geteuid() != 0) // as root, the built provider uses loop devices
 	tf := newWorkdir(s)
 	tf.configure("")
 	tf.must(0, "apply", "-auto-approve")
@@ -41,7 +41,7 @@ func TestAccDamagedStoreRepairsItself(t *testing.T) {
 // names its store, and an apply with that ID replaces it once. The ID of a usable store is refused.
 func TestAccDamagedStore(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, os.Geteuid() != 0) // as newChanging
+	s := newSite(t, os.Geteuid() != 0) // as root, the built provider uses loop devices
 	tf := newWorkdir(s)
 	const manual = `settings = { "storage.auto_repair" = "false" }`
 	tf.configure(manual)
@@ -52,7 +52,7 @@ func TestAccDamagedStore(t *testing.T) {
 	s.damage("b")
 
 	var out string
-	s.eventually(20*time.Second, func() error { // between two starts of the engine its log can be read
+	s.eventually(20*time.Second, func() error { // the log is readable between two starts of the engine
 		if out = strings.Join(strings.Fields(tf.must(0, "plan")), " "); !strings.Contains(out, "nodes.b."+word) {
 			return fmt.Errorf("the plan says\n%s", out)
 		}

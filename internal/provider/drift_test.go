@@ -62,8 +62,9 @@ resource "holdfast_acl_token" "admin" {
 }`
 )
 
-// TestAccDrift changes a cluster with ACLs, failover and backups in one way after another. A plan shows each change as a diff
-// that the apply repairs, or else as a warning. test/gce does the same to machines and cloud objects.
+// TestAccDrift makes a series of out-of-band changes to a cluster with ACLs, failover and backups. A plan shows each
+// change either as a diff that the apply repairs or as a warning. test/gce does the same for machines and cloud
+// objects.
 func TestAccDrift(t *testing.T) {
 	t.Parallel()
 	root := os.Geteuid() == 0

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// NewOn is New with other platforms; a nil one is none.
+// NewOn is like New, but uses the given platforms. A platform that the test does not use may be nil.
 func NewOn(version string, local func(directory string) (platform.Platform, error), ssh func(Access, map[string]spec.Machine) (platform.Platform, error)) func() provider.Provider {
 	return func() provider.Provider { return &holdfast{version: version, local: local, ssh: ssh} }
 }

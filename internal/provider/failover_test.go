@@ -27,9 +27,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// TestAccSideDisk is the life of a cluster that fails over to side disks: off and on
-// again with data in it, one node at a time, nothing lost, no prev_path asked for, and
-// every plan after an apply empty. As root, on disks of their own.
+// TestAccSideDisk disables and re-enables side-disk failover in a cluster that holds data. Nodes restart one at a time,
+// no data is lost, the user never has to set prev_path, and the plan after every apply is empty. As root, the test uses
+// separate loop devices.
 func TestAccSideDisk(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
@@ -59,7 +59,7 @@ func TestAccSideDisk(t *testing.T) {
 			},
 			ConfigPlanChecks: before(plancheck.ExpectResourceAction(address, plancheck.ResourceActionCreate)),
 		}, {
-			// Failover off and on by settings: the engines run on.
+			// Disabling and enabling failover through settings restarts no engine.
 			PreConfig: s.remember,
 			Config: s.config(`
 				wal_failover = { mode = "side-disk" }
@@ -71,7 +71,7 @@ func TestAccSideDisk(t *testing.T) {
 			ConfigPlanChecks: before(plancheck.ExpectResourceAction(address, plancheck.ResourceActionUpdate)),
 			Check:            resource.ComposeAggregateTestCheckFunc(s.sameEngines, s.setting("storage.wal_failover.unhealthy_op_threshold", ""), s.armed),
 		}, {
-			// Off, with data.
+			// Disable failover while the cluster holds data.
 			PreConfig: func() { s.write(keys); offNote() },
 			Config:    with("disabled"),
 			ConfigPlanChecks: before(
@@ -80,7 +80,7 @@ func TestAccSideDisk(t *testing.T) {
 			),
 			Check: resource.ComposeAggregateTestCheckFunc(offCheck, s.fails("disabled", nil), s.keeps(keys)),
 		}, {
-			// And on again.
+			// Enable it again.
 			PreConfig: onNote,
 			Config:    with("side-disk"),
 			ConfigPlanChecks: before(
@@ -90,7 +90,7 @@ func TestAccSideDisk(t *testing.T) {
 			Check: resource.ComposeAggregateTestCheckFunc(onCheck, s.armed,
 				s.fails("side-disk", map[string][]string{"a": {side("a")}, "b": {side("b")}, "c": {side("c")}}), s.keeps(keys)),
 		}, {
-			// Somebody turns it off on one node, and has not restarted it: both values show.
+			// An operator disables failover on one node without restarting it. The plan shows both values.
 			PreConfig: func() {
 				s.putSpec("b", func(spec *agentapi.Spec) { spec.WALFailover.Mode = "disabled" })
 				if got, want := s.engineFile("b"), "disabled,prev_path="+side("b"); got != want {
@@ -104,7 +104,7 @@ func TestAccSideDisk(t *testing.T) {
 			),
 			Check: s.keeps(keys),
 		}, {
-			// Another side, as no configuration says it.
+			// The side disk is moved to a path that the configuration does not specify.
 			PreConfig: func() {
 				s.putSpec("c", func(spec *agentapi.Spec) {
 					spec.SideDisk.Path, spec.SideDisk.Device = filepath.Join(s.dir, "nodes", "c", "elsewhere"), ""
@@ -122,8 +122,8 @@ func TestAccSideDisk(t *testing.T) {
 	})
 }
 
-// TestAccAmongStores: two stores per node, a partition each, whose logs fail over to
-// each other; off and on again without naming them.
+// TestAccAmongStores uses two stores per node, with one partition each, whose logs fail over to each other. It disables
+// and re-enables failover without specifying any paths.
 func TestAccAmongStores(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
@@ -160,7 +160,7 @@ func TestAccAmongStores(t *testing.T) {
 			ConfigPlanChecks: before(differ("c", "wal_failover", "[]", fmt.Sprint(dirs("c")), "sides")),
 			Check:            resource.ComposeAggregateTestCheckFunc(onCheck, among, s.armed, s.readPartitions),
 		}, {
-			// A side disk is for one store, and the stores are there.
+			// A side disk requires a single store, and this cluster has two.
 			Config:      with("side-disk"),
 			ExpectError: regexp.MustCompile(`A side disk requires a single store`),
 		}, {
@@ -170,9 +170,8 @@ func TestAccAmongStores(t *testing.T) {
 	})
 }
 
-// fails checks where the logs of every node fail over to, in the specs, in what the
-// next engine would start with, and in what the engines that run say; nothing of an
-// earlier side is left anywhere.
+// fails checks the failover mode and targets of every node in its spec and in the running engine. It also checks that
+// the next engine's configuration has no prev_path left.
 func (s *site) fails(mode string, sides map[string][]string) resource.TestCheckFunc {
 	return func(*terraform.State) error {
 		var errs []error
@@ -203,7 +202,7 @@ func (s *site) fails(mode string, sides map[string][]string) resource.TestCheckF
 	}
 }
 
-// turnedOff waits until the settings keep every log from failing over.
+// turnedOff waits until the settings have disabled failover for every log.
 func (s *site) turnedOff(*terraform.State) error {
 	s.eventually(10*time.Second, func() error {
 		for name, n := range s.nodes() {
@@ -218,7 +217,7 @@ func (s *site) turnedOff(*terraform.State) error {
 	return nil
 }
 
-// engineFile is wal_failover as the next engine of a node starts with it.
+// engineFile returns the wal_failover value that the node's next engine will start with.
 func (s *site) engineFile(node string) string {
 	s.t.Helper()
 	b, err := os.ReadFile(filepath.Join(s.dir, "nodes", node, "engine.json"))
@@ -231,7 +230,7 @@ func (s *site) engineFile(node string) string {
 	return f.WALFailover
 }
 
-// keeps checks through every node that what write wrote is there.
+// keeps checks that every node returns the first n keys that site.write wrote.
 func (s *site) keeps(n int) resource.TestCheckFunc {
 	return func(*terraform.State) error {
 		for name := range s.nodes() {
@@ -241,9 +240,9 @@ func (s *site) keeps(n int) resource.TestCheckFunc {
 	}
 }
 
-// inTurn notes what is there before an apply, and returns a check that each engine
-// was restarted since, one after the other, and last the one that led most. That no
-// two are away at once is the rollout's gate, and its own test.
+// inTurn returns a function that records the engines before an apply, and a check that each engine has since restarted,
+// with the leader of the most partitions last. The rollout's gate ensures that no two engines are down simultaneously,
+// and has its own test.
 func (s *site) inTurn() (note func(), check resource.TestCheckFunc) {
 	var leader string // of the most partitions
 	note = func() {
@@ -302,7 +301,7 @@ func (s *site) readPartitions(*terraform.State) error {
 	return nil
 }
 
-// goneWithoutTrace checks after a destroy.
+// goneWithoutTrace checks that a destroy left nothing behind.
 func (s *site) goneWithoutTrace() error {
 	if left := leftovers(s.dir); len(left) > 0 {
 		return errors.New("left behind:\n" + strings.Join(left, "\n"))

@@ -31,47 +31,47 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider"
 )
 
-// farm is machines over SSH without SSH: agents and engines that answer as real ones
-// would, in this process. Its machines outlive the provider, as machines do.
+// farm is an in-process fake of SSH machines, whose agents and engines respond like real ones. The machines outlive
+// each provider instance.
 type farm struct {
 	t *testing.T
 
 	mu        sync.Mutex
-	cluster   agentapi.Cluster // empty where there is none
+	cluster   agentapi.Cluster // empty if no cluster exists
 	machines  map[string]*machine
-	access    provider.Access         // that was opened last
-	opened    map[string]spec.Machine // likewise
+	access    provider.Access         // from the last opened platform
+	opened    map[string]spec.Machine // from the last opened platform
 	preflight error
 	outage    error // what Adopt returns
 	settings  map[string]string
-	unset     bool // no setting is taken
+	unset     bool // reject changes to settings
 	keys      map[string]api.KVPair
 	index     uint64
-	made      int   // CAs
-	ensures   error // what Ensure says at its end
-	dying     bool  // its destruction was begun
+	made      int   // number of CAs created
+	ensures   error // what Ensure returns after its work
+	dying     bool  // destruction has started
 	hold      *platform.Hold
 }
 
-// machine is one of them: the agent, and the engine beside it. The farm's lock guards it.
+// machine is a fake agent and its engine. It is guarded by the farm's lock.
 type machine struct {
-	agentapi.Backend // what nobody asks for
+	agentapi.Backend // nil; covers the methods that no test calls
 	f                *farm
 	name             string
 	agent, engine    *httptest.Server
 	at               platform.Machine
 	spec             *agentapi.Spec
-	secrets          map[string]string // a copy: nothing hides it
-	puts, dry        int               // specs that it was sent, and dry runs
+	secrets          map[string]string // a plain copy, without redaction
+	puts, dry        int               // number of specs and dry runs received
 	pki              agentapi.PKI
 	external         agentapi.ExternalCertificates
 	pending          []agentapi.Operation
-	problems         []agentapi.Problem // of pending
+	problems         []agentapi.Problem // returned by Pending
 	working          []agentapi.Operation
-	size             int64 // of its data disk
+	size             int64 // data disk size in bytes
 	silent           bool
-	refuses          error // specs
-	blank            bool  // it starts, and will know nothing
+	refuses          error // what PutSpec returns
+	blank            bool  // the machine is booting and has lost its data
 	program          string
 }
 
@@ -80,7 +80,7 @@ func newFarm(t *testing.T) *farm {
 	return &farm{t: t, machines: map[string]*machine{}, settings: map[string]string{}, keys: map[string]api.KVPair{}}
 }
 
-// providers serve the provider from this process, with these machines.
+// providers returns factories for an in-process provider that uses the farm's machines.
 func (f *farm) providers() map[string]func() (tfprotov6.ProviderServer, error) {
 	return map[string]func() (tfprotov6.ProviderServer, error){
 		"holdfast": audited(f.t, f.record, served(provider.NewOn("test", nil, func(a provider.Access, machines map[string]spec.Machine) (platform.Platform, error) {
@@ -92,14 +92,14 @@ func (f *farm) providers() map[string]func() (tfprotov6.ProviderServer, error) {
 	}
 }
 
-// with does something to a machine.
+// with calls do on a machine while holding the farm's lock.
 func (f *farm) with(name string, do func(*machine)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	do(f.machines[name])
 }
 
-// overFarm is the platform of a place.
+// overFarm is the platform for one location in the farm.
 type overFarm struct {
 	*farm
 	machines map[string]spec.Machine
@@ -176,8 +176,8 @@ func (p *overFarm) Ensure(_ context.Context, c platform.Cluster, progress func(s
 			}
 			m.at.Stores = append(m.at.Stores, directory(fmt.Sprintf("data%d", i+1), d, n.Stores[i]))
 		}
-		m.silent = m.silent && p.ensures != nil // agents are started
-		if c.Binary != "" {                     // else it keeps what it has
+		m.silent = m.silent && p.ensures != nil // a successful Ensure starts the agents
+		if c.Binary != "" {                     // otherwise the machine keeps its binary
 			program, err := os.ReadFile(c.Binary)
 			if err != nil {
 				return nil, err
@@ -241,7 +241,7 @@ func (w wayTo) DialContext(ctx context.Context, network, address string) (net.Co
 	return new(net.Dialer).DialContext(ctx, network, w.m.engine.Listener.Addr().String())
 }
 
-// ---- an agent
+// The fake agent.
 
 func (m *machine) Status(context.Context) agentapi.Status {
 	m.f.mu.Lock()
@@ -250,7 +250,7 @@ func (m *machine) Status(context.Context) agentapi.Status {
 	if m.spec == nil {
 		return st
 	}
-	if len(m.working) > 0 { // an operation a look
+	if len(m.working) > 0 { // each status request completes one operation
 		st.Converging = &agentapi.Converging{Since: time.Unix(int64(m.puts), 0), Doing: m.working[0]}
 		m.working = m.working[1:]
 		return st
@@ -387,9 +387,9 @@ func (m *machine) SetExternalCertificates(_ context.Context, e agentapi.External
 func (m *machine) Start(context.Context) error { return nil }
 func (m *machine) Stop(context.Context) error  { return nil }
 
-// ---- an engine
+// The fake engine.
 
-// serve is the plain API, for requests that a node takes: to localhost.
+// serve implements the plain HTTP API. Like a real node, it accepts only requests for localhost.
 func (p *overFarm) serve(w http.ResponseWriter, r *http.Request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -409,7 +409,7 @@ func (p *overFarm) serve(w http.ResponseWriter, r *http.Request) {
 				p.settings[name] = *v
 			}
 		}
-		_, _ = io.WriteString(w, "true") // the client sees what comes
+		_, _ = io.WriteString(w, "true") // the client reports a failed write
 	case r.URL.Path == "/v1/operator/settings":
 		s := api.Settings{Settings: p.settings}
 		for name := range p.settings {
@@ -444,7 +444,7 @@ func (p *overFarm) serve(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// names are the nodes that are there.
+// names returns the sorted names of the existing nodes.
 func (f *farm) names() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -16,8 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config/file"
 )
 
-// asFile has a story's configuration read as a file of `holdfast cluster`: that refuses what Terraform does, warns of
-// as much, and takes the rest.
+// asFile parses a story's configuration as a `holdfast cluster` file. The file must be rejected exactly when Terraform
+// rejects the configuration, and must otherwise produce the same number of warnings.
 func asFile(t *testing.T, d *datadriven.TestData, attributes map[string]any, said []*tfprotov6.Diagnostic) {
 	t.Helper()
 	if d.Cmd != "cluster" && d.Cmd != "machines" || len(d.CmdArgs) > 0 { // a file has no unknown values

@@ -29,7 +29,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
-// What says how Compute Engine is reached, where the configuration does not.
+// Environment variables that configure Compute Engine access if the configuration does not.
 const (
 	credentialsVariable = "GOOGLE_CREDENTIALS"
 	endpointVariable    = "HOLDFAST_GCE_ENDPOINT"
@@ -61,7 +61,7 @@ func gceAttribute() schema.Attribute {
 	}
 }
 
-// cloudAPI reads the attribute gce. unknown names what is not known yet.
+// cloudAPI reads the "gce" attribute. unknown names an attribute whose value is not known yet.
 func cloudAPI(ctx context.Context, o types.Object, ds *diag.Diagnostics) (api gce.API, unknown string) {
 	if o.IsUnknown() {
 		return api, "gce"
@@ -93,7 +93,7 @@ func cloudAPI(ctx context.Context, o types.Object, ds *diag.Diagnostics) (api gc
 	api.Credentials = textfile.Unmarked([]byte(text))
 	if _, err := textfile.ParseJSON(api.Credentials); err != nil && text != "" {
 		p := problem.Error{Field: "gce.credentials", What: "Invalid credentials", Why: from + " is not valid JSON", Next: "Use the JSON that gcloud or the console generated, such as a service account key."}
-		if at, ok := errors.AsType[*textfile.Error](err); ok { // its words have a letter of what may be a secret
+		if at, ok := errors.AsType[*textfile.Error](err); ok { // the error text quotes a character of what may be a secret
 			p.Why += fmt.Sprintf(": see line %d, column %d", at.Line, at.Column)
 		}
 		ds.Append(diags.Error(p))
@@ -102,10 +102,11 @@ func cloudAPI(ctx context.Context, o types.Object, ds *diag.Diagnostics) (api gc
 	return api, ""
 }
 
-// maxCredentials bounds what is read of a file.
+// maxCredentials is the maximum size of a credentials file in bytes.
 const maxCredentials = 1 << 20
 
-// fileOf reads the file that the variable names. What the variable has is not told: it may be meant to be a secret.
+// fileOf reads the file that GOOGLE_CREDENTIALS names. Errors omit the variable's value, because it may be a malformed
+// secret.
 func fileOf(value string, ds *diag.Diagnostics) string {
 	b, err := textfile.ReadKeys(value, maxCredentials)
 	if err != nil {
@@ -118,7 +119,7 @@ func fileOf(value string, ds *diag.Diagnostics) string {
 	return string(b)
 }
 
-// readCredentials reads a file, and says where it cannot.
+// readCredentials reads a credentials file, and appends an error to ds if that fails.
 func readCredentials(file string, ds *diag.Diagnostics) string {
 	if rest, ok := strings.CutPrefix(file, "~/"); ok {
 		if home, err := os.UserHomeDir(); err == nil {
@@ -135,13 +136,13 @@ func readCredentials(file string, ds *diag.Diagnostics) string {
 	return string(b)
 }
 
-// onGCE binds the provider's configuration and a cluster's place to the platform.
+// onGCE returns the Compute Engine platform for a cluster, using the provider's configuration.
 func onGCE(a Access, api gce.API, project, cluster string) (*gce.Platform, error) {
 	return gce.Open(gce.Place{Project: project, Cluster: cluster, Access: ssh.Access(a), API: api})
 }
 
-// cloudOpener is env.Env.GCE for this configuration. Google tells which keys machines have: only a file of
-// known hosts that the configuration names is asked instead.
+// cloudOpener returns env.Env.GCE for this configuration. Host keys come from the Compute Engine API, unless the
+// configuration names a known hosts file.
 func (p *holdfast) cloudOpener(a Access, knownHosts string, api gce.API, unknown string) func(project, cluster string) (*gce.Platform, error) {
 	if knownHosts == "" {
 		a.KnownHosts, a.Record = nil, false

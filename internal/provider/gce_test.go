@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 )
 
-// TestCloudAPI: where credentials come from, and that what they are is in no message.
+// TestCloudAPI checks each source of credentials, and that no message reveals them.
 func TestCloudAPI(t *testing.T) {
 	const key = `{"type": "service_account"}`
 	write := func(name, text string) string {
@@ -36,7 +36,7 @@ func TestCloudAPI(t *testing.T) {
 		variable          string // GOOGLE_CREDENTIALS
 		endpoint          string // HOLDFAST_GCE_ENDPOINT
 		want, at, unknown string
-		says              string // the error
+		says              string // expected error text
 	}{
 		"Google's libraries find them": {object: types.ObjectNull(nil)},
 		"given":                        {object: object(types.StringValue(key), none, none), variable: "{}", want: key},

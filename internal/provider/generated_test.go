@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 )
 
-// TestGenerated imports what was made, has the configuration written that Terraform generates for it
-// (terraform plan -generate-config-out), and plans that: it is valid, and nothing differs.
+// TestGenerated imports existing resources and builds the configuration that `terraform plan -generate-config-out`
+// would generate. That configuration must be valid and produce an empty plan.
 func TestGenerated(t *testing.T) {
 	v := newValues(t)
 	const place = "ssh:a=ops@10.0.0.1,b=ops@10.0.0.2:2222,c=root@10.0.0.3/10.1.0.3"
@@ -44,8 +44,8 @@ func TestGenerated(t *testing.T) {
 	}
 }
 
-// TestImportedKey: whichever way a configuration names the cluster, an imported key differs in nothing, and another value
-// is written in place.
+// TestImportedKey checks that an imported key has an empty plan however the configuration identifies the cluster, and
+// that a new value is an in-place update.
 func TestImportedKey(t *testing.T) {
 	v := newValues(t)
 	const place = "ssh:a=ops@10.0.0.1"
@@ -68,7 +68,7 @@ func TestImportedKey(t *testing.T) {
 	}
 }
 
-// make applies a configuration where nothing is yet.
+// make plans and applies the creation of a resource.
 func (v *values) make(name string, kind tftypes.Type, config tftypes.Value) {
 	v.t.Helper()
 	none := tftypes.NewValue(kind, nil)
@@ -84,7 +84,7 @@ func (v *values) make(name string, kind tftypes.Type, config tftypes.Value) {
 	}
 }
 
-// imported is the state after an import, as Terraform reads it.
+// imported returns the state after an import and the refresh that follows it.
 func (v *values) imported(name string, kind tftypes.Type, id string) (state tftypes.Value, private []byte) {
 	v.t.Helper()
 	resp, err := v.server.ImportResourceState(v.t.Context(), &tfprotov6.ImportResourceStateRequest{TypeName: name, ID: id})
@@ -103,7 +103,8 @@ func (v *values) imported(name string, kind tftypes.Type, id string) (state tfty
 	return state, read.Private
 }
 
-// plan is the state that is planned for a configuration. What it leaves out and is computed, Terraform proposes to keep.
+// plan returns the planned state for a configuration. Like Terraform, it proposes the prior value for computed
+// attributes that the configuration omits.
 func (v *values) plan(name string, kind tftypes.Type, state, config tftypes.Value, private []byte) (planned tftypes.Value, replaces []*tftypes.AttributePath) {
 	v.t.Helper()
 	proposed := config
@@ -123,7 +124,8 @@ func (v *values) plan(name string, kind tftypes.Type, state, config tftypes.Valu
 	return planned, resp.RequiresReplace
 }
 
-// generated is the configuration that Terraform writes for a state: all that can be configured, but no secrets and no empty texts.
+// generated returns the configuration that Terraform generates for a state: all configurable attributes except
+// sensitive values and optional empty strings.
 func generated(attributes []*tfprotov6.SchemaAttribute, state tftypes.Value) tftypes.Value {
 	config := state
 	for _, a := range attributes {

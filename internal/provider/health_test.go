@@ -22,7 +22,7 @@ import (
 // TestAccDriftCheck runs examples/drift-check against a healthy cluster, a hung engine, and failing backups.
 func TestAccDriftCheck(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, os.Geteuid() != 0) // the built provider decides: as root, loop devices
+	s := newSite(t, os.Geteuid() != 0) // as root, the built provider uses loop devices
 	tf := newWorkdir(s)
 	tf.env = append(tf.env, "TF_VAR_directory="+s.dir)
 	example := func(name string) string {

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// of configures one node in the site's directory, with the cluster's name and more of its attributes.
+// of writes the configuration of a one-node cluster in the site's directory, with the given name and extra attributes.
 func (tf *workdir) of(name, more string) {
 	tf.t.Helper()
 	tf.file("main.tf", fmt.Sprintf(`
@@ -29,7 +29,7 @@ resource "holdfast_cluster" "c" {
 `, name, tf.site.dir, more))
 }
 
-// says fails unless out has all the words, wherever Terraform breaks its lines.
+// says fails the test unless out contains all the phrases, ignoring Terraform's line breaks.
 func (tf *workdir) says(out string, words ...string) {
 	tf.t.Helper()
 	line := strings.Join(strings.Fields(out), " ")
@@ -45,11 +45,11 @@ const (
 	guarded = "deletion_protection = true"
 )
 
-// TestAccTwoStates: a cluster that one state has is protected from all others. Another one takes it over
-// only with a plan that says so, and the first one does not destroy it after that.
+// TestAccTwoStates checks that a cluster owned by one state is protected from other states. A second state adopts it
+// only after a plan that announces the adoption, and the first state can then no longer destroy it.
 func TestAccTwoStates(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, os.Geteuid() != 0) // the built provider decides: as root, loop devices
+	s := newSite(t, os.Geteuid() != 0) // as root, the built provider uses loop devices
 	first, second := newWorkdir(s), newWorkdir(s)
 	first.of("acc", guarded)
 	first.must(0, "apply", "-auto-approve")
@@ -69,9 +69,9 @@ func TestAccTwoStates(t *testing.T) {
 	first.says(first.must(0, "plan", "-detailed-exitcode"), "The cluster was adopted by another state")
 	first.of("acc", open)
 	first.must(0, "apply", "-auto-approve")
-	second.must(0, "plan", "-detailed-exitcode") // that lowered nothing
+	second.must(0, "plan", "-detailed-exitcode") // the first state did not lift the protection
 	first.says(first.must(1, "destroy", "-auto-approve"), "The cluster is not destroyed")
-	first.must(0, "destroy", "-auto-approve") // it has none any more
+	first.must(0, "destroy", "-auto-approve") // the first state no longer has the cluster
 	s.read("a", 16)
 
 	second.of("acc", open)
@@ -79,8 +79,8 @@ func TestAccTwoStates(t *testing.T) {
 	second.must(0, "destroy", "-auto-approve")
 }
 
-// TestAccReplaced: a replacement whose new cluster is made first finds the old one in its place. It is refused
-// and destroys nothing, and the next plans can be followed. One that destroys first makes another cluster.
+// TestAccReplaced checks that a replacement with create_before_destroy, which finds the old cluster at its location, is
+// refused and destroys nothing. Later plans still apply. A replacement that destroys first creates a new cluster.
 func TestAccReplaced(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
@@ -119,8 +119,8 @@ func TestAccReplaced(t *testing.T) {
 	tf.must(0, "destroy", "-auto-approve")
 }
 
-// TestAccOnePlace: of two clusters that a configuration has in one directory one is made, and the other is an error
-// that leaves nothing in the state.
+// TestAccOnePlace configures two clusters in one directory. One is created, and the other fails and leaves nothing in
+// the state.
 func TestAccOnePlace(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
@@ -139,6 +139,6 @@ resource "holdfast_cluster" "other" {
 	if err != nil || strings.Count(string(state), `"type": "holdfast_cluster"`) != 1 {
 		t.Errorf("%v, the state has\n%s", err, state)
 	}
-	// With a refresh Terraform first plans the one that is refused.
+	// With a refresh, Terraform would first plan the refused cluster.
 	tf.must(0, "destroy", "-refresh=false", "-auto-approve")
 }

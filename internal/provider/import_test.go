@@ -12,9 +12,8 @@ import (
 	"github.com/hashicorp/terraform-plugin-testing/plancheck"
 )
 
-// TestAccImport takes over a cluster that no state knows, with settings and with a node
-// that differs from the others: the plan after it is empty, and the cluster is
-// protected until somebody says otherwise.
+// TestAccImport imports a cluster that has settings and per-node overrides. The plan after the import is empty, and the
+// cluster stays protected until deletion_protection is disabled.
 func TestAccImport(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, true)
@@ -50,11 +49,11 @@ resource "holdfast_cluster" "c" {
 			ImportState:             true,
 			ImportStateId:           "local:" + s.dir,
 			ImportStateVerify:       true,
-			ImportStateVerifyIgnore: []string{"planned_operations"}, // of the last apply: nobody keeps it but the state
+			ImportStateVerifyIgnore: []string{"planned_operations"}, // describes the last apply; stored only in state
 		}, {
 			ResourceName:    address,
 			ImportState:     true,
-			ImportStateKind: resource.ImportBlockWithID, // fails where its plan is not empty
+			ImportStateKind: resource.ImportBlockWithID, // fails unless the plan is empty
 			ImportStateId:   "local:" + s.dir,
 		}, {
 			ResourceName:  address,

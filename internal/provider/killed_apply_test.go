@@ -20,12 +20,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// workdir is a working directory of the provider that was built, as its users run it.
+// workdir is a Terraform working directory that uses the built provider binary, as users do.
 type workdir struct {
 	*site
 	dir      string
 	binary   string
-	progress string // what HOLDFAST_PROGRESS names
+	progress string // the HOLDFAST_PROGRESS file
 	env      []string
 }
 
@@ -39,7 +39,7 @@ func newWorkdir(s *site) *workdir {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.t.Cleanup(func() { _ = os.RemoveAll(dir) }) // else the run does
+	s.t.Cleanup(func() { _ = os.RemoveAll(dir) }) // otherwise removed with the run's directory
 	tf := &workdir{site: s, dir: dir, binary: os.Getenv("TF_ACC_TERRAFORM_PATH")}
 	if tf.binary == "" {
 		tf.binary = "terraform"
@@ -87,18 +87,18 @@ func (tf *workdir) command(args ...string) (*exec.Cmd, *bytes.Buffer) {
 	var out bytes.Buffer
 	cmd := exec.CommandContext(tf.t.Context(), tf.binary, args...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = tf.dir, tf.env, &out, &out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL} // the provider is its child, and ends with it
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL} // the provider is a child process and exits with Terraform
 	cmd.WaitDelay = 10 * time.Second
 	return cmd, &out
 }
 
-// start starts a command, which does not outlive this process. What comes is how it ended.
+// start starts a command that cannot outlive this process. The channel receives the result of Wait.
 func (tf *workdir) start(cmd *exec.Cmd) <-chan error {
 	tf.t.Helper()
-	began, ended := make(chan error), make(chan error, 1) // one each
+	began, ended := make(chan error), make(chan error, 1) // each receives one value
 	go func() {
 		runtime.LockOSThread()         // Pdeathsig watches the thread
-		defer runtime.UnlockOSThread() // or it would end, and with it what others started there
+		defer runtime.UnlockOSThread() // otherwise the thread exits, killing other processes started from it
 		err := cmd.Start()
 		began <- err
 		if err == nil {
@@ -111,7 +111,7 @@ func (tf *workdir) start(cmd *exec.Cmd) <-chan error {
 	return ended
 }
 
-// run runs a command to its end and returns its exit code.
+// run runs a Terraform command to completion and returns its exit code and output.
 func (tf *workdir) run(args ...string) (code int, out string) {
 	tf.t.Helper()
 	audited := tf.audit(args)
@@ -127,7 +127,7 @@ func (tf *workdir) run(args ...string) (code int, out string) {
 	return 0, buf.String()
 }
 
-// must runs a command that has to end with the code.
+// must runs a Terraform command and requires the given exit code.
 func (tf *workdir) must(code int, args ...string) string {
 	tf.t.Helper()
 	got, out := tf.run(args...)
@@ -137,14 +137,14 @@ func (tf *workdir) must(code int, args ...string) string {
 	return out
 }
 
-// killAt starts a command and kills it as soon as the provider's progress says the
-// words; with group its provider, too, which else ends by itself.
+// killAt starts a command and kills it as soon as the progress file contains words. If group is set, it also kills the
+// provider, which otherwise exits on its own.
 func (tf *workdir) killAt(words string, group bool, args ...string) {
 	tf.t.Helper()
 	tf.endAt(words, syscall.SIGKILL, group, args...)
 }
 
-// endAt is killAt with another signal. It returns what the command said.
+// endAt is like killAt, but sends the given signal. It returns the command's output.
 func (tf *workdir) endAt(words string, signal syscall.Signal, group bool, args ...string) string {
 	tf.t.Helper()
 	if err := os.Remove(tf.progress); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -189,18 +189,17 @@ func (tf *workdir) endAt(words string, signal syscall.Signal, group bool, args .
 	return out.String()
 }
 
-// TestAccKilledApply kills Terraform while it makes a cluster, changes it and destroys
-// it, each time at another point. The next command goes on from there: one and the same
-// cluster, and nothing of it is left in the end.
+// TestAccKilledApply kills Terraform at various points while it creates, updates and destroys a cluster. Each following
+// command resumes the work on the same cluster, and nothing is left at the end.
 func TestAccKilledApply(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, os.Geteuid() != 0) // the built provider decides: as root, loop devices
+	s := newSite(t, os.Geteuid() != 0) // as root, the built provider uses loop devices
 	tf := newWorkdir(s)
 	tf.configure("")
 	var points []string
 	for _, p := range []struct {
 		words string
-		disks bool // only where there are loop devices
+		disks bool // requires loop devices
 	}{
 		{"create machines", false},
 		{"recorded cluster", false},
@@ -239,7 +238,7 @@ func TestAccKilledApply(t *testing.T) {
 	s.serves(time.Second)
 	s.write(16)
 
-	// A drift as a person reads it.
+	// The plan shows drift in a readable form.
 	s.putSpec("b", func(spec *agentapi.Spec) { spec.RaftLogStore.Verification.Interval = "5m" })
 	out := tf.must(2, "plan", "-detailed-exitcode")
 	for _, want := range []string{`~ "b" = {`, `~ interval = "5m" -> "60s"`} {
@@ -250,7 +249,7 @@ func TestAccKilledApply(t *testing.T) {
 	tf.must(0, "apply", "-auto-approve")
 	tf.must(0, "plan", "-detailed-exitcode")
 
-	// A change that restarts every engine, killed in the middle of it.
+	// Kill Terraform in the middle of a rolling restart.
 	tf.configure("raft_logstore = { disable_log_cache = true }")
 	tf.killAt("restart engine", true, "apply", "-auto-approve")
 	tf.must(0, "apply", "-auto-approve")

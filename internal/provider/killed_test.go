@@ -16,8 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// TestAccKilled kills engines and agents. What was acknowledged stays; an engine comes
-// back by itself, an agent by the next apply, and an election is no difference.
+// TestAccKilled kills engines and agents. Acknowledged writes survive, an engine restarts automatically, the next apply
+// restarts an agent, and an election causes no drift.
 func TestAccKilled(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, true)
@@ -47,7 +47,7 @@ func TestAccKilled(t *testing.T) {
 			Config:   cfg,
 			PlanOnly: true, // the plan has to be empty
 		}, {
-			// All engines at once: what was acknowledged is on disk.
+			// Kill all engines simultaneously. Acknowledged writes must be on disk.
 			PreConfig: func() {
 				for _, n := range s.nodes() {
 					s.kill(n.Status.Engine.PID)
@@ -63,7 +63,7 @@ func TestAccKilled(t *testing.T) {
 			PreConfig: func() {
 				s.remember()
 				s.kill(s.status("a").Agent.PID)
-				s.read("a", keys) // its engine does not need it
+				s.read("a", keys) // the engine serves without its agent
 			},
 			Config: cfg,
 			ConfigPlanChecks: before(
@@ -72,7 +72,7 @@ func TestAccKilled(t *testing.T) {
 			),
 			Check: s.sameEngines,
 		}, {
-			// Agents and the leader's engine at once: nobody starts that again but an apply.
+			// Kill all agents and the leader's engine. Only an apply restarts them.
 			PreConfig: func() {
 				leader, _ = s.leader()
 				pid := s.status(leader).Engine.PID
@@ -99,7 +99,7 @@ func TestAccKilled(t *testing.T) {
 	})
 }
 
-// leader names who leads, and its term.
+// leader returns the leader's name and term.
 func (s *site) leader() (name string, term uint64) {
 	s.t.Helper()
 	s.eventually(10*time.Second, func() error {
@@ -125,7 +125,7 @@ func (s *site) write(n int) {
 	}
 }
 
-// read reads back what write wrote through one node's engine, as its machine has it.
+// read checks the first n keys that site.write wrote, through the engine at the address of the node's machine.
 func (s *site) read(node string, n int) {
 	s.t.Helper()
 	machines, err := s.Observe(s.t.Context())

@@ -24,7 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// around are a key and both data sources beside a cluster.
+// around configures a key and the status and stores data sources for the cluster.
 const around = `
 resource "holdfast_kv" "k" {
   local      = holdfast_cluster.c.local
@@ -44,8 +44,8 @@ data "holdfast_stores" "s" {
 }
 `
 
-// TestAccLife is the whole life of a cluster on loop devices: made, looked at, written
-// to, changed in place, destroyed without a trace.
+// TestAccLife covers the lifecycle of a cluster on loop devices: create, read, write, update in place, and destroy
+// without leftovers.
 func TestAccLife(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("loop devices need root; TestAccLifePlain is the same on directories")
@@ -53,7 +53,7 @@ func TestAccLife(t *testing.T) {
 	life(t, newSite(t, false))
 }
 
-// TestAccLifePlain is the same life on plain directories, as without root.
+// TestAccLifePlain covers the same lifecycle on plain directories, which need no root.
 func TestAccLifePlain(t *testing.T) {
 	life(t, newSite(t, true))
 }
@@ -61,7 +61,7 @@ func TestAccLifePlain(t *testing.T) {
 func life(t *testing.T, s *site) {
 	t.Parallel()
 	greet := func(value string) string { return fmt.Sprintf(around, value) }
-	var id string // of the cluster, which no later step may change
+	var id string // the cluster ID, which no later step may change
 	sameID := func(st *terraform.State) error {
 		now := st.RootModule().Resources[address].Primary.ID
 		if id == "" {
@@ -98,7 +98,7 @@ func life(t *testing.T, s *site) {
 				plancheck.ExpectUnknownValue(address, tfjsonpath.New("endpoints")),
 			),
 		}, {
-			// A setting, backups, the log's level and its files take effect while the engines run.
+			// Changes to settings, backups and logging take effect without a restart.
 			PreConfig: s.remember,
 			Config: s.config(`
 				settings = { "storage.max_sync_duration" = "30s" }
@@ -117,7 +117,7 @@ func life(t *testing.T, s *site) {
 					return nil
 				}),
 		}, {
-			// The log cache needs a restart of every engine: one at a time, and nothing is lost.
+			// Disabling the log cache needs a rolling restart, which loses no data.
 			Config: s.config(`raft_logstore = { disable_log_cache = true }`) + greet("hello again"),
 			ConfigPlanChecks: before(
 				differ("a", "raft_logstore", false, true, "disable_log_cache"),
@@ -125,11 +125,11 @@ func life(t *testing.T, s *site) {
 				plancheck.ExpectResourceAction("holdfast_kv.k", plancheck.ResourceActionUpdate),
 			),
 			Check: resource.ComposeAggregateTestCheckFunc(sameID,
-				s.setting("storage.max_sync_duration", ""), // it left the map: its default again
+				s.setting("storage.max_sync_duration", ""), // removing a setting restores its default
 				s.readsEverywhere("greeting", "hello again"),
 			),
 		}, {
-			// A key that somebody deletes is written again.
+			// A key that was deleted outside Terraform is written again.
 			PreConfig: func() {
 				if err := s.client().Delete(t.Context(), "greeting", api.Write{}); err != nil {
 					t.Fatal(err)
@@ -148,13 +148,13 @@ func life(t *testing.T, s *site) {
 		}, {
 			ResourceName:    "holdfast_kv.k",
 			ImportState:     true,
-			ImportStateKind: resource.ImportBlockWithID, // fails where its plan is not empty
+			ImportStateKind: resource.ImportBlockWithID, // fails unless the plan is empty
 			ImportStateId:   "local:" + s.dir + "#greeting",
 		}},
 	})
 }
 
-// backedUp waits until the leader has made a backup.
+// backedUp waits until the leader has taken a backup.
 func (s *site) backedUp(*terraform.State) error {
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		for _, n := range s.nodes() {
@@ -166,7 +166,7 @@ func (s *site) backedUp(*terraform.State) error {
 	return errors.New("no node knows of a backup")
 }
 
-// onDisks checks what the stores lie on.
+// onDisks checks that each store and side disk is on its own device, or on a plain directory in a plain site.
 func (s *site) onDisks(*terraform.State) error {
 	devices := map[string]bool{}
 	for name, n := range s.nodes() {
@@ -204,7 +204,7 @@ func (s *site) readsEverywhere(key, want string) resource.TestCheckFunc {
 	}
 }
 
-// setting checks a setting that somebody set; "" is one that nobody did.
+// setting checks the value of a cluster setting. An empty want means unset.
 func (s *site) setting(name, want string) resource.TestCheckFunc {
 	return func(*terraform.State) error {
 		set, err := s.nodes().Settings(s.t.Context(), s)
@@ -215,7 +215,7 @@ func (s *site) setting(name, want string) resource.TestCheckFunc {
 	}
 }
 
-// remember notes the engines' pids for sameEngines.
+// remember records the engines' PIDs for sameEngines.
 func (s *site) remember() {
 	s.pids = map[string]int{}
 	for name, n := range s.nodes() {
@@ -223,8 +223,7 @@ func (s *site) remember() {
 	}
 }
 
-// logs waits until a line is in the log files of a node, which its engine was told
-// to write while it ran.
+// logs waits until the log file of a node contains line. File logging was enabled while the engine was running.
 func (s *site) logs(node, line string) {
 	path := filepath.Join(s.dir, "nodes", node, "logs", "holdfast.log")
 	s.eventually(10*time.Second, func() error {

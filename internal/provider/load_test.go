@@ -18,13 +18,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/pace"
 )
 
-// clients is how many write at once, each through another node first.
+// clients is the number of concurrent writers. Their preferred nodes are spread over the cluster.
 const clients = 12
 
-// underWrites returns what begins 200 writes per second through all nodes, and a check that ends them: none
-// failed, and everything that was acknowledged is there. The clients try the next node when one does not
-// answer, as every client of the API does. How long they waited is told, and is no condition: other tests run
-// beside this one.
+// underWrites returns a function that starts 200 writes per second through all nodes, and a check that stops them. The
+// check requires that no write failed and that every acknowledged write is readable. Like any API client, the writers
+// try the next node if one does not respond. Latency is logged but not asserted, because other tests run concurrently.
 func (s *site) underWrites() (begin func(), check resource.TestCheckFunc) {
 	var (
 		load *pace.Load
@@ -67,7 +66,7 @@ func (s *site) underWrites() (begin func(), check resource.TestCheckFunc) {
 	return begin, func(*terraform.State) error {
 		unsent := load.Stop(30 * time.Second)
 		newest := map[string]int{}
-		maybe := map[string][]string{} // what may have been written
+		maybe := map[string][]string{} // values of writes with an unknown outcome
 		var errs []error
 		var waited []time.Duration
 		for _, op := range ops {

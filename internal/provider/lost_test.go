@@ -16,9 +16,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/traffic"
 )
 
-// TestAccLostDisk: the data disk of a node is gone under writes. The next apply makes a blank one, and
-// ends when the new server is a full member; then the cluster can do without another node. It takes as long
-// as a server has to be silent before it is replaced, and so runs only where HOLDFAST_LONG is set.
+// TestAccLostDisk deletes a node's data disk under write load. The next apply creates a blank disk and finishes once
+// the new server is a full member, after which the cluster tolerates another failure. A server must be unresponsive for
+// some time before it is replaced, so the test runs only if HOLDFAST_LONG is set.
 func TestAccLostDisk(t *testing.T) {
 	if os.Getenv("HOLDFAST_LONG") == "" {
 		t.Skip("HOLDFAST_LONG is not set: it takes more than a minute")
@@ -55,7 +55,7 @@ func TestAccLostDisk(t *testing.T) {
 				s.kill(st.Agent.PID)
 				s.kill(st.Engine.PID)
 				disk := filepath.Join(s.dir, "nodes", "a", "data1")
-				s.eventually(10*time.Second, func() error { return unix.Unmount(disk, 0) }) // somebody may just look into it
+				s.eventually(10*time.Second, func() error { return unix.Unmount(disk, 0) }) // another process may briefly hold the mount
 				if err := os.Remove(filepath.Join(s.dir, "disks", "a-data1.img")); err != nil {
 					t.Fatal(err)
 				}

@@ -37,7 +37,7 @@ import (
 
 const pinned = "SHA256:47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU"
 
-// overSSH is a cluster of three machines, with what body adds to it.
+// overSSH returns the configuration of a cluster on three machines, with the extra attributes in body.
 func overSSH(body string) string {
 	return fmt.Sprintf(`
 resource "holdfast_cluster" "c" {
@@ -63,8 +63,8 @@ func newMachines(t *testing.T) *farm {
 	return newFarm(t)
 }
 
-// TestAccMachines makes a cluster on machines, uses it by its location, changes what may
-// be changed, and imports it.
+// TestAccMachines creates a cluster on machines, uses it through its location, changes the mutable attributes, and
+// imports it.
 func TestAccMachines(t *testing.T) {
 	t.Parallel()
 	f := newMachines(t)
@@ -121,8 +121,8 @@ output "leader" { value = data.holdfast_cluster_status.s.leader }
 				return nil
 			},
 		}, {
-			// The least sizes and the certificates change in place, and so does an address: the
-			// machine is the same one.
+			// Minimum disk sizes and certificates change in place. So does an SSH address that leads to the same
+			// machine.
 			Config:           changed + uses,
 			ConfigPlanChecks: before(plancheck.ExpectResourceAction(address, plancheck.ResourceActionUpdate)),
 			ConfigStateChecks: []statecheck.StateCheck{
@@ -143,7 +143,7 @@ output "leader" { value = data.holdfast_cluster_status.s.leader }
 				return nil
 			},
 		}, {
-			// What a node says of its disk is what all say: nothing changes.
+			// Moving the disk match from the cluster to each node changes nothing on the machines.
 			Config:           own + uses,
 			ConfigPlanChecks: before(plancheck.ExpectResourceAction(address, plancheck.ResourceActionUpdate)),
 		}, {
@@ -157,7 +157,7 @@ output "leader" { value = data.holdfast_cluster_status.s.leader }
 		}, {
 			ResourceName:    address,
 			ImportState:     true,
-			ImportStateKind: resource.ImportBlockWithID, // fails where its plan is not empty
+			ImportStateKind: resource.ImportBlockWithID, // fails unless the plan is empty
 			ImportStateId:   moved,
 		}, {
 			ResourceName:  address,
@@ -186,8 +186,8 @@ resource "holdfast_cluster" "c" {
 	})
 }
 
-// TestAccDrifted: what an agent would do on its machine is in the plan, and an apply has
-// it done; what stands in the way is a warning.
+// TestAccDrifted checks that an agent's pending operations appear in the plan and that an apply performs them. It also
+// covers a node that does not respond and a reinstalled machine.
 func TestAccDrifted(t *testing.T) {
 	t.Parallel()
 	f := newMachines(t)
@@ -215,7 +215,7 @@ func TestAccDrifted(t *testing.T) {
 				statecheck.ExpectKnownValue(address, tfjsonpath.New("effective").AtMapKey("b").AtMapKey("stores").AtSliceIndex(0).AtMapKey("size_bytes"), knownvalue.Int64Exact(12<<30)),
 			},
 		}, {
-			// A node that cannot tell keeps the last, and is planned to answer.
+			// An unresponsive node keeps its last observed values, and the plan expects it to respond again.
 			PreConfig:          func() { f.with("b", func(m *machine) { m.silent = true }) },
 			Config:             overSSH(""),
 			PlanOnly:           true,
@@ -226,7 +226,7 @@ func TestAccDrifted(t *testing.T) {
 			Config:    overSSH(""),
 			PlanOnly:  true,
 		}, {
-			// A machine that was set up anew never becomes the node that held data.
+			// A reinstalled machine never takes the place of a node that held data.
 			PreConfig: func() {
 				f.mu.Lock()
 				defer f.mu.Unlock()
@@ -247,8 +247,8 @@ func TestAccDrifted(t *testing.T) {
 	})
 }
 
-// TestAccMachinesFail: an apply that fails leaves a state of what is, of which the next plan is
-// what is still to be done.
+// TestAccMachinesFail checks that a failed apply records the actual state, so that the next plan shows the remaining
+// work.
 func TestAccMachinesFail(t *testing.T) {
 	t.Parallel()
 	f := newMachines(t)
@@ -275,7 +275,7 @@ func TestAccMachinesFail(t *testing.T) {
 			Config:      overSSH(larger),
 			ExpectError: says(`The plan could not be applied to the cluster`, `the connection broke`),
 		}, {
-			// What was planned for a node that nobody saw since is no observation.
+			// Planned values are not recorded as observations of a node that has been unreachable since the plan.
 			Config:      overSSH(larger),
 			ExpectError: says(`The plan could not be applied to the cluster`, `the connection broke`),
 			ConfigPlanChecks: resource.ConfigPlanChecks{PreApply: []plancheck.PlanCheck{
@@ -298,7 +298,7 @@ func TestAccMachinesFail(t *testing.T) {
 				return err
 			},
 		}, {
-			// A machine that starts says nothing at the plan; what it is then is looked at when it is taken.
+			// A booting machine does not respond during the plan, so the apply checks its identity.
 			PreConfig:   func() { f.with("c", func(m *machine) { m.blank, m.silent = true, true }) },
 			Config:      overSSH(""),
 			ExpectError: says(`node c: nothing there belongs to this cluster`),
@@ -306,12 +306,13 @@ func TestAccMachinesFail(t *testing.T) {
 			PreConfig: func() { f.with("c", func(m *machine) { m.blank, m.silent = false, false }) },
 			Config:    overSSH(larger),
 		}, {
-			// A machine of somebody else is refused by the plan.
+			// The plan refuses a machine of another cluster.
 			Config:      strings.Replace(overSSH(larger), `address = "10.0.0.3"`, `address = "elsewhere", cluster_address = "10.0.0.3"`, 1),
 			PlanOnly:    true,
 			ExpectError: says(`The machines cannot be used for the cluster`, `the machines belong to different clusters`),
 		}, {
-			// One that is half destroyed can be planned, as Terraform plans before it destroys: it is replaced.
+			// A partly destroyed cluster is planned as a replacement. The plan must succeed, because Terraform plans
+			// before it destroys.
 			PreConfig: func() {
 				f.mu.Lock()
 				defer f.mu.Unlock()
@@ -378,8 +379,8 @@ func TestAccCreateFailsOnMachines(t *testing.T) {
 	})
 }
 
-// TestAccAdopt: a cluster whose state was lost is taken over by the configuration that means it, and by
-// no other, also where its agents tell what it is only once they were started.
+// TestAccAdopt checks that a cluster whose state was lost is adopted only by a matching configuration, even if its
+// agents must be started before they can report their specs.
 func TestAccAdopt(t *testing.T) {
 	t.Parallel()
 	f := newMachines(t)
@@ -423,8 +424,8 @@ func TestAccAdopt(t *testing.T) {
 	})
 }
 
-// TestAccSecrets: secrets of steps and keys of the provider reach agents and platform,
-// and are in no plan and no state, not in the saved files either.
+// TestAccSecrets checks that provisioning secrets and the provider's keys reach the agents and the platform, and appear
+// in no plan or state, including the saved files.
 func TestAccSecrets(t *testing.T) {
 	f := newMachines(t)
 	const token, pem = "t0ken-of-nobody", "-----BEGIN KEY----- nobody -----END KEY-----"
@@ -488,15 +489,14 @@ provider "holdfast" {
 				return nil
 			}),
 		}, {
-			// An apply that did not get there is gone on with, although nothing that is
-			// observed tells that it has to be.
+			// A failed apply is resumed, although no observation shows that work remains.
 			PreConfig: func() {
 				f.with("c", func(m *machine) { m.refuses = &agentapi.Error{What: "not today"} })
 			},
 			Config:      strings.Replace(config(`provision_secrets_version = 3`), `address = "10.0.0.3"`, `address = "c.example.com", cluster_address = "10.0.0.3"`, 1),
 			ExpectError: says(`node c: not today`),
 		}, {
-			// Nor is it remembered that the machine would have another address.
+			// The failed apply does not record the machine's new address.
 			RefreshState:       true,
 			ExpectNonEmptyPlan: true,
 			Check: func(s *terraform.State) error {
@@ -534,7 +534,7 @@ provider "holdfast" {
 	})
 }
 
-// notInPlan checks what terraform show -json says of a saved plan.
+// notInPlan checks that the output of `terraform show -json` for a saved plan does not contain a secret.
 type notInPlan struct{ secret string }
 
 func (n notInPlan) CheckPlan(_ context.Context, req plancheck.CheckPlanRequest, resp *plancheck.CheckPlanResponse) {
@@ -545,7 +545,7 @@ func (n notInPlan) CheckPlan(_ context.Context, req plancheck.CheckPlanRequest, 
 	resp.Error = err
 }
 
-// seenIn looks for a text in states and saved plans below a directory.
+// seenIn returns an error if text occurs in a state or saved plan below dir.
 func seenIn(dir, text string) error {
 	look := func(name string, b []byte) error {
 		if bytes.Contains(b, []byte(text)) {
@@ -582,8 +582,8 @@ func seenIn(dir, text string) error {
 	})
 }
 
-// TestAccMachinesInTheWay: a plan of a new cluster says what is certain as an error, and
-// what cannot be told as a warning.
+// TestAccMachinesInTheWay checks that the plan of a new cluster reports definite problems as errors and inconclusive
+// checks as warnings.
 func TestAccMachinesInTheWay(t *testing.T) {
 	t.Parallel()
 	f := newMachines(t)
@@ -631,7 +631,7 @@ func TestAccExampleSSH(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, example, ok := strings.Cut(string(b), "\n}\n") // the block terraform names a registry
+	_, example, ok := strings.Cut(string(b), "\n}\n") // skip the terraform block, which names a registry
 	if !ok {
 		t.Fatal("the example begins otherwise")
 	}
@@ -659,8 +659,8 @@ func TestAccExampleSSH(t *testing.T) {
 	})
 }
 
-// TestAccKeyOfTheSameApply: the key is made by the apply that makes the cluster, so that a
-// plan can reach no machine. It says nothing of them, and once there is a state, that.
+// TestAccKeyOfTheSameApply creates the SSH key in the same apply as the cluster, so the plan cannot reach any machine.
+// The first plan reports nothing about the machines, and later plans keep the prior state.
 func TestAccKeyOfTheSameApply(t *testing.T) {
 	t.Parallel()
 	f := newMachines(t)
@@ -690,8 +690,8 @@ provider "holdfast" {
 	})
 }
 
-// TestAccPlanOverSSH plans a cluster on machines that are this one, behind a real sshd:
-// what it says is told apart, and nothing is changed.
+// TestAccPlanOverSSH plans a cluster against a real sshd on localhost. The plan distinguishes a wrong host key, an
+// unsuitable machine and an unreachable one, and changes nothing.
 func TestAccPlanOverSSH(t *testing.T) {
 	newMachines(t)
 	sshdtest.Setup()

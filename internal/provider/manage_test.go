@@ -17,8 +17,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// TestFileOverSSH makes a cluster of machines by a file, and changes it: each plan shows what the machines
-// say, and the one after an apply is empty.
+// TestFileOverSSH creates and changes a cluster on machines from a cluster file. Each plan reflects what the machines
+// report, and the plan after each apply is empty.
 func TestFileOverSSH(t *testing.T) {
 	t.Parallel()
 	f := newFarm(t)
@@ -81,14 +81,15 @@ deletion_protection = false`), "deletion_protection: true → false", "certifica
 	apply(read("deletion_protection = false"), "node b: "+plan.Upgrade(agentapi.Status{Agent: agentapi.Agent{Version: "test"}}, f.machines["a"].program),
 		"node b: restart engine (its new binary)", plan.RaisesLevel("default").String())
 
-	// A client comes and goes; it is looked for at the address that the servers have.
+	// Add and remove a client. The removal reaches it at the address that the servers know.
 	client := read("deletion_protection = false")
 	client.Want.Nodes["d"] = spec.Node{Client: true}
 	client.Want.Location.Machines["d"] = spec.Machine{User: "ops", Port: 2222, Address: "10.0.0.4"}
 	apply(client, "node d: create, as a client", "node d: join the cluster as a client")
 	apply(read("deletion_protection = false"), "node d: leave the cluster")
 
-	// A server that the file has no more is reached as most others are, at the address that they know.
+	// A server that was removed from the file is reached with the most common SSH settings, at the address that the
+	// other servers know.
 	fewer := read("deletion_protection = false")
 	delete(fewer.Want.Nodes, "b")
 	delete(fewer.Want.Location.Machines, "b")
@@ -100,7 +101,8 @@ deletion_protection = false`), "deletion_protection: true → false", "certifica
 		t.Errorf("b was looked for at %+v", m)
 	}
 
-	// A Terraform state takes it over: a plan says so, and nothing is destroyed from here.
+	// A Terraform state adopts the cluster. The file can no longer destroy it, and a plan announces that it adopts the
+	// cluster back.
 	f.hold.Word = "another"
 	c := read("deletion_protection = false")
 	seen, err := c.Look(t.Context())

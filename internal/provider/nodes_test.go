@@ -17,8 +17,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 )
 
-// TestAccNodes takes a cluster from three nodes to five and back under writes. The engines that run are not
-// restarted, the new ones vote when the apply ends, and nothing is left of those that were removed.
+// TestAccNodes grows a cluster from three nodes to five and shrinks it again under write load. Existing engines are not
+// restarted, new nodes are voters when the apply finishes, and removed nodes leave nothing behind.
 func TestAccNodes(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, true)
@@ -63,7 +63,7 @@ resource "terraform_data" "application" {
 			Config:      s.withNodes("nodes = { a = {}, b = {}, c = {}, d = {}, f = {} }", ""),
 			ExpectError: says("f would be added in the same apply"),
 		}, {
-			PreConfig: func() { // one of those that leave is dead
+			PreConfig: func() { // one of the nodes to remove is dead
 				st := s.status("e")
 				s.kill(st.Agent.PID)
 				s.kill(st.Engine.PID)
@@ -86,7 +86,7 @@ resource "terraform_data" "application" {
 	})
 }
 
-// vote checks how many servers vote.
+// vote checks the number of voters.
 func (s *site) vote(want int) resource.TestCheckFunc {
 	return func(*terraform.State) error {
 		c, err := s.client().RaftConfiguration(s.t.Context(), observe.DefaultPartition)

@@ -1,8 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package provider is the provider holdfast: its configuration, and what it
-// registers. It decides nothing about clusters.
+// Package provider defines the configuration of the holdfast provider and registers its resources and data sources. It
+// contains no cluster logic.
 package provider
 
 import (
@@ -37,11 +37,11 @@ import (
 
 type holdfast struct {
 	version string
-	// local returns the platform of the cluster in a directory of this machine.
+	// local returns the platform of the cluster in a local directory.
 	local func(directory string) (platform.Platform, error)
-	// ssh returns that of the cluster on machines over SSH.
+	// ssh returns the platform of a cluster whose machines are reached over SSH.
 	ssh func(a Access, machines map[string]spec.Machine) (platform.Platform, error)
-	// gce returns that of the cluster in a place of Compute Engine.
+	// gce returns the platform of a Compute Engine cluster.
 	gce func(a Access, api gce.API, project, cluster string) (*gce.Platform, error)
 }
 
@@ -56,7 +56,7 @@ func onThisMachine(directory string) (platform.Platform, error) {
 	return local.New(local.Config{Directory: directory})
 }
 
-// overSSH binds the provider's configuration and a cluster's place to the platform.
+// overSSH returns the SSH platform for the machines, using the provider's configuration.
 func overSSH(a Access, machines map[string]spec.Machine) (platform.Platform, error) {
 	nodes := map[string]ssh.Node{}
 	for name, m := range machines {

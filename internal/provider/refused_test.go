@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// says matches words as Terraform prints them, broken into lines anywhere.
+// says returns a pattern that matches the phrases in order, wherever Terraform breaks the lines.
 func says(all ...string) *regexp.Regexp {
 	var patterns []string
 	for _, words := range all {
@@ -32,8 +32,8 @@ func says(all ...string) *regexp.Regexp {
 	return regexp.MustCompile(`(?s)` + strings.Join(patterns, `.*`))
 }
 
-// TestAccRefused asks an existing cluster for what it cannot become. Each is refused
-// while it is planned, with words that say what to do, and changes and loses nothing.
+// TestAccRefused requests unsupported changes to an existing cluster. Each is refused with a remedy, and nothing is
+// changed or lost.
 func TestAccRefused(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, true)
@@ -74,7 +74,7 @@ resource "holdfast_kv" "k" {
 	resource.Test(t, resource.TestCase{ProtoV6ProviderFactories: s.providers(), Steps: steps})
 }
 
-// TestAccNotMade asks for clusters where none can be. Nothing of them exists after it.
+// TestAccNotMade tries to create clusters where that is impossible, and checks that nothing is left behind.
 func TestAccNotMade(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, true)
@@ -116,7 +116,7 @@ func TestAccNotMade(t *testing.T) {
 			Config:      s.config(`binary = "/nowhere/holdfast"`),
 			ExpectError: says(`the resource's binary is "/nowhere/holdfast"`, "releases"),
 		}, {
-			// Nobody made a cluster there, so that this one is as good as the first.
+			// The failed attempts created nothing, so a valid configuration succeeds.
 			Config: s.config(""),
 			Check:  s.onDisks,
 		}, {
@@ -127,8 +127,8 @@ func TestAccNotMade(t *testing.T) {
 	})
 }
 
-// TestAccBrokenNode breaks one node in ways that an apply must not mend by starting it
-// empty. The others serve on, and once the cause is gone an apply brings it back.
+// TestAccBrokenNode breaks one node in ways that an apply must not fix by starting it with an empty store. The other
+// nodes keep serving, and an apply restores the node once the cause is removed.
 func TestAccBrokenNode(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, true)
@@ -177,7 +177,7 @@ func TestAccBrokenNode(t *testing.T) {
 			Config: cfg,
 			Check:  s.readsEverywhere("acked/7", "value 7"),
 		}, {
-			// A stranger took a stopped engine's port.
+			// Another process has taken a stopped engine's port.
 			PreConfig: func() {
 				if _, err := s.Node("c").Agent().Stop(t.Context()); err != nil {
 					t.Fatal(err)
@@ -201,7 +201,7 @@ func TestAccBrokenNode(t *testing.T) {
 			Config: cfg,
 			Check:  s.readsEverywhere("acked/7", "value 7"),
 		}, {
-			// Somebody took all of it away: it is said, and a new cluster is made.
+			// The cluster was destroyed outside Terraform, so the plan creates a new one.
 			PreConfig: func() {
 				if err := destroy(s.dir); err != nil {
 					t.Fatal(err)

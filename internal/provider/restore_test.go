@@ -14,14 +14,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// TestAccRestoreFrom makes clusters that begin with a snapshot: one that is damaged is refused by the plan, one that the
-// cluster cannot take fails the creation, and a killed apply is resumed.
+// TestAccRestoreFrom creates clusters from snapshots. The plan refuses a damaged snapshot, an incompatible snapshot
+// fails the creation, and a killed apply is resumed.
 func TestAccRestoreFrom(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
 	tf := newWorkdir(s)
 	const one = "nodes = { a = {} }"
-	snapshot, err := filepath.Abs("../../engine/internal/backup/testdata/archive.v1.snap") // of the partitions default and p2
+	snapshot, err := filepath.Abs("../../engine/internal/backup/testdata/archive.v1.snap") // has the partitions default and p2
 	if err != nil {
 		t.Fatal(err)
 	}

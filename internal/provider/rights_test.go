@@ -17,15 +17,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// TestAccRights is the life of a cluster with ACLs: what clients may is made, found changed, and made again; the cluster is
-// changed and destroyed as any other; and nobody finds a secret in what Terraform keeps.
+// TestAccRights covers the lifecycle of a cluster with ACLs. Policies, roles and tokens are created and repaired after
+// drift, the cluster is updated and destroyed as usual, and no secret appears in a plan or state.
 func TestAccRights(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, true)
 	tf := newWorkdir(s)
 	const settings = `settings = { "acl.enabled" = "true", "acl.default_policy" = "deny" }`
 	var secret string
-	given := func(version, expression, rights string) { // a new secret, in the examples of the documentation
+	given := func(version, expression, rights string) { // configures the documentation's examples with a new secret
 		text := uuid.NewString()
 		if secret = text; expression != "var.app_token" {
 			secret = uuid.NewSHA1(uuid.NameSpaceOID, []byte(text)).String()
@@ -68,7 +68,8 @@ func TestAccRights(t *testing.T) {
 		e, ok := errors.AsType[*api.Error](err)
 		return ok && e.Status == http.StatusForbidden
 	}
-	// may waits until it is so on every node that who has the secret may write and read below app/, or may not, and never elsewhere.
+	// may waits until, on every node, the secret's permission to read and write below app/ equals want. Writes
+	// elsewhere must always be denied.
 	may := func(secret string, want bool) {
 		t.Helper()
 		for name, n := range s.nodes() {
@@ -77,7 +78,7 @@ func TestAccRights(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer c.Close()
-			s.eventually(10*time.Second, func() error { // each has to apply it
+			s.eventually(10*time.Second, func() error { // each node must apply the change
 				put := c.Put(t.Context(), "app/x", []byte("v"), api.Write{})
 				_, get := c.GetValue(t.Context(), "app/x", api.Read{})
 				if want && (put != nil || get != nil) || !want && (!denied(put) || !denied(get)) {
@@ -97,7 +98,7 @@ func TestAccRights(t *testing.T) {
 	may(secret, true)
 	may("", false)
 
-	// What others change and delete is planned back.
+	// The plan reverts changes and deletions made outside Terraform.
 	admin := s.client()
 	policy, err := admin.ACLPolicyByName(t.Context(), "app")
 	if err != nil {
@@ -118,7 +119,7 @@ func TestAccRights(t *testing.T) {
 	apply()
 	may(secret, true)
 
-	// Another secret, whose rights are those of a role, and a change of the cluster that restarts every engine.
+	// Rotate the secret, grant its permissions through a role, and change the cluster so that every engine restarts.
 	old := secret
 	given("2", `uuidv5("oid", var.app_token)`, "roles = [holdfast_acl_role.app.id]")
 	tf.configure(settings + "\nraft_logstore = { disable_log_cache = true }")
@@ -126,7 +127,7 @@ func TestAccRights(t *testing.T) {
 	may(secret, true)
 	may(old, false)
 
-	// An import finds all but the secret's version, and changes nothing.
+	// An import recovers everything except the secret's version, and changes nothing.
 	at := accessor()
 	cmd, out := tf.command("state", "rm", "holdfast_acl_policy.app", "holdfast_acl_role.app", "holdfast_acl_token.app")
 	if err := <-tf.start(cmd); err != nil {

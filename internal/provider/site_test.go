@@ -29,12 +29,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider/protocol"
 )
 
-// places is where the clusters of acceptance tests live: a directory per run below
-// it, whose lock is held for as long as that run lives. A run that was killed leaves
-// its clusters there, and the next one destroys them.
+// places is the parent directory of all acceptance test clusters. Each run has a subdirectory, which it keeps locked.
+// The next run destroys any clusters that a killed run left behind.
 var places = filepath.Join(os.TempDir(), fmt.Sprintf("holdfast-acc-%d", os.Geteuid()))
 
-// run is the directory of this run. It has the clusters, which begin with sitePrefix, and what Terraform works in.
+// run is the directory of this run. It contains Terraform's working directories and the clusters, whose directory names
+// start with sitePrefix.
 var run = filepath.Join(places, strconv.Itoa(os.Getpid()))
 
 const sitePrefix = "site-"
@@ -67,7 +67,7 @@ func accept(m *testing.M) (int, error) {
 	return code, errors.Join(lock.Close(), os.RemoveAll(run))
 }
 
-// lockRun makes the directory of a run and locks it; nil where somebody holds it.
+// lockRun creates and locks the directory of a run. It returns nil if another process holds the lock.
 func lockRun(dir string) (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func lockRun(dir string) (*os.File, error) {
 	return nil, err
 }
 
-// sweep destroys what runs left that did not live to do it.
+// sweep destroys the clusters that killed runs left behind.
 func sweep(places string) error {
 	runs, err := filepath.Glob(filepath.Join(places, "*"))
 	if err != nil {
@@ -99,9 +99,9 @@ func sweep(places string) error {
 			return err
 		}
 		if lock == nil {
-			continue // it is alive
+			continue // the run is still active
 		}
-		sites, err := filepath.Glob(filepath.Join(dir, sitePrefix+"*")) // also one without files has processes
+		sites, err := filepath.Glob(filepath.Join(dir, sitePrefix+"*")) // even an empty site may have processes
 		for _, site := range sites {
 			err = errors.Join(err, destroy(site))
 		}
@@ -115,7 +115,7 @@ func sweep(places string) error {
 	return nil
 }
 
-// destroy destroys whatever cluster is in a directory, or is left of one.
+// destroy destroys the cluster in a directory, or its remains.
 func destroy(directory string) error {
 	p, err := local.New(local.Config{Directory: directory})
 	if err != nil {
@@ -123,26 +123,26 @@ func destroy(directory string) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	_, id, _, err := p.Adopt(ctx) // one without its record is an error, and has an id all the same
+	_, id, _, err := p.Adopt(ctx) // a cluster without its record yields both an error and an ID
 	if err != nil && id == "" {
 		return err
 	}
 	return p.Destroy(ctx, id, nil)
 }
 
-// site is the directory of one test's cluster, and the way around Terraform to it.
+// site is the directory of one test's cluster, with direct access to the cluster that bypasses Terraform.
 type site struct {
 	t     *testing.T
 	dir   string
 	plain bool
-	pids  map[string]int // of the engines, by node, as remember found them
-	// killed says that the test kills engines: what they were asked then may have an unknown outcome.
+	pids  map[string]int // engine PIDs by node, as recorded by remember
+	// killed means that the test kills engines, so in-flight requests may have an unknown outcome.
 	killed bool
 	platform.Platform
 }
 
-// newSite gives a test a place for a cluster, and clears it when the test ends. plain
-// asks for directories where root would get loop devices.
+// newSite creates a directory for a cluster and cleans it up after the test. If plain is set, the cluster uses
+// directories instead of loop devices even as root.
 func newSite(t *testing.T, plain bool) *site {
 	t.Helper()
 	if os.Getenv("TF_ACC") == "" {
@@ -171,7 +171,7 @@ func newSite(t *testing.T, plain bool) *site {
 	return s
 }
 
-// open is the platform of the site's kind in a directory.
+// open returns the local platform for a directory, with the site's kind of disks.
 func (s *site) open(directory string) (platform.Platform, error) {
 	cfg := local.Config{Directory: directory}
 	if s.plain {
@@ -180,21 +180,21 @@ func (s *site) open(directory string) (platform.Platform, error) {
 	return local.New(cfg)
 }
 
-// providers serve the provider from this process.
+// providers returns factories for an in-process provider.
 func (s *site) providers() map[string]func() (tfprotov6.ProviderServer, error) {
 	return map[string]func() (tfprotov6.ProviderServer, error){
 		"holdfast": audited(s.t, s.record, served(provider.NewOn("test", s.open, nil)())),
 	}
 }
 
-// served is a provider as Terraform speaks to it.
+// served returns a factory for the protocol server of p.
 func served(p terraformprovider.Provider) func() (tfprotov6.ProviderServer, error) {
 	return func() (tfprotov6.ProviderServer, error) { return protocol.New(p), nil }
 }
 
-// tellLogs shows the end of every log of the cluster.
+// tellLogs prints the end of every log of the cluster.
 func (s *site) tellLogs() {
-	logs, _ := filepath.Glob(filepath.Join(s.dir, "nodes", "*", "*.log")) // the pattern is right
+	logs, _ := filepath.Glob(filepath.Join(s.dir, "nodes", "*", "*.log")) // the pattern is valid
 	for _, path := range logs {
 		b, err := os.ReadFile(path)
 		if err != nil {
@@ -215,11 +215,11 @@ func (s *site) nothingLeft() {
 func leftovers(dir string) []string {
 	var left []string
 	mentions := func(pattern string) {
-		paths, _ := filepath.Glob(pattern) // the patterns are right
+		paths, _ := filepath.Glob(pattern) // the patterns are valid
 		for _, path := range paths {
 			b, err := os.ReadFile(path)
 			if err != nil || path == fmt.Sprintf("/proc/%d/cmdline", os.Getpid()) {
-				continue // it ended meanwhile
+				continue // the process has exited, or is this one
 			}
 			for line := range strings.Lines(string(b)) {
 				if line = strings.ReplaceAll(strings.TrimSpace(line), "\x00", " "); strings.Contains(line, dir+"/") {
@@ -241,7 +241,7 @@ func leftovers(dir string) []string {
 	return left
 }
 
-// nodes asks every agent; those that are not there are shown as such.
+// nodes returns the status of every agent. An unreachable agent is reported with its error.
 func (s *site) nodes() observe.Nodes {
 	s.t.Helper()
 	machines, err := s.Observe(s.t.Context())
@@ -261,7 +261,7 @@ func (s *site) nodes() observe.Nodes {
 	}
 }
 
-// status is one agent's answer.
+// status returns the status of one agent.
 func (s *site) status(node string) agentapi.Status {
 	s.t.Helper()
 	for attempt := 1; ; attempt++ {
@@ -275,13 +275,13 @@ func (s *site) status(node string) agentapi.Status {
 	}
 }
 
-// statusAttempts is how often a status is requested while it lacksStores.
+// statusAttempts limits the requests for a status for which lacksStores is true.
 const statusAttempts = 5
 
 // lacksStores reports whether an engine exists and did not respond to its agent, which waits less than a second.
 func lacksStores(st agentapi.Status) bool { return st.Engine.PID != 0 && st.Engine.Stores == nil }
 
-// client speaks to the engines.
+// client returns an API client for the engines.
 func (s *site) client() *api.Client {
 	s.t.Helper()
 	c, err := s.nodes().Client(s)
@@ -292,7 +292,7 @@ func (s *site) client() *api.Client {
 	return c
 }
 
-// putSpec changes a node's spec through its agent's socket, as a person could.
+// putSpec changes a node's spec through its agent's socket, as an operator could.
 func (s *site) putSpec(node string, change func(*agentapi.Spec)) {
 	s.t.Helper()
 	spec := s.status(node).Spec
@@ -306,7 +306,7 @@ func (s *site) putSpec(node string, change func(*agentapi.Spec)) {
 	}
 }
 
-// setSetting sets a cluster setting by the engines' API; nil is its default.
+// setSetting sets a cluster setting through the HTTP API. A nil value restores the default.
 func (s *site) setSetting(name string, value *string) {
 	s.t.Helper()
 	if err := s.client().SetSettings(s.t.Context(), map[string]*string{name: value}); err != nil {
@@ -350,7 +350,7 @@ func (s *site) serves(bound time.Duration) {
 	})
 }
 
-// eventually asks again until there is no error.
+// eventually retries ask until it succeeds, and fails the test after bound.
 func (s *site) eventually(bound time.Duration, ask func() error) {
 	s.t.Helper()
 	end := time.After(bound)

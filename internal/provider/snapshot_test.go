@@ -18,8 +18,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
 )
 
-// TestAccSnapshot saves a cluster before it is changed, and only when that is asked for. Before the first apply there is
-// nothing to save.
+// TestAccSnapshot checks that a snapshot is saved before the cluster changes, and only when its triggers change. The
+// first apply has nothing to save.
 func TestAccSnapshot(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, true)

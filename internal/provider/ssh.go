@@ -25,16 +25,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Access is how machines are logged in to. It is the provider's alone: no resource has
-// it, and no state.
+// Access holds the SSH login settings. They belong to the provider and are never stored in a resource or in state.
 type Access struct {
 	Key        sshhost.Key
 	KnownHosts []string
 	Record     bool
 	Jump       []sshhost.Endpoint
 	Proxy      sshhost.ProxyCommand
-	// BootTimeout is for how long a machine that does not answer is tried again;
-	// AttemptTimeout is for one attempt to log in. 0 is sshhost's default.
+	// BootTimeout is how long to retry a machine that does not respond. AttemptTimeout limits one login attempt. Zero
+	// selects sshhost's default.
 	BootTimeout, AttemptTimeout time.Duration
 }
 
@@ -103,7 +102,7 @@ func sshAttribute() schema.Attribute {
 	}
 }
 
-// access reads the attribute ssh. unknown names what is not known yet.
+// access reads the "ssh" attribute. unknown names an attribute whose value is not known yet.
 func access(ctx context.Context, o types.Object, ds *diag.Diagnostics) (a Access, unknown string) {
 	if o.IsUnknown() {
 		return a, "ssh"
@@ -126,7 +125,7 @@ func access(ctx context.Context, o types.Object, ds *diag.Diagnostics) (a Access
 		KnownHosts: sshhost.KnownHosts(m.KnownHostsFile.ValueString(), m.Record.ValueBool()), Record: m.Record.ValueBool(),
 	}
 	if text := m.BootTimeout.ValueString(); text != "" {
-		a.BootTimeout, _ = time.ParseDuration(text) // its validator took it
+		a.BootTimeout, _ = time.ParseDuration(text) // already validated
 	}
 	if !m.ProxyCommand.IsNull() {
 		ds.Append(m.ProxyCommand.ElementsAs(ctx, &a.Proxy, false)...)
@@ -156,7 +155,7 @@ func access(ctx context.Context, o types.Object, ds *diag.Diagnostics) (a Access
 	return a, ""
 }
 
-// opener is env.Env.SSH for this configuration.
+// opener returns env.Env.SSH for this configuration.
 func (p *holdfast) opener(a Access, unknown string) func(map[string]spec.Machine) (platform.Platform, error) {
 	return func(machines map[string]spec.Machine) (platform.Platform, error) {
 		if unknown != "" {
@@ -166,7 +165,7 @@ func (p *holdfast) opener(a Access, unknown string) func(map[string]spec.Machine
 	}
 }
 
-// positiveDuration is a duration above zero.
+// positiveDuration validates that a string is a duration above zero.
 type positiveDuration struct{}
 
 func (positiveDuration) Description(context.Context) string {

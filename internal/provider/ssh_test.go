@@ -21,7 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 )
 
-// accessOf is what the attribute ssh says.
+// accessOf decodes the "ssh" attribute from JSON.
 func accessOf(t *testing.T, config string) Access {
 	t.Helper()
 	kind := sshAttribute().GetType()
@@ -41,8 +41,8 @@ func accessOf(t *testing.T, config string) Access {
 	return a
 }
 
-// TestAccess: a jump host has the key and the known hosts of the machines unless it says
-// otherwise, and the user's own known_hosts is taken where it is there.
+// TestAccess checks that a jump host inherits the machines' key and known hosts unless it overrides them, and that the
+// user's known_hosts file is used if it exists.
 func TestAccess(t *testing.T) {
 	home := t.TempDir()
 	t.Setenv("HOME", home)
@@ -76,8 +76,8 @@ func TestAccess(t *testing.T) {
 	}
 }
 
-// TestOverSSH: the real platform takes what a place and the provider say, and says what
-// is missing before it connects anywhere.
+// TestOverSSH checks that the real platform accepts the settings of the location and the provider, and reports missing
+// ones before it connects.
 func TestOverSSH(t *testing.T) {
 	machines := map[string]spec.Machine{"a": {User: "ops", Address: "10.0.0.1", Port: 22, HostKeys: []string{"SHA256:47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU"}}}
 	p, err := overSSH(Access{}, machines)

@@ -24,16 +24,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// TestAccStall hangs the leader's data disk under a cluster that Terraform made. Writes
-// go on, the data sources and the agent name the node and its disk, and a plan made
-// meanwhile is empty: what comes and goes by itself is no drift. Then a node is told to
-// fail over no more, and its engine is killed while the newest writes are on its side
-// alone: the next one, started by the agent with the prev_path that nobody was asked
-// for, has them.
+// TestAccStall freezes the leader's data disk in a cluster that Terraform created. Writes continue, the data sources
+// and the agent identify the node and its disk, and the plan stays empty, because a transient condition is not drift.
+// The test then disables failover on a node and kills its engine while the newest writes exist only on the side disk.
+// The agent adds prev_path automatically, so the next engine recovers those writes.
 //
-// Seen to fail: with withPrevious passing the spec on as it is, the last engine does not
-// start ("an armed side is not configured"); with the mode disabled, writes wait until
-// the engine gives its disk up, and nobody says that a log is on its side.
+// If withPrevious returns the spec unchanged, the last engine fails to start ("an armed side is not configured"). With
+// failover disabled, writes block until the engine abandons its disk, and no log is reported as failed over.
 func TestAccStall(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("freezing a file system needs root")
@@ -54,7 +51,7 @@ func TestAccStall(t *testing.T) {
 		})
 		return f
 	}
-	var leader string // whose disk hangs
+	var leader string // the node whose disk is frozen
 	var thaw func()
 
 	resource.Test(t, resource.TestCase{
@@ -79,7 +76,7 @@ func TestAccStall(t *testing.T) {
 			Config:           cfg,
 			ConfigPlanChecks: before(plancheck.ExpectEmptyPlan()),
 			Check: resource.ComposeAggregateTestCheckFunc(
-				func(st *terraform.State) error { // a busy machine may be late with other disks, too
+				func(st *terraform.State) error { // on a busy machine, other nodes may fail over too
 					return resource.TestCheckTypeSetElemAttr("data.holdfast_cluster_status.s", "on_secondary.*", leader)(st)
 				},
 				func(st *terraform.State) error {
@@ -109,7 +106,7 @@ func TestAccStall(t *testing.T) {
 			PreConfig: func() {
 				s.putSpec(node, func(spec *agentapi.Spec) { spec.WALFailover.Mode = "disabled" })
 				thaw := s.freeze(node)
-				s.write(keys) // the values of before; what counts is that they are new entries
+				s.write(keys) // the same values as before, but new log entries
 				pid := s.status(node).Engine.PID
 				s.eventually(30*time.Second, func() error {
 					if f := log(node); f.Pending < 2 {
@@ -117,7 +114,7 @@ func TestAccStall(t *testing.T) {
 					}
 					return nil
 				})
-				if err := unix.Kill(pid, unix.SIGKILL); err != nil { // it is held by its disk
+				if err := unix.Kill(pid, unix.SIGKILL); err != nil { // it cannot exit until its disk is thawed
 					t.Fatal(err)
 				}
 				thaw()
@@ -142,7 +139,7 @@ func TestAccStall(t *testing.T) {
 	})
 }
 
-// armed waits until every log of the cluster would fail over.
+// armed waits until every log of the cluster is ready to fail over.
 func (s *site) armed(*terraform.State) error {
 	s.eventually(30*time.Second, func() error {
 		for name, n := range s.nodes() {

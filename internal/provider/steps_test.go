@@ -86,9 +86,9 @@ func (tf *workdir) testSavedPlans() {
 	tf.must(0, "plan", "-detailed-exitcode")
 }
 
-// TestAccKilledSteps changes a cluster under writes, and kills each apply at the first step that its plan names and that none
-// was killed at before; by turns with the agent, or the engine, of the node that the step is about. The next one goes on. What a
-// killed engine was asked may have an unknown outcome, and no write is lost or refused.
+// TestAccKilledSteps changes a cluster under write load, and kills each apply at the first planned step that has not
+// been interrupted yet. In rotation, it also kills the agent or the engine of that step's node. The next apply resumes
+// the work. Requests to a killed engine may have an unknown outcome, but no write is lost or refused.
 func TestAccKilledSteps(t *testing.T) {
 	if os.Getenv("HOLDFAST_TEST_KILLED") == "" {
 		t.Skip("`make testkilled` runs this: it takes minutes")
@@ -126,10 +126,10 @@ func TestAccKilledSteps(t *testing.T) {
 
 const onBoltDB = `raft_logstore = { backend = "boltdb" }`
 
-// newChanging makes a cluster of three nodes, and writes to it until stop.
+// newChanging creates a three-node cluster and writes to it until stop is called.
 func newChanging(t *testing.T) (tf *workdir, stop func() error) {
 	t.Helper()
-	s := newSite(t, os.Geteuid() != 0) // the built provider decides: as root, loop devices
+	s := newSite(t, os.Geteuid() != 0) // as root, the built provider uses loop devices
 	tf = newWorkdir(s)
 	tf.configure("")
 	tf.must(0, "apply", "-auto-approve")
@@ -138,7 +138,7 @@ func newChanging(t *testing.T) (tf *workdir, stop func() error) {
 	return tf, func() error { return check(nil) }
 }
 
-// killPart kills the agent of a node, or its engine, where it is there.
+// killPart kills the agent or the engine of a node, if it is running.
 func (tf *workdir) killPart(name string, agent bool) {
 	n := tf.nodes()[name]
 	pid := n.Status.Engine.PID
@@ -176,8 +176,8 @@ func (tf *workdir) planned() []string {
 	return steps
 }
 
-// reported checks that the last apply told each of the steps, in their order. Nodes are given their specs at once, and who
-// leads restarts last.
+// reported checks that the last apply reported each planned step, with the phases in order. The order within a phase
+// may vary, because nodes receive their specs concurrently and the leader restarts last.
 func (tf *workdir) reported(planned []string) {
 	tf.t.Helper()
 	b, err := os.ReadFile(tf.progress)

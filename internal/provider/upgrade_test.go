@@ -14,18 +14,18 @@ import (
 	"github.com/hashicorp/terraform-plugin-testing/terraform"
 )
 
-// TestAccUpgrade gives a cluster another program under writes: every agent and every engine runs it afterwards.
+// TestAccUpgrade replaces the cluster's binary under write load, and checks that every engine runs the new one.
 func TestAccUpgrade(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, false)
 	begin, writes := s.underWrites()
-	idle, idleWrites := s.underWrites() // while nothing is changed: what the others are compared with
+	idle, idleWrites := s.underWrites() // a latency baseline, measured while nothing changes
 	program, err := os.ReadFile(os.Getenv("HOLDFAST_BINARY"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	next := filepath.Join(t.TempDir(), "holdfast")
-	if err := os.WriteFile(next, append(program, 0), 0o755); err != nil { // another one, which does the same
+	if err := os.WriteFile(next, append(program, 0), 0o755); err != nil { // a different binary with the same behavior
 		t.Fatal(err)
 	}
 	config := s.config(fmt.Sprintf("binary = %q", next))

@@ -18,18 +18,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider"
 )
 
-// TestValidate shows what a person reads about a configuration before anything is
-// planned. The stories are in testdata/validate; `go test -run TestValidate -rewrite`
-// writes the answers anew.
+// TestValidate checks the diagnostics that validation produces before any plan. The stories are in testdata/validate,
+// and `go test -run TestValidate -rewrite` regenerates their expected output. Each command takes JSON attributes, which
+// are merged into a minimal valid resource:
 //
-//	cluster [unknown=(NAME,…)]    attributes of a holdfast_cluster beside a name, a
-//	                              directory and three nodes, as JSON
-//	machines [unknown=(NAME,…)]   the same of one over SSH, its nodes with addresses
-//	kv                            attributes of a holdfast_kv beside a directory and a key
-//	acl_policy, acl_role, acl_token
-//	                              attributes of these beside a location, and a name or secret
+//	cluster [unknown=(NAME,…)]        a local holdfast_cluster with three nodes
+//	machines [unknown=(NAME,…)]       the same over SSH
+//	cloud [unknown=(NAME,…)]          the same on Compute Engine
+//	kv                                a holdfast_kv with a directory and a key
+//	acl_policy, acl_role, acl_token   that resource with a location, and a name or secret
 //
-// <N> in a string is N times the letter x.
+// <N> in a string expands to N repetitions of the letter x.
 func TestValidate(t *testing.T) {
 	server, err := served(provider.New("test")())()
 	if err != nil {
@@ -83,7 +82,7 @@ func TestValidate(t *testing.T) {
 	})
 }
 
-// lengthen writes each <N> out.
+// lengthen expands each <N> in the input.
 func lengthen(input string) []byte {
 	for {
 		before, rest, ok := strings.Cut(input, "<")
@@ -96,7 +95,7 @@ func lengthen(input string) []byte {
 	}
 }
 
-// encode makes a configuration of attributes; those that d names are unknown.
+// encode converts attributes to a configuration. The attributes that d's arguments name become unknown.
 func encode(t *testing.T, kind tftypes.Type, attributes map[string]any, d *datadriven.TestData) *tfprotov6.DynamicValue {
 	t.Helper()
 	b, err := json.Marshal(attributes)
@@ -146,7 +145,7 @@ func show(all []*tfprotov6.Diagnostic) string {
 	return strings.Join(said, "")
 }
 
-// place is a path as a person writes it.
+// place formats a path in Terraform's syntax.
 func place(p *tftypes.AttributePath) string {
 	var b strings.Builder
 	for _, step := range p.Steps() {

@@ -55,7 +55,7 @@ func (k *Keeper) exchange(ctx context.Context, address string, t trust, renew bo
 	return k.load(cas, own)
 }
 
-// load puts the files into use, unless cas and own are in use already.
+// load activates the certificate files, unless cas and own are already in use.
 func (k *Keeper) load(cas []*x509.Certificate, own *x509.Certificate) (err error) {
 	if k.Certs == nil {
 		k.Certs, err = pki.Open(k.opts.Dir.Node(), k.identity, k.opts.TLS)

@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 )
 
-// placed gives each diagnostic a place that Terraform can show. That finds an attribute of the resource itself and one
-// element of it, and of whatever is nested deeper it shows the resource's first line. So a place is cut off
-// there, and the text names the whole of it.
+// placed shortens the path of each diagnostic to one that Terraform can locate in the source. Terraform locates only a
+// top-level attribute or one of its elements; for deeper paths it shows the resource's first line. The full path is
+// appended to the detail unless the text already names the attribute.
 func placed(all []*tfprotov6.Diagnostic) []*tfprotov6.Diagnostic {
 	for _, d := range all {
 		if d.Attribute == nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 )
 
-// TestPlaced: what Terraform cannot find in a file is shown at what is around it, and the text names it.
+// TestPlaced checks that a path that Terraform cannot locate is shortened to its enclosing attribute, and that the text
+// names the full path.
 func TestPlaced(t *testing.T) {
 	root := tftypes.NewAttributePath()
 	for _, tc := range []struct {

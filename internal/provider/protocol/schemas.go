@@ -13,13 +13,14 @@ import (
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 )
 
-// schema is one of a provider, a resource or a data source. The protocol knows numbers alone; this knows which are whole.
+// schema is the framework's schema of a provider, resource or data source. Unlike the protocol's schema, it
+// distinguishes integers from other numbers.
 type schema interface {
 	Type() attr.Type
 	TypeAtTerraformPath(ctx context.Context, at *tftypes.AttributePath) (attr.Type, error)
 }
 
-// schemas are those of a provider, by the names of their types.
+// schemas holds all schemas of a provider, keyed by type name.
 type schemas struct {
 	provider               schema
 	resources, dataSources map[string]schema

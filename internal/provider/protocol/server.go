@@ -1,9 +1,9 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package protocol stands between Terraform and the framework that serves the provider. It names what
-// the framework blames the provider for: values that fit the schema's types and mean nothing, such as half a port.
-// And it places what is said of nested attributes where Terraform can show it.
+// Package protocol wraps the plugin framework's server to improve its diagnostics. It rejects values that match the
+// schema's types but are meaningless, such as a fractional port, which the framework would report as a bug in the
+// provider. It also moves diagnostics about nested attributes to paths that Terraform can locate.
 package protocol
 
 import (
@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-go/tfprotov6/tf6server"
 )
 
-// Serve serves the provider to the Terraform that started this process, until that ends.
+// Serve serves the provider until the Terraform process that started it exits.
 func Serve(address string, p func() provider.Provider, debug bool) error {
 	if err := quietSDK(); err != nil {
 		return err
@@ -38,7 +38,7 @@ func quietSDK() error {
 	return os.Setenv("TF_LOG_SDK", "off")
 }
 
-// New returns the provider as Terraform speaks to it.
+// New returns the protocol server for p.
 func New(p provider.Provider) tfprotov6.ProviderServer {
 	return &server{ProviderServer: providerserver.NewProtocol6(p)(), schemas: schemasOf(p)}
 }
@@ -49,8 +49,8 @@ type server struct {
 	schemas *schemas
 }
 
-// Terraform has every configuration validated again when it plans and applies, with what is known by then. So what is
-// refused here reaches none of the other calls.
+// Terraform validates every configuration again during plan and apply, with the values that are known by then. A value
+// that the Validate methods reject therefore never reaches the other calls.
 
 func (s *server) ValidateProviderConfig(ctx context.Context, req *tfprotov6.ValidateProviderConfigRequest) (*tfprotov6.ValidateProviderConfigResponse, error) {
 	if wrong := meaningless(ctx, s.schemas.provider, req.Config); len(wrong) > 0 {

@@ -14,12 +14,12 @@ import (
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 )
 
-// maxElements bounds a list, a set and a map. The time that the framework takes for one grows with the square of them.
+// maxElements limits the size of a list, set or map, because the framework's processing time is quadratic in it.
 const maxElements = 1000
 
-// meaningless are the values of a configuration that have the schema's types, and that no attribute has a meaning for:
-// fractions of what is counted, nothing as an element of a collection, and thousands of elements. Variables and expressions
-// bring them. A configuration that cannot be read is left to the framework.
+// meaningless returns errors for values that match the schema's types but are invalid for every attribute: fractions in
+// integer attributes, null elements of collections, and oversized collections. Such values usually come from variables
+// and expressions. A configuration that cannot be decoded is left to the framework.
 func meaningless(ctx context.Context, s schema, config *tfprotov6.DynamicValue) (wrong []*tfprotov6.Diagnostic) {
 	if s == nil || config == nil {
 		return nil
@@ -28,7 +28,7 @@ func meaningless(ctx context.Context, s schema, config *tfprotov6.DynamicValue) 
 	if err != nil {
 		return nil
 	}
-	_ = tftypes.Walk(value, func(at *tftypes.AttributePath, v tftypes.Value) (bool, error) { // no step fails
+	_ = tftypes.Walk(value, func(at *tftypes.AttributePath, v tftypes.Value) (bool, error) { // the callback never fails
 		summary, detail := "", ""
 		n := elements(v)
 		switch {
@@ -48,20 +48,20 @@ func meaningless(ctx context.Context, s schema, config *tfprotov6.DynamicValue) 
 	return wrong
 }
 
-// elements is how many a collection has.
+// elements returns the size of a collection, or 0 for other values.
 func elements(v tftypes.Value) int {
 	var list []tftypes.Value
 	var all map[string]tftypes.Value
 	switch v.Type().(type) {
 	case tftypes.List, tftypes.Set:
-		_ = v.As(&list) // what is not known has none
+		_ = v.As(&list) // an unknown value counts as empty
 	case tftypes.Map:
 		_ = v.As(&all)
 	}
 	return len(list) + len(all)
 }
 
-// absent is what is wrong with null as an element.
+// absent returns the diagnostic text for a null value if the value is an element of a collection.
 func absent(at *tftypes.AttributePath) (summary, detail string) {
 	switch at.LastStep().(type) {
 	case tftypes.ElementKeyString:
@@ -72,7 +72,7 @@ func absent(at *tftypes.AttributePath) (summary, detail string) {
 	return "", ""
 }
 
-// uncountable is what is wrong with a number, where the attribute takes whole ones.
+// uncountable returns the diagnostic text for a number that is fractional or out of range in an integer attribute.
 func uncountable(ctx context.Context, s schema, at *tftypes.AttributePath, v tftypes.Value) (summary, detail string) {
 	kind, err := s.TypeAtTerraformPath(ctx, at)
 	if _, whole := kind.(basetypes.Int64Typable); err != nil || !whole {
@@ -91,7 +91,7 @@ func uncountable(ctx context.Context, s schema, at *tftypes.AttributePath, v tft
 	return "The number is too large", fmt.Sprintf("%s = %s is out of range.\n\nCheck the expression that produces it.", text(at), n.Text('f', 0))
 }
 
-// text is a path as a person writes it.
+// text formats a path in Terraform's syntax.
 func text(at *tftypes.AttributePath) string {
 	var b strings.Builder
 	for _, step := range at.Steps() {

@@ -1,8 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package diags shows a problem in Terraform: a summary that says what failed, and a
-// detail that says why and what to do next.
+// Package diags converts problems to Terraform diagnostics. The summary states what failed, and the detail gives the
+// cause and the remedy.
 package diags
 
 import (
@@ -11,12 +11,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Error makes an error of a problem.
+// Error converts a problem to an error diagnostic.
 func Error(p problem.Error) diag.Diagnostic {
 	return withPath(p, diag.NewErrorDiagnostic(p.What, problem.Detail(p)))
 }
 
-// Warning makes a warning of a problem.
+// Warning converts a problem to a warning diagnostic.
 func Warning(p problem.Error) diag.Diagnostic {
 	return withPath(p, diag.NewWarningDiagnostic(p.What, problem.Detail(p)))
 }

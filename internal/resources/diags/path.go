@@ -10,12 +10,12 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/path"
 )
 
-// keyed are the attributes that are maps: what follows them is a key.
+// keyed lists the map attributes. The path segment after one of them is a map key.
 var keyed = map[string]bool{"nodes": true, "effective": true, "settings": true, "provision_secrets": true,
 	"vars": true, "secret_vars": true, "env": true, "secret_env": true}
 
-// attributePath reads "nodes.a.raft_logstore.backend" and "stores.0.disk".
-// What follows settings is one key, dots and all.
+// attributePath parses a dotted path such as "nodes.a.raft_logstore.backend" or "stores.0.disk". Everything after
+// "settings" is a single key, which may contain dots.
 func attributePath(at string) path.Path {
 	p := path.Empty()
 	words := strings.Split(at, ".")

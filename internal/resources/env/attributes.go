@@ -18,12 +18,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// LocalObject is the attribute local: {directory}.
+// LocalObject is the value of the "local" attribute.
 type LocalObject struct {
 	Directory string `tfsdk:"directory"`
 }
 
-// What the attributes say by which a cluster is found.
+// Descriptions of the attributes that locate a cluster.
 const (
 	LocalText     = "The cluster on this machine: `holdfast_cluster.NAME.local`."
 	DirectoryText = "Absolute path of the cluster's directory."
@@ -33,7 +33,7 @@ const (
 		"and need no SSH. If a node does not respond, the next one is tried. Without `endpoints` and `location`, the provider's `api.endpoints` are used."
 )
 
-// LocalAttribute is the attribute local of a data source.
+// LocalAttribute returns the schema of a data source's "local" attribute.
 func LocalAttribute() schema.Attribute {
 	return schema.SingleNestedAttribute{
 		Optional: true, MarkdownDescription: LocalText + " Exactly one of `local` and `location`.",
@@ -44,17 +44,17 @@ func LocalAttribute() schema.Attribute {
 	}
 }
 
-// LocationAttribute is the attribute location of a data source.
+// LocationAttribute returns the schema of a data source's "location" attribute.
 func LocationAttribute() schema.Attribute {
 	return schema.StringAttribute{Optional: true, MarkdownDescription: LocationText, Validators: []validator.String{LocationValidator()}}
 }
 
-// ClusterIDAttribute is the attribute cluster_id of a data source.
+// ClusterIDAttribute returns the schema of a data source's "cluster_id" attribute.
 func ClusterIDAttribute() schema.Attribute {
 	return schema.StringAttribute{Optional: true, MarkdownDescription: IDText, Validators: []validator.String{IDValidator()}}
 }
 
-// Where is the place that a configuration names: by local, or by location.
+// Where returns the location that a configuration specifies in its "local" or "location" attribute.
 func Where(local *LocalObject, location types.String) (spec.Location, error) {
 	if local != nil {
 		return spec.Location{Directory: local.Directory}, nil
@@ -66,7 +66,7 @@ func Where(local *LocalObject, location types.String) (spec.Location, error) {
 	return l, nil
 }
 
-// ReachWhere is Reach of the place that a configuration names.
+// ReachWhere is like Reach, but takes the "local" and "location" attributes of a configuration.
 func (e *Env) ReachWhere(ctx context.Context, local *LocalObject, location types.String, id string) (*Cluster, error) {
 	l, err := Where(local, location)
 	if err != nil {
@@ -78,7 +78,7 @@ func (e *Env) ReachWhere(ctx context.Context, local *LocalObject, location types
 	return e.Reach(ctx, l, id)
 }
 
-// LocationValidator refuses what ParseLocation does.
+// LocationValidator returns a validator that rejects strings that spec.ParseLocation cannot parse.
 func LocationValidator() validator.String { return locationValidator{} }
 
 type locationValidator struct{}
@@ -95,7 +95,7 @@ func (locationValidator) ValidateString(_ context.Context, req validator.StringR
 	}
 }
 
-// IDValidator refuses what is no cluster's id. An empty one says nothing.
+// IDValidator returns a validator that requires a cluster ID to be a UUID. An empty ID counts as unset.
 func IDValidator() validator.String { return idValidator{} }
 
 type idValidator struct{}

@@ -15,10 +15,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// FindBinary returns the absolute path of the holdfast binary: what the resource
-// says, what the provider says, $HOLDFAST_BINARY, beside the provider's own
-// executable, where its release archive has one, then on PATH. It is ErrUnknown while what
-// the provider says is not known.
+// FindBinary returns the absolute path of the holdfast binary. It tries, in order: the resource's setting, the
+// provider's setting, $HOLDFAST_BINARY, the directory of the provider's executable (the release archive includes the
+// binary), and PATH. It returns ErrUnknown if it needs the provider's setting and that value is not known yet.
 func (e *Env) FindBinary(resource string) (string, error) {
 	if resource == "" && e.BinaryUnknown {
 		return "", fmt.Errorf("%w: binary", ErrUnknown)
@@ -57,7 +56,7 @@ func executable(path string) (string, error) {
 		return "", err
 	case fi.IsDir():
 		return "", errors.New("it is a directory")
-	case fi.Mode()&0o111 == 0 && runtime.GOOS != "windows": // where no file has such a mode
+	case fi.Mode()&0o111 == 0 && runtime.GOOS != "windows": // Windows has no execute bits
 		return "", errors.New("it is not executable")
 	}
 	return filepath.Abs(path)

@@ -13,8 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// TestFindBinary: the nearest word counts, one that is wrong is not passed over, and where there
-// is no binary the error says where to get one.
+// TestFindBinary checks that the most specific setting wins, that an invalid setting is not skipped, and that the error
+// explains how to obtain the binary.
 func TestFindBinary(t *testing.T) {
 	dir := t.TempDir()
 	program := func(name string, mode os.FileMode) string {

@@ -1,10 +1,9 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package env is what the provider hands to its resources: where clusters are and the
-// platforms that reach them, the holdfast binary, and where progress goes. It keeps
-// what was opened over SSH: one platform per place, one connection per machine of it,
-// for as long as the process lives.
+// Package env holds what the provider shares with its resources: the platforms that reach clusters, the path of the
+// holdfast binary, and the progress log. Remote platforms are cached for the life of the process, so there is one
+// platform per location and one SSH connection per machine.
 package env
 
 import (
@@ -21,27 +20,25 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env/progress"
 )
 
-// ErrUnknown is returned, wrapped, by Open where the provider's own configuration is not
-// known yet: while planning, it may come from what is not there yet.
+// ErrUnknown is wrapped by the error of Open if the provider's configuration is not known yet. During a plan, the
+// configuration may depend on resources that have not been created.
 var ErrUnknown = errors.New("the provider's configuration is not known yet")
 
 // Env is the ProviderData of every resource and data source.
 type Env struct {
-	// Local returns the platform of the cluster on this machine that lives in
-	// directory, which is absolute. It touches nothing.
+	// Local returns the platform of the local cluster in directory, an absolute path. It has no side effects.
 	Local func(directory string) (platform.Platform, error)
-	// SSH returns the platform of the cluster on machines that are reached over SSH. It
-	// connects nowhere. Its error says where the provider's own configuration does not
-	// do, or is not known yet.
+	// SSH returns the platform of a cluster whose machines are reached over SSH. It does not connect. It fails if the
+	// provider's configuration is invalid or not known yet.
 	SSH func(machines map[string]spec.Machine) (platform.Platform, error)
-	// GCE returns the platform of the cluster in a place of Compute Engine, which can be observed and destroyed.
-	// It asks nobody. Its error is as SSH's.
+	// GCE returns the platform of a Compute Engine cluster, which is sufficient to observe and destroy the cluster. It
+	// sends no requests, and fails in the same cases as SSH.
 	GCE func(project, cluster string) (*gce.Platform, error)
-	// Binary is the provider's own setting, empty where it has none.
+	// Binary is the provider's "binary" setting, or empty if unset.
 	Binary string
-	// BinaryUnknown: it has one that is not known yet.
+	// BinaryUnknown means that the setting's value is not known yet.
 	BinaryUnknown bool
-	// API is how to reach a cluster without its agents. APIUnknown names a part of it that is not known yet.
+	// API configures access to a cluster without its agents. APIUnknown names an attribute of it that is not known yet.
 	API        apiclient.Config
 	APIUnknown string
 	Progress   *progress.Log
@@ -49,8 +46,8 @@ type Env struct {
 
 	mu struct {
 		sync.Mutex
-		opened map[string]platform.Platform // of machines, by location
-		made   map[string]bool              // locations in which a cluster is made
+		opened map[string]platform.Platform // remote platforms, by location
+		made   map[string]bool              // locations where this process has started to create a cluster
 		read   map[string]bool              // IDs of the clusters that were refreshed
 	}
 }
@@ -72,8 +69,8 @@ func (e *Env) Refreshed(id string) bool {
 	return e.mu.read[id]
 }
 
-// First tells whether nobody has begun yet to make a cluster in the place, in this process: that is one apply, and
-// its resources are made at once.
+// First records that a cluster is being created at l, and reports whether it is the first one there in this process. A
+// process serves one apply, whose resources are created concurrently.
 func (e *Env) First(l spec.Location) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -88,8 +85,8 @@ func (e *Env) First(l spec.Location) bool {
 	return true
 }
 
-// Open returns the platform of the cluster in a place: the same one each time, so that
-// all who ask share the connections.
+// Open returns the platform of the cluster at l. Remote platforms are cached, so that all callers share their
+// connections.
 func (e *Env) Open(l spec.Location) (platform.Platform, error) {
 	if !l.Remote() {
 		return e.Local(l.Directory)
@@ -118,8 +115,8 @@ func (e *Env) open(l spec.Location) (platform.Platform, error) {
 	return e.SSH(l.Machines)
 }
 
-// OpenFor is Open for who makes a cluster of machines on Compute Engine. On the same connections as
-// that of Open.
+// OpenFor is like Open for callers that create machines on Compute Engine. The platform shares its connections with the
+// one that Open returns.
 func (e *Env) OpenFor(l spec.Location, machines gce.Machines) (platform.Platform, error) {
 	p, err := e.Open(l)
 	if err != nil {
@@ -132,7 +129,7 @@ func (e *Env) OpenFor(l spec.Location, machines gce.Machines) (platform.Platform
 	return at.For(machines)
 }
 
-// Of reads ProviderData. It is nil while Terraform validates.
+// Of returns the Env in providerData. It returns nil while Terraform validates the configuration.
 func Of(providerData any, diagnostics *diag.Diagnostics) *Env {
 	e, ok := providerData.(*Env)
 	if !ok && providerData != nil { // nil until the provider is configured; nothing is called before that

@@ -21,7 +21,7 @@ func (*opened) Adopt(context.Context) (name, id string, ok bool, err error) {
 	return "", "", false, nil
 }
 
-// TestNotThere: the error is about the attribute that names the place.
+// TestNotThere checks that the error refers to the attribute that specifies the location.
 func TestNotThere(t *testing.T) {
 	e := &Env{Local: func(string) (platform.Platform, error) { return &opened{}, nil }}
 	for want, local := range map[string]*LocalObject{"local.directory": {Directory: "/srv/orders"}, "location": nil} {
@@ -32,8 +32,7 @@ func TestNotThere(t *testing.T) {
 	}
 }
 
-// TestOpen: whoever opens a place over SSH gets the same platform and its connections;
-// what failed is tried again.
+// TestOpen checks that callers share one platform per SSH location, and that failures are not cached.
 func TestOpen(t *testing.T) {
 	calls, failure := 0, error(nil)
 	e := &Env{SSH: func(map[string]spec.Machine) (platform.Platform, error) {

@@ -12,16 +12,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// Inside is what an import names in a cluster: in that of a place, or of endpoints.
+// Inside is a parsed import ID. It names an object in a cluster, and identifies the cluster by location or by
+// endpoints.
 type Inside struct {
 	spec.Location
-	Endpoints map[string]string // by any name
+	Endpoints map[string]string // keyed by arbitrary names
 	// API selects the provider's api.endpoints.
 	API  bool
 	Name string
 }
 
-// ParseInside reads LOCATION#NAME, api#NAME and "http://HOST:PORT[,…]#NAME". what is the kind of thing that is named.
+// ParseInside parses an import ID of the form LOCATION#NAME, api#NAME or "http://HOST:PORT[,…]#NAME". what is the kind
+// of object, for error messages.
 func ParseInside(id, what string) (Inside, error) {
 	where, name, ok := spec.CutLocation(id)
 	if !ok || where == "" {
@@ -42,7 +44,8 @@ func ParseInside(id, what string) (Inside, error) {
 	return in, nil
 }
 
-// NodeNames are nodes by the addresses that an import named, called as the cluster calls them.
+// NodeNames returns the endpoints of an import ID keyed by the names that the nodes report. An endpoint that does not
+// respond keeps its key.
 func (e *Env) NodeNames(ctx context.Context, endpoints map[string]string) map[string]string {
 	all := map[string]string{}
 	for name, address := range endpoints {
@@ -59,7 +62,8 @@ func (e *Env) NodeNames(ctx context.Context, endpoints map[string]string) map[st
 	return all
 }
 
-// Unprotected tells whether the cluster in a place may be deleted: by what is on record, or as it has lost its record.
+// Unprotected reports whether the cluster at l may be deleted, either because its record does not enable deletion
+// protection or because the record is lost.
 func (e *Env) Unprotected(ctx context.Context, l spec.Location) bool {
 	p, err := e.Open(l)
 	if err != nil {

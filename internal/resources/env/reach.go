@@ -18,22 +18,22 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Cluster is a cluster that is there, found by the place where it lives.
+// Cluster is an existing cluster that was found by its location.
 type Cluster struct {
 	Name, ID string
 	Platform platform.Platform
 	Machines map[string]platform.Machine
 }
 
-// ErrNotThere is returned, wrapped, by Reach where it is certain that the place does not hold the cluster.
+// ErrNotThere is wrapped by the error of Reach if the location definitely does not hold the cluster.
 var ErrNotThere = errors.New("the cluster does not exist")
 
-// Reach finds the cluster in a place. id, where it is not empty, has to be the cluster's.
+// Reach finds the cluster at l. If id is not empty, the cluster must have that ID.
 func (e *Env) Reach(ctx context.Context, l spec.Location, id string) (*Cluster, error) {
 	return e.reach(ctx, l, id, "location")
 }
 
-// reach is Reach for a configuration whose attribute names the place.
+// reach implements Reach. Errors about the location refer to the given attribute.
 func (e *Env) reach(ctx context.Context, l spec.Location, id, attribute string) (*Cluster, error) {
 	p, err := e.Open(l)
 	if err != nil {
@@ -62,7 +62,8 @@ func (e *Env) reach(ctx context.Context, l spec.Location, id, attribute string) 
 	return &Cluster{Name: name, ID: found, Platform: p, Machines: machines}, nil
 }
 
-// lostData reports whether the cluster has lost all of its data. It spares remote platforms the query while a machine shows a store.
+// lostData reports whether the cluster has lost all of its data. On remote platforms, it skips the query if any machine
+// has a store.
 func lostData(ctx context.Context, p platform.Platform, l spec.Location, id string, machines map[string]platform.Machine) bool {
 	for _, m := range machines {
 		if l.Remote() && len(m.Stores) > 0 {
@@ -73,15 +74,17 @@ func lostData(ctx context.Context, p platform.Platform, l spec.Location, id stri
 	return loss != nil
 }
 
-// Unread is the error of a data source of a cluster. Terraform reads it for every plan, also for one that destroys.
+// Unread returns the error for a data source that could not read its cluster. It explains how to skip the data source,
+// because Terraform reads data sources for every plan, including a destroy plan.
 func Unread(what string, err error) problem.Error {
 	p := problem.From(what, err, "")
 	p.Next = strings.TrimSpace(p.Next + " To apply or destroy a damaged cluster without this data source, add -target=holdfast_cluster.NAME.")
 	return p
 }
 
-// Client returns a client of the cluster's API. While no engine of an interrupted rebuild runs, the error is
-// api.ErrSetupPending, as it is once they do: what the state records of the lost cluster is not in this one yet.
+// Client returns a client of the cluster's API. During an interrupted rebuild, it returns api.ErrSetupPending if no
+// engine runs, which is the error that running engines would return. In both cases, the objects that the state records
+// for the lost cluster are not in the new one yet.
 func (c *Cluster) Client(ctx context.Context) (*api.Client, error) {
 	client, err := c.Nodes(ctx).Client(c.Platform)
 	if errors.Is(err, observe.ErrNoEngine) {
@@ -92,7 +95,7 @@ func (c *Cluster) Client(ctx context.Context) (*api.Client, error) {
 	return client, err
 }
 
-// Nodes asks every node what it is.
+// Nodes queries the agent of every node for its status.
 func (c *Cluster) Nodes(ctx context.Context) observe.Nodes {
 	return observe.Agents(ctx, c.Platform, slices.Sorted(maps.Keys(c.Machines)))
 }

@@ -1,6 +1,6 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package aclrules reads the rules of an ACL policy, which are Consul's. The engine asks them who may do what; the provider reads them while it
-// plans, so that a mistake is told before anything is changed.
+// Package aclrules parses ACL policy rules in Consul's format. The engine uses the rules to authorize requests. The
+// provider parses them while planning, so that a mistake is reported before anything changes.
 package aclrules

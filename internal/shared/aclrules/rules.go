@@ -14,12 +14,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile/hcltext"
 )
 
-// Access is what a rule gives. A greater one has all that a smaller one has.
+// Access is the permission that a rule grants. Each level includes the permissions of the lower levels.
 type Access byte
 
-// What rules give.
+// Access levels, in ascending order.
 const (
-	Unsaid Access = iota // no rule says anything
+	Unsaid Access = iota // no rule applies
 	Deny
 	Read
 	List // Read, and listing keys if the key list policy is enabled
@@ -30,18 +30,18 @@ var accesses = [...]string{Unsaid: "", Deny: "deny", Read: "read", List: "list",
 
 func (a Access) String() string { return accesses[a] }
 
-// Resource is what a rule is about.
+// Resource is the kind of object that a rule applies to.
 type Resource byte
 
-// Resources. Those from ACL on are one thing each; of the others there are many, by name.
+// Resource kinds. Rules for the kinds before ACL take a name; rules for ACL and later kinds do not.
 const (
 	Key Resource = iota
 	Node
 	Service
-	Session // by the name of its node
+	Session // by node name
 	Event
 	Query
-	Agent  // by the name of its node
+	Agent  // by node name
 	Enroll // by the name of the client node that may obtain a certificate
 	ACL
 	Operator
@@ -49,14 +49,14 @@ const (
 	Mesh
 	Peering
 
-	Resources // how many there are
+	Resources // the number of kinds
 )
 
 var resourceNames = [Resources]string{"key", "node", "service", "session", "event", "query", "agent", "enroll", "acl", "operator", "keyring", "mesh", "peering"}
 
 func (r Resource) String() string { return resourceNames[r] }
 
-// Named tells whether there are many of the resource, by name.
+// Named reports whether rules for the resource take a name.
 func (r Resource) Named() bool { return r < ACL }
 
 // Fold returns the form that all spellings of a name share. Only the names of keys and events are case-sensitive.
@@ -70,28 +70,28 @@ func (r Resource) Fold(name string) string {
 // Rule is one rule of a policy.
 type Rule struct {
 	Resource Resource
-	Name     string // the exact name, or with Prefix what names begin with; empty where there is one alone
+	Name     string // the exact name, or a prefix if Prefix is set; empty for unnamed resources
 	Prefix   bool
 	Access   Access
 }
 
-// ErrRules: the text is no rules.
+// ErrRules is wrapped by the errors for invalid rule text.
 var ErrRules = errors.New("Failed to parse ACL rules") //nolint:staticcheck // Consul's text, capital and all
 
-// MaxRules bounds the text of a policy.
+// MaxRules is the maximum size of a policy's text in bytes.
 const MaxRules = 128 << 10
 
 func wrong(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrRules, fmt.Errorf(format, args...))
 }
 
-// Parse reads rules in HCL or JSON:
+// Parse parses rules in HCL or JSON:
 //
 //	key_prefix "app/" { policy = "write" }
 //	key "app/secret"  { policy = "deny" }
 //	operator = "read"
 //
-// What it does not know is an error. Several rules for one name combine like those of several policies.
+// Unknown rule types and attributes are errors. Several rules for one name combine like those of several policies.
 func Parse(text string) ([]Rule, error) {
 	if len(text) > MaxRules {
 		return nil, wrong("%d bytes of rules, the limit is %d: split them over several policies", len(text), MaxRules)
@@ -127,7 +127,7 @@ func Validate(text string) error {
 
 // Mentions reports whether a valid policy has a rule for the resource.
 func Mentions(text string, r Resource) bool {
-	rules, _ := Parse(text) // an invalid one has none
+	rules, _ := Parse(text) // an invalid policy has no rules
 	return slices.ContainsFunc(rules, func(rule Rule) bool { return rule.Resource == r })
 }
 
@@ -185,7 +185,7 @@ func attributesOnce(block textfile.Value) error {
 	return nil
 }
 
-// rulesOf are the rules of one key of the text.
+// rulesOf returns the rules under one top-level key of a policy.
 func rulesOf(key string, value any) ([]Rule, error) {
 	name, prefix := strings.CutSuffix(key, "_prefix")
 	resource := Resource(slices.Index(resourceNames[:], name)) //nolint:gosec // -1 is no resource either
@@ -223,7 +223,7 @@ func rulesOf(key string, value any) ([]Rule, error) {
 	return rules, nil
 }
 
-// blocks are the elements of a list: HCL has one for each block, and JSON where people wrote one.
+// blocks returns v as a list. HCL decodes blocks to a list, whereas JSON may hold either a list or a single object.
 func blocks(v any) []any {
 	switch v := v.(type) {
 	case []map[string]any:

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package build says what a program was built from.
+// Package build reports the version of the running binary and explains how to obtain the holdfast binary.
 package build
 
 import (

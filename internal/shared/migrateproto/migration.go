@@ -30,7 +30,7 @@ const Header = "Holdfast-Migration-Pending"
 // Record is the name of the row in the ACL table that exists while a migration is in progress.
 const Record = "migration"
 
-// MaxBody is the largest request.
+// MaxBody is the maximum size of a request body in bytes.
 const MaxBody = 4 << 20
 
 // ACLMode is how a cluster enforces ACLs.
@@ -62,7 +62,7 @@ type State struct {
 	Pending         *Pending `json:"pending,omitempty"`
 	// Data is the size of the data and its quota. Servers before 0.3.0 do not report it.
 	Data api.DataUsage `json:"data,omitzero"`
-	// Enforces is empty for servers before 0.3.0, which enforce none of it.
+	// Enforces is empty for servers before 0.3.0, which enforce none of these settings.
 	Enforces Enforcement `json:"enforces,omitzero"`
 	// Receipt describes the last migration into the cluster. It is nil if none was recorded.
 	Receipt *Receipt `json:"receipt,omitempty"`

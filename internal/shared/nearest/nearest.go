@@ -1,15 +1,15 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package nearest finds what may have been meant by a mistyped name.
+// Package nearest suggests a correction for a mistyped name.
 package nearest
 
 import "strings"
 
-// bound is how many letters a mistyped name may differ in.
+// bound is the maximum edit distance of a suggestion.
 const bound = 2
 
-// Of returns the known name that is nearest to name; "" where none is near. Of several it is the first.
+// Of returns the known name that is closest to name, or "" if no name is close enough. In a tie, the first name wins.
 func Of(name string, known []string) string {
 	best, least := "", bound+1
 	for _, k := range known {
@@ -20,10 +20,11 @@ func Of(name string, known []string) string {
 	return best
 }
 
-// distance is how many letters have to be put in, left out, replaced or exchanged with the next one to make b of a.
+// distance returns the number of insertions, deletions, substitutions and transpositions of adjacent letters that turn
+// a into b.
 func distance(a, b string) int {
-	before := make([]int, len(b)+1) // the row before the last
-	row := make([]int, len(b)+1)    // of the part of a that was looked at, to each beginning of b
+	before := make([]int, len(b)+1) // the row before the current one
+	row := make([]int, len(b)+1)    // distances from the processed prefix of a to each prefix of b
 	for j := range row {
 		row[j] = j
 	}

@@ -22,7 +22,7 @@ type advised struct{ error }
 
 func (a advised) Problem() api.Problem { return api.Problem{Why: a.Error(), Next: "chmod 600."} }
 
-// TestFrom: whoever wraps an error says where it comes from, and the remedy stays.
+// TestFrom checks that wrapping an error adds context and preserves the remedy.
 func TestFrom(t *testing.T) {
 	refused := &Cause{What: "the node spec is refused", Why: "ports.http = 0", Next: "Use 8500."}
 	for name, tc := range map[string]struct {
@@ -114,7 +114,7 @@ func TestRender(t *testing.T) {
 	}
 }
 
-// The remedy mentions timeouts only if one of those expired, and not for the timeout of a gate.
+// The remedy mentions the "timeouts" attribute only if the operation's deadline expired, not if a gate timed out.
 func TestTimeoutAdvice(t *testing.T) {
 	for timeout, want := range map[time.Duration]string{time.Second: "Apply again. To allow more time, increase timeouts.", time.Hour: "Apply again."} {
 		synctest.Test(t, func(t *testing.T) {

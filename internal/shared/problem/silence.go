@@ -5,11 +5,11 @@ package problem
 
 import "errors"
 
-// ErrNoAnswer is what errors are that tell nothing of what was asked but that it gave no
-// answer. It may give one later, so a plan warns of them and refuses nothing.
+// ErrNoAnswer matches errors that mean only that the target did not respond. The target may respond later, so a plan
+// reports such errors as warnings and does not fail.
 var ErrNoAnswer = errors.New("no response")
 
-// NoAnswer returns an error with this text that is ErrNoAnswer.
+// NoAnswer returns an error that has the given text and matches ErrNoAnswer.
 func NoAnswer(text string) error { return &silence{text} }
 
 type silence struct{ text string }

@@ -1,9 +1,9 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package progress tells what an apply does while it does it. Terraform shows
-// nothing of a resource until it ends, so every step goes to the provider's log
-// and, where HOLDFAST_PROGRESS names a file, as one line to that file.
+// Package progress reports the steps of an apply as they happen. Terraform shows no details about a resource until its
+// operation finishes, so each step is written to the provider's log. If HOLDFAST_PROGRESS names a file, each step is
+// also appended to it as one line.
 package progress
 
 import (
@@ -16,18 +16,16 @@ import (
 	"github.com/hashicorp/terraform-plugin-log/tflog"
 )
 
-// Log takes the steps. Its zero value writes to the provider's log only. Safe
-// for concurrent use.
+// Log records steps. The zero value writes only to the provider's log. It is safe for concurrent use.
 type Log struct {
-	// Path of the file that each step is appended to, empty for none.
+	// Path is the file that steps are appended to. If it is empty, no file is written.
 	Path string
 
-	mu     sync.Mutex // one line at a time
-	failed bool       // the file could not be written; said once
+	mu     sync.Mutex // serializes writes
+	failed bool       // a write error has been logged
 }
 
-// Step records that something begins or is done. A file that cannot be written
-// never fails an apply.
+// Step records the start or completion of a step. A failure to write the file never fails an apply.
 func (l *Log) Step(ctx context.Context, cluster, format string, args ...any) {
 	line := fmt.Sprintf(format, args...)
 	tflog.Info(ctx, line, map[string]any{"cluster": cluster})

@@ -16,8 +16,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-log/tflogtest"
 )
 
-// Each step is one whole line of the file, whoever else writes, and one of the
-// provider's log.
+// Each step produces one complete line in the file and one entry in the provider's log, even with concurrent writers.
 func TestStep(t *testing.T) {
 	var log bytes.Buffer
 	ctx := tflogtest.RootLogger(t.Context(), &log)
@@ -55,7 +54,7 @@ func TestStep(t *testing.T) {
 	}
 }
 
-// A file that cannot be written is told once, and hinders nobody.
+// An unwritable file causes a single warning, and steps are still logged.
 func TestUnwritable(t *testing.T) {
 	var log bytes.Buffer
 	ctx := tflogtest.RootLogger(t.Context(), &log)
