@@ -95,7 +95,7 @@ func (d differs) compare(c *tfjson.Change) error {
 		return fmt.Errorf("after: %w", err)
 	}
 	if fmt.Sprint(from) != fmt.Sprint(d.from) || fmt.Sprint(to) != fmt.Sprint(d.to) {
-		return fmt.Errorf("%s: the plan says %v → %v, not %v → %v", d.at, from, to, d.from, d.to)
+		return fmt.Errorf("%s: the plan shows %v → %v, want %v → %v", d.at, from, to, d.from, d.to)
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ func TestAccDamagedStore(t *testing.T) {
 	var out string
 	s.eventually(20*time.Second, func() error { // the log is readable between two starts of the engine
 		if out = strings.Join(strings.Fields(tf.must(0, "plan")), " "); !strings.Contains(out, "nodes.b."+word) {
-			return fmt.Errorf("the plan says\n%s", out)
+			return fmt.Errorf("the plan does not name the store:\n%s", out)
 		}
 		return nil
 	})
@@ -75,7 +75,7 @@ func TestAccDamagedStore(t *testing.T) {
 
 	tf.configureNodes(fmt.Sprintf("nodes = { a = {}, b = {}, c = { replace_store = %q } }", s.status("c").Stores[0].ID), manual)
 	if out := tf.must(1, "plan"); !strings.Contains(out, "the engine of c is running") {
-		t.Errorf("it is not refused because c runs:\n%s", out)
+		t.Errorf("want an error that the engine of c is running:\n%s", out)
 	}
 	tf.configure(manual)
 	tf.must(0, "destroy", "-auto-approve")

@@ -39,7 +39,7 @@ func asFile(t *testing.T, d *datadriven.TestData, attributes map[string]any, sai
 	}
 	switch wrong := count(tfprotov6.DiagnosticSeverityError); {
 	case refused != (wrong > 0):
-		t.Errorf("%s: %s\nTerraform finds %d errors in it, a file has %v", d.Pos, d.Input, wrong, problems)
+		t.Errorf("%s: %s\nTerraform reports %d errors, but the file has %v", d.Pos, d.Input, wrong, problems)
 	case !refused && len(c.Cautions) != count(tfprotov6.DiagnosticSeverityWarning):
 		t.Errorf("%s: %s\na file warns of %v", d.Pos, d.Input, c.Cautions)
 	}

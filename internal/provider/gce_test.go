@@ -38,20 +38,20 @@ func TestCloudAPI(t *testing.T) {
 		want, at, unknown string
 		says              string // expected error text
 	}{
-		"Google's libraries find them": {object: types.ObjectNull(nil)},
-		"given":                        {object: object(types.StringValue(key), none, none), variable: "{}", want: key},
-		"a file":                       {object: object(none, types.StringValue(file), none), want: key},
-		"a file as Windows saves it":   {object: object(none, types.StringValue(write("notepad.json", "\ufeff"+key)), none), want: key},
-		"an empty file":                {object: object(none, types.StringValue(write("empty.json", "")), none), says: "empty.json is empty"},
-		"the variable":                 {object: types.ObjectNull(nil), variable: " " + key, want: " " + key},
-		"the variable's file":          {object: types.ObjectNull(nil), variable: file, want: key},
-		"an emulator":                  {object: types.ObjectNull(nil), endpoint: "http://127.0.0.1:1", at: "http://127.0.0.1:1"},
-		"another one":                  {object: object(none, none, types.StringValue("http://127.0.0.1:2")), endpoint: "http://127.0.0.1:1", at: "http://127.0.0.1:2"},
-		"not known yet":                {object: object(types.StringUnknown(), none, none), unknown: "gce.credentials"},
-		"none of it is known":          {object: types.ObjectUnknown(nil), unknown: "gce"},
-		"no JSON":                      {object: object(types.StringValue("secret-word"), none, none), says: "gce.credentials is not valid JSON: see line 1, column 1"},
-		"no file":                      {object: object(none, types.StringValue("/nowhere/key.json"), none), says: "open /nowhere/key.json: no such file or directory"},
-		"the variable is neither":      {object: types.ObjectNull(nil), variable: "secret-word", says: "GOOGLE_CREDENTIALS is neither valid JSON nor the path of a readable file: no such file or directory"},
+		"application default credentials":     {object: types.ObjectNull(nil)},
+		"given":                               {object: object(types.StringValue(key), none, none), variable: "{}", want: key},
+		"a file":                              {object: object(none, types.StringValue(file), none), want: key},
+		"a file as Windows saves it":          {object: object(none, types.StringValue(write("notepad.json", "\ufeff"+key)), none), want: key},
+		"an empty file":                       {object: object(none, types.StringValue(write("empty.json", "")), none), says: "empty.json is empty"},
+		"the variable":                        {object: types.ObjectNull(nil), variable: " " + key, want: " " + key},
+		"the variable's file":                 {object: types.ObjectNull(nil), variable: file, want: key},
+		"an emulator":                         {object: types.ObjectNull(nil), endpoint: "http://127.0.0.1:1", at: "http://127.0.0.1:1"},
+		"endpoint overrides the variable":     {object: object(none, none, types.StringValue("http://127.0.0.1:2")), endpoint: "http://127.0.0.1:1", at: "http://127.0.0.1:2"},
+		"not known yet":                       {object: object(types.StringUnknown(), none, none), unknown: "gce.credentials"},
+		"unknown object":                      {object: types.ObjectUnknown(nil), unknown: "gce"},
+		"invalid JSON":                        {object: object(types.StringValue("secret-word"), none, none), says: "gce.credentials is not valid JSON: see line 1, column 1"},
+		"no file":                             {object: object(none, types.StringValue("/nowhere/key.json"), none), says: "open /nowhere/key.json: no such file or directory"},
+		"variable is neither JSON nor a path": {object: types.ObjectNull(nil), variable: "secret-word", says: "GOOGLE_CREDENTIALS is neither valid JSON nor the path of a readable file: no such file or directory"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv(credentialsVariable, tc.variable)
@@ -72,7 +72,7 @@ func TestCloudAPI(t *testing.T) {
 					t.Errorf("%s: %s", d.Summary(), d.Detail())
 				}
 				if strings.Contains(d.Summary()+d.Detail(), "secret-word") {
-					t.Error("it tells the credentials")
+					t.Error("the diagnostic reveals the credentials")
 				}
 			}
 		})

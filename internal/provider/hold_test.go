@@ -35,7 +35,7 @@ func (tf *workdir) says(out string, words ...string) {
 	line := strings.Join(strings.Fields(out), " ")
 	for _, w := range words {
 		if !strings.Contains(line, w) {
-			tf.t.Errorf("it does not say %q:\n%s", w, out)
+			tf.t.Errorf("the output lacks %q:\n%s", w, out)
 		}
 	}
 }
@@ -114,7 +114,7 @@ func TestAccReplaced(t *testing.T) {
 	tf.must(0, "apply", "-auto-approve", "-replace=holdfast_cluster.c")
 	tf.must(0, "plan", "-detailed-exitcode")
 	if id() == old {
-		t.Error("it is the same cluster")
+		t.Error("the cluster was not replaced")
 	}
 	tf.must(0, "destroy", "-auto-approve")
 }

@@ -33,7 +33,7 @@ func newWorkdir(s *site) *workdir {
 	s.t.Helper()
 	bin := filepath.Dir(os.Getenv("HOLDFAST_BINARY"))
 	if _, err := os.Stat(filepath.Join(bin, "terraform-provider-holdfast")); err != nil {
-		s.t.Fatalf("the provider is not beside HOLDFAST_BINARY (%v): `make testacc` builds both", err)
+		s.t.Fatalf("the provider is not in the directory of HOLDFAST_BINARY (%v): `make testacc` builds both", err)
 	}
 	dir, err := os.MkdirTemp(run, "work-") //nolint:usetesting // as newSite
 	if err != nil {
@@ -160,9 +160,9 @@ func (tf *workdir) endAt(words string, signal syscall.Signal, group bool, args .
 		select {
 		case err := <-ended:
 			if err != nil {
-				tf.t.Fatalf("it ended before it said %q: %v\n%s", words, err, out)
+				tf.t.Fatalf("the command failed before it reported %q: %v\n%s", words, err, out)
 			}
-			tf.t.Logf("%s ended well and never said %q", strings.Join(args, " "), words)
+			tf.t.Logf("%s succeeded without reporting %q", strings.Join(args, " "), words)
 			return out.String()
 		case <-tick.C:
 		}
@@ -182,7 +182,7 @@ func (tf *workdir) endAt(words string, signal syscall.Signal, group bool, args .
 		tf.t.Fatal(err)
 	}
 	if err := <-ended; err == nil {
-		tf.t.Logf("%s ended well before the signal", strings.Join(args, " "))
+		tf.t.Logf("%s succeeded before the signal arrived", strings.Join(args, " "))
 		return out.String()
 	}
 	tf.t.Logf("%s: %v at %q", strings.Join(args, " "), signal, words)
@@ -243,7 +243,7 @@ func TestAccKilledApply(t *testing.T) {
 	out := tf.must(2, "plan", "-detailed-exitcode")
 	for _, want := range []string{`~ "b" = {`, `~ interval = "5m" -> "60s"`} {
 		if !strings.Contains(out, want) {
-			t.Errorf("the plan does not say %s:\n%s", want, out)
+			t.Errorf("the plan lacks %s:\n%s", want, out)
 		}
 	}
 	tf.must(0, "apply", "-auto-approve")

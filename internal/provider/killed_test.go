@@ -40,7 +40,7 @@ func TestAccKilled(t *testing.T) {
 					t.Fatalf("%s leads in term %d, %s did in term %d: there was no election", now, newer, leader, term)
 				}
 				if st := s.status(leader).Engine; st.Restarts != 1 || st.LastExit == "" {
-					t.Errorf("the agent says: %d restarts, last exit %q", st.Restarts, st.LastExit)
+					t.Errorf("the agent reports %d restarts, last exit %q", st.Restarts, st.LastExit)
 				}
 				s.read(leader, keys)
 			},

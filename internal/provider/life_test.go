@@ -48,7 +48,7 @@ data "holdfast_stores" "s" {
 // without leftovers.
 func TestAccLife(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("loop devices need root; TestAccLifePlain is the same on directories")
+		t.Skip("requires root for loop devices; TestAccLifePlain covers plain directories")
 	}
 	life(t, newSite(t, false))
 }
@@ -163,7 +163,7 @@ func (s *site) backedUp(*terraform.State) error {
 			}
 		}
 	}
-	return errors.New("no node knows of a backup")
+	return errors.New("no node reports a backup")
 }
 
 // onDisks checks that each store and side disk is on its own device, or on a plain directory in a plain site.
@@ -172,7 +172,7 @@ func (s *site) onDisks(*terraform.State) error {
 	for name, n := range s.nodes() {
 		for _, st := range append(slices.Clone(n.Status.Stores), *n.Status.Side) {
 			if (st.Device == "" || !strings.HasPrefix(st.Mountpoint, s.dir)) != s.plain {
-				return fmt.Errorf("node %s: %s lies on %q, mounted at %s", name, st.Path, st.Device, st.Mountpoint)
+				return fmt.Errorf("node %s: %s is on %q, mounted at %s", name, st.Path, st.Device, st.Mountpoint)
 			}
 			devices[st.Device] = true
 		}

@@ -24,7 +24,7 @@ func TestAccLostDisk(t *testing.T) {
 		t.Skip("HOLDFAST_LONG is not set: it takes more than a minute")
 	}
 	if os.Geteuid() != 0 {
-		t.Skip("loop devices need root")
+		t.Skip("requires root for loop devices")
 	}
 	t.Parallel()
 	s := newSite(t, false)

@@ -292,7 +292,7 @@ func TestAccMachinesFail(t *testing.T) {
 			Check: func(*terraform.State) (err error) {
 				f.with("c", func(m *machine) {
 					if got := m.spec.SideDisk.Disk.MinSizeBytes; got != 40<<30 {
-						err = fmt.Errorf("asked for was %d", got)
+						err = fmt.Errorf("the side disk's minimum size is %d, want 40 GiB", got)
 					}
 				})
 				return err
@@ -452,7 +452,7 @@ provider "holdfast" {
 	}
 	hidden := func(secret string) error {
 		if seenIn(files, "enrol") == nil {
-			return errors.New("the step is in no state and no plan: the wrong files are looked at")
+			return errors.New("no state or plan contains the step: the test searches the wrong files")
 		}
 		return seenIn(files, secret)
 	}
@@ -461,7 +461,7 @@ provider "holdfast" {
 			for _, name := range f.names() {
 				f.with(name, func(m *machine) {
 					if m.secrets["token"] != token || m.puts != puts {
-						t.Errorf("node %s was told %v in %d specs", name, m.secrets, m.puts)
+						t.Errorf("node %s received %v in %d specs", name, m.secrets, m.puts)
 					}
 				})
 			}
@@ -483,7 +483,7 @@ provider "holdfast" {
 			Check: resource.ComposeAggregateTestCheckFunc(told(2), func(*terraform.State) error {
 				f.with("b", func(m *machine) {
 					if m.dry == 0 {
-						t.Error("the plan did not ask what b would do with other secrets")
+						t.Error("the plan sent b no dry run for the new secrets")
 					}
 				})
 				return nil
@@ -633,7 +633,7 @@ func TestAccExampleSSH(t *testing.T) {
 	}
 	_, example, ok := strings.Cut(string(b), "\n}\n") // skip the terraform block, which names a registry
 	if !ok {
-		t.Fatal("the example begins otherwise")
+		t.Fatal("the example does not start with a terraform block")
 	}
 	t.Setenv("TF_VAR_nodes", `{ a = { address = "10.0.0.1", data_serial = "S1", side_serial = "S2" }, b = { address = "b.example.com", cluster_address = "10.0.0.2" }, c = { address = "10.0.0.3" } }`)
 	t.Setenv("TF_VAR_deletion_protection", "false")
@@ -683,7 +683,7 @@ provider "holdfast" {
 				return nil
 			},
 		}, {
-			PreConfig:        func() { f.preflight = errors.New("no plan of a cluster that is there asks for it") },
+			PreConfig:        func() { f.preflight = errors.New("unexpected preflight for an existing cluster") },
 			Config:           config("two"), // unknown in the plan: the state is kept
 			ConfigPlanChecks: resource.ConfigPlanChecks{PreApply: []plancheck.PlanCheck{plancheck.ExpectResourceAction(address, plancheck.ResourceActionNoop)}},
 		}},

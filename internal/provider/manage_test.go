@@ -61,7 +61,7 @@ nodes = {
 	}
 	apply(read(""), "node a: create, with the log in wal", "node b: create, with the log in wal", "node c: create, with the log in wal")
 	if hold := f.hold; hold == nil || !hold.Protected || hold.Unfinished {
-		t.Errorf("on record is %+v", hold)
+		t.Errorf("the recorded ownership is %+v", hold)
 	}
 
 	f.with("c", func(m *machine) {
@@ -76,7 +76,7 @@ deletion_protection = false`), "deletion_protection: true → false", "certifica
 	f.with("b", func(m *machine) { m.program = "0000" })
 	if p := read("deletion_protection = false").Plan(t.Context()); len(p.Changes) != 3 || !strings.HasPrefix(p.Changes[0], "node b: program: test → another build") ||
 		!slices.ContainsFunc(p.Warnings, func(w problem.Error) bool { return w.What == "This change upgrades or downgrades engines" }) {
-		t.Errorf("another program: %+v", p)
+		t.Errorf("plan with another binary: %+v", p)
 	}
 	apply(read("deletion_protection = false"), "node b: "+plan.Upgrade(agentapi.Status{Agent: agentapi.Agent{Version: "test"}}, f.machines["a"].program),
 		"node b: restart engine (its new binary)", plan.RaisesLevel("default").String())
@@ -98,7 +98,7 @@ deletion_protection = false`), "deletion_protection: true → false", "certifica
 		t.Errorf("%+v", p)
 	}
 	if m := asked.Machines["b"]; m.User != "ops" || m.Port != 2222 || m.Address != "10.0.0.2" {
-		t.Errorf("b was looked for at %+v", m)
+		t.Errorf("b was contacted at %+v", m)
 	}
 
 	// A Terraform state adopts the cluster. The file can no longer destroy it, and a plan announces that it adopts the

@@ -75,7 +75,7 @@ resource "terraform_data" "application" {
 				func(*terraform.State) error {
 					left, err := os.ReadDir(filepath.Join(s.dir, "nodes"))
 					if err == nil && len(left) != 3 {
-						err = fmt.Errorf("there is still %v", left)
+						err = fmt.Errorf("node directories: got %v, want 3", left)
 					}
 					return err
 				}),

@@ -50,7 +50,7 @@ func TestAccRights(t *testing.T) {
 			t.Error("the plan shows the secret")
 		}
 		if err := seenIn(tf.dir, "holdfast_acl_token"); err == nil {
-			t.Error("the token is in no state and no plan: the wrong files are looked at")
+			t.Error("no state or plan contains the token: the test searches the wrong files")
 		}
 		if err := seenIn(tf.dir, secret); err != nil {
 			t.Error(err)

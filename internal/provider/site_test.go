@@ -302,7 +302,7 @@ func (s *site) putSpec(node string, change func(*agentapi.Spec)) {
 		s.t.Fatal(err)
 	}
 	if len(res.Changes) == 0 {
-		s.t.Fatal("the spec was like that already")
+		s.t.Fatal("the spec did not change")
 	}
 }
 
@@ -319,14 +319,14 @@ func (s *site) kill(pid int) {
 	s.t.Helper()
 	cmdline, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	if err != nil || !strings.Contains(string(cmdline), s.dir+"/") {
-		s.t.Fatalf("pid %d is not of this cluster: %q, %v", pid, cmdline, err)
+		s.t.Fatalf("pid %d does not belong to this cluster: %q, %v", pid, cmdline, err)
 	}
 	if err := unix.Kill(pid, unix.SIGKILL); err != nil {
 		s.t.Fatal(err)
 	}
 	s.eventually(10*time.Second, func() error {
 		if b, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)); err == nil && len(b) > 0 {
-			return fmt.Errorf("pid %d is still there", pid)
+			return fmt.Errorf("pid %d is still running", pid)
 		}
 		return nil
 	})
@@ -363,7 +363,7 @@ func (s *site) eventually(bound time.Duration, ask func() error) {
 		}
 		select {
 		case <-end:
-			s.t.Fatalf("not in %v: %v", bound, err)
+			s.t.Fatalf("timed out after %v: %v", bound, err)
 		case <-tick.C:
 		}
 	}

@@ -49,10 +49,10 @@ func TestAccess(t *testing.T) {
 	own := filepath.Join(home, ".ssh", "known_hosts")
 
 	if diff := cmp.Diff(Access{Key: sshhost.Key{PEM: []byte{}}, KnownHosts: sshhost.OwnKnownHosts(false)}, accessOf(t, `null`)); diff != "" {
-		t.Errorf("of nothing: %s", diff)
+		t.Errorf("with a null attribute: %s", diff)
 	}
 	if a := accessOf(t, `{"record_host_keys": true}`); a.KnownHosts[0] != own || !a.Record {
-		t.Errorf("where keys are recorded: %+v", a)
+		t.Errorf("with record_host_keys: %+v", a)
 	}
 	if err := os.MkdirAll(filepath.Dir(own), 0o700); err != nil {
 		t.Fatal(err)

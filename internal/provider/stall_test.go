@@ -33,7 +33,7 @@ import (
 // failover disabled, writes block until the engine abandons its disk, and no log is reported as failed over.
 func TestAccStall(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("freezing a file system needs root")
+		t.Skip("requires root to freeze a file system")
 	}
 	t.Parallel()
 	s := newSite(t, false)
@@ -68,7 +68,7 @@ func TestAccStall(t *testing.T) {
 				s.eventually(30*time.Second, func() error {
 					st := s.status(leader)
 					if !slices.ContainsFunc(st.Problems, func(p agentapi.Problem) bool { return p.Kind == string(health.FailedOver) }) {
-						return fmt.Errorf("the agent says: %+v", st.Problems)
+						return fmt.Errorf("the agent reports no failover: %+v", st.Problems)
 					}
 					return nil
 				})
@@ -110,7 +110,7 @@ func TestAccStall(t *testing.T) {
 				pid := s.status(node).Engine.PID
 				s.eventually(30*time.Second, func() error {
 					if f := log(node); f.Pending < 2 {
-						return fmt.Errorf("too few operations are on the side alone: %+v", f)
+						return fmt.Errorf("too few operations exist only on the side disk: %+v", f)
 					}
 					return nil
 				})
@@ -129,7 +129,7 @@ func TestAccStall(t *testing.T) {
 					return nil
 				})
 				if f := log(node); f.Mode != "disabled" || f.Replayed == 0 {
-					t.Errorf("nothing was taken from the side: %+v", f)
+					t.Errorf("nothing was replayed from the side disk: %+v", f)
 				}
 			},
 			Config:           cfg,
@@ -165,7 +165,7 @@ func (s *site) freeze(node string) (thaw func()) {
 func (s *site) freezeAt(st agentapi.StoreStatus) (thaw func()) {
 	s.t.Helper()
 	if !strings.HasPrefix(st.Mountpoint, s.dir+"/") || !strings.HasPrefix(st.Device, "/dev/loop") {
-		s.t.Fatalf("%s is no disk of this test: %s at %s", st.Path, st.Device, st.Mountpoint)
+		s.t.Fatalf("%s is not on a disk of this test: %s at %s", st.Path, st.Device, st.Mountpoint)
 	}
 	// No descriptor stays open: it would keep a destroy from unmounting.
 	call := func(request uint) error {

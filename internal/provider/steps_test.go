@@ -197,12 +197,12 @@ func (tf *workdir) reported(planned []string) {
 			return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(line, w) })
 		})
 		if phase < last {
-			tf.t.Errorf("%q came late", line)
+			tf.t.Errorf("%q was reported out of order", line)
 		}
 		last = phase
 	}
 	slices.Sort(told)
 	if want := slices.Sorted(slices.Values(planned)); !slices.Equal(told, want) {
-		tf.t.Errorf("planned was\n  %s\nand reported\n  %s\nof\n%s", strings.Join(want, "\n  "), strings.Join(told, "\n  "), b)
+		tf.t.Errorf("planned:\n  %s\nreported:\n  %s\nprogress file:\n%s", strings.Join(want, "\n  "), strings.Join(told, "\n  "), b)
 	}
 }

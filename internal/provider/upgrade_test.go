@@ -36,7 +36,7 @@ func TestAccUpgrade(t *testing.T) {
 				return err
 			}
 			if running.Size() != int64(len(program)+1) {
-				return fmt.Errorf("the engine of %s runs another program", name)
+				return fmt.Errorf("the engine of %s runs the wrong binary", name)
 			}
 			if now := n.Status.Engine.PID; now == s.pids[name] {
 				return fmt.Errorf("the engine of %s was not restarted", name)

@@ -30,9 +30,9 @@ func TestFindBinary(t *testing.T) {
 		resource, provider, variable, path string
 		want, wrong                        string
 	}{
-		{"the resource's", resource, provider, variable, filepath.Dir(onPath), resource, ""},
-		{"the provider's", "", provider, variable, filepath.Dir(onPath), provider, ""},
-		{"the variable's", "", "", variable, filepath.Dir(onPath), variable, ""},
+		{"resource setting", resource, provider, variable, filepath.Dir(onPath), resource, ""},
+		{"provider setting", "", provider, variable, filepath.Dir(onPath), provider, ""},
+		{"environment variable", "", "", variable, filepath.Dir(onPath), variable, ""},
 		{"on PATH", "", "", "", filepath.Dir(onPath), onPath, ""},
 		{"not executable", "", plain, variable, filepath.Dir(onPath), "", "the provider's binary is " + `"` + plain + `"`},
 		{"missing", filepath.Join(dir, "none"), provider, "", "", "", "no such file"},
@@ -50,7 +50,7 @@ func TestFindBinary(t *testing.T) {
 			}
 			p, ok := errors.AsType[*problem.Error](err)
 			if !ok || !strings.Contains(p.Why, tc.wrong) || !strings.Contains(p.Next, "/releases") {
-				t.Errorf("%v; want %q, and where to get one", err, tc.wrong)
+				t.Errorf("got %v; want %q and download instructions", err, tc.wrong)
 			}
 		})
 	}

@@ -33,7 +33,7 @@ func TestFrom(t *testing.T) {
 			fmt.Errorf("node b: %w", refused),
 			Error{What: "Apply", Why: "node b: the node spec is refused: ports.http = 0", Next: "Use 8500."},
 		},
-		"each of several keeps its own": {
+		"joined errors keep their remedies": {
 			errors.Join(fmt.Errorf("node b: %w", refused), fmt.Errorf("node c: %w", &Cause{What: "no", Next: "Wait."})),
 			Error{What: "Apply", Why: "node b: the node spec is refused: ports.http = 0. Use 8500.\nnode c: no. Wait.", Next: "Try again."},
 		},
@@ -53,11 +53,11 @@ func TestFrom(t *testing.T) {
 			fmt.Errorf("%w (twice)", advised{errors.New("mode is 0644")}),
 			Error{What: "Apply", Why: "mode is 0644 (twice)", Next: "chmod 600."},
 		},
-		"a title stays": {
+		"a title is preserved": {
 			fmt.Errorf("node b: %w", &Error{Field: "binary", What: "No binary", Why: "it is not there", Next: "Build it."}),
 			Error{Field: "binary", What: "No binary", Why: "it is not there", Next: "Build it."},
 		},
-		"an error behind a refusal is its reason": {
+		"a wrapped error becomes the reason": {
 			&Cause{What: "port 8300 is taken", Err: errors.New("address in use")},
 			Error{What: "Apply", Why: "port 8300 is taken: address in use", Next: "Try again."},
 		},
@@ -73,7 +73,7 @@ func TestFrom(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got := From("Apply", tc.err, "Try again.")
 			if !errors.Is(&got, tc.err) && got.What == "Apply" {
-				t.Errorf("the error behind it is %v", got.Err)
+				t.Errorf("the problem wraps %v, want the original error", got.Err)
 			}
 			got.Err = nil
 			if diff := cmp.Diff(tc.want, got); diff != "" {
